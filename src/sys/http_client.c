@@ -256,6 +256,10 @@ static CURLcode authorities_setup_cb(CURL *curl, void *ssl_ctx, void *arg)
 
 static bool set_protocols(CURL *curl)
 {
+    /* libcurl would take an address without a scheme for plain HTTP, and send secrets there. */
+    if (!SET(CURLOPT_DEFAULT_PROTOCOL, "https")) {
+        return false;
+    }
     return SET((CURLoption)OPTION_PROTOCOLS_STR, "http,https") ||
            SET((CURLoption)OPTION_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
 }

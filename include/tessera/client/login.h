@@ -33,7 +33,10 @@ void login_transport(const json_t *cloud, struct http_client_request *request);
 
 /* The body of the request for a token. A new reference. */
 json_t *login_body(const json_t *cloud);
-/* Copies the URL of a service without the slashes and the version at its end. */
+/* Copies the address of a service. One without a scheme gets "https://", so that no password or
+ * token travels in clear text unless the user has asked for that. False: it was cut to fit. */
+bool login_full_url(const char *address, char *out, size_t room);
+/* The same, and it drops the slashes and the version at the end. */
 void login_root(const char *url, char *out, size_t room);
 /* The URL that replaces the catalog's for this type of service, or NULL. */
 const char *login_override(const json_t *cloud, const char *type);

@@ -113,9 +113,10 @@ static int log_in(struct cli *cli, const char *auth_url)
     const char *message = json_str_or(json_obj(why, "error"), "message", "");
     const char *advice = login_advice(status, message);
     if (status < 0) {
-        char url[LOGIN_URL];
-        (void)fprintf(stderr, "tessera: %s: %s. %s\n", redact_url(auth_url, url, sizeof(url)),
-                      message, advice);
+        char full[LOGIN_URL], url[LOGIN_URL];
+        (void)login_full_url(auth_url, full, sizeof(full));
+        (void)fprintf(stderr, "tessera: %s: %s. %s\n", redact_url(full, url, sizeof(url)), message,
+                      advice);
         rv = CLI_UNAVAILABLE;
     } else if (status != 201) {
         rv = cli_fail(status, status == 404 ? NULL : why); /* it is not a matter of versions */
@@ -160,7 +161,7 @@ int connect_login_renew(struct cli *cli, json_t **why_out)
 static void copy_root(const char *url, char *out, size_t size)
 {
     static const char *const parts[] = {"/identity", "/v1", "/v2", "/v3"};
-    (void)str_copy(out, size, url);
+    (void)login_full_url(url, out, size);
     char *scheme_end = strstr(out, "://");
     char *path = scheme_end != NULL ? strchr(scheme_end + 3, '/') : NULL;
     for (size_t i = 0; i < array_len(parts) && path != NULL; i++) {

@@ -22,14 +22,19 @@ static void append(char out[ORIGIN_TEXT], const char *text)
     tsr_assert(str_copy(out + size, ORIGIN_TEXT - size, text));
 }
 
+static void format_digest(const char *url, size_t size, char out[ORIGIN_TEXT])
+{
+    uint8_t digest[32];
+    digest_of(DIGEST_SHA256, url, size, digest);
+    hex_encode(digest, sizeof(digest), out);
+}
+
 void origin_format(const struct site *glance, const char *entry, char out[ORIGIN_TEXT])
 {
     const char *first = glance->servers[0].url;
     size_t room = ORIGIN_TEXT - (entry != NULL ? strlen(before_entry) + strlen(entry) : 0);
     if (!is_plain_url(first) || !str_copy(out, room, first)) {
-        uint8_t digest[32]; /* it still distinguishes this server from others */
-        digest_of(DIGEST_SHA256, first, strlen(first), digest);
-        hex_encode(digest, sizeof(digest), out);
+        format_digest(first, strlen(first), out); /* it still tells this server from others */
         return;
     }
     if (entry == NULL) {
@@ -67,10 +72,24 @@ bool origin_is_in(const char *origin, const char *entry)
     return end != NULL && strcmp(end + strlen(before_entry), entry) == 0;
 }
 
+/* Up to version 0.5, an address without a scheme meant plain HTTP, and its digest was stored. The
+ * user now writes the same address with "http://". */
+static bool had_no_scheme(const char *stored, const char *url, size_t size)
+{
+    static const char scheme[] = "http://";
+    char digest[ORIGIN_TEXT];
+    if (!str_starts(url, scheme)) {
+        return false;
+    }
+    format_digest(url + strlen(scheme), size - strlen(scheme), digest);
+    return strcmp(stored, digest) == 0;
+}
+
 enum origin_match origin_match(const char *stored, const char *ours, const char *entry)
 {
     size_t size = strcspn(ours, " ");
-    if (strcspn(stored, " ") == size && strncmp(stored, ours, size) == 0) {
+    if ((strcspn(stored, " ") == size && strncmp(stored, ours, size) == 0) ||
+        had_no_scheme(stored, ours, size)) {
         return ORIGIN_SAME;
     }
     bool same_entry = origin_is_in(stored, entry) && origin_is_in(ours, entry);

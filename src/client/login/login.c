@@ -190,9 +190,16 @@ int login_get_token(struct login *l, struct err *err)
 
 /* --- where the services are ----------------------------------------------------------------- */
 
+bool login_full_url(const char *address, char *out, size_t room)
+{
+    bool whole = address[0] == '\0' || str_starts(address + strcspn(address, ":/"), "://");
+    int size = snprintf(out, room, "%s%s", whole ? "" : "https://", address);
+    return size >= 0 && (size_t)size < room;
+}
+
 void login_root(const char *url, char *out, size_t room)
 {
-    (void)str_copy(out, room, url);
+    (void)login_full_url(url, out, room);
     for (int again = 2; again > 0; again--) {
         size_t size = strlen(out);
         while (size > 0 && out[size - 1] == '/') {
@@ -296,7 +303,7 @@ int login_service_url(const struct login *l, const char *const *types, char *out
     if (url == NULL) {
         return no_endpoint(l, types[0], err);
     }
-    if (!str_copy(out, room, url)) {
+    if (!login_full_url(url, out, room)) {
         return err_set(err, TSR_ETOOBIG, "the URL of the %.20s service is too long", types[0]);
     }
     for (size_t n = strlen(out); n > 0 && out[n - 1] == '/'; n--) {

@@ -2,6 +2,7 @@
 import http.server
 import json
 import os
+import socketserver
 import subprocess
 import threading
 
@@ -110,6 +111,41 @@ def regions(results, tessera, rc):
         keystone.shutdown()
 
 
+class Listener(socketserver.BaseRequestHandler):
+    """Notes the first byte of each connection, and hangs up."""
+    heard = []
+
+    def handle(self):
+        Listener.heard.append(self.request.recv(65536)[:1])
+
+
+def without_scheme(results, tessera, rc):
+    """An address without a scheme means HTTPS, wherever it stands."""
+    bare = rc["OS_AUTH_URL"].removeprefix("https://")
+    check(results, "OS_AUTH_URL without a scheme", tessera("image", "list", **{**rc, "OS_AUTH_URL": bare}))
+    check(results, "--url without a scheme", tessera("image", "list", "--url", bare, **rc))
+    tessera.write("clouds.yaml", {"bare": {"auth": {**auth_of(rc), "auth_url": bare}}})
+    check(results, "such a cloud takes the password of its RC file", tessera("image", "list", "--os-cloud", "bare", **rc))
+    with socketserver.TCPServer(("127.0.0.1", 0), Listener) as server, http.server.ThreadingHTTPServer(("127.0.0.1", 0), Keystone) as keystone:
+        for one in (server, keystone):
+            threading.Thread(target=one.serve_forever, daemon=True).start()
+        Keystone.image = address = f"127.0.0.1:{server.server_address[1]}"
+        plain_keystone = f"127.0.0.1:{keystone.server_port}/v3"
+        tessera.write("clouds.yaml", {"bare": {"auth": {**auth_of(rc), "auth_url": address, "password": "secret"}}})
+        for what, words, more in (("OS_AUTH_URL", "whoami", {"OS_AUTH_URL": f"{address}/v3"}), ("--url", f"image list --url {address}", {}),
+                                  ("clouds.yaml", "whoami --os-cloud bare", {}),
+                                  ("image_endpoint_override", "image list", {"OS_IMAGE_ENDPOINT_OVERRIDE": address}),
+                                  ("endpoint", "image list", {"OS_AUTH_TYPE": "admin_token", "OS_ENDPOINT": address, "OS_TOKEN": "secret"}),
+                                  ("the catalog", "image list", {"OS_AUTH_URL": f"http://{plain_keystone}", "OS_REGION_NAME": "here"}),
+                                  ("the source of a migration", "migrate glance --from bare", {}), ("the source of a mirror", "mirror --from bare", {})):
+            Listener.heard.clear()
+            said = tessera(*words.split(), **{**rc, **more})[2]
+            results.check(f"an address in {what} gets only a TLS handshake", set(Listener.heard) == {b"\x16"}, f"{Listener.heard} {said}")
+        check(results, "a service without TLS is named", tessera("whoami", **{**rc, "OS_AUTH_URL": plain_keystone}), reason="try http://", code=4)
+        for one in (server, keystone):
+            one.shutdown()
+
+
 def main():
     def body(cluster, results):
         rc = {k: v for k, v in cluster.rc("demo").items() if k.startswith("OS_")}
@@ -121,6 +157,7 @@ def main():
             Keystone.token, Keystone.image = cluster.token("host1", "demo"), cluster.host("host1")["api_url"]
             variables(results, tessera, rc, client, Keystone.token)
             regions(results, tessera, rc)
+            without_scheme(results, tessera, {**rc, **{k: v for k, v in cluster.rc("admin").items() if k.startswith("OS_")}})
 
     return lib.run_test("cli_login", body, hosts=1)
 

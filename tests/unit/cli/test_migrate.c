@@ -2,6 +2,9 @@
 #include "cli/migrate/origin.h"
 #include "test.h"
 
+/* What version 0.5 stored for the address "a:9292". */
+#define BARE_ADDRESS "24cc2b1226de35b4aa35a7bbf8498389e71b2104d9006085b098713a7555b1ae"
+
 static void only_the_same_server_is_certainly_the_origin(void **state)
 {
     (void)state;
@@ -9,6 +12,8 @@ static void only_the_same_server_is_certainly_the_origin(void **state)
         const char *stored, *ours;
         enum origin_match match;
     } rows[] = {{"http://a", "http://a http://c in s/r", ORIGIN_SAME},
+                {BARE_ADDRESS, "http://a:9292 http://c in s/r", ORIGIN_SAME},
+                {BARE_ADDRESS, "http://b:9292", ORIGIN_OTHER},
                 {"http://a:92", "http://a:9292", ORIGIN_OTHER},
                 {"http://a in s/r", "http://b", ORIGIN_OTHER},
                 {"http://a", "http://b in s/r", ORIGIN_OTHER},

@@ -30,11 +30,11 @@ static int open_tessera(struct migration *m, struct err *err)
 {
     struct cli *cli = m->cli;
     json_auto_t *status = NULL;
-    int rv = connect_site(&m->tessera, cli, err);
+    int rv = connect_site(&m->target, cli, err);
     if (rv != 0) {
         return rv;
     }
-    site_link_auto_t link = site_link_new(&m->tessera);
+    site_link_auto_t link = site_link_new(&m->target);
     int got = site_call(&link, "GET", "/v1/status", NULL, &status, err);
     if (got == 300 || got == 404 || (got == 200 && json_arr(status, "hosts") == NULL)) {
         return err_set(err, TSR_EINVAL,
@@ -63,7 +63,7 @@ static int64_t measure(struct migration *m)
     if (largest == NULL) {
         return 0;
     }
-    site_link_auto_t link = site_link_new(&m->glance.site);
+    site_link_auto_t link = site_link_new(&m->source.site);
     return data_rate(&link, largest->id);
 }
 
@@ -165,7 +165,7 @@ static int run(struct migration *m, const struct options *o)
     if (rv != 0) {
         return migration_say(&err);
     }
-    struct site_link link = site_link_new(&m->tessera);
+    struct site_link link = site_link_new(&m->target);
     int64_t room = migration_room(m, &link), bytes = report_bytes_to_copy(m);
     site_link_free(&link);
     if (o->plan || (!m->cli->quiet && !m->cli->json)) {
@@ -198,8 +198,8 @@ static int run(struct migration *m, const struct options *o)
 static int connect_and_run(struct migration *m, const struct options *o, struct site_pins *pins)
 {
     struct err err = {0};
-    if (glance_open(&m->glance, "Glance", "Keystone", o->from, pins, &err) != 0 ||
-        site_open(&m->glance.keystone, &err) != 0) {
+    if (remote_open(&m->source, "Glance", "Keystone", o->from, pins, &err) != 0 ||
+        site_open(&m->source.keystone, &err) != 0) {
         return migration_say(&err);
     }
     int rv = migration_connect(m->cli, o->from);
@@ -219,7 +219,7 @@ int cmd_migrate_glance(struct cli *cli)
                         .force = cli_flag(cli, "--force"),
                         .yes = cli_flag(cli, "--yes"),
                         .jobs = JOBS};
-    struct migration m = {.cli = cli, .plan = o.plan, .look = o.plan || o.check};
+    struct migration m = {.cli = cli, .plan = o.plan, .dry_run = o.plan || o.check};
     struct site_pins pins = {0};
     if (!migration_take_pins(cli, &pins) || o.from == NULL || cli->argc != 0 ||
         (o.plan && o.check) || (config != NULL && !o.plan) ||

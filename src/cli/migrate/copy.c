@@ -13,7 +13,7 @@
 #include "tessera/client/retry.h"
 #include "tessera/sys/clock.h"
 
-enum { SENDING_MS = 20000, LOOK_MS = 250, LISTED_MS = 600000 };
+enum { SENDING_MS = 20000, POLL_MS = 250, LISTED_MS = 600000 };
 enum { CLOCK_SKEW_US = 300 * 1000 * 1000 };
 enum { RESERVE_BYTES = 64 << 20 /* each host keeps them free */ };
 
@@ -47,14 +47,14 @@ int migration_read(struct site_link *link, const char *id, json_t **image_out, s
 /* An upload that was interrupted a moment ago may still count as running. */
 static int await_end(struct worker *w, const char *id, struct err *err)
 {
-    for (unsigned ms = 0; ms < SENDING_MS; ms += LOOK_MS) {
+    for (unsigned ms = 0; ms < SENDING_MS; ms += POLL_MS) {
         json_auto_t *image = NULL;
-        int rv = migration_read(&w->tessera, id, &image, err);
+        int rv = migration_read(&w->target, id, &image, err);
         bool waits = rv == 0 && !image_status_in(image, IMAGE_QUEUED);
         if (!waits) {
             return rv;
         }
-        retry_pause(LOOK_MS);
+        retry_pause(POLL_MS);
     }
     return err_set(err, TSR_ECONFLICT, "another client is sending its data to Tessera");
 }
@@ -69,7 +69,7 @@ static int bring_data(struct worker *w, const json_t *image, bool created, struc
         *err = (struct err){0};
         rv = retry.repeated > 0 || !created ? await_end(w, id, err) : 0;
         if (rv == 0) {
-            rv = data_copy(&w->glance, &w->tessera, image, &w->m->sent, &again, err);
+            rv = data_copy(&w->source, &w->target, image, &w->m->sent, &again, err);
         }
     } while (rv != 0 && again && retry_again(&retry, rv));
     return rv;
@@ -77,13 +77,13 @@ static int bring_data(struct worker *w, const json_t *image, bool created, struc
 
 /* --- all else ------------------------------------------------------------------------------- */
 
-static int create(struct worker *w, const json_t *glance, json_t **out, struct err *err)
+static int create(struct worker *w, const json_t *original, json_t **out, struct err *err)
 {
-    json_auto_t *copied = state_to_copy(glance, glance, NULL);
+    json_auto_t *copied = state_to_copy(original, original, NULL);
     json_auto_t *body = metadata_of(copied, w->m->projects);
-    (void)json_object_set(body, "id", json_object_get(glance, "id"));
+    (void)json_object_set(body, "id", json_object_get(original, "id"));
     (void)json_object_del(body, ""); /* only a patch can add a nameless property */
-    int status = site_call(&w->tessera, "POST", "/v2/images", body, out, err);
+    int status = site_call(&w->target, "POST", "/v2/images", body, out, err);
     if (status != 201) {
         json_decref(*out);
         *out = NULL;
@@ -92,21 +92,21 @@ static int create(struct worker *w, const json_t *glance, json_t **out, struct e
     /* The defaults that Tessera has filled in are no changes of its users. */
     json_auto_t *made = merge_state(*out, NULL);
     json_object_update_existing(made, copied);
-    json_set_str(made, "created_at", json_str(glance, "created_at"));
+    json_set_str(made, "created_at", json_str(original, "created_at"));
     json_set_str(made, STATE_GENERATION, json_str(w->m->history, "generation"));
-    json_auto_t *record = json_pack("{s:s,s:O}", "source", w->m->source, "image", made);
-    return state_store_base(&w->tessera, json_str_or(glance, "id", ""), record, err);
+    json_auto_t *record = json_pack("{s:s,s:O}", "source", w->m->source_id, "image", made);
+    return state_store_base(&w->target, json_str_or(original, "id", ""), record, err);
 }
 
 /* Takes created_at from the image @made, and updated_at from @changed. */
 static int set_origin(struct worker *w, const json_t *made, const json_t *changed, struct err *err)
 {
     char path[128];
-    json_auto_t *body = json_pack("{s:s}", "from", w->m->glance.origin);
+    json_auto_t *body = json_pack("{s:s}", "from", w->m->source.origin);
     json_set_str(body, "created_at", json_str(made, "created_at"));
     json_set_str(body, "updated_at", json_str(changed, "updated_at"));
     (void)snprintf(path, sizeof(path), "/v1/images/%.64s/origin", json_str_or(made, "id", ""));
-    return migration_code(site_call(&w->tessera, "PUT", path, body, NULL, err));
+    return migration_code(site_call(&w->target, "PUT", path, body, NULL, err));
 }
 
 /* --- merging -------------------------------------------------------------------------------- */
@@ -128,7 +128,7 @@ static int find_returned_member(struct worker *w, const char *id, const json_t *
     json_auto_t *times = NULL;
     const char *project;
     json_t *changed;
-    int status = state_read_member_field(&w->glance, id, "updated_at", "", &times, err);
+    int status = state_read_member_field(&w->source, id, "updated_at", "", &times, err);
     json_object_foreach(times, project, changed)
     {
         int64_t us;
@@ -142,48 +142,48 @@ static int find_returned_member(struct worker *w, const char *id, const json_t *
 
 /* A Glance does not say that it was restored, but one image proves it for all. The survey compares
  * the changed images before the run merges any. */
-static int plan_with_record(struct worker *w, const json_t *glance, const json_t *tessera,
+static int plan_with_record(struct worker *w, const json_t *original, const json_t *local,
                             const json_t *record, struct state_merge *out, struct err *err)
 {
     const json_t *base = json_obj(record, "image");
     bool merged_before = json_str(base, "updated_at") != NULL;
-    struct rewind rewind = state_rewind(base, w->m->history, glance);
+    struct rewind rewind = state_rewind(base, w->m->history, original);
     if (rewind.older) {
         atomic_store(&w->m->rolled_back, true);
     } else if (merged_before && atomic_load(&w->m->rolled_back)) {
         rewind.restored = true;
     }
-    int rv = state_merge_plan(w, glance, tessera, base, rewind, out, err);
+    int rv = state_merge_plan(w, original, local, base, rewind, out, err);
     if (rv != 0 || !merged_before || rewind.restored || rewind.older ||
         !has_new_member(base, out->copied)) {
         return rv;
     }
-    rv = find_returned_member(w, json_str_or(glance, "id", ""), record, &rewind.restored, err);
+    rv = find_returned_member(w, json_str_or(original, "id", ""), record, &rewind.restored, err);
     if (rv != 0 || !rewind.restored) {
         return rv;
     }
     state_merge_free(out);
     *out = (struct state_merge){0};
-    return state_merge_plan(w, glance, tessera, base, rewind, out, err);
+    return state_merge_plan(w, original, local, base, rewind, out, err);
 }
 
 /* *base_out stays NULL unless an earlier run has copied this very image. */
-static int plan_merge(struct worker *w, const json_t *glance, const json_t *tessera,
+static int plan_merge(struct worker *w, const json_t *original, const json_t *local,
                       json_t **base_out, struct state_merge *out, struct err *err)
 {
     json_auto_t *record = NULL;
-    int rv = state_read_base(&w->tessera, json_str_or(glance, "id", ""), &record, err);
+    int rv = state_read_base(&w->target, json_str_or(original, "id", ""), &record, err);
     if (rv != 0) {
         return rv;
     }
     json_t *base = json_obj(record, "image");
-    if (!json_bool(record, "promoted", false) && step_same_text(base, glance, "created_at")) {
+    if (!json_bool(record, "promoted", false) && step_same_text(base, original, "created_at")) {
         *base_out = json_incref(base);
     }
-    return plan_with_record(w, glance, tessera, *base_out != NULL ? record : NULL, out, err);
+    return plan_with_record(w, original, local, *base_out != NULL ? record : NULL, out, err);
 }
 
-static void note_merge(struct item *i, const json_t *glance, const json_t *tessera,
+static void note_merge(struct item *i, const json_t *original, const json_t *local,
                        const struct state_merge *merge)
 {
     if (merge->conflict != MERGE_CLEAN) {
@@ -193,9 +193,9 @@ static void note_merge(struct item *i, const json_t *glance, const json_t *tesse
         return;
     }
     i->widened = merge_widens(merge->have, merge->want);
-    bool later = step_is_later(tessera, glance);
-    bool same_age = step_same_text(glance, tessera, "created_at") &&
-                    step_same_text(glance, tessera, "updated_at");
+    bool later = step_is_later(local, original);
+    bool same_age = step_same_text(original, local, "created_at") &&
+                    step_same_text(original, local, "updated_at");
     if (!json_equal(merge->have, merge->want) || !(later || same_age)) {
         i->step = STEP_CHANGED;
     } else {
@@ -203,25 +203,25 @@ static void note_merge(struct item *i, const json_t *glance, const json_t *tesse
     }
 }
 
-static int merge_image(struct worker *w, struct item *i, const json_t *glance,
-                       const json_t *tessera, struct err *err)
+static int merge_image(struct worker *w, struct item *i, const json_t *original,
+                       const json_t *local, struct err *err)
 {
     json_auto_t *base = NULL;
     state_merge_auto_t merge = {0};
-    int rv = plan_merge(w, glance, tessera, &base, &merge, err);
+    int rv = plan_merge(w, original, local, &base, &merge, err);
     if (rv != 0) {
         return rv;
     }
-    note_merge(i, glance, tessera, &merge);
+    note_merge(i, original, local, &merge);
     rv = state_merge_apply(w, i->id, &merge, base, err);
     bool unchanged = (i->step == STEP_SAME || i->step == STEP_KEPT) && !i->old_origin;
-    bool awaits_data = metadata_has_data(glance) && !metadata_has_data(tessera);
+    bool awaits_data = metadata_has_data(original) && !metadata_has_data(local);
     if (rv != 0 || unchanged || awaits_data) {
         return rv;
     }
     bool changed_here = i->step == STEP_KEPT || !json_equal(merge.want, merge.theirs);
-    return set_origin(w, glance, changed_here && step_is_later(tessera, glance) ? tessera : glance,
-                      err);
+    return set_origin(w, original,
+                      changed_here && step_is_later(local, original) ? local : original, err);
 }
 
 static int tell_differences(const struct item *i, const struct state_merge *merge, struct err *err)
@@ -245,8 +245,8 @@ static int tell_differences(const struct item *i, const struct state_merge *merg
 
 /* --- an image ------------------------------------------------------------------------------- */
 
-/* Makes an empty copy take data again. *tessera: the image as it is afterwards. */
-static int requeue(struct worker *w, const struct item *i, json_t **tessera, struct err *err)
+/* Makes an empty copy take data again. *local: the image as it is afterwards. */
+static int requeue(struct worker *w, const struct item *i, json_t **local, struct err *err)
 {
     char path[128];
     if (!i->data_seen) {
@@ -255,28 +255,28 @@ static int requeue(struct worker *w, const struct item *i, json_t **tessera, str
     }
     json_auto_t *body = json_pack("{s:i}", "size", 0);
     (void)snprintf(path, sizeof(path), "/v1/images/%s/requeue", i->id);
-    int rv = migration_code(site_call(&w->tessera, "POST", path, body, NULL, err));
+    int rv = migration_code(site_call(&w->target, "POST", path, body, NULL, err));
     if (rv != 0) {
         return err_wrap(err, rv, "its empty copy cannot be replaced");
     }
-    json_decref(*tessera);
-    return migration_read(&w->tessera, i->id, tessera, err);
+    json_decref(*local);
+    return migration_read(&w->target, i->id, local, err);
 }
 
-/* Creates the image if necessary. *tessera: the image as it is afterwards. */
-static int bring(struct worker *w, struct item *i, const json_t *glance, json_t **tessera,
+/* Creates the image if necessary. *local: the image as it is afterwards. */
+static int bring(struct worker *w, struct item *i, const json_t *original, json_t **local,
                  struct err *err)
 {
-    int rv = i->step == STEP_NEW ? create(w, glance, tessera, err) : 0;
+    int rv = i->step == STEP_NEW ? create(w, original, local, err) : 0;
     bool created = i->step == STEP_NEW && rv == 0;
     if (rv == TSR_EEXIST) { /* an earlier attempt of this call has made it, or it was deleted */
         struct err why = *err;
-        rv = migration_read(&w->tessera, i->id, tessera, err);
-        if (rv == 0 && *tessera == NULL) {
+        rv = migration_read(&w->target, i->id, local, err);
+        if (rv == 0 && *local == NULL) {
             *err = why;
             return TSR_EEXIST;
         }
-        i->step = step_decide(glance, *tessera, w->m->projects);
+        i->step = step_decide(original, *local, w->m->projects);
         if (rv != 0) {
             return rv;
         }
@@ -285,36 +285,36 @@ static int bring(struct worker *w, struct item *i, const json_t *glance, json_t 
     if (rv != 0) {
         return rv;
     }
-    if (i->step == STEP_DATA && metadata_has_data(*tessera)) {
-        rv = requeue(w, i, tessera, err);
+    if (i->step == STEP_DATA && metadata_has_data(*local)) {
+        rv = requeue(w, i, local, err);
         if (rv != 0) {
             return rv;
         }
     }
-    bool data = metadata_has_data(glance) && *tessera != NULL && !metadata_has_data(*tessera);
+    bool data = metadata_has_data(original) && *local != NULL && !metadata_has_data(*local);
     /* The owner and the readers must be right before the data arrives. */
-    if (data && !created && (rv = merge_image(w, i, glance, *tessera, err)) != 0) {
+    if (data && !created && (rv = merge_image(w, i, original, *local, err)) != 0) {
         return rv;
     }
     /* The origin tells the hosts to keep data that is odd but safe. */
-    if (data && (rv = set_origin(w, *tessera, *tessera, err)) != 0) {
+    if (data && (rv = set_origin(w, *local, *local, err)) != 0) {
         return rv;
     }
     if (data) {
-        rv = bring_data(w, glance, created, err);
+        rv = bring_data(w, original, created, err);
         if (rv != 0) {
             return rv;
         }
-        json_decref(*tessera);
-        rv = migration_read(&w->tessera, i->id, tessera, err);
+        json_decref(*local);
+        rv = migration_read(&w->target, i->id, local, err);
         if (rv != 0) {
             return rv;
         }
     }
-    if (*tessera == NULL) {
+    if (*local == NULL) {
         return err_set(err, TSR_ENOENT, "somebody deleted it in Tessera meanwhile");
     }
-    if (data && !(metadata_has_data(*tessera) && checksum_same(glance, *tessera))) {
+    if (data && !(metadata_has_data(*local) && checksum_same(original, *local))) {
         return err_set(err, TSR_ECONFLICT, "Tessera does not show the data that was sent");
     }
     return 0;
@@ -322,67 +322,68 @@ static int bring(struct worker *w, struct item *i, const json_t *glance, json_t 
 
 /* A Glance answers only some fifty calls a second. So the list serves for an image that is still
  * the same in Tessera, and for a while for one whose data is missing. */
-static int read_glance(struct worker *w, struct item *i, const json_t *tessera, json_t **out,
-                       struct err *err)
+static int read_original(struct worker *w, struct item *i, const json_t *local, json_t **out,
+                         struct err *err)
 {
     json_auto_t *listed = i->listed != NULL ? json_parse(i->listed, strlen(i->listed)) : NULL;
     bool recent = i->step != STEP_SAME && clock_now_ms() - w->m->listed_ms < LISTED_MS;
-    if (listed != NULL && (recent || step_decide(listed, tessera, w->m->projects) == STEP_SAME)) {
+    if (listed != NULL && (recent || step_decide(listed, local, w->m->projects) == STEP_SAME)) {
         *out = json_incref(listed);
         return 0;
     }
-    return migration_read(&w->glance, i->id, out, err);
+    return migration_read(&w->source, i->id, out, err);
 }
 
 int migration_compare(struct worker *w, struct item *i, struct err *err)
 {
-    json_auto_t *glance = NULL, *tessera = NULL, *base = NULL;
+    json_auto_t *original = NULL, *local = NULL, *base = NULL;
     state_merge_auto_t merge = {0};
     int rv;
-    if ((rv = migration_read(&w->tessera, i->id, &tessera, err)) != 0 ||
-        (rv = read_glance(w, i, tessera, &glance, err)) != 0 || glance == NULL || tessera == NULL) {
+    if ((rv = migration_read(&w->target, i->id, &local, err)) != 0 ||
+        (rv = read_original(w, i, local, &original, err)) != 0 || original == NULL ||
+        local == NULL) {
         return rv;
     }
-    rv = plan_merge(w, glance, tessera, &base, &merge, err);
+    rv = plan_merge(w, original, local, &base, &merge, err);
     if (rv != 0) {
         return rv;
     }
-    note_merge(i, glance, tessera, &merge);
+    note_merge(i, original, local, &merge);
     return tell_differences(i, &merge, err);
 }
 
-static int take_step(struct worker *w, struct item *i, const json_t *glance, json_t **tessera,
+static int take_step(struct worker *w, struct item *i, const json_t *original, json_t **local,
                      struct err *err)
 {
-    i->step = step_decide(glance, *tessera, w->m->projects);
+    i->step = step_decide(original, *local, w->m->projects);
     int rv = step_refuse(i->step, err);
     if (rv != 0) {
         return rv;
     }
-    rv = bring(w, i, glance, tessera, err);
+    rv = bring(w, i, original, local, err);
     if (rv != 0) {
         return rv;
     }
-    return merge_image(w, i, glance, *tessera, err);
+    return merge_image(w, i, original, *local, err);
 }
 
 static int copy_once(struct worker *w, struct item *i, struct err *err)
 {
-    json_auto_t *glance = NULL, *tessera = NULL;
-    int rv = i->step != STEP_NEW ? migration_read(&w->tessera, i->id, &tessera, err) : 0;
-    if (rv != 0 || (rv = read_glance(w, i, tessera, &glance, err)) != 0) {
+    json_auto_t *original = NULL, *local = NULL;
+    int rv = i->step != STEP_NEW ? migration_read(&w->target, i->id, &local, err) : 0;
+    if (rv != 0 || (rv = read_original(w, i, local, &original, err)) != 0) {
         return rv;
     }
-    if (glance == NULL) {
+    if (original == NULL) {
         return err_set(err, TSR_ENOENT, "it was deleted in Glance meanwhile");
     }
-    rv = take_step(w, i, glance, &tessera, err);
-    if (rv != 0 && tessera != NULL && !metadata_has_data(tessera) && i->conflict != MERGE_OWNER) {
+    rv = take_step(w, i, original, &local, err);
+    if (rv != 0 && local != NULL && !metadata_has_data(local) && i->conflict != MERGE_OWNER) {
         if (i->step == STEP_NEW && migration_remove(w, i->id, NULL) == 0) {
             rv = err_set(err, TSR_ENOENT, "it was deleted in Glance meanwhile");
         } else {
             /* When Glance deletes it, a later run knows that it came from there. */
-            (void)set_origin(w, tessera, tessera, NULL);
+            (void)set_origin(w, local, local, NULL);
         }
     }
     return rv;
@@ -391,17 +392,17 @@ static int copy_once(struct worker *w, struct item *i, struct err *err)
 /* --- trouble -------------------------------------------------------------------------------- */
 
 /* A proxy whose Glance is away may answer 404 to everything, so the list must work, too. */
-static int check_deleted(struct site_link *glance, const char *id, struct err *err)
+static int check_deleted(struct site_link *source, const char *id, struct err *err)
 {
     json_auto_t *image = NULL, *page = NULL;
-    int rv = migration_read(glance, id, &image, err);
+    int rv = migration_read(source, id, &image, err);
     if (rv != 0) {
         return rv;
     }
     if (image != NULL) {
         return err_set(err, TSR_ECONFLICT, "Glance still has it");
     }
-    rv = migration_code(site_call(glance, "GET", "/v2/images?limit=1", NULL, &page, err));
+    rv = migration_code(site_call(source, "GET", "/v2/images?limit=1", NULL, &page, err));
     if (rv != 0) {
         return rv;
     }
@@ -417,24 +418,24 @@ int migration_delete(struct worker *w, const char *id, struct err *err)
     char path[128];
     json_auto_t *unprotect = json_parse(patch, sizeof(patch) - 1);
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    (void)site_call(&w->tessera, "PATCH", path, unprotect, NULL, NULL);
-    int status = site_call(&w->tessera, "DELETE", path, NULL, NULL, err);
+    (void)site_call(&w->target, "PATCH", path, unprotect, NULL, NULL);
+    int status = site_call(&w->target, "DELETE", path, NULL, NULL, err);
     return status == 404 ? 0 : migration_code(status);
 }
 
 int migration_remove(struct worker *w, const char *id, struct err *err)
 {
-    int rv = check_deleted(&w->glance, id, err);
+    int rv = check_deleted(&w->source, id, err);
     return rv == 0 ? migration_delete(w, id, err) : rv;
 }
 
-int64_t migration_room(struct migration *m, struct site_link *tessera)
+int64_t migration_room(struct migration *m, struct site_link *target)
 {
     json_auto_t *status = NULL;
     json_t *host;
     int64_t room = 0, hosts = 0;
     size_t i;
-    int got = site_call(tessera, "GET", "/v1/status", NULL, &status, NULL);
+    int got = site_call(target, "GET", "/v1/status", NULL, &status, NULL);
     json_array_foreach(got == 200 ? json_arr(status, "hosts") : NULL, i, host)
     {
         int64_t available = json_int(host, "available_bytes", -1);
@@ -452,9 +453,9 @@ static bool is_gone(struct site_link *link, const char *path, struct err *err)
     return status < 0 || status >= 500 || status == 429;
 }
 
-static bool tessera_is_gone(const struct worker *w, struct err *err)
+static bool target_is_gone(const struct worker *w, struct err *err)
 {
-    struct site_link link = w->tessera;
+    struct site_link link = w->target;
     link.impatient = true; /* comes_back does the waiting */
     return is_gone(&link, "/health/write", err);
 }
@@ -464,7 +465,7 @@ static bool comes_back(struct worker *w, struct err *err)
 {
     struct retry retry = retry_begin(RETRY_FAILOVER);
     while (retry_again(&retry, TSR_EUNAVAILABLE)) {
-        if (!tessera_is_gone(w, err)) {
+        if (!target_is_gone(w, err)) {
             return true;
         }
     }
@@ -482,10 +483,10 @@ static void stop(struct migration *m, const struct err *why)
     (void)pthread_mutex_unlock(&lock);
 }
 
-void migration_stop_without_glance(struct worker *w)
+void migration_stop_without_source(struct worker *w)
 {
     struct err why = {0};
-    if (is_gone(&w->glance, "/v2/images?limit=1", &why)) {
+    if (is_gone(&w->source, "/v2/images?limit=1", &why)) {
         stop(w->m, &why);
     }
 }
@@ -493,10 +494,10 @@ void migration_stop_without_glance(struct worker *w)
 void migration_stop_without_sites(struct worker *w)
 {
     struct err why = {0};
-    if (tessera_is_gone(w, &why) && !comes_back(w, &why)) {
+    if (target_is_gone(w, &why) && !comes_back(w, &why)) {
         stop(w->m, &why);
     } else {
-        migration_stop_without_glance(w);
+        migration_stop_without_source(w);
     }
 }
 
@@ -504,7 +505,7 @@ void migration_stop_without_sites(struct worker *w)
 static bool lacks_room(struct worker *w, const struct item *i, struct err *err)
 {
     char size[32], left[32];
-    int64_t room = migration_room(w->m, &w->tessera);
+    int64_t room = migration_room(w->m, &w->target);
     atomic_store(&w->m->room_left, room >= 0 ? room : INT64_MAX);
     if (room < 0 || i->size <= room) {
         return false;
@@ -522,7 +523,7 @@ int migration_copy(struct worker *w, struct item *i, struct err *err)
         return TSR_ETOOBIG; /* no trace of it is left in Tessera */
     }
     int rv = copy_once(w, i, err);
-    if (rv != 0 && tessera_is_gone(w, &why)) {
+    if (rv != 0 && target_is_gone(w, &why)) {
         if (comes_back(w, &why)) {
             *err = (struct err){0};
             rv = copy_once(w, i, err);
@@ -531,7 +532,7 @@ int migration_copy(struct worker *w, struct item *i, struct err *err)
         }
     }
     if (rv != 0) {
-        migration_stop_without_glance(w);
+        migration_stop_without_source(w);
     }
     if (rv != 0 && !atomic_load(&w->m->stopped) && migration_to_copy(i)) {
         (void)lacks_room(w, i, err);

@@ -105,7 +105,7 @@ static int create_one(struct site_link *to, const json_t *what, struct err *err)
     return status == 201 ? 0 : status < 0 ? status : TSR_EINVAL;
 }
 
-static int bring(struct worker *w, const char *name, bool look, enum step *step_out,
+static int bring(struct worker *w, const char *name, bool dry_run, enum step *step_out,
                  struct err *err)
 {
     char path[1200];
@@ -113,12 +113,12 @@ static int bring(struct worker *w, const char *name, bool look, enum step *step_
     json_auto_t *here = NULL, *there = NULL;
     char_auto_t *encoded = cli_encode(name);
     (void)snprintf(path, sizeof(path), "/v2/metadefs/namespaces/%.1000s", encoded);
-    int rv = read_one(&w->glance, path, &here, err);
+    int rv = read_one(&w->source, path, &here, err);
     *step_out = STEP_SAME;
     if (rv != 0) {
         return rv;
     }
-    rv = read_one(&w->tessera, path, &there, err);
+    rv = read_one(&w->target, path, &there, err);
     if (rv != 0) {
         return rv;
     }
@@ -139,21 +139,21 @@ static int bring(struct worker *w, const char *name, bool look, enum step *step_
             strcmp(changed != NULL ? changed : "", json_str_or(there, "created_at", "")) > 0;
         *step_out = later ? STEP_CHANGED : STEP_KEPT;
     }
-    if (look || *step_out == STEP_KEPT) {
+    if (dry_run || *step_out == STEP_KEPT) {
         return 0;
     }
     if (*step_out == STEP_CHANGED) {
-        rv = remove_one(&w->tessera, path, there, err);
+        rv = remove_one(&w->target, path, there, err);
         if (rv != 0) {
             return rv;
         }
     }
-    return create_one(&w->tessera, want, err);
+    return create_one(&w->target, want, err);
 }
 
 /* --- all ------------------------------------------------------------------------------------ */
 
-static void bring_page(struct worker *w, const json_t *page, bool look)
+static void bring_page(struct worker *w, const json_t *page, bool dry_run)
 {
     json_t *namespace;
     size_t i;
@@ -162,31 +162,31 @@ static void bring_page(struct worker *w, const json_t *page, bool look)
         enum step step = STEP_SAME;
         struct err why = {0};
         const char *name = json_str_or(namespace, "namespace", "");
-        int rv = bring(w, name, look, &step, &why);
+        int rv = bring(w, name, dry_run, &step, &why);
         (void)json_array_append_new(w->m->metadefs,
                                     json_pack("{s:s,s:i,s:o}", "namespace", name, "step", (int)step,
                                               "why", report_reason(rv != 0 ? why.msg : NULL)));
     }
 }
 
-int migration_metadefs(struct migration *m, bool look, struct err *err)
+int migration_metadefs(struct migration *m, bool dry_run, struct err *err)
 {
     struct worker w = {
-        .m = m, .glance = site_link_new(&m->glance.site), .tessera = site_link_new(&m->tessera)};
+        .m = m, .source = site_link_new(&m->source.site), .target = site_link_new(&m->target)};
     char_auto_t *next = strdup("/v2/metadefs/namespaces?limit=100");
     int status = 200;
     (void)json_array_clear(m->metadefs);
     while (next != NULL && status == 200) {
         json_auto_t *page = NULL;
-        status = site_call(&w.glance, "GET", next, NULL, &page, err);
+        status = site_call(&w.source, "GET", next, NULL, &page, err);
         free(next);
         next = NULL;
         if (status == 200) {
-            bring_page(&w, page, look);
+            bring_page(&w, page, dry_run);
             next = json_str(page, "next") != NULL ? strdup(json_str(page, "next")) : NULL;
         }
     }
-    site_link_free(&w.glance);
-    site_link_free(&w.tessera);
+    site_link_free(&w.source);
+    site_link_free(&w.target);
     return status == 200 || status == 404 ? 0 : status < 0 ? status : TSR_EINVAL;
 }

@@ -12,7 +12,7 @@
 #include "tessera/base/str.h"
 #include "tessera/sys/loop.h"
 
-enum { JOBS_MAX = 32, LOOK_MS = 100 };
+enum { JOBS_MAX = 32, POLL_MS = 100 };
 
 struct round {
     struct migration *m;
@@ -54,7 +54,7 @@ void migration_free(struct migration *m)
     json_decref(m->unknown);
     json_decref(m->deleted);
     json_decref(m->metadefs);
-    glance_close(&m->glance);
+    remote_close(&m->source);
 }
 
 struct item *migration_add(struct migration *m, const char *id, const char *name)
@@ -72,13 +72,13 @@ struct item *migration_add(struct migration *m, const char *id, const char *name
 struct worker migration_worker(struct migration *m)
 {
     return (struct worker){
-        .m = m, .glance = site_link_new(&m->glance.site), .tessera = site_link_new(&m->tessera)};
+        .m = m, .source = site_link_new(&m->source.site), .target = site_link_new(&m->target)};
 }
 
 void migration_worker_free(struct worker *w)
 {
-    site_link_free(&w->glance);
-    site_link_free(&w->tessera);
+    site_link_free(&w->source);
+    site_link_free(&w->target);
 }
 
 bool migration_to_copy(const struct item *i)
@@ -114,7 +114,7 @@ static void job_run(struct work *work)
 
 static void watch(struct round *r, unsigned jobs, int64_t images, int64_t bytes)
 {
-    const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
+    const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
     struct progress progress = {0};
     while (atomic_load(&r->ended) < jobs) {
         (void)nanosleep(&pause, NULL);

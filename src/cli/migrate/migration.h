@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 
 #include "cli/cli.h"
-#include "cli/migrate/glance.h"
+#include "cli/migrate/remote.h"
 #include "cli/migrate/merge.h"
 #include "cli/migrate/step.h"
 #include "tessera/base/map.h"
@@ -36,12 +36,12 @@ struct rules {
 
 struct migration {
     struct cli *cli;
-    struct glance glance;
-    struct site tessera;
+    struct remote source;
+    struct site target;
     unsigned jobs;
     bool plan;          /* it checks all that it would copy */
-    bool look;          /* it changes nothing */
-    char source[65];    /* the id under which the pairs with this source are stored */
+    bool dry_run;       /* it changes nothing */
+    char source_id[65]; /* the id under which the pairs with this source are stored */
     json_t *projects;   /* ids in Tessera by ids in Glance; NULL: they are the same */
     json_t *former_ids; /* the same by the ids that copies got before their project was paired */
     json_t *unknown;    /* projects that have no partner in Tessera: {id: name} */
@@ -73,7 +73,7 @@ struct migration {
 /* What each thread has for itself. */
 struct worker {
     struct migration *m;
-    struct site_link glance, tessera;
+    struct site_link source, target;
 };
 
 /* Call it when `cli` is set. */
@@ -98,8 +98,9 @@ void migration_each(struct migration *m,
                     int (*fn)(struct worker *w, struct item *i, struct err *err), bool progress);
 bool migration_to_copy(const struct item *i); /* Must its data be copied? */
 
-/* source.c: makes sure that the source is not the cluster that has this @status. If the catalog
- * names that cluster, the source becomes the Glance that the catalog named in earlier runs. */
+/* find_source.c: makes sure that the source is not the cluster that has this @status. If the
+ * catalog names that cluster, the source becomes the Glance that the catalog named in earlier runs.
+ */
 int migration_source(struct migration *m, const json_t *status, struct err *err);
 /* Calls @fn with {id, name, from} for each image in Tessera that a migration has brought. */
 int migration_each_origin(struct migration *m, int (*fn)(void *arg, const json_t *image), void *arg,
@@ -119,7 +120,7 @@ bool migration_exceeds_quota(struct site_link *tessera, const char *project, int
 /* copy.c: copies one image, or merges the changes of both sides. For migration_each. */
 int migration_copy(struct worker *w, struct item *i, struct err *err);
 /* Stops the migration if Glance fails whatever it is asked for. */
-void migration_stop_without_glance(struct worker *w);
+void migration_stop_without_source(struct worker *w);
 /* The same if either service does. */
 void migration_stop_without_sites(struct worker *w);
 /* Deletes an image in Tessera, even a protected one. The caller has the evidence. */
@@ -135,7 +136,7 @@ int migration_read(struct site_link *link, const char *id, json_t **image_out, s
 int migration_remove(struct worker *w, const char *id, struct err *err);
 /* How much image data the cluster can still take, counting each image once; -1: unknown. */
 int64_t migration_room(struct migration *m, struct site_link *tessera);
-/* metadefs.c: copies metadata definitions. @look: only compares. */
-int migration_metadefs(struct migration *m, bool look, struct err *err);
+/* metadefs.c: copies metadata definitions. @dry_run: only compares. */
+int migration_metadefs(struct migration *m, bool dry_run, struct err *err);
 
 #endif

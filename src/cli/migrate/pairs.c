@@ -77,7 +77,7 @@ int pairs_store(struct site_link *link, const json_t *pairs, struct err *err)
 /* Stores those of @pairs that differ from @stored. */
 static int store_changes(struct migration *m, const json_t *stored, json_t *pairs, struct err *err)
 {
-    site_link_auto_t link = site_link_new(&m->tessera);
+    site_link_auto_t link = site_link_new(&m->target);
     json_auto_t *changed = json_array();
     char url[SITE_URL];
     const char *id;
@@ -85,13 +85,13 @@ static int store_changes(struct migration *m, const json_t *stored, json_t *pair
     json_object_foreach(pairs, id, pair)
     {
         if (!json_equal(pair, json_obj(stored, id))) {
-            json_set_str(pair, "source", m->source);
-            json_set_str(pair, "from", redact_url(m->glance.site.servers[0].url, url, sizeof(url)));
+            json_set_str(pair, "source", m->source_id);
+            json_set_str(pair, "from", redact_url(m->source.site.servers[0].url, url, sizeof(url)));
             json_set_int(pair, "version", json_int(json_obj(stored, id), "version", 0));
             json_array_append(changed, pair);
         }
     }
-    return m->look ? 0 : pairs_store(&link, changed, err);
+    return m->dry_run ? 0 : pairs_store(&link, changed, err);
 }
 
 /* --- the owners and members of existing copies ---------------------------------------------- */
@@ -169,8 +169,8 @@ static int add_share(struct site_link *here, struct site_link *there, const char
 static int read_copies(struct migration *m, json_t *mirrored, const struct pairing *p,
                        struct err *err)
 {
-    site_link_auto_t here = site_link_new(&m->tessera);
-    site_link_auto_t there = site_link_new(&m->glance.site);
+    site_link_auto_t here = site_link_new(&m->target);
+    site_link_auto_t there = site_link_new(&m->source.site);
     json_auto_t *by_id = mirrored != NULL ? json_copy(mirrored) : json_object();
     json_auto_t *shared = json_object();
     struct copies c = {.by_id = by_id, .shared = shared, .owners = p->owners};
@@ -211,14 +211,14 @@ static const char *recognize(const json_t *all, const json_t *theirs)
 
 static void name_source(struct migration *m, const char *known)
 {
-    const char *url = m->glance.keystone.servers[0].url;
+    const char *url = m->source.keystone.servers[0].url;
     uint8_t digest[32];
     if (known[0] != '\0') {
-        (void)str_copy(m->source, sizeof(m->source), known);
+        (void)str_copy(m->source_id, sizeof(m->source_id), known);
         return;
     }
     digest_of(DIGEST_SHA256, url, strlen(url), digest);
-    hex_encode(digest, 8, m->source);
+    hex_encode(digest, 8, m->source_id);
 }
 
 static void use_pairs(struct migration *m, const struct pairing *p, bool returning)
@@ -246,7 +246,7 @@ static void undo_pairs(struct migration *m, const json_t *all)
 
 static int prepare_once(struct migration *m, const struct pairs_source *source, struct err *err)
 {
-    site_link_auto_t link = site_link_new(&m->tessera);
+    site_link_auto_t link = site_link_new(&m->target);
     json_auto_t *all = json_array(), *ours = NULL, *theirs = NULL;
     int rv; /* The pairs are read first, so that a partner that the list lacks was deleted. */
     if ((rv = pairs_read(&link, all, err)) != 0 ||
@@ -260,9 +260,9 @@ static int prepare_once(struct migration *m, const struct pairs_source *source, 
         undo_pairs(m, all);
         return 0;
     }
-    json_auto_t *stored = pairs_of_source(all, m->source);
+    json_auto_t *stored = pairs_of_source(all, m->source_id);
     /* A new mirror continues with the pairs of a migration from the same cloud. */
-    json_auto_t *pairs = pairs_of_source(all, json_object_size(stored) > 0 ? m->source : known);
+    json_auto_t *pairs = pairs_of_source(all, json_object_size(stored) > 0 ? m->source_id : known);
     json_auto_t *owners = json_object(), *shares = json_array();
     const struct pairing p = {.pairs = pairs,
                               .theirs = theirs,
@@ -276,7 +276,7 @@ static int prepare_once(struct migration *m, const struct pairs_source *source, 
         return rv;
     }
     /* The cluster gives a project no second partner, so the old pairs must end there first. */
-    if (pairing_end_overruled(&p) && !m->look) {
+    if (pairing_end_overruled(&p) && !m->dry_run) {
         rv = store_changes(m, stored, pairs, err);
         return rv != 0 ? rv : err_set(err, TSR_ECONFLICT, "the source keeps changing its pairs");
     }

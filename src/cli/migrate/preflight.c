@@ -17,7 +17,7 @@ enum { PART = 256 * 1024 };
 enum { RUN_BYTES = 16 * 1024 * 1024 };
 
 struct reading {
-    struct site_link *glance;
+    struct site_link *source;
     const char *id;
     struct inspect *inspect;
     struct checksum_state sum; /* of a reply that has all data */
@@ -81,7 +81,7 @@ static int read_next(struct reading *r, bool part, struct err *err)
     uint64_t from = r->inspected, to = r->size - from > PART ? from + PART : r->size;
     (void)snprintf(range, sizeof(range), "Range: bytes=%llu-%llu", (unsigned long long)from,
                    (unsigned long long)to - 1);
-    int status = data_get(r->glance, r->id, &request, err);
+    int status = data_get(r->source, r->id, &request, err);
     return status == 206 && r->inspected == from
                ? err_set(err, TSR_EEOF, "Glance has less data than it reports")
                : status;
@@ -137,7 +137,7 @@ static int judge_data(struct worker *w, struct item *i, const json_t *image, str
 {
     const struct rules *rules = &w->m->rules;
     int64_t virtual_size;
-    struct reading r = {.glance = &w->glance,
+    struct reading r = {.source = &w->source,
                         .id = i->id,
                         .inspect = inspect_for(rules, image),
                         .size = (uint64_t)json_int(image, "size", -1),
@@ -186,7 +186,7 @@ static int judge_members(struct worker *w, const char *id, struct err *err)
     if (most < 0) {
         return 0;
     }
-    int rv = state_read_members(&w->glance, id, &members, err);
+    int rv = state_read_members(&w->source, id, &members, err);
     if (rv == 0 && json_object_size(members) > (size_t)most) {
         return err_set(err, TSR_ETOOBIG, "it has %zu members, and Tessera allows %lld",
                        json_object_size(members), (long long)most);
@@ -212,6 +212,6 @@ int migration_judge(struct worker *w, struct item *i, struct err *err)
     if (rv == 0 || is_final(rv)) {
         return rv;
     }
-    migration_stop_without_glance(w);
+    migration_stop_without_source(w);
     return w->m->plan ? rv : 0;
 }

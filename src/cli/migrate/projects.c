@@ -157,6 +157,6 @@ int migration_own_projects(struct site_link *tessera, json_t **out, struct err *
 
 int migration_their_projects(struct migration *m, json_t *ours, json_t **out, struct err *err)
 {
-    site_link_auto_t keystone = site_link_new(&m->glance.keystone);
+    site_link_auto_t keystone = site_link_new(&m->source.keystone);
     return read_projects(&(struct side){.link = &keystone, .prefix = ""}, ours, out, err);
 }

@@ -142,7 +142,7 @@ static void free_rooms(struct map *rooms)
 
 int migration_quotas(struct migration *m, struct err *err)
 {
-    site_link_auto_t link = site_link_new(&m->tessera);
+    site_link_auto_t link = site_link_new(&m->target);
     struct map rooms;
     int rv = 0;
     map_init(&rooms);

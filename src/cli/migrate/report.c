@@ -181,7 +181,7 @@ static void print_all(const struct migration *m, int64_t rate, int64_t room)
     }
     json_auto_t *out = json_pack(
         "{s:s,s:I,s:I,s:o,s:o,s:O,s:O}", "from",
-        redact_url(m->glance.site.servers[0].url, url, sizeof(url)), "total", (json_int_t)m->count,
+        redact_url(m->source.site.servers[0].url, url, sizeof(url)), "total", (json_int_t)m->count,
         "bytes", (json_int_t)report_bytes_to_copy(m), "images", images, "metadefs", definitions,
         "deleted", m->deleted, "unknown_projects", m->unknown);
     (void)json_object_set_new(out, "warnings", warnings_of(m));
@@ -323,8 +323,8 @@ void report_begin(const struct migration *m)
     if (!m->cli->json && !m->cli->quiet) {
         char images[COUNT_TEXT], url[SITE_URL];
         (void)printf("%s in Glance at %s\n", str_count(images, (int64_t)m->count, "image"),
-                     redact_url(m->glance.site.servers[0].url, url, sizeof(url)));
-        if (m->glance.remembered) {
+                     redact_url(m->source.site.servers[0].url, url, sizeof(url)));
+        if (m->source.remembered) {
             (void)printf(
                 "The catalog names this cluster now; that URL is the one that it named before.\n");
         }
@@ -374,7 +374,7 @@ void report_plan(const struct migration *m, int64_t rate, int64_t room)
     }
 }
 
-void report_end(const struct migration *m, bool look)
+void report_end(const struct migration *m, bool dry_run)
 {
     char size[32];
     if (m->cli->json) {
@@ -382,7 +382,7 @@ void report_end(const struct migration *m, bool look)
         return;
     }
     format_bytes(atomic_load(&m->sent), size);
-    if (look) {
+    if (dry_run) {
         print_count(count_step(m, STEP_SAME, STEP_SAME), "image is", "images are", "alike");
         print_warnings(m);
     } else {
@@ -391,14 +391,14 @@ void report_end(const struct migration *m, bool look)
                      copied == 1 ? "" : "s", size, count_step(m, STEP_CHANGED, STEP_CHANGED),
                      count_step(m, STEP_SAME, STEP_SAME));
     }
-    if (!look && m->cli->quiet && json_array_size(m->pair_notes) > 0) {
+    if (!dry_run && m->cli->quiet && json_array_size(m->pair_notes) > 0) {
         print_warnings(m); /* no plan has shown them, and no later run will */
     }
     print_count(m->removed, "image was", "images were", "deleted in Tessera");
     print_count(count_step(m, STEP_KEPT, STEP_KEPT), "image was", "images were",
                 "changed in Tessera, and kept");
     if (report_left_out(m) > 0) {
-        (void)printf("%s: %zu\n", look ? "Different" : "Not copied", report_left_out(m));
+        (void)printf("%s: %zu\n", dry_run ? "Different" : "Not copied", report_left_out(m));
     }
     print_left_out(m);
     print_conflicts(m);

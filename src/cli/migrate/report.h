@@ -9,8 +9,8 @@ void report_begin(const struct migration *m);
 /* @rate: how many bytes a second Glance sends; 0: not measured. @room: how much data Tessera can
  * take; -1: unknown. */
 void report_plan(const struct migration *m, int64_t rate, int64_t room);
-/* Call this after a run, or after a comparison (@look). */
-void report_end(const struct migration *m, bool look);
+/* Call this after a run, or after a comparison (@dry_run). */
+void report_end(const struct migration *m, bool dry_run);
 /* A reason as JSON; null for NULL. It may have been cut within a character, or come from a service
  * that sends other texts than UTF-8. */
 json_t *report_reason(const char *why);

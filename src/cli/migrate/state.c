@@ -282,7 +282,7 @@ static int merge_hidden_members(struct worker *w, const char *id, const json_t *
     json_auto_t *stored = NULL, *members = json_object();
     const char *project;
     json_t *answer;
-    int rv = state_read_all_members(&w->tessera, id, merge->have, &stored, err);
+    int rv = state_read_all_members(&w->target, id, merge->have, &stored, err);
     if (rv != 0) {
         return rv;
     }
@@ -307,8 +307,8 @@ int state_merge_plan(struct worker *w, const json_t *source, const json_t *local
 {
     json_auto_t *state = NULL;
     int rv;
-    if ((rv = state_read(&w->tessera, local, &out->have, err)) != 0 ||
-        (rv = state_read(&w->glance, source, &state, err)) != 0) {
+    if ((rv = state_read(&w->target, local, &out->have, err)) != 0 ||
+        (rv = state_read(&w->source, source, &state, err)) != 0) {
         return rv;
     }
     out->copied = state_to_copy(state, source, local);
@@ -339,16 +339,16 @@ int state_merge_plan(struct worker *w, const json_t *source, const json_t *local
 int state_merge_apply(struct worker *w, const char *id, const struct state_merge *merge,
                       const json_t *base, struct err *err)
 {
-    int rv = state_change(&w->tessera, id, merge->have, merge->want, err);
+    int rv = state_change(&w->target, id, merge->have, merge->want, err);
     if (rv != 0) {
         return rv;
     }
     if (merge->conflict == MERGE_OWNER) {
         return err_set(err, TSR_ECONFLICT, "%s", merge_conflict_text(MERGE_OWNER));
     }
-    json_auto_t *record = json_pack("{s:s,s:O,s:O}", "source", w->m->source, "image", merge->copied,
-                                    "remove_members", merge->remove_members);
-    return json_equal(base, merge->copied) ? 0 : state_store_base(&w->tessera, id, record, err);
+    json_auto_t *record = json_pack("{s:s,s:O,s:O}", "source", w->m->source_id, "image",
+                                    merge->copied, "remove_members", merge->remove_members);
+    return json_equal(base, merge->copied) ? 0 : state_store_base(&w->target, id, record, err);
 }
 
 void state_merge_free(struct state_merge *merge)

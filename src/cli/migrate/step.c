@@ -22,44 +22,44 @@ bool step_is_later(const json_t *copy, const json_t *original)
 }
 
 /* Version 0.2 made such copies of images whose size Glance did not know. */
-static bool is_empty_copy(const json_t *glance, const json_t *tessera)
+static bool is_empty_copy(const json_t *original, const json_t *local)
 {
-    return json_int(tessera, "size", -1) == 0 && json_int(glance, "size", -1) != 0 &&
-           (step_same_text(glance, tessera, "name") ||
-            step_same_text(glance, tessera, "created_at"));
+    return json_int(local, "size", -1) == 0 && json_int(original, "size", -1) != 0 &&
+           (step_same_text(original, local, "name") ||
+            step_same_text(original, local, "created_at"));
 }
 
-static enum step step_of_data(const json_t *glance, const json_t *tessera)
+static enum step step_of_data(const json_t *original, const json_t *local)
 {
-    if (image_status_in(glance, IMAGE_RECEIVING)) {
+    if (image_status_in(original, IMAGE_RECEIVING)) {
         return STEP_BUSY;
     }
-    bool has = metadata_has_data(glance), there = metadata_has_data(tessera);
-    if (!has && !image_status_in(glance, IMAGE_QUEUED)) {
+    bool has = metadata_has_data(original), there = metadata_has_data(local);
+    if (!has && !image_status_in(original, IMAGE_QUEUED)) {
         return STEP_DEAD;
     }
-    if (tessera == NULL) {
+    if (local == NULL) {
         return STEP_NEW;
     }
-    if (there && has && checksum_same(glance, tessera)) {
+    if (there && has && checksum_same(original, local)) {
         return STEP_SAME;
     }
     if (there) {
-        return has && is_empty_copy(glance, tessera) ? STEP_DATA : STEP_CLASH;
+        return has && is_empty_copy(original, local) ? STEP_DATA : STEP_CLASH;
     }
     return has ? STEP_DATA : STEP_SAME;
 }
 
-enum step step_decide(const json_t *glance, const json_t *tessera, const json_t *projects)
+enum step step_decide(const json_t *original, const json_t *local, const json_t *projects)
 {
-    enum step step = step_of_data(glance, tessera);
+    enum step step = step_of_data(original, local);
     if (step != STEP_SAME) {
         return step;
     }
-    json_auto_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, projects);
-    bool same = json_equal(from, to) && step_same_text(glance, tessera, "status");
-    bool same_age = step_same_text(glance, tessera, "created_at") &&
-                    step_same_text(glance, tessera, "updated_at");
+    json_auto_t *from = metadata_of(local, NULL), *to = metadata_of(original, projects);
+    bool same = json_equal(from, to) && step_same_text(original, local, "status");
+    bool same_age = step_same_text(original, local, "created_at") &&
+                    step_same_text(original, local, "updated_at");
     return same && same_age ? STEP_SAME : STEP_CHANGED;
 }
 

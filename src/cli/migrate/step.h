@@ -21,9 +21,9 @@ enum step {
 bool step_same_text(const json_t *a, const json_t *b, const char *key);
 /* Whether @copy was changed later than @original. */
 bool step_is_later(const json_t *copy, const json_t *original);
-/* Decides what to do with the image @glance. @tessera may be NULL. Only the merge can tell
+/* Decides what to do with the image @original. @local may be NULL. Only the merge can tell
  * STEP_KEPT from STEP_CHANGED. */
-enum step step_decide(const json_t *glance, const json_t *tessera, const json_t *projects);
+enum step step_decide(const json_t *original, const json_t *local, const json_t *projects);
 /* Returns why an image must be left as it is, or 0. */
 int step_refuse(enum step step, struct err *err);
 /* Makes a digest of everything that is compared. Images with the same digest need no further

@@ -15,7 +15,7 @@ enum { MARK = 32, CHECKED_AT_ONCE = 100 };
 
 struct survey {
     struct migration *m;
-    struct site_link glance, tessera;
+    struct site_link source, target;
     struct map there; /* the digests, by id */
     json_t *asked;    /* the images that Tessera is asked about next, and their items */
     size_t items[CHECKED_AT_ONCE];
@@ -42,7 +42,7 @@ static int ask(struct survey *s)
     json_t *why;
     size_t i;
     json_auto_t *body = json_pack("{s:O}", "images", s->asked);
-    int status = site_call(&s->tessera, "POST", "/v1/images/check", body, &answer, &s->err);
+    int status = site_call(&s->target, "POST", "/v1/images/check", body, &answer, &s->err);
     json_array_foreach(json_arr(answer, "refusals"), i, why)
     {
         struct item *item = &s->m->items[s->items[i < CHECKED_AT_ONCE ? i : 0]];
@@ -93,7 +93,7 @@ static enum step compare(struct survey *s, const json_t *image, const char *id)
     }
     if (known != NULL) {
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-        int status = site_call(&s->tessera, "GET", path, NULL, &there, NULL);
+        int status = site_call(&s->target, "GET", path, NULL, &there, NULL);
         if (status != 200) {
             json_decref(there);
             there = NULL;
@@ -189,16 +189,16 @@ static int ask_for_unlisted(struct survey *s, const json_t *unlisted, enum origi
     json_auto_t *image = NULL;
     struct err why = {0};
     int rv = 0;
-    if (migration_read(&s->glance, id, &image, &why) != 0) {
+    if (migration_read(&s->source, id, &image, &why) != 0) {
         (void)err_wrap(&why, TSR_EINVAL, "it is not listed, but may still exist");
         note_kept(s->m, unlisted, why.msg);
     } else if (image != NULL) {
         rv = note_here(s, image);
-    } else if (match == ORIGIN_SAME && list_after(&s->glance, id) != 200) {
+    } else if (match == ORIGIN_SAME && list_after(&s->source, id) != 200) {
         note_kept(s->m, unlisted,
                   "Glance shows neither the image nor a record of its deletion, so it stays in "
                   "Tessera. Is Glance's database new, restored or purged?");
-    } else if (match == ORIGIN_SAME || once_had(&s->glance, id)) {
+    } else if (match == ORIGIN_SAME || once_had(&s->source, id)) {
         (void)json_array_append_new(
             s->m->deleted, json_pack("{s:s,s:s?}", "id", id, "name", json_str(unlisted, "name")));
     } else {
@@ -210,7 +210,7 @@ static int ask_for_unlisted(struct survey *s, const json_t *unlisted, enum origi
 static int note_origin(void *arg, const json_t *image)
 {
     struct survey *s = arg;
-    const struct glance *g = &s->m->glance;
+    const struct remote *g = &s->m->source;
     const char *id = json_str_or(image, "id", ""), *from = json_str_or(image, "from", "");
     enum origin_match match = origin_match(from, g->origin, g->entry);
     size_t number = (uintptr_t)map_get(&s->m->here, id, strlen(id));
@@ -239,12 +239,12 @@ static void free_marks(struct map *marks)
 
 static int list_both(struct survey *s)
 {
-    int rv = site_each_image(&s->tessera, note_there, s, &s->err);
+    int rv = site_each_image(&s->target, note_there, s, &s->err);
     s->m->listed_ms = clock_now_ms();
     if (rv != 0) {
         return rv;
     }
-    rv = site_each_image(&s->glance, note_here, s, &s->err);
+    rv = site_each_image(&s->source, note_here, s, &s->err);
     if (rv != 0) {
         return rv;
     }
@@ -262,14 +262,14 @@ static int list_both(struct survey *s)
 int migration_survey(struct migration *m, struct err *err)
 {
     struct survey s = {.m = m,
-                       .glance = site_link_new(&m->glance.site),
-                       .tessera = site_link_new(&m->tessera),
+                       .source = site_link_new(&m->source.site),
+                       .target = site_link_new(&m->target),
                        .asked = json_array()};
     map_init(&s.there);
     int rv = list_both(&s);
     if (rv == 0) {
         report_begin(m);
-        m->ceph = m->ceph || (m->plan && has_ceph_store(&s.glance));
+        m->ceph = m->ceph || (m->plan && has_ceph_store(&s.source));
         migration_each(m, migration_judge, false);
     }
     if (atomic_load(&m->stopped)) {
@@ -280,7 +280,7 @@ int migration_survey(struct migration *m, struct err *err)
     }
     free_marks(&s.there);
     json_decref(s.asked);
-    site_link_free(&s.glance);
-    site_link_free(&s.tessera);
+    site_link_free(&s.source);
+    site_link_free(&s.target);
     return rv;
 }

@@ -16,7 +16,7 @@
 static int note_image(void *arg, const json_t *image)
 {
     struct chunks *s = arg;
-    struct site_link link = s->workers[0].tessera;
+    struct site_link link = s->workers[0].target;
     struct by_manifest from = {
         .link = &link, .image = json_str_or(image, "id", ""), .for_backup = true};
     struct manifest m;
@@ -40,7 +40,7 @@ int chunks_open(struct chunks *s, struct migration *m, const char *spool, int64_
         s->workers[n] = migration_worker(m);
     }
     int rv = spool_open(&s->spool, spool, err);
-    return rv == 0 ? site_each_image(&s->workers[0].tessera, note_image, s, err) : rv;
+    return rv == 0 ? site_each_image(&s->workers[0].target, note_image, s, err) : rv;
 }
 
 void chunks_close(struct chunks *s, bool clear)
@@ -176,12 +176,12 @@ static int from_source(struct chunks *s, struct site_link *source, const char *i
 int chunks_get(struct chunks *s, struct worker *w, const char *image, const struct manifest *m,
                uint32_t n, char *out, struct err *err)
 {
-    if (from_spool(s, m, n, out) || from_here(s, w->tessera, m, n, out)) {
+    if (from_spool(s, m, n, out) || from_here(s, w->target, m, n, out)) {
         return 0;
     }
-    int rv = from_source(s, &w->glance, image, m, n, out, err);
+    int rv = from_source(s, &w->source, image, m, n, out, err);
     for (struct retry retry = retry_begin(RETRY_BROKEN_DATA); retry_again(&retry, rv);) {
-        rv = from_source(s, &w->glance, image, m, n, out, err);
+        rv = from_source(s, &w->source, image, m, n, out, err);
     }
     return rv;
 }

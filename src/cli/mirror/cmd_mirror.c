@@ -18,7 +18,7 @@
 #include "tessera/sys/clock.h"
 #include "tessera/sys/loop.h"
 
-enum { JOBS = 4, RATE_MIN = 16 * 1024, LOOK_MS = 30000, NAP_MS = 50 };
+enum { JOBS = 4, RATE_MIN = 16 * 1024, POLL_MS = 30000, NAP_MS = 50 };
 static const int64_t delay_ms = INT64_C(7) * 24 * 3600 * 1000;
 
 /* --- the data ------------------------------------------------------------------------------- */
@@ -35,7 +35,7 @@ static void watch_deactivations(struct work *work)
 {
     struct watcher *watcher = container_of(work, struct watcher, work);
     struct worker w = migration_worker(&watcher->mi->m);
-    w.glance.impatient = w.tessera.impatient = true;
+    w.source.impatient = w.target.impatient = true;
     for (uint64_t last = clock_now_ms(); !atomic_load(&watcher->ended); retry_pause(NAP_MS)) {
         if (clock_now_ms() - last >= (uint64_t)watcher->mi->look_ms) {
             struct err ignored = {0};
@@ -56,7 +56,7 @@ static int copy_one(struct worker *w, struct item *i, struct outcome *o, struct 
 {
     if (o->lost) {
         o->copied = true;
-        return mirror_fetch_again(mirror_of(w), &w->tessera, i->id, err);
+        return mirror_fetch_again(mirror_of(w), &w->target, i->id, err);
     }
     int rv = mirror_free_quota(w, i, err);
     return rv == 0 ? mirror_follow(w, i, err) : rv;
@@ -91,7 +91,7 @@ static int copy_data(struct mirror *mi, struct err *err)
     struct pool *pool = NULL;
     bool all = false;
     int rv = mirror_find_lost(mi, err);
-    if (rv != 0 || mi->m.look) {
+    if (rv != 0 || mi->m.dry_run) {
         return rv;
     }
     for (size_t n = 0; n < mi->m.count; n++) {
@@ -130,12 +130,12 @@ static int meet(struct mirror *mi, struct worker *w, struct err *err)
 {
     char url[SITE_URL];
     int rv;
-    if ((rv = mirror_history(&w->tessera, &mi->own, &mi->own_history, err)) != 0 ||
-        (rv = mirror_history(&w->glance, &mi->source, &mi->m.history, err)) != 0) {
+    if ((rv = mirror_history(&w->target, &mi->own, &mi->own_history, err)) != 0 ||
+        (rv = mirror_history(&w->source, &mi->source, &mi->m.history, err)) != 0) {
         return rv;
     }
     (void)str_copy(mi->from, sizeof(mi->from),
-                   redact_url(mi->m.glance.site.servers[0].url, url, sizeof(url)));
+                   redact_url(mi->m.source.site.servers[0].url, url, sizeof(url)));
     if (strcmp(mi->own.cluster, mi->source.cluster) == 0 &&
         strcmp(mi->own.generation, mi->source.generation) == 0) {
         mi->no_source = true;
@@ -148,7 +148,7 @@ static int meet(struct mirror *mi, struct worker *w, struct err *err)
         return err_set(err, TSR_EINVAL, "the source at %.120s is the drill of a restore", mi->from);
     }
     (void)snprintf(mi->header, sizeof(mi->header), "X-Tessera-Mirror: %s", mi->source.cluster);
-    mi->m.tessera.header = mi->header;
+    mi->m.target.header = mi->header;
     return 0;
 }
 
@@ -168,15 +168,15 @@ static int run(struct mirror *mi, json_t **facts_out, struct err *err)
 {
     struct migration *m = &mi->m;
     char images[COUNT_TEXT];
-    if (connect_site(&m->tessera, m->cli, err) != 0 || site_open(&m->glance.keystone, err) != 0) {
+    if (connect_site(&m->target, m->cli, err) != 0 || site_open(&m->source.keystone, err) != 0) {
         return migration_say(err);
     }
     if (mi->adopt && connect_site(&mi->own_images, m->cli, err) != 0) {
         return migration_say(err);
     }
-    mi->own_images.name = m->tessera.name = "this cluster";
-    m->tessera.needs_quorum = m->glance.site.needs_quorum = true;
-    m->glance.site.stall_ms = CHUNKS_STALL_MS;
+    mi->own_images.name = m->target.name = "this cluster";
+    m->target.needs_quorum = m->source.site.needs_quorum = true;
+    m->source.site.stall_ms = CHUNKS_STALL_MS;
     if (prepare(mi, err) != 0) {
         return migration_say(err);
     }
@@ -222,7 +222,7 @@ static bool take_options(struct cli *cli, struct mirror *mi)
     const char *delay = cli_option(cli, "--delete-after"), *tag;
     int64_t count = JOBS;
     mi->adopt = cli_flag(cli, "--adopt");
-    mi->m.look = cli_flag(cli, "--dry-run");
+    mi->m.dry_run = cli_flag(cli, "--dry-run");
     mi->spool = cli_option(cli, "--spool");
     while ((tag = cli_option(cli, "--tag")) != NULL) {
         if (mi->tag_count == MIRROR_TAGS || tag[0] == '\0') {
@@ -270,21 +270,21 @@ static int connect_and_run(struct mirror *mi, struct run_report *report,
     struct cli *cli = mi->m.cli;
     struct err err = {0};
     json_t *facts = NULL;
-    bool opened = glance_open(&mi->m.glance, "the source", "the source's identity service",
+    bool opened = remote_open(&mi->m.source, "the source", "the source's identity service",
                               report->subject, pins, &err) == 0;
-    mi->no_source = mi->m.glance.cloud == NULL;
+    mi->no_source = mi->m.source.cloud == NULL;
     int code = opened ? CLI_OK : migration_say(&err);
     int rv = migration_connect(cli, report->subject);
     if (rv != CLI_OK) {
         return rv;
     }
-    if (!mi->m.look) {
+    if (!mi->m.dry_run) {
         run_report_begin(cli, report);
     }
     if (opened) {
         code = run(mi, &facts, &err);
     }
-    if (mi->m.look || (mi->no_source && report->every_ms == 0)) {
+    if (mi->m.dry_run || (mi->no_source && report->every_ms == 0)) {
         json_decref(facts);
         return code;
     }
@@ -297,7 +297,7 @@ static int connect_and_run(struct mirror *mi, struct run_report *report,
 
 int cmd_mirror(struct cli *cli)
 {
-    struct mirror mi = {.m = {.cli = cli}, .delay_ms = delay_ms, .look_ms = LOOK_MS};
+    struct mirror mi = {.m = {.cli = cli}, .delay_ms = delay_ms, .look_ms = POLL_MS};
     struct run_report report = {
         .kind = "mirror", .subject = cli_option(cli, "--from"), .own_line = true};
     struct site_pins pins = {0};

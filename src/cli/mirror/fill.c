@@ -16,7 +16,7 @@
 #include "tessera/client/retry.h"
 #include "tessera/sys/clock.h"
 
-enum { ROUNDS_MAX = 5, PIECE_MAX = 256 << 20, LOOK_MAX_MS = 500, STALLED_MS = 600000 };
+enum { ROUNDS_MAX = 5, PIECE_MAX = 256 << 20, POLL_MAX_MS = 500, STALLED_MS = 600000 };
 
 struct filling {
     struct mirror *mi;
@@ -142,7 +142,7 @@ static int await_upload(struct filling *f, json_t **out, struct err *err)
 {
     uint64_t moved_ms = clock_now_ms();
     int64_t checked = -1;
-    for (int64_t pause = 10;; pause = pause < LOOK_MAX_MS ? pause * 3 / 2 : pause) {
+    for (int64_t pause = 10;; pause = pause < POLL_MAX_MS ? pause * 3 / 2 : pause) {
         json_auto_t *upload = NULL;
         int rv = migration_code(site_call(f->here, "GET", f->path, NULL, &upload, err));
         if (rv != 0 || !has_state(upload, "checking")) {

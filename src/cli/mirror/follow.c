@@ -13,16 +13,16 @@
 
 enum { STEPS_MAX = 6 };
 
-struct look {
+struct sides {
     json_t *local, *mark, *source; /* each may be NULL */
     struct facts facts;
 };
 
-static void look_free(struct look *l)
+static void sides_free(struct sides *s)
 {
-    json_decref(l->local);
-    json_decref(l->mark);
-    json_decref(l->source);
+    json_decref(s->local);
+    json_decref(s->mark);
+    json_decref(s->source);
 }
 
 static bool same_text(const json_t *a, const json_t *b, const char *key)
@@ -30,7 +30,7 @@ static bool same_text(const json_t *a, const json_t *b, const char *key)
     return json_str(a, key) != NULL && json_equal(json_object_get(a, key), json_object_get(b, key));
 }
 
-/* --- looking -------------------------------------------------------------------------------- */
+/* --- reading -------------------------------------------------------------------------------- */
 
 static enum there there_of(const json_t *said)
 {
@@ -50,26 +50,26 @@ static int read_deletion(struct site_link *link, const char *id, json_t **out, s
 static int ask_for_own_deletion(struct worker *w, const char *id, enum there *out, struct err *err)
 {
     json_auto_t *answer = NULL;
-    int rv = read_deletion(&w->tessera, id, &answer, err);
+    int rv = read_deletion(&w->target, id, &answer, err);
     *out = rv == 0 ? there_of(answer) : THERE_UNKNOWN;
     return rv;
 }
 
 /* The answer names its own history, because the source may have changed since the run began. */
-static int ask_for_deletion(struct worker *w, const char *id, struct look *l, struct err *err)
+static int ask_for_deletion(struct worker *w, const char *id, struct sides *s, struct err *err)
 {
     json_auto_t *answer = NULL;
-    int rv = read_deletion(&w->glance, id, &answer, err);
+    int rv = read_deletion(&w->source, id, &answer, err);
     if (rv != 0) {
         return rv;
     }
-    l->facts.there = there_of(answer);
-    const char *seen_in = json_str_or(l->mark, "generation", "");
-    bool continued = same_text(answer, l->mark, "generation") ||
+    s->facts.there = there_of(answer);
+    const char *seen_in = json_str_or(s->mark, "generation", "");
+    bool continued = same_text(answer, s->mark, "generation") ||
                      json_object_get(json_obj(answer, "continues"), seen_in) != NULL;
     /* Whatever the source has lost, both histories have shown this deletion. */
-    bool confirmed = l->facts.noted == THERE_DELETED && l->facts.there == THERE_DELETED;
-    l->facts.same_history = same_text(answer, l->mark, "cluster") && (continued || confirmed);
+    bool confirmed = s->facts.noted == THERE_DELETED && s->facts.there == THERE_DELETED;
+    s->facts.same_history = same_text(answer, s->mark, "cluster") && (continued || confirmed);
     return 0;
 }
 
@@ -86,53 +86,54 @@ static enum step step_of(const struct mirror *mi, const json_t *source, const js
 
 /* This cluster is read first. So what the source says is never older than what another run has
  * copied from it, and this run does not undo that. */
-static int look_at(struct worker *w, const char *id, bool rescued, struct look *l, struct err *err)
+static int read_sides(struct worker *w, const char *id, bool rescued, struct sides *s,
+                      struct err *err)
 {
     const struct mirror *mi = mirror_of(w);
     int rv;
-    if ((rv = migration_read(&w->tessera, id, &l->local, err)) != 0 ||
-        (rv = mirror_read_mark(&w->tessera, id, &l->mark, err)) != 0 ||
-        (rv = migration_read(&w->glance, id, &l->source, err)) != 0) {
+    if ((rv = migration_read(&w->target, id, &s->local, err)) != 0 ||
+        (rv = mirror_read_mark(&w->target, id, &s->mark, err)) != 0 ||
+        (rv = migration_read(&w->source, id, &s->source, err)) != 0) {
         return rv;
     }
-    l->facts = (struct facts){.here = l->local != NULL ? mirror_here(mi, l->mark) : HERE_NOTHING,
+    s->facts = (struct facts){.here = s->local != NULL ? mirror_here(mi, s->mark) : HERE_NOTHING,
                               .adopt = mi->adopt,
-                              .same_url = strcmp(json_str_or(l->mark, "from", ""), mi->from) == 0,
-                              .served = image_status_in(l->local, IMAGE_ACTIVE),
-                              .noted = there_of(l->mark),
-                              .noted_ms = json_int(l->mark, "gone_ms", 0),
+                              .same_url = strcmp(json_str_or(s->mark, "from", ""), mi->from) == 0,
+                              .served = image_status_in(s->local, IMAGE_ACTIVE),
+                              .noted = there_of(s->mark),
+                              .noted_ms = json_int(s->mark, "gone_ms", 0),
                               .delay_ms = mi->delay_ms};
-    if (l->source == NULL) {
-        return l->facts.here == HERE_COPY || mi->adopt ? ask_for_deletion(w, id, l, err) : 0;
+    if (s->source == NULL) {
+        return s->facts.here == HERE_COPY || mi->adopt ? ask_for_deletion(w, id, s, err) : 0;
     }
-    l->facts.there = THERE_PRESENT;
-    l->facts.selected = mirror_selects(mi, l->source);
-    l->facts.step = step_of(mi, l->source, l->local);
-    l->facts.half_copied = rescued && metadata_has_data(l->local) && !metadata_has_data(l->source);
-    if (l->local == NULL) {
-        return ask_for_own_deletion(w, id, &l->facts.gone_here, err);
+    s->facts.there = THERE_PRESENT;
+    s->facts.selected = mirror_selects(mi, s->source);
+    s->facts.step = step_of(mi, s->source, s->local);
+    s->facts.half_copied = rescued && metadata_has_data(s->local) && !metadata_has_data(s->source);
+    if (s->local == NULL) {
+        return ask_for_own_deletion(w, id, &s->facts.gone_here, err);
     }
-    bool failed_over = rescued || l->facts.here == HERE_PROMOTED;
-    return failed_over ? mirror_was_merged(w, id, &l->facts.merged, err) : 0;
+    bool failed_over = rescued || s->facts.here == HERE_PROMOTED;
+    return failed_over ? mirror_was_merged(w, id, &s->facts.merged, err) : 0;
 }
 
 /* --- the steps ------------------------------------------------------------------------------ */
 
 static int deactivate(struct worker *w, const char *id, struct err *err)
 {
-    int rv = w->m->look ? 0 : state_set_active(&w->tessera, id, false, err);
+    int rv = w->m->dry_run ? 0 : state_set_active(&w->target, id, false, err);
     (void)atomic_fetch_add(&mirror_of(w)->deactivated, rv == 0);
     return rv;
 }
 
 /* After a conflict, mirror_follow looks again. */
-static int create(struct worker *w, const char *id, const struct look *l, struct err *err)
+static int create(struct worker *w, const char *id, const struct sides *s, struct err *err)
 {
     json_auto_t *local = NULL;
     int rv = mirror_mark(
-        mirror_of(w), &w->tessera, id,
-        json_pack("{s:b,s:s?}", "create", true, "name", json_str(l->source, "name")), err);
-    bool overtaken = rv == TSR_ECONFLICT && migration_read(&w->tessera, id, &local, NULL) == 0 &&
+        mirror_of(w), &w->target, id,
+        json_pack("{s:b,s:s?}", "create", true, "name", json_str(s->source, "name")), err);
+    bool overtaken = rv == TSR_ECONFLICT && migration_read(&w->target, id, &local, NULL) == 0 &&
                      local != NULL; /* by another run */
     return overtaken ? 0 : rv;
 }
@@ -172,22 +173,22 @@ static int copy_state(struct worker *w, const json_t *source, const json_t *loca
     const char *id = json_str_or(local, "id", "");
     json_auto_t *have = NULL, *theirs = NULL;
     int rv;
-    if ((rv = state_read(&w->tessera, local, &have, err)) != 0 ||
-        (rv = state_read(&w->glance, source, &theirs, err)) != 0) {
+    if ((rv = state_read(&w->target, local, &have, err)) != 0 ||
+        (rv = state_read(&w->source, source, &theirs, err)) != 0) {
         return rv;
     }
     note_strangers(w->m, theirs, o);
     json_auto_t *want = merge_state(theirs, w->m->projects);
     o->updated = o->updated || !json_equal(have, want);
-    if (w->m->look) {
+    if (w->m->dry_run) {
         return 0;
     }
     if (!metadata_has_data(local)) {
         json_object_set(want, "status", json_object_get(have, "status"));
-    } else if ((rv = mirror_set_format(&w->tessera, id, have, want, err)) != 0) {
+    } else if ((rv = mirror_set_format(&w->target, id, have, want, err)) != 0) {
         return rv;
     }
-    return state_change(&w->tessera, id, have, want, err);
+    return state_change(&w->target, id, have, want, err);
 }
 
 /* The lists have shown that all else is the same. */
@@ -198,62 +199,62 @@ static int copy_members(struct worker *w, const char *id, struct outcome *o, str
 }
 
 /* The mark comes last, because it lets users download the image. */
-static int align(struct worker *w, const char *id, const struct look *l, struct outcome *o,
+static int align(struct worker *w, const char *id, const struct sides *s, struct outcome *o,
                  struct err *err)
 {
-    int rv = copy_state(w, l->source, l->local, o, err);
-    if (rv != 0 || w->m->look) {
+    int rv = copy_state(w, s->source, s->local, o, err);
+    if (rv != 0 || w->m->dry_run) {
         return rv;
     }
-    return mirror_mark(mirror_of(w), &w->tessera, id,
-                       json_pack("{s:b,s:s?,s:s?}", "data", metadata_has_data(l->local),
-                                 "created_at", json_str(l->source, "created_at"), "updated_at",
-                                 json_str(l->source, "updated_at")),
+    return mirror_mark(mirror_of(w), &w->target, id,
+                       json_pack("{s:b,s:s?,s:s?}", "data", metadata_has_data(s->local),
+                                 "created_at", json_str(s->source, "created_at"), "updated_at",
+                                 json_str(s->source, "updated_at")),
                        err);
 }
 
-static int fill(struct worker *w, const char *id, const struct look *l, struct outcome *o,
+static int fill(struct worker *w, const char *id, const struct sides *s, struct outcome *o,
                 struct err *err)
 {
     struct mirror *mi = mirror_of(w);
-    int rv = align(w, id, l, o, err);
-    return rv == 0 && mi->chunks != NULL ? mirror_fill(mi, &w->tessera, l->source, err) : rv;
+    int rv = align(w, id, s, o, err);
+    return rv == 0 && mi->chunks != NULL ? mirror_fill(mi, &w->target, s->source, err) : rv;
 }
 
 /* The source serves the image no more, and neither does this cluster. Its data stays. */
-static int withdraw(struct worker *w, const char *id, const struct look *l, struct err *err)
+static int withdraw(struct worker *w, const char *id, const struct sides *s, struct err *err)
 {
-    int rv = l->facts.served ? deactivate(w, id, err) : 0;
+    int rv = s->facts.served ? deactivate(w, id, err) : 0;
     if (rv != 0) {
         return rv;
     }
-    return mirror_mark(mirror_of(w), &w->tessera, id,
+    return mirror_mark(mirror_of(w), &w->target, id,
                        json_pack("{s:s,s:s?}", "gone",
-                                 l->facts.there == THERE_DELETED ? "deleted" : "pending",
-                                 "generation", json_str(l->mark, "generation")),
+                                 s->facts.there == THERE_DELETED ? "deleted" : "pending",
+                                 "generation", json_str(s->mark, "generation")),
                        err);
 }
 
-static int adopt(struct worker *w, const char *id, const struct look *l, struct outcome *o,
+static int adopt(struct worker *w, const char *id, const struct sides *s, struct outcome *o,
                  struct err *err)
 {
-    int rv = l->facts.here != HERE_OTHER ? mirror_merge(w, l->source, l->local, o, err) : 0;
-    if (rv != 0 || o->action != ACTION_ADOPT || w->m->look) {
+    int rv = s->facts.here != HERE_OTHER ? mirror_merge(w, s->source, s->local, o, err) : 0;
+    if (rv != 0 || o->action != ACTION_ADOPT || w->m->dry_run) {
         return rv;
     }
     o->updated = true;
-    return mirror_mark(mirror_of(w), &w->tessera, id,
-                       json_pack("{s:b,s:b}", "adopt", true, "data", metadata_has_data(l->local)),
+    return mirror_mark(mirror_of(w), &w->target, id,
+                       json_pack("{s:b,s:b}", "adopt", true, "data", metadata_has_data(s->local)),
                        err);
 }
 
 /* A restored source undoes what people did after its backup, so the summary names each change. */
-static void note_changes(const struct mirror *mi, const struct look *l, struct outcome *o)
+static void note_changes(const struct mirror *mi, const struct sides *s, struct outcome *o)
 {
-    o->restored = o->restored || mirror_source_restored(mi, l->mark);
-    o->updated = o->updated || l->facts.step != STEP_SAME;
-    o->reactivated = o->reactivated || (image_status_in(l->local, IMAGE_DEACTIVATED) &&
-                                        image_status_in(l->source, IMAGE_ACTIVE));
+    o->restored = o->restored || mirror_source_restored(mi, s->mark);
+    o->updated = o->updated || s->facts.step != STEP_SAME;
+    o->reactivated = o->reactivated || (image_status_in(s->local, IMAGE_DEACTIVATED) &&
+                                        image_status_in(s->source, IMAGE_ACTIVE));
 }
 
 /* Without a delay, the run that withdraws a copy also deletes it. */
@@ -269,34 +270,34 @@ static enum action foresee(struct facts f)
 static int take_step(struct worker *w, const char *id, struct outcome *o, struct err *err)
 {
     struct mirror *mi = mirror_of(w);
-    struct look l __attribute__((cleanup(look_free))) = {0};
-    int rv = look_at(w, id, o->rescued, &l, err);
+    struct sides s __attribute__((cleanup(sides_free))) = {0};
+    int rv = read_sides(w, id, o->rescued, &s, err);
     if (rv != 0) {
         return rv;
     }
-    o->action = decide_action(&l.facts);
-    if (mi->m.look && o->action != ACTION_ADOPT && o->action != ACTION_ALIGN) {
-        o->action = foresee(l.facts);
+    o->action = decide_action(&s.facts);
+    if (mi->m.dry_run && o->action != ACTION_ADOPT && o->action != ACTION_ALIGN) {
+        o->action = foresee(s.facts);
         return 0;
     }
     switch (o->action) {
     case ACTION_CREATE:
         o->updated = true;
-        return create(w, id, &l, err);
+        return create(w, id, &s, err);
     case ACTION_ADOPT:
-        return adopt(w, id, &l, o, err);
+        return adopt(w, id, &s, o, err);
     case ACTION_FILL:
-        rv = fill(w, id, &l, o, err);
+        rv = fill(w, id, &s, o, err);
         o->copied = rv == 0 && mi->chunks != NULL;
         return rv;
     case ACTION_WITHDRAW:
-        return withdraw(w, id, &l, err);
+        return withdraw(w, id, &s, err);
     case ACTION_ALIGN:
-        note_changes(mi, &l, o);
-        return align(w, id, &l, o, err);
+        note_changes(mi, &s, o);
+        return align(w, id, &s, o, err);
     case ACTION_DELETE:
-        tsr_assert(l.facts.here == HERE_COPY && l.facts.there == THERE_DELETED &&
-                   l.facts.same_history);
+        tsr_assert(s.facts.here == HERE_COPY && s.facts.there == THERE_DELETED &&
+                   s.facts.same_history);
         return migration_delete(w, id, err);
     default:
         return 0;
@@ -308,7 +309,7 @@ static int take_steps(struct worker *w, const struct item *i, struct outcome *o,
     for (unsigned n = 0; n < STEPS_MAX; n++) {
         int rv = take_step(w, i->id, o, err);
         bool postponed = o->action == ACTION_FILL && mirror_of(w)->chunks == NULL;
-        if (rv != 0 || o->action >= ACTION_ALIGN || postponed || w->m->look) {
+        if (rv != 0 || o->action >= ACTION_ALIGN || postponed || w->m->dry_run) {
             return rv;
         }
     }
@@ -362,7 +363,7 @@ static int follow_deactivation(void *arg, const json_t *image)
     const char *id = json_str_or(image, "id", "");
     json_auto_t *mark = NULL;
     if (image_status_in(image, IMAGE_DEACTIVATED) && uuid_valid(id) &&
-        mirror_read_mark(&s->w->tessera, id, &mark, &s->failure) == 0 &&
+        mirror_read_mark(&s->w->target, id, &mark, &s->failure) == 0 &&
         mirror_here(mirror_of(s->w), mark) == HERE_COPY && image_status_in(mark, IMAGE_ACTIVE)) {
         (void)deactivate(s->w, id, &s->failure);
     }
@@ -372,7 +373,7 @@ static int follow_deactivation(void *arg, const json_t *image)
 int mirror_deactivations(struct worker *w, struct err *err)
 {
     struct sweep s = {.w = w};
-    int rv = site_each_image_with(&w->glance, "&status=deactivated", follow_deactivation, &s, err);
+    int rv = site_each_image_with(&w->source, "&status=deactivated", follow_deactivation, &s, err);
     if (rv == 0 && s.failure.code != 0) {
         *err = s.failure;
         return err->code;

@@ -47,7 +47,7 @@ static void find_repeats(struct gather *g)
 
 int gather_open(struct gather *g, struct chunks *chunks, const char *image, struct err *err)
 {
-    struct by_manifest from = {.link = &chunks->workers[0].glance, .image = image};
+    struct by_manifest from = {.link = &chunks->workers[0].source, .image = image};
     *g = (struct gather){.chunks = chunks, .image = image};
     int rv = by_manifest_fetch(&from, &g->manifest, &g->id, err);
     if (rv == 0) {

@@ -29,7 +29,7 @@ static int check_copy(struct worker *w, struct item *i, struct err *err)
         return 0;
     }
     (void)snprintf(path, sizeof(path), "/v1/images/%s/replicas", i->id);
-    int rv = migration_code(site_call(&w->tessera, "GET", path, NULL, &about, err));
+    int rv = migration_code(site_call(&w->target, "GET", path, NULL, &about, err));
     o->lost = rv == 0 && !any_has(json_arr(about, "replicas"), "state", "present") &&
               !any_has(json_arr(about, "other_replicas"), "state", "present");
     return rv;
@@ -37,7 +37,7 @@ static int check_copy(struct worker *w, struct item *i, struct err *err)
 
 int mirror_find_lost(struct mirror *mi, struct err *err)
 {
-    site_link_auto_t here = site_link_new(&mi->m.tessera);
+    site_link_auto_t here = site_link_new(&mi->m.target);
     json_auto_t *status = NULL;
     int rv = migration_code(site_call(&here, "GET", "/v1/status", NULL, &status, err));
     const json_t *warnings = json_arr(status, "warnings");

@@ -1,5 +1,5 @@
-/* One run of a mirror (docs/mirror.md). It is a migration whose source is another Tessera cluster:
- * `glance` is the source, and `tessera` is this cluster. */
+/* One run of a mirror (docs/mirror.md). It is a migration whose source is another Tessera cluster,
+ * and whose target is this one. */
 #ifndef CLI_MIRROR_MIRROR_H
 #define CLI_MIRROR_MIRROR_H
 

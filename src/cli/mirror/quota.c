@@ -25,13 +25,13 @@ int mirror_free_quota(struct worker *w, const struct item *needy, struct err *er
 {
     const struct mirror *mi = mirror_of(w);
     const char *project = metadata_project(mi->m.projects, needy->owner);
-    if (project[0] == '\0' || !migration_exceeds_quota(&w->tessera, project, needy->size)) {
+    if (project[0] == '\0' || !migration_exceeds_quota(&w->target, project, needy->size)) {
         return 0;
     }
     for (size_t n = 0; n < mi->m.count; n++) {
         enum action action = mi->outcomes[n].action;
         bool deleted = action == ACTION_AWAIT_DELAY || action == ACTION_AWAIT_PURGE;
-        int rv = deleted ? release(&w->tessera, mi->m.items[n].id, project, err) : 0;
+        int rv = deleted ? release(&w->target, mi->m.items[n].id, project, err) : 0;
         if (rv != 0) {
             return rv;
         }

@@ -193,7 +193,7 @@ static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *r
     if (i->why == NULL) {
         add_adoption(json_arr(result, "notes"), i, o);
     }
-    if (aligned && !mi->m.look) {
+    if (aligned && !mi->m.dry_run) {
         add_change(json_arr(result, "notes"), i, o);
     }
     if (o->strangers != NULL) {
@@ -278,7 +278,7 @@ static void print_result(const struct mirror *mi, json_t *result)
                       name);
     }
     print_remarks(json_arr(result, "notes"));
-    if (mi->m.look) {
+    if (mi->m.dry_run) {
         print_plan(json_arr(result, "plan"));
         return;
     }
@@ -308,7 +308,7 @@ json_t *mirror_summary(const struct mirror *mi)
     }
     (void)json_object_update(result, facts);
     (void)json_object_set(result, "pair_notes", mi->m.pair_notes);
-    if (mi->m.look) {
+    if (mi->m.dry_run) {
         (void)json_object_set_new(result, "plan", plan_of(mi));
     }
     if (mi->m.cli->json) {

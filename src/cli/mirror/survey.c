@@ -188,8 +188,8 @@ static int pair_projects(struct survey *s, struct site_link *source)
 
 static int list_both(struct survey *s)
 {
-    site_link_auto_t here = site_link_new(&s->mi->m.tessera);
-    site_link_auto_t source = site_link_new(&s->mi->m.glance.site);
+    site_link_auto_t here = site_link_new(&s->mi->m.target);
+    site_link_auto_t source = site_link_new(&s->mi->m.source.site);
     struct history after;
     int rv;
     if ((rv = site_each_image(&here, note_local, s, s->err)) != 0 ||

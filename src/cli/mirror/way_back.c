@@ -51,7 +51,7 @@ static bool choose_base(const struct mirror *mi, const json_t *ours, const json_
 int mirror_was_merged(struct worker *w, const char *id, bool *out, struct err *err)
 {
     json_auto_t *record = NULL;
-    int rv = state_read_base(&w->tessera, id, &record, err);
+    int rv = state_read_base(&w->target, id, &record, err);
     *out = if_with(record, &mirror_of(w)->source) != NULL && !json_bool(record, "promoted", false);
     return rv;
 }
@@ -62,7 +62,7 @@ static int apply(struct worker *w, const json_t *source, const json_t *local,
     struct mirror *mi = mirror_of(w);
     const char *id = json_str_or(source, "id", "");
     site_link_auto_t link = site_link_new(&mi->own_images);
-    struct worker own = {.m = w->m, .tessera = link};
+    struct worker own = {.m = w->m, .target = link};
     int rv =
         metadata_has_data(local) ? mirror_set_format(&link, id, merge->have, merge->want, err) : 0;
     if (rv != 0 || (rv = state_merge_apply(&own, id, merge, NULL, err)) != 0) {
@@ -95,8 +95,8 @@ int mirror_merge(struct worker *w, const json_t *source, const json_t *local, st
     int rv;
     tsr_assert(o->action == ACTION_ADOPT);
     (void)snprintf(path, sizeof(path), "/v1/mirror?marker=~&merge_base=%.64s", id);
-    if ((rv = state_read_base(&w->tessera, id, &ours, err)) != 0 ||
-        (rv = migration_code(site_call(&w->glance, "GET", path, NULL, &answer, err))) != 0) {
+    if ((rv = state_read_base(&w->target, id, &ours, err)) != 0 ||
+        (rv = migration_code(site_call(&w->source, "GET", path, NULL, &answer, err))) != 0) {
         return rv;
     }
     const json_t *theirs = if_with(json_obj(answer, "merge_base"), &mi->own);
@@ -122,8 +122,8 @@ int mirror_merge(struct worker *w, const json_t *source, const json_t *local, st
     }
     o->action = ACTION_LEAVE_MERGED;
     o->updated = true;
-    if (mi->m.look && merge.conflict == MERGE_OWNER) {
+    if (mi->m.dry_run && merge.conflict == MERGE_OWNER) {
         return err_set(err, TSR_ECONFLICT, "%s", merge_conflict_text(MERGE_OWNER));
     }
-    return mi->m.look ? 0 : apply(w, source, local, &merge, o, err);
+    return mi->m.dry_run ? 0 : apply(w, source, local, &merge, o, err);
 }

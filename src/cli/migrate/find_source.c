@@ -73,9 +73,9 @@ static int is_this_cluster(struct site *source, const json_t *ours, bool *out, s
 int migration_each_origin(struct migration *m, int (*fn)(void *arg, const json_t *image), void *arg,
                           struct err *err)
 {
-    site_link_auto_t link = site_link_new(&m->tessera);
+    site_link_auto_t link = site_link_new(&m->target);
     char marker[64] = "";
-    char_auto_t *from = cli_encode(m->glance.origin); /* for older hosts, which ignore "all" */
+    char_auto_t *from = cli_encode(m->source.origin); /* for older hosts, which ignore "all" */
     do {
         char path[1024];
         json_auto_t *page = NULL;
@@ -90,7 +90,7 @@ int migration_each_origin(struct migration *m, int (*fn)(void *arg, const json_t
         json_array_foreach(json_arr(page, "images"), i, image)
         {
             if (json_str(image, "from") == NULL) {
-                (void)json_set_str(image, "from", m->glance.origin);
+                (void)json_set_str(image, "from", m->source.origin);
             }
             int rv = fn(arg, image);
             if (rv != 0) {
@@ -126,7 +126,7 @@ static int note_earlier(void *arg, const json_t *image)
 /* Glance has no such route. */
 static int read_history(struct migration *m, struct err *err)
 {
-    site_link_auto_t link = site_link_new(&m->glance.site);
+    site_link_auto_t link = site_link_new(&m->source.site);
     json_auto_t *page = NULL;
     int status = site_call(&link, "GET", "/v1/mirror?marker=~", NULL, &page, err);
     if (status == 200 && json_str(page, "generation") != NULL) {
@@ -137,30 +137,30 @@ static int read_history(struct migration *m, struct err *err)
 
 int migration_source(struct migration *m, const json_t *status, struct err *err)
 {
-    struct glance *g = &m->glance;
-    struct earlier e = {.entry = g->entry};
+    struct remote *r = &m->source;
+    struct earlier e = {.entry = r->entry};
     char url[SITE_URL];
     bool self = false;
-    int rv = is_this_cluster(&g->site, status, &self, err);
-    g->remembered = self;
+    int rv = is_this_cluster(&r->site, status, &self, err);
+    r->remembered = self;
     if (rv != 0) {
         return rv;
     }
-    if (self && glance_before_register(g)) {
-        rv = is_this_cluster(&g->site, status, &self, err);
+    if (self && remote_before_register(r)) {
+        rv = is_this_cluster(&r->site, status, &self, err);
     }
     if (rv != 0) {
         return rv;
     }
-    if (self && settings_text(g->cloud, "image_endpoint_override") == NULL) {
+    if (self && settings_text(r->cloud, "image_endpoint_override") == NULL) {
         rv = migration_each_origin(m, note_earlier, &e, err);
     }
     if (rv != 0) {
         return rv;
     }
-    if (!e.several && origin_servers(e.origin, &g->site)) {
-        (void)str_copy(g->origin, sizeof(g->origin), e.origin);
-        rv = is_this_cluster(&g->site, status, &self, err); /* it may have taken over the URL */
+    if (!e.several && origin_servers(e.origin, &r->site)) {
+        (void)str_copy(r->origin, sizeof(r->origin), e.origin);
+        rv = is_this_cluster(&r->site, status, &self, err); /* it may have taken over the URL */
     }
     if (rv != 0) {
         return rv;
@@ -170,7 +170,7 @@ int migration_source(struct migration *m, const json_t *status, struct err *err)
                        "the source at %.90s is this cluster itself: name Glance's URL with "
                        "image_endpoint_override in clouds.yaml, or with OS_IMAGE_ENDPOINT_OVERRIDE "
                        "for envvars",
-                       redact_url(g->site.servers[0].url, url, sizeof(url)));
+                       redact_url(r->site.servers[0].url, url, sizeof(url)));
     }
     return read_history(m, err);
 }

@@ -1,4 +1,4 @@
-#include "cli/migrate/glance.h"
+#include "cli/migrate/remote.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -69,34 +69,34 @@ static void add_data_servers(struct site *site, const json_t *token, const json_
 }
 
 /* Takes the servers of the image service, and what identifies them. */
-static void take_servers(struct glance *g, const json_t *token)
+static void take_servers(struct remote *r, const json_t *token)
 {
-    const char *told = settings_text(g->cloud, "image_endpoint_override");
+    const char *told = settings_text(r->cloud, "image_endpoint_override");
     const json_t *service = NULL;
-    const json_t *endpoint = login_endpoint(g->cloud, token, "image", &service);
+    const json_t *endpoint = login_endpoint(r->cloud, token, "image", &service);
     const char *region = login_region(endpoint);
-    g->site.server_count = 0;
-    add_server(&g->site, told != NULL ? told : json_str_or(endpoint, "url", ""));
+    r->site.server_count = 0;
+    add_server(&r->site, told != NULL ? told : json_str_or(endpoint, "url", ""));
     if (endpoint != NULL) {
-        (void)snprintf(g->entry, sizeof(g->entry), "%.100s/%.63s",
+        (void)snprintf(r->entry, sizeof(r->entry), "%.100s/%.63s",
                        json_str_or(service, "id", "image"), region);
     }
-    bool in_catalog = has_endpoint(service, region, g->site.servers[0].url);
+    bool in_catalog = has_endpoint(service, region, r->site.servers[0].url);
     if (in_catalog) {
-        add_data_servers(&g->site, token, service, region);
+        add_data_servers(&r->site, token, service, region);
     }
-    origin_format(&g->site, in_catalog ? g->entry : NULL, g->origin);
+    origin_format(&r->site, in_catalog ? r->entry : NULL, r->origin);
 }
 
-static void take_rights(struct glance *g, const json_t *token)
+static void take_rights(struct remote *r, const json_t *token)
 {
     json_t *role;
     size_t i;
     json_array_foreach(json_arr(token, "roles"), i, role)
     {
-        g->admin = g->admin || str_ieq(json_str_or(role, "name", ""), "admin");
+        r->admin = r->admin || str_ieq(json_str_or(role, "name", ""), "admin");
     }
-    (void)snprintf(g->who, sizeof(g->who), "user %.60s of project %.60s",
+    (void)snprintf(r->who, sizeof(r->who), "user %.60s of project %.60s",
                    json_str_or(json_obj(token, "user"), "name", "?"),
                    json_str_or(json_obj(token, "project"), "name", "-"));
 }
@@ -104,12 +104,12 @@ static void take_rights(struct glance *g, const json_t *token)
 /* The login function of a site. */
 static int log_in(void *arg, char out[SITE_TOKEN], struct err *err)
 {
-    struct glance *g = arg;
-    struct site_link link = {.site = &g->keystone, .anonymous = true};
+    struct remote *r = arg;
+    struct site_link link = {.site = &r->keystone, .anonymous = true};
     struct http_client_reply reply = {0};
     struct err why = {0};
     size_t size = 0;
-    json_auto_t *body = login_body(g->cloud);
+    json_auto_t *body = login_body(r->cloud);
     char_auto_t *text = json_text(body, &size);
     struct http_client_request request = {.method = "POST",
                                           .body = text,
@@ -118,20 +118,20 @@ static int log_in(void *arg, char out[SITE_TOKEN], struct err *err)
                                           .timeout_ms = LOGIN_MS};
     int status = site_transfer(&link, "/v3/auth/tokens", &request, &reply, &why), rv = 0;
     if (status == TSR_EUNAUTHORIZED) {
-        return err_set(err, status, "%s: %s", g->keystone.name, why.msg);
+        return err_set(err, status, "%s: %s", r->keystone.name, why.msg);
     }
     if (status < 0) {
-        return err_set(err, status, "%s at %.100s does not answer: %.120s", g->keystone.name,
-                       g->keystone.servers[0].url, why.msg);
+        return err_set(err, status, "%s at %.100s does not answer: %.120s", r->keystone.name,
+                       r->keystone.servers[0].url, why.msg);
     }
     if (reply.status != 201 || !http_client_header(&reply, "X-Subject-Token", out, SITE_TOKEN)) {
         site_refusal_at(&link, "/v3/auth/tokens", &reply, err);
         rv = TSR_EUNAUTHORIZED;
-    } else if (g->site.server_count == 0) {
+    } else if (r->site.server_count == 0) {
         json_auto_t *answer = json_parse(reply.body.data, reply.body.size);
-        g->token = json_incref(json_obj(answer, "token"));
-        take_servers(g, g->token);
-        take_rights(g, g->token);
+        r->token = json_incref(json_obj(answer, "token"));
+        take_servers(r, r->token);
+        take_rights(r, r->token);
     }
     http_client_reply_free(&reply);
     return rv;
@@ -139,49 +139,49 @@ static int log_in(void *arg, char out[SITE_TOKEN], struct err *err)
 
 /* --- opening -------------------------------------------------------------------------------- */
 
-static int check_found(struct glance *g, const char *name, struct err *err)
+static int check_found(struct remote *r, const char *name, struct err *err)
 {
-    if (g->site.servers[0].url[0] == '\0') {
-        const char *region = settings_text(g->cloud, "region_name");
+    if (r->site.servers[0].url[0] == '\0') {
+        const char *region = settings_text(r->cloud, "region_name");
         return err_set(err, TSR_ENOENT, "the catalog of cloud %.40s has no image service%s%.60s",
                        name, region != NULL ? " in region " : "", region != NULL ? region : "");
     }
-    if (!g->admin) {
+    if (!r->admin) {
         return err_set(err, TSR_EFORBIDDEN,
                        "%s does not have the role admin in cloud %.40s, so %s would hide the "
                        "images of other projects",
-                       g->who, name, g->site.name);
+                       r->who, name, r->site.name);
     }
     return 0;
 }
 
-int glance_open(struct glance *g, const char *service, const char *identity, const char *name,
+int remote_open(struct remote *r, const char *service, const char *identity, const char *name,
                 const struct site_pins *pins, struct err *err)
 {
-    *g = (struct glance){.site = {.name = service}, .keystone = {.name = identity}};
-    g->cloud = clouds_find(name, err);
-    if (g->cloud == NULL) {
+    *r = (struct remote){.site = {.name = service}, .keystone = {.name = identity}};
+    r->cloud = clouds_find(name, err);
+    if (r->cloud == NULL) {
         return TSR_ENOENT;
     }
-    if (settings_method(g->cloud) == CLOUDS_FIXED_TOKEN) {
+    if (settings_method(r->cloud) == CLOUDS_FIXED_TOKEN) {
         return err_set(
             err, TSR_EINVAL,
             "cloud %.40s has auth_type admin_token, but a migration needs a login to Keystone",
             name);
     }
-    if (str_ieq(json_str_or(g->cloud, "verify", ""), "false") && pins->count == 0) {
+    if (str_ieq(json_str_or(r->cloud, "verify", ""), "false") && pins->count == 0) {
         return err_set(err, TSR_EINVAL,
                        "cloud %.40s says verify: false; name its authority with cacert instead, or "
                        "its certificates with --fingerprint",
                        name);
     }
-    add_server(&g->keystone, settings_text(g->cloud, "auth_url"));
-    g->site.pins = g->keystone.pins = pins;
-    g->site.cloud = g->keystone.cloud = g->cloud;
-    g->site.login = g->keystone.login = log_in;
-    g->site.arg = g->keystone.arg = g;
-    int rv = site_open(&g->site, err);
-    return rv == 0 ? check_found(g, name, err) : rv;
+    add_server(&r->keystone, settings_text(r->cloud, "auth_url"));
+    r->site.pins = r->keystone.pins = pins;
+    r->site.cloud = r->keystone.cloud = r->cloud;
+    r->site.login = r->keystone.login = log_in;
+    r->site.arg = r->keystone.arg = r;
+    int rv = site_open(&r->site, err);
+    return rv == 0 ? check_found(r, name, err) : rv;
 }
 
 /* `keystone register` adds "(tessera_before URL)" to the description of an endpoint. */
@@ -195,23 +195,23 @@ static void restore_url(json_t *endpoint)
     }
 }
 
-bool glance_before_register(struct glance *g)
+bool remote_before_register(struct remote *r)
 {
     char present[SITE_URL];
     json_t *service, *endpoint;
     size_t i, j;
-    json_array_foreach(json_arr(g->token, "catalog"), i, service){
+    json_array_foreach(json_arr(r->token, "catalog"), i, service){
         json_array_foreach(json_arr(service, "endpoints"), j, endpoint){restore_url(endpoint);
 }
 }
-(void)str_copy(present, sizeof(present), g->site.servers[0].url);
-take_servers(g, g->token);
-return strcmp(present, g->site.servers[0].url) != 0;
+(void)str_copy(present, sizeof(present), r->site.servers[0].url);
+take_servers(r, r->token);
+return strcmp(present, r->site.servers[0].url) != 0;
 }
 
-void glance_close(struct glance *g)
+void remote_close(struct remote *r)
 {
-    json_decref(g->cloud);
-    json_decref(g->token);
-    g->cloud = g->token = NULL;
+    json_decref(r->cloud);
+    json_decref(r->token);
+    r->cloud = r->token = NULL;
 }

@@ -1,10 +1,11 @@
-/* The source of the images: a cloud's Glance, which is found through its Keystone. */
-#ifndef CLI_MIGRATE_GLANCE_H
-#define CLI_MIGRATE_GLANCE_H
+/* The source of the images: the image service of another cloud, a Glance or a Tessera, which is
+ * found through its Keystone. */
+#ifndef CLI_MIGRATE_REMOTE_H
+#define CLI_MIGRATE_REMOTE_H
 
 #include "cli/migrate/origin.h"
 
-struct glance {
+struct remote {
     struct site site;
     struct site keystone;     /* uses the same token; its URL ends before /v3 */
     char entry[ORIGIN_ENTRY]; /* the image service in the catalog: SERVICE/REGION, or empty */
@@ -17,10 +18,10 @@ struct glance {
 
 /* Logs in to the cloud @name and finds its image service. Messages call the two services @service
  * and @identity. */
-int glance_open(struct glance *g, const char *service, const char *identity, const char *name,
+int remote_open(struct remote *r, const char *service, const char *identity, const char *name,
                 const struct site_pins *pins, struct err *err);
 /* Takes the URLs that the catalog had before `keystone register`. False: it does not say them. */
-bool glance_before_register(struct glance *g);
-void glance_close(struct glance *g);
+bool remote_before_register(struct remote *r);
+void remote_close(struct remote *r);
 
 #endif

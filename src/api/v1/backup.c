@@ -376,9 +376,9 @@ static void restore_begin(struct api_req *r, bool drill)
     if (r->o->meta != NULL || r->o->form == NULL) {
         api_errorf(
             r, TSR_EEXIST,
-            "This host is part of a cluster already. A backup is restored on a host that is in "
-            "none: run `tessera host reset` on all hosts, which keeps their images, and then "
-            "`tessera restore FILE` on one of them.");
+            "This host is part of a cluster already. Single images come back with `backup "
+            "extract`. Only to replace the whole cluster, run `tessera host reset` on all hosts, "
+            "which keeps their images, and then `tessera restore FILE` on one of them.");
         return;
     }
     struct restore *t = calloc(1, sizeof(*t));

@@ -9,6 +9,7 @@
 #include "cli/backup/commands.h"
 #include "cli/image/export_folder.h"
 #include "cli/terminal/meter.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -18,13 +19,14 @@
 struct extraction {
     const struct cli *cli;
     const struct backup_dir *dir;
-    const char *word; /* an id or a name */
-    const char *file; /* the backup */
+    const char *word;    /* an id or a name */
+    const char *reading; /* the backup that is being searched */
+    const char *file;    /* the one that has the record; NULL until its search has ended */
     json_t *record;
     bool has_data, by_id;
     struct chunk_id manifest;
-    json_t *namesakes; /* the ids of the images that fit */
-    json_t *deleted;   /* the same for deleted ones of that name */
+    size_t fitting;    /* images of that name in @file that are not deleted */
+    json_t *namesakes; /* id -> {owner, deleted, backup}, as the newest backup with that id says */
 };
 
 static int complain(const char *path, const struct err *err)
@@ -35,26 +37,24 @@ static int complain(const char *path, const struct err *err)
 
 /* --- finding the image ---------------------------------------------------------------------- */
 
-static void add_id(json_t *ids, const char *id)
-{
-    (void)json_object_set_new(ids, id, json_true());
-}
-
 /* Without a cluster, nothing else tells the ids. */
-static void print_ids(json_t *ids)
+static void print_namesakes(json_t *namesakes)
 {
     const char *id;
-    json_t *unused;
-    json_object_foreach(ids, id, unused)
+    json_t *one;
+    json_object_foreach(namesakes, id, one)
     {
-        (void)fprintf(stderr, "  %s\n", id);
+        char_auto_t *owner = print_safe(json_str(one, "owner"));
+        (void)fprintf(stderr, "  %s  owner %s, %s %s\n", id, owner,
+                      json_bool(one, "deleted", false) ? "deleted in" : "in",
+                      json_str_or(one, "backup", "?"));
     }
 }
 
 static int match_image(void *arg, const struct backup_image *image)
 {
     struct extraction *x = arg;
-    bool by_id = str_ieq(image->id, x->word);
+    bool by_id = x->file == NULL && str_ieq(image->id, x->word);
     if (x->by_id || !(by_id || (image->name[0] != '\0' && strcmp(image->name, x->word) == 0))) {
         return 0;
     }
@@ -62,54 +62,86 @@ static int match_image(void *arg, const struct backup_image *image)
     if (record == NULL) {
         return 0;
     }
-    if (!by_id && json_obj(record, "deleted") != NULL) {
-        add_id(x->deleted, image->id);
-        return 0; /* a name means no image that its owner had deleted by then */
+    bool deleted = json_obj(record, "deleted") != NULL;
+    if (json_obj(x->namesakes, image->id) == NULL) {
+        (void)json_object_set_new(x->namesakes, image->id,
+                                  json_pack("{s:s?,s:b,s:s}", "owner", json_str(record, "owner"),
+                                            "deleted", deleted, "backup", x->reading));
+    }
+    /* A name means no image that its owner had deleted by then. */
+    if (x->file != NULL || (deleted && !by_id)) {
+        return 0;
     }
     json_decref(x->record);
     x->record = json_incref(record);
     x->has_data = image->has_data;
     x->manifest = image->manifest;
     x->by_id = by_id;
-    if (by_id) {
-        (void)json_object_clear(x->namesakes);
-    }
-    add_id(x->namesakes, image->id);
+    x->fitting++;
     return 0;
 }
 
-/* Takes it from the newest backup that has it, or from @only. */
+static bool has_foreign_namesake(const struct extraction *x)
+{
+    const char *id;
+    json_t *one;
+    json_object_foreach(x->namesakes, id, one)
+    {
+        if (strcmp(id, json_str_or(x->record, "id", "")) != 0 &&
+            strcmp(json_str_or(one, "owner", ""), json_str_or(x->record, "owner", "")) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int check_unambiguous(const struct extraction *x, struct err *err)
+{
+    if (x->by_id) {
+        return 0;
+    }
+    if (x->fitting > 1) {
+        return err_set(err, TSR_ECONFLICT, "%zu images in %.100s have this name: use the id",
+                       x->fitting, x->file);
+    }
+    return has_foreign_namesake(x)
+               ? err_set(err, TSR_ECONFLICT,
+                         "images of several projects have or had this name: use the id")
+               : 0;
+}
+
+/* Takes it from the newest backup that has it, or from @only. The wanted image is usually gone, so
+ * the newest one of that name may be another project's. For a name, the older backups are therefore
+ * searched too. */
 static int find_image(struct extraction *x, const json_t *backups, const char *only,
                       struct err *err)
 {
-    bool looked = false;
-    for (size_t i = 0; i < json_array_size(backups) && x->record == NULL; i++) {
-        const json_t *backup = json_array_get(backups, i);
-        x->file = json_str_or(backup, "file", "");
-        if (only != NULL && strcmp(only, x->file) != 0) {
+    for (size_t i = 0; i < json_array_size(backups) && !x->by_id; i++) {
+        const char *file = json_str_or(json_array_get(backups, i), "file", "");
+        if (only != NULL && strcmp(only, file) != 0) {
             continue;
         }
-        looked = true;
-        int rv = backup_dir_each_image(x->dir, x->file, match_image, x, err);
-        if (rv != 0) {
+        x->reading = file;
+        int rv = backup_dir_each_image(x->dir, file, match_image, x, err);
+        if (rv != 0 && x->file == NULL) { /* a damaged older backup is no reason to refuse */
             return err_wrap(err, rv, "no intact backup has the image");
         }
+        if (x->file == NULL && x->record != NULL) {
+            x->file = file;
+        }
     }
-    if (!looked) {
+    if (x->reading == NULL) {
         return err_set(err, TSR_ENOENT, "it holds no backup%s%.100s", only != NULL ? " named " : "",
                        only != NULL ? only : "");
     }
-    if (x->record == NULL && json_object_size(x->deleted) > 0) {
+    if (x->record == NULL && json_object_size(x->namesakes) > 0) {
         return err_set(err, TSR_ENOENT, "only deleted images have this name: use the id");
     }
     if (x->record == NULL) {
         return err_set(err, TSR_ENOENT, "no backup%s has an image with this id or name",
                        only != NULL ? " of that name" : "");
     }
-    size_t count = json_object_size(x->namesakes);
-    return count == 1 ? 0
-                      : err_set(err, TSR_ECONFLICT,
-                                "%zu images in %.100s have this name: use the id", count, x->file);
+    return check_unambiguous(x, err);
 }
 
 /* --- image.json ----------------------------------------------------------------------------- */
@@ -244,12 +276,13 @@ static int write_export(void *arg, const char *out)
     }
     const char *id = json_str_or(image, "id", "");
     if (x->cli->json) {
-        json_auto_t *result =
-            json_pack("{s:s,s:s,s:b}", "id", id, "backup", x->file, "has_data", x->has_data);
+        json_auto_t *result = json_pack("{s:s,s:s,s:b,s:s?}", "id", id, "backup", x->file,
+                                        "has_data", x->has_data, "owner", json_str(image, "owner"));
         print_json(result);
     } else if (!x->cli->quiet) {
         (void)printf("%s: image %s from %s%s\n", out, id, x->file,
                      x->has_data ? "" : ", where it has no data");
+        print_fact("Owner", json_str(image, "owner"));
     }
     return CLI_OK;
 }
@@ -271,16 +304,15 @@ int cmd_backup_extract(struct cli *cli)
                     stderr);
         return CLI_USAGE;
     }
-    json_auto_t *namesakes = tsr_need(json_object()), *deleted = tsr_need(json_object());
-    struct extraction x = {
-        .cli = cli, .dir = &dir, .word = cli->argv[1], .namesakes = namesakes, .deleted = deleted};
+    json_auto_t *namesakes = tsr_need(json_object());
+    struct extraction x = {.cli = cli, .dir = &dir, .word = cli->argv[1], .namesakes = namesakes};
     bool found = backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_READ, &err) == 0 &&
                  backup_dir_list(&dir, &backups, &err) == 0 &&
                  find_image(&x, backups, only, &err) == 0;
     int rv =
         found ? export_folder_fill(cli->argv[2], write_export, &x) : complain(cli->argv[0], &err);
     if (!found) {
-        print_ids(x.record != NULL ? namesakes : deleted);
+        print_namesakes(namesakes);
     }
     json_decref(x.record);
     return rv;

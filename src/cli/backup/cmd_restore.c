@@ -221,23 +221,38 @@ static int restore_data(const struct restore *r, json_t *answer)
     return rv;
 }
 
+/* Most people who try this on a running cluster miss only an image, so that advice comes first. */
+static int refuse_in_cluster(const struct backup_dir *dir)
+{
+    (void)fputs("tessera: this host is part of a cluster already, so nothing was restored\n",
+                stderr);
+    (void)fprintf(stderr,
+                  "To get one image back, run `tessera backup extract %s IMAGE OUT`, and then "
+                  "`tessera image import OUT --new-id`.\n",
+                  dir->path);
+    (void)fprintf(
+        stderr, "To give this cluster's images their missing data, run `tessera backup fill %s`.\n",
+        dir->path);
+    (void)fputs("To replace the whole cluster, which undoes all changes since the backup, follow "
+                "docs/restore.md.\n",
+                stderr);
+    return CLI_REFUSED;
+}
+
 static int restore_from(const struct restore *r, const json_t *status, int fd, int64_t size)
 {
     struct cli *cli = r->cli;
     int rv = CLI_OK;
+    json_auto_t *answer = r->dir != NULL ? find_earlier_run(r, status) : NULL;
+    if (answer == NULL && r->dir != NULL && status != NULL) {
+        return refuse_in_cluster(r->dir);
+    }
     if (r->dir != NULL && !cli->json) {
         (void)printf("Restoring %s\n", r->file);
         (void)fflush(stdout);
     }
-    json_auto_t *answer = r->dir != NULL ? find_earlier_run(r, status) : NULL;
     if (answer == NULL) {
         rv = send_backup(r, fd, size, &answer);
-    }
-    if (rv == CLI_REFUSED && r->dir != NULL && status != NULL) {
-        (void)fprintf(stderr,
-                      "tessera: to keep this cluster, and only give its images their missing data, "
-                      "run `tessera backup fill %s`\n",
-                      r->dir->path);
     }
     if (rv == CLI_OK && r->dir != NULL) {
         rv = restore_data(r, answer);
@@ -298,6 +313,11 @@ int cmd_restore(struct cli *cli)
     char parent[USER_FILE_ROOM];
     struct stat st;
     struct err err = {0};
+    if (cli->argc == 2) {
+        (void)fputs("tessera: a restore brings back a whole cluster. For one image, use `tessera "
+                    "backup extract DIRECTORY IMAGE OUT`\n",
+                    stderr);
+    }
     if (cli->argc != 1 || !str_copy(r.file, sizeof(r.file), cli->argv[0])) {
         return CLI_USAGE;
     }

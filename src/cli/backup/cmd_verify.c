@@ -14,6 +14,7 @@
 struct verification {
     const struct cli *cli;
     bool quick;
+    bool lists;    /* it is `backup show`, which has no --quick */
     bool for_copy; /* only faults that would harm a copy count */
     /* results */
     struct err failure;     /* it names no image */
@@ -224,7 +225,10 @@ static int conclude(struct verification *v, const struct backup_scan *scan)
         print_json(out);
     } else if (!cli->quiet) {
         print_backups(backups);
-        if (v->quick) {
+        if (v->lists) {
+            (void)printf("The chunks were not read. `tessera backup verify %s` checks them.\n",
+                         dir->path);
+        } else if (v->quick) {
             (void)puts("The chunks were not read. To check them too, leave out --quick.");
         }
     }
@@ -322,5 +326,5 @@ int cmd_backup_verify_for_copy(const struct cli *cli, const struct backup_dir *d
 
 int cmd_backup_show_directory(struct cli *cli)
 {
-    return verify(&(struct verification){.cli = cli, .quick = true});
+    return verify(&(struct verification){.cli = cli, .quick = true, .lists = true});
 }

@@ -114,7 +114,8 @@ const struct cli_command cli_backup_commands[] = {
         .group = CLI_GROUP_BACKUP,
         .help = "Get one image out of a backup",
         .details = "This needs no cluster. It takes the image with this id or name from the newest "
-                   "backup that has it, and writes the directory OUT for `image import`.",
+                   "backup that has it, and writes the directory OUT for `image import`. A name "
+                   "that several projects have used needs the id instead.",
         .options = CLI_OPTIONS({"--backup FILE", "Use this backup of the directory"}),
         .examples = CLI_EXAMPLES("tessera backup extract /srv/backups debian-12 debian-12.export"),
         .run = cmd_backup_extract,

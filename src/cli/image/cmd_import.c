@@ -7,12 +7,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/identity/directory.h"
 #include "cli/image/commands.h"
 #include "cli/image/deleted.h"
 #include "cli/image/exported.h"
 #include "cli/image/image_patch.h"
+#include "cli/image/images.h"
+#include "cli/image/project.h"
 #include "cli/login/connect.h"
 #include "cli/terminal/interrupt.h"
+#include "cli/terminal/table.h"
 #include "cli/transfer/pieces.h"
 #include "cli/transfer/transfer.h"
 #include "tessera/base/assert.h"
@@ -398,6 +402,27 @@ static int fill(struct cli *cli, const char *id, const struct import_source *fro
     return rv == CLI_OK && from->files->fd >= 0 ? send_data(cli, id, from) : rv;
 }
 
+/* With a login, the image goes to the login's project. That is right for a move to another cloud,
+ * but not for an administrator who brings a tenant's image back. */
+static void tell_new_owner(const struct cli *cli, const struct import_source *from,
+                           const json_t *image)
+{
+    const json_t *own = json_obj(cli->login, "project");
+    const char *before = json_str(from->record, "owner"), *now = json_str_or(image, "owner", "");
+    if (from->owner != NULL || before == NULL || strcmp(before, now) == 0) {
+        return;
+    }
+    bool is_own = strcmp(now, json_str_or(own, "id", "")) == 0;
+    char_auto_t *old_owner = print_safe(before);
+    char_auto_t *new_owner = print_safe(is_own ? json_str_or(own, "name", now) : now);
+    (void)fprintf(stderr, "tessera: the image belonged to project %s, and now belongs to %s%s\n",
+                  old_owner, now[0] != '\0' ? "project " : "no project", new_owner);
+    if (directory_has_role(cli, "admin") && project_has_form_of_id(before)) {
+        (void)fprintf(stderr, "tessera: to give it back, run `tessera image set %s --owner %s`\n",
+                      json_str_or(image, "id", ""), before);
+    }
+}
+
 static int import_image(struct cli *cli, struct import_source *from)
 {
     json_auto_t *body = metadata_settable(from->record), *image = NULL;
@@ -424,12 +449,20 @@ static int import_image(struct cli *cli, struct import_source *from)
         leave(cli, id, from);
         return rv;
     }
-    (void)printf("%s\n", id);
-    return complete(cli, id, from->record);
+    if (!cli->json) {
+        (void)printf("%s\n", id);
+    }
+    tell_new_owner(cli, from, image);
+    rv = complete(cli, id, from->record);
+    if (cli->json) {
+        (void)images_report(cli, id, "was imported");
+    }
+    return rv;
 }
 
 int cmd_image_import(struct cli *cli)
 {
+    char owner[PROJECT_ID_TEXT];
     struct exported files;
     struct import_source from = {
         .files = &files, .owner = cli_option(cli, "--owner"), .new_id = cli_flag(cli, "--new-id")};
@@ -440,6 +473,10 @@ int cmd_image_import(struct cli *cli)
     bool whole = exported_open(&files, cli->argv[0]) && exported_check(&files, cli->quiet);
     from.record = files.record;
     int rv = whole ? cli_connect(cli) : CLI_FAILED;
+    if (rv == CLI_OK && from.owner != NULL) {
+        rv = project_resolve(cli, from.owner, owner);
+        from.owner = owner;
+    }
     if (rv == CLI_OK) {
         rv = import_image(cli, &from);
     }

@@ -283,8 +283,11 @@ const struct cli_command cli_image_commands[] = {
         .args = "DIRECTORY [--owner PROJECT] [--new-id]",
         .group = CLI_GROUP_IMAGES,
         .help = "Create an image from an exported directory",
-        .options = CLI_OPTIONS({"--owner PROJECT", "Give the image to the project with this ID"},
-                               {"--new-id", "Give the image a new ID"}),
+        .details =
+            "Over the local socket, the image keeps its owner. With a login, your project gets it.",
+        .options =
+            CLI_OPTIONS({"--owner PROJECT", "Give the image to the project with this name or ID"},
+                        {"--new-id", "Give the image a new ID"}),
         .examples = CLI_EXAMPLES("tessera image import debian-export"),
         .run = cmd_image_import,
     },

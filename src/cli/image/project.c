@@ -10,7 +10,7 @@
 #include "tessera/client/clouds.h"
 #include "tessera/client/login.h"
 
-static bool has_form_of_id(const char *word)
+bool project_has_form_of_id(const char *word)
 {
     size_t digits = strspn(word, "0123456789abcdef");
     return uuid_valid(word) || (digits >= ID_HEX && word[digits] == '\0');
@@ -76,7 +76,7 @@ static int resolve(struct cli *cli, const char *word, bool warn_unchecked,
     (void)str_copy(id_out, PROJECT_ID_TEXT,
                    count == 1 ? json_object_iter_key(json_object_iter(found)) : word);
     /* A tenant cannot check an id, and the images of a deleted project still have its id. */
-    if (count == 1 || (count == 0 && has_form_of_id(word))) {
+    if (count == 1 || (count == 0 && project_has_form_of_id(word))) {
         if (count == 0 && status == 200) {
             (void)fprintf(stderr, "tessera: warning: no project has the ID %s\n", word);
         } else if (count == 0 && warn_unchecked) {

@@ -7,6 +7,8 @@
 
 enum { PROJECT_ID_TEXT = 256 };
 
+/* Whether @word is a UUID, or a long hexadecimal number. It needs no connection. */
+bool project_has_form_of_id(const char *word);
 /* The id of the project that @word names. The Image API would accept a name as a member or owner,
  * and no project would get the image. So a name that the user cannot look up is refused. */
 int project_resolve(struct cli *cli, const char *word, char id_out[PROJECT_ID_TEXT]);

@@ -285,7 +285,7 @@ def damage(site, results):
     results.check("a running cluster gets only its rotten image back", "97.7 KiB came" in done.stdout and not wrong(host, [first, second]), done.stdout)
     code, _, said = restore(host, folder)
     results.equal("a restore leaves it alone", code, 3)
-    remedy.follow(site, results, "to keep this cluster", said, host.name)
+    remedy.follow(site, results, "images their missing data, run", said, host.name)
 
     flip(broken)
     chunk = chunk_of(folder, second)

@@ -156,7 +156,7 @@ def strangers(cluster, results, admin, ann, bob):
     ann("tessera image delete 20240101")
     commands = [c for c in json.loads(ann("tessera help --json"))["commands"] if c["args"].lstrip("[").startswith(("IMAGE", "ID|NAME"))]
     results.check("the commands that take an image are found", len(commands) > 18, str(len(commands)))
-    more = {"image set": "--tag t", "image unset": "--tag t", "image export": "out", "image share": "demo", "image unshare": "demo",
+    more = {"image set": "--tag t", "image unset": "--tag t", "image export": "export", "image share": "demo", "image unshare": "demo",
             "image unlink": "--all", "image set-replicas": "1", "cache warm": "--all"}
     for name in (c["name"] for c in commands):
         of_another_list = name in ("image accept", "image reject", "image undelete", "image purge")
@@ -165,6 +165,35 @@ def strangers(cluster, results, admin, ann, bob):
     results.equal("its ID finds it, and its owner uses the name", ann.fields(planted, "name") + bob.fields("planted", "id"), ["planted", planted])
     for how, done in (("a part of its ID", ann.run("tessera image show 0000c0de")), ("the socket", remedy.on(cluster, "host1", "image", "show", "planted"))):
         results.check(f"{how} finds it, and names the owner", done.returncode == 0 and ann.environment["PROJECT"] in done.stderr, done.stderr)
+
+
+def out_of_a_backup(cluster, results, admin, ann, bob):
+    """Ann has deleted her image, and Bob has one of the same name. The administrator gets hers back."""
+    folder, demo = str(admin.home / "backups"), ann.fields("rescue", "owner")[0]
+    hers, his = (user("tessera image upload debian.qcow2 --name app").strip() for user in (ann, bob))
+    admin(f"tessera backup create {folder} --data --init")
+    ann(f"tessera image delete {hers}")
+    admin(f"tessera backup create {folder} --data")
+    said = admin.refused(f"tessera backup extract {folder} app out", 1, "several projects")
+    results.check("both are named with their owners", all(word in said for word in (hers, his, demo, ann.environment["PROJECT"])), said)
+    listed = admin(f"tessera backup list {folder}")
+    results.check("the list names no option that was not given", "--quick" not in listed, listed)
+    remedy.follow(cluster, results, "The chunks were not read", listed, "host1")
+
+    refusal = remedy.on(cluster, "host1", "restore", folder)
+    results.check("a restore advises no reset", refusal.returncode == 3 and "reset" not in refusal.stderr, refusal.stderr)
+    back = remedy.follow(cluster, results, "To get one image back", refusal.stderr, "host1", only=("tessera backup extract", "tessera image import"),
+                         IMAGE=hers, OUT=str(admin.home / "out"))
+    results.equal("on a host the owner stays", (ann.fields(back.stdout.strip(), "owner"), back.stderr), ([demo], ""))
+    remedy.follow(cluster, results, "For one image, use", admin.refused(f"tessera backup restore {folder} app", 2, "whole cluster"), "host1",
+                  only="tessera backup extract", DIRECTORY=folder, IMAGE=his, OUT=str(admin.home / "his"))
+    done = admin.run("tessera image import out --new-id --quiet")
+    results.check("with a login the command says who gets the image", "now belongs to project admin" in done.stderr, done.stderr)
+    remedy.follow(cluster, results, "to give it back, run", done.stderr, "host1")
+    results.equal("and how it goes back", ann.fields(done.stdout.strip(), "owner"), [demo])
+    results.equal("--owner takes a name", json.loads(admin("tessera image import out --new-id --owner demo --json"))["owner"], demo)
+    admin.refused("tessera image import out --new-id --owner nobody", 3, "no project")
+    results.equal("the owner's own import needs no remark", ann.run("tessera image import out --new-id").stderr, "")
 
 
 def domain_administrator(cluster, results, admin):
@@ -195,6 +224,7 @@ def body(folder, port, cluster, results):
     targets(results, ann)
     lists(cluster, results, ann)
     advice(cluster, results, admin, ann, bob)
+    out_of_a_backup(cluster, results, admin, ann, bob)
     strangers(cluster, results, admin, ann, bob)
     domain_administrator(cluster, results, admin)
 

@@ -169,7 +169,7 @@ def only_voter(cluster, results):
     remedy.on(cluster, "host1", "backup", "create", backup, "--with-secrets")
 
     refusal = remedy.on(cluster, "host1", "restore", backup).stderr
-    remedy.follow(cluster, results, "A backup is restored on a host", refusal, "host1", FILE=backup)
+    remedy.follow(cluster, results, "Only to replace the whole cluster", refusal, "host1", FILE=backup)
     results.check("the remedy of a refused restore keeps the image", serves(cluster, "host1", image))
 
     cluster.kill("host1")

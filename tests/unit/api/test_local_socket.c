@@ -75,7 +75,7 @@ static void a_host_stays_in_its_cluster(void **state)
         check(reply_says("This host is part of a cluster already, and waits for the others"));
     }
     check_int(ask("POST", "/v1/restore", NULL, "x"), 409);
-    check(reply_says("This host is part of a cluster already. A backup is restored on a host"));
+    check(reply_says("This host is part of a cluster already. Single images come back with"));
     store_now("{'op':'cluster.init','cluster_id':'c','name':'n','chunk_bytes':4096}");
     check_int(ask("POST", "/v1/init", NULL, "{}"), 409);
     check(reply_says("This host is part of a cluster already: n, with 1 host. To form or join"));

@@ -11,11 +11,17 @@ static inline json_t *location_in_pool(const char *pool, const char *name)
     return tsr_need(json_sprintf("rbd://%s/%s/snap", pool, name));
 }
 
+/* Whether a service makes the request with its own account. */
+static inline bool location_for_service_account(const struct caller *caller)
+{
+    return !caller->rights_ended && caller->scope == SCOPE_PROJECT &&
+           (caller->roles & ROLE_SERVICE) != 0;
+}
+
 /* Whether a service makes the request, for a user or for itself. */
 static inline bool location_for_service(const struct caller *caller)
 {
-    return !caller->rights_ended && (caller->with_service || (caller->scope == SCOPE_PROJECT &&
-                                                              (caller->roles & ROLE_SERVICE) != 0));
+    return (!caller->rights_ended && caller->with_service) || location_for_service_account(caller);
 }
 
 #endif

@@ -64,21 +64,43 @@ static int read_entry(struct meta_view *view, const json_t *image, json_t **out)
     return rv == 0 && ceph_entry_is(*out, "posted") ? ceph_entry_render(view, *out) : rv;
 }
 
+/* A clone is as good as a download, so the location usually needs that right. But a service's own
+ * account has it for no private image. Current Cinder asks the route /locations with that account,
+ * after it has read the image as the user. There, what counts is whether users get the data at all.
+ */
+static int check_may_clone(struct meta_view *view, const struct caller *caller, const char *id,
+                           enum image_action asked)
+{
+    json_auto_t *record = NULL;
+    int rv = image_find(view, caller, id, ACT_DOWNLOAD, &record, NULL);
+    if ((rv != TSR_EFORBIDDEN && rv != TSR_ENOENT) || asked != ACT_LOCATIONS_READ ||
+        !location_for_service_account(caller)) {
+        return rv;
+    }
+    rv = image_find(view, caller, id, ACT_LOCATIONS_READ, &record, NULL);
+    if (rv != 0) {
+        return rv;
+    }
+    const json_t *mirror = json_obj(record, "mirror");
+    bool withheld = image_status_in(record, IMAGE_DEACTIVATED) ||
+                    (mirror != NULL && !json_bool(mirror, "whole", false));
+    return withheld ? TSR_EFORBIDDEN : 0;
+}
+
 /* An active image without a copy gets the location of an RBD image that does not exist. That tells
  * Nova the pool for the direct snapshots of its servers. */
 static int add_location(const struct image_shown *shown, struct meta_view *view,
-                        const struct caller *caller, const json_t *image, const json_t *entry,
-                        json_t **list)
+                        const struct caller *caller, enum image_action asked, const json_t *image,
+                        const json_t *entry, json_t **list)
 {
     enum state state = state_of(shown, image, entry);
     const char *pool = state == POSTED ? json_str(entry, "pool") : shown->ceph_pool;
     const char *id = json_str_or(image, "id", "");
     bool has_copy = state == READY || state == POSTED;
-    json_auto_t *record = NULL;
     if (!location_for_service(caller) || (!has_copy && !image_status_in(image, IMAGE_ACTIVE))) {
         return 0;
     }
-    int rv = image_find(view, caller, id, ACT_DOWNLOAD, &record, NULL);
+    int rv = check_may_clone(view, caller, id, asked);
     if (rv != 0) {
         return rv == TSR_EFORBIDDEN || rv == TSR_ENOENT ? 0 : rv;
     }
@@ -99,7 +121,7 @@ int ceph_locations(const struct image_shown *shown, struct meta_view *view,
         return 0;
     }
     int rv = read_entry(view, image, &entry);
-    return rv != 0 ? rv : add_location(shown, view, caller, image, entry, list);
+    return rv != 0 ? rv : add_location(shown, view, caller, ACT_LOCATIONS_READ, image, entry, list);
 }
 
 static json_t *both_stores(const struct image_shown *shown)
@@ -134,7 +156,7 @@ int ceph_show(const struct image_shown *shown, struct meta_view *view, const str
     }
     json_t *before = json_arr(rendered, "locations");
     json_auto_t *list = json_incref(before);
-    rv = add_location(shown, view, caller, rendered, entry, &list);
+    rv = add_location(shown, view, caller, ACT_SHOW, rendered, entry, &list);
     if (list != before) {
         json_object_set(rendered, "direct_url", json_object_get(json_array_get(list, 0), "url"));
         json_object_set(rendered, "locations", list);

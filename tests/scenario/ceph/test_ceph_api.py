@@ -17,9 +17,22 @@ def url(name):
     return f"rbd://{POOL}/{name}/snap"
 
 
+def asked_by_cinder(cloud, image):
+    """What Cinder gets when it asks with its own account."""
+    return [place["url"] for place in cloud.ok(cloud.service, "GET", f"/v2/images/{image}/locations", headers=cloud.nova)]
+
+
 def clones(cloud, results):
     image, entries = cloud.image(cloud.owner), cloud.entries
     results.equal("an image without a copy names only the pool", (cloud.seen(image), cloud.show(image)["stores"]), (url("none"), "tessera"))
+    private = cloud.image(cloud.owner)
+    results.equal("a service's own account gets the location of a tenant's image", (entries.put(private, "writing", temp="t"), entries.ready(private),
+                                                                                  asked_by_cinder(cloud, private)), (200, 200, [url(private)]))
+    results.equal("but not the image", cloud.call(cloud.service, "GET", f"/v2/images/{private}/file").status in (403, 404), True)
+    cloud.ok(cloud.admin, "POST", f"/v2/images/{private}/actions/deactivate")
+    results.equal("and no location of a deactivated one", asked_by_cinder(cloud, private), [])
+    cloud.ok(cloud.owner, "DELETE", f"/v2/images/{private}")
+    results.check("its entry can be removed", entries.delete(private) < 300)
     results.equal("a queued one has no location", cloud.seen(cloud.queued()), None)
     results.equal("copy-image of a private image", [cloud.copy(image, who) for who in (cloud.owner, cloud.guest)], [202, 404])
     cloud.ok(cloud.admin, "PATCH", f"/v2/images/{image}", [{"op": "replace", "path": "/visibility", "value": "public"}], headers=PATCH)

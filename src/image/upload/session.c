@@ -62,10 +62,26 @@ static json_t *saving_command(const struct pipeline *p, int64_t size, bool repea
                      p->upload.activation.asker);
 }
 
+/* The cause for the event, or NULL if the data just ended. Everybody who sees the image may read
+ * the event. So only a verdict on the data is told in full, and not, say, the figures of a quota.
+ */
+static const char *abort_cause(const struct pipeline *p)
+{
+    if (p->err.code == 0 || p->err.code == TSR_EEOF) {
+        return NULL;
+    }
+    return p->err.code == TSR_EMEDIA ? p->err.msg : err_text(p->err.code);
+}
+
 static json_t *abort_command(const struct pipeline *p)
 {
-    return json_pack("{s:s, s:s, s:s, s:b, s:O*}", "op", "image.abort", "id", p->id, "session",
-                     p->session_hex, "cut", p->upload.cut, "who", p->upload.activation.asker);
+    json_t *command =
+        json_pack("{s:s, s:s, s:s, s:b, s:O*}", "op", "image.abort", "id", p->id, "session",
+                  p->session_hex, "cut", p->upload.cut, "who", p->upload.activation.asker);
+    if (abort_cause(p) != NULL) {
+        (void)json_set_str(command, "message", abort_cause(p));
+    }
+    return command;
 }
 
 static void send_abort(struct pipeline *p)

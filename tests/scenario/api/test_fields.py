@@ -53,7 +53,8 @@ def run(cluster, results):
     asked = cluster.leader()
     with lib.Client(cluster, asked) as client:
         errors(client, results)
-        results.check("a failed upload causes an event", event(client, "image.upload_failed"))
+        failure = event(client, "image.upload_failed")
+        results.check("the event of refused data has the cause", "qcow" in failure.get("detail", "").lower() and "ended early" not in failure["text"], str(failure))
         image = client.create("whole").json()["id"]
         assert client.upload(image, b"data").status == 204
         client.patch(image, [{"op": "replace", "path": "/protected", "value": True}, {"op": "add", "path": "/a", "value": "b"}])

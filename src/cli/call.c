@@ -1,9 +1,7 @@
 /* Calls to the host that connect.c has chosen, and what the user reads when they fail. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cli/login/connect.h"
 #include "cli/terminal/meter.h"
@@ -118,19 +116,28 @@ int cli_try(struct cli *cli, const char *method, const char *path, const json_t 
     return cli_try_with(cli, retry, method, path, body, out);
 }
 
-/* Why nobody answers on the local socket. */
-static const char *socket_trouble(const char *path)
+#define LOG_IN "log in: source an RC file, or name a cloud of clouds.yaml with --os-cloud"
+#define NOT_RUNNING "tesserad is not running here, or it uses another data_dir or admin_socket"
+
+/* Why nobody answers on the local socket. A user who has named no socket gets the usual one for
+ * lack of a login, and may not have meant this machine at all. */
+static const char *socket_trouble(const struct cli *cli)
 {
-    return access(path, W_OK) == 0 || errno != EACCES
-               ? "tesserad is not running here, or it uses another data_dir or admin_socket"
-               : "only root and the members of the socket's group may do this";
+    if (local_socket_is_forbidden(cli->socket)) {
+        return "only root and the members of the socket's group may do this. Use sudo, or " LOG_IN;
+    }
+    if (cli->socket != cli->found_socket) {
+        return NOT_RUNNING;
+    }
+    return local_socket_has_host() ? NOT_RUNNING ". To use a cluster elsewhere, " LOG_IN
+                                   : "this machine is no Tessera host. To use a cluster, " LOG_IN;
 }
 
 const char *cli_trouble(const struct cli *cli, int status, const json_t *answer)
 {
     const char *message = json_str(json_obj(answer, "error"), "message");
     if (cli->socket != NULL && status == TSR_ECONNECT) {
-        message = socket_trouble(cli->socket);
+        message = socket_trouble(cli);
     } else if (cli->socket != NULL && (status == TSR_EEOF || status == TSR_EIO)) {
         message = "tesserad ended before it had answered, and its log says why. Run the same "
                   "command again when it is up";

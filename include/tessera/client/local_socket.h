@@ -12,5 +12,9 @@ extern const char local_settings[]; /* the file of the service */
 void local_socket_of(const struct config *cfg, char out[LOCAL_SOCKET]);
 /* The usual one. If it is not there, the one that the settings of a host or a cache name. */
 void local_socket_find(char out[LOCAL_SOCKET]);
+/* Whether this machine has settings or data of a host or a cache in the usual places. */
+bool local_socket_has_host(void);
+/* Whether this user may not use the socket, or may not even look for it. */
+bool local_socket_is_forbidden(const char *path);
 
 #endif

@@ -1,5 +1,6 @@
 /* tessera doctor: what is wrong with this host and its cluster, and how to fix it. What the
  * cluster knows comes from its status. The rest is checked here, even if tesserad does not run. */
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 #include "cli/health/commands.h"
 #include "cli/health/doctor.h"
 #include "cli/volume/commands.h"
+#include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
 
@@ -166,19 +168,56 @@ static void tell(const struct doctor *d, const json_t *status)
     checklist_print(status);
 }
 
-static int examine(struct doctor *d)
+static void find_no_access(struct doctor *d, const char *path)
 {
-    json_auto_t *status = NULL;
+    doctor_find(d, "NO_ACCESS", "Run the same command as root, for example with sudo.",
+                "you may not use %s, so this host cannot be examined", path);
+}
+
+/* Reads and checks the settings, and chooses the socket. Returns false if nothing more can be
+ * learned, because every further check would blame a host that may be well, or is not there. */
+static bool examine_settings(struct doctor *d)
+{
+    struct cli *cli = d->cli;
     struct err err = {0};
-    if (d->config_path != NULL && config_load(&d->cfg, d->config_path, &err) != 0) {
+    bool chooses_socket = cli->socket == NULL && cli->url == NULL;
+    if (chooses_socket && d->config_path == NULL && !local_socket_has_host()) {
+        doctor_find(d, "NOT_A_HOST",
+                    "Run this on a host, or log in and name a host with --url. If this host's "
+                    "settings are elsewhere, name them with --config.",
+                    "this machine has neither %s nor the data of a host", local_settings);
+        return false;
+    }
+    bool unreadable =
+        d->config_path != NULL && access(d->config_path, R_OK) != 0 && errno == EACCES;
+    bool loaded = d->config_path == NULL || config_load(&d->cfg, d->config_path, &err) == 0;
+    if (chooses_socket) {
+        local_socket_of(&d->cfg, cli->found_socket);
+        cli->socket = cli->found_socket;
+    }
+    if (cli->socket != NULL && local_socket_is_forbidden(cli->socket)) {
+        find_no_access(d, cli->socket);
+        return false;
+    }
+    if (unreadable) {
+        find_no_access(d, d->config_path);
+        return cli->socket == NULL || access(cli->socket, W_OK) == 0;
+    }
+    if (!loaded) {
         doctor_find(d, "SETTINGS_WRONG", "Correct the settings file.", "%s", err.msg);
-    } else if (d->cli->url == NULL) {
+    } else if (cli->url == NULL) {
         doctor_settings(d);
         doctor_volumes(d);
     }
-    if (d->cli->socket == NULL && d->cli->url == NULL) {
-        local_socket_of(&d->cfg, d->cli->found_socket);
-        d->cli->socket = d->cli->found_socket;
+    return true;
+}
+
+static int examine(struct doctor *d)
+{
+    json_auto_t *status = NULL;
+    if (!examine_settings(d)) {
+        tell(d, NULL);
+        return CLI_FAILED;
     }
     int rv = cli_connect(d->cli);
     if (rv != CLI_OK) {
@@ -209,8 +248,10 @@ static int examine(struct doctor *d)
                     "rejoin, follow the status of another host instead.",
                     "%s", json_str_or(json_obj(status, "error"), "message", "the host refuses"));
     } else if (d->cli->url != NULL) {
+        char url[sizeof(d->cli->base)];
         doctor_find(d, "NOT_RUNNING", "Run `tessera doctor` on that host.",
-                    "%s does not answer: %s", d->cli->url, cli_trouble(d->cli, http, status));
+                    "%s does not answer: %s", redact_url(d->cli->base, url, sizeof(url)),
+                    cli_trouble(d->cli, http, status));
     } else {
         doctor_machine(d);
     }

@@ -138,9 +138,11 @@ static void check_port(struct doctor *d, const char *setting, const char *addres
         freeaddrinfo(list);
     }
     if (error == EADDRINUSE) {
-        doctor_find(d, "PORT_IN_USE",
-                    "`ss -ltnp` shows which program it is: stop it, or set another port.",
-                    "%s = %s: another program listens there", setting, address);
+        doctor_find(
+            d, "PORT_IN_USE",
+            "`ss -ltnp` shows which program it is. If it is tesserad, wait until it has started, "
+            "or name its settings with --config. Otherwise set another port, or stop that program.",
+            "%s = %s: another program listens there", setting, address);
     } else if (error != 0 || why != NULL) {
         doctor_find(d, "ADDRESS_UNKNOWN", "Set an address that `ip address` shows, and restart.",
                     "%s = %s cannot be used: %s", setting, address,

@@ -40,6 +40,17 @@ static bool absent(const char *path)
     return access(path, F_OK) != 0 && errno == ENOENT;
 }
 
+bool local_socket_has_host(void)
+{
+    return !absent(local_settings) || !absent(cache_settings) || !absent("/var/lib/tessera") ||
+           !absent("/var/lib/tessera-cache");
+}
+
+bool local_socket_is_forbidden(const char *path)
+{
+    return access(path, W_OK) != 0 && errno == EACCES;
+}
+
 void local_socket_find(char out[LOCAL_SOCKET])
 {
     char cache[LOCAL_SOCKET] = "/var/lib/tessera-cache/admin.sock";

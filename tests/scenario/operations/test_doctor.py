@@ -2,10 +2,13 @@
 carried from one cluster to another with all that is known of it."""
 import json
 import os
+import shutil
 import socket
 import subprocess
+import tempfile
 
 import lib
+from lib import privileges
 
 NAME = "doctor"
 
@@ -27,10 +30,38 @@ def change(config, **settings):
         f.writelines(lines + [f"{key} = {value}\n" for key, value in settings.items() if value is not None])
 
 
+def without_root(cluster, results):
+    """The host is well, and somebody has forgotten sudo."""
+    if not privileges.allow(results, "the doctor of another user", "users"):
+        return
+    host = cluster.host("host1")
+    with tempfile.TemporaryDirectory() as public:
+        os.chmod(public, 0o755)
+        program, config = (shutil.copy(file, public) for file in (os.path.join(lib.BIN, "tessera"), host["config_file"]))
+        for what, mode in (("the socket", 0o644), ("the settings", 0o600)):
+            os.chmod(config, mode)
+            done = subprocess.run(["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", program, "doctor", "--config", config, "--json"],
+                                  stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60, check=False)
+            results.equal(f"a user who may not use {what} reads only that", [f["code"] for f in json.loads(done.stdout)["findings"]], ["NO_ACCESS"])
+
+
+def workstation(results):
+    if not privileges.allow(results, "a machine without a host", "mounts"):
+        return
+    hide = 'mount -t tmpfs none /var/lib; mount -t tmpfs none /etc; exec "$@"'
+    for words, code, advice in ((("image", "list"), 4, "source an RC file"), (("doctor",), 1, "NOT_A_HOST")):
+        done = subprocess.run(["unshare", "--mount", "sh", "-ec", hide, "sh", os.path.join(lib.BIN, "tessera"), *words], env={"PATH": os.environ["PATH"]},
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60, check=False)
+        results.check(f"`{' '.join(words)}` on a workstation advises a login", done.returncode == code and advice in done.stdout and
+                      "not running" not in done.stdout.lower().replace("_", " "), done.stdout)
+
+
 def examined(cluster, results):
     config = {name: cluster.host(name)["config_file"] for name in cluster.names()}
     results.check("nothing is wrong with a new cluster", lib.wait_until(lambda: doctor(config["host1"]) == (0, {}), 20),
                   str(doctor(config["host1"])))
+    without_root(cluster, results)
+    workstation(results)
     cluster.stop("host3")
     results.check("a host that is down is named by the others", lib.wait_until(
         lambda: "HOST_DOWN" in doctor(config["host1"])[1], 20))

@@ -4,12 +4,13 @@
 #include <string.h>
 #include <wchar.h>
 
+#include "cli/help/commands.h"
 #include "cli/help/help.h"
 #include "cli/help/suggest.h"
+#include "cli/terminal/confirm.h"
 #include "cli/terminal/interrupt.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
-#include "tessera/base/version.h"
 #include "tessera/client/clouds.h"
 #include "tessera/sys/inherited.h"
 #include "tessera/sys/output.h"
@@ -81,11 +82,11 @@ static int run_cli(int argc, char **argv)
     struct cli cli = {.argc = argc - 1, .argv = argv + 1};
     cli_end_options(&cli);
     cli_take_globals(&cli);
-    if (cli.version) {
-        (void)printf("tessera %s\n", tsr_version);
-        return CLI_OK;
-    }
     cli.json = cli.format != NULL ? strcmp(cli.format, "json") == 0 : cli.json;
+    if (cli.version) {
+        return help_version(&cli);
+    }
+    cli_confirm_use(cli.json ? stderr : stdout);
     if (cli.help) {
         if (cli.json) {
             help_json();

@@ -20,6 +20,7 @@ const struct cli_global cli_globals[] = {
     {"-o", "json|table", "Short for --output", offsetof(struct cli, format)},
     {"--json", NULL, "Short for --output json", offsetof(struct cli, json)},
     {"--quiet", NULL, "Print no progress", offsetof(struct cli, quiet)},
+    {"-q", NULL, "Short for --quiet", offsetof(struct cli, quiet)},
     {"--version", NULL, "Print the version", offsetof(struct cli, version)},
     {"--help", NULL, "Show the help of a command", offsetof(struct cli, help)},
     {"-h", NULL, "Short for --help", offsetof(struct cli, help)},
@@ -146,6 +147,24 @@ static bool take_later_global(struct cli *cli, int at)
     return cli->argc < before;
 }
 
+/* Only some commands have --yes, so its short form is spelled out for them to take or to refuse. */
+static void expand_yes(struct cli *cli, int at)
+{
+    static char yes[] = "--yes";
+    bool with_quiet = strcmp(cli->argv[at], "-qy") == 0 || strcmp(cli->argv[at], "-yq") == 0;
+    if (with_quiet || strcmp(cli->argv[at], "-y") == 0) {
+        cli->argv[at] = yes;
+        cli->quiet = cli->quiet || with_quiet;
+    }
+}
+
+/* Whether the word after @word is its value. `image upload` also takes --file, as `openstack` does.
+ */
+static bool has_value(const struct cli_command *c, const char *word)
+{
+    return c != NULL && (option_words(c->args, word) == 1 || strcmp(word, "--file") == 0);
+}
+
 void cli_take_globals(struct cli *cli)
 {
     for (const struct cli_global *g = cli_globals; g->name != NULL; g++) {
@@ -155,8 +174,9 @@ void cli_take_globals(struct cli *cli)
     }
     for (int i = 0, words; i < cli->argc - cli->plain;) {
         const struct cli_command *c = cli_command_find(i, cli->argv, &words);
+        expand_yes(cli, i);
         if (!take_later_global(cli, i)) {
-            i += c != NULL && option_words(c->args, cli->argv[i]) == 1 ? 2 : 1;
+            i += has_value(c, cli->argv[i]) ? 2 : 1;
         }
     }
 }

@@ -26,7 +26,8 @@ static const char *const groups[CLI_GROUPS] = {
 static const char where[] =
     "On a host, the command uses the local socket and needs no login, unless you have loaded an RC "
     "file or pass --url or --os-cloud. For a login, the cloud that --os-cloud or OS_CLOUD names "
-    "takes precedence over an RC file. The file name - stands for standard input or output.";
+    "takes precedence over an RC file. The file name - stands for standard input or output. Where "
+    "a command has --yes, -y is short for it. A name that looks like an option goes after --.";
 static const char codes[] =
     "Exit codes: 0 success, 1 failure, 2 wrong usage, 3 refused, 4 service unavailable. Those of "
     "status --check are 0 OK, 1 warning, 2 error, 3 no host answers.";

@@ -98,11 +98,12 @@ static int confirm(const struct reset *r, const json_t *status)
     struct reset_cost cost = reset_cost_of(status, known);
     bool asks = !r->yes && isatty(STDIN_FILENO) == 1;
     if (asks) {
-        (void)printf("The host in %s forgets its cluster, and keeps its image data.\n",
-                     r->data_dir);
+        (void)fprintf(cli_confirm_stream(),
+                      "The host in %s forgets its cluster, and keeps its image data.\n",
+                      r->data_dir);
     }
     if (cost.text[0] != '\0') {
-        (void)fprintf(asks ? stdout : stderr, "%s\n", cost.text);
+        (void)fprintf(asks ? cli_confirm_stream() : stderr, "%s\n", cost.text);
     }
     host_warn_of_failed_disks(r->cli, status, json_str_or(status, "answered_by", ""));
     bool go = (!asks && !cost.working_voter) || cli_confirm(r->yes) == CLI_OK;

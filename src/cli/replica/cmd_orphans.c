@@ -239,7 +239,7 @@ static int remove_all(struct survey *s, bool force, bool yes)
                     stderr);
         return CLI_UNAVAILABLE;
     }
-    if (!yes && isatty(STDIN_FILENO) == 1) {
+    if (!yes && !s->cli->json && isatty(STDIN_FILENO) == 1) {
         print_rows(s->rows);
     }
     int rv = cli_confirm_loss(yes, "All hosts delete the image data to which no image refers. "

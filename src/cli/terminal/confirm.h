@@ -3,6 +3,11 @@
 #define CLI_TERMINAL_CONFIRM_H
 
 #include <stdbool.h>
+#include <stdio.h>
+
+/* Where questions and their explanations go. That is standard output, unless it is for JSON. */
+void cli_confirm_use(FILE *stream);
+FILE *cli_confirm_stream(void);
 
 /* "Go on?", unless @yes. CLI_OK, or the exit code: refused, or nobody there to ask. */
 int cli_confirm(bool yes);

@@ -1,12 +1,14 @@
-"""The command understands the words of other programs, and answers --json with JSON."""
+"""The command understands the words and short options of other programs, and every command answers --json with JSON."""
 import json
+import os
 import pathlib
+import pty
 import re
 
 import lib
 from lib import remedy, tenant_shell
 
-# In an order in which each one succeeds on two hosts. `image import` prints the bare id, which scripts of earlier releases read.
+# In an order in which each one succeeds on two hosts.
 WITH_JSON = """whoami; openrc; version; help; status; event list; job list; config list; config set replicas 2; config get replicas;
     config set delete_delay 1d; cert list; cert renew host2; admin-endpoint show; host list; host show host1; cluster token create;
     project create p; project list; project show p; project pairs; user create u --project p; user list; user disable u; user enable u;
@@ -16,9 +18,58 @@ WITH_JSON = """whoami; openrc; version; help; status; event list; job list; conf
     image accept i --project p; image reject i --project p; image unshare i p; image link i; image links i; image unlink i --all; image deactivate i;
     image reactivate i; image inspect disk; image download i --file copy; image export i exported; image locate i; image set-replicas i 2; image verify i;
     replica list; backup create b --data --init; backup show b; backup images b; backup verify b; backup extract b i extracted; backup prune b;
-    backup fill b; image delete i; image undelete i; image delete i; image purge i --yes; rebalance --dry-run;
+    backup fill b; backup offsite b -- echo copied; metadef load namespace.json;
+    config unset region; admin-endpoint move host2 --wait; cert rotate-ca --yes; cert rotate-ca --cancel;
+    --version; image delete i; image undelete i; image delete i; image purge i --yes; image import exported --new-id; image set-format i raw;
+    rebalance --dry-run;
     rebalance --yes; scrub start; scrub status; orphans; disk list; cache list; cache orders; mirror list; user delete u --yes; project delete p --yes;
     host rename host2 second; host rename second host2; host role host2 image; host maintenance host2 off; leader transfer"""
+
+# The other commands need the local socket, or more than this cluster has. They get as far as they can, and may fail, but must print nothing except JSON.
+WITHOUT_SUCCESS = """keystone register; job show 1; job pause 1; job resume 1; job cancel 1; run forget none; cluster init; cluster join none;
+    cluster takeover; config adopt; config confirm; ok-to-stop host2; drain host2; host remove host1; host allow-virtual-ip; host reset --config none.conf;
+    doctor --config none.conf; disk add none; disk drain none; disk remove none; disk refetch none; disk adopt none; volume sync --config none.conf;
+    volume list --config none.conf; volume grow --config none.conf; volume retire none --config none.conf; volume adopt none --config none.conf;
+    ceph sync; ceph list; ceph check; cache warm i --all; cache cancel none; cache remove none; backup schedule; restore b;
+    migrate glance --from none; mirror --from none; mirror promote --all; project pair a b; project unpair a"""
+
+
+def is_json(text):
+    try:
+        return json.loads(text) is not None
+    except ValueError:
+        return False
+
+
+def short_options(results, shell, commands):
+    """Each command gets no host here, so that it does nothing. Its answer shows how it has read the words."""
+    def answer(command, option):
+        words = [*command["name"].split(), option, *(["--config", "none.conf"] if "--config" in command["args"] else [])]
+        done = remedy.tessera(*words, socket="none.sock", cwd=shell.home, env={})
+        return done.returncode, done.stdout, done.stderr
+
+    for short, long in (("-q", "--quiet"), ("-y", "--yes")):
+        results.equal(f"{short} means {long} to every command", [c["name"] for c in commands if answer(c, short) != answer(c, long)], [])
+    made = json.loads(shell("tessera project create --description -y --json -- -q"))
+    results.equal("but not as a value, or after --", (made["name"], made["description"]), ("-q", "-y"))
+    results.equal("they can be joined", shell("tessera project delete -qy -- -q"), "")
+
+
+def with_json(cluster, results, shell, commands):
+    lines = [" ".join(line.split()) for line in f"{WITH_JSON};{WITHOUT_SUCCESS}".split(";")]
+    results.equal("every command is tried with --json", [c["name"] for c in commands if not any(f"{line} ".startswith(c["name"] + " ") for line in lines)], [])
+    for words in map(str.strip, WITH_JSON.split(";")):
+        done = shell.run(f"tessera --json {words}")
+        good = done.returncode == 0 and is_json(done.stdout)
+        results.check(f"`{words} --json` prints JSON", good, "" if good else str(done)[:400])
+    for words in map(str.strip, WITHOUT_SUCCESS.split(";")):
+        keyboard, terminal = pty.openpty()  # a question must not get into the JSON either
+        os.write(keyboard, b"n\n")
+        done = remedy.on(cluster, "host1", "--json", *words.split(), cwd=shell.home, stdin=terminal)
+        os.close(keyboard)
+        os.close(terminal)
+        good = is_json(done.stdout) or (done.returncode > 0 and not done.stdout)
+        results.check(f"`{words} --json` prints nothing else", good, "" if good else str(done)[:400])
 
 
 def synonyms(results):
@@ -56,13 +107,10 @@ def test(cluster, results):
     synonyms(results)
     as_with_openstack(results, shell)
     lib.wait_for(lambda: shell.run("tessera config set delete_delay 1h").returncode == 0, 30)
-    for words in map(str.strip, WITH_JSON.split(";")):
-        done = shell.run(f"tessera {words} --json")
-        try:
-            good = json.loads(done.stdout) is not None and done.returncode == 0
-        except ValueError:
-            good = False
-        results.check(f"`{words} --json` prints JSON", good, "" if good else str(done)[:400])
+    (shell.home / "namespace.json").write_text('{"namespace": "Test"}')
+    commands = json.loads(shell("tessera help --json"))["commands"]
+    short_options(results, shell, commands)
+    with_json(cluster, results, shell, commands)
 
 
 if __name__ == "__main__":

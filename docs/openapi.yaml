@@ -1727,6 +1727,7 @@ paths:
                   disk_format: {type: [string, 'null']}
                   container_format: {type: [string, 'null']}
                   data_is: {type: [string, 'null']}
+                  nova: {type: [string, 'null'], description: 'Why Nova, Cinder or QEMU will refuse the disk, and what helps.'}
                   finding: {type: [string, 'null']}
                   size: {type: integer}
                   missing_bytes: {type: integer}

@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "tessera/base/err.h"
+#include "tessera/inspect/other.h"
 
 struct inspect;
 
@@ -31,7 +32,8 @@ void inspect_raw_strict(struct inspect *i);
 /* Whether inspect_raw_strict refuses data of this format (a name as inspect_found_name returns
  * it). */
 bool inspect_raw_refuses(const char *format);
-/* Data that Nova refuses to boot is refused here, too (inspect_nova). */
+/* Refuses the gravest part of what inspect_nova reports: a broken partition table, a qcow2 with
+ * extended L2 entries, and an image without data. */
 void inspect_nova_strict(struct inspect *i);
 /* Refuses a disk that certainly lacks its end. Otherwise only inspect_verdict reports that. */
 void inspect_refuse_cut_off(struct inspect *i);
@@ -63,24 +65,32 @@ void inspect_skip(struct inspect *i, uint64_t to);
 const char *inspect_found_name(const struct inspect *i);
 /* The disk_format to declare for that: "raw" unless the Image API has a name for it. */
 const char *inspect_disk_format(const struct inspect *i);
-/* What the data is if it is in none of these formats: "packed with gzip", "an HTML page". NULL:
- * unknown. */
-const char *inspect_found_other(const struct inspect *i);
-/* After inspect_finish, of data that was declared `raw` and is something else, which no guest can
- * read: what it is, "qcow2" or "packed with xz" for example. NULL: it is as declared. */
-const char *inspect_wrong_raw(const struct inspect *i);
-/* After inspect_finish: why Nova will not boot a disk in the declared format; NULL: it will. */
+/* What the data is if it is in none of these formats, such as a gzip file or a web page. */
+struct data_type inspect_found_other(const struct inspect *i);
+/* Whether the data is the delta of a VMware snapshot, which inspect_write refuses as a VMDK. */
+bool inspect_found_delta(const struct inspect *i);
+/* After inspect_finish, of data that was declared `raw`: what it is instead, if no guest can read
+ * it as a raw disk. */
+struct data_type inspect_wrong_raw(const struct inspect *i);
+/* After inspect_finish: why Nova, Cinder or QEMU will refuse the disk in its declared format, and
+ * what helps. It is a static text without a final period. NULL: no reason is known. */
 const char *inspect_nova(const struct inspect *i);
+/* Whether such a text, as a host has stored it with an image, says that QEMU cannot open the disk.
+ */
+bool inspect_nova_means_unreadable(const char *text);
 
 /* What is wrong with data that may be stored nevertheless. */
 struct inspect_verdict {
     /* What data that was declared `raw` is instead: "qcow2", "packed with xz", "a text", "empty".
-     * "": it may be a raw disk. */
-    char data_is[40];
+     */
+    struct data_type data_is;
     /* By how much the data is shorter than its own tables say, at least; 0: it is not. */
     uint64_t missing_bytes;
     /* It certainly lacks its end. Of a raw disk that is never certain. */
     bool cut_off;
+    /* QEMU cannot open the disk, so no release of Nova or Cinder can use it. inspect_nova says why.
+     */
+    bool unreadable;
 };
 /* After inspect_finish, also if that refused the data for its missing end. */
 const struct inspect_verdict *inspect_verdict(const struct inspect *i);

@@ -54,14 +54,13 @@ static void report(struct image_examination *e, int64_t virtual_size, const char
     struct err err = {0};
     const struct inspect_verdict *v = inspect_verdict(e->inspection.inspect);
     json_t *result = json_pack(
-        "{s:s?, s:s?, s:s?, s:I, s:o, s:s, s:o, s:b, s:s?, s:b, s:I}", "image_id",
+        "{s:s?, s:s?, s:s?, s:I, s:o, s:s, s:s?, s:b, s:s?, s:b, s:I, s:s?}", "image_id",
         json_str(e->record, "id"), "disk_format", json_str(e->record, "disk_format"),
         "container_format", json_str(e->record, "container_format"), "size", (json_int_t)e->size,
         "virtual_size", virtual_size >= 0 ? json_integer((json_int_t)virtual_size) : json_null(),
-        "format", inspect_found_name(e->inspection.inspect), "data_is",
-        v->data_is[0] != 0 ? json_string(v->data_is) : json_null(), "ok", finding == NULL,
-        "finding", finding, "cut_off", v->missing_bytes > 0, "missing_bytes",
-        (json_int_t)v->missing_bytes);
+        "format", inspect_found_name(e->inspection.inspect), "data_is", v->data_is.name, "ok",
+        finding == NULL, "finding", finding, "cut_off", v->missing_bytes > 0, "missing_bytes",
+        (json_int_t)v->missing_bytes, "nova", inspect_nova(e->inspection.inspect));
     int rv = result != NULL ? 0 : err_set(&err, TSR_ENOMEM, "%s", err_text(TSR_ENOMEM));
     answer(e, rv, result, &err);
 }

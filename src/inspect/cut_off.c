@@ -52,6 +52,11 @@ static void table_add(struct inspect *i, uint64_t offset, uint64_t count, uint32
     e->tables[n] = (struct inspect_table){offset, (uint32_t)count, width, take};
 }
 
+void inspect_extent_watch(struct inspect *i, struct inspect_table table)
+{
+    table_add(i, table.offset, table.count, table.width, table.take);
+}
+
 static struct inspect_table table_pop(struct inspect_extent *e)
 {
     struct inspect_table first = e->tables[0], last = e->tables[--e->count];

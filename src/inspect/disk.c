@@ -10,8 +10,13 @@ enum {
     VHD_DYNAMIC = 3,
     VHD_FIXED = 2,
     VHD_DIFFERENCING = 4,
+    VDI_AT_VERSION = 68,
     VDI_AT_TYPE = 76,
+    VDI_AT_MAP = 340,
+    VDI_AT_DATA = 344,
+    VDI_AT_SECTOR_SIZE = 360,
     VDI_AT_SIZE = 368,
+    VDI_AT_BLOCK_SIZE = 376,
     VDI_AT_PARENT = 424, /* two UUIDs: of the parent disk, and of the parent's state */
     VDI_PARENT_BYTES = 32,
     VDI_DYNAMIC = 1,
@@ -60,6 +65,18 @@ int inspect_vdi(const uint8_t *sector, int64_t *virtual_size_out, struct err *er
         return inspect_unsafe(err, "the vdi is a differencing disk");
     }
     return size_known(inspect_le(sector + VDI_AT_SIZE, 8), virtual_size_out, err);
+}
+
+/* QEMU implements only what VirtualBox writes by default. */
+enum inspect_obstacle inspect_vdi_obstacle(const uint8_t *sector)
+{
+    enum { VERSION_1_1 = 0x00010001, BLOCK = 1 << 20 };
+    bool usual = inspect_le(sector + VDI_AT_VERSION, 4) == VERSION_1_1 &&
+                 inspect_le(sector + VDI_AT_MAP, 4) % INSPECT_SECTOR == 0 &&
+                 inspect_le(sector + VDI_AT_DATA, 4) % INSPECT_SECTOR == 0 &&
+                 inspect_le(sector + VDI_AT_SECTOR_SIZE, 4) == INSPECT_SECTOR &&
+                 inspect_le(sector + VDI_AT_BLOCK_SIZE, 4) == BLOCK;
+    return usual ? OBSTACLE_NONE : OBSTACLE_VDI_LAYOUT;
 }
 
 static bool is_udf(const uint8_t *descriptor)

@@ -9,7 +9,6 @@
  * nothing. */
 #include "inspect/private.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -139,34 +138,44 @@ const char *inspect_found_name(const struct inspect *i)
     return format_names[found_format(i)];
 }
 
-const char *inspect_disk_format(const struct inspect *i)
+bool inspect_is_disk_format(const char *name)
 {
     static const char *const known[] = {"qcow2", "vmdk", "vhd", "vhdx", "vdi", "iso", "ploop"};
     for (size_t n = 0; n < array_len(known); n++) {
-        if (strcmp(known[n], inspect_found_name(i)) == 0) {
-            return known[n];
+        if (strcmp(known[n], name) == 0) {
+            return true;
         }
     }
-    return "raw";
+    return false;
 }
 
-const char *inspect_found_other(const struct inspect *i)
+const char *inspect_disk_format(const struct inspect *i)
 {
-    return i->on && found_format(i) == INSPECT_RAW ? inspect_other_name(i->head, i->head_size)
-                                                   : NULL;
+    return inspect_is_disk_format(inspect_found_name(i)) ? inspect_found_name(i) : "raw";
+}
+
+struct data_type inspect_found_other(const struct inspect *i)
+{
+    return i->on && found_format(i) == INSPECT_RAW ? inspect_other_type(i->head, i->head_size)
+                                                   : (struct data_type){0};
+}
+
+bool inspect_found_delta(const struct inspect *i)
+{
+    return inspect_found(i, INSPECT_VMDK_COWD);
 }
 
 static int mismatch(const struct inspect *i, enum reason reason, const char *found, struct err *err)
 {
-    const char *other = inspect_found_other(i);
+    struct data_type other = inspect_found_other(i);
     if (i->declared[0] == 0) {
         return inspect_unsafe(err, "the data is in several formats at once");
     }
-    if (other != NULL) {
-        return reason_set(err, TSR_EMEDIA,
-                          inspect_is_ova(i->head, i->head_size) ? REASON_OVA : REASON_WRONG_FORMAT,
-                          "Image disk_format %s does not match stream data: it is %s", i->declared,
-                          other);
+    if (other.kind != DATA_UNREMARKABLE) {
+        bool ova = other.kind == DATA_OVA;
+        return reason_set(err, TSR_EMEDIA, ova ? REASON_OVA : REASON_WRONG_FORMAT,
+                          "Image disk_format %s does not match stream data: it is %s%s",
+                          i->declared, other.name, ova ? ": import the disk that is in it" : "");
     }
     return reason_set(err, TSR_EMEDIA, reason, "Image disk_format %s does not match stream data %s",
                       i->declared, found);
@@ -216,15 +225,16 @@ bool inspect_raw_refuses(const char *format)
 }
 
 /* ISO images are reported too: Nova refuses to boot them as disks of the format `raw`. */
-const char *inspect_wrong_raw(const struct inspect *i)
+struct data_type inspect_wrong_raw(const struct inspect *i)
 {
     enum inspect_format found = found_format(i);
     if (!i->on || !declared_is(i, "raw")) {
-        return NULL;
+        return (struct data_type){0};
     }
-    return found == INSPECT_RAW                        ? inspect_found_other(i)
-           : found == INSPECT_ISO || !raw_holds(found) ? format_names[found]
-                                                       : NULL;
+    if (found == INSPECT_ISO || !raw_holds(found)) {
+        return inspect_type_named(format_names[found]);
+    }
+    return inspect_found_other(i);
 }
 
 /* Does the data have the declared format, as far as is known? @all: all parts that identify a
@@ -236,7 +246,7 @@ static int check_declared(struct inspect *i, bool all, struct err *err)
     }
     enum inspect_format found = found_format(i);
     bool same = strcmp(format_names[found], i->declared) == 0;
-    bool other = inspect_found_other(i) != NULL;
+    bool other = inspect_found_other(i).kind != DATA_UNREMARKABLE;
     if (declared_is(i, "raw") && i->raw_strict && (!raw_holds(found) || other)) {
         return err_blame(err, "raw_strict",
                          mismatch(i, REASON_WRONG_FORMAT, format_names[found], err));
@@ -309,10 +319,12 @@ static int check_sector(struct inspect *i, struct err *err)
         return inspect_unsafe(err, "a vmdk descriptor whose data is in other files");
     }
     if (inspect_found(i, INSPECT_VMDK_COWD)) {
-        return inspect_unsafe(err, "vmdk subformats other than monolithicSparse and "
-                                   "streamOptimized are not accepted: this is " INSPECT_SNAPSHOT);
+        return inspect_unsafe(err,
+                              "vmdk subformats other than monolithicSparse and "
+                              "streamOptimized are not accepted: this is " DATA_TYPE_SNAPSHOT_NAME);
     }
     if (inspect_found(i, INSPECT_QCOW2)) {
+        inspect_nova_note(i, inspect_qcow2_obstacle(i->head));
         return inspect_qcow2(i->head, &i->virtual_size, err);
     }
     if (inspect_found(i, INSPECT_VMDK)) {
@@ -322,6 +334,7 @@ static int check_sector(struct inspect *i, struct err *err)
         return inspect_vhd(i->head, &i->virtual_size, err);
     }
     if (inspect_found(i, INSPECT_VDI)) {
+        inspect_nova_note(i, inspect_vdi_obstacle(i->head));
         return inspect_vdi(i->head, &i->virtual_size, err);
     }
     return 0;
@@ -379,7 +392,7 @@ static int step_head(struct inspect *i, struct err *err)
         inspect_extent_iso(i);
     }
     if (i->guess[0] != 0) {
-        bool no_disk = inspect_found_other(i) != NULL ||
+        bool no_disk = inspect_found_other(i).kind != DATA_UNREMARKABLE ||
                        (i->found == 0 && inspect_is_text(i->head, i->head_size));
         (void)str_copy(i->declared, sizeof(i->declared),
                        no_disk ? i->guess : inspect_disk_format(i));
@@ -390,7 +403,7 @@ static int step_head(struct inspect *i, struct err *err)
 static int step_capture(struct inspect *i, struct err *err)
 {
     if (inspect_found(i, INSPECT_VMDK)) {
-        int rv = inspect_vmdk_descriptor(i->capture.data, i->capture.have, err);
+        int rv = inspect_vmdk_descriptor(i, err);
         free(i->capture.data);
         i->capture = (struct inspect_capture){0};
         return rv;
@@ -535,16 +548,16 @@ static int finish_verdict(struct inspect *i, uint64_t size, struct err *err)
 {
     enum { TEXT_MAX = 1 << 20 }; /* more may be a disk that is filled with a pattern */
     struct inspect_verdict *v = &i->verdict;
-    const char *is = inspect_wrong_raw(i);
-    if (is == NULL && declared_is(i, "raw") && i->found == 0 && size <= TEXT_MAX) {
-        is = size == 0                                ? (i->may_be_empty ? NULL : "empty")
-             : inspect_is_text(i->head, i->head_size) ? "a text"
-                                                      : NULL;
-    }
-    if (is != NULL) { /* without the advice that may follow a colon */
-        (void)snprintf(v->data_is, sizeof(v->data_is), "%.*s", (int)strcspn(is, ":"), is);
+    v->data_is = inspect_wrong_raw(i);
+    if (v->data_is.kind == DATA_UNREMARKABLE && declared_is(i, "raw") && i->found == 0) {
+        if (size == 0 && !i->may_be_empty) {
+            v->data_is = DATA_TYPE_EMPTY;
+        } else if (size > 0 && size <= TEXT_MAX && inspect_is_text(i->head, i->head_size)) {
+            v->data_is = DATA_TYPE_TEXT;
+        }
     }
     inspect_extent_finish(i, size);
+    inspect_nova_finish(i);
     if (!v->cut_off || !i->refuse_cut_off) {
         return 0;
     }

@@ -13,57 +13,63 @@ enum { TAR_AT_MAGIC = 257, TAR_NAME = 100, TAR_AT_SUM = 148, TAR_SUM = 8 };
 struct start {
     const char *bytes;
     size_t size;
-    const char *name;
+    struct data_type type;
 };
 
 static const struct start packings[] = {
-    {"\x1f\x8b\x08", 3, "packed with gzip"},
+    {"\x1f\x8b\x08", 3, {DATA_COMPRESSED, "packed with gzip"}},
     {"\xfd"
      "7zXZ",
-     5, "packed with xz"},
-    {"\x28\xb5\x2f\xfd", 4, "packed with zstd"},
-    {"\x50\x2a\x4d\x18", 4, "packed with zstd"}, /* by pzstd */
-    {"BZh", 3, "packed with bzip2"},
-    {"\x04\x22\x4d\x18", 4, "packed with lz4"},
-    {"\x5d\x00\x00\x80\x00", 5, "packed with lzma"},
-    {"LZIP", 4, "packed with lzip"},
-    {"\x89LZO", 4, "packed with lzop"},
-    {"\x1f\x9d\x90", 3, "packed with compress"},
-    {"7z\xbc\xaf\x27\x1c", 6, "a 7z archive"},
-    {"PK\x03\x04", 4, "a zip archive"},
-    {"Rar!\x1a\x07", 6, "a rar archive"},
-    {"VMA\0", 4, "a backup of Proxmox VE"},
+     5,
+     {DATA_COMPRESSED, "packed with xz"}},
+    {"\x28\xb5\x2f\xfd", 4, {DATA_COMPRESSED, "packed with zstd"}},
+    {"\x50\x2a\x4d\x18", 4, {DATA_COMPRESSED, "packed with zstd"}}, /* by pzstd */
+    {"BZh", 3, {DATA_COMPRESSED, "packed with bzip2"}},
+    {"\x04\x22\x4d\x18", 4, {DATA_COMPRESSED_OTHER, "packed with lz4"}},
+    {"\x5d\x00\x00\x80\x00", 5, {DATA_COMPRESSED_OTHER, "packed with lzma"}},
+    {"LZIP", 4, {DATA_COMPRESSED_OTHER, "packed with lzip"}},
+    {"\x89LZO", 4, {DATA_COMPRESSED_OTHER, "packed with lzop"}},
+    {"\x1f\x9d\x90", 3, {DATA_COMPRESSED_OTHER, "packed with compress"}},
+    {"7z\xbc\xaf\x27\x1c", 6, {DATA_ARCHIVE, "a 7z archive"}},
+    {"PK\x03\x04", 4, {DATA_ARCHIVE, "a zip archive"}},
+    {"Rar!\x1a\x07", 6, {DATA_ARCHIVE, "a rar archive"}},
+    {"VMA\0", 4, {DATA_OTHER, "a backup of Proxmox VE"}},
 };
 
 /* Data that was stored as a raw disk is not marked for these. They matter for unpacking. */
 static const struct start rare_packings[] = {
-    {"07070", 5, "a cpio archive"},
-    {"!<arch>\n", 8, "an ar archive"},
-    {"MSCF\0\0\0\0", 8, "a cab archive"},
-    {"MSWIM\0\0\0", 8, "a wim archive"},
-    {"xar!\0", 5, "a xar archive"},
-    {"PK\x07\x08", 4, "one part of a split zip archive"},
-    {"PK00PK", 6, "one part of a split zip archive"},
-    {"PK\x05\x06", 4, "an empty zip archive"},
-    {"\x02\x21\x4c\x18", 4, "packed with lz4"},
+    {"07070", 5, {DATA_ARCHIVE, "a cpio archive"}},
+    {"!<arch>\n", 8, {DATA_ARCHIVE, "an ar archive"}},
+    {"MSCF\0\0\0\0", 8, {DATA_ARCHIVE, "a cab archive"}},
+    {"MSWIM\0\0\0", 8, {DATA_ARCHIVE, "a wim archive"}},
+    {"xar!\0", 5, {DATA_ARCHIVE, "a xar archive"}},
+    {"PK\x07\x08", 4, {DATA_ARCHIVE, "one part of a split zip archive"}},
+    {"PK00PK", 6, {DATA_ARCHIVE, "one part of a split zip archive"}},
+    {"PK\x05\x06", 4, {DATA_ARCHIVE, "an empty zip archive"}},
+    {"\x02\x21\x4c\x18", 4, {DATA_COMPRESSED_OTHER, "packed with lz4"}},
 };
 
 static const struct start documents[] = {
-    {"%PDF-", 5, "a PDF document"},
-    {"<?xml", 5, "an XML document"},
-    {"version https://git-lfs", 23, "a pointer of Git LFS"},
-    {"\xbe\xba\xfe\xca\0\0\0\0", 8, INSPECT_SNAPSHOT},
+    {"%PDF-", 5, {DATA_OTHER, "a PDF document"}},
+    {"<?xml", 5, {DATA_OTHER, "an XML document"}},
+    {"version https://git-lfs", 23, {DATA_OTHER, "a pointer of Git LFS"}},
+    {"\xbe\xba\xfe\xca\0\0\0\0", 8, {DATA_SNAPSHOT, DATA_TYPE_SNAPSHOT_NAME}},
 };
 
-static const char *find_start(const struct start *starts, size_t count, const uint8_t *head,
-                              size_t size)
+/* These are recognized by more than their first bytes. */
+static const struct data_type ova = {DATA_OVA, "an OVA"}, tar = {DATA_ARCHIVE, "a tar archive"},
+                              lzma = {DATA_COMPRESSED_OTHER, "packed with lzma"},
+                              page = {DATA_WEB_PAGE, "an HTML page"}, unremarkable = {0};
+
+static struct data_type find_start(const struct start *starts, size_t count, const uint8_t *head,
+                                   size_t size)
 {
     for (size_t n = 0; n < count; n++) {
         if (size >= starts[n].size && memcmp(head, starts[n].bytes, starts[n].size) == 0) {
-            return starts[n].name;
+            return starts[n].type;
         }
     }
-    return NULL;
+    return unremarkable;
 }
 
 /* Old archives have no magic number, but the sum of all bytes, in which the sum itself counts as
@@ -112,14 +118,6 @@ bool inspect_is_ova(const uint8_t *head, size_t size)
     return name > 4 && strncasecmp((const char *)head + name - 4, ".ovf", 4) == 0;
 }
 
-static const char *archive_name(const uint8_t *head, size_t size)
-{
-    if (size < INSPECT_SECTOR || !is_tar(head)) {
-        return NULL;
-    }
-    return inspect_is_ova(head, size) ? "an OVA: import the disk that is in it" : "a tar archive";
-}
-
 /* A server may answer a download that needs a login with an HTML page. */
 static bool is_page(const uint8_t *head, size_t size)
 {
@@ -149,42 +147,74 @@ bool inspect_is_text(const uint8_t *head, size_t size)
     return beyond_ascii <= size / 4 || utf8_valid((const char *)head, size);
 }
 
-static const char *usual_packing(const uint8_t *head, size_t size)
+static struct data_type usual_packing(const uint8_t *head, size_t size)
 {
-    const char *name = find_start(packings, array_len(packings), head, size);
-    name = name != NULL ? name : archive_name(head, size);
-    return name == NULL && is_lzma(head, size) ? "packed with lzma" : name;
+    struct data_type type = find_start(packings, array_len(packings), head, size);
+    if (type.kind != DATA_UNREMARKABLE) {
+        return type;
+    }
+    if (size >= INSPECT_SECTOR && is_tar(head)) {
+        return inspect_is_ova(head, size) ? ova : tar;
+    }
+    return is_lzma(head, size) ? lzma : unremarkable;
 }
 
-const char *inspect_packing(const uint8_t *head, size_t size)
+struct data_type inspect_packing(const uint8_t *head, size_t size)
 {
-    const char *name = usual_packing(head, size);
-    return name != NULL ? name : find_start(rare_packings, array_len(rare_packings), head, size);
+    struct data_type type = usual_packing(head, size);
+    return type.kind != DATA_UNREMARKABLE
+               ? type
+               : find_start(rare_packings, array_len(rare_packings), head, size);
 }
 
-const char *inspect_other_by_ending(const char *path)
+struct data_type inspect_other_by_ending(const char *path)
 {
-    static const char *const endings[][2] = {{"-sesparse.vmdk", INSPECT_SNAPSHOT},
-                                             {"-delta.vmdk", INSPECT_SNAPSHOT},
-                                             {"-ctk.vmdk", "VMware's record of changed blocks"},
-                                             {"-digest.vmdk", "an index of VMware's read cache"}};
-    for (size_t n = 0; n < array_len(endings); n++) {
-        size_t size = strlen(path), ending = strlen(endings[n][0]);
-        if (size >= ending && str_ieq(path + size - ending, endings[n][0])) {
-            return endings[n][1];
+    static const struct {
+        const char *ending;
+        struct data_type type;
+    } files[] = {{"-sesparse.vmdk", {DATA_SNAPSHOT, DATA_TYPE_SNAPSHOT_NAME}},
+                 {"-delta.vmdk", {DATA_SNAPSHOT, DATA_TYPE_SNAPSHOT_NAME}},
+                 {"-ctk.vmdk", {DATA_OTHER, "VMware's record of changed blocks"}},
+                 {"-digest.vmdk", {DATA_OTHER, "an index of VMware's read cache"}}};
+    for (size_t n = 0; n < array_len(files); n++) {
+        size_t size = strlen(path), ending = strlen(files[n].ending);
+        if (size >= ending && str_ieq(path + size - ending, files[n].ending)) {
+            return files[n].type;
         }
     }
-    return NULL;
+    return unremarkable;
 }
 
-bool inspect_found_delta(const struct inspect *i)
+struct data_type inspect_other_type(const uint8_t *head, size_t size)
 {
-    return inspect_found(i, INSPECT_VMDK_COWD);
+    struct data_type type = usual_packing(head, size);
+    if (type.kind == DATA_UNREMARKABLE) {
+        type = find_start(documents, array_len(documents), head, size);
+    }
+    return type.kind == DATA_UNREMARKABLE && is_page(head, size) ? page : type;
 }
 
-const char *inspect_other_name(const uint8_t *head, size_t size)
+bool inspect_is_container(enum data_kind kind)
 {
-    const char *name = usual_packing(head, size);
-    name = name != NULL ? name : find_start(documents, array_len(documents), head, size);
-    return name == NULL && is_page(head, size) ? "an HTML page" : name;
+    return kind == DATA_COMPRESSED || kind == DATA_COMPRESSED_OTHER || kind == DATA_ARCHIVE ||
+           kind == DATA_OVA;
+}
+
+struct data_type inspect_type_named(const char *name)
+{
+    if (name == NULL) {
+        return unremarkable;
+    }
+    const struct data_type singles[] = {ova, tar, page, DATA_TYPE_SNAPSHOT, DATA_TYPE_EMPTY};
+    for (size_t n = 0; n < array_len(singles); n++) {
+        if (strcmp(singles[n].name, name) == 0) {
+            return singles[n];
+        }
+    }
+    for (size_t n = 0; n < array_len(packings); n++) {
+        if (strcmp(packings[n].type.name, name) == 0) {
+            return packings[n].type;
+        }
+    }
+    return (struct data_type){inspect_is_disk_format(name) ? DATA_DISK : DATA_OTHER, name};
 }

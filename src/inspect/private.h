@@ -9,7 +9,6 @@
 #define INSPECT_PRIVATE_H
 
 #include "tessera/inspect.h"
-#include "tessera/inspect/other.h"
 #include "tessera/base/reason.h"
 
 enum {
@@ -37,6 +36,38 @@ enum inspect_format {
     INSPECT_ISO,
     INSPECT_MBR,
     INSPECT_FORMAT_COUNT
+};
+
+/* Why Nova, Cinder or QEMU refuse a disk that is safe and complete. nova.c has the explanations. Of
+ * several obstacles, the one that comes last here is reported. */
+enum inspect_obstacle {
+    OBSTACLE_NONE,
+    /* Only the checks of Nova or Cinder refuse these. */
+    OBSTACLE_FORMAT_NAME,
+    OBSTACLE_PLOOP,
+    OBSTACLE_VHD,
+    OBSTACLE_UDF,
+    OBSTACLE_LUKS,
+    OBSTACLE_QCOW2_EXTENSION,
+    OBSTACLE_VMDK_LINE,
+    OBSTACLE_VMDK_NOT_ASCII,
+    OBSTACLE_VMDK_FOOTER,
+    /* QEMU cannot open these. */
+    OBSTACLE_QCOW2_ENCRYPTED,
+    OBSTACLE_FIRST_UNREADABLE = OBSTACLE_QCOW2_ENCRYPTED,
+    OBSTACLE_VMDK_NO_ID,
+    OBSTACLE_VDI_LAYOUT,
+    OBSTACLE_VHDX_SECTORS,
+    OBSTACLE_VHDX_LOG,
+    OBSTACLE_VHDX_HEADERS,
+    OBSTACLE_COUNT
+};
+
+/* What the newer of the two headers of a VHDX says about its log. */
+struct inspect_vhdx_log {
+    bool found; /* an intact header was seen */
+    uint64_t sequence, offset, size;
+    uint8_t id[16]; /* zeros: the log is empty */
 };
 
 /* The bytes [offset, offset + size) of the stream, as far as they have arrived. */
@@ -75,7 +106,8 @@ struct inspect {
     bool ended; /* nothing more is needed from the middle of the stream */
     bool raw_strict, nova_strict, may_be_empty, refuse_cut_off, keep_odd;
     bool nova_seen;
-    const char *nova; /* why Nova refuses the image; NULL: no reason is known */
+    const char *nova;               /* why Nova refuses the image; NULL: no reason is known */
+    enum inspect_obstacle obstacle; /* becomes `nova` at the end */
     char declared[16];
     char guess[16]; /* see inspect_guessed, or "". `declared` is "" until the head was seen. */
     uint64_t at;    /* how many bytes have been seen */
@@ -87,6 +119,7 @@ struct inspect {
     struct inspect_capture capture;
     unsigned stage; /* the next step of the format that captures data */
     uint64_t base;  /* vhdx: where its metadata region begins */
+    struct inspect_vhdx_log log;
     bool want_tail;
     bool want_footer; /* vmdk: the tail must contain the second header */
     /* the first sector has the signature of a partition table, with or without a table */
@@ -103,6 +136,8 @@ static inline bool inspect_found(const struct inspect *i, enum inspect_format fo
     return (i->found & (1u << format)) != 0;
 }
 
+/* Whether the Image API has a disk_format of this name for data with a format of its own. */
+bool inspect_is_disk_format(const char *name);
 /* Starts to capture that part of the data. Returns false if it has already gone by, is too large,
  * or if there is no memory. */
 bool inspect_capture_start(struct inspect *i, uint64_t offset, size_t size);
@@ -135,6 +170,8 @@ static inline uint64_t inspect_be(const uint8_t *p, size_t size)
  * TSR_EMEDIA. */
 int inspect_qcow2(const uint8_t *sector, int64_t *virtual_size_out, struct err *err);
 bool inspect_qcow2_extended(const uint8_t *sector); /* Does the image have extended L2 entries? */
+enum inspect_obstacle inspect_qcow2_obstacle(const uint8_t *sector);
+enum inspect_obstacle inspect_vdi_obstacle(const uint8_t *sector);
 int inspect_vhd(const uint8_t *sector, int64_t *virtual_size_out, struct err *err);
 int inspect_vdi(const uint8_t *sector, int64_t *virtual_size_out, struct err *err);
 /* Is @footer, the last sector of @size bytes, the footer of a fixed VHD of this size? */
@@ -158,11 +195,14 @@ bool inspect_vmdk_text_found(const uint8_t *data, size_t size);
 enum { INSPECT_KERNEL_MARK_END = 518 }; /* of "HdrS", just behind that sector */
 int inspect_nova_sector(struct inspect *i, struct err *err);
 int inspect_nova_empty(struct inspect *i, struct err *err);
+/* The formats note their obstacles while they are read, and the end decides what is reported. */
+void inspect_nova_note(struct inspect *i, enum inspect_obstacle obstacle);
+void inspect_nova_finish(struct inspect *i);
 
 /* vmdk: the header starts the capture of the descriptor, which is checked next; the footer is
  * checked at the end. */
 int inspect_vmdk_header(struct inspect *i, struct err *err);
-int inspect_vmdk_descriptor(const uint8_t *text, size_t size, struct err *err);
+int inspect_vmdk_descriptor(struct inspect *i, struct err *err);
 int inspect_vmdk_footer(const struct inspect *i, struct err *err);
 
 /* vhdx: starts the first capture. Each complete capture leads to the next one. */
@@ -175,6 +215,8 @@ void inspect_extent_begin(struct inspect *i);
 void inspect_extent_iso(struct inspect *i);
 void inspect_extent_vhdx_blocks(struct inspect *i, uint64_t offset, uint64_t size);
 void inspect_extent_vhdx_parameters(struct inspect *i, uint64_t offset);
+/* Passes each entry of a table to @take as it arrives, unless the table has gone by already. */
+void inspect_extent_watch(struct inspect *i, struct inspect_table table);
 void inspect_extent_write(struct inspect *i, const uint8_t *data, size_t size);
 uint64_t inspect_extent_wants(const struct inspect *i);
 void inspect_extent_finish(struct inspect *i, uint64_t size);

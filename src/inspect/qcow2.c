@@ -7,6 +7,7 @@ enum {
     AT_VERSION = 4,
     AT_BACKING = 8,
     AT_SIZE = 24,
+    AT_ENCRYPTION = 32,
     AT_INCOMPATIBLE = 72,
 };
 /* dirty, corrupt, compression type, extended L2 entries */
@@ -22,6 +23,17 @@ static uint64_t features_of(const uint8_t *sector)
 bool inspect_qcow2_extended(const uint8_t *sector)
 {
     return (features_of(sector) & feature_extended) != 0;
+}
+
+enum inspect_obstacle inspect_qcow2_obstacle(const uint8_t *sector)
+{
+    if (inspect_be(sector + AT_ENCRYPTION, 4) != 0) {
+        return OBSTACLE_QCOW2_ENCRYPTED;
+    }
+    /* Older inspectors read the features without looking at the version. */
+    bool extension =
+        inspect_be(sector + AT_VERSION, 4) == 2 && inspect_be(sector + AT_INCOMPATIBLE, 8) != 0;
+    return extension ? OBSTACLE_QCOW2_EXTENSION : OBSTACLE_NONE;
 }
 
 int inspect_qcow2(const uint8_t *sector, int64_t *virtual_size_out, struct err *err)

@@ -2,7 +2,7 @@
  * says where the virtual size is. The inspection can follow them only forwards. If something lies
  * behind the current position or makes no sense, the size stays unknown, and data that is declared
  * as vhdx is refused at its end. Differencing disks, whose metadata names a parent file, are
- * refused. */
+ * refused. Before all that come two copies of the header, which say whether a log is pending. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +10,14 @@
 #include "tessera/base/digest.h"
 
 enum {
+    FIRST_HEADER_AT = 65536,
+    SECOND_HEADER_AT = 131072,
+    HEADER_BYTES = 4096,
+    HEADER_AT_SEQUENCE = 8,
+    HEADER_AT_LOG_ID = 48,
+    HEADER_AT_LOG_SIZE = 68,
+    HEADER_AT_LOG_OFFSET = 72,
+    LOG_ENTRY_AT_ID = 32,
     REGION_AT = 196608,
     TABLE_BYTES = 65536,
     CHECKSUM_AT = 4,
@@ -18,7 +26,7 @@ enum {
     REGION_ENTRIES_AT = 16,
     METADATA_ENTRIES_AT = 32,
 };
-enum { STAGE_REGION, STAGE_METADATA, STAGE_SIZE };
+enum { STAGE_FIRST_HEADER, STAGE_SECOND_HEADER, STAGE_REGION, STAGE_METADATA, STAGE_SIZE };
 
 /* 8B7CA206-4790-4B9A-B8FE-575F050F886E and 2FA54224-CD1B-4876-B211-5DBED83BF4B8 as they are
  * stored. */
@@ -36,6 +44,10 @@ static const uint8_t blocks_region[16] = {0x66, 0x77, 0xc2, 0x2d, 0x23, 0xf6, 0x
 static const uint8_t parameters_item[16] = {0x37, 0x67, 0xa1, 0xca, 0x36, 0xfa, 0x43, 0x4d,
                                             0xb3, 0xb6, 0x33, 0xf0, 0xaa, 0x44, 0xe7, 0x6b};
 
+/* 8141BF1D-A96F-4709-BA47-F233A8FAAB5F */
+static const uint8_t sector_size_item[16] = {0x1d, 0xbf, 0x41, 0x81, 0x6f, 0xa9, 0x09, 0x47,
+                                             0xba, 0x47, 0xf2, 0x33, 0xa8, 0xfa, 0xab, 0x5f};
+
 static void give_up(struct inspect *i)
 {
     free(i->capture.data);
@@ -52,8 +64,57 @@ static void follow(struct inspect *i, unsigned stage, uint64_t offset, size_t si
 
 void inspect_vhdx_start(struct inspect *i)
 {
-    follow(i, STAGE_REGION, REGION_AT, TABLE_BYTES);
+    follow(i, STAGE_FIRST_HEADER, FIRST_HEADER_AT, HEADER_BYTES);
 }
+
+/* Headers and region tables begin with a signature and a checksum. This erases the checksum. */
+static bool capture_is_intact(const struct inspect_capture *c, const char signature[4])
+{
+    uint64_t want = inspect_le(c->data + CHECKSUM_AT, 4);
+    memset(c->data + CHECKSUM_AT, 0, 4);
+    return memcmp(c->data, signature, 4) == 0 && crc32c(0, c->data, c->size) == want;
+}
+
+/* --- the headers and the log ---------------------------------------------------------------- */
+
+static void take_header(struct inspect *i)
+{
+    const uint8_t *header = i->capture.data;
+    uint64_t sequence = inspect_le(header + HEADER_AT_SEQUENCE, 8);
+    if (!capture_is_intact(&i->capture, "head") || (i->log.found && sequence < i->log.sequence)) {
+        return;
+    }
+    i->log = (struct inspect_vhdx_log){.found = true,
+                                       .sequence = sequence,
+                                       .offset = inspect_le(header + HEADER_AT_LOG_OFFSET, 8),
+                                       .size = inspect_le(header + HEADER_AT_LOG_SIZE, 4)};
+    memcpy(i->log.id, header + HEADER_AT_LOG_ID, sizeof(i->log.id));
+}
+
+static void take_log_part(struct inspect *i, const uint8_t *part)
+{
+    if (memcmp(part, "loge", 4) == 0 &&
+        memcmp(part + LOG_ENTRY_AT_ID, i->log.id, sizeof(i->log.id)) == 0) {
+        inspect_nova_note(i, OBSTACLE_VHDX_LOG);
+    }
+}
+
+/* A writer puts a new id into the header when it opens the disk, and removes it when it closes the
+ * disk. Entries of the log with that id must be replayed before the disk is read. QEMU cannot do
+ * that for Nova and Cinder, which let it open the file only for reading. */
+static void watch_log(struct inspect *i)
+{
+    static const uint8_t no_id[sizeof(i->log.id)];
+    if (!i->log.found) {
+        inspect_nova_note(i, OBSTACLE_VHDX_HEADERS);
+    } else if (memcmp(i->log.id, no_id, sizeof(no_id)) != 0) {
+        uint32_t parts = (uint32_t)(i->log.size / INSPECT_ENTRY_MAX);
+        inspect_extent_watch(
+            i, (struct inspect_table){i->log.offset, parts, INSPECT_ENTRY_MAX, take_log_part});
+    }
+}
+
+/* --- the metadata --------------------------------------------------------------------------- */
 
 /* Finds the entry with the name @guid in a table whose entries begin at @at. */
 static const uint8_t *entry_find(const uint8_t *table, uint64_t count, size_t at,
@@ -71,19 +132,12 @@ static const uint8_t *entry_find(const uint8_t *table, uint64_t count, size_t at
 _Static_assert(METADATA_ENTRIES_AT + ENTRIES_MAX * ENTRY_BYTES <= TABLE_BYTES,
                "tables hold entries");
 
-/* A VHDX file has a second table, which other programs use if the checksum of this one is wrong. */
-static bool table_is_whole(uint8_t *table)
-{
-    uint64_t want = inspect_le(table + CHECKSUM_AT, 4);
-    memset(table + CHECKSUM_AT, 0, 4);
-    return memcmp(table, "regi", 4) == 0 && crc32c(0, table, TABLE_BYTES) == want;
-}
-
-/* Starts the capture of the metadata, which must lie ahead. */
+/* Starts the capture of the metadata, which must lie ahead. A VHDX file has a second region table,
+ * which other programs use if the checksum of this one is wrong. */
 static void step_region(struct inspect *i)
 {
     const uint8_t *table = i->capture.data, *entry = NULL;
-    if (table_is_whole(i->capture.data)) {
+    if (capture_is_intact(&i->capture, "regi")) {
         entry = entry_find(table, inspect_le(table + 8, 4), REGION_ENTRIES_AT, metadata_region);
     }
     if (entry == NULL) {
@@ -98,6 +152,13 @@ static void step_region(struct inspect *i)
     follow(i, STAGE_METADATA, i->base, TABLE_BYTES);
 }
 
+static void take_sector_size(struct inspect *i, const uint8_t *item)
+{
+    if (inspect_le(item, 4) != INSPECT_SECTOR) {
+        inspect_nova_note(i, OBSTACLE_VHDX_SECTORS);
+    }
+}
+
 static int step_metadata(struct inspect *i, struct err *err)
 {
     const uint8_t *table = i->capture.data, *entry = NULL;
@@ -109,6 +170,11 @@ static int step_metadata(struct inspect *i, struct err *err)
         entry = entry_find(table, count, METADATA_ENTRIES_AT, parameters_item);
         if (entry != NULL) {
             inspect_extent_vhdx_parameters(i, i->base + inspect_le(entry + 16, 4));
+        }
+        entry = entry_find(table, count, METADATA_ENTRIES_AT, sector_size_item);
+        if (entry != NULL) {
+            uint64_t offset = i->base + inspect_le(entry + 16, 4);
+            inspect_extent_watch(i, (struct inspect_table){offset, 1, 4, take_sector_size});
         }
         entry = entry_find(table, count, METADATA_ENTRIES_AT, virtual_size_item);
     }
@@ -122,6 +188,17 @@ static int step_metadata(struct inspect *i, struct err *err)
 
 int inspect_vhdx_step(struct inspect *i, struct err *err)
 {
+    if (i->stage == STAGE_FIRST_HEADER) {
+        take_header(i);
+        follow(i, STAGE_SECOND_HEADER, SECOND_HEADER_AT, HEADER_BYTES);
+        return 0;
+    }
+    if (i->stage == STAGE_SECOND_HEADER) {
+        take_header(i);
+        watch_log(i);
+        follow(i, STAGE_REGION, REGION_AT, TABLE_BYTES);
+        return 0;
+    }
     if (i->stage == STAGE_REGION) {
         step_region(i);
         return 0;

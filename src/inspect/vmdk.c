@@ -10,14 +10,16 @@
 #include <strings.h>
 
 #include "inspect/private.h"
+#include "tessera/inspect/vmdk.h"
 
 enum {
     AT_VERSION = 4,
     AT_CAPACITY = 12,
     AT_DESCRIPTOR = 28,
     AT_DESCRIPTOR_SIZE = 36,
+    AT_SPARE_DIRECTORY = 48, /* header and footer must be equal up to here */
     AT_DIRECTORY = 56,
-    HEADER_SAME = 56, /* header and footer are equal up to the position of the grain directory */
+    FIELDS_END = 79,
     MARKER_FOOTER = 3,
     MARKER_END = 0,
     LINE_MAX_BYTES = 4096,
@@ -29,6 +31,19 @@ static int a_part(struct err *err)
 {
     return inspect_unsafe_as(err, REASON_VMDK_PART,
                              "this is one part of a vmdk, whose descriptor is another file");
+}
+
+bool inspect_vmdk_has_footer(const uint8_t header[VMDK_HEADER])
+{
+    return memcmp(header, "KDMV", 4) == 0 && inspect_le(header + AT_DIRECTORY, 8) == UINT64_MAX;
+}
+
+uint64_t inspect_vmdk_descriptor_size(const uint8_t header[VMDK_HEADER])
+{
+    uint64_t sectors = inspect_le(header + AT_DESCRIPTOR_SIZE, 8);
+    bool in_place = memcmp(header, "KDMV", 4) == 0 && inspect_le(header + AT_DESCRIPTOR, 8) == 1 &&
+                    sectors <= INSPECT_CAPTURE_MAX / INSPECT_SECTOR;
+    return in_place ? sectors * INSPECT_SECTOR : 0;
 }
 
 int inspect_vmdk_header(struct inspect *i, struct err *err)
@@ -43,15 +58,17 @@ int inspect_vmdk_header(struct inspect *i, struct err *err)
     if (inspect_le(h + AT_DESCRIPTOR, 8) == 0 && descriptor_sectors == 0) {
         return a_part(err);
     }
-    if (inspect_le(h + AT_DESCRIPTOR, 8) != 1 || descriptor_sectors == 0 ||
-        descriptor_sectors > INSPECT_CAPTURE_MAX / INSPECT_SECTOR) {
+    size_t size = (size_t)inspect_vmdk_descriptor_size(h);
+    if (size == 0) {
         return inspect_unsafe(err, "the vmdk descriptor is not where it must be");
     }
-    if (!inspect_capture_start(i, INSPECT_SECTOR, (size_t)descriptor_sectors * INSPECT_SECTOR)) {
+    /* A text that fills its sectors to the last byte still ends for QEMU if a zero follows. */
+    if (!inspect_capture_start(i, INSPECT_SECTOR, size < TEXT_SEARCHED ? size + 1 : size)) {
         return err_set(err, TSR_ENOMEM, "out of memory");
     }
-    i->want_footer = inspect_le(h + AT_DIRECTORY, 8) == UINT64_MAX;
+    i->want_footer = inspect_vmdk_has_footer(h);
     i->want_tail = i->want_footer;
+    inspect_nova_note(i, i->want_footer ? OBSTACLE_VMDK_FOOTER : OBSTACLE_NONE);
     i->virtual_size = (int64_t)(sectors * INSPECT_SECTOR);
     return 0;
 }
@@ -146,6 +163,7 @@ static bool type_allowed(struct line value)
 
 struct descriptor {
     bool typed;
+    bool spaced; /* a line such as `version = 1` */
     unsigned extents;
 };
 
@@ -163,6 +181,7 @@ static bool line_ok(struct line l, struct descriptor *d)
     if (!split(l, &word, &value)) {
         return false;
     }
+    d->spaced = d->spaced || word.text[word.size] == ' ';
     if (is_text(word, "createType")) {
         /* in another spelling, some programs read it as the type and QEMU does not */
         d->typed = memcmp(word.text, "createType", word.size) == 0;
@@ -181,8 +200,30 @@ static unsigned times_in(const uint8_t *text, size_t size, const char *word)
     return times;
 }
 
-int inspect_vmdk_descriptor(const uint8_t *text, size_t size, struct err *err)
+/* Nova and Cinder read all of the descriptor's sectors as ASCII, also behind the end of its @text,
+ * and know fewer forms of lines than QEMU. QEMU needs the line parentCID, which also has "CID". */
+static void note_obstacles(struct inspect *i, struct line text, const struct descriptor *d)
 {
+    size_t size = (size_t)inspect_vmdk_descriptor_size(i->head);
+    for (size_t n = 0; n < size; n++) {
+        if (i->capture.data[n] >= 0x80 && n < text.size) {
+            inspect_nova_note(i, OBSTACLE_VMDK_NOT_ASCII);
+        } else if (i->capture.data[n] != 0 && n >= text.size) {
+            inspect_nova_note(i, OBSTACLE_VMDK_LINE);
+        }
+    }
+    if (d->spaced) {
+        inspect_nova_note(i, OBSTACLE_VMDK_LINE);
+    }
+    if (memmem(text.text, text.size, "parentCID", strlen("parentCID")) == NULL) {
+        inspect_nova_note(i, OBSTACLE_VMDK_NO_ID);
+    }
+}
+
+int inspect_vmdk_descriptor(struct inspect *i, struct err *err)
+{
+    const uint8_t *text = i->capture.data;
+    size_t size = i->capture.have;
     struct descriptor d = {0};
     const uint8_t *zero = memchr(text, 0, size);
     if (zero == NULL && size < TEXT_SEARCHED) {
@@ -212,6 +253,7 @@ int inspect_vmdk_descriptor(const uint8_t *text, size_t size, struct err *err)
         }
         at += length + 1;
     }
+    note_obstacles(i, (struct line){(const char *)text, size}, &d);
     return d.typed && d.extents > 0
                ? 0
                : inspect_unsafe(err, "the vmdk descriptor has no type, or no extent");
@@ -220,22 +262,45 @@ int inspect_vmdk_descriptor(const uint8_t *text, size_t size, struct err *err)
 /* --- the footer ----------------------------------------------------------------------------- */
 
 /* A marker sector has a value of 64 bits, a size of 32 bits and a type of 32 bits. */
-static bool is_marker(const uint8_t *sector, uint64_t value, uint64_t type)
+static bool is_marker(const uint8_t *sector, uint64_t type)
 {
-    return inspect_le(sector, 8) == value && inspect_le(sector + 8, 4) == 0 &&
-           inspect_le(sector + 12, 4) == type;
+    return inspect_le(sector + 8, 4) == 0 && inspect_le(sector + 12, 4) == type;
+}
+
+/* The value of the footer's marker should be its length, 1. Xen Orchestra writes 0, and neither
+ * QEMU nor OpenStack reads it. */
+static bool has_markers(const uint8_t *tail)
+{
+    const uint8_t *end = tail + 2 * INSPECT_SECTOR;
+    return is_marker(tail, MARKER_FOOTER) && is_marker(end, MARKER_END) && inspect_le(end, 8) == 0;
+}
+
+/* QEMU reads the footer in place of the header, so it must not lead to another descriptor. */
+static bool footer_agrees(const uint8_t *header, const uint8_t *footer)
+{
+    return memcmp(footer, header, AT_SPARE_DIRECTORY) == 0 && !inspect_vmdk_has_footer(footer);
 }
 
 int inspect_vmdk_footer(const struct inspect *i, struct err *err)
 {
-    const uint8_t *footer = i->tail + INSPECT_SECTOR;
-    if (i->tail_size != INSPECT_TAIL || !is_marker(i->tail, 1, MARKER_FOOTER) ||
-        !is_marker(footer + INSPECT_SECTOR, 0, MARKER_END)) {
+    if (i->tail_size != INSPECT_TAIL || !has_markers(i->tail)) {
         return inspect_unsafe_as(err, REASON_INCOMPLETE, "the vmdk has no footer where it must be");
     }
-    if (memcmp(footer, i->head, HEADER_SAME) != 0 ||
-        inspect_le(footer + AT_DIRECTORY, 8) == UINT64_MAX) {
+    if (!footer_agrees(i->head, i->tail + INSPECT_SECTOR)) {
         return inspect_unsafe(err, "the vmdk footer contradicts the header");
     }
     return 0;
+}
+
+bool inspect_vmdk_complete_header(uint8_t header[VMDK_HEADER], const uint8_t tail[VMDK_TAIL])
+{
+    const uint8_t *footer = tail + INSPECT_SECTOR;
+    if (!has_markers(tail) || !footer_agrees(header, footer)) {
+        return false;
+    }
+    /* A header that names no spare directory is valid as it is. */
+    size_t from =
+        inspect_le(header + AT_SPARE_DIRECTORY, 8) == 0 ? AT_DIRECTORY : AT_SPARE_DIRECTORY;
+    memcpy(header + from, footer + from, FIELDS_END - from);
+    return true;
 }

@@ -11,9 +11,9 @@ enum { ZIP_AT_PART = 4, ZIP_AT_COMMENT_SIZE = 20, ZIP_END = 22 };
 static int refuse_packed(const char *is, struct err *err)
 {
     return err_set(err, TSR_EMEDIA,
-                   "The data cannot be unpacked to a disk: what remains is %.*s. Unpack all its "
+                   "The data cannot be unpacked to a disk: what remains is %s. Unpack all its "
                    "layers yourself, and upload the disk.",
-                   (int)strcspn(is, ":"), is);
+                   is);
 }
 
 static int refuse(const char *is, struct err *err)
@@ -23,7 +23,7 @@ static int refuse(const char *is, struct err *err)
 
 static int check_head(const uint8_t *head, size_t size, struct err *err)
 {
-    const char *is = inspect_packing(head, size);
+    const char *is = inspect_packing(head, size).name;
     if (is != NULL) {
         return refuse_packed(is, err);
     }
@@ -32,7 +32,7 @@ static int check_head(const uint8_t *head, size_t size, struct err *err)
                       "folder with `tessera image upload FOLDER`",
                       err);
     }
-    is = size == 0 ? "empty" : inspect_other_name(head, size);
+    is = size == 0 ? "empty" : inspect_other_type(head, size).name;
     return is != NULL ? refuse(is, err) : 0;
 }
 

@@ -90,7 +90,6 @@ function openForm(title, form, fields, yes, run) {
 // ---- a file -----------------------------------------------------------------------------------
 
 /** What inspect() calls the files that the hosts can unpack. */
-const UNPACKED = /^(compressed with (gzip|xz|zstd|bzip2)|an? (OVA|tar|zip) archive)$/;
 const WHOLE_FOLDER = 'Of an exported folder, choose all files together: one .ovf, its .mf and the disks.';
 
 /** The one file that is sent. */
@@ -111,9 +110,9 @@ async function examine(form, file) {
     throw new Failure('This file is empty.', { help: 'Choose another one.' });
   }
   const found = await inspect(file).catch(() => Promise.reject(new Failure('The file cannot be read.', { help: 'Check who may read it, or choose another one.' })));
-  const unpack = isDescriptor(file) || UNPACKED.test(found.other);
+  const unpack = isDescriptor(file) || found.other?.kind === 'unpackable';
   if (found.other && !unpack) {
-    throw new Failure(`This file is ${found.other}, and a VM cannot start from it.`, { help: /compressed|archive/.test(found.other) ? 'Decompress or extract it first, and choose the disk that comes out.' : 'Choose the image of a disk.' });
+    throw new Failure(`This file is ${found.other.name}, and a VM cannot start from it.`, { help: found.other.kind === 'packed' ? 'Decompress or extract it first, and choose the disk that comes out.' : 'Choose the image of a disk.' });
   }
   if (unpack && !(await call('GET', '/v2/info/import'))['import-methods'].value.includes('glance-direct')) {
     throw new Failure('The hosts cannot unpack this file, because the setting import_methods lacks glance-direct.', { help: 'Use “tessera image upload --unpack”.' });

@@ -257,7 +257,7 @@ const failedImport = (why) => html`<div class="note er"><p>The import failed: ${
 
 /** The host checks the data before it accepts the format. */
 function formatButton(i) {
-  const format = i.tessera_data_is.toLowerCase().split(' ').find((word) => FORMATS.includes(word));
+  const format = FORMATS.find((name) => name === i.tessera_data_is);
   const run = () => simply(() => call('PUT', `/v1/images/${i.id}/format`, { body: { disk_format: format }, ms: 600000 }), `The format is now ${format}`);
   return format && mayNow('modify_image', i) ? html`<button class="btn sm" @click=${run}>Set format to ${format}</button>` : nothing;
 }
@@ -265,7 +265,7 @@ function formatButton(i) {
 const flaws = (i) => [
   i.tessera_data_is && html`<div class="note er"><p>The data is ${i.tessera_data_is}, and not a raw disk. No guest can boot it.</p>${formatButton(i)}</div>`,
   i.tessera_missing_bytes > 0 && html`<div class="note er"><p>The data is shorter than its own tables say: at least ${bytes(Number(i.tessera_missing_bytes))} are missing at its end.</p></div>`,
-  i.tessera_unbootable && html`<div class="note er"><p>The image was copied as it was, but may not boot: ${i.tessera_unbootable}.</p></div>`,
+  i.tessera_unbootable && html`<div class="note er"><p>The image may not boot: ${i.tessera_unbootable}.</p></div>`,
 ].filter(Boolean);
 
 const more = (i) => [...(mayNow('modify_image', i) ? [['Visibility…', () => visibility([i])]] : []), ...actions(i).filter(([text]) => !/Download|Share|Link|Retry/.test(String(text)))];

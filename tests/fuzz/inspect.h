@@ -56,7 +56,7 @@ static inline struct verdict inspect_run(const uint8_t *data, size_t size,
     fuzz_check(v.rv == 0 || (v.rv == TSR_EMEDIA && err.msg[0] != 0));
     fuzz_check(v.rv != 0 || v.virtual_size >= -1);
     /* What strictness refuses is what is told without it; ISO images are told, and allowed. */
-    const char *wrong = v.rv == 0 ? inspect_wrong_raw(i) : NULL;
+    const char *wrong = v.rv == 0 ? inspect_wrong_raw(i).name : NULL;
     fuzz_check(wrong == NULL || strcmp(c->format, "raw") == 0);
     fuzz_check(wrong == NULL || !c->strict || strcmp(wrong, "iso") == 0);
     memcpy(v.msg, err.msg, sizeof v.msg);

@@ -10,15 +10,16 @@
 #define IMAGE_DATA_IS "tessera_data_is"
 /* The property of an image that is shorter than its own tables say: by how many bytes at least. */
 #define IMAGE_MISSING_BYTES "tessera_missing_bytes"
-/* The property of a copy from another service that Nova will refuse: why. */
+/* The property of an image that Nova, Cinder or QEMU will refuse: why (inspect_nova). */
 #define IMAGE_UNBOOTABLE "tessera_unbootable"
 
 struct image_examination;
 
 /* @record has data. Unless stopped, @cb runs once: with 0 and {"image_id", "disk_format",
  * "container_format", "size", "virtual_size", "format" (what was found), "ok", "finding" (a
- * sentence or null), and the members of inspect_verdict}, or with the reason why the data could not
- * be read. Only the parts that matter are read. TSR_ENOMEM, TSR_ECORRUPT: @cb never runs. */
+ * sentence or null), "nova" (see inspect_nova), and the members of inspect_verdict}, or with the
+ * reason why the data could not be read. Only the parts that matter are read. TSR_ENOMEM,
+ * TSR_ECORRUPT: @cb never runs. */
 int image_examine(struct image_ctx *ctx, const json_t *record, image_cb cb, void *arg,
                   struct image_examination **out);
 /* The client left. */

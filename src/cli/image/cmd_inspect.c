@@ -40,13 +40,13 @@ static int show(struct cli *cli, const char *name, json_t *found, json_t *list)
         print_json(found);
     } else if (ok && is != NULL && strcmp(format, "raw") == 0 && uuid_valid(name)) {
         char advice[160];
-        wrong_format_advice(is, name, advice);
+        wrong_format_advice(inspect_type_named(is), name, advice);
         (void)printf("%s: declared raw, but is %s; to fix it: %s\n", name, is, advice);
     } else if (ok && strcmp(json_str_or(found, "disk_format", ""), "raw") == 0 &&
                ((is != NULL && uuid_valid(name)) || inspect_raw_refuses(format))) {
         char advice[160] = "";
         if (uuid_valid(name)) { /* a stored image */
-            wrong_format_advice(format, name, advice);
+            wrong_format_advice(inspect_type_named(format), name, advice);
         }
         (void)printf("%s: declared raw, but holds %s%s%s\n", name, format,
                      advice[0] != '\0' ? "; to fix it: " : "", advice);
@@ -113,14 +113,14 @@ static int inspect_file(struct cli *cli, const char *path, const char *format)
     }
     if (rv == 0 || rv == TSR_EMEDIA) {
         const struct inspect_verdict *v = inspect_verdict(i);
-        json_auto_t *found = json_pack(
-            "{s:s, s:s?, s:I, s:o, s:s, s:b, s:s?, s:s?, s:s?, s:b, s:I, s:s?}", "file", path,
-            "disk_format", format, "size", (json_int_t)size, "virtual_size",
-            virtual_size >= 0 ? json_integer((json_int_t)virtual_size) : json_null(), "format",
-            inspect_found_name(i), "ok", rv == 0, "finding", rv != 0 ? err.msg : NULL, "nova",
-            inspect_nova(i), "warning", doubt[0] != '\0' ? doubt : NULL, "cut_off",
-            v->missing_bytes > 0, "missing_bytes", (json_int_t)v->missing_bytes, "data_is",
-            v->data_is[0] != 0 ? v->data_is : NULL);
+        json_auto_t *found =
+            json_pack("{s:s, s:s?, s:I, s:o, s:s, s:b, s:s?, s:s?, s:s?, s:b, s:I, s:s?}", "file",
+                      path, "disk_format", format, "size", (json_int_t)size, "virtual_size",
+                      virtual_size >= 0 ? json_integer((json_int_t)virtual_size) : json_null(),
+                      "format", inspect_found_name(i), "ok", rv == 0, "finding",
+                      rv != 0 ? err.msg : NULL, "nova", inspect_nova(i), "warning",
+                      doubt[0] != '\0' ? doubt : NULL, "cut_off", v->missing_bytes > 0,
+                      "missing_bytes", (json_int_t)v->missing_bytes, "data_is", v->data_is.name);
         rv = show(cli, path, found, NULL);
     } else {
         (void)fprintf(stderr, "tessera: %s: %s\n", path, err.msg);
@@ -158,6 +158,7 @@ static int mark_stored(struct cli *cli, const char *id, const json_t *found)
     json_t *changes = json_array();
     mark_add(changes, image, "/tessera_data_is", json_str(found, "data_is"));
     mark_add(changes, image, "/tessera_missing_bytes", bytes > 0 ? missing : NULL);
+    mark_add(changes, image, "/tessera_unbootable", json_str(found, "nova"));
     return image_patch_send(cli, id, changes, "the image could not be marked");
 }
 

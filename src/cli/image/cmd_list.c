@@ -61,7 +61,8 @@ static bool matches(const struct filter *f, const json_t *image)
     }
     return (f->text == NULL || strcasestr(json_str_or(image, "name", ""), f->text) != NULL) &&
            (!f->failed || strcmp(images_condition(image), "failed") == 0) &&
-           (!f->wrong || wrong_format(image) != NULL || wrong_format_missing_bytes(image) > 0);
+           (!f->wrong || wrong_format(image).kind != DATA_UNREMARKABLE ||
+            wrong_format_missing_bytes(image) > 0);
 }
 
 /* The API also lists a project's own images as pending, and all images for an administrator. */
@@ -137,9 +138,10 @@ static void print_wrong(const json_t *list)
     json_array_foreach((json_t *)(uintptr_t)list, i, image)
     {
         char advice[160] = MISSING_ADVICE;
-        const char *is = wrong_format_missing_bytes(image) > 0 ? "cut off" : wrong_format(image);
+        const char *is =
+            wrong_format_missing_bytes(image) > 0 ? "cut off" : wrong_format(image).name;
         if (wrong_format_missing_bytes(image) == 0) {
-            wrong_format_advice(is, json_str_or(image, "id", "?"), advice);
+            wrong_format_advice(wrong_format(image), json_str_or(image, "id", "?"), advice);
         }
         const char *cells[] = {json_str(image, "id"), json_str(image, "name"),
                                json_str(image, "disk_format"), is, advice};

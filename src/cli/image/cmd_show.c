@@ -193,17 +193,22 @@ static void print_import(const json_t *image, const json_t *task, const json_t *
 
 static void print_advice(const json_t *image)
 {
-    const char *is = wrong_format(image);
+    struct data_type is = wrong_format(image);
     char advice[160];
-    if (is != NULL) {
+    if (is.kind != DATA_UNREMARKABLE) {
         wrong_format_advice(is, json_str_or(image, "id", "?"), advice);
         (void)printf("\nThe data is %s, and not %s as the image says: no guest can boot it.\nTo "
                      "fix it: %s\n",
-                     is, json_str_or(image, "disk_format", "?"), advice);
+                     is.name, json_str_or(image, "disk_format", "?"), advice);
     }
     if (wrong_format_missing_bytes(image) > 0) {
         wrong_format_missing_text(wrong_format_missing_bytes(image), advice);
         (void)printf("\nThe data is shorter than its own tables say: %s.\n", advice);
+    }
+    if (wrong_format_obstacle(image) != NULL) {
+        (void)fputs("\nThe image may not boot: ", stdout);
+        print_text(wrong_format_obstacle(image));
+        (void)puts(".");
     }
 }
 

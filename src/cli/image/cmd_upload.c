@@ -46,6 +46,7 @@ struct source {
     bool fragment;           /* it is guessed, and one of VMware's files that are no whole disk */
     struct inspect *inspect; /* of the data in its declared format; NULL: it has ended */
     struct inspect_verdict verdict;
+    const char *obstacle;      /* why Nova, Cinder or QEMU will refuse the disk, or NULL */
     bool bare;                 /* services inspect only such images */
     struct err finding;        /* in an image that is not bare */
     struct inspect *probe;     /* of a stream that is taken for raw until its end is known */
@@ -64,40 +65,38 @@ struct source {
 
 /* --- the verdict ---------------------------------------------------------------------------- */
 
-/* @is: what the data is instead of a disk, or NULL. */
-static bool is_container(const char *is)
-{
-    return is != NULL &&
-           (str_starts(is, "packed") || strstr(is, "archive") != NULL || strstr(is, "OVA") != NULL);
-}
-
 static bool is_refused(const struct source *s)
 {
-    bool flawed =
-        s->verdict.data_is[0] != 0 || s->verdict.missing_bytes > 0 || s->finding.code != 0;
+    bool flawed = s->verdict.data_is.kind != DATA_UNREMARKABLE || s->verdict.missing_bytes > 0 ||
+                  s->verdict.unreadable || s->finding.code != 0;
     return s->fragment || (s->strict && flawed);
 }
 
 /* Prints what is wrong with the data. @id: of the image, or NULL if there is none. */
 static void verdict_print(struct source *s, const char *id)
 {
-    const char *is = s->verdict.data_is, *level = s->strict ? "" : "warning: ";
+    struct data_type is = s->verdict.data_is;
+    const char *level = s->strict ? "" : "warning: ";
     char text[160] = "leave --disk-format out";
     s->warned = true;
     if (s->fragment) {
         wrong_format_advice(is, id, text);
-        (void)fprintf(stderr, "tessera: %s is no disk, but %s. To fix it: %s\n", s->path, is, text);
-    } else if (strcmp(is, "empty") == 0) {
+        (void)fprintf(stderr, "tessera: %s is no disk, but %s. To fix it: %s\n", s->path, is.name,
+                      text);
+    } else if (is.kind == DATA_EMPTY) {
         (void)fprintf(stderr, "tessera: %s%s %s empty: no guest can boot it\n", level, s->path,
                       s->size == 0 ? "is" : "was");
-    } else if (is[0] != 0) {
-        if ((id != NULL && s->bare) || !wrong_format_is_known(is)) {
+    } else if (is.kind != DATA_UNREMARKABLE) {
+        if ((id != NULL && s->bare) || is.kind != DATA_DISK) {
             wrong_format_advice(is, id, text);
         }
         (void)fprintf(
             stderr,
             "tessera: %s%s %s stored as raw, but it is %s: no guest can boot it. To fix it: %s\n",
-            level, s->path, s->strict ? "would be" : "is", is, text);
+            level, s->path, s->strict ? "would be" : "is", is.name, text);
+    }
+    if (s->strict && s->verdict.unreadable) {
+        wrong_format_print_obstacle(s->path, s->obstacle, true);
     }
     if (s->finding.code != 0) {
         (void)fprintf(stderr, "tessera: %s%s: %s\n", level, s->path, s->finding.msg);
@@ -119,17 +118,19 @@ static bool verdict_take(struct source *s, int rv, struct err *err, int64_t size
     if (rv == 0) {
         rv = inspect_finish(s->inspect, (uint64_t)size, &virtual_size, err);
     }
-    bool wrapped = !s->bare && is_container(inspect_found_other(s->inspect)); /* as declared */
+    bool wrapped =
+        !s->bare && inspect_is_container(inspect_found_other(s->inspect).kind); /* as declared */
     if (rv == 0 && !wrapped) {
         s->verdict = *inspect_verdict(s->inspect);
+        s->obstacle = inspect_nova(s->inspect);
     } else if (rv == TSR_EMEDIA && s->guessed && inspect_found_delta(s->inspect)) {
-        (void)str_copy(s->verdict.data_is, sizeof(s->verdict.data_is), INSPECT_SNAPSHOT);
+        s->verdict.data_is = DATA_TYPE_SNAPSHOT;
     } else if (rv == TSR_EMEDIA && !s->bare && !wrapped) {
         s->finding = *err;
     }
     inspect_free(s->inspect);
     s->inspect = NULL;
-    s->fragment = s->guessed && strcmp(s->verdict.data_is, INSPECT_SNAPSHOT) == 0;
+    s->fragment = s->guessed && s->verdict.data_is.kind == DATA_SNAPSHOT;
     return !is_refused(s);
 }
 
@@ -141,17 +142,18 @@ static int verdict_of_file(struct source *s, const char *format)
     bool inspected = s->guessed && strcmp(format, "raw") == 0;
     int rv = file_format_inspect(s->fd, (uint64_t)s->size, s->inspect, &err);
     bool good = verdict_take(s, rv, &err, s->size);
-    const char *named = inspected && rv == 0 ? inspect_other_by_ending(s->path) : NULL;
-    if (named != NULL && s->verdict.data_is[0] == 0 && !file_format_begins_as_disk(s->fd)) {
-        (void)str_copy(s->verdict.data_is, sizeof(s->verdict.data_is), named);
+    bool plain = inspected && rv == 0 && s->verdict.data_is.kind == DATA_UNREMARKABLE;
+    struct data_type named = inspect_other_by_ending(s->path);
+    if (plain && named.kind != DATA_UNREMARKABLE && !file_format_begins_as_disk(s->fd)) {
+        s->verdict.data_is = named;
         s->fragment = true;
         good = false;
     }
     if (s->guessed || !good) {
         verdict_print(s, NULL);
     }
-    if (inspected && rv == 0 && s->verdict.data_is[0] == 0) {
-        file_format_doubt(s->fd, (uint64_t)s->size, NULL, doubt);
+    if (plain && !s->fragment) {
+        file_format_doubt(s->fd, (uint64_t)s->size, (struct data_type){0}, doubt);
     }
     if (doubt[0] != 0) {
         (void)fprintf(stderr, "tessera: warning: %s is stored as raw, and %s\n", s->path, doubt);
@@ -423,6 +425,7 @@ static int correct_format(struct cli *cli, const char *id, struct source *s)
     (void)snprintf(path, sizeof(path), "/v1/images/%.64s/format", id);
     int rv = cli_call(cli, "PUT", path, body, NULL);
     if (rv == CLI_OK) {
+        wrong_format_note_obstacle(cli, id, inspect_nova(s->probe));
         return CLI_OK;
     }
     (void)fprintf(stderr,
@@ -532,7 +535,8 @@ static int describe(struct source *s, const char *name, const char *format, cons
     *body_out = json_pack("{s:s, s:s, s:s}", "name", name, "disk_format", format,
                           "container_format", container);
     /* Formats such as ami say nothing about the data in their containers. */
-    bool binding = s->bare || wrong_format_is_known(format) || strcmp(format, "raw") == 0;
+    bool binding =
+        s->bare || inspect_type_named(format).kind == DATA_DISK || strcmp(format, "raw") == 0;
     s->inspect = tsr_need(inspect_new(binding ? format : "", "bare"));
     if (find && s->size < 0 && strcmp(format, "raw") == 0) {
         s->probe = tsr_need(inspect_new("", "bare"));
@@ -599,6 +603,9 @@ static int upload_source(struct cli *cli, const struct upload_options *o, struct
     }
     if (rv == CLI_OK && !s->warned) {
         verdict_print(s, id); /* before the id, as scripts take the last line for it */
+    }
+    if (rv == CLI_OK && s->obstacle != NULL) {
+        wrong_format_print_obstacle(s->path, s->obstacle, false);
     }
     return rv;
 }

@@ -39,16 +39,16 @@ bool file_format_begins_as_disk(int fd)
     return found;
 }
 
-void file_format_doubt(int fd, uint64_t size, const char *other, char out[DOUBT_TEXT])
+void file_format_doubt(int fd, uint64_t size, struct data_type other, char out[DOUBT_TEXT])
 {
     char advice[160];
     out[0] = '\0';
     if (size == 0) {
         (void)str_copy(out, DOUBT_TEXT, "it is empty: no guest can boot it");
-    } else if (other != NULL) {
+    } else if (other.kind != DATA_UNREMARKABLE) {
         wrong_format_advice(other, "", advice);
-        (void)snprintf(out, DOUBT_TEXT, "it is %.*s: no guest can boot it. To fix it: %s",
-                       (int)strcspn(other, ":"), other, advice);
+        (void)snprintf(out, DOUBT_TEXT, "it is %s: no guest can boot it. To fix it: %s", other.name,
+                       advice);
     } else if (!file_format_begins_as_disk(fd)) {
         (void)str_copy(out, DOUBT_TEXT, "nothing in it shows that it is a disk");
     }

@@ -13,7 +13,7 @@ bool file_format_begins_as_disk(int fd);
 /* Why the data of a raw disk is probably none, as the end of a sentence, or "". @other: what
  * inspect_found_other says of it. */
 enum { DOUBT_TEXT = 320 };
-void file_format_doubt(int fd, uint64_t size, const char *other, char out[DOUBT_TEXT]);
+void file_format_doubt(int fd, uint64_t size, struct data_type other, char out[DOUBT_TEXT]);
 /* The disk_format to declare for the file, or "raw" if nothing is recognized. */
 const char *file_format(int fd, uint64_t size);
 /* The same for data of which only the beginning is known, as of a pipe. A fixed VHD

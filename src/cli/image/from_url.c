@@ -216,34 +216,40 @@ static int check_disk(struct cli *cli, const struct upload_options *import, cons
 /* Corrects a format that was only guessed, and reports data that no guest can boot. */
 static int settle_format(struct cli *cli, const struct upload_options *import, const json_t *image)
 {
-    const char *id = json_str_or(image, "id", ""), *is = wrong_format(image);
+    const char *id = json_str_or(image, "id", ""), *obstacle = wrong_format_obstacle(image);
+    struct data_type is = wrong_format(image);
     const char *level = import->strict ? "" : "warning: ";
     char text[160];
-    if (is != NULL && import->format == NULL && import->container == NULL &&
-        !wrong_format_is_known(is) && has_ending(import->source, ".ovf")) {
+    if (is.kind != DATA_UNREMARKABLE && import->format == NULL && import->container == NULL &&
+        is.kind != DATA_DISK && has_ending(import->source, ".ovf")) {
         (void)fputs(ONLY_DESCRIPTOR, stderr);
         cli_discard_image(cli, id);
         return CLI_REFUSED;
     }
-    if (is != NULL && import->format == NULL && wrong_format_is_known(is)) {
-        json_auto_t *body = json_pack("{s:s}", "disk_format", is);
+    if (is.kind == DATA_DISK && import->format == NULL) {
+        json_auto_t *body = json_pack("{s:s}", "disk_format", is.name);
         (void)snprintf(text, sizeof(text), "/v1/images/%.64s/format", id);
-        is = cli_call(cli, "PUT", text, body, NULL) == CLI_OK ? NULL : is;
+        is = cli_call(cli, "PUT", text, body, NULL) == CLI_OK ? (struct data_type){0} : is;
     }
-    if (is != NULL) {
+    if (is.kind != DATA_UNREMARKABLE) {
         wrong_format_advice(is, id, text);
         (void)fprintf(
             stderr,
             "tessera: %sthe data is %s, and not a raw disk: no guest can boot it. To fix it: %s\n",
-            level, is,
-            import->strict && wrong_format_is_known(is) ? "give the right --disk-format" : text);
+            level, is.name,
+            import->strict && is.kind == DATA_DISK ? "give the right --disk-format" : text);
     }
     if (wrong_format_missing_bytes(image) > 0) {
         wrong_format_missing_text(wrong_format_missing_bytes(image), text);
         (void)fprintf(stderr, "tessera: %sthe data is shorter than its own tables say: %s\n", level,
                       text);
     }
-    if (import->strict && (is != NULL || wrong_format_missing_bytes(image) > 0)) {
+    bool unreadable = obstacle != NULL && inspect_nova_means_unreadable(obstacle);
+    if (obstacle != NULL) {
+        wrong_format_print_obstacle("the image", obstacle, import->strict && unreadable);
+    }
+    if (import->strict &&
+        (unreadable || is.kind != DATA_UNREMARKABLE || wrong_format_missing_bytes(image) > 0)) {
         cli_discard_image(cli, id);
         return CLI_REFUSED;
     }

@@ -3,25 +3,13 @@
 #include <string.h>
 
 #include "cli/image/commands.h"
-#include "tessera/base/assert.h"
+#include "cli/image/image_patch.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/inspect/other.h"
-#include "tessera/sys/unpack.h"
 
-bool wrong_format_is_known(const char *is)
+struct data_type wrong_format(const json_t *image)
 {
-    static const char *const formats[] = {"qcow2", "vmdk", "vhd", "vhdx", "vdi", "iso", "ploop"};
-    for (size_t n = 0; n < array_len(formats); n++) {
-        if (strcmp(formats[n], is) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-const char *wrong_format(const json_t *image)
-{
-    return json_str(image, "tessera_data_is");
+    return inspect_type_named(json_str(image, "tessera_data_is"));
 }
 
 int64_t wrong_format_missing_bytes(const json_t *image)
@@ -39,37 +27,58 @@ void wrong_format_missing_text(int64_t bytes, char out[MISSING_TEXT])
     (void)snprintf(out, MISSING_TEXT, "its end is missing (at least %s)", size);
 }
 
-static bool can_unpack(const char *is)
+static const char *advice_for(enum data_kind kind)
 {
-    for (enum unpack_kind kind = UNPACK_GZIP; kind <= UNPACK_BZIP2; kind++) {
-        if (strstr(is, unpack_name(kind)) != NULL) {
-            return true;
-        }
+    switch (kind) {
+    case DATA_SNAPSHOT:
+        return "export the machine as an OVF template, which joins its snapshots";
+    case DATA_COMPRESSED:
+        return "unpack the file, or upload it again with --unpack";
+    case DATA_COMPRESSED_OTHER:
+        return "unpack the file, and upload the disk";
+    case DATA_ARCHIVE:
+    case DATA_OVA:
+        return "upload the disk that is in the archive, which --unpack does for tar, zip and OVA";
+    case DATA_WEB_PAGE:
+        return "download the file again, as a server sent a page instead of it";
+    default:
+        return "upload the disk itself";
     }
-    return false;
 }
 
-void wrong_format_advice(const char *is, const char *id, char out[160])
+void wrong_format_advice(struct data_type is, const char *id, char out[160])
 {
-    if (wrong_format_is_known(is)) {
-        (void)snprintf(out, 160, "tessera image set-format %.40s %s", id, is);
-        return;
+    if (is.kind == DATA_DISK) {
+        (void)snprintf(out, 160, "tessera image set-format %.40s %s", id, is.name);
+    } else {
+        (void)str_copy(out, 160, advice_for(is.kind));
     }
-    if (strcmp(is, INSPECT_SNAPSHOT) == 0) {
-        (void)str_copy(out, 160,
-                       "export the machine as an OVF template, which joins its snapshots");
-        return;
-    }
-    const char *advice =
-        can_unpack(is)             ? "unpack the file, or upload it again with --unpack"
-        : str_starts(is, "packed") ? "unpack the file, and upload the disk"
-        : strstr(is, "OVA") != NULL || strstr(is, "archive") != NULL
-            ? "upload the disk that is in the archive, which --unpack does for tar, zip and OVA"
-        : strstr(is, "HTML") != NULL
-            ? "download the file again, as a server sent a page instead of it"
-            : "upload the disk itself";
-    (void)str_copy(out, 160, advice);
 }
+
+const char *wrong_format_obstacle(const json_t *image)
+{
+    return json_str(image, "tessera_unbootable");
+}
+
+void wrong_format_print_obstacle(const char *what, const char *obstacle, bool fatal)
+{
+    (void)fprintf(stderr, "tessera: %s%s %s: %s\n", fatal ? "" : "warning: ", what,
+                  fatal ? "does not boot" : "may not boot", obstacle);
+}
+
+void wrong_format_note_obstacle(struct cli *cli, const char *id, const char *obstacle)
+{
+    if (obstacle == NULL) {
+        return;
+    }
+    json_t *changes = tsr_need(json_array());
+    json_auto_t *text = tsr_need(json_string(obstacle));
+    wrong_format_print_obstacle("the image", obstacle, false);
+    image_patch_add(changes, "add", "tessera_unbootable", text);
+    (void)image_patch_send(cli, id, changes, "warning: the image could not be marked");
+}
+
+/* --- image set-format ----------------------------------------------------------------------- */
 
 /* Without a format: what the record says of the data, else what a host finds in it. */
 static int find_format(struct cli *cli, const char *id, char *out, size_t size)
@@ -81,13 +90,13 @@ static int find_format(struct cli *cli, const char *id, char *out, size_t size)
     if (rv != CLI_OK) {
         return rv;
     }
-    const char *is = wrong_format(image);
+    const char *is = wrong_format(image).name;
     if (is == NULL) {
         (void)snprintf(path, sizeof(path), "/v1/images/%.255s/inspect", id);
         rv = cli_call(cli, "GET", path, NULL, &found);
         is = json_str_or(found, "format", "");
     }
-    if (rv == CLI_OK && !wrong_format_is_known(is)) {
+    if (rv == CLI_OK && inspect_type_named(is).kind != DATA_DISK) {
         (void)fprintf(stderr, "tessera: the data is %s: no other format fits it\n",
                       is[0] != '\0' ? is : "not known");
         rv = CLI_REFUSED;
@@ -116,6 +125,11 @@ int wrong_format_correct(struct cli *cli)
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/format", id);
     if ((rv = cli_call(cli, "PUT", path, body, NULL)) != CLI_OK) {
         return rv;
+    }
+    json_auto_t *found = NULL;
+    (void)snprintf(path, sizeof(path), "/v1/images/%.255s/inspect", id);
+    if (cli_try(cli, "GET", path, NULL, &found) == 200) {
+        wrong_format_note_obstacle(cli, id, json_str(found, "nova"));
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
     if ((rv = cli_call(cli, "GET", path, NULL, &image)) != CLI_OK) {

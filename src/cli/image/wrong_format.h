@@ -1,19 +1,27 @@
-/* Images that were stored as `raw` and are something else: what mends them. */
+/* Images that no guest can boot, such as those that were stored as `raw` and are something else:
+ * what mends them. */
 #ifndef CLI_IMAGE_WRONG_FORMAT_H
 #define CLI_IMAGE_WRONG_FORMAT_H
 
 #include "cli/cli.h"
+#include "tessera/inspect/other.h"
 
-/* What the data of @image (as the Image API shows it) is instead; NULL: it is what it should be. */
-const char *wrong_format(const json_t *image);
+/* What the data of @image (as the Image API shows it) is instead of a raw disk. */
+struct data_type wrong_format(const json_t *image);
 /* By how many bytes the data of @image is shorter than its tables say; 0: it is not. */
 int64_t wrong_format_missing_bytes(const json_t *image);
 enum { MISSING_TEXT = 80 };
 void wrong_format_missing_text(int64_t bytes, char out[MISSING_TEXT]);
 #define MISSING_ADVICE "get the file again"
-/* Whether data that is @is only needs another disk_format. */
-bool wrong_format_is_known(const char *is);
 /* What to do about data that is @is, of the image @id. */
-void wrong_format_advice(const char *is, const char *id, char out[160]);
+void wrong_format_advice(struct data_type is, const char *id, char out[160]);
+
+/* Why Nova, Cinder or QEMU will refuse @image, as the host has noted it; or NULL. */
+const char *wrong_format_obstacle(const json_t *image);
+/* Prints such an @obstacle of the file or image @what: as an error if @fatal, else as a warning. */
+void wrong_format_print_obstacle(const char *what, const char *obstacle, bool fatal);
+/* Hosts note an obstacle when the data arrives. After the format of the image @id has changed, this
+ * notes the one that the new format brings, and warns of it. @obstacle may be NULL. */
+void wrong_format_note_obstacle(struct cli *cli, const char *id, const char *obstacle);
 
 #endif

@@ -292,11 +292,12 @@ int import_convert_begin(struct import_job *job, struct err *err)
     job->source = &source;
     c->offset = 0;
     /* An ISO image can begin a disk, and then boots from any format. */
-    const char *not_raw = inspect_wrong_raw(input->inspect);
+    bool not_raw = inspect_wrong_raw(input->inspect).kind != DATA_UNREMARKABLE &&
+                   strcmp(inspect_found_name(input->inspect), "iso") != 0;
     bool as_found =
         input->declared.guessed &&
         (qemu_name(d->disk_format) == NULL || strcmp(d->disk_format, job->rules->convert_to) == 0);
-    if (c->file == NULL || as_found || (not_raw != NULL && strcmp(not_raw, "iso") != 0)) {
+    if (c->file == NULL || as_found || not_raw) {
         return import_data_open_converted(job, err); /* the input is the result */
     }
     if (inspect_verdict(input->inspect)->cut_off) { /* QEMU would take zeros for the rest */

@@ -74,15 +74,15 @@ static int record_format(struct import_job *job, struct err *err)
 static int check_machine(const struct import_job *job, struct err *err)
 {
     const struct inspect *i = pipeline_result(job->pipeline)->inspection.inspect;
-    const char *is = inspect_verdict(i)->data_is;
-    if (json_object_size(job->unpack.properties) == 0 || strcmp(is, inspect_disk_format(i)) != 0 ||
-        strcmp(is, "iso") == 0) {
+    struct data_type is = inspect_verdict(i)->data_is;
+    if (json_object_size(job->unpack.properties) == 0 || is.kind != DATA_DISK ||
+        strcmp(is.name, "iso") == 0) {
         return 0;
     }
     return err_set(
         err, TSR_EMEDIA,
         "The machine's disk is %s, and cannot boot as raw. Import it again with --disk-format %s.",
-        is, is);
+        is.name, is.name);
 }
 
 static void on_sealed(void *arg)

@@ -21,7 +21,8 @@ void inspection_declared_of(const json_t *record, struct declared *out)
                         strcmp(json_str_or(props, "image_type", ""), "snapshot") == 0;
     out->copied = json_str(record, "origin") != NULL || json_obj(record, "mirror") != NULL;
     out->marked = json_object_get(props, IMAGE_DATA_IS) != NULL ||
-                  json_object_get(props, IMAGE_MISSING_BYTES) != NULL;
+                  json_object_get(props, IMAGE_MISSING_BYTES) != NULL ||
+                  json_object_get(props, IMAGE_UNBOOTABLE) != NULL;
 }
 
 int inspection_begin(struct inspection *s, const struct image_ctx *ctx,
@@ -73,17 +74,18 @@ bool inspection_knows_rest(const struct inspection *s)
     return s->inspect != NULL && inspect_knows_rest(s->inspect);
 }
 
-/* Sets the mark @name, or removes it if @value is empty. */
+/* Sets the mark @name, or removes it if @value is NULL or empty. */
 static void mark(json_t *update, const char *name, const char *value)
 {
-    (void)(value[0] != 0
+    (void)(value != NULL && value[0] != 0
                ? json_set_str(json_obj(update, "props_set"), name, value)
                : json_array_append_new(json_arr(update, "props_unset"), json_string(name)));
 }
 
 /* The command that sets the image's marks and @properties. */
-static json_t *mark_command(const char *id, const struct inspect_verdict *v, json_t *properties)
+static json_t *mark_command(const char *id, const struct inspect *i, json_t *properties)
 {
+    const struct inspect_verdict *v = inspect_verdict(i);
     char missing[24] = "";
     json_t *update = json_pack("{s:s, s:s, s:{}, s:{}, s:[]}", "op", "image.update", "id", id,
                                "set", "props_set", "props_unset");
@@ -96,8 +98,9 @@ static json_t *mark_command(const char *id, const struct inspect_verdict *v, jso
     if (v->missing_bytes > 0) {
         (void)snprintf(missing, sizeof(missing), "%llu", (unsigned long long)v->missing_bytes);
     }
-    mark(update, IMAGE_DATA_IS, v->data_is);
+    mark(update, IMAGE_DATA_IS, v->data_is.name);
     mark(update, IMAGE_MISSING_BYTES, missing);
+    mark(update, IMAGE_UNBOOTABLE, inspect_nova(i));
     return update;
 }
 
@@ -112,24 +115,21 @@ json_t *inspection_apply(const struct inspection *s, json_t *properties, json_t 
         json_decref(command);
         return NULL;
     }
-    const char *unbootable = s->declared.copied ? inspect_nova(s->inspect) : NULL;
-    if (v->data_is[0] == 0 && v->missing_bytes == 0 && unbootable == NULL && !s->declared.marked &&
-        json_object_size(properties) == 0) {
+    bool flawed = v->data_is.kind != DATA_UNREMARKABLE || v->missing_bytes > 0 ||
+                  inspect_nova(s->inspect) != NULL;
+    if (!flawed && !s->declared.marked && json_object_size(properties) == 0) {
         return command;
     }
-    json_t *marks = mark_command(json_str(command, "id"), v, properties);
-    if (unbootable != NULL) {
-        mark(marks, IMAGE_UNBOOTABLE, unbootable);
-    }
-    return change_batch(command, SIZE_MAX, marks);
+    return change_batch(command, SIZE_MAX,
+                        mark_command(json_str(command, "id"), s->inspect, properties));
 }
 
 void inspection_log(const struct inspection *s, const char *id)
 {
     const struct inspect_verdict *v = s->inspect != NULL ? inspect_verdict(s->inspect) : NULL;
-    if (v != NULL && v->data_is[0] != 0) {
+    if (v != NULL && v->data_is.kind != DATA_UNREMARKABLE) {
         log_warn("image", "image=%s is declared raw, but its data is %s: no guest can boot it", id,
-                 v->data_is);
+                 v->data_is.name);
     }
     if (v != NULL && v->missing_bytes > 0) {
         log_warn("image", "image=%s is at least %llu bytes shorter than its own tables say", id,

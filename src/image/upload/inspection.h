@@ -3,7 +3,8 @@
  *
  * Glance accepts data that is declared `raw` and is something else, because its stock clients
  * declare everything as `raw`. No guest can boot it, so the property IMAGE_DATA_IS marks the image
- * with what its data is. IMAGE_MISSING_BYTES marks a disk that lacks its end. Private to image/. */
+ * with what its data is. IMAGE_MISSING_BYTES marks a disk that lacks its end, and
+ * IMAGE_UNBOOTABLE one that Nova, Cinder or QEMU will refuse. Private to image/. */
 #ifndef IMAGE_UPLOAD_INSPECTION_H
 #define IMAGE_UPLOAD_INSPECTION_H
 

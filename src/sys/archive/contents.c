@@ -108,7 +108,8 @@ bool contents_is_disk(const struct contents *c, const struct member *m)
         return false;
     }
     if (c->described != NULL) {
-        return (m->role == MEMBER_DISK || (m->role == MEMBER_OTHER && m->is == NULL)) &&
+        return (m->role == MEMBER_DISK ||
+                (m->role == MEMBER_OTHER && m->is.kind == DATA_UNREMARKABLE)) &&
                contents_disk_of(c, m) == c->described;
     }
     if (m->role != MEMBER_DISK || (m->iso && c->ovf.descriptors > 0)) {

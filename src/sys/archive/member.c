@@ -270,26 +270,30 @@ static int look_at(struct member *m, const char *base, const uint8_t *head, size
     const char *format = inspect_found_name(i);
     m->is = inspect_found_other(i);
     inspect_free(i);
-    m->is = m->is != NULL || strcmp(format, "raw") != 0 ? m->is : inspect_packing(head, size);
+    if (m->is.kind == DATA_UNREMARKABLE && strcmp(format, "raw") == 0) {
+        m->is = inspect_packing(head, size);
+    }
     m->iso = strcmp(format, "iso") == 0;
     m->text = size > 0 && inspect_is_text(head, size < SECTOR ? size : SECTOR);
     m->explained = is_text_throughout(head, size) ? UINT64_MAX : explained_size(base);
-    m->disk_head = strcmp(format, "raw") != 0 || (m->is == NULL && is_volume(head, size));
+    m->disk_head =
+        strcmp(format, "raw") != 0 || (m->is.kind == DATA_UNREMARKABLE && is_volume(head, size));
     bool has_data = has(head, size, 0, "KDMV", 4) || has(head, size, 0, "COWD", 4);
     if (strcmp(format, "vmdk") == 0 && !has_data) {
         m->role = m->compression == UNPACK_NONE ? MEMBER_EXTENTS : MEMBER_NO_DISK;
-        m->is = "the descriptor of a VMDK";
+        m->is = (struct data_type){DATA_OTHER, "the descriptor of a VMDK"};
     } else if (m->disk_head) {
         m->role = MEMBER_DISK;
     } else if (is_boot_file(base, head, size)) {
-        m->is = "a kernel, an initramfs or a program";
-    } else if (inspect_other_by_ending(base) != NULL) {
+        m->is = (struct data_type){DATA_OTHER, "a kernel, an initramfs or a program"};
+    } else if (inspect_other_by_ending(base).kind != DATA_UNREMARKABLE) {
         /* Beside a snapshot, the disk is out of date. */
         m->is = inspect_other_by_ending(base);
-        m->role = strcmp(m->is, INSPECT_SNAPSHOT) == 0 ? MEMBER_NO_DISK : MEMBER_OTHER;
+        m->role = m->is.kind == DATA_SNAPSHOT ? MEMBER_NO_DISK : MEMBER_OTHER;
     } else if (m->disk_name) {
-        m->is = m->is == NULL && m->text && size < SECTOR ? "a text" : m->is;
-        m->role = m->is != NULL ? MEMBER_NO_DISK : MEMBER_DISK;
+        m->is =
+            m->is.kind == DATA_UNREMARKABLE && m->text && size < SECTOR ? DATA_TYPE_TEXT : m->is;
+        m->role = m->is.kind != DATA_UNREMARKABLE ? MEMBER_NO_DISK : MEMBER_DISK;
     }
     return 0;
 }

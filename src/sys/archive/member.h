@@ -26,7 +26,7 @@ struct member {
     struct name target; /* of a link. In a zip, that is a short file with the target's path. */
     enum member_role role;
     enum unpack_kind compression;
-    const char *is;       /* "a 7z archive", for example, or NULL */
+    struct data_type is;  /* what it is in place of a disk, such as a 7z archive */
     int64_t chunk;        /* its number among the chunks of a file of an OVA; -1: it is none */
     uint64_t family;      /* equal for names that differ only as those of a split file's parts do */
     uint64_t stem_family; /* the same for `stem` */

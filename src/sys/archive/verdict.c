@@ -73,11 +73,11 @@ static int refuse_split(const struct member *m, struct err *err)
 static int refuse_second(const struct contents *c, const struct member *disk,
                          const struct member *m, struct err *err)
 {
-    if (m->is != NULL) {
+    if (m->is.kind != DATA_UNREMARKABLE) {
         /* Without its snapshot, the disk is out of date. */
-        bool stray = c->described != NULL && strcmp(m->is, INSPECT_SNAPSHOT) != 0;
-        return contents_refuse(err, "it has more than one disk: %s and %s, which is %.*s%s",
-                               disk->name.shown, m->name.shown, (int)strcspn(m->is, ":"), m->is,
+        bool stray = c->described != NULL && m->is.kind != DATA_SNAPSHOT;
+        return contents_refuse(err, "it has more than one disk: %s and %s, which is %s%s",
+                               disk->name.shown, m->name.shown, m->is.name,
                                stray ? ". " ONLY_THE_OVF : "");
     }
     return contents_refuse(
@@ -161,13 +161,13 @@ static int refuse_no_disk(const struct contents *c, struct err *err)
             return contents_refuse(err, "its disk %s is only a link to %s. Pack the file itself",
                                    m->name.shown, m->target.shown);
         }
-        if (m->is != NULL && (clue == NULL || m->size > clue->size)) {
+        if (m->is.kind != DATA_UNREMARKABLE && (clue == NULL || m->size > clue->size)) {
             clue = m;
         }
     }
-    return clue != NULL ? contents_refuse(err, "it has no disk: %s is %.*s", clue->name.shown,
-                                          (int)strcspn(clue->is, ":"), clue->is)
-                        : contents_refuse(err, "it has no disk");
+    return clue != NULL
+               ? contents_refuse(err, "it has no disk: %s is %s", clue->name.shown, clue->is.name)
+               : contents_refuse(err, "it has no disk");
 }
 
 static bool is_floppy(const struct member *m)
@@ -233,7 +233,8 @@ static int check_neighbor(const struct contents *c, const struct outcome *o, con
     if (is_second_disk(c, disk, m)) {
         return refuse_second(c, disk, m, err);
     }
-    if (m->role != MEMBER_OTHER || m->is != NULL || contents_is_referenced(c, m)) {
+    if (m->role != MEMBER_OTHER || m->is.kind != DATA_UNREMARKABLE ||
+        contents_is_referenced(c, m)) {
         return 0;
     }
     if (m->family == disk->family || (o->cut_short && !m->text)) {

@@ -4,12 +4,13 @@ import filecmp
 import gzip
 import hashlib
 import os
+import pathlib
 import subprocess
 import zipfile
 
 import lib
 from lib import privileges
-from lib.samples import partitioned
+from lib.samples import partitioned, without_leftovers
 from lib.upload_command import PIECE, TESSERA, command, ended
 
 LONG_ONLY = True
@@ -27,6 +28,8 @@ def make_cut(folder):
     for kind in CUT:
         whole = os.path.join(folder, f"whole.{kind}")
         subprocess.run(["qemu-img", "convert", "-O", kind, os.path.join(folder, "full.raw"), whole], check=True)
+        if kind == "vmdk":
+            pathlib.Path(whole).write_bytes(without_leftovers(pathlib.Path(whole).read_bytes()))
         with open(whole, "rb") as f, open(os.path.join(folder, f"cut.{kind}"), "wb") as g:
             g.write(f.read(os.path.getsize(whole) * 2 // 3))
     with open(os.path.join(folder, "whole.vpc"), "rb") as f:
@@ -69,7 +72,7 @@ def make_files(folder):
 KINDS = (
     ("disk.qcow2", (), 0, (), "qcow2"),
     ("boot.raw", (), 0, (), "raw"),
-    ("disk.hds", (), 0, (), "ploop"),
+    ("disk.hds", (), 0, ("may not boot", "--convert"), "ploop"),
     ("cd.qcow2", (), 0, (), "iso"),
     ("disk.qcow2.gz", (), 0, ("packed with gzip", "no guest can boot it", "unpack the file"), "raw"),
     ("disk.zip", (), 0, ("a zip archive", "upload the disk that is in the archive"), "raw"),
@@ -78,10 +81,11 @@ KINDS = (
     ("empty.raw", (), 0, ("empty.raw is empty",), "raw"),
     ("/dev/null", (), 0, ("/dev/null was empty",), "raw"),
     ("disk.qcow2", ("--disk-format", "raw"), 0, ("it is qcow2", "set-format", " qcow2"), "raw"),
-    *((f"whole.{kind}", (), 0, (), {"vpc": "vhd"}.get(kind, kind)) for kind in CUT),
+    *((f"whole.{kind}", (), 0, (), kind) for kind in CUT if kind != "vpc"),
+    ("whole.vpc", (), 0, ("may not boot", "--convert"), "vhd"),
     *((f"cut.{kind}", (), 3, ("the end of cut.", "is cut off", "get the file again"), None) for kind in (*CUT, "iso")),
     ("cut.raw", (), 0, ("the end of cut.", "get the file again"), "raw"),
-    ("padded.vpc", (), 0, (), "vhd"),
+    ("padded.vpc", (), 0, ("may not boot",), "vhd"),
     ("early.vhdx", (), 3, ("metadata is missing", "get the file again"), None),
     ("half.vmdk", (), 3, ("whose data is in other files", "qemu-img convert"), None),
     ("notes.txt", ("--disk-format", "qcow2"), 3, ("does not match", "leave --disk-format out"), None),
@@ -98,8 +102,8 @@ INSPECTED = (
     ("whole.qcow2", None),
     ("boot.raw", None),
     ("cut.qcow2", "its end is missing"),
-    ("whole.vpc", None),
-    ("padded.vpc", None),
+    ("whole.vpc", "the disk is a VHD"),
+    ("padded.vpc", "the disk is a VHD"),
     ("cut.vpc", "its end is missing"),
     ("disk.qcow2.gz", "packed with gzip: no guest can boot it. To fix it: unpack the file"),
     ("disk.zip", "a zip archive: no guest can boot it. To fix it: upload the disk that is in the archive"),

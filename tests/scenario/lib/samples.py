@@ -19,7 +19,13 @@ def converted(folder, kind, *options):
         f.write(raw_disk())
     subprocess.run(["qemu-img", "convert", "-f", "raw", "-O", kind, *options, source, target], check=True)
     with open(target, "rb") as f:
-        return f.read()
+        return without_leftovers(f.read()) if kind == "vmdk" else f.read()
+
+
+def without_leftovers(vmdk):
+    """qemu-img puts a random id into the descriptor. If that is unusually short, old bytes remain behind the text, which Nova refuses."""
+    end, area_end = vmdk.index(b"\0", 512), 512 + 512 * struct.unpack_from("<Q", vmdk, 36)[0]
+    return vmdk[:end].ljust(area_end, b"\0") + vmdk[area_end:]
 
 
 def partitioned(kind=0x83, boot=0x80):

@@ -182,7 +182,8 @@ def check_labels(results, routes, folder):
     qcow2, fixed = converted(folder, "qcow2"), converted(folder, "vpc", "-o", "subformat=fixed")
     gz, stream = gzip.compress(qcow2, 1), converted(folder, "vmdk", "-o", "subformat=streamOptimized")
     got = [routes.file(fixed, None), routes.pipe(fixed, None), routes.file(gzip.compress(fixed, 1), None, "--unpack")]
-    results.equal("a fixed VHD is found in streams, too", [(i and i["disk_format"], said) for i, said in got], [("vhd", "")] * 3)
+    results.equal("a fixed VHD is found in streams, too", [i and i["disk_format"] for i, _ in got], ["vhd"] * 3)
+    results.check("and each is marked, with a warning", all("VHD" in i["tessera_unbootable"] and "--convert" in said for i, said in got), got)
     ovf, compressed = ("--container-format", "ovf"), ("--container-format", "compressed")
     rows = (("is missing", qcow2[:-150_000], "qcow2", ovf), ("does not match", stream, "qcow2", ovf), (None, qcow2, "qcow2", ovf),
             (None, gz, "qcow2", compressed), ("is bare", gz, None, (*compressed, "--unpack")),

@@ -183,7 +183,7 @@ static inline int run_nova(const char *format, struct bytes b, bool strict, cons
     }
     int rv = inspect_write(i, b.data, b.size, &err);
     rv = rv == 0 ? inspect_finish(i, b.size, &size, &err) : rv;
-    *wrong = inspect_wrong_raw(i);
+    *wrong = inspect_wrong_raw(i).name;
     *nova = inspect_nova(i);
     inspect_free(i);
     return rv;

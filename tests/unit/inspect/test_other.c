@@ -7,7 +7,8 @@ static void expect_name(const char *data, size_t size, const char *want)
     struct inspect *i = inspect_new("raw", "bare");
     check(i != NULL);
     check_ok(inspect_write(i, data, size, &err));
-    check_str(inspect_found_other(i), want);
+    check_str(inspect_found_other(i).name, want);
+    check_int(inspect_type_named(want).kind, inspect_found_other(i).kind); /* as from a record */
     inspect_free(i);
 }
 
@@ -51,7 +52,7 @@ static void packed_data_and_archives_have_names(void **state)
 static void the_first_file_of_a_tar_archive_tells_an_ova(void **state)
 {
     (void)state;
-    static const char ova[] = "an OVA: import the disk that is in it", tar[] = "a tar archive";
+    static const char ova[] = "an OVA", tar[] = "a tar archive";
     static const struct {
         const char *file, *name;
     } table[] = {{"disk.ovf", ova}, {"DISK.OVF", ova}, {"a.ovf", ova},  {".ovf", tar},
@@ -79,7 +80,7 @@ static void old_tar_archives_are_known_by_their_sum(void **state)
     struct bytes b = zeros(512);
     put(b, 0, "disk.ovf", 8);
     put(b, 148, "0002044", 8); /* the bytes of the name, and eight spaces */
-    expect_name((const char *)b.data, b.size, "an OVA: import the disk that is in it");
+    expect_name((const char *)b.data, b.size, "an OVA");
     b.data[300] = 1;
     expect_name((const char *)b.data, b.size, NULL);
     free(b.data);

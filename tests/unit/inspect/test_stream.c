@@ -92,7 +92,7 @@ static void undeclared_data_is_judged_as_what_it_is(void **state)
     check_code(run_nova("raw", b, false, &wrong, &nova), TSR_EMEDIA);
     put(b, 510, "\0\0", 2);
     check_ok(run_nova("raw", b, true, &wrong, &nova));
-    check(wrong == NULL && nova == NULL);
+    check(wrong == NULL && strstr(nova, "LUKS") != NULL);
     free(b.data);
 }
 
@@ -177,13 +177,15 @@ static void only_the_parts_that_matter_are_read(void **state)
     (void)state;
     uint64_t steps[8] = {0};
     struct bytes b = vhdx(400000, 100000);
-    check_int(stretches("vhdx", b, steps, 8), 4);
+    check_int(stretches("vhdx", b, steps, 8), 6);
     check_int(steps[0], 0);
-    check_int(steps[1], 196608);
-    check_int(steps[2], 400000);
-    check_int(steps[3], 500000);
-    check_int(stretches("", b, steps, 8), 5); /* it could be a fixed VHD as well */
-    check_int(steps[4], b.size - 1536);
+    check_int(steps[1], 65536); /* the two headers */
+    check_int(steps[2], 131072);
+    check_int(steps[3], 196608);
+    check_int(steps[4], 400000);
+    check_int(steps[5], 500000);
+    check_int(stretches("", b, steps, 8), 7); /* it could be a fixed VHD as well */
+    check_int(steps[6], b.size - 1536);
     memset(b.data, 0, 8);
     check_int(stretches("raw", b, steps, 8), 1);
     check_int(stretches("vhd", b, steps, 8), 2);

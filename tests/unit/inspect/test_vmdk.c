@@ -193,6 +193,8 @@ static void a_descriptor_ends_before_other_data_begins(void **state)
             b.data[at] = '\n';
         }
         put(b, 512, whole, strlen(whole));
+        expect("vmdk", b, 0, 2048 * 512, NULL); /* the data begins with a zero */
+        b.data[512 + sectors * 512u] = '#';
         expect("vmdk", b, sectors >= 20 ? 0 : TSR_EMEDIA, 2048 * 512, unsafe);
         b.data[512 + sectors * 512u - 1] = '\0';
         expect("vmdk", b, 0, 2048 * 512, NULL);
@@ -215,15 +217,16 @@ static void every_field_of_a_footer_counts(void **state)
     memcpy(b.data + footer, b.data, 512);
     put_le(b, footer + 56, 30, 8);
     expect("vmdk", b, 0, 2048 * 512, NULL);
-    const size_t wrong[] = {marker,      marker + 7, marker + 8,  marker + 11, marker + 12,
-                            marker + 15, footer,     footer + 55, end,         end + 7,
-                            end + 8,     end + 11,   end + 12,    end + 15};
+    const size_t wrong[] = {marker + 8, marker + 11, marker + 12, marker + 15,
+                            footer,     footer + 47, end,         end + 7,
+                            end + 8,    end + 11,    end + 12,    end + 15};
     for (size_t n = 0; n < array_len(wrong); n++) {
         b.data[wrong[n]] ^= 0x40;
         expect("vmdk", b, TSR_EMEDIA, 0, unsafe);
         b.data[wrong[n]] ^= 0x40;
     }
-    const size_t free_bytes[] = {marker + 16, footer + 56, footer + 64, end + 16};
+    const size_t free_bytes[] = {marker,      marker + 7,  marker + 16, footer + 48,
+                                 footer + 56, footer + 64, end + 16};
     for (size_t n = 0; n < array_len(free_bytes); n++) {
         b.data[free_bytes[n]] ^= 0x40;
         expect("vmdk", b, 0, 2048 * 512, NULL);

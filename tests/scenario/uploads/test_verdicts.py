@@ -58,7 +58,7 @@ def check_routes(results, routes, samples):
         got = {route.__name__: route(data, disk_format)
                for route in (routes.file, routes.pipe, routes.put, routes.pieces, routes.url, routes.location, routes.staged)}
         results.equal(f"{name}: one verdict", {k: verdict(*v) for k, v in got.items()}, dict.fromkeys(got, wanted))
-        flawed = wanted != (True, None, 0)
+        flawed = wanted != (True, None, 0) or disk_format == "vhd"  # which Nova refuses
         results.equal(f"{name}: the command speaks of flaws only", [bool(got[k][1]) for k in ("file", "pipe")], [flawed] * 2)
     results.equal("an empty upload is marked", verdict(*routes.put(b"", "raw")), (True, "empty", 0))
     results.equal("an empty reply fails an import", routes.url(b"", "raw"), (None, "There is no data at the location."))

@@ -121,7 +121,9 @@ static void load_manifest(struct copying *c, struct site_link *link, struct item
 
 static bool is_wanted(const struct copying *c, const struct chunk_id *id)
 {
-    return !chunk_id_is_zero(id) && backup_objects_size(c->copy->dir, BACKUP_CHUNK, id) < 0;
+    const struct backup_dir *dir = c->copy->dir;
+    return !chunk_id_is_zero(id) && (backup_objects_size(dir, BACKUP_CHUNK, id) < 0 ||
+                                     backup_objects_is_unreadable(dir, BACKUP_CHUNK, id));
 }
 
 /* Moves the cursor past the item's next run. It ends before a chunk that repeats the last one. */

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
@@ -17,6 +18,7 @@ enum { HEX = 2 * sizeof(struct chunk_id) };
 static const struct {
     const char *folder, *suffix;
 } kinds[] = {[BACKUP_CHUNK] = {"chunks", ".zst"}, [BACKUP_MANIFEST] = {"manifests", ""}};
+static const char unreadable_suffix[] = ".unreadable";
 
 const char *backup_objects_name(enum backup_kind kind, const struct chunk_id *id,
                                 char out[BACKUP_OBJECT_NAME])
@@ -39,6 +41,17 @@ static const char *folder_of(const struct backup_dir *dir, enum backup_kind kind
                              char out[USER_FILE_ROOM])
 {
     (void)snprintf(out, USER_FILE_ROOM, "%s/%s/%02x", dir->path, kinds[kind].folder, folder);
+    return out;
+}
+
+/* The object's place in the folder `damaged`. */
+static const char *damaged_path(const struct backup_dir *dir, enum backup_kind kind,
+                                const struct chunk_id *id, const char *suffix,
+                                char out[USER_FILE_ROOM])
+{
+    char name[BACKUP_OBJECT_NAME];
+    (void)snprintf(out, USER_FILE_ROOM, "%s/damaged%.80s%.20s", dir->path,
+                   strrchr(backup_objects_name(kind, id, name), '/'), suffix);
     return out;
 }
 
@@ -141,6 +154,13 @@ int64_t backup_objects_size(const struct backup_dir *dir, enum backup_kind kind,
         return err_from_errno(errno);
     }
     return S_ISREG(st.st_mode) && st.st_size > 0 ? st.st_size : TSR_ENOENT;
+}
+
+bool backup_objects_is_unreadable(const struct backup_dir *dir, enum backup_kind kind,
+                                  const struct chunk_id *id)
+{
+    char path[USER_FILE_ROOM];
+    return access(damaged_path(dir, kind, id, unreadable_suffix, path), F_OK) == 0;
 }
 
 /* A copy can keep the time of the last modification, but not that of the last change. */
@@ -262,6 +282,7 @@ int64_t backup_objects_put(const struct backup_dir *dir, enum backup_kind kind,
         return err_set(err, rv, "%s cannot be written: %s", backup_objects_name(kind, id, name),
                        err_text(rv));
     }
+    backup_objects_note_readable(dir, kind, id);
     return (int64_t)size;
 }
 
@@ -296,14 +317,34 @@ int backup_objects_set_aside(const struct backup_dir *dir, enum backup_kind kind
     if (rv != 0) {
         return rv;
     }
-    (void)snprintf(to, sizeof(to), "%s/damaged%.80s", dir->path,
-                   strrchr(path_of(dir, kind, id, from), '/'));
-    return fs_rename(fs_real(), from, to);
+    return fs_rename(fs_real(), path_of(dir, kind, id, from), damaged_path(dir, kind, id, "", to));
+}
+
+int backup_objects_note_unreadable(const struct backup_dir *dir, enum backup_kind kind,
+                                   const struct chunk_id *id)
+{
+    char path[USER_FILE_ROOM];
+    int rv = fs_mkdir(fs_real(), backup_dir_path(dir, "damaged", path));
+    if (rv != 0 || backup_objects_is_unreadable(dir, kind, id)) {
+        return rv;
+    }
+    return fs_write_file(fs_real(), damaged_path(dir, kind, id, unreadable_suffix, path), "", 0);
+}
+
+void backup_objects_note_readable(const struct backup_dir *dir, enum backup_kind kind,
+                                  const struct chunk_id *id)
+{
+    char path[USER_FILE_ROOM];
+    (void)unlink(damaged_path(dir, kind, id, unreadable_suffix, path));
 }
 
 int backup_objects_remove(const struct backup_dir *dir, enum backup_kind kind,
                           const struct chunk_id *id)
 {
     char path[USER_FILE_ROOM];
-    return fs_unlink(fs_real(), path_of(dir, kind, id, path));
+    int rv = fs_unlink(fs_real(), path_of(dir, kind, id, path));
+    if (rv == 0) {
+        backup_objects_note_readable(dir, kind, id);
+    }
+    return rv;
 }

@@ -29,6 +29,9 @@ int backup_objects_check(const struct backup_dir *dir, enum backup_kind kind,
 /* Returns the size of the object's file without reading it. An empty file counts as missing. */
 int64_t backup_objects_size(const struct backup_dir *dir, enum backup_kind kind,
                             const struct chunk_id *id);
+/* Whether its last check could not read the file. */
+bool backup_objects_is_unreadable(const struct backup_dir *dir, enum backup_kind kind,
+                                  const struct chunk_id *id);
 /* False only if the file is known to be as it was before that time, in this place. */
 bool backup_objects_changed(const struct backup_dir *dir, enum backup_kind kind,
                             const struct chunk_id *id, int64_t since_us);
@@ -55,6 +58,12 @@ int backup_objects_sync(const struct backup_dir *dir, struct err *err);
 /* Moves a damaged object into the folder `damaged`, so that the next run fetches it again. */
 int backup_objects_set_aside(const struct backup_dir *dir, enum backup_kind kind,
                              const struct chunk_id *id);
+/* A read error may pass, and the file may be the only copy. So the file stays, and a note in the
+ * folder `damaged` makes the next run replace it, if the cluster still has its data. */
+int backup_objects_note_unreadable(const struct backup_dir *dir, enum backup_kind kind,
+                                   const struct chunk_id *id);
+void backup_objects_note_readable(const struct backup_dir *dir, enum backup_kind kind,
+                                  const struct chunk_id *id);
 int backup_objects_remove(const struct backup_dir *dir, enum backup_kind kind,
                           const struct chunk_id *id);
 

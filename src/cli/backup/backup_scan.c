@@ -13,26 +13,32 @@ struct scanner {
     void *scratch;
 };
 
-/* A file that was not named by any backup is checked too, because the next one may rely on it. A
- * read error proves no damage, so such a file stays. */
+/* A file that was not named by any backup is checked too, because the next one may rely on it. */
 static int check_object(void *arg, enum backup_kind kind, const struct chunk_id *id)
 {
     const struct scanner *t = arg;
     struct backup_scan *s = t->scan;
     struct err err = {0};
-    if (!backup_objects_changed(s->dir, kind, id, s->since_us)) {
+    bool was_unreadable = backup_objects_is_unreadable(s->dir, kind, id);
+    if (!was_unreadable && !backup_objects_changed(s->dir, kind, id, s->since_us)) {
         return 0;
     }
     int64_t size = backup_objects_size(s->dir, kind, id);
     int rv = backup_objects_check(s->dir, kind, id, t->scratch, &err);
-    bool moved = rv == TSR_ECORRUPT && s->dir->cluster_id[0] != '\0' &&
-                 backup_objects_set_aside(s->dir, kind, id) == 0;
+    bool may_write = s->dir->cluster_id[0] != '\0';
+    bool moved = rv == TSR_ECORRUPT && may_write && backup_objects_set_aside(s->dir, kind, id) == 0;
+    bool noted =
+        rv != 0 && !moved && may_write && backup_objects_note_unreadable(s->dir, kind, id) == 0;
+    if (was_unreadable && (rv == 0 || moved)) {
+        backup_objects_note_readable(s->dir, kind, id);
+    }
     (void)pthread_mutex_lock(&s->lock);
     s->files++;
     s->bytes += size > 0 ? size : 0;
     meter_set(&s->meter, s->bytes, 0);
     if (rv != 0) {
         s->left_bad += !moved;
+        s->left_unnoted += !moved && !noted;
         (void)fprintf(stderr, "tessera: %s%s\n", err.msg,
                       moved ? ", and was moved to the folder `damaged`" : "");
         if (map_put(&s->bad, id, sizeof(*id), s) != 0) {

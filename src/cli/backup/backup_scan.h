@@ -1,5 +1,6 @@
 /* Reads and hashes the chunks and manifests of a directory. It names the bad ones on standard
- * error, and moves the damaged ones aside, so that the next backup fetches them again. */
+ * error, moves the damaged ones aside and notes the unreadable ones, so that the next backup
+ * fetches both again. */
 #ifndef CLI_BACKUP_BACKUP_SCAN_H
 #define CLI_BACKUP_BACKUP_SCAN_H
 
@@ -15,8 +16,9 @@ struct backup_scan {
     int64_t since_us; /* files that have not changed since then are left out */
     struct map bad;   /* ids */
     int64_t files, bytes;
-    int64_t left_bad; /* bad files that are still in their places */
-    bool unlisted;    /* a folder could not be listed */
+    int64_t left_bad;     /* bad files that are still in their places */
+    int64_t left_unnoted; /* those of them that a backup run would trust */
+    bool unlisted;        /* a folder could not be listed */
     /* private */
     pthread_mutex_t lock;
     unsigned next; /* folder */

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -14,6 +15,7 @@
 #include "cli/backup/dir_report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 
 /* Unlike process_run, this leaves the program its environment and its terminal. It inherits the
  * @lock, so backups wait for it even if this process is killed. Returns 0 or errno. */
@@ -65,7 +67,38 @@ static int run_program(const struct cli *cli, char *const *argv, int lock, struc
     return 0;
 }
 
-static int copy(const struct cli *cli, char *const *argv, int64_t *lacking_out, struct err *err)
+/* restic, tar and rsync save a symbolic link as a link, and report success. So the last argument
+ * that names @dir is replaced by its real path. Returns that text for the caller to free, or NULL.
+ */
+static char *resolve_links(const char *dir, char **argv)
+{
+    char named[USER_FILE_ROOM], other[USER_FILE_ROOM], *path = NULL, **word = NULL;
+    struct stat st;
+    bool is_link = lstat(run_report_path(dir, named), &st) == 0 && S_ISLNK(st.st_mode);
+    char_auto_t *real = realpath(dir, NULL);
+    for (char **at = argv + 1; *at != NULL; at++) {
+        if ((is_link || **at == '/') && strcmp(run_report_path(*at, other), named) == 0) {
+            word = at;
+        }
+    }
+    if (word == NULL && is_link) {
+        (void)fprintf(stderr,
+                      "tessera: warning: %s is a symbolic link. Make sure that %s follows it, or "
+                      "it copies no backup\n",
+                      named, argv[0]);
+    }
+    if (word == NULL || real == NULL || strcmp(real, named) == 0) {
+        return NULL;
+    }
+    bool slash = (*word)[strlen(*word) - 1] == '/'; /* it has a meaning for rsync */
+    if (asprintf(&path, "%s%s", real, slash ? "/" : "") < 0) {
+        tsr_out_of_memory();
+    }
+    *word = path;
+    return path;
+}
+
+static int copy(const struct cli *cli, char **argv, int64_t *lacking_out, struct err *err)
 {
     backup_dir_auto_t dir = {.lock = -1};
     int rv;
@@ -73,6 +106,7 @@ static int copy(const struct cli *cli, char *const *argv, int64_t *lacking_out, 
         (rv = cmd_backup_verify_for_copy(cli, &dir, lacking_out, err)) != 0) {
         return rv;
     }
+    char_auto_t *real = resolve_links(dir.path, argv);
     rv = run_program(cli, argv, dir.lock, err);
     if (dir.lock < 0) {
         return rv;

@@ -1,5 +1,5 @@
-"""The recipes of docs/backup.md and docs/offsite.md and the commands of the units, as typed, with and without their disk. restic and rclone
-are real, but write to a folder: test_restore_site.py has S3, and test_backup_service.py and test_safe_setup.py a running systemd."""
+"""The recipes of docs/backup.md, offsite.md and restore.md and the commands of the units, as typed, with and without their disk. restic and
+rclone are real, but write to a folder: test_restore_site.py has S3, and test_backup_service.py and test_safe_setup.py a running systemd."""
 import contextlib
 import hashlib
 import json
@@ -10,7 +10,7 @@ import shutil
 import subprocess
 
 import lib
-from lib import machines, manual
+from lib import machines, manual, remedy
 
 UNITS = pathlib.Path(lib.ROOT, "deploy", "systemd")
 
@@ -162,7 +162,7 @@ def partial(site, results):
 def there_and_back(operator, results, tool):
     """Returns the line that copies."""
     lines, remote = code("offsite.md", f"With {tool}"), operator.home / f"tessera-{tool}"
-    copy, = (line for line in lines if "/srv/backups" in line)
+    copy, = (line for line in lines if "backup offsite" in line)
     operator.succeeds(*lines)
     here, there = contents(operator.folder), contents(remote)
     operator.fails_without_disk(copy)
@@ -196,6 +196,22 @@ def rclone(site, results):
     operator.succeeds(re.search(r"`(rclone purge .*?)`", text("offsite.md", "With rclone"))[1])
 
 
+def linked_directory(site, results):
+    """The directory is a link to its disk, and the repository also takes another job's snapshots."""
+    operator = Operator(site, results)
+    disk = operator.folder.rename(operator.home / "disk")
+    operator.folder.symlink_to(disk)
+    *copying, forgetting = code("offsite.md", "With restic")
+    operator.succeeds(*copying, "restic backup --time '2020-01-01 00:00:00' /etc/tessera/backup.conf", "restic backup /etc/tessera/backup.conf", forgetting)
+    results.equal("the other job keeps its snapshots", len(json.loads(operator.types("restic snapshots --json").stdout)), 3)
+    results.check("a script is told of the link", "symbolic link" in operator.types("tessera backup offsite /srv/backups -- sh -c true").stderr)
+    results.equal("a final slash stays", operator.types("tessera backup offsite /srv/backups -- echo /srv/backups/").stdout, f"{disk.resolve()}/\n")
+    here = contents(disk)
+    shutil.rmtree(disk)
+    operator.succeeds(*code("offsite.md", "Back from restic"))
+    results.check("the files behind the link come back", contents(disk) == here)
+
+
 def restic(site, results):
     operator = Operator(site, results)
     there_and_back(operator, results, "restic")
@@ -206,6 +222,48 @@ def restic(site, results):
     results.equal("only the good runs have made snapshots", len(json.loads(operator.types("restic snapshots --json").stdout)), 3)
 
 
+def follow_section(site, results, heading, hosts, **values):
+    """Types each command of a section of restore.md on its entry of @hosts, or leaves it out for None."""
+    steps = manual.section("restore.md", heading)
+    results.equal(f"the test knows each command of {heading!r}", len(hosts), len(steps))
+    for step, host in zip(steps, hosts):
+        if host is None:
+            continue
+        remedy.type_all(site, results, [step.command], host.name, host.name, values)
+        if step.command == "tessera host reset":
+            lib.wait_for(lambda host=host: "not part of a cluster" in host.command("status")[1], 60, 0.2)
+
+
+def after_a_fire(site, results):
+    """The site is lost with its backups, and the operator has only the pages and the other site."""
+    operator = Operator(site, results)
+    one, folder, image = operator.host, operator.folder, operator.host.upload(2)
+    operator.succeeds("tessera backup create /srv/backups --data", *code("offsite.md", "With restic"))
+    shutil.rmtree(folder)
+    shutil.rmtree(one.kill().data)
+    one.data.mkdir()
+    one.start()
+    operator.succeeds(*code("offsite.md", "Back from restic"))
+    two, three, newest = site.machine().start(), site.machine().start(), max(folder.glob("*.backup"))
+
+    follow_section(site, results, "Testing a backup with a drill", [three, None, three, three], FILE=newest)  # a drill refuses the second one
+    shutil.rmtree(three.kill().data)
+    three.data.mkdir()
+    follow_section(site, results, "Onto empty hosts", [one, two, two], DIRECTORY=folder)
+    results.check("both ways bring the image back", one.serves(image) and two.serves(image))
+    follow_section(site, results, "Bringing back lost image data", [one], DIRECTORY=folder)
+    one.upload(3)  # it becomes an orphan
+    # No host is missing, so none is removed. The table only quotes the restore.
+    follow_section(site, results, "The steps", [one, one, one, one, three.start(), one, None, one, one, None, one], FILE=newest, USER="admin")
+    follow_section(site, results, "Orphans after a restore", [one, one, one])
+    follow_section(site, results, "Generations", [one])
+    only_there = two.upload(4)
+    follow_section(site, results, "Two clusters", [two, one, two, two], IMAGE=only_there[0], DIRECTORY=f"{site.dir}/export",
+                   TOKEN=one.must("cluster", "token", "create"))
+    results.check("all hosts serve the images of both clusters", all(host.serves(each) for host in (one, two, three) for each in (image, only_there)))
+
+
 if __name__ == "__main__":
     missing = [program for program in ("rclone", "restic", "systemd-analyze") if not shutil.which(program)]
-    raise SystemExit(lib.skip_all("backup_recipes", f"{missing[0]} is not installed") if missing else machines.run("backup_recipes", backups, timers, offsite, partial, rclone, restic))
+    stories = (backups, timers, offsite, partial, rclone, restic, linked_directory, after_a_fire)
+    raise SystemExit(lib.skip_all("backup_recipes", f"{missing[0]} is not installed") if missing else machines.run("backup_recipes", *stories))

@@ -23,6 +23,7 @@ static const char settings_path[] = "/etc/tessera/backup.conf";
 static const char sample_path[] = "/usr/share/tessera/backup.conf";
 static const char ansible_mark[] = "/etc/systemd/system/tessera-backup.timer.d/ansible.conf";
 static const char timer[] = "tessera-backup.timer", service[] = "tessera-backup.service";
+static const char secrets_option[] = "--with-secrets";
 static const char verify_timer[] = "tessera-backup-verify.timer";
 
 /* The fallbacks are those of tessera-backup.service. */
@@ -79,6 +80,7 @@ static json_t *describe(const char *settings)
     json_set_bool(out, "running", has_state(service, "activating"));
     json_set_str(out, "directory", dir[0] != '\0' ? dir : NULL);
     json_set_str(out, "options", options);
+    json_set_bool(out, "secrets", env_file_has_word(options, secrets_option));
     json_object_set_new(out, "next_backup", next_run(timer));
     json_object_set_new(out, "next_verification", next_run(verify_timer));
     for (size_t i = 0; i < array_len(rules); i++) {
@@ -103,6 +105,13 @@ static void print_schedule(const json_t *s)
                  (long long)json_int(s, "keep", 0), (long long)json_int(s, "keep_daily", 0),
                  (long long)json_int(s, "keep_weekly", 0),
                  (long long)json_int(s, "keep_monthly", 0));
+    if (json_bool(s, "secrets", false)) {
+        (void)puts("Secrets            included, so protect the backups like the hosts");
+    } else {
+        (void)puts("Secrets            left out, so after a restore all users need new passwords, "
+                   "and all\n"
+                   "                   clients the new CA. To include them, add --with-secrets.");
+    }
     if (json_str_or(s, "options", "")[0] != '\0') {
         (void)printf("Further options    %s\n", json_str(s, "options"));
     }
@@ -159,8 +168,9 @@ static int forget_runs(struct cli *cli, const json_t *status, const char *dir)
 struct change {
     struct cli *cli;
     bool off;
-    const char *dir; /* NULL: it stays */
-    char at[8];      /* "": it stays */
+    bool with_secrets, without_secrets; /* neither: it stays */
+    const char *dir;                    /* NULL: it stays */
+    char at[8];                         /* "": it stays */
     struct backup_prune prune;
     json_t *status;
     char *settings;               /* the text of backup.conf */
@@ -183,6 +193,12 @@ static bool write_time(struct change *c)
     return systemd_drop_in(timer, "schedule.conf", text);
 }
 
+static bool changes_secrets(const struct change *c)
+{
+    char_auto_t *options = env_file_get(c->settings, "OPTIONS", "");
+    return env_file_has_word(options, secrets_option) ? c->without_secrets : c->with_secrets;
+}
+
 static bool write_settings(struct change *c, const char *dir)
 {
     if (c->settings[0] == '\0') {
@@ -193,6 +209,11 @@ static bool write_settings(struct change *c, const char *dir)
         return false;
     }
     set(c, "DIRECTORY", dir);
+    if (changes_secrets(c)) {
+        char_auto_t *old = env_file_get(c->settings, "OPTIONS", "");
+        char_auto_t *options = env_file_with_word(old, secrets_option, c->with_secrets);
+        set(c, "OPTIONS", options);
+    }
     for (size_t i = 0; i < array_len(rules); i++) {
         char count[24];
         (void)snprintf(count, sizeof(count), "%zu", c->prune.retention.keep[i]);
@@ -222,8 +243,8 @@ static bool make_first_backup(const struct cli *cli)
 static int turn_on(struct change *c, const char *dir)
 {
     bool moves = strcmp(dir, c->old_dir) != 0;
-    bool proven =
-        !moves && has_state(timer, "active") && !has_state(service, "failed") && backup_dir_is(dir);
+    bool proven = !moves && !changes_secrets(c) && has_state(timer, "active") &&
+                  !has_state(service, "failed") && backup_dir_is(dir);
     /* Only an operator who names the directory may start an empty one, as with --init. */
     if (c->dir == NULL && !backup_dir_is(dir)) {
         (void)fprintf(stderr, "tessera: %s holds no backups. Is its disk mounted?\n", dir);
@@ -331,12 +352,16 @@ static bool take_time(struct change *c)
 
 int cmd_backup_schedule(struct cli *cli)
 {
-    struct change c = {.cli = cli, .off = cli_flag(cli, "--off")};
-    if (!take_time(&c) || !backup_prune_options(cli, &c.prune) || cli->argc > 1) {
+    struct change c = {.cli = cli,
+                       .off = cli_flag(cli, "--off"),
+                       .with_secrets = cli_flag(cli, secrets_option),
+                       .without_secrets = cli_flag(cli, "--without-secrets")};
+    if ((c.with_secrets && c.without_secrets) || !take_time(&c) ||
+        !backup_prune_options(cli, &c.prune) || cli->argc > 1) {
         return CLI_USAGE;
     }
     c.dir = cli->argc == 1 ? cli->argv[0] : NULL;
-    bool sets = c.dir != NULL || c.at[0] != '\0';
+    bool sets = c.dir != NULL || c.at[0] != '\0' || c.with_secrets || c.without_secrets;
     for (size_t i = 0; i < array_len(rules); i++) {
         sets = sets || c.prune.given[i];
     }

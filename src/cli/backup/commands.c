@@ -38,7 +38,7 @@ const struct cli_command cli_backup_commands[] = {
     {
         .name = "backup schedule",
         .args = "[DIRECTORY] [--at HH:MM] [--keep N] [--keep-daily N] [--keep-weekly N] "
-                "[--keep-monthly N] [--off]",
+                "[--keep-monthly N] [--with-secrets|--without-secrets] [--off]",
         .group = CLI_GROUP_BACKUP,
         .help = "Set up or show the nightly backup with image data",
         .details = "Run this as root on one host. It prepares the directory, starts the timers of "
@@ -50,6 +50,9 @@ const struct cli_command cli_backup_commands[] = {
             {"--keep-daily N", "Keep the last backup of N further days"},
             {"--keep-weekly N", "Keep the last backup of N further weeks"},
             {"--keep-monthly N", "Keep the last backup of N further months"},
+            {"--with-secrets",
+             "Include passwords and keys, so that users and clients work on after a restore"},
+            {"--without-secrets", "Leave them out (default)"},
             {"--off", "Stop the timers, and keep the backups"}),
         .examples = CLI_EXAMPLES("tessera backup schedule /srv/backups",
                                  "tessera backup schedule --at 22:00 --keep-monthly 12"),
@@ -151,8 +154,8 @@ const struct cli_command cli_backup_commands[] = {
         .help = "Restore a cluster from a backup",
         .details = "Run this on a host that is not in a cluster. Of a directory with image data, "
                    "it restores the newest backup and all data, and asks first if that one is "
-                   "damaged. After an interruption, "
-                   "the same command continues.",
+                   "damaged or if it is unclear which is the newest. After an interruption, the "
+                   "same command continues.",
         .options = CLI_OPTIONS(
             {"--drill", "Rehearse the restore without affecting the real cluster, "
                         "Keystone's catalog, webhooks or the virtual IP"},

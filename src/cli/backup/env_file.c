@@ -1,6 +1,6 @@
 #include "cli/backup/env_file.h"
 
-#include <stdbool.h>
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -131,4 +131,41 @@ char *env_file_set(const char *text, const char *name, const char *value)
     (void)buf_printf(&out, "%s%s", is_new ? "\n" : "", old.end);
     tsr_assert(!out.failed);
     return buf_detach(&out, NULL);
+}
+
+/* --- the words of a value ------------------------------------------------------------------- */
+
+static const char *find_word(const char *value, const char *word)
+{
+    size_t size = strlen(word);
+    for (const char *at = strstr(value, word); at != NULL; at = strstr(at + 1, word)) {
+        if ((at == value || isspace((unsigned char)at[-1])) &&
+            (at[size] == '\0' || isspace((unsigned char)at[size]))) {
+            return at;
+        }
+    }
+    return NULL;
+}
+
+bool env_file_has_word(const char *value, const char *word)
+{
+    return find_word(value, word) != NULL;
+}
+
+char *env_file_with_word(const char *value, const char *word, bool present)
+{
+    char *out = tsr_need(calloc(strlen(value) + strlen(word) + 2, 1)), *end = out;
+    for (const char *at = find_word(value, word); at != NULL; at = find_word(value, word)) {
+        end = mempcpy(end, value, (size_t)(at - value));
+        value = at + strlen(word);
+        value += strspn(value, " \t");
+    }
+    end = stpcpy(end, value);
+    while (end > out && isspace((unsigned char)end[-1])) {
+        *--end = '\0';
+    }
+    if (present) {
+        (void)stpcpy(end > out ? stpcpy(end, " ") : end, word);
+    }
+    return out;
 }

@@ -420,6 +420,25 @@ static void note_authority(const struct restore *r)
                      when, json_str_or(about, "fingerprint", "?")));
 }
 
+static void note_lost_secrets(const struct restore *r)
+{
+    (void)json_array_append_new(
+        r->notes,
+        json_string("The backup has no secrets, so the passwords and application credentials of "
+                    "Tessera's own users are gone. Give each user a new password with `tessera "
+                    "password USER`. Users of an external Keystone keep theirs."));
+    (void)json_array_append_new(
+        r->notes, json_string("The cluster has a new CA. Give clients that trusted the old one the "
+                              "file certs/ca.pem from this host's data_dir."));
+    (void)json_array_append_new(
+        r->notes,
+        json_string("The backup has no secrets, so all caches on hypervisors are cut off. They "
+                    "serve only the public images that they have, unchecked, until their "
+                    "cache_offline ends. If you have any, run `tessera cluster "
+                    "token create --role cache --uses 500` here, and `tessera cluster join "
+                    "TOKEN` on each hypervisor."));
+}
+
 static void note_file_settings(const struct restore *r)
 {
     if (json_obj(r->backup.header, "file_settings") == NULL) {
@@ -466,13 +485,7 @@ static int restore(struct restore *r, json_t **result_out, struct err *err)
                                   "so it can lack changes from before that time."));
     }
     if (!r->drill && json_str(r->backup.header, "cluster_key") == NULL) {
-        (void)json_array_append_new(
-            r->notes,
-            json_string("The backup has no secrets, so all caches on hypervisors are cut off. They "
-                        "serve only the public images that they have, unchecked, until their "
-                        "cache_offline ends. If you have any, run `tessera cluster "
-                        "token create --role cache --uses 500` here, and `tessera cluster join "
-                        "TOKEN` on each hypervisor."));
+        note_lost_secrets(r);
     }
     if (!r->drill && json_str(r->backup.header, "cluster_key") != NULL) {
         note_authority(r);

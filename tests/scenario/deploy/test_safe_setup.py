@@ -115,6 +115,11 @@ def schedules(results, one):
     results.check("the time has moved", " 22:" in shown["next_backup"], shown["next_backup"])
     results.equal("the unit has made a backup there", len(list(one.file(folder).glob("*.backup"))), 1)
     results.equal("the status expects only the new directory", {subject for _, subject, _ in one.runs()}, {folder})
+    results.check("the schedule offers the secrets", "--with-secrets" in one.shell("tessera backup schedule"))
+    for option, included in (("--with-secrets", True), ("--without-secrets", False)):
+        one.shell(f"tessera backup schedule {option}")
+        newest = json.loads(one.system.run("tessera", "backup", "show", folder, "--json").stdout)["backups"][0]
+        results.equal(f"{option} is shown, and holds for a new backup", (one.schedule()["secrets"], newest["secrets"]), (included, included))
     one.shell("tessera backup schedule --off")
     results.equal("--off stops both timers", one.shell("systemctl is-active tessera-backup.timer tessera-backup-verify.timer || :").split(), ["inactive"] * 2)
     results.equal("and the status expects nothing", (one.runs(), one.schedule()["scheduled"]), ([], False))

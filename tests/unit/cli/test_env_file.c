@@ -62,6 +62,27 @@ static void any_value_can_be_set_in_any_text(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(values_are_read_as_systemd_reads_them),
+static void one_option_is_added_or_removed_among_others(void **state)
+{
+    (void)state;
+    static const char *const rows[][3] = {
+        /* the value, with the word, without it */
+        {"", "--a", ""},
+        {"--a", "--a", ""},
+        {"--a\t-x 'y  z' --a ", "-x 'y  z' --a", "-x 'y  z'"},
+        {"--ab x--a", "--ab x--a --a", "--ab x--a"},
+    };
+    for (size_t i = 0; i < array_len(rows); i++) {
+        char_auto_t *with = env_file_with_word(rows[i][0], "--a", true);
+        char_auto_t *without = env_file_with_word(rows[i][0], "--a", false);
+        check_str(with, rows[i][1]);
+        check_str(without, rows[i][2]);
+        check(env_file_has_word(with, "--a"));
+        check(!env_file_has_word(without, "--a"));
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(one_option_is_added_or_removed_among_others),
+          cmocka_unit_test(values_are_read_as_systemd_reads_them),
           cmocka_unit_test(a_change_keeps_comments_and_other_lines),
           cmocka_unit_test(any_value_can_be_set_in_any_text))

@@ -1,8 +1,9 @@
 /* What `tessera backup show` finds in files from anywhere (backup_input.h). A file is whole or
  * refused with a sentence, its key is never shown, and its copy as a stale one has the same
- * content. */
+ * content, and follows it. */
 #include "backup_input.h"
 #include "cli/backup/backup_facts.h"
+#include "cli/backup/backup_order.h"
 #include "sim_fs.h"
 
 static void check_stale_copy(struct fs *fs, json_t *facts)
@@ -10,11 +11,19 @@ static void check_stale_copy(struct fs *fs, json_t *facts)
     struct err err = {0};
     json_t *copy = NULL;
     int64_t size = 0;
-    int rv = backup_facts_copy_as_stale(fs, "/file", "/copy", &size);
+    json_auto_t *members =
+        json_pack("{s:b,s:[O]}", "stale", true, "follows", json_object_get(facts, "digest"));
+    int rv = backup_facts_copy(fs, "/file", "/copy", members, &size);
     fuzz_check(rv == 0 || rv == TSR_ETOOBIG);
     if (rv == 0) {
         fuzz_check(backup_facts(fs, "/copy", &copy, &err) == 0);
-        fuzz_check(json_set_bool(facts, "stale", true) == 0 && json_equal(facts, copy));
+        json_auto_t *both = json_pack("[O,O]", facts, copy);
+        backup_order_sort(both);
+        fuzz_check(json_array_get(both, 0) == copy && !backup_order_is_rival(copy, facts));
+        json_object_update(facts, members);
+        json_object_set(facts, "digest", json_object_get(copy, "digest"));
+        json_set_bool(facts, "ends_branch", true);
+        fuzz_check(json_equal(facts, copy));
     }
     json_decref(copy);
 }

@@ -24,6 +24,7 @@ struct backup_file {
     struct stream_point point;
     int64_t stream_offset, stream_bytes;
     uint8_t stream_sha256[32];
+    uint8_t sha256[32]; /* the one at the file's end */
 };
 /* Reads and checks the whole file. TSR_EINVAL: it is no backup; TSR_ENOTSUP: a newer version wrote
  * it; TSR_ECORRUPT: it is damaged or incomplete. @err explains it in a sentence. The caller

@@ -11,6 +11,7 @@
 #include "cli/backup/backup_copy.h"
 #include "cli/backup/backup_facts.h"
 #include "cli/backup/backup_folder.h"
+#include "cli/backup/backup_order.h"
 #include "cli/backup/backup_scan.h"
 #include "cli/backup/backup_survey.h"
 #include "cli/backup/schedule_place.h"
@@ -60,7 +61,7 @@ static const char *name_of(const char *path)
 static int check_for_drill(const struct backup_dir *dir, struct err *err)
 {
     json_auto_t *backups = NULL;
-    int rv = backup_dir_list(dir, &backups, err);
+    int rv = backup_order_list(dir->path, &backups, err);
     for (size_t i = 0; i < json_array_size(backups); i++) {
         if (!json_bool(json_array_get(backups, i), "drill", false)) {
             return err_set(err, TSR_ECONFLICT,
@@ -109,7 +110,7 @@ static int check_changed_files(struct data_run *r, struct err *err)
     if (scan.unlisted) {
         return err_set(err, TSR_EIO, "one of its folders cannot be listed");
     }
-    return scan.left_bad == 0
+    return scan.left_unnoted == 0
                ? 0
                : err_set(err, TSR_EIO, "it has files that cannot be read. Repair or delete them");
 }
@@ -298,6 +299,7 @@ int backup_data_create(struct backup_fetch *file, const char *path, bool init,
     struct err err = {0};
     json_auto_t *reasons = tsr_need(json_object());
     struct data_run r = {.file = file, .prune = prune};
+    file->folder = path;
     r.copy = (struct backup_copy){
         .dir = &r.dir, .site = &r.site, .quiet = file->cli->quiet, .reasons = reasons};
     int opened = backup_dir_open(&r.dir, path, init ? BACKUP_DIR_INIT : BACKUP_DIR_WRITE, &err);

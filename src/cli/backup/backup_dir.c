@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "cli/backup/backup_facts.h"
+#include "cli/backup/backup_folder.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/backup_file.h"
@@ -230,84 +230,7 @@ void backup_dir_close(struct backup_dir *dir)
     dir->lock = -1;
 }
 
-/* --- the backups ---------------------------------------------------------------------------- */
-
-struct listed {
-    json_t *facts;
-    int64_t history_us; /* when the last backup of its history was made */
-};
-
-struct listing {
-    const struct backup_dir *dir;
-    struct listed *all;
-    size_t count;
-};
-
-static int note_backup(void *arg, const char *name, bool is_dir)
-{
-    struct listing *l = arg;
-    char path[USER_FILE_ROOM];
-    struct err err = {0};
-    json_t *facts = NULL;
-    if (is_dir || !ends_with(name, ".backup")) {
-        return 0;
-    }
-    int rv = backup_facts(fs_real(), backup_dir_path(l->dir, name, path), &facts, &err);
-    (void)json_object_set_new(facts, "file", json_string_nocheck(name));
-    (void)json_set_bool(facts, "partial", str_starts(name, "partial-"));
-    (void)json_set_str(facts, "error", rv != 0 ? err.msg : NULL);
-    l->all = tsr_need(realloc(l->all, (l->count + 1) * sizeof(*l->all)));
-    l->all[l->count++] = (struct listed){.facts = facts, .history_us = -1};
-    return 0;
-}
-
-/* Within a history the log's index decides, whatever the clocks showed. */
-static int newest_first(const void *left, const void *right)
-{
-    const struct listed *a = left, *b = right;
-    int64_t x = json_int(a->facts, "index", 0), y = json_int(b->facts, "index", 0);
-    if (a->history_us != b->history_us) {
-        return a->history_us > b->history_us ? -1 : 1;
-    }
-    return x != y ? (x > y ? -1 : 1)
-                  : strcmp(json_str(b->facts, "file"), json_str(a->facts, "file"));
-}
-
-static void sort_backups(struct listing *l)
-{
-    for (size_t i = 0; i < l->count; i++) {
-        struct listed *one = &l->all[i];
-        for (size_t k = 0; k < l->count && json_bool(one->facts, "whole", false); k++) {
-            int64_t made_us = json_int(l->all[k].facts, "made_at_us", 0);
-            if (made_us > one->history_us &&
-                backup_facts_same_history(one->facts, l->all[k].facts)) {
-                one->history_us = made_us;
-            }
-        }
-    }
-    if (l->count > 0) {
-        qsort(l->all, l->count, sizeof(*l->all), newest_first);
-    }
-}
-
-int backup_dir_list(const struct backup_dir *dir, json_t **out, struct err *err)
-{
-    struct listing l = {.dir = dir};
-    json_auto_t *list = tsr_need(json_array());
-    int rv = fs_list(fs_real(), dir->path, note_backup, &l);
-    sort_backups(&l);
-    for (size_t i = 0; i < l.count; i++) {
-        if (json_array_append_new(list, l.all[i].facts) != 0) {
-            rv = TSR_ENOMEM;
-        }
-    }
-    free(l.all);
-    if (rv != 0) {
-        return err_set(err, rv, "it cannot be listed: %s", err_text(rv));
-    }
-    *out = json_incref(list);
-    return 0;
-}
+/* --- the last run --------------------------------------------------------------------------- */
 
 int64_t backup_dir_time_us(const struct timespec *time)
 {
@@ -326,7 +249,7 @@ static int note_run(void *arg, const char *name, bool is_dir)
     struct last_run *last = arg;
     char path[USER_FILE_ROOM];
     struct stat st;
-    if (!is_dir && ends_with(name, ".backup") &&
+    if (!is_dir && backup_folder_is_backup(name) &&
         stat(backup_dir_path(last->dir, name, path), &st) == 0 && st.st_mtime <= time(NULL) + 1) {
         int64_t us = backup_dir_time_us(&st.st_mtim);
         last->us = us > last->us ? us : last->us;

@@ -1,5 +1,5 @@
-/* A directory of backups with image data (docs/formats.md): opening it, its lock, and its backups.
- * backup_objects.h has the chunks and manifests.
+/* A directory of backups with image data (docs/formats.md): opening it, its lock, and its images.
+ * backup_order.h lists its backups, and backup_objects.h has the chunks and manifests.
  *
  * Calls block. They print nothing, except that they wait for the lock. Their messages name files
  * relative to the directory. Thread: any. */
@@ -43,10 +43,6 @@ int backup_dir_check_lock(const struct backup_dir *dir, struct err *err);
 const char *backup_dir_path(const struct backup_dir *dir, const char *name,
                             char out[USER_FILE_ROOM]);
 
-/* Reads and checks all files *.backup. *out is a new array of their backup_facts, with `file` (the
- * name), `partial` (it lacked data when it was made), and `error` unless it is `whole`. The newest
- * comes first, and those that are not whole come last. */
-int backup_dir_list(const struct backup_dir *dir, json_t **out, struct err *err);
 /* When the last run ended, which is its backup's time of modification. It goes by the clock of the
  * directory's file system. 0: that is not known. */
 int64_t backup_dir_last_run_us(const struct backup_dir *dir);

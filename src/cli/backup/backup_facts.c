@@ -4,6 +4,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
+#include "tessera/base/id.h"
 #include "tessera/base/lineage.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -87,6 +88,12 @@ static void add_head(json_t *facts, json_t *head)
     (void)json_set_int(facts, "index", json_int(head, "index", 0));
     (void)json_set_bool(facts, "secrets", json_bool(head, "secrets", false));
     (void)json_object_set(facts, "stale", json_is_boolean(stale) ? stale : json_null());
+    if (json_bool(head, "time_in_doubt", false)) {
+        (void)json_set_bool(facts, "time_in_doubt", true);
+    }
+    if (json_arr(head, "follows") != NULL) {
+        (void)json_object_set(facts, "follows", json_arr(head, "follows"));
+    }
 }
 
 int backup_facts(struct fs *fs, const char *path, json_t **out, struct err *err)
@@ -106,6 +113,9 @@ int backup_facts(struct fs *fs, const char *path, json_t **out, struct err *err)
         add_head(facts, file.header);
     }
     if (rv == 0) {
+        char digest[2 * sizeof(file.sha256) + 1];
+        hex_encode(file.sha256, sizeof(file.sha256), digest);
+        (void)json_set_str(facts, "digest", digest);
         (void)json_set_int(facts, "images", n.images);
         (void)json_set_int(facts, "image_bytes", n.image_bytes);
         (void)json_set_int(facts, "hosts", n.hosts);
@@ -193,7 +203,8 @@ static int write_copy(const char *to, json_t *header, struct source *source, int
     return rv;
 }
 
-int backup_facts_copy_as_stale(struct fs *fs, const char *from, const char *to, int64_t *size_out)
+int backup_facts_copy(struct fs *fs, const char *from, const char *to, json_t *members,
+                      int64_t *size_out)
 {
     struct backup_file old;
     struct err err = {0};
@@ -202,9 +213,8 @@ int backup_facts_copy_as_stale(struct fs *fs, const char *from, const char *to, 
     if (rv != 0) {
         return rv;
     }
-    rv = json_set_bool(header, "stale", true);
-    if (rv != 0) {
-        return rv;
+    if (json_object_update(header, members) != 0) {
+        return TSR_ENOMEM;
     }
     struct source source = {.fs = fs, .at = old.stream_offset, .left = old.stream_bytes};
     rv = fs_open(fs, from, FS_READ, &source.file);

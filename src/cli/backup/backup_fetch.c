@@ -7,41 +7,74 @@
 #include <unistd.h>
 
 #include "cli/backup/backup_facts.h"
+#include "cli/backup/backup_order.h"
 #include "cli/transfer/transfer.h"
+#include "tessera/base/need.h"
 
-/* An older host says only in its reply that a backup may be stale. */
-static int mark_stale(struct backup_fetch *c)
+/* Replaces the part by a copy whose head has these @members. Afterwards @fd is that of the copy, so
+ * the part stays locked. If the command is killed, backup_folder_tidy removes both. */
+static int extend_head(struct backup_fetch *c, int fd, json_t *members)
 {
-    char copy[USER_FILE_ROOM + 16];
-    (void)snprintf(copy, sizeof(copy), "%s.head", c->to.part);
-    int rv = backup_facts_copy_as_stale(fs_real(), c->to.part, copy, &c->bytes);
+    char path[USER_FILE_ROOM + 24];
+    (void)snprintf(path, sizeof(path), "%s.head.backup.part", c->to.path);
+    int copy = part_open(path, 0600);
+    if (copy < 0) {
+        return TSR_EIO;
+    }
+    int rv = backup_facts_copy(fs_real(), c->to.part, path, members, &c->bytes);
     if (rv == 0) {
-        rv = fs_rename(fs_real(), copy, c->to.part);
+        rv = dup3(copy, fd, O_CLOEXEC) < 0 ? err_from_errno(errno)
+                                           : fs_rename(fs_real(), path, c->to.part);
     }
     if (rv != 0) {
-        (void)unlink(copy);
+        (void)unlink(path);
     }
+    (void)close(copy);
     return rv;
 }
 
-/* Reads the part from the disk, not from the page cache. One of a newer format cannot be checked,
- * and `--keep` then deletes nothing. */
-static bool read_back(struct backup_fetch *c, int fd)
+/* Adds to the head what the host could not write: the backups that this one follows, and that it
+ * may be stale, which an older host says only in its reply. */
+static int complete_head(struct backup_fetch *c, int fd, const json_t *earlier, struct err *err)
 {
-    struct err err = {0};
+    json_auto_t *facts = NULL, *members = tsr_need(json_object());
+    int rv = backup_facts(fs_real(), c->to.part, &facts, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (c->stale && !json_bool(facts, "stale", false)) {
+        json_set_bool(facts, "stale", true);
+        json_set_bool(members, "stale", true);
+    }
+    if (c->folder != NULL) {
+        json_object_set_new(members, "follows", backup_order_predecessors(earlier, facts));
+    }
+    rv = json_object_size(members) > 0 ? extend_head(c, fd, members) : 0;
+    return rv == 0 ? 0 : err_set(err, rv, "its head cannot be written: %s", err_text(rv));
+}
+
+/* Reads the part from the disk, not from the page cache. */
+static int read_back(struct backup_fetch *c, int fd, struct err *err)
+{
     json_auto_t *facts = NULL;
     if (fdatasync(fd) != 0 && errno != EINVAL && errno != ENOTSUP) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", c->to.path, strerror(errno));
-        return false;
+        return err_set(err, TSR_EIO, "%s", strerror(errno));
     }
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-    int rv = backup_facts(fs_real(), c->to.part, &facts, &err);
+    int rv = backup_facts(fs_real(), c->to.part, &facts, err);
     c->images = json_int(facts, "images", 0);
-    bool marked = json_bool(facts, "stale", false);
-    if (rv == 0 && c->stale && !marked && (rv = mark_stale(c)) != 0) {
-        (void)err_set(&err, rv, "its header cannot be written: %s", err_text(rv));
+    c->stale = c->stale || json_bool(facts, "stale", false);
+    return rv;
+}
+
+/* A part of a newer format cannot be checked, and `--keep` then deletes nothing. */
+static bool finish_part(struct backup_fetch *c, int fd, const json_t *earlier)
+{
+    struct err err = {0};
+    int rv = complete_head(c, fd, earlier, &err);
+    if (rv == 0) {
+        rv = read_back(c, fd, &err);
     }
-    c->stale = c->stale || marked;
     if (rv != 0 && rv != TSR_ENOTSUP) {
         (void)fprintf(stderr, "tessera: %s was not written: %s\n", c->to.path, err.msg);
     }
@@ -52,6 +85,12 @@ int backup_fetch(struct backup_fetch *c, int fd)
 {
     struct cli *cli = c->cli;
     char url[700];
+    json_auto_t *earlier = NULL;
+    /* Other hosts may write here too, and only a backup that is there before the request is surely
+     * older. If the folder cannot be listed, this one begins a branch. */
+    if (c->folder != NULL) {
+        (void)backup_order_list(c->folder, &earlier, &(struct err){0});
+    }
     (void)snprintf(url, sizeof(url), "%s/v1/backup%s", cli->base,
                    c->secrets ? "?secrets=true" : "");
     cli->told_age = true; /* the warning about a stale backup says more */
@@ -66,5 +105,5 @@ int backup_fetch(struct backup_fetch *c, int fd)
                     stderr);
         return CLI_UNAVAILABLE;
     }
-    return c->to.direct || read_back(c, fd) ? CLI_OK : CLI_FAILED;
+    return c->to.direct || finish_part(c, fd, earlier) ? CLI_OK : CLI_FAILED;
 }

@@ -9,14 +9,16 @@ struct backup_fetch {
     struct cli *cli;
     struct output to;
     bool secrets;
+    const char *folder; /* the directory of backups that it goes into, or NULL */
     /* results */
     bool stale;
     int64_t bytes;
     int64_t images; /* 0 if it cannot be read back, as from a pipe */
 };
 
-/* Writes it to @fd, which output_open returned for c->to, syncs it and reads it back. Prints the
- * reason for a failure, and returns an exit code. */
+/* Writes it to @fd, which output_open returned for c->to, syncs it and reads it back. In a
+ * folder, it follows the backups that are there (backup_order.h). Prints the reason for a failure,
+ * and returns an exit code. */
 int backup_fetch(struct backup_fetch *c, int fd);
 
 #endif

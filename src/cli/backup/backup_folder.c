@@ -79,6 +79,12 @@ static bool is_ours(const char *name, const char *suffix)
            size > end && strcmp(name + size - end, suffix) == 0;
 }
 
+bool backup_folder_is_backup(const char *name)
+{
+    const char *suffix = strrchr(name, '.');
+    return suffix != NULL && suffix > name && strcmp(suffix, ".backup") == 0;
+}
+
 bool backup_folder_is_partial(const char *name)
 {
     return str_starts(name, partial_prefix);

@@ -9,6 +9,7 @@
 
 #include "cli/backup/backup_facts.h"
 #include "cli/backup/backup_folder.h"
+#include "cli/backup/backup_order.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -38,85 +39,89 @@ bool backup_prune_options(struct cli *cli, struct backup_prune *prune)
 /* --- the backups of this history ------------------------------------------------------------ */
 
 struct backup {
-    char name[256];
-    int64_t index, made_at;
-    bool stale, kept;
+    const char *name;
+    size_t position; /* in the directory's order */
+    struct retention_backup state;
 };
 
 struct history {
     const char *dir;
     struct backup_survey *survey;
-    const json_t *facts;    /* of the newest backup */
-    struct backup *backups; /* that one comes first */
+    const json_t *all;      /* the directory's backups */
+    struct backup *backups; /* the newest one, and those after it in @all that the rules concern */
     size_t count;
 };
 
-/* The index of the log orders backups, whatever the clocks showed. Two of one index have the same
- * content, and their names only keep two commands from deleting each other's. */
-static int newest_first(const void *left, const void *right)
+static bool is_complete(const struct history *h, const json_t *facts)
 {
-    const struct backup *a = left, *b = right;
-    if (a->index != b->index) {
-        return a->index > b->index ? -1 : 1;
-    }
-    return strcmp(b->name, a->name);
-}
-
-static void add_unless_newer(struct history *h, const char *name, const json_t *facts)
-{
-    struct backup b = {.index = json_int(facts, "index", 0),
-                       .made_at = json_int(facts, "made_at_us", 0) / 1000000,
-                       .stale = json_bool(facts, "stale", false)};
-    (void)str_copy(b.name, sizeof(b.name), name);
-    if (h->count == 0 || newest_first(&h->backups[0], &b) < 0) {
-        h->backups = tsr_need(realloc(h->backups, (h->count + 1) * sizeof(b)));
-        h->backups[h->count++] = b;
-    }
-}
-
-static int note_file(void *arg, const char *name, bool is_dir)
-{
-    struct history *h = arg;
-    char path[USER_FILE_ROOM];
-    struct stat st;
-    struct err err = {0};
-    json_auto_t *facts = NULL;
-    if (is_dir || !backup_folder_rotates(name, h->survey != NULL) ||
-        strcmp(name, h->backups[0].name) == 0 ||
-        lstat(backup_folder_path(h->dir, name, path), &st) != 0 || !S_ISREG(st.st_mode)) {
-        return 0;
-    }
-    int rv = backup_facts(fs_real(), path, &facts, &err);
-    if (rv != 0 && rv != TSR_ENOENT) { /* another host's command may have deleted it just now */
-        (void)fprintf(stderr, "tessera: warning: %s is kept, and does not count: %s\n", path,
-                      err.msg);
-    } else if (rv == 0 && backup_facts_same_history(facts, h->facts)) {
-        add_unless_newer(h, name, facts);
-    }
-    return 0;
-}
-
-static bool is_complete(const struct history *h, const struct backup *b)
-{
-    if (b->stale || backup_folder_is_partial(b->name)) {
+    if (json_bool(facts, "stale", false) || json_bool(facts, "partial", false)) {
         return false;
     }
-    return h->survey == NULL || backup_survey_is_complete(h->survey, b->name);
+    return h->survey == NULL || backup_survey_is_complete(h->survey, json_str(facts, "file"));
+}
+
+static bool rotates(const struct history *h, const json_t *facts, const json_t *newest)
+{
+    char path[USER_FILE_ROOM];
+    struct stat st;
+    const char *name = json_str(facts, "file");
+    if (!backup_folder_rotates(name, h->survey != NULL) ||
+        lstat(backup_folder_path(h->dir, name, path), &st) != 0 || !S_ISREG(st.st_mode)) {
+        return false;
+    }
+    if (!json_bool(facts, "whole", false)) {
+        (void)fprintf(stderr, "tessera: warning: %s is kept, and does not count: %s\n", path,
+                      json_str_or(facts, "error", ""));
+        return false;
+    }
+    return backup_facts_same_history(facts, newest);
+}
+
+static void gather(struct history *h, size_t newest)
+{
+    h->backups = tsr_need(calloc(json_array_size(h->all), sizeof(*h->backups)));
+    for (size_t i = newest; i < json_array_size(h->all); i++) {
+        const json_t *facts = json_array_get(h->all, i);
+        if (i == newest || rotates(h, facts, json_array_get(h->all, newest))) {
+            h->backups[h->count++] =
+                (struct backup){.name = json_str(facts, "file"),
+                                .position = i,
+                                .state = {.made_at = json_int(facts, "made_at_us", 0) / 1000000,
+                                          .doubted = json_bool(facts, "time_in_doubt", false),
+                                          .complete = is_complete(h, facts)}};
+        }
+    }
 }
 
 static void apply_retention(struct history *h, const struct retention *retention)
 {
-    struct retention_backup *all = tsr_need(calloc(h->count, sizeof(*all)));
-    qsort(h->backups, h->count, sizeof(*h->backups), newest_first);
+    struct retention_backup *states = tsr_need(calloc(h->count, sizeof(*states)));
     for (size_t i = 0; i < h->count; i++) {
-        all[i].made_at = h->backups[i].made_at;
-        all[i].complete = is_complete(h, &h->backups[i]);
+        states[i] = h->backups[i].state;
     }
-    retention_apply(retention, all, h->count);
+    retention_apply(retention, states, h->count);
     for (size_t i = 0; i < h->count; i++) {
-        h->backups[i].kept = all[i].kept;
+        h->backups[i].state = states[i];
     }
-    free(all);
+    free(states);
+}
+
+/* Between branches the order is only a guess, so the end of each may be the backup that was made
+ * last. Only a complete backup that follows another one can replace it. */
+static void keep_ends_of_branches(struct history *h)
+{
+    size_t count = json_array_size(h->all);
+    bool *complete = tsr_need(calloc(count, sizeof(*complete)));
+    bool *replaced = tsr_need(calloc(count, sizeof(*replaced)));
+    for (const struct backup *b = h->backups; b < h->backups + h->count; b++) {
+        complete[b->position] = b->state.complete;
+    }
+    backup_order_mark(h->all, complete, replaced);
+    for (struct backup *b = h->backups; b < h->backups + h->count; b++) {
+        b->state.kept = b->state.kept || !replaced[b->position];
+    }
+    free(complete);
+    free(replaced);
 }
 
 /* --- the last backup of most of the library ------------------------------------------------- */
@@ -173,7 +178,7 @@ static int count_last_copies(const struct history *h, const struct backup *old, 
         json_auto_t *there = tsr_need(json_object());
         const char *id;
         json_t *unused;
-        if (h->backups[i].kept && (rv = read_image_ids(h, &h->backups[i], there, err)) != 0) {
+        if (h->backups[i].state.kept && (rv = read_image_ids(h, &h->backups[i], there, err)) != 0) {
             return rv;
         }
         json_object_foreach(there, id, unused)
@@ -187,7 +192,7 @@ static int count_last_copies(const struct history *h, const struct backup *old, 
 
 static void spare(struct backup_prune *prune, struct backup *b, size_t images)
 {
-    b->kept = true;
+    b->state.kept = true;
     prune->spared_images += (int64_t)images;
     (void)snprintf(prune->advice, sizeof(prune->advice),
                    "most of the library was deleted, so its last backup, %.60s, is kept. Delete "
@@ -219,8 +224,8 @@ static int delete_or_spare(struct backup_prune *prune, const struct history *h, 
         spare(prune, b, last_copies);
         return 0;
     }
-    tsr_assert(h->backups[0].kept && !h->backups[0].stale);
-    tsr_assert(!b->kept && b->index <= h->backups[0].index);
+    tsr_assert(h->backups[0].state.kept && !b->state.kept);
+    tsr_assert(!json_bool(json_array_get(h->all, b->position), "ends_branch", true));
     if (!prune->dry_run && unlink(backup_folder_path(h->dir, b->name, path)) != 0) {
         return err_set(err, err_from_errno(errno), "%s", strerror(errno));
     }
@@ -234,9 +239,10 @@ static bool prune_history(struct backup_prune *prune, struct history *h)
 {
     bool done = true;
     apply_retention(h, &prune->retention);
+    keep_ends_of_branches(h);
     for (struct backup *b = h->backups; b < h->backups + h->count; b++) {
         struct err err = {0};
-        int rv = b->kept ? 0 : delete_or_spare(prune, h, b, &err);
+        int rv = b->state.kept ? 0 : delete_or_spare(prune, h, b, &err);
         if (rv != 0 && rv != TSR_ENOENT) { /* otherwise another host's command prunes, too */
             (void)fprintf(stderr, "tessera: %s/%s cannot be deleted: %s\n", h->dir, b->name,
                           err.msg);
@@ -252,32 +258,46 @@ static bool give_up(const char *dir, const char *why)
     return false;
 }
 
+/* Returns the array's size if there is none. */
+static size_t position_of(const json_t *backups, const char *name)
+{
+    size_t i = 0;
+    while (i < json_array_size(backups) &&
+           strcmp(json_str(json_array_get(backups, i), "file"), name) != 0) {
+        i++;
+    }
+    return i;
+}
+
 bool backup_prune_run(struct backup_prune *prune, const char *dir, const char *newest,
                       struct backup_survey *survey)
 {
     struct err err = {0};
-    json_auto_t *facts = NULL;
+    json_auto_t *all = NULL;
     if (!retention_is_set(&prune->retention)) {
         return true;
     }
-    int rv = backup_facts(fs_real(), newest, &facts, &err);
-    if (rv == TSR_ENOENT) {
+    if (backup_order_list(dir, &all, &err) != 0) {
+        return give_up(dir, err.msg);
+    }
+    size_t position = position_of(all, strrchr(newest, '/') + 1);
+    const json_t *facts = json_array_get(all, position);
+    if (facts == NULL) {
         return true; /* a command that made a newer backup has deleted it, and the older ones */
     }
-    if (rv != 0) {
-        return give_up(dir, err.msg);
+    if (!json_bool(facts, "whole", false)) {
+        return give_up(dir, json_str_or(facts, "error", ""));
     }
     if (json_bool(facts, "stale", false)) {
         return true;
     }
-    rv = fs_sync_dir(fs_real(), dir); /* the new name must be durable before an old one goes */
+    int rv = fs_sync_dir(fs_real(), dir); /* the new name must be durable before an old one goes */
     if (rv != 0 && rv != TSR_EINVAL) {
         return give_up(dir, err_text(rv));
     }
-    struct history h = {.dir = dir, .survey = survey, .facts = facts};
-    add_unless_newer(&h, strrchr(newest, '/') + 1, facts);
-    rv = fs_list(fs_real(), dir, note_file, &h);
-    bool done = rv == 0 ? prune_history(prune, &h) : give_up(dir, err_text(rv));
+    struct history h = {.dir = dir, .survey = survey, .all = all};
+    gather(&h, position);
+    bool done = prune_history(prune, &h);
     free(h.backups);
     return done;
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/backup/backup_order.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
 #include "tessera/sys/fs.h"
@@ -24,7 +25,8 @@ void backup_survey_free(struct backup_survey *s)
 static int check_chunk(const struct backup_survey *s, const struct chunk_id *id, struct err *err)
 {
     char name[BACKUP_OBJECT_NAME];
-    bool bad = s->bad != NULL && map_get(s->bad, id, sizeof(*id)) != NULL;
+    bool bad = (s->bad != NULL && map_get(s->bad, id, sizeof(*id)) != NULL) ||
+               backup_objects_is_unreadable(s->dir, BACKUP_CHUNK, id);
     int64_t size = bad ? TSR_ECORRUPT : backup_objects_size(s->dir, BACKUP_CHUNK, id);
     if (size > 0) {
         return 0;
@@ -201,7 +203,7 @@ static int mark_image(void *arg, const struct backup_image *image)
 static int mark_all(struct collection *c)
 {
     json_auto_t *backups = NULL;
-    int rv = backup_dir_list(c->dir, &backups, c->err);
+    int rv = backup_order_list(c->dir->path, &backups, c->err);
     for (size_t i = 0; rv == 0 && i < json_array_size(backups); i++) {
         const json_t *backup = json_array_get(backups, i);
         c->file = json_str_or(backup, "file", "");

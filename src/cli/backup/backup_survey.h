@@ -23,7 +23,7 @@ int backup_survey_lacking(struct backup_survey *s, const char *file, json_t **la
 /* Prints the first of those. */
 void backup_survey_print(const char *file, const json_t *lacking);
 bool backup_survey_is_complete(struct backup_survey *s, const char *file);
-/* Adds `lacking` and `complete` to an element of backup_dir_list, and returns the latter. */
+/* Adds `lacking` and `complete` to an element of backup_order_list, and returns the latter. */
 bool backup_survey_judge(struct backup_survey *s, json_t *backup);
 
 /* Deletes the chunks and manifests that no backup names, and adds their bytes to *freed. The caller

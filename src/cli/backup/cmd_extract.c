@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/backup/backup_objects.h"
+#include "cli/backup/backup_order.h"
 #include "cli/backup/commands.h"
 #include "cli/image/export_folder.h"
 #include "cli/terminal/meter.h"
@@ -307,7 +308,7 @@ int cmd_backup_extract(struct cli *cli)
     json_auto_t *namesakes = tsr_need(json_object());
     struct extraction x = {.cli = cli, .dir = &dir, .word = cli->argv[1], .namesakes = namesakes};
     bool found = backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_READ, &err) == 0 &&
-                 backup_dir_list(&dir, &backups, &err) == 0 &&
+                 backup_order_list(dir.path, &backups, &err) == 0 &&
                  find_image(&x, backups, only, &err) == 0;
     int rv =
         found ? export_folder_fill(cli->argv[2], write_export, &x) : complain(cli->argv[0], &err);

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "cli/backup/backup_facts.h"
+#include "cli/backup/backup_order.h"
 #include "cli/backup/backup_survey.h"
 #include "cli/backup/commands.h"
 #include "tessera/base/assert.h"
@@ -63,7 +64,7 @@ static int mark_lacking(struct contents *c, const struct backup_dir *dir, struct
 static int find_newest(const struct backup_dir *dir, char path_out[USER_FILE_ROOM], struct err *err)
 {
     json_auto_t *backups = NULL;
-    int rv = backup_dir_list(dir, &backups, err);
+    int rv = backup_order_list(dir->path, &backups, err);
     if (rv != 0) {
         return rv;
     }

@@ -117,8 +117,9 @@ static json_t *find_earlier_run(const struct restore *r, const json_t *starting)
         (void)printf("The metadata was restored from this backup at %s, and stays as it is now.\n",
                      json_str_or(json_obj(status, "generation"), "at", "?"));
         if (!json_bool(facts, "secrets", false)) {
-            (void)puts("If you did not get the new password of user admin then, set one "
-                       "(docs/restore.md).");
+            (void)puts(
+                "The backup has no secrets, so users need new passwords and clients the new CA. If "
+                "you did not get the password of user admin then, set one too (docs/restore.md).");
         }
     }
     return json_pack("{s:s?,s:s?,s:O?,s:O?,s:b,s:b}", "cluster_id", json_str(status, "cluster_id"),

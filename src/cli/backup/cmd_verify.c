@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/backup/backup_order.h"
 #include "cli/backup/backup_scan.h"
 #include "cli/backup/backup_survey.h"
 #include "cli/backup/commands.h"
@@ -136,14 +137,18 @@ static void print_backups(const json_t *backups)
 {
     static const char *const titles[] = {"FILE", "MADE AT", "IMAGES", "IMAGE DATA", "STATE"};
     struct table *t = table_new(titles, array_len(titles));
+    bool branched = backup_order_is_branched(backups);
     for (size_t i = 0; i < json_array_size(backups); i++) {
         const json_t *backup = json_array_get(backups, i);
-        char file[600], images[CELL] = "-", size[CELL] = "-";
+        char file[600], images[CELL] = "-", size[CELL] = "-", state[CELL];
+        (void)snprintf(state, sizeof(state), "%s%s", state_of(backup),
+                       branched && json_bool(backup, "ends_branch", false) ? ", ends a branch"
+                                                                           : "");
         if (json_bool(backup, "whole", false)) {
             describe_images(backup, images, size);
         }
         const char *cells[] = {quote_log(json_str_or(backup, "file", ""), file, sizeof(file)),
-                               json_str_or(backup, "made_at", "-"), images, size, state_of(backup)};
+                               json_str_or(backup, "made_at", "-"), images, size, state};
         table_row(t, cells);
     }
     table_print(t);
@@ -199,7 +204,7 @@ static int conclude(struct verification *v, const struct backup_scan *scan)
     const struct backup_dir *dir = scan->dir;
     json_auto_t *backups = NULL;
     backup_survey_auto_t survey = {.dir = dir, .bad = &scan->bad};
-    if (backup_dir_list(dir, &backups, &v->failure) != 0) {
+    if (backup_order_list(dir->path, &backups, &v->failure) != 0) {
         return complain(v);
     }
     bool good =
@@ -218,6 +223,9 @@ static int conclude(struct verification *v, const struct backup_scan *scan)
             dir->path);
     }
     if (cli->json) {
+        for (size_t i = 0; i < json_array_size(backups); i++) {
+            json_object_del(json_array_get(backups, i), "follows"); /* the list's order says it */
+        }
         json_auto_t *out =
             json_pack("{s:b,s:b,s:s,s:I,s:I,s:O}", "ok", good, "quick", v->quick, "cluster_id",
                       dir->cluster_id, "checked_files", (json_int_t)scan->files, "bad_files",
@@ -294,7 +302,7 @@ static int64_t last_run_began_us(const struct backup_dir *dir)
 {
     struct err err = {0};
     json_auto_t *backups = NULL;
-    if (backup_dir_list(dir, &backups, &err) != 0) {
+    if (backup_order_list(dir->path, &backups, &err) != 0) {
         return 0;
     }
     int64_t made_us = json_int(json_array_get(backups, 0), "made_at_us", 0);
@@ -313,12 +321,12 @@ int cmd_backup_verify_for_copy(const struct cli *cli, const struct backup_dir *d
     backup_scan_run(&scan, cli->quiet);
     int rv = conclude(&v, &scan);
     map_free(&scan.bad);
+    if (rv != CLI_OK) {
+        return err_set(err, TSR_ECORRUPT, "%s", v.failure.msg);
+    }
     if (scan.left_bad > 0) {
         return err_set(err, TSR_ECORRUPT,
                        "it has files that are damaged or cannot be read. Repair or delete them");
-    }
-    if (rv != CLI_OK) {
-        return err_set(err, TSR_ECORRUPT, "%s", v.failure.msg);
     }
     *lacking_out = v.lacking_images;
     return 0;

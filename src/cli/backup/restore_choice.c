@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/backup/backup_facts.h"
+#include "cli/backup/backup_order.h"
 #include "cli/backup/backup_survey.h"
 #include "cli/cli.h"
 #include "cli/terminal/confirm.h"
@@ -39,8 +41,22 @@ static const json_t *choose(const json_t *backups, const json_t *status)
     return newest;
 }
 
-/* Whether the operator may prefer another backup: a complete one, or one that may be newer, and of
- * which another site may have an undamaged copy. */
+/* The head of a damaged file may be damaged too, so any sign counts. */
+static bool may_be_newer(const json_t *damaged, const json_t *chosen)
+{
+    return backup_order_names(damaged, chosen) ||
+           json_int(damaged, "made_at_us", INT64_MAX) > json_int(chosen, "made_at_us", 0);
+}
+
+/* A stale backup that ends another branch of the same history was behind when it was made. */
+static bool was_behind(const json_t *other, const json_t *chosen)
+{
+    return json_bool(other, "stale", false) && !json_bool(chosen, "stale", false) &&
+           backup_facts_same_history(other, chosen);
+}
+
+/* Whether the operator may prefer another backup: a complete one, the end of another branch, or a
+ * damaged one that may be newer, and of which another site may have a good copy. */
 static bool has_alternative(const json_t *backups, const json_t *chosen)
 {
     for (size_t i = 0; i < json_array_size(backups); i++) {
@@ -48,8 +64,10 @@ static bool has_alternative(const json_t *backups, const json_t *chosen)
         if (json_bool(other, "complete", false) && !json_bool(chosen, "complete", false)) {
             return true;
         }
-        if (!is_whole(other) &&
-            json_int(other, "made_at_us", INT64_MAX) > json_int(chosen, "made_at_us", 0)) {
+        if (backup_order_is_rival(chosen, other) && !was_behind(other, chosen)) {
+            return true;
+        }
+        if (!is_whole(other) && may_be_newer(other, chosen)) {
             return true;
         }
     }
@@ -84,6 +102,7 @@ static const char *shown_path(const struct backup_dir *dir, const json_t *backup
 static void print_choice(const struct backup_dir *dir, const json_t *backups, const json_t *chosen)
 {
     char path[USER_FILE_ROOM], images[COUNT_TEXT];
+    bool branched = backup_order_is_branched(backups);
     backup_survey_print(shown_path(dir, chosen, path), json_arr(chosen, "lacking"));
     (void)fputs("These backups can be read:\n", stderr);
     for (size_t i = 0; i < json_array_size(backups); i++) {
@@ -94,16 +113,24 @@ static void print_choice(const struct backup_dir *dir, const json_t *backups, co
                            (long long)json_int(backup, "deleted_images", 0));
         }
         if (is_whole(backup)) {
-            (void)fprintf(stderr, "%c %s  %s%s, %zu without their data\n",
+            (void)fprintf(stderr, "%c %s  %s%s, %zu without their data%s%s\n",
                           backup == chosen ? '*' : ' ', shown_path(dir, backup, path),
                           str_count(images, json_int(backup, "images", 0), "image"), deleted,
-                          json_array_size(json_arr(backup, "lacking")));
+                          json_array_size(json_arr(backup, "lacking")),
+                          json_bool(backup, "stale", false) ? ", may be stale" : "",
+                          branched && json_bool(backup, "ends_branch", false) ? ", ends a branch"
+                                                                              : "");
         }
     }
+    if (branched) {
+        (void)fputs("No backup follows those that end a branch, so the directory does not say "
+                    "which of them was made last.\n",
+                    stderr);
+    }
     (void)fprintf(stderr,
-                  "The newest one (*) will be restored, so changes after %s are lost. To restore "
+                  "The %s (*) will be restored, so changes after %s are lost. To restore "
                   "another one, name its file.\n",
-                  json_str_or(chosen, "made_at", "it"));
+                  branched ? "first one" : "newest one", json_str_or(chosen, "made_at", "it"));
 }
 
 int restore_choice_make(const struct backup_dir *dir, const json_t *status, bool yes,
@@ -113,7 +140,7 @@ int restore_choice_make(const struct backup_dir *dir, const json_t *status, bool
     struct err err = {0};
     backup_survey_auto_t survey = {.dir = dir};
     json_auto_t *backups = NULL;
-    if (backup_dir_list(dir, &backups, &err) != 0) {
+    if (backup_order_list(dir->path, &backups, &err) != 0) {
         (void)fprintf(stderr, "tessera: %s: %s\n", dir->path, err.msg);
         return CLI_FAILED;
     }
@@ -142,6 +169,11 @@ int restore_choice_make(const struct backup_dir *dir, const json_t *status, bool
     if (has_shrunk(backups, chosen)) {
         print_choice(dir, backups, chosen);
         return cli_confirm_loss(yes, "An older backup has more than twice as many images.");
+    }
+    if (backup_order_is_branched(backups) ||
+        (json_bool(chosen, "stale", false) && json_array_size(backups) > 1)) {
+        print_choice(dir, backups, chosen);
+        return cli_confirm_loss(yes, "A host without a quorum has made one of the last backups.");
     }
     return CLI_OK;
 }

@@ -4,8 +4,9 @@
 
 #include "cli/backup/backup_dir.h"
 
-/* Takes the newest backup that can be read. If it lacks data while another one is complete, or a
- * newer one is damaged, this shows the backups and asks, unless @yes. Returns an exit code.
+/* Takes the newest backup that can be read. If it lacks data while another one is complete, if a
+ * newer one is damaged, or if there are several branches, this shows the backups and asks, unless
+ * @yes. Returns an exit code.
  *
  * @status is that of the host's cluster, or NULL. A restore that has begun stays with its backup.
  */

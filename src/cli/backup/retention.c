@@ -10,9 +10,15 @@ enum { DAY_SECONDS = 86400, MONDAY_TO_EPOCH_DAYS = 3 };
 
 struct candidate {
     struct retention_backup *backup;
+    bool undated;   /* it is in no day, week, month or year */
     int64_t period; /* under the present rule */
     enum { OPEN, KEPT, SUPERSEDED } verdict;
     enum retention_rule kept_by;
+};
+
+/* Which backups compete for the places. */
+struct contest {
+    bool only_complete, only_sure_dates;
 };
 
 bool retention_is_set(const struct retention *retention)
@@ -46,7 +52,7 @@ static int64_t period_of(enum retention_rule rule, time_t made_at, size_t positi
 static const struct candidate *find_kept(const struct candidate *all, size_t count, int64_t period)
 {
     for (size_t i = 0; i < count; i++) {
-        if (all[i].verdict == KEPT && all[i].period == period) {
+        if (all[i].verdict == KEPT && !all[i].undated && all[i].period == period) {
             return &all[i];
         }
     }
@@ -60,7 +66,7 @@ static void apply_rule(enum retention_rule rule, size_t periods, struct candidat
         all[i].period = period_of(rule, all[i].backup->made_at, i);
     }
     for (struct candidate *c = all; c < all + count; c++) {
-        if (c->verdict != OPEN) {
+        if (c->verdict != OPEN || (c->undated && rule != KEEP_LAST)) {
             continue;
         }
         const struct candidate *other = find_kept(all, count, c->period);
@@ -79,13 +85,14 @@ static void apply_rule(enum retention_rule rule, size_t periods, struct candidat
 }
 
 static void apply_rules(const struct retention *retention, struct retention_backup *backups,
-                        size_t count, bool only_complete)
+                        size_t count, struct contest contest)
 {
     struct candidate *all = tsr_need(calloc(count + 1, sizeof(*all)));
     size_t chosen = 0;
     for (size_t i = 0; i < count; i++) {
-        if (backups[i].complete || !only_complete) {
-            all[chosen++].backup = &backups[i];
+        if (backups[i].complete || !contest.only_complete) {
+            all[chosen++] = (struct candidate){
+                .backup = &backups[i], .undated = contest.only_sure_dates && backups[i].doubted};
         }
     }
     for (enum retention_rule rule = 0; rule < KEEP_RULES; rule++) {
@@ -94,16 +101,44 @@ static void apply_rules(const struct retention *retention, struct retention_back
     free(all);
 }
 
+static bool has_periods(const struct retention *retention)
+{
+    struct retention periods = *retention;
+    periods.keep[KEEP_LAST] = 0;
+    return retention_is_set(&periods);
+}
+
+/* Doubt can last for months, so --keep goes on among the backups that are made meanwhile. */
+static void keep_during_doubt(const struct retention *retention, struct retention_backup *backups,
+                              size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (!backups[i].doubted || retention->keep[KEEP_LAST] == 0) {
+            backups[i].kept = true;
+        }
+    }
+}
+
 void retention_apply(const struct retention *retention, struct retention_backup *backups,
                      size_t count)
 {
+    static const struct contest contests[] = {
+        {.only_complete = true, .only_sure_dates = true},
+        {.only_complete = true},
+        {.only_sure_dates = true},
+        {0},
+    };
     size_t newer_complete = 0;
     for (size_t i = 0; i < count; i++) {
         backups[i].kept =
             !retention_is_set(retention) || newer_complete < retention->keep[KEEP_LAST];
         newer_complete += backups[i].complete;
     }
-    apply_rules(retention, backups, count, true);
-    apply_rules(retention, backups, count, false);
+    for (size_t i = 0; i < array_len(contests); i++) {
+        apply_rules(retention, backups, count, contests[i]);
+    }
+    if (count > 0 && backups[0].doubted && has_periods(retention)) {
+        keep_during_doubt(retention, backups, count);
+    }
     tsr_assert(count == 0 || backups[0].kept);
 }

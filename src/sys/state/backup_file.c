@@ -136,6 +136,7 @@ static int check_sums(const struct backup_reader *r, struct backup_file *out)
     }
     if (rv == 0) {
         digest_final(all, is);
+        memcpy(out->sha256, is, sizeof(out->sha256));
         long n = fs_pread(r->fs, r->file, said, sizeof(said), end);
         rv = n < 0 ? (int)n : n == SUM_SIZE && memcmp(is, said, SUM_SIZE) == 0 ? 0 : TSR_ECORRUPT;
         digest_final(stream, is);

@@ -130,7 +130,65 @@ static void a_damaged_backup_keeps_its_place_and_takes_no_other(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(nightly_runs_leave_days_weeks_and_months),
+static void add_backup(struct directory *d, int64_t at, bool doubted)
+{
+    memmove(d->backups + 1, d->backups, d->count++ * sizeof(d->backups[0]));
+    d->backups[0] = (struct retention_backup){.made_at = at, .doubted = doubted, .complete = true};
+}
+
+static size_t count_sure(const struct directory *d)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < d->count; i++) {
+        count += !d->backups[i].doubted;
+    }
+    return count;
+}
+
+static void a_doubted_date_takes_no_period_of_another_backup(void **state)
+{
+    (void)state;
+    for (unsigned round = 0, seed = 4; round < ROUNDS; round++) {
+        struct directory d = random_directory(&seed);
+        struct retention rules = random_rules(&seed);
+        rules.keep[KEEP_MONTHLY]++;
+        prune(&rules, &d);
+        struct directory undisturbed = d;
+        for (int night = 0; night < 20; night++) {
+            add_backup(&d, rand_r(&seed), true);
+            prune(&rules, &d);
+            check_int(count_sure(&d), undisturbed.count);
+        }
+        /* Afterwards they count only for --keep, like further backups of the last night. */
+        add_backup(&d, monday + INT64_C(30) * DAY, false);
+        add_backup(&undisturbed, monday + INT64_C(30) * DAY, false);
+        rules.keep[KEEP_LAST] = 1;
+        prune(&rules, &d);
+        prune(&rules, &undisturbed);
+        check(count_sure(&d) >= undisturbed.count);
+    }
+}
+
+static void keep_goes_on_while_the_time_is_in_doubt(void **state)
+{
+    (void)state;
+    struct directory alone = {0}, with_periods = {0};
+    add_backup(&alone, monday, false);
+    add_backup(&with_periods, monday, false);
+    for (int night = 0; night < 200; night++) {
+        add_backup(&alone, night, true);
+        prune(&(struct retention){{[KEEP_LAST] = 3}}, &alone);
+        add_backup(&with_periods, night, true);
+        prune(&(struct retention){{[KEEP_LAST] = 3, [KEEP_DAILY] = 2}}, &with_periods);
+    }
+    check_int(alone.count, 3);
+    check_int(with_periods.count, 4);
+    check_int(count_sure(&with_periods), 1);
+}
+
+TEST_MAIN(cmocka_unit_test(a_doubted_date_takes_no_period_of_another_backup),
+          cmocka_unit_test(keep_goes_on_while_the_time_is_in_doubt),
+          cmocka_unit_test(nightly_runs_leave_days_weeks_and_months),
           cmocka_unit_test(one_rule_keeps_the_newest_of_each_calendar_period),
           cmocka_unit_test(a_second_prune_deletes_nothing_even_after_a_wrong_clock),
           cmocka_unit_test(a_damaged_backup_keeps_its_place_and_takes_no_other))

@@ -134,7 +134,7 @@ def first_backup(site, results):
     results.equal("the record is that of an export", ours, {k: v for k, v in theirs.items() if k not in ("self", "file", "schema", "stores")})
     done = site.run("image", "import", out, "--new-id")
     site.ends("it can be imported", done, 0)
-    site.client.delete(done.stdout.strip())
+    site.client.delete(done.json["id"])
     done = site.run("backup", "extract", site.dir, "image", site.root / "no")
     site.ends("an ambiguous name is refused", done, 1, "use the id")
     results.equal("with the ids to choose from", {image for image in site.images if image in done.stderr}, set(site.images) - {large})

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "sys/archive/extract.h"
+#include "sys/archive/rewrite.h"
 #include "sys/decompress.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
@@ -29,6 +30,8 @@ struct unpack {
     bool must_be_plain;
     bool judged; /* the output has ended, and was found good */
     struct plain plain;
+    struct rewrite *rewrite; /* NULL: the output stays as it is */
+    bool rewrite_busy;       /* the last step gave no output only because of that */
 
     size_t at, size; /* what `between` has for the inner layer, or for the caller */
     uint8_t between[BETWEEN_BYTES];
@@ -95,6 +98,7 @@ void unpack_free(struct unpack *u)
         struct unpack *inner = u->inner;
         decompress_free(u->decompress);
         extract_free(u->extract);
+        rewrite_free(u->rewrite);
         free(u);
         u = inner;
     }
@@ -131,6 +135,22 @@ void unpack_choose(struct unpack *u, const char *disk)
     }
 }
 
+int unpack_rewrite_vmdk(struct unpack *u, struct unpack_rewrite *plan)
+{
+    u->rewrite = rewrite_new(plan, u->size_max);
+    return u->rewrite != NULL ? 0 : TSR_ENOMEM;
+}
+
+uint64_t unpack_withheld(const struct unpack *u)
+{
+    return u != NULL && u->rewrite != NULL ? rewrite_withheld(u->rewrite) : 0;
+}
+
+bool unpack_must_repeat(const struct unpack *u)
+{
+    return u != NULL && u->rewrite != NULL && rewrite_must_repeat(u->rewrite);
+}
+
 int unpack_check_sole(const char *disk, struct err *err)
 {
     if (disk[0] == 0 || strcmp(disk, "1") == 0) {
@@ -148,9 +168,14 @@ static struct extract *archive_of(const struct unpack *u)
     return u != NULL ? u->extract : NULL;
 }
 
-bool unpack_paused(const struct unpack *u)
+static bool archive_paused(const struct unpack *u)
 {
     return archive_of(u) != NULL && extract_paused(archive_of(u));
+}
+
+bool unpack_paused(const struct unpack *u)
+{
+    return archive_paused(u) || (u != NULL && u->rewrite_busy);
 }
 
 int64_t unpack_size(const struct unpack *u)
@@ -160,8 +185,21 @@ int64_t unpack_size(const struct unpack *u)
 
 json_t *unpack_properties(const struct unpack *u, const json_t *given)
 {
-    return archive_of(u) != NULL ? extract_properties(archive_of(u), given)
-                                 : tsr_need(json_object());
+    if (archive_of(u) == NULL) {
+        return tsr_need(json_object());
+    }
+    json_t *properties = extract_properties(archive_of(u), given);
+    if (u->rewrite != NULL) {
+        rewrite_describe(u->rewrite, properties);
+    }
+    return properties;
+}
+
+void unpack_add_note(json_t *properties, const char *line)
+{
+    const char *notes = json_str_or(properties, UNPACK_NOTES, "");
+    (void)json_object_set_new(properties, UNPACK_NOTES,
+                              json_sprintf("%s%s%s", notes, notes[0] != 0 ? "\n" : "", line));
 }
 
 char *unpack_disks(const struct unpack *u)
@@ -246,7 +284,7 @@ static int layers_step(struct unpack *u, const void **in, size_t *in_size, bool 
         if (u->decided) {
             size_t had = u->size;
             int rv = pass_on(u, out, out_size, err);
-            if (rv != 0 || *out_size > 0 || (had == 0 && u->drained) || unpack_paused(u->inner)) {
+            if (rv != 0 || *out_size > 0 || (had == 0 && u->drained) || archive_paused(u->inner)) {
                 return rv;
             }
             if (had > 0) {
@@ -278,12 +316,13 @@ static int judge(struct unpack *u, struct err *err)
     return rv == 0 && u->must_be_plain ? plain_end(&u->plain, err) : rv;
 }
 
-int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, void *out,
-                size_t *out_size, struct err *err)
+/* A step of all layers, with the checks of their output. */
+static int checked_step(struct unpack *u, const void **in, size_t *in_size, bool last, void *out,
+                        size_t *out_size, struct err *err)
 {
     size_t given = *in_size;
     int rv = layers_step(u, in, in_size, last, out, out_size, err);
-    bool ended = last && given == 0 && *out_size == 0 && !unpack_paused(u);
+    bool ended = last && given == 0 && *out_size == 0 && !archive_paused(u);
     if (rv != 0 || u->judged) {
         return rv;
     }
@@ -296,4 +335,27 @@ int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, v
         extract_unpacked(archive_of(u), out, *out_size);
     }
     return u->must_be_plain ? plain_write(&u->plain, out, *out_size, err) : 0;
+}
+
+int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, void *out,
+                size_t *out_size, struct err *err)
+{
+    u->rewrite_busy = false;
+    if (u->rewrite == NULL) {
+        return checked_step(u, in, in_size, last, out, out_size, err);
+    }
+    if (rewrite_has_output(u->rewrite)) {
+        return rewrite_give(u->rewrite, out, out_size, err);
+    }
+    bool ended_before = u->judged;
+    *out_size = rewrite_room(u->rewrite, *out_size);
+    int rv = checked_step(u, in, in_size, last, out, out_size, err);
+    if (rv != 0 || ended_before) {
+        return rv;
+    }
+    size_t unpacked = *out_size;
+    rv = u->judged ? rewrite_end(u->rewrite, err)
+                   : rewrite_take(u->rewrite, out, out_size, archive_of(u) != NULL, err);
+    u->rewrite_busy = *out_size < unpacked || rewrite_has_output(u->rewrite);
+    return rv;
 }

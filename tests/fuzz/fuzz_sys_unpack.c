@@ -1,8 +1,9 @@
 /* Unpacking. Input: kind and chosen disk, then the packed bytes. In one piece and in pieces of
  * pseudo-random sizes: the same code, the same bytes; each step moves something or is the last;
- * what comes out of one step never exceeds the room for it. */
+ * what comes out of one step never exceeds the room for it. A VMDK is rewritten on its way. */
 #include "fuzz.h"
 #include "tessera/base/err.h"
+#include "tessera/sys/scratch.h"
 #include "tessera/sys/unpack.h"
 
 enum { OUT_MAX = 1 << 16, ALL_MAX = 1 << 22 };
@@ -21,7 +22,9 @@ static struct result run(struct fuzz_in in, enum unpack_kind kind, const char *d
     uint8_t *out = malloc(OUT_MAX);
     fuzz_check(out != NULL && unpack_new(kind, &u) == 0);
     unpack_choose(u, disk);
-    while (r.rv == 0 && r.made < ALL_MAX) {
+    struct unpack_rewrite plan = {.scratch_dir = scratch_user_dir()};
+    fuzz_check(unpack_rewrite_vmdk(u, &plan) == 0);
+    while (r.rv == 0 && r.made + unpack_withheld(u) < ALL_MAX) {
         size_t left = in.size - r.used, room = OUT_MAX;
         if (seed != 0) {
             size_t piece = 1 + fuzz_random(&seed) % 300;

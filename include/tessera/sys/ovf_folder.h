@@ -20,6 +20,8 @@ int ovf_folder_open(const char *path, struct ovf_folder **out, struct err *err);
 const char *ovf_folder_descriptor(const struct ovf_folder *f);
 /* Returns the number of bytes, 0 at the end, or an error. A file that changes meanwhile is one. */
 long ovf_folder_read(struct ovf_folder *f, void *data, size_t size, struct err *err);
+/* After the end: the next read begins the same tar again. */
+void ovf_folder_rewind(struct ovf_folder *f);
 void ovf_folder_close(struct ovf_folder *f); /* NULL is fine */
 
 #endif

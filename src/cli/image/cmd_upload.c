@@ -1,8 +1,6 @@
 /* tessera image upload: makes a new image from a file. Large files are sent in pieces, if the
  * service supports that, so that the same command can continue after an interruption. Everything
- * else goes in one request, and so does data that is unpacked on its way. The data is inspected
- * here as the service does it, so that warnings and --strict work with any service. */
-#include <errno.h>
+ * else goes in one request, and so does data that is unpacked on its way. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,8 +8,8 @@
 
 #include "cli/login/connect.h"
 #include "cli/image/appliance.h"
+#include "cli/image/convert.h"
 #include "cli/image/fields.h"
-#include "cli/image/file_format.h"
 #include "cli/image/from_url.h"
 #include "cli/image/nova_values.h"
 #include "cli/terminal/interrupt.h"
@@ -20,7 +18,7 @@
 #include "cli/terminal/progress.h"
 #include "cli/transfer/refusal.h"
 #include "cli/transfer/transfer.h"
-#include "cli/image/unpacked.h"
+#include "cli/image/source.h"
 #include "cli/user_file.h"
 #include "cli/image/wrong_format.h"
 #include "cli/image/commands.h"
@@ -29,196 +27,13 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/inspect/other.h"
 #include "tessera/sys/ovf_folder.h"
 
 #define GOES_ON "\ntessera: interrupted. Run the same command again within a day to continue\n"
 
 enum { IMAGES_MAX = 3 }; /* how many a run begins, if other clients write to them */
 
-struct source {
-    int fd; /* -1: it is a folder */
-    struct ovf_folder *folder;
-    const char *path;
-    int64_t size; /* -1: not known */
-    bool strict, warned;
-    bool guessed;            /* its format was not given */
-    bool fragment;           /* it is guessed, and one of VMware's files that are no whole disk */
-    struct inspect *inspect; /* of the data in its declared format; NULL: it has ended */
-    struct inspect_verdict verdict;
-    const char *obstacle;      /* why Nova, Cinder or QEMU will refuse the disk, or NULL */
-    bool bare;                 /* services inspect only such images */
-    struct err finding;        /* in an image that is not bare */
-    struct inspect *probe;     /* of a stream that is taken for raw until its end is known */
-    struct unpacked *unpacked; /* NULL: the data is sent as it is */
-    struct vendor_sum sum;
-    struct stat was;        /* the file, before anything was read */
-    struct err err;         /* why the data cannot be read or must not be stored */
-    char head[FORMAT_HEAD]; /* of a pipe: what was read to find the format, and is sent first */
-    size_t head_size, head_sent;
-    off_t begin;           /* where the data begins in its file; -1: it cannot be read twice */
-    struct digest *sha512; /* of what one request has sent */
-    int64_t sent;
-    struct stall stall;
-    struct meter meter;
-};
-
-/* --- the verdict ---------------------------------------------------------------------------- */
-
-static bool is_refused(const struct source *s)
-{
-    bool flawed = s->verdict.data_is.kind != DATA_UNREMARKABLE || s->verdict.missing_bytes > 0 ||
-                  s->verdict.unreadable || s->finding.code != 0;
-    return s->fragment || (s->strict && flawed);
-}
-
-/* Prints what is wrong with the data. @id: of the image, or NULL if there is none. */
-static void verdict_print(struct source *s, const char *id)
-{
-    struct data_type is = s->verdict.data_is;
-    const char *level = s->strict ? "" : "warning: ";
-    char text[160] = "leave --disk-format out";
-    s->warned = true;
-    if (s->fragment) {
-        wrong_format_advice(is, id, text);
-        (void)fprintf(stderr, "tessera: %s is no disk, but %s. To fix it: %s\n", s->path, is.name,
-                      text);
-    } else if (is.kind == DATA_EMPTY) {
-        (void)fprintf(stderr, "tessera: %s%s %s empty: no guest can boot it\n", level, s->path,
-                      s->size == 0 ? "is" : "was");
-    } else if (is.kind != DATA_UNREMARKABLE) {
-        if ((id != NULL && s->bare) || is.kind != DATA_DISK) {
-            wrong_format_advice(is, id, text);
-        }
-        (void)fprintf(
-            stderr,
-            "tessera: %s%s %s stored as raw, but it is %s: no guest can boot it. To fix it: %s\n",
-            level, s->path, s->strict ? "would be" : "is", is.name, text);
-    }
-    if (s->strict && s->verdict.unreadable) {
-        wrong_format_print_obstacle(s->path, s->obstacle, true);
-    }
-    if (s->finding.code != 0) {
-        (void)fprintf(stderr, "tessera: %s%s: %s\n", level, s->path, s->finding.msg);
-    }
-    if (s->verdict.missing_bytes > 0) {
-        format_bytes((int64_t)s->verdict.missing_bytes, text);
-        (void)fprintf(stderr,
-                      "tessera: %sthe end of %s is missing (at least %s), as after an interrupted "
-                      "download. To fix it: " MISSING_ADVICE "\n",
-                      level, s->path, text);
-    }
-}
-
-/* Ends the inspection after @size bytes, or after a finding @rv in @err, which the service explains
- * if the image is bare. Returns whether the data may be stored. */
-static bool verdict_take(struct source *s, int rv, struct err *err, int64_t size)
-{
-    int64_t virtual_size;
-    if (rv == 0) {
-        rv = inspect_finish(s->inspect, (uint64_t)size, &virtual_size, err);
-    }
-    bool wrapped =
-        !s->bare && inspect_is_container(inspect_found_other(s->inspect).kind); /* as declared */
-    if (rv == 0 && !wrapped) {
-        s->verdict = *inspect_verdict(s->inspect);
-        s->obstacle = inspect_nova(s->inspect);
-    } else if (rv == TSR_EMEDIA && s->guessed && inspect_found_delta(s->inspect)) {
-        s->verdict.data_is = DATA_TYPE_SNAPSHOT;
-    } else if (rv == TSR_EMEDIA && !s->bare && !wrapped) {
-        s->finding = *err;
-    }
-    inspect_free(s->inspect);
-    s->inspect = NULL;
-    s->fragment = s->guessed && s->verdict.data_is.kind == DATA_SNAPSHOT;
-    return !is_refused(s);
-}
-
-/* A file is inspected before anything is sent. */
-static int verdict_of_file(struct source *s, const char *format)
-{
-    struct err err = {0};
-    char doubt[DOUBT_TEXT] = "";
-    bool inspected = s->guessed && strcmp(format, "raw") == 0;
-    int rv = file_format_inspect(s->fd, (uint64_t)s->size, s->inspect, &err);
-    bool good = verdict_take(s, rv, &err, s->size);
-    bool plain = inspected && rv == 0 && s->verdict.data_is.kind == DATA_UNREMARKABLE;
-    struct data_type named = inspect_other_by_ending(s->path);
-    if (plain && named.kind != DATA_UNREMARKABLE && !file_format_begins_as_disk(s->fd)) {
-        s->verdict.data_is = named;
-        s->fragment = true;
-        good = false;
-    }
-    if (s->guessed || !good) {
-        verdict_print(s, NULL);
-    }
-    if (plain && !s->fragment) {
-        file_format_doubt(s->fd, (uint64_t)s->size, (struct data_type){0}, doubt);
-    }
-    if (doubt[0] != 0) {
-        (void)fprintf(stderr, "tessera: warning: %s is stored as raw, and %s\n", s->path, doubt);
-    }
-    return good ? CLI_OK : CLI_REFUSED;
-}
-
 /* --- in one request ------------------------------------------------------------------------- */
-
-static long read_plain(struct source *s, void *data, size_t size)
-{
-    ssize_t n = read(s->fd, data, size);
-    if (n > 0 && s->sum.digest != NULL) {
-        digest_update(s->sum.digest, data, (size_t)n);
-    }
-    return n >= 0 ? n : err_from_errno(errno);
-}
-
-/* A stream has no end unless it matches its vendor's checksum. */
-static long read_data(struct source *s, void *data, size_t size)
-{
-    if (s->err.code != 0) {
-        return s->err.code;
-    }
-    long n = s->unpacked != NULL ? unpacked_read(s->unpacked, data, size, &s->err)
-                                 : read_plain(s, data, size);
-    return n == 0 ? vendor_sum_end(&s->sum, &s->err) : n;
-}
-
-/* An error breaks the request off, so that the image never becomes active. */
-static long read_source(void *arg, void *data, size_t size)
-{
-    struct source *s = arg;
-    struct err err = {0};
-    size_t left = s->head_size - s->head_sent;
-    long n = (long)(left < size ? left : size);
-    if (left > 0) {
-        memcpy(data, s->head + s->head_sent, (size_t)n);
-        s->head_sent += (size_t)n;
-    } else {
-        n = read_data(s, data, size);
-    }
-    if (interrupt_came() || n < 0) {
-        return interrupt_came() ? TSR_ECANCELED : n;
-    }
-    digest_update(s->sha512, data, (size_t)n);
-    s->sent += n;
-    if (s->probe != NULL && inspect_write(s->probe, data, (size_t)n, &(struct err){0}) != 0) {
-        inspect_free(s->probe);
-        s->probe = NULL;
-    }
-    int rv = s->inspect != NULL ? inspect_write(s->inspect, data, (size_t)n, &err) : 0;
-    if (s->inspect != NULL && (rv != 0 || n == 0) && !verdict_take(s, rv, &err, s->sent)) {
-        return err_set(&s->err, TSR_EMEDIA, "nothing was stored%s",
-                       s->fragment ? "" : ", because of --strict");
-    }
-    return n;
-}
-
-static int source_failed(struct source *s)
-{
-    verdict_print(s, NULL);
-    (void)fprintf(stderr, "tessera: %s: %s\n", s->path, s->err.msg);
-    return s->err.code == TSR_EMEDIA ? CLI_REFUSED : CLI_FAILED;
-}
 
 static void progress(void *arg, int64_t sent, int64_t send_total, int64_t received,
                      int64_t receive_total)
@@ -246,7 +61,7 @@ static int send_whole(struct cli *cli, const char *id, struct source *s)
     req.method = "PUT";
     req.url = url;
     req.content_type = "application/octet-stream";
-    req.read_body = read_source;
+    req.read_body = source_read_body;
     req.read_size = s->size;
     req.progress = progress;
     req.stop = interrupt_stops;
@@ -474,111 +289,36 @@ static const char *base_name(const char *path)
     return slash != NULL ? slash + 1 : path;
 }
 
-static bool source_open(struct source *s, const char *path)
+/* Nova verifies the signature against the stored bytes, so they must stay as they are. */
+static bool is_signed(const json_t *fields)
 {
-    bool standard = strcmp(path, "-") == 0;
-    s->path = standard ? "standard input" : path;
-    s->size = -1; /* A part of standard input may have been read already. */
-    s->fd = standard ? dup(0) : user_file_read(path, &s->size);
-    if (s->fd >= 0 && fstat(s->fd, &s->was) != 0) {
-        user_file_complain(s->path, errno);
-        (void)close(s->fd);
-        return false;
-    }
-    bool is_file = s->fd >= 0 && (S_ISREG(s->was.st_mode) || S_ISBLK(s->was.st_mode));
-    s->begin = is_file ? lseek(s->fd, 0, SEEK_CUR) : -1;
-    return s->fd >= 0;
+    return json_object_get(fields, "img_signature") != NULL;
 }
 
-static bool folder_open(struct source *s, const char *path)
+static void warn_of_obstacle(const struct source *s, const json_t *fields)
 {
-    s->path = path;
-    s->size = s->begin = -1;
-    if (ovf_folder_open(path, &s->folder, &s->err) != 0) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", path, s->err.msg);
-        return false;
+    wrong_format_print_obstacle(s->path, s->obstacle, false);
+    if (is_signed(fields)) {
+        (void)fputs("tessera: signed data keeps its bytes, so convert the disk with qemu-img "
+                    "yourself, and sign the result\n",
+                    stderr);
     }
-    return true;
-}
-
-/* The disk_format of a pipe. An error of reading it comes again when the data is sent. */
-static const char *look_at_head(struct source *s)
-{
-    long n = 1;
-    while (n > 0 && s->head_size < sizeof(s->head)) {
-        n = read_data(s, s->head + s->head_size, sizeof(s->head) - s->head_size);
-        s->head_size += n > 0 ? (size_t)n : 0;
-    }
-    return file_format_of_head(s->head, s->head_size);
-}
-
-/* Finds the format, unless @format is given, and makes the body that creates the image. */
-static int describe(struct source *s, const char *name, const char *format, const char *container,
-                    json_t **body_out)
-{
-    bool find = format == NULL;
-    s->guessed = find;
-    if (s->size < 0 && (find || s->unpacked != NULL)) {
-        const char *found = look_at_head(s);
-        format = find ? found : format;
-    } else if (find) {
-        format = file_format(s->fd, (uint64_t)s->size);
-    }
-    s->bare = strcmp(container, "bare") == 0;
-    if (s->err.code == 0 && !s->bare && s->unpacked != NULL && unpacked_was_packed(s->unpacked)) {
-        (void)err_set(&s->err, TSR_EMEDIA,
-                      "an unpacked disk is bare: leave out --container-format or --unpack");
-    }
-    if (s->err.code != 0) {
-        return source_failed(s);
-    }
-    *body_out = json_pack("{s:s, s:s, s:s}", "name", name, "disk_format", format,
-                          "container_format", container);
-    /* Formats such as ami say nothing about the data in their containers. */
-    bool binding =
-        s->bare || inspect_type_named(format).kind == DATA_DISK || strcmp(format, "raw") == 0;
-    s->inspect = tsr_need(inspect_new(binding ? format : "", "bare"));
-    if (find && s->size < 0 && strcmp(format, "raw") == 0) {
-        s->probe = tsr_need(inspect_new("", "bare"));
-    }
-    if (*body_out == NULL) {
-        return CLI_USAGE;
-    }
-    return s->size >= 0 ? verdict_of_file(s, format) : CLI_OK;
-}
-
-/* A file that is not packed keeps the advantages of a file. */
-static void unpack_begin(struct source *s, const char *disk)
-{
-    bool sole = disk == NULL || unpack_check_sole(disk, &(struct err){0}) == 0;
-    if (s->size < 0 || !sole || !unpacked_is_plain_file(s->fd, s->size)) {
-        vendor_sum_begin(&s->sum);
-        s->unpacked = unpacked_new(s->fd, s->folder, s->sum.digest, disk);
-        s->size = s->begin = -1;
-    }
-}
-
-/* A plain file is compared before anything is sent, and a stream while it is read. */
-static int check_sum(const struct cli *cli, struct source *s)
-{
-    if (s->size >= 0) {
-        return vendor_sum_check_file(&s->sum, s->fd, s->size, s->path, cli->quiet);
-    }
-    if (s->unpacked == NULL) {
-        vendor_sum_begin(&s->sum);
-    }
-    return CLI_OK;
 }
 
 static int upload_source(struct cli *cli, const struct upload_options *o, struct source *s,
                          const char *name, json_t *fields, char id[CLI_IMAGE_ID])
 {
     json_auto_t *body = NULL;
-    int rv = check_sum(cli, s);
+    int rv = source_check_sum(cli, s);
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = describe(s, name, o->format, o->container != NULL ? o->container : "bare", &body);
+    const char *format = o->format;
+    rv = o->convert != NULL ? convert_source(cli, s, fields, o->convert, &format) : CLI_OK;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = source_describe(s, name, format, o->container != NULL ? o->container : "bare", &body);
     if (rv != CLI_OK) {
         return rv;
     }
@@ -591,7 +331,7 @@ static int upload_source(struct cli *cli, const struct upload_options *o, struct
         return rv;
     }
     json_auto_t *described = s->unpacked != NULL ? unpacked_properties(s->unpacked, fields) : NULL;
-    (void)json_object_update(body, described);
+    (void)json_object_update(body, s->unpacked != NULL ? described : s->properties);
     (void)json_object_update(body, fields);
     rv = upload(cli, body, s, id, CLI_IMAGE_ID);
     if (rv != CLI_OK) {
@@ -602,10 +342,10 @@ static int upload_source(struct cli *cli, const struct upload_options *o, struct
         rv = unpacked_settle(cli, s->unpacked, fields, described, id);
     }
     if (rv == CLI_OK && !s->warned) {
-        verdict_print(s, id); /* before the id, as scripts take the last line for it */
+        source_print_verdict(s, id); /* before the id, as scripts take the last line for it */
     }
     if (rv == CLI_OK && s->obstacle != NULL) {
-        wrong_format_print_obstacle(s->path, s->obstacle, false);
+        warn_of_obstacle(s, fields);
     }
     return rv;
 }
@@ -622,7 +362,11 @@ static int upload_opened(struct cli *cli, const struct upload_options *o, struct
         return CLI_REFUSED;
     }
     if (o->unpack) {
-        unpack_begin(s, o->disk);
+        source_unpack(s, o->disk);
+    }
+    if (s->unpacked != NULL && o->convert == NULL && !is_signed(fields) &&
+        (o->format == NULL || strcmp(o->format, "vmdk") == 0)) {
+        unpacked_rewrite_vmdk(s->unpacked, cli->quiet);
     }
     return upload_source(cli, o, s, name, fields, id);
 }
@@ -634,18 +378,11 @@ static int upload_file(struct cli *cli, const struct upload_options *o, json_t *
     bool nameless = user_file_is_standard(o->source) && o->name != NULL;
     const char *listed_as = nameless ? o->name : o->source;
     if (vendor_sum_look_up(&s.sum, listed_as) != CLI_OK ||
-        !(o->folder ? folder_open(&s, o->source) : source_open(&s, o->source))) {
+        !(o->folder ? source_open_folder(&s, o->source) : source_open(&s, o->source))) {
         return CLI_FAILED;
     }
     int rv = upload_opened(cli, o, &s, fields, id);
-    inspect_free(s.inspect);
-    inspect_free(s.probe);
-    unpacked_free(s.unpacked);
-    ovf_folder_close(s.folder);
-    digest_free(s.sum.digest);
-    if (s.fd >= 0) {
-        (void)close(s.fd);
-    }
+    source_close(&s);
     return rv;
 }
 
@@ -676,6 +413,26 @@ static bool classify_source(struct upload_options *o)
     return true;
 }
 
+/* False: --convert does not fit the rest of the command, as it says. */
+static bool may_convert(const struct upload_options *o, const json_t *fields)
+{
+    const char *why = NULL;
+    if (strcmp(o->convert, "qcow2") != 0 && strcmp(o->convert, "raw") != 0) {
+        why = "takes qcow2 or raw";
+    } else if (from_url_is_web(o->source)) {
+        why = "runs on this machine, but the cluster downloads a URL. Download the file first, or "
+              "ask the operator for the setting import_convert";
+    } else if (o->container != NULL && strcmp(o->container, "bare") != 0) {
+        why = "makes a bare disk: leave out --container-format";
+    } else if (is_signed(fields)) {
+        why = "would break the signature. Convert the disk with qemu-img, and sign the result";
+    }
+    if (why != NULL) {
+        (void)fprintf(stderr, "tessera: --convert %s\n", why);
+    }
+    return why == NULL;
+}
+
 int cmd_image_upload(struct cli *cli)
 {
     struct vendor_sum sum = {0};
@@ -684,6 +441,7 @@ int cmd_image_upload(struct cli *cli)
     o.format = cli_option(cli, "--disk-format");
     o.container = cli_option(cli, "--container-format");
     o.disk = cli_option(cli, "--disk");
+    o.convert = cli_option(cli, "--convert");
     bool good = vendor_sum_take(cli, o.sum);
     const char *minutes = cli_option(cli, "--wait");
     good = good && fields_take(cli, fields);
@@ -693,7 +451,7 @@ int cmd_image_upload(struct cli *cli)
         return CLI_USAGE;
     }
     o.source = cli->argv[0];
-    if (!classify_source(&o)) {
+    if (!classify_source(&o) || (o.convert != NULL && !may_convert(&o, fields))) {
         return CLI_USAGE;
     }
     nova_values_warn(fields);

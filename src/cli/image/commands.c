@@ -51,7 +51,7 @@ const struct cli_command cli_image_commands[] = {
             "KEY=VALUE] [--tag TAG] [--min-disk SIZE] [--min-ram SIZE] [--public] "
             "[--community] [--shared] [--private] [--owner PROJECT] [--sha256 SUM] [--sha512 "
             "SUM] [--checksum SUM] [--checksum-url URL] [--unpack] [--disk DISK] "
-            "[--strict] [--wait MINUTES]",
+            "[--convert FORMAT] [--strict] [--wait MINUTES]",
         .group = CLI_GROUP_IMAGES,
         .help = "Create an image from a file, a URL or a pipe",
         .details =
@@ -78,7 +78,8 @@ const struct cli_command cli_image_commands[] = {
             {"--checksum-url URL", "Take the checksum from a list such as SHA512SUMS; also a file"},
             {"--unpack", "Store the disk inside a compressed file or archive"},
             {"--disk DISK", "Unpack only this disk, by its file name or number (1 boots)"},
-            {"--strict", "Fail if the data is not a complete disk"},
+            {"--convert FORMAT", "Convert the disk to qcow2 or raw, with qemu-img on this machine"},
+            {"--strict", "Fail if the data is not a complete disk that QEMU can open"},
             {"--wait MINUTES", "Wait this long for hosts and for free space, when sending a file"}),
         .examples =
             CLI_EXAMPLES("tessera image upload debian.qcow2 --name debian-13 --min-disk 10G",

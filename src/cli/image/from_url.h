@@ -10,6 +10,7 @@ struct upload_options {
     const char *source;                    /* a file or a URL */
     const char *name, *format, *container; /* NULL: not given */
     const char *disk;                      /* see unpack_choose; NULL: the only one */
+    const char *convert;                   /* "qcow2" or "raw"; NULL: it keeps its format */
     struct vendor_sum *sum;
     struct stall stall;
     bool unpack, strict;

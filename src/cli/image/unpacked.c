@@ -3,14 +3,18 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/image/image_patch.h"
+#include "cli/terminal/interrupt.h"
+#include "cli/terminal/meter.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/sys/ovf_folder.h"
 #include "tessera/sys/plain.h"
+#include "tessera/sys/scratch.h"
 
 struct unpacked {
     int fd;
@@ -22,6 +26,10 @@ struct unpacked {
     const void *next;      /* the rest of `input` */
     size_t left;
     struct plain plain; /* of data that is not packed */
+    bool rewrites;
+    struct unpack_rewrite rewrite;
+    off_t start;        /* where the data begins in a file that may be read again */
+    struct meter meter; /* of the search for a footer */
     char input[1 << 18];
 };
 
@@ -34,6 +42,19 @@ struct unpacked *unpacked_new(int fd, struct ovf_folder *folder, struct digest *
     u->disk = disk != NULL ? disk : "";
     u->digest = digest;
     return u;
+}
+
+/* Files are read twice, which needs no room. Only a pipe needs a temporary copy. */
+void unpacked_rewrite_vmdk(struct unpacked *u, bool quiet)
+{
+    struct stat st;
+    bool is_file =
+        u->folder == NULL && fstat(u->fd, &st) == 0 && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode));
+    u->start = is_file ? lseek(u->fd, 0, SEEK_CUR) : -1;
+    u->rewrites = true;
+    u->rewrite.can_repeat = u->folder != NULL || u->start >= 0;
+    u->rewrite.scratch_dir = u->rewrite.can_repeat ? NULL : scratch_user_dir();
+    meter_start(&u->meter, "read", 0, quiet);
 }
 
 void unpacked_free(struct unpacked *u)
@@ -111,7 +132,8 @@ static int begin(struct unpacked *u, struct err *err)
     if (kind == UNPACK_NONE) {
         return unpack_check_sole(u->disk, err);
     }
-    if (unpack_new(kind, &u->unpack) != 0) {
+    if (unpack_new(kind, &u->unpack) != 0 ||
+        (u->rewrites && unpack_rewrite_vmdk(u->unpack, &u->rewrite) != 0)) {
         return err_set(err, TSR_ENOMEM, "%s", err_text(TSR_ENOMEM));
     }
     unpack_demand_plain(u->unpack);
@@ -152,13 +174,25 @@ static int fill(struct unpacked *u, struct err *err)
     return rv == 0 && u->ended ? plain_end(&u->plain, err) : rv;
 }
 
-long unpacked_read(struct unpacked *u, void *data, size_t size, struct err *err)
+/* A search for the footer gives nothing for a long time. */
+static int attend_search(struct unpacked *u, struct err *err)
+{
+    if (u->rewrite.searched || unpack_withheld(u->unpack) <= VMDK_HEADER) {
+        return 0;
+    }
+    int64_t total = unpack_size(u->unpack);
+    meter_set(&u->meter, (int64_t)unpack_withheld(u->unpack), total > 0 ? total : 0);
+    return interrupt_came() ? err_set(err, TSR_ECANCELED, "interrupted") : 0;
+}
+
+static long read_once(struct unpacked *u, void *data, size_t size, struct err *err)
 {
     for (;;) {
         int rv = u->left == 0 ? fill(u, err) : 0;
         size_t made = size, had = u->left;
         if (rv == 0 && u->unpack != NULL) {
             rv = unpack_step(u->unpack, &u->next, &u->left, u->ended, data, &made, err);
+            rv = rv != 0 ? rv : attend_search(u, err);
         } else if (rv == 0) {
             made = u->left < size ? u->left : size;
             memcpy(data, u->next, made);
@@ -169,4 +203,32 @@ long unpacked_read(struct unpacked *u, void *data, size_t size, struct err *err)
             return rv != 0 ? rv : (long)made;
         }
     }
+}
+
+/* The vendor's checksum begins anew too, so that it covers the very bytes that are sent. */
+static int start_over(struct unpacked *u, struct err *err)
+{
+    unpack_free(u->unpack);
+    u->unpack = NULL;
+    u->begun = u->ended = false;
+    if (u->digest != NULL) {
+        digest_reset(u->digest);
+    }
+    if (u->folder != NULL) {
+        ovf_folder_rewind(u->folder);
+    } else if (lseek(u->fd, u->start, SEEK_SET) < 0) {
+        return err_set(err, err_from_errno(errno), "%s", strerror(errno));
+    }
+    return 0;
+}
+
+long unpacked_read(struct unpacked *u, void *data, size_t size, struct err *err)
+{
+    long n = read_once(u, data, size, err);
+    meter_end(&u->meter);
+    if (n != 0 || !unpack_must_repeat(u->unpack)) {
+        return n;
+    }
+    int rv = start_over(u, err);
+    return rv != 0 ? rv : read_once(u, data, size, err);
 }

@@ -14,6 +14,9 @@ struct unpacked;
  * These two may be NULL, and all arguments stay the caller's. */
 struct unpacked *unpacked_new(int fd, struct ovf_folder *folder, struct digest *digest,
                               const char *disk);
+/* Before the first read: an exported VMDK is made fit for Nova and Cinder. The first read may then
+ * take as long as reading all data, and shows its progress unless @quiet. */
+void unpacked_rewrite_vmdk(struct unpacked *u, bool quiet);
 void unpacked_free(struct unpacked *u); /* NULL is fine */
 /* Returns the number of bytes; 0 at the end, when all data was verified; or an error code, with the
  * cause in @err. */

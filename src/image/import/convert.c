@@ -24,7 +24,6 @@
 
 enum { PIECE_BYTES = 1 << 20 };
 #define MEMORY_BYTES (UINT64_C(4) << 30)
-#define KEEP_FREE_BYTES (INT64_C(1) << 30) /* disk space that others keep */
 
 struct import_convert {
     char dir[1100], in[1110], out[1110];
@@ -136,11 +135,11 @@ void import_convert_sweep(const char *dir)
 static bool disk_is_full(const struct import_convert *c)
 {
     struct fs_space space;
-    if (fs_space(fs_real(), c->dir, &space) != 0 || space.available >= KEEP_FREE_BYTES) {
+    if (fs_space(fs_real(), c->dir, &space) != 0 || space.available >= IMPORT_KEEP_FREE) {
         return false;
     }
-    chunks_trash_yield(c->chunks, space.device, KEEP_FREE_BYTES);
-    return fs_space(fs_real(), c->dir, &space) == 0 && space.available < KEEP_FREE_BYTES;
+    chunks_trash_yield(c->chunks, space.device, IMPORT_KEEP_FREE);
+    return fs_space(fs_real(), c->dir, &space) == 0 && space.available < IMPORT_KEEP_FREE;
 }
 
 /* --- the input ------------------------------------------------------------------------------ */

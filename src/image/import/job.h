@@ -14,8 +14,9 @@
 #include "tessera/sys/plain.h"
 #include "tessera/sys/unpack.h"
 
-enum { SHARE_MS = 500 };    /* until a project that has its share of threads asks again */
-enum { CONVERT_MIB = 160 }; /* the memory that qemu-img may use */
+enum { SHARE_MS = 500 }; /* until a project that has its share of threads asks again */
+#define IMPORT_KEEP_FREE (INT64_C(1) << 30) /* disk space that temporary files leave to others */
+enum { CONVERT_MIB = 160 };                 /* the memory that qemu-img may use */
 
 enum import_kind {
     IMPORT_DIRECT, /* glance-direct: the staged data */
@@ -110,8 +111,10 @@ struct import_unpack {
     bool detected;               /* it is known whether the data is packed */
     enum unpack_kind kind;
     struct unpack *stream; /* NULL: there is nothing to unpack, or nothing more */
-    struct plain *plain;   /* of data that was to be unpacked, but is not packed; or NULL */
-    int64_t announced;     /* see unpack_size */
+    bool rewrites;         /* an exported VMDK is made fit for Nova and Cinder */
+    struct unpack_rewrite rewrite;
+    struct plain *plain; /* of data that was to be unpacked, but is not packed; or NULL */
+    int64_t announced;   /* see unpack_size */
     struct buf in, out;
     size_t consumed;    /* of `in` */
     bool last, stalled; /* the step has the end of the input; it has used and produced nothing */
@@ -278,6 +281,8 @@ void import_turn_init(struct import_job *job);
 struct pool *import_turn_pool(const struct import_job *job);
 /* Sets job->unpack.stream when it is the job's turn, and lets the data continue. */
 import_step import_turn_unpack;
+/* Within that turn: unpacks the data once more from its beginning. */
+import_step import_turn_repeat;
 /* Between two steps: adapts the turn to the unpacker. False: the job has paused instead. */
 bool import_turn_keep(struct import_job *job);
 /* Runs @convert when it is the job's turn. */

@@ -207,6 +207,12 @@ int import_turn_unpack(struct import_job *job, struct err *err)
     return 0;
 }
 
+int import_turn_repeat(struct import_job *job, struct err *err)
+{
+    pause_unpacking(job);
+    return job->state == JOB_RUNNING ? unpack_begin(job, err) : 0;
+}
+
 bool import_turn_keep(struct import_job *job)
 {
     struct import_turn_of_job *t = &job->turn;

@@ -11,6 +11,7 @@
 #include "image/import/job.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk.h"
+#include "tessera/sys/fs.h"
 
 enum { STEP_BYTES = 1 << 20, BLOCK_BYTES = 4096 };
 #define FREE_BYTES (UINT64_C(64) << 20) /* any data may unpack to this much */
@@ -19,6 +20,26 @@ int import_unpack_pass(struct import_job *job, const void *data, size_t size, st
 {
     int rv = job->unpack.plain != NULL ? plain_write(job->unpack.plain, data, size, err) : 0;
     return rv != 0 ? rv : import_data_store(job, data, size);
+}
+
+/* Staged data is simply read twice. A URL may work only once, and so its VMDK waits in a temporary
+ * file as long as there is room for that.
+ *
+ * Nothing is rewritten that qemu-img will convert, or that its owner has declared as something
+ * else. A signature forbids it even if this cluster verifies none, because Nova may. */
+static int plan_rewrite(struct import_job *job)
+{
+    struct import_unpack *u = &job->unpack;
+    const struct declared *declared = &pipeline_result(job->pipeline)->inspection.declared;
+    json_auto_t *record = NULL;
+    int rv = change_read(job->ctx, job->id, &record);
+    u->rewrites = !job->spooling && json_str(json_obj(record, "props"), "img_signature") == NULL &&
+                  (declared->guessed || strcmp(declared->disk_format, "vmdk") == 0);
+    u->rewrite = (struct unpack_rewrite){
+        .scratch_dir = job->kind == IMPORT_DIRECT ? NULL : job->ctx->convert_dir,
+        .keep_free = IMPORT_KEEP_FREE,
+        .can_repeat = true};
+    return rv;
 }
 
 int import_unpack_detect(struct import_job *job, struct err *err)
@@ -59,7 +80,8 @@ int import_unpack_detect(struct import_job *job, struct err *err)
         return rv;
     }
     u->kind = kind;
-    return import_turn_unpack(job, err);
+    rv = plan_rewrite(job);
+    return rv != 0 ? rv : import_turn_unpack(job, err);
 }
 
 int import_unpack_open(struct import_job *job, struct unpack **out)
@@ -77,7 +99,13 @@ int import_unpack_open(struct import_job *job, struct unpack **out)
     if (job->unpack.required) {
         unpack_demand_plain(*out);
     }
-    return 0;
+    if (!job->unpack.rewrites) {
+        return 0;
+    }
+    if (job->unpack.rewrite.scratch_dir != NULL) {
+        (void)fs_mkdirs(fs_real(), job->unpack.rewrite.scratch_dir); /* else it is read twice */
+    }
+    return unpack_rewrite_vmdk(*out, &job->unpack.rewrite);
 }
 
 /* How many of the bytes take room on a disk. Blocks of zeros do not. */
@@ -134,11 +162,19 @@ static int store_output(struct import_job *job, struct err *err)
     struct import_unpack *u = &job->unpack;
     unsigned long long ratio_max = job->rules->decompress_max;
     u->announced = unpack_size(u->stream);
-    if (u->nonzero > FREE_BYTES && u->nonzero / ratio_max > job->received) {
+    uint64_t unpacked = u->nonzero + unpack_withheld(u->stream);
+    if (unpacked > FREE_BYTES && unpacked / ratio_max > job->received) {
         return err_blame(err, "import_decompress_max",
                          err_set(err, TSR_ETOOBIG,
                                  "The compressed data unpacks to more than %llu times its size.",
                                  ratio_max));
+    }
+    if (u->stalled && unpack_must_repeat(u->stream)) {
+        log_info("image",
+                 "import of image=%s task=%s has found the footer of its VMDK, and reads "
+                 "the data again",
+                 job->id, job->task);
+        return import_turn_repeat(job, err);
     }
     if (u->stalled && u->last) {
         int rv = take_properties(job);

@@ -85,12 +85,18 @@ static bool is_q35(const struct choice *c)
     return strstr(value_of(c, "hw_machine_type"), "q35") != NULL;
 }
 
+/* VMware has names such as arm-ubuntu64Guest, and VirtualBox such as Ubuntu_arm64. */
+static bool is_arm(const struct machine *m)
+{
+    return m->arm || str_starts(m->system, "arm") || strstr(m->system, "_arm") != NULL;
+}
+
 static bool is_x86(const struct choice *c)
 {
     const char *name =
         json_str_or(c->given, "hw_architecture", json_str_or(c->given, "architecture", ""));
     if (name[0] == 0) {
-        return !str_starts(c->machine->system, "arm");
+        return !is_arm(c->machine);
     }
     return strstr(name, "86") != NULL || str_ieq(name, "amd64");
 }
@@ -240,7 +246,7 @@ void machine_describe(const struct machine *m, const json_t *given, json_t *prop
         choose_security(&c);
     } else {
         bool told = json_object_get(valid, "architecture") != NULL;
-        propose(&c, "hw_architecture", str_starts(m->system, "arm") && !told ? "aarch64" : NULL);
+        propose(&c, "hw_architecture", is_arm(m) && !told ? "aarch64" : NULL);
         remark(&c, "Dropped: the devices, because the machine is no PC.");
     }
     name_extras(&c);

@@ -27,6 +27,7 @@ struct machine {
     char card[48];        /* the kind of its first network card */
     enum machine_bus bus; /* of the disk that boots */
     bool secure_boot, tpm;
+    bool arm; /* its platform says so; the name of the system may say it too */
     unsigned extras;
     char empty_disks[96]; /* their sizes, such as "100 GiB, 2 GiB" */
 };

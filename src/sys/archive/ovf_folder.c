@@ -349,6 +349,13 @@ static int advance(struct ovf_folder *f, struct err *err)
     return buf_append(&f->framing, zeros, sizeof(zeros));
 }
 
+void ovf_folder_rewind(struct ovf_folder *f)
+{
+    tsr_assert(f->ended && f->framing.size == 0);
+    f->ended = false;
+    f->next = 0;
+}
+
 long ovf_folder_read(struct ovf_folder *f, void *data, size_t size, struct err *err)
 {
     while (f->framing.size == 0 && f->left == 0) {

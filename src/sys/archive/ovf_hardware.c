@@ -115,6 +115,8 @@ void ovf_hardware_open(struct ovf_hardware *h, const char *element, struct xml *
         take_setting(h, x);
     } else if (is(element, "Firmware")) { /* VirtualBox */
         take_firmware(m, xml_attribute(x, "type"));
+    } else if (is(element, "Platform")) { /* VirtualBox */
+        m->arm = str_ieq(xml_attribute(x, "architecture"), "ARM");
     } else if (is(element, "TrustedPlatformModule")) { /* VirtualBox */
         m->tpm = m->tpm || is(xml_attribute(x, "type"), "v2_0");
     }

@@ -1,5 +1,5 @@
 """A BIOS guest and a UEFI guest boot in a real Nova from OVAs with VMware's controllers. The command uploads one, and the web UI the other.
-Nova's own parser judges the properties that Tessera sets, offers and warns of."""
+Their VMDKs have a footer, as real exports do, and Cinder makes a volume from each way of uploading. Nova's own parser judges the properties that Tessera sets, offers and warns of."""
 import json
 import os
 import pathlib
@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 import lib
-from lib import archives, browser, clients, cloud, guest, real_nova, ui_uploads
+from lib import archives, browser, clients, cloud, guest, producers, real_nova, ui_uploads
 from lib.real_keystone import RealKeystone
 
 LONG_ONLY = True
@@ -39,12 +39,18 @@ def tessera(stack, *words):
 
 
 def write_ova(stack, write_disk, disks=1, **machine):
-    raw, vmdk, ova = (pathlib.Path(stack.cluster.dir, name) for name in ("guest.raw", "guest.vmdk", "vm.ova"))
+    raw, ova = (pathlib.Path(stack.cluster.dir, name) for name in ("guest.raw", "vm.ova"))
     write_disk(raw)
-    subprocess.run(["qemu-img", "convert", "-f", "raw", "-O", "vmdk", "-o", "subformat=streamOptimized", raw, vmdk], check=True)
-    files = [(f"vm-{n + 1}.vmdk", vmdk.read_bytes()) for n in range(disks)]
+    files = [(f"vm-{n + 1}.vmdk", producers.vsphere(raw.read_bytes())) for n in range(disks)]
     ova.write_bytes(archives.tar(*archives.export(files, archives.vsphere([name for name, _ in files], **machine))))
     return str(ova)
+
+
+def check_volume(stack, results, how, image):
+    """The image is of the last OVA that was written."""
+    disk = pathlib.Path(stack.cluster.dir, "guest.raw").read_bytes()
+    with open(stack.cinder.file(stack.available(stack.volume(image))), "rb") as volume:
+        results.check(f"Cinder makes a volume with the guest's disk from an OVA that came by {how}", volume.read(len(disk)) == disk)
 
 
 def check_boots(stack, results):
@@ -54,10 +60,13 @@ def check_boots(stack, results):
     for name, machine in (("SATA", {"system": "rhel9_64Guest", "controller": (6, "lsilogicsas"), "disks": 2}),
                           ("IDE", {"system": "dosGuest", "controller": (6, "buslogic")})):
         ova = write_ova(stack, guest.write_disk, firmware="bios", **machine)
-        servers[f"a BIOS guest from the command boots on {name}"] = nova.create(tessera(stack, "upload", ova, "--unpack").stdout.split()[0])
+        uploaded = tessera(stack, "upload", ova, "--unpack").stdout.split()[0]
+        servers[f"a BIOS guest from the command boots on {name}"] = nova.create(uploaded)
+    check_volume(stack, results, "the command", uploaded)
     report = ui_uploads.upload_ova(stack.url, cloud.USER, cloud.PASSWORD, write_ova(stack, guest.write_uefi_disk), "from-page", cloud.PROJECT)
     results.check("the page says what was set", "hw_disk_bus=sata" in report, report)
     image, = stack.ask("GET", "/v2/images?name=from-page").json()["images"]
+    check_volume(stack, results, "the page", image["id"])
     servers["a UEFI guest from the page boots"] = nova.create(image["id"], flavor="uefi")
     for name, server in servers.items():
         results.equal(name, nova.boots(server), 1)
@@ -100,7 +109,7 @@ def main():
         return lib.skip_all("vmware_cloud", why)
     with RealKeystone(cloud.TOKEN_SECONDS) as keystone:
         def test(cluster, results):
-            with cloud.Cloud(cluster, keystone) as stack:
+            with cloud.Cloud(cluster, keystone, volumes=True) as stack:
                 check_boots(stack, results)
                 check_properties(stack, results)
 

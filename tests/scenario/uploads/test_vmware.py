@@ -85,6 +85,15 @@ def check_old_descriptor(results, routes):
     results.equal("OVF 0.9 names the system too", [i.get("os_distro") for i in images], ["ubuntu"])
 
 
+def check_arm_of_virtualbox(results, routes):
+    for system, platform, wanted in (("Ubuntu_arm64", "", "aarch64"), ("Other", "ARM", "aarch64"), ("ArchLinux_64", "x86", None)):
+        machine = f'<vbox:OSType>{system}</vbox:OSType><vbox:Machine><Platform architecture="{platform}"/></vbox:Machine></VirtualSystem>'
+        descriptor = vsphere(NAMES[:1], system="").replace(b"</VirtualSystem>", machine.encode())
+        image, = upload(routes, "-", "--unpack", data=tar(*export(DISKS[:1], descriptor)))[1]
+        results.equal(f"VirtualBox's {system} {platform}: the architecture", image.get("hw_architecture"), wanted)
+        results.equal("only a PC gets devices", "hw_disk_bus" in image, wanted is None)
+
+
 def check_empty_disk(results, routes):
     descriptor = archives.ovf(NAMES[0]).replace(b'diskId="blank"', b'diskId="blank" ovf:capacity="100" ovf:capacityAllocationUnits="byte * 2^30"')
     code, _, said = upload(routes, "-", "--unpack", data=tar(*export(DISKS[:1], descriptor)))
@@ -252,7 +261,7 @@ def check_remedies(cluster, results, routes):
 
 def body(cluster, results):
     with lib.Client(cluster, cluster.names()[0]) as client:
-        for check in (check_devices, check_old_descriptor, check_empty_disk, check_all_disks, check_one_disk, check_import,
+        for check in (check_devices, check_old_descriptor, check_arm_of_virtualbox, check_empty_disk, check_all_disks, check_one_disk, check_import,
                       check_failures, check_folders, check_boot_order, check_warnings, check_doubts):
             check(results, Routes(cluster, client))
         check_remedies(cluster, results, Routes(cluster, client))

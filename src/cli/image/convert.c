@@ -1,0 +1,225 @@
+/* A disk can name other files, such as a backing file, and qemu-img would copy them from the user's
+ * machine into the image. So qemu-img gets only a disk that has passed the safety inspection, and
+ * is told its format instead of guessing it. It runs without network, and reaches the disk and the
+ * result through descriptors that it inherits: it opens the very file that was inspected, whatever
+ * its name is, and no temporary file needs a name.
+ *
+ * qemu-img seeks in its input, so a pipe or an unpacked disk is first copied to a temporary file.
+ */
+#include "cli/image/convert.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/image/wrong_format.h"
+#include "cli/terminal/interrupt.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/sys/process.h"
+#include "tessera/sys/scratch.h"
+
+enum { PIECE = 1 << 20 };
+#define MEMORY_MAX (UINT64_C(4) << 30)
+#define TIME_MAX_MS (UINT64_C(7) * 24 * 3600 * 1000) /* the user can interrupt it earlier */
+
+/* What the inspection has found. */
+struct input {
+    const char *format;
+    bool has_obstacle; /* Nova or Cinder would refuse it as it is */
+};
+
+/* The functions below return 0, or an error that s->err describes. */
+
+/* @input, @output: the program's standard input and output, or 0. */
+static int run_qemu(struct source *s, const char *const *argv, int input, int output)
+{
+    struct process_options o = {.argv = argv,
+                                .dir = "/",
+                                .input_fd = input,
+                                .output_fd = output,
+                                .urgent = true,
+                                .memory_max = MEMORY_MAX,
+                                .file_max = UINT64_MAX,
+                                .timeout_ms = TIME_MAX_MS,
+                                .stop = interrupt_stops};
+    int rv = process_run(&o, &s->err);
+    if (rv == TSR_ENOENT) {
+        return err_set(&s->err, rv,
+                       "--convert needs qemu-img on this machine. Install the package qemu-utils, "
+                       "which some systems call qemu-img");
+    }
+    return rv;
+}
+
+/* From now on the source is the temporary file @fd. */
+static int replace_file(struct source *s, int fd)
+{
+    if (s->fd >= 0) {
+        (void)close(s->fd);
+    }
+    s->fd = fd;
+    s->begin = lseek(fd, 0, SEEK_SET);
+    if (s->begin != 0 || fstat(fd, &s->was) != 0) {
+        return scratch_explain(&s->err, TSR_EIO, scratch_user_dir());
+    }
+    s->size = s->was.st_size;
+    return 0;
+}
+
+static int copy_stream(struct source *s, int fd, bool quiet)
+{
+    char_auto_t *piece = tsr_need(malloc(PIECE));
+    struct meter meter;
+    int64_t copied = 0;
+    long n;
+    meter_start(&meter, "read", 0, quiet);
+    while ((n = source_read_data(s, piece, PIECE)) > 0 && !interrupt_came()) {
+        int rv = scratch_append(fd, piece, (size_t)n, 0);
+        if (rv != 0) {
+            n = scratch_explain(&s->err, rv, scratch_user_dir());
+            break;
+        }
+        copied += n;
+        meter_set(&meter, copied, 0);
+    }
+    meter_end(&meter);
+    if (n != 0 && s->err.code == 0) {
+        int code = interrupt_came() ? TSR_ECANCELED : (int)n;
+        return err_set(&s->err, code, "%s", err_text(code));
+    }
+    return s->err.code;
+}
+
+static int make_seekable(struct source *s, const json_t *fields, bool quiet)
+{
+    int fd = scratch_open(scratch_user_dir());
+    if (fd < 0) {
+        return scratch_explain(&s->err, fd, scratch_user_dir());
+    }
+    int rv = copy_stream(s, fd, quiet);
+    if (rv != 0) {
+        (void)close(fd);
+        return rv;
+    }
+    if (s->unpacked != NULL) {
+        s->properties = unpacked_properties(s->unpacked, fields);
+        unpacked_free(s->unpacked);
+        s->unpacked = NULL;
+    }
+    return replace_file(s, fd);
+}
+
+/* qemu-img takes any bytes for a raw disk, and zeros for a missing end. The result would be a good
+ * disk with a useless content, and nobody could see that any more. */
+static int check_verdict(struct source *s, const struct inspect *i, bool guessed)
+{
+    const struct inspect_verdict *v = inspect_verdict(i);
+    struct data_type is = v->data_is;
+    char advice[160] = "leave --disk-format out";
+    if (guessed && is.kind == DATA_UNREMARKABLE && strcmp(inspect_found_name(i), "raw") == 0 &&
+        !file_format_begins_as_disk(s->fd)) {
+        is = inspect_other_by_ending(s->path);
+    }
+    if (is.kind != DATA_UNREMARKABLE) {
+        if (is.kind != DATA_DISK) {
+            wrong_format_advice(is, NULL, advice);
+        }
+        return err_set(&s->err, TSR_EMEDIA, "it is %s, and no raw disk to convert. To fix it: %s",
+                       is.name, advice);
+    }
+    if (v->cut_off || (s->strict && v->missing_bytes > 0)) {
+        return err_set(&s->err, TSR_EMEDIA,
+                       "its end is missing, so it is not converted. To fix it: " MISSING_ADVICE);
+    }
+    return v->unreadable ? err_set(&s->err, TSR_EMEDIA, "%s", inspect_nova(i)) : 0;
+}
+
+static int inspect_input(struct source *s, const char *declared, struct input *out)
+{
+    uint64_t size = (uint64_t)s->size;
+    int64_t virtual_size;
+    const char *format = declared != NULL ? declared : file_format(s->fd, size);
+    struct inspect *i = tsr_need(inspect_new(format, "bare"));
+    int rv = file_format_inspect(s->fd, size, i, &s->err);
+    if (rv == 0) {
+        rv = inspect_finish(i, size, &virtual_size, &s->err);
+    }
+    if (rv == 0) {
+        rv = check_verdict(s, i, declared == NULL);
+    }
+    *out = (struct input){inspect_disk_format(i), inspect_nova(i) != NULL};
+    inspect_free(i);
+    return rv;
+}
+
+static const char *qemu_name(const char *format)
+{
+    if (strcmp(format, "vhd") == 0) {
+        return "vpc";
+    }
+    return strcmp(format, "ploop") == 0 ? "parallels" : format;
+}
+
+static bool has_changed(const struct source *s)
+{
+    struct stat now;
+    return fstat(s->fd, &now) != 0 || now.st_size != s->was.st_size ||
+           now.st_mtim.tv_sec != s->was.st_mtim.tv_sec ||
+           now.st_mtim.tv_nsec != s->was.st_mtim.tv_nsec;
+}
+
+static int convert(struct source *s, const char *from, const char *target)
+{
+    const char *argv[] = {"qemu-img",        "convert",         "-f", qemu_name(from), "-O", target,
+                          "/proc/self/fd/0", "/proc/self/fd/1", NULL};
+    int fd = scratch_open(scratch_user_dir());
+    if (fd < 0) {
+        return scratch_explain(&s->err, fd, scratch_user_dir());
+    }
+    int rv = run_qemu(s, argv, s->fd, fd);
+    if (rv == 0 && has_changed(s)) {
+        rv = err_set(&s->err, TSR_EIO, "it changed while it was converted: start again");
+    } else if (rv == TSR_EIO && scratch_append(fd, "", 1, PIECE) == TSR_ENOSPC) {
+        rv = scratch_explain(&s->err, TSR_ENOSPC, scratch_user_dir());
+    }
+    if (rv != 0) {
+        (void)close(fd);
+        return rv;
+    }
+    char note[80];
+    (void)snprintf(note, sizeof(note), "Changed: the disk was converted from %s to %s.", from,
+                   target);
+    s->properties = s->properties != NULL ? s->properties : tsr_need(json_object());
+    unpack_add_note(s->properties, note);
+    return replace_file(s, fd);
+}
+
+int convert_source(const struct cli *cli, struct source *s, const json_t *fields,
+                   const char *target, const char **format)
+{
+    static const char *const probe[] = {"qemu-img", "--version", NULL}; /* before any long work */
+    struct input in;
+    if (run_qemu(s, probe, 0, 0) != 0 ||
+        (s->size < 0 && make_seekable(s, fields, cli->quiet) != 0) ||
+        inspect_input(s, *format, &in) != 0) {
+        return source_failed(s);
+    }
+    if (strcmp(in.format, "iso") == 0) {
+        (void)fprintf(stderr,
+                      "tessera: %s is not converted, because only the format iso makes Nova "
+                      "attach it as a CD\n",
+                      s->path);
+        return CLI_OK;
+    }
+    *format = target;
+    if (strcmp(in.format, target) == 0 && !in.has_obstacle) {
+        return CLI_OK;
+    }
+    if (!cli->quiet) {
+        (void)fprintf(stderr, "tessera: converting %s from %s to %s, in %s\n", s->path, in.format,
+                      target, scratch_user_dir());
+    }
+    return convert(s, in.format, target) == 0 ? CLI_OK : source_failed(s);
+}

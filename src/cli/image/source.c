@@ -1,0 +1,278 @@
+#include "cli/image/source.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/image/wrong_format.h"
+#include "cli/terminal/interrupt.h"
+#include "cli/user_file.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
+#include "tessera/sys/ovf_folder.h"
+
+/* --- the verdict ---------------------------------------------------------------------------- */
+
+static bool is_refused(const struct source *s)
+{
+    bool flawed = s->verdict.data_is.kind != DATA_UNREMARKABLE || s->verdict.missing_bytes > 0 ||
+                  s->verdict.unreadable || s->finding.code != 0;
+    return s->fragment || (s->strict && flawed);
+}
+
+void source_print_verdict(struct source *s, const char *id)
+{
+    struct data_type is = s->verdict.data_is;
+    const char *level = s->strict ? "" : "warning: ";
+    char text[160] = "leave --disk-format out";
+    s->warned = true;
+    if (s->fragment) {
+        wrong_format_advice(is, id, text);
+        (void)fprintf(stderr, "tessera: %s is no disk, but %s. To fix it: %s\n", s->path, is.name,
+                      text);
+    } else if (is.kind == DATA_EMPTY) {
+        (void)fprintf(stderr, "tessera: %s%s %s empty: no guest can boot it\n", level, s->path,
+                      s->size == 0 ? "is" : "was");
+    } else if (is.kind != DATA_UNREMARKABLE) {
+        if ((id != NULL && s->bare) || is.kind != DATA_DISK) {
+            wrong_format_advice(is, id, text);
+        }
+        (void)fprintf(
+            stderr,
+            "tessera: %s%s %s stored as raw, but it is %s: no guest can boot it. To fix it: %s\n",
+            level, s->path, s->strict ? "would be" : "is", is.name, text);
+    }
+    if (s->strict && s->verdict.unreadable) {
+        wrong_format_print_obstacle(s->path, s->obstacle, true);
+    }
+    if (s->finding.code != 0) {
+        (void)fprintf(stderr, "tessera: %s%s: %s\n", level, s->path, s->finding.msg);
+    }
+    if (s->verdict.missing_bytes > 0) {
+        format_bytes((int64_t)s->verdict.missing_bytes, text);
+        (void)fprintf(stderr,
+                      "tessera: %sthe end of %s is missing (at least %s), as after an interrupted "
+                      "download. To fix it: " MISSING_ADVICE "\n",
+                      level, s->path, text);
+    }
+}
+
+/* Ends the inspection after @size bytes, or after a finding @rv in @err, which the service explains
+ * if the image is bare. Returns whether the data may be stored. */
+static bool verdict_take(struct source *s, int rv, struct err *err, int64_t size)
+{
+    int64_t virtual_size;
+    if (rv == 0) {
+        rv = inspect_finish(s->inspect, (uint64_t)size, &virtual_size, err);
+    }
+    bool wrapped =
+        !s->bare && inspect_is_container(inspect_found_other(s->inspect).kind); /* as declared */
+    if (rv == 0 && !wrapped) {
+        s->verdict = *inspect_verdict(s->inspect);
+        s->obstacle = inspect_nova(s->inspect);
+    } else if (rv == TSR_EMEDIA && s->guessed && inspect_found_delta(s->inspect)) {
+        s->verdict.data_is = DATA_TYPE_SNAPSHOT;
+    } else if (rv == TSR_EMEDIA && !s->bare && !wrapped) {
+        s->finding = *err;
+    }
+    inspect_free(s->inspect);
+    s->inspect = NULL;
+    s->fragment = s->guessed && s->verdict.data_is.kind == DATA_SNAPSHOT;
+    return !is_refused(s);
+}
+
+/* A file is inspected before anything is sent. */
+static int verdict_of_file(struct source *s, const char *format)
+{
+    struct err err = {0};
+    char doubt[DOUBT_TEXT] = "";
+    bool inspected = s->guessed && strcmp(format, "raw") == 0;
+    int rv = file_format_inspect(s->fd, (uint64_t)s->size, s->inspect, &err);
+    bool good = verdict_take(s, rv, &err, s->size);
+    bool plain = inspected && rv == 0 && s->verdict.data_is.kind == DATA_UNREMARKABLE;
+    struct data_type named = inspect_other_by_ending(s->path);
+    if (plain && named.kind != DATA_UNREMARKABLE && !file_format_begins_as_disk(s->fd)) {
+        s->verdict.data_is = named;
+        s->fragment = true;
+        good = false;
+    }
+    if (s->guessed || !good) {
+        source_print_verdict(s, NULL);
+    }
+    if (plain && !s->fragment) {
+        file_format_doubt(s->fd, (uint64_t)s->size, (struct data_type){0}, doubt);
+    }
+    if (doubt[0] != 0) {
+        (void)fprintf(stderr, "tessera: warning: %s is stored as raw, and %s\n", s->path, doubt);
+    }
+    return good ? CLI_OK : CLI_REFUSED;
+}
+
+/* --- reading -------------------------------------------------------------------------------- */
+
+static long read_plain(struct source *s, void *data, size_t size)
+{
+    ssize_t n = read(s->fd, data, size);
+    if (n > 0 && s->sum.digest != NULL) {
+        digest_update(s->sum.digest, data, (size_t)n);
+    }
+    return n >= 0 ? n : err_from_errno(errno);
+}
+
+/* A stream has no end unless it matches its vendor's checksum. */
+long source_read_data(struct source *s, void *data, size_t size)
+{
+    if (s->err.code != 0) {
+        return s->err.code;
+    }
+    long n = s->unpacked != NULL ? unpacked_read(s->unpacked, data, size, &s->err)
+                                 : read_plain(s, data, size);
+    return n == 0 ? vendor_sum_end(&s->sum, &s->err) : n;
+}
+
+/* An error breaks the request off, so that the image never becomes active. */
+long source_read_body(void *arg, void *data, size_t size)
+{
+    struct source *s = arg;
+    struct err err = {0};
+    size_t left = s->head_size - s->head_sent;
+    long n = (long)(left < size ? left : size);
+    if (left > 0) {
+        memcpy(data, s->head + s->head_sent, (size_t)n);
+        s->head_sent += (size_t)n;
+    } else {
+        n = source_read_data(s, data, size);
+    }
+    if (interrupt_came() || n < 0) {
+        return interrupt_came() ? TSR_ECANCELED : n;
+    }
+    digest_update(s->sha512, data, (size_t)n);
+    s->sent += n;
+    if (s->probe != NULL && inspect_write(s->probe, data, (size_t)n, &(struct err){0}) != 0) {
+        inspect_free(s->probe);
+        s->probe = NULL;
+    }
+    int rv = s->inspect != NULL ? inspect_write(s->inspect, data, (size_t)n, &err) : 0;
+    if (s->inspect != NULL && (rv != 0 || n == 0) && !verdict_take(s, rv, &err, s->sent)) {
+        return err_set(&s->err, TSR_EMEDIA, "nothing was stored%s",
+                       s->fragment ? "" : ", because of --strict");
+    }
+    return n;
+}
+
+int source_failed(struct source *s)
+{
+    source_print_verdict(s, NULL);
+    (void)fprintf(stderr, "tessera: %s: %s\n", s->path, s->err.msg);
+    return s->err.code == TSR_EMEDIA ? CLI_REFUSED : CLI_FAILED;
+}
+
+/* --- opening -------------------------------------------------------------------------------- */
+
+bool source_open(struct source *s, const char *path)
+{
+    bool standard = strcmp(path, "-") == 0;
+    s->path = standard ? "standard input" : path;
+    s->size = -1; /* A part of standard input may have been read already. */
+    s->fd = standard ? dup(0) : user_file_read(path, &s->size);
+    if (s->fd >= 0 && fstat(s->fd, &s->was) != 0) {
+        user_file_complain(s->path, errno);
+        (void)close(s->fd);
+        return false;
+    }
+    bool is_file = s->fd >= 0 && (S_ISREG(s->was.st_mode) || S_ISBLK(s->was.st_mode));
+    s->begin = is_file ? lseek(s->fd, 0, SEEK_CUR) : -1;
+    return s->fd >= 0;
+}
+
+bool source_open_folder(struct source *s, const char *path)
+{
+    s->path = path;
+    s->size = s->begin = -1;
+    if (ovf_folder_open(path, &s->folder, &s->err) != 0) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", path, s->err.msg);
+        return false;
+    }
+    return true;
+}
+
+/* The disk_format of a pipe. An error of reading it comes again when the data is sent. */
+static const char *look_at_head(struct source *s)
+{
+    long n = 1;
+    while (n > 0 && s->head_size < sizeof(s->head)) {
+        n = source_read_data(s, s->head + s->head_size, sizeof(s->head) - s->head_size);
+        s->head_size += n > 0 ? (size_t)n : 0;
+    }
+    return file_format_of_head(s->head, s->head_size);
+}
+
+int source_describe(struct source *s, const char *name, const char *format, const char *container,
+                    json_t **body_out)
+{
+    bool find = format == NULL;
+    s->guessed = find;
+    if (s->size < 0 && (find || s->unpacked != NULL)) {
+        const char *found = look_at_head(s);
+        format = find ? found : format;
+    } else if (find) {
+        format = file_format(s->fd, (uint64_t)s->size);
+    }
+    s->bare = strcmp(container, "bare") == 0;
+    if (s->err.code == 0 && !s->bare && s->unpacked != NULL && unpacked_was_packed(s->unpacked)) {
+        (void)err_set(&s->err, TSR_EMEDIA,
+                      "an unpacked disk is bare: leave out --container-format or --unpack");
+    }
+    if (s->err.code != 0) {
+        return source_failed(s);
+    }
+    *body_out = json_pack("{s:s, s:s, s:s}", "name", name, "disk_format", format,
+                          "container_format", container);
+    /* Formats such as ami say nothing about the data in their containers. */
+    bool binding =
+        s->bare || inspect_type_named(format).kind == DATA_DISK || strcmp(format, "raw") == 0;
+    s->inspect = tsr_need(inspect_new(binding ? format : "", "bare"));
+    if (find && s->size < 0 && strcmp(format, "raw") == 0) {
+        s->probe = tsr_need(inspect_new("", "bare"));
+    }
+    if (*body_out == NULL) {
+        return CLI_USAGE;
+    }
+    return s->size >= 0 ? verdict_of_file(s, format) : CLI_OK;
+}
+
+/* A file that is not packed keeps the advantages of a file. */
+void source_unpack(struct source *s, const char *disk)
+{
+    bool sole = disk == NULL || unpack_check_sole(disk, &(struct err){0}) == 0;
+    if (s->size < 0 || !sole || !unpacked_is_plain_file(s->fd, s->size)) {
+        vendor_sum_begin(&s->sum);
+        s->unpacked = unpacked_new(s->fd, s->folder, s->sum.digest, disk);
+        s->size = s->begin = -1;
+    }
+}
+
+int source_check_sum(const struct cli *cli, struct source *s)
+{
+    if (s->size >= 0) {
+        return vendor_sum_check_file(&s->sum, s->fd, s->size, s->path, cli->quiet);
+    }
+    if (s->unpacked == NULL) {
+        vendor_sum_begin(&s->sum);
+    }
+    return CLI_OK;
+}
+
+void source_close(struct source *s)
+{
+    json_decref(s->properties);
+    inspect_free(s->inspect);
+    inspect_free(s->probe);
+    unpacked_free(s->unpacked);
+    ovf_folder_close(s->folder);
+    digest_free(s->sum.digest);
+    if (s->fd >= 0) {
+        (void)close(s->fd);
+    }
+}

@@ -1,0 +1,69 @@
+/* The local data of `image upload`: a file, a pipe or an exported folder. It is inspected here as
+ * the service does it, so that warnings and --strict work with any service.
+ *
+ * Lifetime: open; unpack if the user wants that; check_sum; convert (convert.h) likewise; describe;
+ * read, unless the file is sent in pieces; close. Calls that return an exit code or false print the
+ * reason for a failure. */
+#ifndef CLI_IMAGE_SOURCE_H
+#define CLI_IMAGE_SOURCE_H
+
+#include <sys/stat.h>
+
+#include "cli/image/file_format.h"
+#include "cli/image/unpacked.h"
+#include "cli/image/vendor_sum.h"
+#include "cli/terminal/meter.h"
+#include "cli/transfer/stall.h"
+
+struct source {
+    int fd; /* -1: it is a folder */
+    struct ovf_folder *folder;
+    const char *path;
+    int64_t size; /* -1: not known */
+    bool strict, warned;
+    bool guessed;            /* its format was not given */
+    bool fragment;           /* it is guessed, and one of VMware's files that are no whole disk */
+    struct inspect *inspect; /* of the data in its declared format; NULL: it has ended */
+    struct inspect_verdict verdict;
+    const char *obstacle;      /* why Nova, Cinder or QEMU will refuse the disk, or NULL */
+    bool bare;                 /* services inspect only such images */
+    struct err finding;        /* in an image that is not bare */
+    struct inspect *probe;     /* of a stream that is taken for raw until its end is known */
+    struct unpacked *unpacked; /* NULL: the data is sent as it is */
+    json_t *properties;        /* that a conversion has led to, or NULL */
+    struct vendor_sum sum;
+    struct stat was;        /* the file, before anything was read */
+    struct err err;         /* why the data cannot be read or must not be stored */
+    char head[FORMAT_HEAD]; /* of a pipe: what was read to find the format, and is sent first */
+    size_t head_size, head_sent;
+    off_t begin;           /* where the data begins in its file; -1: it cannot be read twice */
+    struct digest *sha512; /* of what one request has sent */
+    int64_t sent;
+    struct stall stall;
+    struct meter meter;
+};
+
+/* @s must be zeroed, but for `fd`, which is -1, and the user's options. */
+bool source_open(struct source *s, const char *path);
+bool source_open_folder(struct source *s, const char *path);
+void source_close(struct source *s);
+
+/* Unpacks the data from now on, if it is packed. @disk: see unpack_choose; may be NULL. */
+void source_unpack(struct source *s, const char *disk);
+/* A plain file is compared with its vendor's checksum now, and a stream while it is read. */
+int source_check_sum(const struct cli *cli, struct source *s);
+/* Finds the format, unless @format is given, and makes the body that creates the image. */
+int source_describe(struct source *s, const char *name, const char *format, const char *container,
+                    json_t **body_out);
+
+/* The next bytes after any unpacking; 0 at the end, if all checksums hold; or an error. */
+long source_read_data(struct source *s, void *data, size_t size);
+/* The same as the body of a request, which is hashed and inspected. @arg: the source. */
+long source_read_body(void *arg, void *data, size_t size);
+
+/* Prints what is wrong with the data. @id: of the image, or NULL if there is none. */
+void source_print_verdict(struct source *s, const char *id);
+/* Prints `err`, and returns the exit code for it. */
+int source_failed(struct source *s);
+
+#endif

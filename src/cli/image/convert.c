@@ -15,6 +15,7 @@
 
 #include "cli/image/wrong_format.h"
 #include "cli/terminal/interrupt.h"
+#include "cli/transfer/pieces.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/sys/process.h"
@@ -162,14 +163,6 @@ static const char *qemu_name(const char *format)
     return strcmp(format, "ploop") == 0 ? "parallels" : format;
 }
 
-static bool has_changed(const struct source *s)
-{
-    struct stat now;
-    return fstat(s->fd, &now) != 0 || now.st_size != s->was.st_size ||
-           now.st_mtim.tv_sec != s->was.st_mtim.tv_sec ||
-           now.st_mtim.tv_nsec != s->was.st_mtim.tv_nsec;
-}
-
 static int convert(struct source *s, const char *from, const char *target)
 {
     const char *argv[] = {"qemu-img",        "convert",         "-f", qemu_name(from), "-O", target,
@@ -179,7 +172,7 @@ static int convert(struct source *s, const char *from, const char *target)
         return scratch_explain(&s->err, fd, scratch_user_dir());
     }
     int rv = run_qemu(s, argv, s->fd, fd);
-    if (rv == 0 && has_changed(s)) {
+    if (rv == 0 && pieces_file_changed(&(struct pieces){.fd = s->fd, .was = s->was})) {
         rv = err_set(&s->err, TSR_EIO, "it changed while it was converted: start again");
     } else if (rv == TSR_EIO && scratch_append(fd, "", 1, PIECE) == TSR_ENOSPC) {
         rv = scratch_explain(&s->err, TSR_ENOSPC, scratch_user_dir());

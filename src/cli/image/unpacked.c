@@ -174,11 +174,12 @@ static int fill(struct unpacked *u, struct err *err)
     return rv == 0 && u->ended ? plain_end(&u->plain, err) : rv;
 }
 
-/* A search for the footer gives nothing for a long time. */
-static int attend_search(struct unpacked *u, struct err *err)
+/* The search for a VMDK's footer gives nothing for a long time, so it shows its own progress. */
+static int step(struct unpacked *u, void *data, size_t *size, struct err *err)
 {
-    if (u->rewrite.searched || unpack_withheld(u->unpack) <= VMDK_HEADER) {
-        return 0;
+    int rv = unpack_step(u->unpack, &u->next, &u->left, u->ended, data, size, err);
+    if (rv != 0 || u->rewrite.searched || unpack_withheld(u->unpack) <= VMDK_HEADER) {
+        return rv;
     }
     int64_t total = unpack_size(u->unpack);
     meter_set(&u->meter, (int64_t)unpack_withheld(u->unpack), total > 0 ? total : 0);
@@ -191,8 +192,7 @@ static long read_once(struct unpacked *u, void *data, size_t size, struct err *e
         int rv = u->left == 0 ? fill(u, err) : 0;
         size_t made = size, had = u->left;
         if (rv == 0 && u->unpack != NULL) {
-            rv = unpack_step(u->unpack, &u->next, &u->left, u->ended, data, &made, err);
-            rv = rv != 0 ? rv : attend_search(u, err);
+            rv = step(u, data, &made, err);
         } else if (rv == 0) {
             made = u->left < size ? u->left : size;
             memcpy(data, u->next, made);

@@ -100,7 +100,7 @@ def holder(cluster, results, name, image):
     results.equal(f"{name}, which is in the placement: PUT", call(cluster, name, "PUT", f"/v2/cache/{image}"), 202)
     await_cached(cluster, results, name, image)
     results.equal(f"{name}: DELETE of all", call(cluster, name, "DELETE", "/v2/cache"), 204)
-    time.sleep(8)  # a wrong drop would come about now
+    cluster.settle()
     results.equal(f"{name}: its replica stays", (cached(cluster, name), cluster.chunk_bytes(name)), ([], before))
 
 

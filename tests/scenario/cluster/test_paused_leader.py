@@ -31,7 +31,8 @@ def body(cluster, results):
         copies = sum(cluster.chunk_bytes(name) >= (n + 1) * data.size for name in cluster.names())
         results.check(f"round {n}: the upload ends with at least two copies", stored and copies >= 2, copies)
         results.equal(f"round {n}: the paused leader declares nobody down", verdicts(cluster, leader) - before, 0)
-        lib.wait_for(lambda: all(cluster.chunk_bytes(name) >= (n + 1) * data.size for name in cluster.names()), 60)  # pylint: disable=cell-var-from-loop
+        cluster.settle()
+        results.check(f"round {n}: then every host has it", all(cluster.chunk_bytes(name) >= (n + 1) * data.size for name in cluster.names()))
 
 
 if __name__ == "__main__":

@@ -34,7 +34,7 @@ def blobs(cluster, results):
         for seed in range(4):
             images.append((client.create("image").json()["id"], lib.Body(seed, 9 * lib.MIB)))
             assert client.upload(*images[-1]).status == 204
-    lib.wait_for(lambda: all(len(files(cluster, n, "chunks")) == 12 for n in cluster.names()), 20)
+    cluster.settle()
     chunks = files(cluster, "host1", "chunks")
     flip(chunks[0], 12345)
     flip(chunks[1], os.path.getsize(chunks[1]) - 1)
@@ -42,8 +42,8 @@ def blobs(cluster, results):
     os.truncate(chunks[3], 1000)
     os.truncate(chunks[4], 0)
     read_all(cluster, results, "five damaged, cut or missing chunks", "host1", images)
-    results.check("the chunks are healed", lib.wait_until(
-        lambda: all(os.path.exists(p) and is_whole(p) for p in chunks[:5]), 20))
+    cluster.settle()
+    results.check("the chunks are healed", all(os.path.exists(p) and is_whole(p) for p in chunks[:5]))
     blame.only(cluster, results, "damaged chunks", cluster.names(), "CHUNK_BAD")
     for path in files(cluster, "host1", "manifests")[:2]:
         flip(path, 40)
@@ -117,7 +117,7 @@ def state(cluster, results):
         results.equal("an upload", client.upload(image_id, body).status, 204)
     data = cluster.host(victim)["data_dir"]
     raft, meta = os.path.join(data, "raft"), os.path.join(data, "meta", "data.mdb")
-    lib.wait_for(lambda: len(files(cluster, victim, "chunks")) == 3, 20)
+    cluster.settle()
     chunk_times = {path: os.stat(path).st_mtime_ns for path in files(cluster, victim, "chunks")}
 
     def log():
@@ -285,7 +285,7 @@ def majority(cluster, results):
         ids = [client.create(f"image {n}").json()["id"] for n in range(12)]
         image_id, body = client.create("bytes").json()["id"], lib.Body(6, 9 * lib.MIB)
         results.equal("an upload", client.upload(image_id, body).status, 204)
-    lib.wait_for(lambda: len({cluster.status(n)["applied"] for n in cluster.names()}) == 1, 10)
+    cluster.settle()
     results.equal("of a host that runs nothing is recovered", recover(cluster, "host1")[0], 69)
     cluster.kill(*cluster.names())
     for name in ("host2", "host3"):

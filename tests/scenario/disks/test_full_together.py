@@ -35,7 +35,8 @@ def together(cluster, bodies, chunked):
 
 
 def one_time(cluster, results, folder, what, chunked):
-    assert lib.wait_until(lambda: cluster.chunk_bytes(cluster.names()[0]) == 0, 90, 0.5), "deleted images keep their room"
+    cluster.settle()
+    results.equal(f"{what}: earlier images have given their room back", cluster.chunk_bytes(cluster.names()[0]), 0)
     leave(cluster, cluster.names()[0], folder, RESERVE + FIT * MIB + MIB // 2)
     bodies = [lib.Body(n + (100 if chunked else 0), MIB * lib.MIB) for n in range(UPLOADS)]
     answers = together(cluster, bodies, chunked)
@@ -59,7 +60,8 @@ def one_time(cluster, results, folder, what, chunked):
 def in_pieces(cluster, results, folder):
     """Two uploads that fit alone. The second one has sent more when the first one finds no room."""
     name = cluster.names()[0]
-    assert lib.wait_until(lambda: cluster.chunk_bytes(name) == 0, 90, 0.5), "deleted images keep their room"
+    cluster.settle()
+    results.equal("in pieces: earlier images have given their room back", cluster.chunk_bytes(name), 0)
     leave(cluster, name, folder, RESERVE + PIECES_MIB * 3 // 2)
     first, second = (Upload(cluster, bytes(lib.Body(200 + n, PIECES_MIB * lib.MIB)), name) for n in range(2))
     results.equal("in pieces: the second one begins", [second.put(name, n).status for n in (0, 1)], [200] * 2)

@@ -80,11 +80,13 @@ def removal_is_undone(site, results):
     host.reset().start().must("restore", backup)
     said = host.must("orphans", "--remove", "--yes")
     digest = next(word for word in said.split() if len(word) == 64)
-    assert lib.wait_until(lambda: not host.files(), 60, 0.2)
+    host.settle()
+    results.equal("the removed orphan has left the store", host.files(), set())
     image = remedy.follow(site, results, "While such data is in the trash", said, "host1", DIGEST=digest).stdout.split()[0]
     results.check("a removed orphan comes back from the trash", host.serves((image, newer[1])))
     host.call("DELETE", f"/v2/images/{image}")
-    results.check("and goes with its new image", lib.wait_until(lambda: not on_disk(host.data, newer[1]) and not noted(host), 60, 0.2))
+    host.settle()
+    results.check("and goes with its new image", not on_disk(host.data, newer[1]) and not noted(host))
 
 
 def disk_comes_later(site, results):
@@ -211,6 +213,7 @@ def ordinary_life(site, results):
     gone = [data for _, data in deleted] + [piece, cut]
     results.check("after deletions, aborted uploads and crashes all space comes back",
                   lib.wait_until(lambda: not any(on_disk(site.dir, data) for data in gone), 120, 0.5))
+    one.settle()
     results.equal("and there are no orphans", {row[key] for row in orphans(two) for key in ("count", "pieces", "chunks")}, {0})
     results.check("the other image is whole", three.serves(kept) and not noted(one))
 

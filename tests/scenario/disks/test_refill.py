@@ -31,11 +31,13 @@ def refill(site, results):
     results.equal("and served at once", host.call("GET", f"/v2/images/{image[0]}/file").data == image[1], True)
     results.equal("the record is as it was", host.call("GET", f"/v2/images/{image[0]}").json(), record)
     results.check("the warning ends", lib.wait_until(lambda: "DATA_LOST" not in host.warnings(), 30), str(host.warnings()))
-    results.check("the wrong bytes go away", lib.wait_until(lambda: host.files() == files, 60, 0.2))
+    host.settle()
+    results.equal("the wrong bytes go away", host.files(), files)
     host.kill().start().ready()
     results.check("the data outlasts a crash", host.serves(image))
     host.call("DELETE", f"/v2/images/{image[0]}")
-    results.check("and goes with its image", lib.wait_until(lambda: not host.files(), 60, 0.2))
+    host.settle()
+    results.equal("and goes with its image", host.files(), set())
 
 
 if __name__ == "__main__":

@@ -86,7 +86,7 @@ def scattered(cluster, results, names):
         status, got, size, _ = client.download(image_id, timeout=300)
         results.equal("download: every byte", (status, size, got), (200, SCATTERED, digest))
         results.equal("delete it", client.delete(image_id).status, 204)
-    lib.wait_at_most(lambda: max(cluster.chunk_bytes(n) - disk[n] for n in names) <= 0, 90, 0.5)
+    cluster.settle()
 
 
 def test(cluster, results):
@@ -145,9 +145,9 @@ def test(cluster, results):
         status, got, _, _ = client.download(second, timeout=300)
         results.equal("the second keeps its data", (status, got), (200, digest))
         results.equal("delete the second", client.delete(second).status, 204)
+    cluster.settle()
     for name in names:
-        gone = lib.wait_until(lambda n=name: cluster.chunk_bytes(n) <= chunks_before[n] + lib.MIB, 90, 0.5)
-        results.check(f"{name}: the chunks are collected", gone,
+        results.check(f"{name}: the chunks are collected", cluster.chunk_bytes(name) <= chunks_before[name] + lib.MIB,
                       f"{(cluster.chunk_bytes(name) - chunks_before[name]) / 1024:.0f} KiB left")
 
 

@@ -37,11 +37,6 @@ def fill_for_good(cluster, name, folder):
     fill(folder)
 
 
-def await_no_data(cluster):
-    """The data of deleted images and refused uploads goes a little later. It would free space on a disk that the test has filled by then."""
-    lib.wait_for(lambda: not any(cluster.chunk_bytes(name) for name in cluster.names()), 120, 0.5)
-
-
 def codes(cluster, name):
     status = cluster.status(name)
     return sorted({warning["code"] for warning in status["warnings"]}) if status else ["no answer"]
@@ -102,7 +97,7 @@ def nearly_full(cluster, results, disks):
                       in reply.data, repr(reply))
         results.equal("a small one is stored", client.upload(image_id, lib.Body(1, 2 * lib.MIB)).status, 204)
         client.delete(image_id)
-    await_no_data(cluster)
+    cluster.settle()  # or the data of these uploads would later free room on a disk that the test has filled
     lib.wait_for(lambda: not any(cluster.chunk_bytes(name, "trash") for name in short), 60, 0.2)  # they purge it, as they lack room
     for name in short:
         empty(disks.mounted[name])
@@ -130,7 +125,7 @@ def no_room_for_a_replica(cluster, results, disks):
         empty(disks.mounted["host3"])
         results.check("until there is room", lib.wait_until(lambda: codes(cluster, "host1") == [], 30), str(codes(cluster, "host1")))
         client.delete(image_id)
-    await_no_data(cluster)
+    cluster.settle()
 
 
 def all_full(cluster, results, disks, first):
@@ -194,8 +189,9 @@ def lost(cluster, results):
         for name, data in zip(names, rest):
             images.append(client.create(name).json()["id"])
             results.equal("an image is stored", client.upload(images[-1], shared + data).status, 204)
-        results.check("on all hosts", lib.wait_until(lambda: all(
-            len(glob.glob(os.path.join(cluster.host(n)["data_dir"], "blobs", "chunks", "*", "*"))) == 3 for n in cluster.names()), 30))
+        cluster.settle()
+        results.check("on all hosts", all(
+            len(glob.glob(os.path.join(cluster.host(n)["data_dir"], "blobs", "chunks", "*", "*"))) == 3 for n in cluster.names()))
         remove(cluster, cluster.names(), shared)
         results.check("a shared chunk is gone from all hosts: a download fails", damaged(cluster, images[0]))
         results.check("every host names both images, and blames nothing else", lib.wait_until(

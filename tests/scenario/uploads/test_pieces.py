@@ -129,8 +129,8 @@ def expiry(cluster, results):
     results.equal("one is given up", uploads[0].call("host1", "DELETE").status, 204)
     gone = lib.wait_until(lambda: uploads[1].call("host2", "GET").status == 404, 60, 0.5)
     results.check("the other ends by itself", gone)
-    clean = lib.wait_until(lambda: all(cluster.chunk_bytes(n) == before[n] for n in before), 90, 1)
-    results.check("nothing is left on the disks", clean,
+    cluster.settle()
+    results.check("nothing is left on the disks", all(cluster.chunk_bytes(n) == before[n] for n in before),
                   str({n: cluster.chunk_bytes(n) - before[n] for n in before}))
     with lib.Client(cluster, "host1") as client:
         results.equal("the image takes other data", client.upload(uploads[1].image, b"x" * 1000).status, 204)

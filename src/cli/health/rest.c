@@ -11,6 +11,7 @@ enum {
     DEFAULT_TIMEOUT_MS = 10 * 60 * 1000,
     ASK_AGAIN_MS = 250,
     ANSWER_MS = 15 * 1000,     /* the host needs at most seven seconds to ask the others */
+    START_MS = 10 * 1000,      /* for a host that has only just been started */
     TELL_EVERY_MS = 10 * 1000, /* a short wait prints nothing */
 };
 
@@ -83,6 +84,7 @@ int rest_await(struct cli *cli, const char *timeout)
     }
     json_auto_t *told = NULL;
     uint64_t began_ms = clock_now_ms(), told_ms = began_ms;
+    bool has_answered = false;
     cli->timeout_ms = ANSWER_MS;
     for (;;) {
         json_auto_t *answer = NULL;
@@ -90,9 +92,12 @@ int rest_await(struct cli *cli, const char *timeout)
         if (status == 200 && json_bool(answer, "at_rest", false)) {
             return CLI_OK;
         }
-        /* The host may be restarting, which is a usual reason to wait. */
-        bool may_change = status == 200 || status < 0 || status >= 500;
+        /* A host that falls silent may be restarting, which is a usual reason to wait. If it has
+         * never answered, the socket or the address is more likely wrong. */
         uint64_t waited_ms = clock_now_ms() - began_ms;
+        has_answered = has_answered || status > 0;
+        bool may_return = status < 0 && (has_answered || waited_ms < START_MS);
+        bool may_change = status == 200 || status >= 500 || may_return;
         if (!may_change || waited_ms >= (uint64_t)limit_ms) {
             return give_up(cli, status, answer, waited_ms);
         }

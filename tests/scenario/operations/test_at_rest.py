@@ -31,10 +31,13 @@ def after_changes(site, results):
     one.upload(3)
     assert one.call("DELETE", f"/v2/images/{deleted[0]}").status == 204
 
-    with subprocess.Popen([f"{lib.BIN}/tessera", "--socket", three.socket, "status", "--wait"], stdout=subprocess.DEVNULL) as waiting:
+    with subprocess.Popen([f"{lib.BIN}/tessera", "--socket", two.socket, "status", "--wait"], stdout=subprocess.DEVNULL,
+                          stderr=subprocess.PIPE, text=True) as waiting:
+        results.equal("a long wait says why", waiting.stderr.readline(), "Waiting, because:\n")
+        two.kill().start()
         three.start()
-        results.equal("the command waits for a host that is not running yet", waiting.wait(), 0)
-    results.equal("that host has fetched what it missed", three.files(), one.files())
+        results.equal("it goes on while the host that it asks restarts", waiting.wait(), 0)
+    results.equal("the host that was down has fetched what it missed", three.files(), one.files())
     results.equal("each host has a chunk and a manifest of two images, and the deleted one has left the trash",
                   [len(stored(host)) for host in hosts], [4, 4, 4])
 
@@ -55,7 +58,7 @@ def mistakes(site, results):
     for words in (("--timeout", "5s"), ("--wait", "--check"), ("--wait", "--timeout", "soon"), ("--wait", "--timeout", "60")):
         results.equal(f"`status {' '.join(words)}` is a mistake of usage", host.command("status", *words)[0], 2)
     host.kill()
-    results.equal("a host that never starts ends the wait with 4", host.command("status", "--wait", "--timeout", "1s")[0], 4)
+    results.equal("a host that never answers soon ends the wait with 4", host.command("status", "--wait")[0], 4)
 
 
 if __name__ == "__main__":

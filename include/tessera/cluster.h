@@ -281,12 +281,12 @@ void cluster_on_lost(struct cluster *c);
 /* Whether this host can accept changes now, whether it is the admin endpoint, and how old its
  * knowledge is. Any thread. */
 struct cluster_health {
-    bool ready;    /* it has contact to an elected leader */
-    bool behind;   /* it lacks many changes that the others have, so its answers take long */
-    bool leader;   /* this host leads */
-    bool cut;      /* clients cannot reach this host, though the other hosts can */
-    bool resting;  /* it is in maintenance, so send clients to other hosts */
-    bool endpoint; /* this host is the admin endpoint, and its lease is valid */
+    bool ready;          /* it has contact to an elected leader */
+    bool behind;         /* it lacks many changes that the others have, so its answers take long */
+    bool leader;         /* this host leads */
+    bool cut;            /* clients cannot reach this host, though the other hosts can */
+    bool in_maintenance; /* clients should be sent to other hosts */
+    bool endpoint;       /* this host is the admin endpoint, and its lease is valid */
     uint64_t leader_host, endpoint_host, endpoint_epoch;
     uint64_t stale_ms; /* time since the last proof of a quorum; UINT64_MAX = never */
     bool met;          /* there was one since the process started */

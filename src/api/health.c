@@ -59,26 +59,27 @@ static bool cut(const struct api_req *r)
 }
 
 /* An operator is about to stop this host. */
-static bool resting(const struct api_req *r)
+static bool in_maintenance(const struct api_req *r)
 {
-    struct cluster_health health = {.resting = false};
+    struct cluster_health health = {.in_maintenance = false};
     if (r->o->cluster != NULL) {
         cluster_health(r->o->cluster, &health);
     }
-    return health.resting;
+    return health.in_maintenance;
 }
 
 /* The host welcomes new requests: it belongs to a cluster that has a leader, and it is not
  * stopping. */
 static void ready(struct api_req *r)
 {
-    answer(r, !draining(r) && !resting(r) && quorum(r) && !damaged(r) && !cut(r) && !behind(r),
-           draining(r)  ? "stopping\n"
-           : resting(r) ? "maintenance\n"
-           : damaged(r) ? "damaged store\n"
-           : cut(r)     ? "clients cannot reach this host\n"
-           : behind(r)  ? "catching up\n"
-                        : "no leader\n");
+    answer(r,
+           !draining(r) && !in_maintenance(r) && quorum(r) && !damaged(r) && !cut(r) && !behind(r),
+           draining(r)         ? "stopping\n"
+           : in_maintenance(r) ? "maintenance\n"
+           : damaged(r)        ? "damaged store\n"
+           : cut(r)            ? "clients cannot reach this host\n"
+           : behind(r)         ? "catching up\n"
+                               : "no leader\n");
 }
 
 /* Images can be read here, even if they may be stale. */
@@ -127,12 +128,12 @@ static void admin(struct api_req *r)
 
 static void maintenance(struct api_req *r)
 {
-    answer(r, !draining(r) && !resting(r), draining(r) ? "stopping\n" : "maintenance\n");
+    answer(r, !draining(r) && !in_maintenance(r), draining(r) ? "stopping\n" : "maintenance\n");
 }
 
 static void healthcheck(struct api_req *r)
 {
-    bool good = !draining(r) && !resting(r) && quorum(r) && !behind(r);
+    bool good = !draining(r) && !in_maintenance(r) && quorum(r) && !behind(r);
     api_text(r, good ? 200 : 503, "text/plain", good ? "OK" : "UNAVAILABLE");
 }
 

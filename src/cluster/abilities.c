@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "tessera/base/reason.h"
 

@@ -3,10 +3,14 @@
  * idempotent, so it does no harm if several holders of an image send it. */
 #include "cluster/backfill.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "cluster/backfill_private.h"
 #include "cluster/internal.h"
 #include "cluster/placement/plan_walk.h"
+#include "cluster/send.h"
+#include "tessera/base/need.h"
 #include "tessera/cluster.h"
 
 enum {
@@ -14,13 +18,19 @@ enum {
     IMAGES_PER_TICK = 64,
 };
 
+struct backfill *backfill_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct backfill)));
+}
+
 static void walk(struct cluster *c);
 
 static void restart_later(struct cluster *c)
 {
-    c->backfill.begin_ms = cluster_now(c) + DELAY_MS;
-    meta_walk_begin(&c->backfill.walk);
-    c->backfill.done = false;
+    struct backfill *backfill = c->backfill;
+    backfill->begin_ms = cluster_now(c) + DELAY_MS;
+    meta_walk_begin(&backfill->walk);
+    backfill->done = false;
 }
 
 static void recorded(struct cluster *c, void *arg, int status, json_t *result,
@@ -29,7 +39,7 @@ static void recorded(struct cluster *c, void *arg, int status, json_t *result,
     (void)arg;
     (void)result;
     (void)err;
-    c->backfill.busy = false;
+    c->backfill->busy = false;
     if (status != 0) {
         restart_later(c);
     }
@@ -52,7 +62,7 @@ static void manifest_read(struct chunk_manifest_get *req, int status)
     json_t *command = NULL;
     if (status == 0) {
         uint64_t stored = bytes_without_zeros(&req->manifest);
-        if (!c->closing && (int64_t)stored < c->backfill.counted) {
+        if (!c->closing && (int64_t)stored < c->backfill->counted) {
             command = cluster_stored_command(c->o.load, &req->id, req->manifest.size, stored);
         }
         manifest_free(&req->manifest);
@@ -60,7 +70,7 @@ static void manifest_read(struct chunk_manifest_get *req, int status)
     if (command != NULL) {
         cluster_submit(c, command, recorded, NULL);
     } else {
-        c->backfill.busy = false;
+        c->backfill->busy = false;
         walk(c);
     }
     cluster_unpend(c);
@@ -70,7 +80,7 @@ static void manifest_read(struct chunk_manifest_get *req, int status)
 static bool visit(void *arg, const struct meta_text *text)
 {
     struct cluster *c = arg;
-    struct backfill *b = &c->backfill;
+    struct backfill *b = c->backfill;
     struct plan_record record;
     struct chunk_id id;
     if (!plan_record_read(text, &record) ||
@@ -82,14 +92,14 @@ static bool visit(void *arg, const struct meta_text *text)
     b->counted = record.image.size;
     b->read =
         (struct chunk_manifest_get){.loop = c->o.loop, .cb = manifest_read, .arg = c, .id = id};
-    c->pending++;
+    cluster_pend(c);
     chunk_manifest_get(c->o.chunks, &b->read);
     return false;
 }
 
 static void walk(struct cluster *c)
 {
-    struct backfill *b = &c->backfill;
+    struct backfill *b = c->backfill;
     if (c->closing || b->busy || b->done || b->budget == 0 || cluster_now(c) < b->begin_ms) {
         return;
     }
@@ -103,10 +113,10 @@ static void walk(struct cluster *c)
 
 void backfill_tick(struct cluster *c)
 {
-    if (c->backfill.begin_ms == 0 || !cluster_ledger_known(c->o.load)) {
+    if (c->backfill->begin_ms == 0 || !cluster_ledger_known(c->o.load)) {
         restart_later(c);
     } else if (c->o.chunks != NULL) {
-        c->backfill.budget = IMAGES_PER_TICK;
+        c->backfill->budget = IMAGES_PER_TICK;
         walk(c);
     }
 }

@@ -5,17 +5,8 @@
 #define CLUSTER_BACKFILL_H
 
 #include "tessera/cluster.h"
-#include "tessera/meta/walk.h"
 
-/* A zeroed one is valid. */
-struct backfill {
-    uint64_t begin_ms; /* when the walk over all images begins; 0: not decided yet */
-    struct meta_walk walk;
-    size_t budget; /* how many more images it may see before the next tick */
-    bool busy, done;
-    struct chunk_manifest_get read;
-    int64_t counted; /* what the planner counts for the image whose manifest is being read */
-};
+struct backfill *backfill_new(void); /* release it with free() */
 
 /* Every host calls this every REPORT_EVERY_MS. */
 void backfill_tick(struct cluster *c);

@@ -5,7 +5,10 @@
 
 #include "cluster/abilities.h"
 #include "cluster/caches/caches.h"
+#include "cluster/calls.h"
 #include "cluster/certificates/certificates.h"
+#include "cluster/health.h"
+#include "cluster/lease.h"
 #include "cluster/members/addresses.h"
 #include "cluster/disks/disks.h"
 #include "cluster/formats.h"
@@ -13,6 +16,9 @@
 #include "cluster/endpoint/finish.h"
 #include "cluster/endpoint/holding.h"
 #include "cluster/internal.h"
+#include "cluster/members/host_ops.h"
+#include "cluster/members/join.h"
+#include "cluster/members/rejoin.h"
 #include "cluster/refusal.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/members/hosts.h"
@@ -20,13 +26,17 @@
 #include "cluster/origins.h"
 #include "cluster/orphans/orphans.h"
 #include "cluster/placement/orders.h"
+#include "cluster/report.h"
 #include "cluster/scrub.h"
+#include "cluster/send.h"
 #include "cluster/settings/settings.h"
 #include "cluster/status/backlog.h"
 #include "cluster/status/removal_check.h"
 #include "cluster/status/roll_call.h"
 #include "cluster/status/history.h"
 #include "cluster/status/service_watch.h"
+#include "cluster/status/status.h"
+#include "cluster/status/symptoms.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -255,7 +265,7 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
         return;
     }
     uint64_t leader = cluster_leader_host(c);
-    if (c->watch.removed) {
+    if (symptoms_removed(c)) {
         op_fail(op, TSR_ENOQUORUM, "%s", removed_host);
         return;
     }
@@ -308,7 +318,7 @@ static void call_run(struct task *task)
     op->done = call_done;
     op->arg = call;
     call->args = NULL;
-    c->pending++;
+    cluster_pend(c);
     calls_start(op, call->method, true);
 }
 
@@ -360,7 +370,7 @@ static void hop_run(struct task *task)
     op->from = hop->req->from_host;
     op->done = hop_done;
     op->arg = hop;
-    c->pending++;
+    cluster_pend(c);
     enum peer_call_type type = hop->req->type;
     json_t *in = hop->in;
     if (type == PEER_CONTROL) {

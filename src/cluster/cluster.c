@@ -6,23 +6,110 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/backfill.h"
 #include "cluster/caches/caches.h"
+#include "cluster/calls.h"
 #include "cluster/certificates/certificates.h"
+#include "cluster/disks/disks.h"
+#include "cluster/handover.h"
+#include "cluster/health.h"
+#include "cluster/imports.h"
+#include "cluster/jobs/jobs.h"
+#include "cluster/lease.h"
+#include "cluster/members/duplicate_process.h"
 #include "cluster/members/hosts.h"
+#include "cluster/members/membership.h"
 #include "cluster/members/pair.h"
+#include "cluster/members/parts.h"
+#include "cluster/members/rejoin.h"
 #include "cluster/orphans/orphans.h"
 #include "cluster/events.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "cluster/placement/client_load.h"
 #include "cluster/placement/guard.h"
 #include "cluster/placement/orders.h"
+#include "cluster/placement/parts.h"
+#include "cluster/placement/planner.h"
 #include "cluster/placement/survey.h"
+#include "cluster/purger.h"
+#include "cluster/report.h"
 #include "cluster/settings/settings.h"
+#include "cluster/state.h"
 #include "cluster/status/census.h"
+#include "cluster/status/clock.h"
 #include "cluster/status/history.h"
+#include "cluster/status/metadata_space.h"
+#include "cluster/status/parts.h"
+#include "cluster/status/reach.h"
 #include "cluster/status/service_watch.h"
+#include "cluster/status/symptoms.h"
+#include "cluster/upload_sessions.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
+
+/* The leader compares the reports of the hosts this often. Its rounds are shorter while it plans.
+ */
+enum { ASSESS_EVERY_MS = 200 };
+
+struct lifecycle {
+    struct cluster *c;
+    struct timer report_timer, lease_timer, duty_timer;
+    struct meta_watch records; /* of the hosts and the settings */
+    bool started;
+    uint64_t minute_ms; /* when the leader last did what it does once a minute */
+    void (*close_cb)(void *arg);
+    void *close_arg;
+};
+
+static void open_parts(struct cluster *c)
+{
+    c->state = state_new();
+    c->reports = reports_new();
+    c->leading = leading_new();
+    c->lease = lease_new();
+    c->handover = handover_new();
+    c->events = events_new();
+    c->imports = imports_new();
+    c->upload_sessions = upload_sessions_new();
+    c->backfill = backfill_new();
+    c->rotation = rotation_new();
+    c->orphan_orders = orphan_orders_new();
+    c->settings = settings_in_use_new();
+    c->noted_jobs = noted_jobs_new();
+    c->health = health_new();
+    c->volume_warnings = volume_warnings_new();
+    c->caches = caches_new();
+    c->members = members_parts_new();
+    c->placement = placement_parts_new(c);
+    c->status = status_parts_new();
+}
+
+static void free_parts(struct cluster *c)
+{
+    events_forget(c);
+    free(c->state);
+    free(c->reports);
+    free(c->leading);
+    free(c->lease);
+    free(c->handover);
+    free(c->events);
+    free(c->imports);
+    free(c->upload_sessions);
+    free(c->backfill);
+    free(c->rotation);
+    free(c->orphan_orders);
+    free(c->settings);
+    free(c->noted_jobs);
+    free(c->pair);
+    health_free(c->health);
+    volume_warnings_free(c->volume_warnings);
+    caches_free(c->caches);
+    members_parts_free(c->members);
+    placement_parts_free(c->placement);
+    status_parts_free(c->status);
+}
 
 uint64_t cluster_now(struct cluster *c)
 {
@@ -34,18 +121,11 @@ void cluster_unpend(struct cluster *c)
     tsr_assert(c->pending > 0);
     c->pending--;
     if (c->closing && c->pending == 0) {
-        void (*cb)(void *) = c->close_cb;
-        void *arg = c->close_arg;
-        for (size_t i = 0; i < c->seen_count; i++) {
-            json_decref(c->seen[i].report.json);
-        }
+        void (*cb)(void *) = c->lifecycle->close_cb;
+        void *arg = c->lifecycle->close_arg;
         json_decref(c->o.settings);
-        events_forget(c);
-        json_decref(c->volume_warnings);
-        json_decref(c->cache_summaries);
-        free(c->pair);
-        free(c->history);
-        free(c->service_watch);
+        free_parts(c);
+        free(c->lifecycle);
         free(c);
         cb(arg);
     }
@@ -55,7 +135,7 @@ void cluster_unpend(struct cluster *c)
 
 static void on_report_timer(struct timer *t)
 {
-    struct cluster *c = container_of(t, struct cluster, report_timer);
+    struct cluster *c = container_of(t, struct lifecycle, report_timer)->c;
     hosts_auto_t *hosts = NULL;
     if (hosts_read(c, &hosts) == 0) {
         hosts_forget(c, hosts);
@@ -71,24 +151,24 @@ static void on_report_timer(struct timer *t)
     client_load_tick(c);
     service_watch_tick(c);
     caches_tick(c);
-    timer_start(&c->report_timer, REPORT_EVERY_MS);
+    timer_start(&c->lifecycle->report_timer, REPORT_EVERY_MS);
 }
 
 static void on_lease_timer(struct timer *t)
 {
-    struct cluster *c = container_of(t, struct cluster, lease_timer);
+    struct cluster *c = container_of(t, struct lifecycle, lease_timer)->c;
     lease_renew(c);
-    timer_start(&c->lease_timer, LEASE_RENEW_MS);
+    timer_start(&c->lifecycle->lease_timer, LEASE_RENEW_MS);
 }
 
 static void on_duty_timer(struct timer *t)
 {
-    struct cluster *c = container_of(t, struct cluster, duty_timer);
+    struct cluster *c = container_of(t, struct lifecycle, duty_timer)->c;
     state_publish(c);
     if (!c->leader) {
         return;
     }
-    bool compares = cluster_now(c) / ASSESS_EVERY_MS != c->assessed_ms / ASSESS_EVERY_MS;
+    bool compares = cluster_now(c) / ASSESS_EVERY_MS != leading_last_round_ms(c) / ASSESS_EVERY_MS;
     leading_round(c);
     report_pull(c);
     health_duty(c);
@@ -107,12 +187,12 @@ static void on_duty_timer(struct timer *t)
     rotation_duty(c);
     events_duty(c);
     uint64_t now = cluster_now(c);
-    if (now - c->minute_ms >= 60000 && c->o.leader_minute != NULL) {
-        c->minute_ms = now;
+    if (now - c->lifecycle->minute_ms >= 60000 && c->o.leader_minute != NULL) {
+        c->lifecycle->minute_ms = now;
         c->o.leader_minute(c->o.arg);
         caches_sweep(c);
     }
-    timer_start(&c->duty_timer, c->plan_running ? 20 : LEADING_ROUND_MS);
+    timer_start(&c->lifecycle->duty_timer, planner_is_walking(c) ? 20 : LEADING_ROUND_MS);
 }
 
 /* When the records of hosts change, this host uses them at once for uploads, and not only after the
@@ -132,7 +212,7 @@ static void on_records(struct meta_watch *watch, unsigned kinds)
 void cluster_kick(struct cluster *c)
 {
     if (c->leader) {
-        timer_start(&c->duty_timer, 1);
+        timer_start(&c->lifecycle->duty_timer, 1);
     }
 }
 
@@ -150,15 +230,12 @@ int cluster_new(const struct cluster_options *options, struct cluster **out)
         free(c);
         return TSR_ENOMEM;
     }
-    c->history = history_new();
-    c->service_watch = service_watch_new();
-    staged_ages_init(&c->staged);
-    timer_init(&c->report_timer, c->o.loop, on_report_timer);
-    timer_init(&c->lease_timer, c->o.loop, on_lease_timer);
-    timer_init(&c->duty_timer, c->o.loop, on_duty_timer);
-    surveys_init(c);
-    list_init(&c->guards);
-    list_init(&c->cache_admissions);
+    open_parts(c);
+    c->lifecycle = tsr_need(calloc(1, sizeof(*c->lifecycle)));
+    c->lifecycle->c = c;
+    timer_init(&c->lifecycle->report_timer, c->o.loop, on_report_timer);
+    timer_init(&c->lifecycle->lease_timer, c->o.loop, on_lease_timer);
+    timer_init(&c->lifecycle->duty_timer, c->o.loop, on_duty_timer);
     calls_serve(c);
     /* handover.c decides, because it knows which disks have room */
     consensus_keep_lead(c->o.consensus);
@@ -195,19 +272,19 @@ void cluster_certificate(struct cluster *c, int64_t expires_s, const uint8_t ca_
 
 void cluster_start(struct cluster *c)
 {
-    c->started = true;
+    c->lifecycle->started = true;
     c->started_ms = cluster_now(c);
     if (consensus_applied(c->o.consensus) > 0) { /* the host has been started before */
-        atomic_store(&c->a_parted_ms, c->started_ms);
+        cluster_parted(c);
     } else {
         c->o.contact_age_ms = 0; /* there is no data that could be old */
     }
-    c->records = (struct meta_watch){.loop = c->o.loop, .cb = on_records, .arg = c};
-    meta_watch_add(c->o.meta, &c->records);
+    c->lifecycle->records = (struct meta_watch){.loop = c->o.loop, .cb = on_records, .arg = c};
+    meta_watch_add(c->o.meta, &c->lifecycle->records);
     settings_follow(c);
     census_start(c);
-    timer_start(&c->report_timer, 1);
-    timer_start(&c->lease_timer, 1);
+    timer_start(&c->lifecycle->report_timer, 1);
+    timer_start(&c->lifecycle->lease_timer, 1);
     pair_start(c);
     survivor_start(c);
 }
@@ -221,52 +298,47 @@ void cluster_on_leader(struct cluster *c, uint64_t term)
     state_publish(c); /* before the reports go, which say what process led until now */
     c->leader = true;
     c->leader_term = term;
-    c->granting = false; /* grants contain their term, so one from an earlier term is void */
-    c->leader_since_ms = c->assessed_ms = cluster_now(c);
-    c->lease_answered_ms =
-        c->leader_since_ms; /* the last answer of the previous leader is unknown */
-    c->minute_ms = 0;
-    c->handover_next_ms = 0;
-    for (size_t i = 0; i < c->seen_count; i++) {
-        json_decref(c->seen[i].report.json);
-    }
-    c->seen_count = 0;
+    leading_begin(c);
+    lease_on_leader(c);
+    c->lifecycle->minute_ms = 0;
+    handover_on_leader(c);
+    health_forget_all(c);
     planner_want(c);
-    timer_start(&c->duty_timer, 1);
-    timer_start(&c->report_timer, 1);
+    timer_start(&c->lifecycle->duty_timer, 1);
+    timer_start(&c->lifecycle->report_timer, 1);
 }
 
 void cluster_on_lost(struct cluster *c)
 {
     log_info("cluster", "no longer leading");
     c->leader = false;
-    staged_ages_free(&c->staged);
+    imports_forget(c);
     planner_end(c);
     guards_end(c);
     events_forget(c);
-    timer_stop(&c->duty_timer);
+    timer_stop(&c->lifecycle->duty_timer);
     state_publish(c);
 }
 
 void cluster_close(struct cluster *c, void (*cb)(void *arg), void *arg)
 {
-    timer_stop(&c->report_timer);
-    timer_stop(&c->lease_timer);
-    timer_stop(&c->duty_timer);
+    timer_stop(&c->lifecycle->report_timer);
+    timer_stop(&c->lifecycle->lease_timer);
+    timer_stop(&c->lifecycle->duty_timer);
     pair_close(c);
     survivor_close(c);
-    if (c->started) {
-        meta_watch_remove(c->o.meta, &c->records);
+    if (c->lifecycle->started) {
+        meta_watch_remove(c->o.meta, &c->lifecycle->records);
     }
     c->closing = true;
     c->leader = false;
-    staged_ages_free(&c->staged);
+    imports_forget(c);
     planner_end(c);
     guards_end(c);
     census_end(c);
-    c->close_cb = cb;
-    c->close_arg = arg;
-    c->pending++;
+    c->lifecycle->close_cb = cb;
+    c->lifecycle->close_arg = arg;
+    cluster_pend(c);
     events_flush(c);
     cluster_unpend(c);
 }

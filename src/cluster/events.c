@@ -12,6 +12,8 @@
 
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "cluster/send.h"
+#include "cluster/status/status.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -24,6 +26,17 @@ enum {
     WARNING_ENDS_MS = 15000,
     WARNINGS_MAX = 64,
 };
+
+struct events {
+    bool storing;     /* a command that stores events has no outcome yet */
+    uint64_t next_ms; /* when the next one is due */
+    json_t *warned;   /* the warnings that this leader sees, and since when; NULL: none yet */
+};
+
+struct events *events_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct events)));
+}
 
 /* Returns the event (borrowed), or NULL. Takes the reference to @text. */
 static json_t *add_event(json_t *own, const char *kind, const char *type, const char *id,
@@ -76,6 +89,7 @@ static bool has_own_event(const char *code)
  * starts over. */
 static void look(struct cluster *c, const json_t *list, const json_t *reported)
 {
+    struct events *events = c->events;
     json_t *warning, *seen;
     int64_t now = (int64_t)leading_ms(c);
     size_t i;
@@ -86,18 +100,19 @@ static void look(struct cluster *c, const json_t *list, const json_t *reported)
         const char *code = json_str_or(warning, "code", "");
         const char *host = json_str_or(warning, "host", "");
         json_auto_t *name = json_sprintf("%s %s", code, host);
-        seen = json_obj(c->warned, json_string_value(name));
-        if (seen == NULL && !has_own_event(code) && json_object_size(c->warned) < WARNINGS_MAX) {
+        seen = json_obj(events->warned, json_string_value(name));
+        if (seen == NULL && !has_own_event(code) &&
+            json_object_size(events->warned) < WARNINGS_MAX) {
             seen = json_pack("{s:I}", "first", (json_int_t)now);
-            (void)json_object_set_new(c->warned, json_string_value(name), seen);
+            (void)json_object_set_new(events->warned, json_string_value(name), seen);
         }
         (void)json_set_int(seen, "last", now);
         (void)json_object_set(seen, "warning", warning);
     }
-    json_object_foreach_safe(c->warned, next, key, seen)
+    json_object_foreach_safe(events->warned, next, key, seen)
     {
         if (json_int(seen, "last", 0) != now && json_object_get(reported, key) == NULL) {
-            (void)json_object_del(c->warned, key);
+            (void)json_object_del(events->warned, key);
         }
     }
 }
@@ -130,7 +145,7 @@ static void tell_new(struct cluster *c, json_t *reported, json_t *own)
 {
     const char *key;
     json_t *seen;
-    json_object_foreach(c->warned, key, seen)
+    json_object_foreach(c->events->warned, key, seen)
     {
         int64_t lasted = json_int(seen, "last", 0) - json_int(seen, "first", 0);
         if (json_object_get(reported, key) == NULL && lasted >= WARNING_BEGINS_MS) {
@@ -149,7 +164,7 @@ static void tell_ended(struct cluster *c, json_t *reported, json_t *own)
     json_object_foreach_safe(reported, next, key, text)
     {
         char code[64];
-        const json_t *seen = json_obj(c->warned, key);
+        const json_t *seen = json_obj(c->events->warned, key);
         if ((int64_t)leading_ms(c) - json_int(seen, "last", 0) < WARNING_ENDS_MS) {
             continue;
         }
@@ -160,13 +175,14 @@ static void tell_ended(struct cluster *c, json_t *reported, json_t *own)
                       json_sprintf("Warning %s%s%s has cleared.", code,
                                    host[0] != '\0' ? " of host " : "", host));
         (void)json_object_set_new(event, "images", json_array());
-        (void)json_object_del(c->warned, key);
+        (void)json_object_del(c->events->warned, key);
         (void)json_object_del(reported, key);
     }
 }
 
 static void note_warnings(struct cluster *c, json_t *memory, json_t *own)
 {
+    struct events *events = c->events;
     json_auto_t *list = status_warnings(c);
     if (list == NULL) { /* no warning is known to have ended */
         return;
@@ -176,7 +192,7 @@ static void note_warnings(struct cluster *c, json_t *memory, json_t *own)
         reported = json_object();
         (void)json_object_set_new(memory, "warnings", reported);
     }
-    c->warned = c->warned != NULL ? c->warned : json_object();
+    events->warned = events->warned != NULL ? events->warned : json_object();
     look(c, list, reported);
     tell_new(c, reported, own);
     tell_ended(c, reported, own);
@@ -188,7 +204,7 @@ static void stored(struct cluster *c, void *arg, int status, json_t *result, con
 {
     (void)arg;
     (void)result;
-    c->events_pending = false;
+    c->events->storing = false;
     if (status != 0 && status != TSR_EVERSION && c->leader) { /* the next round tries it again */
         log_debug("cluster", "events not stored: %s", err->msg);
     }
@@ -199,17 +215,18 @@ static void stored(struct cluster *c, void *arg, int status, json_t *result, con
 
 void events_forget(struct cluster *c)
 {
-    json_decref(c->warned);
-    c->warned = NULL;
+    json_decref(c->events->warned);
+    c->events->warned = NULL;
 }
 
 static void store(struct cluster *c, bool last)
 {
+    struct events *events = c->events;
     struct meta_view *view = NULL;
-    if (c->events_pending || meta_view_open(c->o.meta, &view) != 0) {
+    if (events->storing || meta_view_open(c->o.meta, &view) != 0) {
         return;
     }
-    c->events_next_ms = cluster_now(c) + STORE_EVERY_MS;
+    events->next_ms = cluster_now(c) + STORE_EVERY_MS;
     json_auto_t *before = meta_events_memory(view), *own = json_array();
     json_t *command = NULL;
     json_auto_t *memory = json_deep_copy(before);
@@ -221,7 +238,7 @@ static void store(struct cluster *c, bool last)
         (void)meta_events_command(c->o.meta, view, own, memory, loop_wall_us(c->o.loop), &command);
     }
     meta_view_close(view);
-    c->events_pending = command != NULL;
+    events->storing = command != NULL;
     if (command != NULL && last) { /* it waits for no later leader, which has the notes itself */
         cluster_submit_verdict(c, command, stored, NULL);
     } else if (command != NULL) {
@@ -231,7 +248,7 @@ static void store(struct cluster *c, bool last)
 
 void events_duty(struct cluster *c)
 {
-    if (cluster_now(c) >= c->events_next_ms) {
+    if (cluster_now(c) >= c->events->next_ms) {
         store(c, false);
     }
 }

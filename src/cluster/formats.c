@@ -1,6 +1,7 @@
 #include "cluster/formats.h"
 
 #include "cluster/abilities.h"
+#include "cluster/send.h"
 
 static void format_set(struct cluster *c, void *arg, int status, json_t *result,
                        const struct err *err)

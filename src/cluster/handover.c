@@ -6,10 +6,19 @@
  *
  * A host whose disk is full keeps leading while no majority of others has room. A new leader could
  * not even begin, and this one still tells all hosts why changes are refused. */
+#include <stdlib.h>
+
+#include "cluster/handover.h"
+#include "cluster/handover_private.h"
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/members/membership.h"
+#include "cluster/members/voters.h"
+#include "cluster/status/symptoms.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"
 
 enum {
@@ -19,6 +28,11 @@ enum {
     /* how much slower it must be than the disk of the host that takes over */
     SLOWER_TIMES = 4,
 };
+
+struct handover *handover_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct handover)));
+}
 
 static uint64_t sync_ms_of(struct cluster *c, uint64_t host)
 {
@@ -71,17 +85,18 @@ static void handed_over(void *arg, int status)
     if (status != 0) {
         log_warn("cluster", "leadership did not move code=%s", err_name(status));
     }
-    c->handing_over = false;
+    c->handover->running = false;
     cluster_unpend(c);
 }
 
 static void hand_over(struct cluster *c, uint64_t to, const char *why)
 {
-    tsr_assert(!c->handing_over && to != 0);
-    c->handing_over = true;
-    c->pending++;
+    struct handover *handover = c->handover;
+    tsr_assert(!handover->running && to != 0);
+    handover->running = true;
+    cluster_pend(c);
     if (consensus_transfer(c->o.consensus, to, handed_over, c) != 0) {
-        c->handing_over = false;
+        handover->running = false;
         cluster_unpend(c);
         return;
     }
@@ -92,12 +107,15 @@ static void hand_over(struct cluster *c, uint64_t to, const char *why)
 void handover_duty(struct cluster *c, const struct consensus_status *st,
                    const struct voters_member *members, size_t count, const struct hosts *hosts)
 {
+    struct handover *handover = c->handover;
     uint64_t now = cluster_now(c), own_ms = sync_ms_of(c, c->o.self);
     const struct host *self = hosts_by_raft_id(hosts, st->self);
     const char *why = NULL;
     bool slow = false;
-    c->slow_since_ms = own_ms < SYNC_SLOW_MS ? 0 : c->slow_since_ms != 0 ? c->slow_since_ms : now;
-    if (c->handing_over || c->changing_members || now < c->handover_next_ms) {
+    handover->slow_since_ms = own_ms < SYNC_SLOW_MS          ? 0
+                              : handover->slow_since_ms != 0 ? handover->slow_since_ms
+                                                             : now;
+    if (handover->running || membership_is_changing(c) || now < handover->next_ms) {
         return;
     }
     if (st->log_full || st->store_full) {
@@ -106,13 +124,18 @@ void handover_duty(struct cluster *c, const struct consensus_status *st,
         why = "this host was removed";
     } else if (self->role != HOST_IMAGE) {
         why = "this host is a witness";
-    } else if (c->slow_since_ms != 0 && now - c->slow_since_ms >= SLOW_FOR_MS) {
+    } else if (handover->slow_since_ms != 0 && now - handover->slow_since_ms >= SLOW_FOR_MS) {
         why = "the disk of this host's log is slow";
         slow = true;
     }
     uint64_t to = why != NULL ? successor(c, st, members, count, slow ? own_ms : 0) : 0;
     if (to != 0) {
-        c->handover_next_ms = now + (slow ? HANDOVER_SLOW_PAUSE_MS : HANDOVER_PAUSE_MS);
+        handover->next_ms = now + (slow ? HANDOVER_SLOW_PAUSE_MS : HANDOVER_PAUSE_MS);
         hand_over(c, to, why);
     }
+}
+
+void handover_on_leader(struct cluster *c)
+{
+    c->handover->next_ms = 0;
 }

@@ -1,28 +1,133 @@
 /* How the hosts are: the leader judges each host by its reports (report.c), and records in the log
  * which hosts are up and which are down. */
+#include <stdlib.h>
 #include <string.h>
 
+#include "cluster/health.h"
+#include "cluster/health_private.h"
+#include "cluster/members/addresses.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "cluster/placement/planner.h"
+#include "cluster/upload_sessions.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/hosts.h"
 
+static void clear(struct health *health)
+{
+    for (size_t i = 0; i < health->count; i++) {
+        json_decref(health->seen[i].report.json);
+    }
+    health->count = 0;
+}
+
+struct health *health_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct health)));
+}
+
+void health_free(struct health *health)
+{
+    clear(health);
+    free(health);
+}
+
+static unsigned free_slot(const struct health *health)
+{
+    bool taken[CLUSTER_HOSTS_MAX] = {false};
+    for (size_t i = 0; i < health->count; i++) {
+        taken[health->seen[i].slot] = true;
+    }
+    tsr_assert(health->count < CLUSTER_HOSTS_MAX); /* so the search ends */
+    unsigned slot = 0;
+    while (taken[slot]) {
+        slot++;
+    }
+    return slot;
+}
+
 struct host_seen *health_seen(struct cluster *c, uint64_t id)
 {
-    for (size_t i = 0; i < c->seen_count; i++) {
-        if (c->seen[i].id == id) {
-            return &c->seen[i];
+    struct health *health = c->health;
+    for (size_t i = 0; i < health->count; i++) {
+        if (health->seen[i].id == id) {
+            return &health->seen[i];
         }
     }
-    if (id == 0 || c->seen_count == CLUSTER_HOSTS_MAX) {
+    if (id == 0 || health->count == CLUSTER_HOSTS_MAX) {
         return NULL;
     }
-    struct host_seen *s = &c->seen[c->seen_count++];
-    *s = (struct host_seen){.id = id, .first_ms = cluster_now(c)};
+    unsigned slot = free_slot(health);
+    struct host_seen *s = &health->seen[health->count++];
+    *s = (struct host_seen){
+        .id = id, .slot = slot, .serial = ++health->last_serial, .first_ms = cluster_now(c)};
     return s;
+}
+
+size_t health_count(struct cluster *c)
+{
+    return c->health->count;
+}
+
+struct host_seen *health_at(struct cluster *c, size_t index)
+{
+    tsr_assert(index < c->health->count);
+    return &c->health->seen[index];
+}
+
+void health_forget(struct cluster *c, uint64_t id)
+{
+    struct health *health = c->health;
+    for (size_t i = health->count; i-- > 0;) {
+        if (health->seen[i].id == id) {
+            json_decref(health->seen[i].report.json);
+            health->seen[i] = health->seen[--health->count];
+        }
+    }
+}
+
+void health_forget_all(struct cluster *c)
+{
+    clear(c->health);
+}
+
+void health_heard(struct cluster *c, struct host_seen *s)
+{
+    uint64_t now = cluster_now(c);
+    uint64_t heard_before_ms = s->report_ms != 0 ? s->report_ms : s->first_ms;
+    if (now - heard_before_ms >= c->o.suspect_ms) {
+        s->back_ms = now;
+    }
+    s->report_ms = now;
+    if (!s->report.cannot.commit) {
+        s->unable_ms = 0;
+    } else if (s->unable_ms == 0) {
+        s->unable_ms = now;
+    }
+}
+
+void health_note_own(struct cluster *c, struct host_work cannot)
+{
+    c->health->cannot = cannot;
+}
+
+struct host_work health_cannot(struct cluster *c, uint64_t id)
+{
+    return id == c->o.self ? c->health->cannot : health_report(c, id)->cannot;
+}
+
+void health_discount_pause(struct cluster *c)
+{
+    uint64_t now = cluster_now(c);
+    for (size_t i = 0; i < c->health->count; i++) {
+        struct host_seen *s = &c->health->seen[i];
+        s->first_ms = now - leading_silence_ms(c, s);
+    }
 }
 
 bool health_fresh(struct cluster *c, uint64_t id)
@@ -88,8 +193,9 @@ size_t health_places(struct cluster *c, const struct hosts *hosts,
         p->id = h->id;
         (void)str_copy(p->zone, sizeof(p->zone), h->zone);
         p->image_role = h->role == HOST_IMAGE;
-        p->weight =
-            h->weight > 0 && (host_has_drain(h) || h->resting) ? PLACEMENT_LAST_CHOICE : h->weight;
+        p->weight = h->weight > 0 && (host_has_drain(h) || h->in_maintenance)
+                        ? PLACEMENT_LAST_CHOICE
+                        : h->weight;
         p->available_bytes = p->total_bytes = -1;
         p->up = h->state == HOST_UP;
         p->cannot = health_cannot(c, h->id);
@@ -110,10 +216,10 @@ static void set_state(struct cluster *c, struct host_seen *s, const struct host 
                       const char *state)
 {
     uint64_t now = cluster_now(c);
-    if (s->up_again_ms != 0 && now - s->up_again_ms < 1000) {
+    if (s->state_sent_ms != 0 && now - s->state_sent_ms < 1000) {
         return; /* the last command is still on its way */
     }
-    s->up_again_ms = now;
+    s->state_sent_ms = now;
     log_info("cluster", "host %s is %s", host->name, state);
     cluster_submit_verdict(
         c, json_pack("{s:s,s:I,s:s}", "op", "host.state", "id", (json_int_t)s->id, "state", state),

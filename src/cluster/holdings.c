@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
@@ -329,6 +330,6 @@ void holdings_ask(struct cluster *c, uint64_t host, const char *method, json_t *
         .loop = c->o.loop, .method = method, .args = args, .cb = own_answered, .arg = own};
     timer_init(&own->timer, c->o.loop, own_late);
     timer_start(&own->timer, timeout_ms);
-    c->pending++;
+    cluster_pend(c);
     cluster_call(c, &own->call);
 }

@@ -21,6 +21,7 @@
 #define CLUSTER_HOLDINGS_H
 
 #include "cluster/internal.h"
+#include "cluster/send.h"
 
 enum { HOLDING_WHOLE = 'w', HOLDING_DAMAGED = 'd', HOLDING_ABSENT = 'a' };
 enum { HOLDINGS_MAX = 256, HOLDINGS_CHUNKS_MAX = 16 }; /* in one call */

@@ -5,12 +5,19 @@
  * image returns to `queued` with a message. So nothing stays in `importing` without a host that
  * works on it. Staged data that nobody imported in time, and tasks that ended two days ago, are
  * deleted. */
+#include <stdlib.h>
 #include <string.h>
 
+#include "cluster/health.h"
+#include "cluster/imports.h"
+#include "cluster/imports_private.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "cluster/staged.h"
+#include "cluster/upload_sessions.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/base/hosts.h"
@@ -25,20 +32,27 @@ enum {
     IMPORT_EPOCHS_MAX = 2,
 };
 
+struct imports *imports_new(void)
+{
+    struct imports *imports = tsr_need(calloc(1, sizeof(*imports)));
+    staged_ages_init(&imports->staged);
+    return imports;
+}
+
 static void done(struct cluster *c, void *arg, int status, json_t *result, const struct err *err)
 {
     (void)arg;
     (void)status; /* refused: the import was over, or we will look at it again */
     (void)result;
     (void)err;
-    tsr_assert(c->import_pending > 0);
-    c->import_pending--;
+    tsr_assert(c->imports->in_flight > 0);
+    c->imports->in_flight--;
 }
 
 static void send(struct cluster *c, json_t *command)
 {
     if (command != NULL) {
-        c->import_pending++;
+        c->imports->in_flight++;
         cluster_submit_verdict(c, command, done, NULL);
     }
 }
@@ -109,7 +123,7 @@ static void lost_imports(struct cluster *c, struct meta_view *view)
     json_array_foreach(images, i, image)
     {
         const json_t *session = json_obj(image, "session");
-        if (c->import_pending >= IMPORT_INFLIGHT_MAX || json_str(session, "task") == NULL ||
+        if (c->imports->in_flight >= IMPORT_INFLIGHT_MAX || json_str(session, "task") == NULL ||
             !cannot_run(c, view, (uint64_t)json_int(session, "host", 0))) {
             continue;
         }
@@ -121,34 +135,37 @@ static void lost_imports(struct cluster *c, struct meta_view *view)
 /* Measures how long this leader has seen the data, and does not use the wall clock. */
 static void old_staged(struct cluster *c, struct meta_view *view)
 {
+    struct imports *imports = c->imports;
     json_auto_t *images = json_array();
     json_t *image;
     size_t i;
     upload_sessions_images(view, image_status_name(IMAGE_UPLOADING), images);
-    staged_ages_begin(&c->staged);
+    staged_ages_begin(&imports->staged);
     json_array_foreach(images, i, image)
     {
         int64_t at = json_int(json_obj(image, "staged"), "at", -1);
         const char *id = json_str_or(image, "id", "");
-        if (at >= 0 && staged_ages_due(&c->staged, id, at, leading_ms(c), c->o.stage_life_ms) &&
-            c->import_pending < IMPORT_INFLIGHT_MAX) {
+        if (at >= 0 &&
+            staged_ages_due(&imports->staged, id, at, leading_ms(c), c->o.stage_life_ms) &&
+            imports->in_flight < IMPORT_INFLIGHT_MAX) {
             log_info("cluster", "staged data of image=%s was not imported in time", id);
             send(c,
                  json_pack("{s:s,s:s,s:I}", "op", "image.unstage", "id", id, "at", (json_int_t)at));
         }
     }
-    staged_ages_end(&c->staged);
+    staged_ages_end(&imports->staged);
 }
 
 /* Deletes a slice of them each second, because there may be many, and this thread has other work to
  * do. */
 static void old_tasks(struct cluster *c, struct meta_view *view)
 {
+    struct imports *imports = c->imports;
     int64_t now = loop_wall_us(c->o.loop);
     json_auto_t *tasks = NULL, *ids = json_array();
     json_t *task;
     size_t i;
-    if (meta_dir_list(view, DIR_TASK, "", c->task_after, EXPIRE_BATCH, &tasks) != 0) {
+    if (meta_dir_list(view, DIR_TASK, "", imports->task_after, EXPIRE_BATCH, &tasks) != 0) {
         return;
     }
     bool end = json_array_size(tasks) < EXPIRE_BATCH;
@@ -158,10 +175,10 @@ static void old_tasks(struct cluster *c, struct meta_view *view)
         if (json_int(task, "expires_at", INT64_MAX) <= now) {
             json_array_append_new(ids, json_string(id));
         }
-        (void)str_copy(c->task_after, sizeof(c->task_after), id);
+        (void)str_copy(imports->task_after, sizeof(imports->task_after), id);
     }
     if (end) {
-        c->task_after[0] = 0;
+        imports->task_after[0] = 0;
     }
     if (json_array_size(ids) > 0) {
         send(c, json_pack("{s:s,s:O}", "op", "task.expire", "ids", ids));
@@ -170,19 +187,25 @@ static void old_tasks(struct cluster *c, struct meta_view *view)
 
 void imports_duty(struct cluster *c)
 {
+    struct imports *imports = c->imports;
     meta_view_auto_t *view = NULL;
     uint64_t now = cluster_now(c);
-    if (now < c->import_next_ms || c->import_pending > 0 || meta_view_open(c->o.meta, &view) != 0) {
+    if (now < imports->next_ms || imports->in_flight > 0 || meta_view_open(c->o.meta, &view) != 0) {
         return;
     }
-    c->import_next_ms = now + IMPORT_EVERY_MS;
+    imports->next_ms = now + IMPORT_EVERY_MS;
     lost_imports(c, view);
-    if (now >= c->import_expire_ms) {
+    if (now >= imports->expire_ms) {
         uint64_t life = c->o.stage_life_ms;
-        c->import_expire_ms = now + (life != 0 && life < EXPIRE_EVERY_MS ? life : EXPIRE_EVERY_MS);
+        imports->expire_ms = now + (life != 0 && life < EXPIRE_EVERY_MS ? life : EXPIRE_EVERY_MS);
         if (life != 0) {
             old_staged(c, view);
         }
     }
     old_tasks(c, view);
+}
+
+void imports_forget(struct cluster *c)
+{
+    staged_ages_free(&c->imports->staged);
 }

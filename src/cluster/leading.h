@@ -7,18 +7,24 @@
 #ifndef CLUSTER_LEADING_H
 #define CLUSTER_LEADING_H
 
+#include "cluster/health.h"
 #include "cluster/internal.h"
+#include "cluster/send.h"
 
 enum { LEADING_ROUND_MS = 250 }; /* the longest interval between two calls of leading_round */
 
+struct leading *leading_new(void);     /* release it with free() */
+void leading_begin(struct cluster *c); /* this host has just become the leader */
+uint64_t leading_last_round_ms(struct cluster *c);
 /* Notes that the leader runs. If the call is late, the delay is taken out of all measurements. */
 void leading_round(struct cluster *c);
 /* For how long this host has run and led in its present term. */
 uint64_t leading_ms(struct cluster *c);
 /* How much of that time has passed without a report from the host. */
 uint64_t leading_silence_ms(struct cluster *c, const struct host_seen *s);
-/* How much of that time has passed since the lease of the admin endpoint was renewed. */
-uint64_t leading_unrenewed_ms(struct cluster *c);
+/* How much of that time has passed since @start_ms. A part that keeps such a starting point must
+ * move it forward when leading_round tells it of a pause. */
+uint64_t leading_since(struct cluster *c, uint64_t start_ms);
 
 /* As cluster_submit, but the command is never passed on to a later leader (send.c). */
 void cluster_submit_verdict(struct cluster *c, json_t *command, cluster_submit_cb cb, void *arg);

@@ -23,10 +23,16 @@
 
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/endpoint/move_cause.h"
+#include "cluster/health.h"
+#include "cluster/lease.h"
+#include "cluster/lease_private.h"
+#include "cluster/members/duplicate_process.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "cluster/send.h"
+#include "cluster/status/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -39,6 +45,11 @@ _Static_assert((int)LEASE_EXPIRY_MS > (int)LEASE_VALID_MS + (int)LEASE_RENEW_MS 
 
 enum { AWAY_PAUSE_MS = 3000 };
 
+struct lease *lease_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct lease)));
+}
+
 static json_t *read_endpoint(struct cluster *c)
 {
     meta_view_auto_t *view = NULL;
@@ -50,13 +61,45 @@ static json_t *read_endpoint(struct cluster *c)
     return endpoint;
 }
 
+/* --- what every host knows ------------------------------------------------------------------ */
+
+void lease_note_record(struct cluster *c, const json_t *record)
+{
+    atomic_store(&c->lease->recorded_host, (uint64_t)json_int(record, "host", 0));
+    atomic_store(&c->lease->recorded_epoch, (uint64_t)json_int(record, "epoch", 0));
+}
+
+uint64_t lease_holder(struct cluster *c)
+{
+    return atomic_load(&c->lease->recorded_host);
+}
+
+void lease_publish(struct cluster *c)
+{
+    struct lease *lease = c->lease;
+    atomic_store(&lease->until_ms, lease->sent_ms == 0 ? 0 : lease->sent_ms + LEASE_VALID_MS);
+    atomic_store(&lease->held, lease_held(c));
+}
+
+/* The control thread may be stalled while its lease ends, so the caller's thread checks the time
+ * itself. */
+void lease_health(struct cluster *c, struct cluster_health *out)
+{
+    struct lease *lease = c->lease;
+    out->endpoint_host = atomic_load(&lease->recorded_host);
+    out->endpoint_epoch = atomic_load(&lease->recorded_epoch);
+    out->endpoint = atomic_load(&lease->held) && cluster_now(c) < atomic_load(&lease->until_ms) &&
+                    endpoint_on(c->o.endpoint);
+}
+
 /* --- the holder ----------------------------------------------------------------------------- */
 
 bool lease_held(struct cluster *c)
 {
-    return c->lease_sent_ms != 0 && cluster_now(c) < c->lease_sent_ms + LEASE_VALID_MS &&
-           c->lease_epoch == atomic_load(&c->a_endpoint_epoch) &&
-           c->o.self == atomic_load(&c->a_endpoint_host) && c->lease_epoch > c->released_epoch;
+    struct lease *lease = c->lease;
+    return lease->sent_ms != 0 && cluster_now(c) < lease->sent_ms + LEASE_VALID_MS &&
+           lease->epoch == atomic_load(&lease->recorded_epoch) &&
+           c->o.self == atomic_load(&lease->recorded_host) && lease->epoch > lease->released_epoch;
 }
 
 struct renewal {
@@ -66,13 +109,14 @@ struct renewal {
 
 static void lease_extend(struct cluster *c, const struct renewal *r)
 {
-    if (r->epoch == c->lease_epoch && r->sent_ms < c->lease_sent_ms) {
+    struct lease *lease = c->lease;
+    if (r->epoch == lease->epoch && r->sent_ms < lease->sent_ms) {
         return;
     }
-    c->lease_sent_ms = r->sent_ms;
-    c->lease_epoch = r->epoch;
-    atomic_store(&c->a_lease_until_ms, r->sent_ms + LEASE_VALID_MS);
-    atomic_store(&c->a_endpoint, lease_held(c));
+    lease->sent_ms = r->sent_ms;
+    lease->epoch = r->epoch;
+    atomic_store(&lease->until_ms, r->sent_ms + LEASE_VALID_MS);
+    atomic_store(&lease->held, lease_held(c));
     if (lease_held(c)) {
         endpoint_renewed(c->o.endpoint, r->epoch, r->sent_ms, r->handed_over);
     }
@@ -80,9 +124,10 @@ static void lease_extend(struct cluster *c, const struct renewal *r)
 
 static void renewal_settle(struct cluster *c, struct renewal *r, int status)
 {
-    c->lease_pending = false;
-    if (status == 0 && r->epoch > c->released_epoch) {
-        c->lease_granted_ms = r->sent_ms;
+    struct lease *lease = c->lease;
+    lease->renewing = false;
+    if (status == 0 && r->epoch > lease->released_epoch) {
+        lease->granted_ms = r->sent_ms;
         lease_extend(c, r);
     }
     free(r);
@@ -103,6 +148,7 @@ static void renewal_local(struct cluster_op *op, int status, json_t *result, con
 
 void lease_renew(struct cluster *c)
 {
+    struct lease *lease = c->lease;
     endpoint_follow(c);
     endpoint_borrow(c);
     json_auto_t *endpoint = read_endpoint(c);
@@ -111,21 +157,21 @@ void lease_renew(struct cluster *c)
     bool handed_over =
         move_cause_handed_over(json_str_or(endpoint, "reason", "")) && !endpoint_may_be_lent(c);
     uint64_t leader = cluster_leader_host(c);
-    if (holder != c->o.self || epoch <= c->released_epoch || c->stopping) {
+    if (holder != c->o.self || epoch <= lease->released_epoch || c->stopping) {
         return;
     }
     struct renewal now = {.sent_ms = cluster_now(c), .epoch = epoch, .handed_over = handed_over};
-    if (epoch == c->lease_epoch && pair_keeps_endpoint(c, c->lease_granted_ms)) {
+    if (epoch == lease->epoch && pair_keeps_endpoint(c, lease->granted_ms)) {
         lease_extend(c, &now);
     }
-    if (leader == 0 || c->lease_pending) {
+    if (leader == 0 || lease->renewing) {
         return;
     }
     struct renewal *r = tsr_need(malloc(sizeof(*r)));
     *r = now;
     json_t *args = json_pack("{s:I}", "epoch", (json_int_t)epoch);
     duplicate_process_tell(c, args);
-    c->lease_pending = true;
+    lease->renewing = true;
     if (leader != c->o.self) {
         cluster_peer(c, leader, PEER_LEASE, args, 1500, renewal_answered, r);
         return;
@@ -139,10 +185,11 @@ void lease_renew(struct cluster *c)
 /* @cb runs when clients do not come here any more. */
 static void give_back(struct cluster *c, uint64_t epoch, void (*cb)(void *arg), void *arg)
 {
-    if (epoch > c->released_epoch) {
-        c->released_epoch = epoch;
+    struct lease *lease = c->lease;
+    if (epoch > lease->released_epoch) {
+        lease->released_epoch = epoch;
     }
-    atomic_store(&c->a_endpoint, false);
+    atomic_store(&lease->held, false);
     endpoint_release(c->o.endpoint, epoch, cb, arg);
 }
 
@@ -159,12 +206,34 @@ static void given_back(void *arg)
 
 void lease_on_release(struct cluster_op *op)
 {
-    op->c->pending++;
+    cluster_pend(op->c);
     json_set_bool(op->args, "had_address", endpoint_on(op->c->o.endpoint));
     give_back(op->c, (uint64_t)json_int(op->args, "epoch", 0), given_back, op);
 }
 
 /* --- the leader ----------------------------------------------------------------------------- */
+
+void lease_on_leader(struct cluster *c)
+{
+    c->lease->granting = false; /* grants contain their term, so one from an earlier term is void */
+    c->lease->answered_ms = cluster_now(c); /* the last answer of the previous leader is unknown */
+}
+
+uint64_t lease_unrenewed_ms(struct cluster *c)
+{
+    return leading_since(c, c->lease->answered_ms);
+}
+
+void lease_discount_pause(struct cluster *c)
+{
+    uint64_t unrenewed_ms = lease_unrenewed_ms(c);
+    c->lease->answered_ms = cluster_now(c) - unrenewed_ms;
+}
+
+bool lease_is_moving(struct cluster *c)
+{
+    return c->lease->granting;
+}
 
 struct confirm {
     struct consensus_read read;
@@ -181,12 +250,12 @@ static void confirm_cb(struct consensus_read *read, int status)
     json_auto_t *endpoint = read_endpoint(c);
     bool current = endpoint != NULL && (uint64_t)json_int(endpoint, "epoch", 0) == epoch &&
                    (uint64_t)json_int(endpoint, "host", 0) == op->from;
-    if (status != 0 || !c->leader || !current || c->granting) {
+    if (status != 0 || !c->leader || !current || c->lease->granting) {
         op_fail(op, status != 0 ? status : TSR_ECONFLICT, "not renewed");
         cluster_unpend(c);
         return;
     }
-    c->lease_answered_ms = cluster_now(c);
+    c->lease->answered_ms = cluster_now(c);
     op_done(op, 0, json_object(), NULL);
     cluster_unpend(c);
 }
@@ -202,7 +271,7 @@ void lease_on_renew(struct cluster_op *op)
     f->read.timeout_ms = 1000;
     f->read.cb = confirm_cb;
     f->read.arg = f;
-    c->pending++;
+    cluster_pend(c);
     consensus_read_index(c->o.consensus, &f->read);
 }
 
@@ -238,8 +307,8 @@ static void granted(struct cluster *c, void *arg, int status, json_t *result, co
         return;
     }
     if (same) {
-        c->granting = false;
-        c->lease_answered_ms = cluster_now(c); /* the new holder gets the full time */
+        c->lease->granting = false;
+        c->lease->answered_ms = cluster_now(c); /* the new holder gets the full time */
     }
     if (g->op != NULL) {
         op_done(g->op, status, json_incref(result), err);
@@ -251,12 +320,12 @@ static void granted(struct cluster *c, void *arg, int status, json_t *result, co
     free(g);
 }
 
-/* The caller has set c->granting: no renewal is answered until the outcome of the grant is
+/* The caller has set c->lease->granting: no renewal is answered until the outcome of the grant is
  * known. */
 static void grant(struct cluster *c, uint64_t host, uint64_t epoch, const char *reason,
                   struct cluster_op *op)
 {
-    tsr_assert(c->granting && host != 0);
+    tsr_assert(c->lease->granting && host != 0);
     json_auto_t *record = NULL;
     char address[256] = "";
     if (endpoint_url(c->o.endpoint)[0] != '\0') {
@@ -277,7 +346,7 @@ static void grant(struct cluster *c, uint64_t host, uint64_t epoch, const char *
 
 /* What speaks against a host as the holder, from the least to the worst. A host that cannot store
  * or read image data has no flaw here, because it passes the data of other hosts on. */
-enum flaw { FLAW_NONE, FLAW_RESTS, FLAW_NO_COMMIT, FLAW_NO_CLIENTS };
+enum flaw { FLAW_NONE, FLAW_MAINTENANCE, FLAW_NO_COMMIT, FLAW_NO_CLIENTS };
 
 static enum flaw flaw_of(struct cluster *c, const struct placement_host *h)
 {
@@ -287,7 +356,7 @@ static enum flaw flaw_of(struct cluster *c, const struct placement_host *h)
     if (h->cannot.commit) {
         return FLAW_NO_COMMIT;
     }
-    return h->weight == PLACEMENT_LAST_CHOICE ? FLAW_RESTS : FLAW_NONE;
+    return h->weight == PLACEMENT_LAST_CHOICE ? FLAW_MAINTENANCE : FLAW_NONE;
 }
 
 static enum flaw known_flaw(struct cluster *c, uint64_t host)
@@ -332,18 +401,18 @@ static void moved_away(struct cluster_op *op, int status, json_t *result, const 
     if (status != 0) {
         log_warn("cluster", "admin endpoint not moved: %s", err->msg);
     }
-    op->c->away_next_ms = cluster_now(op->c) + AWAY_PAUSE_MS;
+    op->c->lease->away_next_ms = cluster_now(op->c) + AWAY_PAUSE_MS;
 }
 
 /* Moves the role after its holder has given it back. */
 static void move_asking(struct cluster *c, enum move_cause cause)
 {
-    if (cluster_now(c) < c->away_next_ms) {
+    if (cluster_now(c) < c->lease->away_next_ms) {
         return;
     }
     struct cluster_op *op = tsr_need(calloc(1, sizeof(*op)));
     *op = (struct cluster_op){.c = c, .args = json_object(), .from = c->o.self, .done = moved_away};
-    c->away_next_ms = cluster_now(c) + AWAY_PAUSE_MS;
+    c->lease->away_next_ms = cluster_now(c) + AWAY_PAUSE_MS;
     lease_move(op, cause);
 }
 
@@ -361,7 +430,7 @@ static bool grant_can_commit(struct cluster *c)
         }
     }
     free(st);
-    return !c->cannot.commit && able * 2 > voters;
+    return !health_cannot(c, c->o.self).commit && able * 2 > voters;
 }
 
 /* Moves the role if its holder is alive, and there is a better host. */
@@ -381,8 +450,8 @@ static void move_away(struct cluster *c, uint64_t holder)
     }
     if (flaw == FLAW_NO_CLIENTS) {
         move_asking(c, endpoint_unfit(c, holder) ? MOVE_NO_ADDRESS : MOVE_OUT_OF_REACH);
-    } else if (flaw == FLAW_RESTS) {
-        move_asking(c, MOVE_REST);
+    } else if (flaw == FLAW_MAINTENANCE) {
+        move_asking(c, MOVE_MAINTENANCE);
     } else if (grant_can_commit(c)) {
         move_asking(c, MOVE_NO_COMMIT);
     }
@@ -390,22 +459,23 @@ static void move_away(struct cluster *c, uint64_t holder)
 
 void lease_duty(struct cluster *c)
 {
+    struct lease *lease = c->lease;
     json_auto_t *endpoint = read_endpoint(c);
-    if (endpoint == NULL || c->granting) {
+    if (endpoint == NULL || lease->granting) {
         return;
     }
     uint64_t host = (uint64_t)json_int(endpoint, "host", 0);
     uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
     move_away(c, host);
-    if (c->granting) {
+    if (lease->granting) {
         return;
     }
 #ifndef TSR_BREAK_LEASE_WAIT
-    if (leading_unrenewed_ms(c) < LEASE_EXPIRY_MS) {
+    if (lease_unrenewed_ms(c) < LEASE_EXPIRY_MS) {
         return;
     }
 #else
-    if (leading_unrenewed_ms(c) < LEASE_EXPIRY_MS / 4) {
+    if (lease_unrenewed_ms(c) < LEASE_EXPIRY_MS / 4) {
         return;
     }
 #endif
@@ -417,7 +487,7 @@ void lease_duty(struct cluster *c)
     if (next != 0 && next != host && host != 0 && pair_holder_may_stay(c, host)) {
         move_asking(c, MOVE_NO_RENEWAL);
     } else if (next != 0) {
-        c->granting = true;
+        lease->granting = true;
         grant(c, next, epoch + 1, "holder lost its lease", NULL);
     }
 }
@@ -493,6 +563,7 @@ static void on_move_timer(struct timer *t)
 
 static void released(struct cluster *c, void *arg, int status, json_t *result)
 {
+    struct lease *lease = c->lease;
     struct move *m = arg;
     m->had_address = status == 0 && json_bool(result, "had_address", true);
     if (status == 0) {
@@ -500,7 +571,7 @@ static void released(struct cluster *c, void *arg, int status, json_t *result)
         return;
     }
     if (m->from != 0 && pair_holder_may_stay(c, m->from)) {
-        c->granting = c->granting && c->leader_term != m->term;
+        lease->granting = lease->granting && c->leader_term != m->term;
         op_fail(
             m->op, TSR_EUNAVAILABLE,
             "the holder does not answer, and as one of two voters it may keep the admin endpoint");
@@ -509,7 +580,7 @@ static void released(struct cluster *c, void *arg, int status, json_t *result)
         return;
     }
     /* The holder cannot be asked, so its lease must end, and no renewal is answered meanwhile. */
-    uint64_t gone = cluster_now(c) - c->lease_answered_ms;
+    uint64_t gone = cluster_now(c) - lease->answered_ms;
     timer_start(&m->timer, gone >= LEASE_EXPIRY_MS ? 1 : LEASE_EXPIRY_MS - gone);
 }
 
@@ -523,7 +594,7 @@ static void released_self(void *arg)
 /* move_away would undo the move at once, and running transfers would be cut for nothing. */
 static bool would_return(struct cluster *c, const struct host *to, uint64_t holder)
 {
-    return to != NULL && (to->resting || endpoint_unfit(c, to->id)) && holder != 0 &&
+    return to != NULL && (to->in_maintenance || endpoint_unfit(c, to->id)) && holder != 0 &&
            health_fresh(c, holder) && !health_stops(c, holder) &&
            known_flaw(c, holder) == FLAW_NONE;
 }
@@ -581,7 +652,8 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
     }
     if (op->done != moved_away && would_return(c, target, holder)) {
         op_fail(op, TSR_ECONFLICT, "host %s %s, so the admin endpoint would come back",
-                target->name, target->resting ? "is in maintenance" : "cannot take the virtual IP");
+                target->name,
+                target->in_maintenance ? "is in maintenance" : "cannot take the virtual IP");
         return 0;
     }
     return to;
@@ -597,7 +669,7 @@ void lease_move(struct cluster_op *op, enum move_cause cause)
     if (to == 0) {
         return;
     }
-    if (c->granting) {
+    if (c->lease->granting) {
         op_fail(op, TSR_EBUSY, "the admin endpoint is being moved already");
         return;
     }
@@ -605,8 +677,8 @@ void lease_move(struct cluster_op *op, enum move_cause cause)
     *m = (struct move){
         .op = op, .from = holder, .to = to, .epoch = epoch, .term = c->leader_term, .cause = cause};
     timer_init(&m->timer, c->o.loop, on_move_timer);
-    c->granting = true;
-    c->pending++;
+    c->lease->granting = true;
+    cluster_pend(c);
     if (holder == c->o.self) {
         m->had_address = endpoint_on(c->o.endpoint);
         give_back(c, epoch, released_self, m);

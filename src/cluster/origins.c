@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "cluster/abilities.h"
+#include "cluster/send.h"
+#include "cluster/status/warnings.h"
 #include "tessera/meta.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"

@@ -7,15 +7,29 @@
 
 #include "cluster/disks/disks.h"
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/health.h"
+#include "cluster/host_notes.h"
 #include "cluster/internal.h"
+#include "cluster/members/addresses.h"
+#include "cluster/members/duplicate_process.h"
 #include "cluster/members/hosts.h"
+#include "cluster/members/missed.h"
 #include "cluster/members/pair.h"
 #include "cluster/jobs/jobs.h"
+#include "cluster/members/rejoin.h"
 #include "cluster/orphans/orphans.h"
+#include "cluster/report.h"
+#include "cluster/placement/planner.h"
 #include "cluster/scrub.h"
+#include "cluster/send.h"
+#include "cluster/state.h"
+#include "cluster/status/clock.h"
+#include "cluster/status/lost_data.h"
+#include "cluster/status/metadata_space.h"
 #include "cluster/status/notices.h"
 #include "cluster/members/directions.h"
 #include "cluster/status/history.h"
+#include "cluster/status/symptoms.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -23,6 +37,16 @@
 
 /* The status reports a damaged chunk for a day. */
 enum { BAD_TOLD_MS = 24 * 60 * 60 * 1000 };
+
+struct reports {
+    bool sending;                /* this host's last report has not been answered yet */
+    struct host_notes pulled_ms; /* leader: when it last asked each host for a report */
+};
+
+struct reports *reports_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct reports)));
+}
 
 /* --- this host's own report ----------------------------------------------------------------- */
 
@@ -71,8 +95,8 @@ static json_t *make_report(struct cluster *c)
     disks_report(c, r);
     job_report(c, r);
     history_report(r);
-    c->cannot = host_report_decode(r).cannot;
-    host_report_put_work(r, c->cannot);
+    health_note_own(c, host_report_decode(r).cannot);
+    host_report_put_work(r, health_cannot(c, c->o.self));
     return r;
 }
 
@@ -86,10 +110,10 @@ static int64_t report_age_ms(struct cluster *c, uint64_t id)
 static json_t *all_reports(struct cluster *c)
 {
     json_t *reports = json_object();
-    for (size_t i = 0; i < c->seen_count; i++) {
+    for (size_t i = 0; i < health_count(c); i++) {
         char id[24];
-        (void)snprintf(id, sizeof(id), "%llu", (unsigned long long)c->seen[i].id);
-        json_object_set(reports, id, c->seen[i].report.json);
+        (void)snprintf(id, sizeof(id), "%llu", (unsigned long long)health_at(c, i)->id);
+        json_object_set(reports, id, health_at(c, i)->report.json);
     }
     return reports;
 }
@@ -139,7 +163,7 @@ static void take_reports(struct cluster *c, json_t *reports)
         }
     }
     if (!c->leader) {
-        atomic_store(&c->a_cut, reach_cut(c, c->o.self));
+        state_publish_reach(c);
     }
 }
 
@@ -207,7 +231,7 @@ static void take_answer(struct cluster *c, json_t *answer)
 static void report_done(struct cluster *c, void *arg, int status, json_t *result)
 {
     (void)arg;
-    c->report_pending = false;
+    c->reports->sending = false;
     symptoms_answered(c, status);
     cluster_life_refused(c, status);
     if (status == 0 && json_arr(result, "addresses") != NULL) {
@@ -232,17 +256,10 @@ static void note_report(struct cluster *c, uint64_t from, json_t *report)
     if (s == NULL) {
         return;
     }
-    uint64_t heard_ms = s->report_ms != 0 ? s->report_ms : s->first_ms;
-    s->back_ms = cluster_now(c) - heard_ms >= c->o.suspect_ms ? cluster_now(c) : s->back_ms;
-    s->report_ms = cluster_now(c);
     bool was_unable = s->report.cannot.store;
     symptoms_note(c, &s->report, report);
     store_report(c, s, report);
-    if (!s->report.cannot.commit) {
-        s->unable_ms = 0;
-    } else if (s->unable_ms == 0) {
-        s->unable_ms = s->report_ms;
-    }
+    health_heard(c, s);
     if (was_unable && !s->report.cannot.store) {
         planner_want(c); /* it gets the images that it missed */
     }
@@ -283,10 +300,10 @@ void report_send(struct cluster *c)
         load_from_store(c);
         return;
     }
-    if (c->report_pending) {
+    if (c->reports->sending) {
         return;
     }
-    c->report_pending = true;
+    c->reports->sending = true;
     cluster_peer(c, leader, PEER_REPORT, json_incref(report), 1000, report_done, NULL);
 }
 
@@ -307,13 +324,14 @@ static void pulled(struct cluster *c, void *arg, int status, json_t *report)
 void report_pull(struct cluster *c)
 {
     uint64_t now = cluster_now(c), late_ms = c->o.suspect_ms / 2;
-    for (size_t i = 0; i < c->seen_count; i++) {
-        struct host_seen *s = &c->seen[i];
+    for (size_t i = 0; i < health_count(c); i++) {
+        struct host_seen *s = health_at(c, i);
         uint64_t heard_ms = s->report_ms != 0 ? s->report_ms : s->first_ms;
-        if (s->id == c->o.self || now - heard_ms < late_ms || now - s->pulled_ms < late_ms) {
+        uint64_t *pulled_ms = host_note(&c->reports->pulled_ms, s);
+        if (s->id == c->o.self || now - heard_ms < late_ms || now - *pulled_ms < late_ms) {
             continue;
         }
-        s->pulled_ms = now;
+        *pulled_ms = now;
         json_t *table = make_table(c);
         clock_answer(c, table);
         metadata_space_answer(c, table);

@@ -12,6 +12,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/scrub.h"
 #include "cluster/refusal.h"
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"

@@ -8,6 +8,7 @@
 
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -49,7 +50,7 @@ static void submit(struct cluster *c, const uint8_t *id, uint64_t term, json_t *
     s->req.term = term;
     s->req.cb = submit_cb;
     s->req.arg = s;
-    c->pending++;
+    cluster_pend(c);
     meta_submit(c->o.meta, &s->req);
 }
 
@@ -133,7 +134,7 @@ void cluster_peer(struct cluster *c, uint64_t host, enum peer_call_type type, js
     p->call.timeout_ms = timeout_ms;
     p->call.cb = peer_json_cb;
     p->call.arg = p;
-    c->pending++;
+    cluster_pend(c);
     peer_call_start(c->o.peers, &p->call);
 }
 

@@ -4,10 +4,13 @@
 #include <stdlib.h>
 
 #include "cluster/abilities.h"
-#include "cluster/endpoint/endpoint.h"
 #include "cluster/internal.h"
+#include "cluster/lease.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
+#include "cluster/state.h"
+#include "cluster/status/reach.h"
+#include "cluster/status/symptoms.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
@@ -20,32 +23,67 @@ enum {
     BEHIND_MAX = 1000,
 };
 
+struct state {
+    uint64_t last_leader; /* the last known one, to count changes; only for the control thread */
+    /* These mean the same as in struct cluster_health. */
+    atomic_bool ready, behind, leader, cut, in_maintenance, removed, frozen;
+    atomic_uint_fast64_t leader_host;
+    atomic_uint_fast64_t contact_ms; /* the last proof of a quorum; 0: there was none */
+    atomic_uint_fast64_t parted_ms;  /* when a connection of another host last ended; 0: never */
+};
+
+struct state *state_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct state)));
+}
+
+bool state_ready(struct cluster *c)
+{
+    return atomic_load(&c->state->ready);
+}
+
+uint64_t state_contact_ms(struct cluster *c)
+{
+    return atomic_load(&c->state->contact_ms);
+}
+
+void cluster_parted(struct cluster *c)
+{
+    atomic_store(&c->state->parted_ms, cluster_now(c));
+}
+
+void state_publish_reach(struct cluster *c)
+{
+    atomic_store(&c->state->cut, reach_cut(c, c->o.self));
+}
+
 void state_publish(struct cluster *c)
 {
+    struct state *state = c->state;
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
     consensus_status(c->o.consensus, st);
     uint64_t now = cluster_now(c);
     bool contact = st->contact_ms != 0 && now - st->contact_ms < CONTACT_LOST_MS;
     uint64_t leader = raft_id_host(st->leader);
-    if (leader != 0 && leader != c->seen_leader) {
-        metric_add(METRIC_leader_changes_total, c->seen_leader != 0);
-        c->seen_leader = leader;
+    if (leader != 0 && leader != state->last_leader) {
+        metric_add(METRIC_leader_changes_total, state->last_leader != 0);
+        state->last_leader = leader;
     }
-    atomic_store(&c->a_leader_host, leader);
+    atomic_store(&state->leader_host, leader);
     /* This time never goes backwards: a leader that steps down has not heard from another leader
      * yet. */
-    if (st->contact_ms > atomic_load(&c->a_contact_ms)) {
-        atomic_store(&c->a_contact_ms, st->contact_ms);
+    if (st->contact_ms > atomic_load(&state->contact_ms)) {
+        atomic_store(&state->contact_ms, st->contact_ms);
     }
-    atomic_store(&c->a_leader, c->leader);
+    atomic_store(&state->leader, c->leader);
     metric_set(METRIC_is_leader, c->leader);
     metric_set(METRIC_applied_index, (int64_t)st->applied_index);
     symptoms_publish(c, st);
     survivor_publish(c);
     if (c->leader) {
-        atomic_store(&c->a_cut, reach_cut(c, c->o.self));
+        state_publish_reach(c);
     } else if (st->leader == 0) {
-        atomic_store(&c->a_cut, false); /* nobody judges */
+        atomic_store(&state->cut, false); /* nobody judges */
     }
     cluster_load_divides_set(c->o.load, abilities_known(c, ABILITY_METADEF_ENTRIES));
     cluster_load_streams_set(c->o.load, abilities_known(c, ABILITY_STREAMS));
@@ -60,53 +98,46 @@ void state_publish(struct cluster *c)
     /* this host accepts no changes, although others may */
     bool full = st->log_full || st->store_full;
     bool forming = c->o.first_commands != NULL && *c->o.first_commands != NULL;
-    atomic_store(&c->a_ready, st->ready && contact && placing && !full && !forming &&
-                                  st->role != CONSENSUS_SPARE && !c->watch.removed);
-    atomic_store(&c->a_frozen, full || st->stopped);
-    atomic_store(&c->a_removed, c->watch.removed);
-    atomic_store(&c->a_behind, st->installing || st->behind > BEHIND_MAX);
+    atomic_store(&state->ready, st->ready && contact && placing && !full && !forming &&
+                                    st->role != CONSENSUS_SPARE && !symptoms_removed(c));
+    atomic_store(&state->frozen, full || st->stopped);
+    atomic_store(&state->removed, symptoms_removed(c));
+    atomic_store(&state->behind, st->installing || st->behind > BEHIND_MAX);
     free(st);
     struct meta_view *view = NULL;
     json_auto_t *endpoint = NULL, *self = NULL;
     if (meta_view_open(c->o.meta, &view) == 0) {
         if (meta_host_get(view, c->o.self, &self) == 0) {
-            atomic_store(&c->a_resting, host_decode(self).resting);
+            atomic_store(&state->in_maintenance, host_decode(self).in_maintenance);
         }
         if (meta_endpoint_get(view, &endpoint) == 0) {
-            atomic_store(&c->a_endpoint_host, (uint64_t)json_int(endpoint, "host", 0));
-            atomic_store(&c->a_endpoint_epoch, (uint64_t)json_int(endpoint, "epoch", 0));
+            lease_note_record(c, endpoint);
         }
         meta_view_close(view);
     }
-    atomic_store(&c->a_lease_until_ms,
-                 c->lease_sent_ms == 0 ? 0 : c->lease_sent_ms + LEASE_VALID_MS);
-    atomic_store(&c->a_endpoint, lease_held(c));
+    lease_publish(c);
 }
 
 void cluster_health(struct cluster *c, struct cluster_health *out)
 {
+    struct state *state = c->state;
     uint64_t now = cluster_now(c);
-    uint64_t contact = atomic_load(&c->a_contact_ms);
-    out->ready = atomic_load(&c->a_ready);
-    out->behind = atomic_load(&c->a_behind);
-    out->cut = atomic_load(&c->a_cut);
-    out->resting = atomic_load(&c->a_resting);
-    out->removed = atomic_load(&c->a_removed);
-    out->leader = atomic_load(&c->a_leader);
-    out->leader_host = atomic_load(&c->a_leader_host);
-    out->endpoint_host = atomic_load(&c->a_endpoint_host);
-    out->endpoint_epoch = atomic_load(&c->a_endpoint_epoch);
-    out->endpoint = atomic_load(&c->a_endpoint) && now < atomic_load(&c->a_lease_until_ms) &&
-                    endpoint_on(c->o.endpoint);
-    out->may_survive = atomic_load(&c->a_may_survive);
-    out->survivor = atomic_load(&c->a_survivor);
-    out->frozen = atomic_load(&c->a_frozen);
-    out->uninformed = atomic_load(&c->a_uninformed);
+    uint64_t contact = atomic_load(&state->contact_ms);
+    out->ready = atomic_load(&state->ready);
+    out->behind = atomic_load(&state->behind);
+    out->cut = atomic_load(&state->cut);
+    out->in_maintenance = atomic_load(&state->in_maintenance);
+    out->removed = atomic_load(&state->removed);
+    out->leader = atomic_load(&state->leader);
+    out->leader_host = atomic_load(&state->leader_host);
+    lease_health(c, out);
+    survivor_health(c, out);
+    out->frozen = atomic_load(&state->frozen);
     out->met = contact != 0;
     out->stale_ms = contact != 0               ? (now > contact ? now - contact : 0)
                     : c->o.contact_age_ms != 0 ? c->o.contact_age_ms + now - c->started_ms
                                                : UINT64_MAX;
-    uint64_t parted = atomic_load(&c->a_parted_ms);
+    uint64_t parted = atomic_load(&state->parted_ms);
     out->calm_ms = parted == 0 ? UINT64_MAX : now > parted ? now - parted : 0;
     out->applied = consensus_applied(c->o.consensus);
 }

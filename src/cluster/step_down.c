@@ -4,9 +4,12 @@
  * its vote away, after the other one has got its own back (members/pair.c). */
 #include <stdlib.h>
 
+#include "cluster/calls.h"
 #include "cluster/events.h"
 #include "cluster/internal.h"
+#include "cluster/lease.h"
 #include "cluster/members/pair.h"
+#include "cluster/report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -106,7 +109,7 @@ void cluster_step_down(struct cluster *c, void (*cb)(void *arg), void *arg)
     c->stopping = true;
     report_send(c); /* the others shall not count on this host for another moment */
     events_flush(c);
-    c->pending++;
+    cluster_pend(c);
     d->c = c;
     d->cb = cb;
     d->arg = arg;

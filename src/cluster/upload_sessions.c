@@ -1,15 +1,30 @@
 /* Ends upload sessions that nobody else will end: those of hosts that went down (the leader does
  * that), and those that the previous process of this host left behind. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "cluster/send.h"
+#include "cluster/state.h"
+#include "cluster/upload_sessions.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 #include "tessera/base/image_status.h"
+#include "tessera/base/need.h"
 #include "tessera/meta.h"
 
 enum { SESSIONS_EVERY_MS = 10000 };
+
+struct upload_sessions {
+    uint64_t next_ms; /* when to search for sessions of an earlier process */
+    bool aborting;    /* the command that ends one has no outcome yet */
+};
+
+struct upload_sessions *upload_sessions_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct upload_sessions)));
+}
 
 /* --- images by status ----------------------------------------------------------------------- */
 
@@ -72,7 +87,7 @@ static void own_done(struct cluster *c, void *arg, int status, json_t *result,
     (void)status;
     (void)result;
     (void)err;
-    c->sessions_busy = false; /* checked again at the next report */
+    c->upload_sessions->aborting = false; /* checked again at the next report */
 }
 
 /* Ends sessions of the previous process, which have another boot tag. The host looks for them as
@@ -80,8 +95,9 @@ static void own_done(struct cluster *c, void *arg, int status, json_t *result,
  * and set an image to `saving` later. */
 void upload_sessions_end_own(struct cluster *c)
 {
+    struct upload_sessions *sessions = c->upload_sessions;
     uint64_t now = cluster_now(c);
-    if (now < c->sessions_next_ms || c->sessions_busy || !atomic_load(&c->a_ready)) {
+    if (now < sessions->next_ms || sessions->aborting || !state_ready(c)) {
         return;
     }
     char boot[9];
@@ -89,14 +105,14 @@ void upload_sessions_end_own(struct cluster *c)
     json_auto_t *images = saving_images(c);
     json_t *image;
     size_t i;
-    c->sessions_next_ms = images != NULL ? now + SESSIONS_EVERY_MS : now;
+    sessions->next_ms = images != NULL ? now + SESSIONS_EVERY_MS : now;
     json_array_foreach(images, i, image)
     {
         json_t *session = json_obj(image, "session");
         if ((uint64_t)json_int(session, "host", 0) == c->o.self &&
             strncmp(json_str_or(session, "id", ""), boot, 8) != 0) {
-            c->sessions_next_ms = now;
-            c->sessions_busy = true;
+            sessions->next_ms = now;
+            sessions->aborting = true;
             cluster_submit(c,
                            json_pack("{s:s,s:s,s:s,s:b}", "op", "image.abort", "id",
                                      json_str_or(image, "id", ""), "session",

@@ -5,6 +5,7 @@
 
 #include "cluster/endpoint/holding.h"
 #include "cluster/internal.h"
+#include "cluster/lease.h"
 #include "tessera/base/assert.h"
 
 enum { STEP_MS = 50, SETTLED_MS = 7000, LIFE_MS = HOLDING_LIFE_S * 1000 };

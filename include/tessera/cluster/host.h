@@ -30,7 +30,7 @@ struct host {
     unsigned weight;
     bool leaving;         /* its replicas must move elsewhere: tessera drain */
     bool paused;          /* its drain is paused, so its replicas stay, but it takes no new ones */
-    bool resting;         /* it is off, or soon will be, for a short while: maintenance */
+    bool in_maintenance;  /* it is off, or soon will be, for a short while */
     bool left_behind;     /* it has not come back since a restore, recovery or takeover */
     json_t *certificates; /* NULL: it has never said which it uses */
 

@@ -42,21 +42,21 @@ struct tolerance {
     size_t count;
     /* sets of hosts */
     uint64_t image_hosts, voters;
-    uint64_t up;               /* it answers, and is not stopping */
-    uint64_t writable;         /* it has room for its log and metadata */
-    uint64_t serving;          /* clients get the data of its replicas, as far as is known */
-    uint64_t hiding;           /* it runs, but cannot read one of its disks or some files */
-    uint64_t resting, leaving; /* in maintenance; being drained */
-    uint64_t full;             /* replicas wait there for room */
-    uint64_t joining;          /* it joined a moment ago, so its vote and replicas are not due */
-    uint64_t addressable;      /* it can take the virtual IP */
-    uint64_t hands_over;       /* as one of two voters, it gives its vote away when it stops */
-    uint64_t fences;           /* as one of two voters, it takes over when the other one dies */
-    uint64_t endpoint;         /* it is the admin endpoint */
-    unsigned former_voters;    /* votes of removed or replaced hosts that still count */
-    bool borrows;              /* the survivor of two voters borrows the virtual IP */
-    bool stalled;              /* changes are refused at present */
-    unsigned replicas;         /* the cluster's setting */
+    uint64_t up;                      /* it answers, and is not stopping */
+    uint64_t writable;                /* it has room for its log and metadata */
+    uint64_t serving;                 /* clients get the data of its replicas, as far as is known */
+    uint64_t hiding;                  /* it runs, but cannot read one of its disks or some files */
+    uint64_t in_maintenance, leaving; /* leaving: being drained */
+    uint64_t full;                    /* replicas wait there for room */
+    uint64_t joining;       /* it joined a moment ago, so its vote and replicas are not due */
+    uint64_t addressable;   /* it can take the virtual IP */
+    uint64_t hands_over;    /* as one of two voters, it gives its vote away when it stops */
+    uint64_t fences;        /* as one of two voters, it takes over when the other one dies */
+    uint64_t endpoint;      /* it is the admin endpoint */
+    unsigned former_voters; /* votes of removed or replaced hosts that still count */
+    bool borrows;           /* the survivor of two voters borrows the virtual IP */
+    bool stalled;           /* changes are refused at present */
+    unsigned replicas;      /* the cluster's setting */
     const struct image_group *groups;
     size_t group_count;
 };

@@ -12,7 +12,11 @@
 #include <string.h>
 
 #include "cluster/caches/caches.h"
+#include "cluster/caches/private.h"
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
+#include "cluster/members/join.h"
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -26,7 +30,7 @@
 enum { CSR_MAX = 4096, QUEUED_MAX_MS = 10000 };
 
 struct admission {
-    struct list node; /* in cluster.cache_admissions, whose first one runs */
+    struct list node; /* in caches.admissions, whose first one runs */
     struct cluster_op *op;
     uint64_t arrived_ms;
     json_t *reply;
@@ -196,7 +200,7 @@ static int add_record(struct admission *a, json_t *commands, struct err *err)
 
 static void finish(struct admission *a, int status, const struct err *err)
 {
-    tsr_assert(a->op->c->cache_admissions.next == &a->node); /* only the first one runs */
+    tsr_assert(a->op->c->caches->admissions.next == &a->node); /* only the first one runs */
     list_remove(&a->node);
     op_done(a->op, status, a->reply, err);
     free(a);
@@ -246,8 +250,8 @@ static int submit(struct admission *a, struct err *err)
 
 static void admit_next(struct cluster *c)
 {
-    c->pending++; /* the last answer may otherwise end the service */
-    list_each(node, &c->cache_admissions)
+    cluster_pend(c); /* the last answer may otherwise end the service */
+    list_each(node, &c->caches->admissions)
     {
         struct admission *a = container_of(node, struct admission, node);
         struct err err = {0};
@@ -282,11 +286,11 @@ void caches_op_admit(struct cluster_op *op)
                 bad);
         return;
     }
-    bool idle = list_empty(&c->cache_admissions);
+    bool idle = list_empty(&c->caches->admissions);
     struct admission *a = tsr_need(calloc(1, sizeof(*a)));
     a->op = op;
     a->arrived_ms = cluster_now(c);
-    list_push(&c->cache_admissions, &a->node);
+    list_push(&c->caches->admissions, &a->node);
     if (idle) {
         admit_next(c);
     }

@@ -9,6 +9,9 @@
 
 enum { CACHE_ID_TEXT = 24, CACHE_TEXT_MAX = 255 };
 
+struct caches *caches_new(void);
+void caches_free(struct caches *caches);
+
 /* records.c */
 /* An entry of the directory, one by its name, or all of a kind. TSR_ENOENT, or the store's error.
  */

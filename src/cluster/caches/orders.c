@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cluster/caches/caches.h"
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"

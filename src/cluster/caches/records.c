@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cluster/caches/caches.h"
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/cache/protocol.h"
 #include "tessera/meta/directory.h"

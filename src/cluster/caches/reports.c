@@ -4,7 +4,10 @@
 #include <string.h>
 
 #include "cluster/caches/caches.h"
+#include "cluster/caches/private.h"
 #include "cluster/members/hosts.h"
+#include "cluster/send.h"
+#include "cluster/status/warnings.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -19,9 +22,22 @@ enum {
     PASS_ON_MS = 2000,
 };
 
+struct caches *caches_new(void)
+{
+    struct caches *caches = tsr_need(calloc(1, sizeof(*caches)));
+    list_init(&caches->admissions);
+    return caches;
+}
+
+void caches_free(struct caches *caches)
+{
+    json_decref(caches->summaries);
+    free(caches);
+}
+
 const json_t *caches_summary(struct cluster *c, const json_t *cache)
 {
-    return json_obj(c->cache_summaries, json_str_or(cache, "id", ""));
+    return json_obj(c->caches->summaries, json_str_or(cache, "id", ""));
 }
 
 int64_t caches_age_ms(struct cluster *c, const json_t *summary)
@@ -45,12 +61,13 @@ enum cache_presence caches_presence(struct cluster *c, const json_t *cache)
 
 static void remember(struct cluster *c, json_t *summary)
 {
-    if (c->cache_summaries == NULL) {
-        c->cache_summaries = json_object();
+    struct caches *caches = c->caches;
+    if (caches->summaries == NULL) {
+        caches->summaries = json_object();
     }
     json_set_int(summary, "seen_ms", (int64_t)cluster_now(c));
     json_set_int(summary, "move_ms", json_int(caches_summary(c, summary), "move_ms", 0));
-    (void)json_object_set(c->cache_summaries, json_str_or(summary, "id", ""), summary);
+    (void)json_object_set(caches->summaries, json_str_or(summary, "id", ""), summary);
 }
 
 static void follow_address(struct cluster *c, json_t *summary)
@@ -100,6 +117,7 @@ void caches_op_summary(struct cluster_op *op)
 /* Counts the caches, and forgets removed ones. */
 void caches_tick(struct cluster *c)
 {
+    struct caches *caches = c->caches;
     meta_view_auto_t *view = NULL;
     size_t count = 0;
     if (meta_view_open(c->o.meta, &view) != 0 ||
@@ -107,15 +125,15 @@ void caches_tick(struct cluster *c)
         return;
     }
     metric_set(METRIC_caches, (int64_t)count);
-    if (json_object_size(c->cache_summaries) > count) {
+    if (json_object_size(caches->summaries) > count) {
         const char *id;
         json_t *summary;
         void *next;
-        json_object_foreach_safe(c->cache_summaries, next, id, summary)
+        json_object_foreach_safe(caches->summaries, next, id, summary)
         {
             json_auto_t *cache = NULL;
             if (meta_dir_get(view, DIR_CACHE, id, &cache) == TSR_ENOENT) {
-                (void)json_object_del(c->cache_summaries, id);
+                (void)json_object_del(caches->summaries, id);
             }
         }
     }
@@ -251,7 +269,7 @@ void caches_warnings(struct cluster *c, json_t *list)
     const char *id, *code = "";
     json_t *summary;
     int64_t count = 0;
-    json_object_foreach(c->cache_summaries, id, summary)
+    json_object_foreach(c->caches->summaries, id, summary)
     {
         const json_t *trouble = json_array_get(json_arr(summary, "troubles"), 0);
         json_auto_t *cache = NULL;

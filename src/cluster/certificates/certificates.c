@@ -9,7 +9,10 @@
 
 #include "cluster/abilities.h"
 #include "cluster/caches/caches.h"
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
+#include "cluster/send.h"
+#include "cluster/status/status.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

@@ -17,6 +17,7 @@ bool certificates_known(struct cluster *c, const struct host *host);
 json_t *certificates_change(struct cluster *c, const struct hosts *hosts);
 
 /* rotation.c */
+struct rotation *rotation_new(void);     /* release it with free() */
 void rotation_op(struct cluster_op *op); /* leader; args: step, which is begin, finish or cancel */
 void rotation_duty(struct cluster *c);   /* leader */
 

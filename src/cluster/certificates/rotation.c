@@ -2,18 +2,31 @@
  * ends the first step. The leader does the rest whenever the hosts' records allow it. Each step is
  * one change of the authority's record, made from the version that was read, so that a change by
  * another leader is never overwritten. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/caches/caches.h"
 #include "cluster/certificates/certificates.h"
+#include "cluster/health.h"
 #include "cluster/leading.h"
 #include "cluster/members/hosts.h"
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/authority.h"
 
 enum { LOOK_MS = 500 };
+
+struct rotation {
+    uint64_t next_ms; /* when the leader next checks whether a step is due */
+};
+
+struct rotation *rotation_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct rotation)));
+}
 
 /* Takes the reference to @next. */
 static json_t *command(const json_t *record, json_t *next)
@@ -163,10 +176,10 @@ void rotation_op(struct cluster_op *op)
 
 void rotation_duty(struct cluster *c)
 {
-    if (cluster_now(c) < c->rotation_next_ms) {
+    if (cluster_now(c) < c->rotation->next_ms) {
         return;
     }
-    c->rotation_next_ms = cluster_now(c) + LOOK_MS;
+    c->rotation->next_ms = cluster_now(c) + LOOK_MS;
     json_auto_t *record = authority_stored(c->o.meta);
     char name[65];
     if (authority_step(record) == AUTHORITY_ISSUE ? !cache_behind(c, record, name)

@@ -5,11 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/calls.h"
 #include "cluster/disks/disks.h"
 #include "cluster/refusal.h"
 #include "cluster/disks/lost_pieces.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/failed_disks.h"
+#include "cluster/send.h"
+#include "cluster/status/warnings.h"
 #include "tessera/base/need.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/meta/kinds.h"

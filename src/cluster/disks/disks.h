@@ -20,6 +20,9 @@ bool disks_warn(json_t *list, const struct host *host);
 bool disks_limited(const struct host *host);
 /* Whether @host has disks that work, but may put new chunks on none of them. */
 bool disks_all_closed(const struct host *host);
+struct volume_warnings *volume_warnings_new(void);
+void volume_warnings_free(struct volume_warnings *warnings);
+void disks_report_volumes(struct cluster *c, json_t *report);
 /* Replaces the warnings about this host's volumes with @given: [{code, message}]. */
 int disks_set_volume_warnings(struct cluster *c, const json_t *given, struct err *err);
 

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cluster/disks/disks.h"
+#include "cluster/status/warnings.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/chunk/disks.h"
@@ -84,9 +85,7 @@ json_t *disks_describe(struct cluster *c)
 void disks_report(struct cluster *c, json_t *report)
 {
     (void)json_object_set_new(report, "disks", disks_describe(c));
-    if (json_array_size(c->volume_warnings) > 0) {
-        (void)json_object_set(report, "volume_warnings", c->volume_warnings);
-    }
+    disks_report_volumes(c, report);
 }
 
 bool disks_awaited(const struct host_report *report)

@@ -1,14 +1,32 @@
 /* The warnings about single disks and about volumes. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/disks/disks.h"
+#include "cluster/status/warnings.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
 
 enum { VOLUME_WARNINGS_MAX = 8, VOLUME_MESSAGE_MAX = 400 };
+
+struct volume_warnings {
+    json_t *list; /* as disks_set_volume_warnings last got them; NULL: none */
+};
+
+struct volume_warnings *volume_warnings_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct volume_warnings)));
+}
+
+void volume_warnings_free(struct volume_warnings *warnings)
+{
+    json_decref(warnings->list);
+    free(warnings);
+}
 
 static bool has_text(const json_t *object, const char *key, const char *text)
 {
@@ -201,7 +219,14 @@ int disks_set_volume_warnings(struct cluster *c, const json_t *given, struct err
         (void)json_array_append_new(
             list, json_pack("{s:s,s:o}", "code", code, "message", one_line(message)));
     }
-    json_decref(c->volume_warnings);
-    c->volume_warnings = list;
+    json_decref(c->volume_warnings->list);
+    c->volume_warnings->list = list;
     return 0;
+}
+
+void disks_report_volumes(struct cluster *c, json_t *report)
+{
+    if (json_array_size(c->volume_warnings->list) > 0) {
+        (void)json_object_set(report, "volume_warnings", c->volume_warnings->list);
+    }
 }

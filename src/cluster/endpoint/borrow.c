@@ -2,7 +2,9 @@
  * (docs/adr/0004-admin-endpoint-lease.md). holding.c then checks the link and asks the neighbours.
  */
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/lease.h"
 #include "cluster/members/pair.h"
+#include "cluster/state.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/sys/transfers.h"
 
@@ -15,16 +17,15 @@ enum {
 
 static uint64_t silent_ms(struct cluster *c)
 {
-    return cluster_now(c) - atomic_load(&c->a_contact_ms);
+    return cluster_now(c) - state_contact_ms(c);
 }
 
 /* The hosts have met. Yielding would cut the transfers, so the borrower waits for the role. It does
  * not ask pair_in_step, which says no for the moment in which an entry is applied. */
 static bool lingers(struct cluster *c, const struct endpoint_record *r)
 {
-    const struct pair *p = pair_look(c);
-    return p->in_step_ms != 0 && !p->met_generation &&
-           cluster_now(c) - r->survivor_ms < LINGER_MS && transfers_list(true, NULL, 0) > 0;
+    return pair_stayed_in_step(c) && cluster_now(c) - r->survivor_ms < LINGER_MS &&
+           transfers_list(true, NULL, 0) > 0;
 }
 
 void endpoint_borrow(struct cluster *c)
@@ -43,7 +44,7 @@ void endpoint_borrow(struct cluster *c)
     bool borrowed = endpoint_seen(e) == ADDRESS_BORROWED;
     if (alone.watches && survivor_serves(c)) {
         r->survivor_ms = now;
-        alone.stagger_ms = c->o.self > raft_id_host(c->pair->now.other) ? STAGGER_MS : 0;
+        alone.stagger_ms = c->o.self > raft_id_host(pair_facts(c)->other) ? STAGGER_MS : 0;
         alone.borrows = borrowed || silent_ms(c) >= SILENT_MS + alone.stagger_ms;
         endpoint_contested(e);
     } else {
@@ -56,6 +57,6 @@ void endpoint_borrow(struct cluster *c)
 /* It does not ask for the setting, which a host that has just started may not know yet. */
 bool endpoint_may_be_lent(struct cluster *c)
 {
-    return endpoint_in_use(c->o.endpoint) && pair_look(c)->now.other != 0 &&
+    return endpoint_in_use(c->o.endpoint) && pair_facts(c)->other != 0 &&
            cluster_now(c) - endpoint_record(c->o.endpoint)->apart_ms < LINGER_MS + LEASE_EXPIRY_MS;
 }

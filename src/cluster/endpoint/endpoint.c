@@ -14,6 +14,7 @@
 #include "cluster/endpoint/holding.h"
 #include "cluster/endpoint/hook.h"
 #include "cluster/internal.h"
+#include "cluster/lease.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/config.h"
 #include "tessera/base/log.h"

@@ -11,7 +11,12 @@
 
 #include "cluster/abilities.h"
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/health.h"
 #include "cluster/internal.h"
+#include "cluster/lease.h"
+#include "cluster/report.h"
+#include "cluster/send.h"
+#include "cluster/status/reach.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/sys/transfers.h"
@@ -68,17 +73,6 @@ void finish_op_list(struct cluster_op *op)
 
 /* --- the holder ----------------------------------------------------------------------------- */
 
-/* One miss is enough, because a download that stays here loses nothing. */
-static bool api_answered(const struct cluster *c, uint64_t host)
-{
-    for (size_t i = 0; i < c->reach_count; i++) {
-        if (c->reach[i].host == host && c->reach[i].port == REACH_API) {
-            return c->reach[i].misses == 0;
-        }
-    }
-    return false;
-}
-
 /* Short transfers end by themselves, and not every client follows a redirect. */
 static bool takes_long(const struct finish *f, uint64_t now)
 {
@@ -96,7 +90,7 @@ static void divert(struct cluster *c, bool redirects)
         const struct placement_host *h = &hosts[i];
         if (h->id != c->o.self && h->up && h->image_role && h->weight != 0 &&
             h->weight != PLACEMENT_LAST_CHOICE && !health_stops(c, h->id) && !reach_cut(c, h->id) &&
-            api_answered(c, h->id)) {
+            reach_api_answered(c, h->id)) {
             targets[found++] = h->id;
         }
     }
@@ -147,7 +141,7 @@ static void on_look(struct timer *timer)
     }
     bool shut = f->waiting && f->shut_ms != 0;
     timer_start(&f->timer, shut ? SHUT_LOOK_MS : LOOK_MS);
-    c->pending++;
+    cluster_pend(c);
     list_each(node, &f->waiters)
     {
         struct waiter *w = container_of(node, struct waiter, link);
@@ -189,7 +183,7 @@ static void wait_until(struct cluster *c, struct finish *f, uint64_t until_ms,
     }
     *w = (struct waiter){.until_ms = until_ms, .cb = cb, .arg = arg};
     list_push(&f->waiters, &w->link);
-    c->pending++;
+    cluster_pend(c);
     timer_start(&f->timer, 0);
 }
 
@@ -257,7 +251,7 @@ static void self_answered(struct cluster_op *op, int status, json_t *result, con
 void finish_op_move(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    uint64_t holder = atomic_load(&c->a_endpoint_host);
+    uint64_t holder = lease_holder(c);
     if (lease_move_target(op, holder) == 0) {
         return;
     }

@@ -3,6 +3,8 @@
  * if leadership moves at the same time, the holder asks again. */
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/internal.h"
+#include "cluster/lease.h"
+#include "cluster/report.h"
 #include "tessera/base/assert.h"
 
 enum { LATELY_MS = 1000, AGAIN_MS = 5 };
@@ -15,8 +17,7 @@ static void read_record(struct cluster *c)
         return;
     }
     if (meta_endpoint_get(view, &record) == 0) {
-        atomic_store(&c->a_endpoint_host, (uint64_t)json_int(record, "host", 0));
-        atomic_store(&c->a_endpoint_epoch, (uint64_t)json_int(record, "epoch", 0));
+        lease_note_record(c, record);
         json_decref(record);
     }
     meta_view_close(view);
@@ -26,8 +27,7 @@ static void on_again(struct timer *timer)
 {
     struct endpoint_record *r = container_of(timer, struct endpoint_record, again);
     struct cluster *c = r->c;
-    if (!c->closing && !c->stopping && !lease_held(c) &&
-        atomic_load(&c->a_endpoint_host) == c->o.self &&
+    if (!c->closing && !c->stopping && !lease_held(c) && lease_holder(c) == c->o.self &&
         cluster_now(c) - r->changed_ms < LATELY_MS) {
         lease_renew(c);
         timer_start(&r->again, AGAIN_MS);

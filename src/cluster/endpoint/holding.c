@@ -1,6 +1,7 @@
 #include "cluster/endpoint/holding.h"
 
 #include "cluster/internal.h"
+#include "cluster/lease.h"
 #include "tessera/base/assert.h"
 #include "tessera/sys/virtual_ip.h"
 

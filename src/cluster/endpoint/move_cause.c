@@ -10,7 +10,7 @@ static const struct {
     [MOVE_OPERATOR] = {REASONS("moved by operator")},
     [MOVE_STOP] = {REASONS("moved because the holder stops")},
     [MOVE_DEPARTURE] = {REASONS("moved because the holder is removed or becomes a witness")},
-    [MOVE_REST] = {REASONS("moved because the holder is drained or in maintenance")},
+    [MOVE_MAINTENANCE] = {REASONS("moved because the holder is drained or in maintenance")},
     [MOVE_OUT_OF_REACH] = {REASONS("moved because the holder's API cannot be reached")},
     [MOVE_NO_ADDRESS] = {REASONS("moved because the holder cannot set the address")},
     [MOVE_NO_RENEWAL] = {REASONS("moved because the holder did not renew its lease")},

@@ -10,7 +10,7 @@ enum move_cause {
     MOVE_OPERATOR, /* the only one that versions before 0.4.0 know */
     MOVE_STOP,
     MOVE_DEPARTURE,
-    MOVE_REST,
+    MOVE_MAINTENANCE,
     MOVE_OUT_OF_REACH,
     MOVE_NO_ADDRESS,
     MOVE_NO_RENEWAL,

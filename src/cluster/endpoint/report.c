@@ -1,8 +1,12 @@
 /* Hosts tell the leader if clients would not find them at the virtual IP, and why. The leader then
  * gives the role to others. A witness never gets the role, so it does not need that network. */
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/health.h"
 #include "cluster/internal.h"
+#include "cluster/lease.h"
 #include "cluster/members/hosts.h"
+#include "cluster/state.h"
+#include "cluster/status/reach.h"
 #include "tessera/base/warning.h"
 
 void endpoint_report(struct cluster *c, json_t *report)
@@ -32,7 +36,7 @@ bool endpoint_borrowed_by(struct cluster *c, uint64_t host)
 
 static enum address_state reported_by_holder(struct cluster *c)
 {
-    uint64_t holder = atomic_load(&c->a_endpoint_host);
+    uint64_t holder = lease_holder(c);
     json_auto_t *record = NULL;
     if (holder == c->o.self || hosts_read_one(c, holder, &record) != 0 ||
         host_decode(record).state == HOST_DOWN) {
@@ -52,7 +56,7 @@ enum address_state endpoint_address(struct cluster *c)
     if (seen == ADDRESS_NONE || seen == ADDRESS_HELD || seen == ADDRESS_BORROWED) {
         return seen;
     }
-    bool contact = cluster_now(c) - atomic_load(&c->a_contact_ms) < CONTACT_LOST_MS;
+    bool contact = cluster_now(c) - state_contact_ms(c) < CONTACT_LOST_MS;
     return contact ? reported_by_holder(c) : seen;
 }
 

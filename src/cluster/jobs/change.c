@@ -2,11 +2,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster/health.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/abilities.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/orders.h"
 #include "cluster/placement/planner.h"
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/kinds.h"
@@ -105,13 +107,13 @@ static void stopped(struct cluster *c, void *arg, int status, json_t *result)
 static struct host_seen *find_noted(struct cluster *c, const char *id, size_t *at_out)
 {
     struct host_seen *found = NULL;
-    for (size_t i = 0; i < c->seen_count && found == NULL; i++) {
+    for (size_t i = 0; i < health_count(c) && found == NULL; i++) {
         json_t *one;
         size_t k;
-        json_array_foreach(c->seen[i].report.jobs, k, one)
+        json_array_foreach(health_at(c, i)->report.jobs, k, one)
         {
             if (strcmp(json_str_or(one, "id", ""), id) == 0) {
-                found = &c->seen[i];
+                found = health_at(c, i);
                 *at_out = k;
             }
         }

@@ -23,6 +23,7 @@ void job_op_list(struct cluster_op *op);
 /* Args: id, action ("cancel", "pause" or "resume"). */
 void job_op_change(struct cluster_op *op);
 
+struct noted_jobs *noted_jobs_new(void); /* release it with free() */
 /* A client goes on with @job: {id, kind, subject, bytes_done?, bytes_total?, ended?}. False:
  * somebody has canceled it. */
 bool job_note(struct cluster_op *op, const json_t *job);

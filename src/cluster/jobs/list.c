@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "cluster/disks/disks.h"
+#include "cluster/health.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/guard.h"
+#include "cluster/placement/planner.h"
 #include "cluster/placement/survey.h"
 #include "cluster/status/live_tolerance.h"
 #include "tessera/base/assert.h"
@@ -520,7 +522,8 @@ static bool is_copying(struct listing *l)
             return true;
         }
     }
-    return l->op->c->plan_soon || planner_is_running(l->order) || planner_is_paused(l->order);
+    return planner_saw_moves(l->op->c) || planner_is_running(l->order) ||
+           planner_is_paused(l->order);
 }
 
 static json_t *read_scrub(struct cluster *c)

@@ -2,19 +2,28 @@
  * host that answers the client notes each call here. A job has ended when a note says so, or when
  * it was not noted for some seconds. The notes travel in the host's reports, so the leader lists
  * them. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/internal.h"
 #include "cluster/jobs/jobs.h"
+#include "cluster/jobs/noted_private.h"
+#include "cluster/status/warnings.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
 enum { ENDED_MS = 10 * 1000 };
 
+struct noted_jobs *noted_jobs_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct noted_jobs)));
+}
+
 static struct noted_job *find(struct cluster *c, const char *id)
 {
     for (size_t i = 0; i < NOTED_MAX; i++) {
-        if (strcmp(c->noted[i].id, id) == 0) {
-            return &c->noted[i];
+        if (strcmp(c->noted_jobs->jobs[i].id, id) == 0) {
+            return &c->noted_jobs->jobs[i];
         }
     }
     return NULL;
@@ -23,9 +32,10 @@ static struct noted_job *find(struct cluster *c, const char *id)
 /* The place of a job that has ended, or else the oldest one. */
 static struct noted_job *place(struct cluster *c)
 {
-    struct noted_job *oldest = &c->noted[0];
+    struct noted_jobs *noted = c->noted_jobs;
+    struct noted_job *oldest = &noted->jobs[0];
     for (size_t i = 1; i < NOTED_MAX; i++) {
-        oldest = c->noted[i].seen_ms < oldest->seen_ms ? &c->noted[i] : oldest;
+        oldest = noted->jobs[i].seen_ms < oldest->seen_ms ? &noted->jobs[i] : oldest;
     }
     return oldest;
 }
@@ -34,7 +44,8 @@ bool job_note(struct cluster_op *op, const json_t *job)
 {
     struct cluster *c = op->c;
     const char *id = json_str(job, "id"), *kind = json_str(job, "kind"), *by = job_asker(op);
-    if (id == NULL || kind == NULL || strlen(id) >= sizeof(c->noted[0].id) || id[0] == '\0') {
+    if (id == NULL || kind == NULL || strlen(id) >= sizeof(c->noted_jobs->jobs[0].id) ||
+        id[0] == '\0') {
         return true;
     }
     struct noted_job *j = find(c, id);
@@ -77,7 +88,7 @@ void job_report(struct cluster *c, json_t *report)
 {
     json_auto_t *list = json_array();
     for (size_t i = 0; i < NOTED_MAX; i++) {
-        const struct noted_job *j = &c->noted[i];
+        const struct noted_job *j = &c->noted_jobs->jobs[i];
         if (j->seen_ms != 0 && cluster_now(c) - j->seen_ms < ENDED_MS && !j->canceled) {
             json_array_append_new(list, json_pack("{s:s,s:s,s:s,s:s,s:I,s:I,s:I}", "id", j->id,
                                                   "kind", j->kind, "subject", j->subject, "by",

@@ -1,12 +1,17 @@
 /* Where a host is, and which version it runs. Its record has this from when it joined. Each report
  * repeats it, because a restart may change it, and the leader corrects the record. Until that is
  * applied everywhere, consensus links learn the address from the host itself (peer/raft_out.c). */
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/members/addresses.h"
 #include "cluster/certificates/certificates.h"
+#include "cluster/health.h"
+#include "cluster/host_notes.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/members/private.h"
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -16,6 +21,15 @@ enum {
     AGAIN_MS = 2000, /* the last command is still on its way */
     NAME_BYTES = sizeof(((struct host_identity *)0)->name),
 };
+
+struct addresses {
+    struct host_notes corrected_ms; /* when each host's record was last corrected from its report */
+};
+
+struct addresses *addresses_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct addresses)));
+}
 
 static const char *const keys[] = {"api_url", "peer_address", "raft_address", "zone", "version"};
 
@@ -67,9 +81,10 @@ static bool correct(struct cluster *c, uint64_t id, const json_t *reported,
 void addresses_update(struct cluster *c, struct host_seen *s, const struct host *record)
 {
     const json_t *reported = s->report.addresses;
-    if (reported != NULL && cluster_now(c) - s->reported_ms >= AGAIN_MS &&
+    uint64_t *corrected_ms = host_note(&c->members->addresses->corrected_ms, s);
+    if (reported != NULL && cluster_now(c) - *corrected_ms >= AGAIN_MS &&
         correct(c, s->id, reported, record)) {
-        s->reported_ms = cluster_now(c);
+        *corrected_ms = cluster_now(c);
     }
 }
 

@@ -8,6 +8,8 @@
 
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/send.h"
+#include "cluster/status/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"
@@ -17,7 +19,7 @@ void directions_ask(struct cluster *c, json_t *report)
     if (cluster_leader_host(c) == 0) {
         json_set_bool(report, "asks_addresses", true);
     } else {
-        c->watch.blocked = false;
+        reach_note_blocked(c, false);
     }
 }
 
@@ -44,7 +46,7 @@ json_t *directions_answer(struct cluster *c, uint64_t from, const json_t *report
 void directions_take(struct cluster *c, const json_t *answer)
 {
     const json_t *list = json_arr(answer, "addresses");
-    c->watch.blocked = json_bool(answer, "blocked", false);
+    reach_note_blocked(c, json_bool(answer, "blocked", false));
     for (size_t i = 0; c->o.on_address != NULL && i < json_array_size(list); i++) {
         const json_t *host = json_array_get(list, i);
         uint64_t raft_id = (uint64_t)json_int(host, "raft_id", 0);

@@ -26,10 +26,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/health.h"
+#include "cluster/members/duplicate_process.h"
+#include "cluster/members/duplicate_process_private.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/members/private.h"
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"
 
 enum {
@@ -43,17 +49,23 @@ enum {
     TELL_MS = 60 * 1000 /* how long `status` shows it */
 };
 
+struct duplicate_process *duplicate_process_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct duplicate_process)));
+}
+
 static struct life *life_of(struct cluster *c, uint64_t host)
 {
-    for (size_t i = 0; i < c->life_count; i++) {
-        if (raft_id_host(c->lives[i].raft_id) == host) {
-            return &c->lives[i];
+    struct duplicate_process *processes = c->members->processes;
+    for (size_t i = 0; i < processes->count; i++) {
+        if (raft_id_host(processes->lives[i].raft_id) == host) {
+            return &processes->lives[i];
         }
     }
-    if (c->life_count == CLUSTER_HOSTS_MAX) {
+    if (processes->count == CLUSTER_HOSTS_MAX) {
         return NULL;
     }
-    struct life *l = &c->lives[c->life_count++];
+    struct life *l = &processes->lives[processes->count++];
     *l = (struct life){.raft_id = raft_id_of(host, 0)};
     return l;
 }
@@ -130,11 +142,6 @@ void duplicate_process_watch(struct cluster *c)
                          (void *)(uintptr_t)h->id);
         }
     }
-}
-
-void cluster_parted(struct cluster *c)
-{
-    atomic_store(&c->a_parted_ms, cluster_now(c));
 }
 
 /* A process that ends closes its connections, so its successor need not wait. */
@@ -248,16 +255,17 @@ bool duplicate_process_rejoin_refused(struct cluster *c, uint64_t host)
 
 void cluster_life_refused(struct cluster *c, int code)
 {
+    struct duplicate_process *processes = c->members->processes;
     uint64_t now = cluster_now(c);
     if (code == TSR_ECORRUPT && c->o.on_rebuild != NULL) {
         c->o.on_rebuild(c->o.arg, "HOST_TWICE",
                         "this data_dir is a copy, or an older state, of one that has run since");
     } else if (code == TSR_EEXIST && c->o.on_twice != NULL) {
-        if (c->refused_ms == 0 || now - c->refused_ms > AGAIN_MS) {
-            c->refused_since_ms = now;
+        if (processes->refused_ms == 0 || now - processes->refused_ms > AGAIN_MS) {
+            processes->refused_since_ms = now;
         }
-        c->refused_ms = now;
-        if (now - c->refused_since_ms >= GIVE_UP_MS) {
+        processes->refused_ms = now;
+        if (now - processes->refused_since_ms >= GIVE_UP_MS) {
             c->o.on_twice(c->o.arg);
         }
     }
@@ -272,11 +280,12 @@ static bool seen_twice(struct cluster *c, const struct life *l)
 
 void duplicate_process_report(struct cluster *c, json_t *report)
 {
+    struct duplicate_process *processes = c->members->processes;
     json_auto_t *hosts = json_array();
-    for (size_t i = 0; i < c->life_count; i++) {
-        if (seen_twice(c, &c->lives[i])) {
-            json_array_append_new(hosts,
-                                  json_integer((json_int_t)raft_id_host(c->lives[i].raft_id)));
+    for (size_t i = 0; i < processes->count; i++) {
+        if (seen_twice(c, &processes->lives[i])) {
+            json_array_append_new(
+                hosts, json_integer((json_int_t)raft_id_host(processes->lives[i].raft_id)));
         }
     }
     if (json_array_size(hosts) > 0) {
@@ -286,8 +295,8 @@ void duplicate_process_report(struct cluster *c, json_t *report)
 
 bool duplicate_process_twice(struct cluster *c, uint64_t host)
 {
-    for (size_t i = 0; i < c->seen_count; i++) {
-        const struct host_seen *s = &c->seen[i];
+    for (size_t i = 0; i < health_count(c); i++) {
+        const struct host_seen *s = health_at(c, i);
         size_t k;
         json_t *id;
         json_array_foreach(s->report.seen_twice, k, id)
@@ -298,4 +307,14 @@ bool duplicate_process_twice(struct cluster *c, uint64_t host)
         }
     }
     return false;
+}
+
+void duplicate_process_forget(struct cluster *c, uint64_t host)
+{
+    struct duplicate_process *processes = c->members->processes;
+    for (size_t i = processes->count; i-- > 0;) {
+        if (raft_id_host(processes->lives[i].raft_id) == host) {
+            processes->lives[i] = processes->lives[--processes->count];
+        }
+    }
 }

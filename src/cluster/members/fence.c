@@ -13,7 +13,10 @@
 #include <string.h>
 
 #include "cluster/endpoint/endpoint.h"
-#include "cluster/members/pair.h"
+#include "cluster/members/pair_private.h"
+#include "cluster/report.h"
+#include "cluster/send.h"
+#include "cluster/status/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
@@ -133,7 +136,7 @@ static void call_start(struct pair *p, struct fence_call *call, uint64_t timeout
     call->unless_stamp = unless_stamp;
     call->done = done;
     pair_other_name(p->c, call->host);
-    p->c->pending++;
+    cluster_pend(p->c);
     p->o.fence(p->o.arg, call);
 }
 
@@ -149,7 +152,7 @@ static void ask_status(struct pair *p, uint64_t unless_stamp);
 static void take_answer(struct pair *p, const struct fence_call *call)
 {
     struct cluster_op *op = p->fencing.asker;
-    bool answers = other_answers(pair_look(p->c));
+    bool answers = other_answers(pair_refresh(p->c));
     /* A status call that works does not show that the hook may switch the host off. */
     const char *error = call->status != 0 ? call->err.msg
                         : call->stamp != 0 && call->stamp == p->fencing.off_stamp
@@ -229,7 +232,7 @@ static void try_hook(struct pair *p)
 /* The answer is empty if this host would never call a hook. */
 void fence_op_status(struct cluster_op *op)
 {
-    struct pair *p = pair_look(op->c);
+    struct pair *p = pair_refresh(op->c);
     if (p->o.fence == NULL || p->now.other == 0 || op->c->closing) {
         op_done(op, 0, json_object(), NULL);
     } else if (p->fencing.asker != NULL) {
@@ -274,7 +277,7 @@ static void look_around(struct pair *p)
     f->worst_link = link > f->worst_link ? link : f->worst_link;
     if (!f->looking) {
         f->looking = true;
-        p->c->pending++;
+        cluster_pend(p->c);
         cluster_peer(p->c, raft_id_host(p->now.other), PEER_PING, json_object(), PING_MS, pinged,
                      p);
     }

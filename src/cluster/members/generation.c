@@ -1,3 +1,4 @@
+#include "cluster/members/rejoin.h"
 #include "tessera/cluster/generation.h"
 
 #include <stdlib.h>

@@ -61,7 +61,7 @@ struct host host_decode(const json_t *json)
         .weight = (unsigned)json_int(json, "weight", WEIGHT_DEFAULT),
         .leaving = json_bool(json, "drain", false),
         .paused = json_bool(json, "drain_paused", false),
-        .resting = json_bool(json, "maintenance", false),
+        .in_maintenance = json_bool(json, "maintenance", false),
         .certificates = json_obj(json, "certificates"),
         .leader = json_bool(json, "leader", false),
         .voter = strcmp(json_str_or(json, "raft_role", ""), "voter") == 0,
@@ -82,7 +82,7 @@ json_t *host_orders_end(const struct host *host, bool rest)
         json_set_bool(set, "drain", false);
         json_set_bool(set, "drain_paused", false);
     }
-    if (rest && host->resting) {
+    if (rest && host->in_maintenance) {
         json_set_bool(set, "maintenance", false);
     }
     if (json_object_size(set) == 0) {

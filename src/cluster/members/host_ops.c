@@ -9,10 +9,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/endpoint/move_cause.h"
+#include "cluster/health.h"
+#include "cluster/lease.h"
+#include "cluster/members/host_ops.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/members/private.h"
 #include "cluster/placement/guard.h"
 #include "cluster/placement/last_replica.h"
+#include "cluster/placement/planner.h"
+#include "cluster/send.h"
 #include "cluster/status/notices.h"
 #include "cluster/status/live_tolerance.h"
 #include "tessera/base/assert.h"
@@ -32,6 +39,15 @@ enum {
     RETRY_MS = 100,
     HOP_MS = 7000,
 };
+
+struct departures {
+    uint64_t host; /* it has passed its check and is leaving now; 0: none */
+};
+
+struct departures *departures_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct departures)));
+}
 
 /* --- transfer of leadership ----------------------------------------------------------------- */
 
@@ -88,7 +104,7 @@ void host_op_transfer(struct cluster_op *op)
             return;
         }
     }
-    c->pending++;
+    cluster_pend(c);
     int rv = consensus_transfer(c->o.consensus, to, transferred, op);
     if (rv != 0) {
         op_fail(op, rv,
@@ -107,7 +123,7 @@ struct departure {
     const char *method;  /* the method to pass on to the next leader */
     enum host_role role; /* the new one; HOST_NO_ROLE: removal */
     bool looking;        /* for images that would be lost: `sole` */
-    bool passed;         /* nothing would be lost, and cluster.departing is its host */
+    bool passed;         /* nothing would be lost, and departures.host is its host */
     struct sole sole;
     json_t *result; /* of a removal that is recorded */
 };
@@ -119,8 +135,8 @@ static void depart_end(struct departure *d, int status, json_t *result, const st
     struct cluster *c = d->op->c;
     timer_stop(&d->timer);
     if (d->passed) {
-        tsr_assert(c->departing == d->host); /* one host leaves at a time */
-        c->departing = 0;
+        tsr_assert(c->members->departures->host == d->host); /* one host leaves at a time */
+        c->members->departures->host = 0;
     }
     op_done(d->op, status, result, err);
     json_decref(d->result);
@@ -385,10 +401,10 @@ static void guarded(void *arg, int status, const struct guard_result *result, co
         refuse_uploads(d, result);
     } else if (result->orphans_unknown && health_fresh(c, d->host)) {
         refuse_unknown(d);
-    } else if (c->departing != 0) {
+    } else if (c->members->departures->host != 0) {
         again(d, TSR_EBUSY, "another host is leaving at the moment: try again");
     } else {
-        c->departing = d->host;
+        c->members->departures->host = d->host;
         d->passed = true;
         d->looking = false;
         step(d);
@@ -455,7 +471,7 @@ static void depart(struct cluster_op *op, uint64_t host, const char *method, enu
         role == HOST_NO_ROLE ? !json_bool(op->args, "lose_images", false) : role == HOST_WITNESS;
     last_replica_begin(&d->sole, host);
     timer_init(&d->timer, op->c->o.loop, on_depart_timer);
-    op->c->pending++;
+    cluster_pend(op->c);
     step(d);
 }
 
@@ -520,7 +536,7 @@ static void doubt(struct cluster_op *op, uint64_t host)
     struct doubt *d = tsr_need(calloc(1, sizeof(*d)));
     *d = (struct doubt){.op = op, .host = host, .report_ms = seen != NULL ? seen->report_ms : 0};
     timer_init(&d->timer, op->c->o.loop, on_doubt_timer);
-    op->c->pending++;
+    cluster_pend(op->c);
     timer_start(&d->timer, DOUBT_MS);
 }
 
@@ -604,4 +620,9 @@ void host_op_role(struct cluster_op *op)
     } else {
         depart(op, host->id, "host.role", role);
     }
+}
+
+uint64_t host_op_departing(struct cluster *c)
+{
+    return c->members->departures->host;
 }

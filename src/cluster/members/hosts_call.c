@@ -1,7 +1,6 @@
 /* Apart from hosts.c, which the API links without the calls of the cluster. */
 #include "cluster/internal.h"
 #include "cluster/members/hosts.h"
-#include "tessera/base/raft_id.h"
 #include "tessera/meta.h"
 
 const char hosts_unreadable[] = "the records of the hosts cannot be read";
@@ -36,33 +35,4 @@ int hosts_read_one(struct cluster *c, uint64_t id, json_t **out)
     meta_view_auto_t *view = NULL;
     int rv = meta_view_open(c->o.meta, &view);
     return rv != 0 ? rv : meta_host_get(view, id, out);
-}
-
-static void forget(struct cluster *c, uint64_t id)
-{
-    for (size_t i = c->seen_count; i-- > 0;) {
-        if (c->seen[i].id == id) {
-            json_decref(c->seen[i].report.json);
-            c->seen[i] = c->seen[--c->seen_count];
-        }
-    }
-    for (size_t i = c->reach_count; i-- > 0;) {
-        if (c->reach[i].host == id) {
-            c->reach[i] = c->reach[--c->reach_count];
-        }
-    }
-    for (size_t i = c->life_count; i-- > 0;) {
-        if (raft_id_host(c->lives[i].raft_id) == id) {
-            c->lives[i] = c->lives[--c->life_count];
-        }
-    }
-}
-
-void hosts_forget(struct cluster *c, const struct hosts *hosts)
-{
-    hosts_each_record(h, hosts) {
-        if (h->state == HOST_LEFT) {
-            forget(c, h->id);
-        }
-    }
 }

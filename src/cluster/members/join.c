@@ -16,6 +16,8 @@
 #include "cluster/caches/caches.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/members/join.h"
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"

@@ -5,10 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/handover.h"
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
+#include "cluster/members/membership.h"
 #include "cluster/members/pair.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "cluster/members/private.h"
+#include "cluster/members/voters.h"
+#include "cluster/placement/planner.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -20,6 +26,21 @@ struct change {
     const char *what;
 };
 
+struct membership {
+    bool changing;      /* a change is with consensus, and has no outcome yet */
+    uint64_t promoting; /* the member that gets a vote by that change; 0: none */
+};
+
+struct membership *membership_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct membership)));
+}
+
+bool membership_is_changing(struct cluster *c)
+{
+    return c->members->membership->changing;
+}
+
 static void changed(void *arg, int status)
 {
     struct change *ch = arg;
@@ -29,8 +50,8 @@ static void changed(void *arg, int status)
               (unsigned long long)raft_id_host(ch->id),
               (unsigned long long)raft_id_incarnation(ch->id),
               status == 0 ? "done" : err_name(status));
-    c->changing_members = false;
-    c->promoting = 0;
+    c->members->membership->changing = false;
+    c->members->membership->promoting = 0;
     free(ch);
     planner_want(c); /* the number of hosts for images has changed */
     cluster_kick(c);
@@ -39,11 +60,12 @@ static void changed(void *arg, int status)
 
 static struct change *change_new(struct cluster *c, uint64_t id, const char *what)
 {
-    tsr_assert(!c->changing_members); /* one change at a time */
+    struct membership *membership = c->members->membership;
+    tsr_assert(!membership->changing); /* one change at a time */
     struct change *ch = tsr_need(malloc(sizeof(*ch)));
     *ch = (struct change){c, id, what};
-    c->changing_members = true;
-    c->pending++;
+    membership->changing = true;
+    cluster_pend(c);
     return ch;
 }
 
@@ -51,7 +73,7 @@ static struct change *change_new(struct cluster *c, uint64_t id, const char *wha
 static void change_begun(struct change *ch, int rv)
 {
     if (rv != 0) {
-        ch->c->changing_members = false;
+        ch->c->members->membership->changing = false;
         cluster_unpend(ch->c);
         free(ch);
     }
@@ -84,7 +106,7 @@ size_t members_view(struct cluster *c, const struct consensus_status *st, const 
             .recorded = host != NULL,
             .image = host != NULL && host->role == HOST_IMAGE,
             .fresh = fresh,
-            .resting = host != NULL && (host->resting || host->leaving),
+            .may_go_away = host != NULL && (host->in_maintenance || host->leaving),
             .zone = zone_of(hosts, host != NULL ? host->zone : ""),
             .likely = (fresh || early) && !health_stops(c, raft_id_host(id)),
             .lost =
@@ -131,25 +153,27 @@ static void take(struct cluster *c, struct voters_change change)
                                                                        : CONSENSUS_STANDBY,
                                          changed, ch);
     change_begun(ch, rv);
-    c->promoting = rv == 0 && change.step == VOTERS_PROMOTE ? change.id : 0;
+    c->members->membership->promoting = rv == 0 && change.step == VOTERS_PROMOTE ? change.id : 0;
 }
 
 /* A host that dies or leaves before it has caught up must not hold up the changes after its own. */
 static void check_promotion(struct cluster *c)
 {
-    if (c->promoting == 0) {
+    struct membership *membership = c->members->membership;
+    if (membership->promoting == 0) {
         return;
     }
     hosts_auto_t *hosts = NULL;
-    bool gone = hosts_read(c, &hosts) == 0 && hosts_by_raft_id(hosts, c->promoting) == NULL;
-    if (gone || !health_fresh(c, raft_id_host(c->promoting))) {
-        consensus_member_give_up(c->o.consensus, c->promoting);
+    bool gone =
+        hosts_read(c, &hosts) == 0 && hosts_by_raft_id(hosts, membership->promoting) == NULL;
+    if (gone || !health_fresh(c, raft_id_host(membership->promoting))) {
+        consensus_member_give_up(c->o.consensus, membership->promoting);
     }
 }
 
 void members_duty(struct cluster *c)
 {
-    if (c->changing_members) {
+    if (c->members->membership->changing) {
         check_promotion(c);
         return;
     }

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "cluster/members/pair.h"
+#include "cluster/members/private.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/pending.h"
 
@@ -21,10 +22,26 @@ enum {
     REFUSAL_MS = 30000,
 };
 
+struct missed {
+    json_t *parts;       /* the leader's answers that have commands, oldest first */
+    size_t bytes;        /* of those commands */
+    uint64_t last;       /* the index up to which they are complete */
+    bool asked;          /* the last report has asked for more */
+    uint64_t refused_ms; /* when a leader last gave no usable answer; 0: the last one was usable */
+    bool changed;        /* since missed_update last said so */
+    bool denies;         /* the commands are pending */
+};
+
+struct missed *missed_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct missed)));
+}
+
 static uint64_t known_index(struct cluster *c)
 {
+    struct missed *missed = c->members->missed;
     uint64_t applied = consensus_applied(c->o.consensus);
-    return applied > c->missed.last ? applied : c->missed.last;
+    return applied > missed->last ? applied : missed->last;
 }
 
 /* --- the leader ----------------------------------------------------------------------------- */
@@ -83,9 +100,10 @@ void missed_answer(struct cluster *c, const json_t *report, json_t *table)
 
 void missed_ask(struct cluster *c, json_t *report)
 {
-    const struct consensus_pair *now = &pair_look(c)->now;
-    c->missed.asked = now->full || !now->current;
-    if (!c->missed.asked) {
+    struct missed *missed = c->members->missed;
+    const struct consensus_pair *now = pair_facts(c);
+    missed->asked = now->full || !now->current;
+    if (!missed->asked) {
         return;
     }
     json_set_int(report, "missed_after", (int64_t)known_index(c));
@@ -121,7 +139,7 @@ static size_t bytes_of(const json_t *part)
 
 static bool keep_part(struct cluster *c, json_t *part)
 {
-    struct missed *m = &c->missed;
+    struct missed *m = c->members->missed;
     json_auto_t *trial = tsr_need(json_object());
     uint64_t last = (uint64_t)json_int(part, "last", 0);
     size_t bytes = bytes_of(part);
@@ -147,17 +165,18 @@ static bool keep_part(struct cluster *c, json_t *part)
 /* A leader of an older release lists the hosts, but does not answer the question. */
 void missed_answered(struct cluster *c, const json_t *table)
 {
+    struct missed *missed = c->members->missed;
     json_t *part = json_obj(table, "missed");
-    if (c->closing || !c->missed.asked || (part == NULL && json_arr(table, "hosts") == NULL)) {
+    if (c->closing || !missed->asked || (part == NULL && json_arr(table, "hosts") == NULL)) {
         return;
     }
     bool all = keep_part(c, part) && json_bool(part, "all", false);
-    c->missed.refused_ms = all ? 0 : cluster_now(c);
+    missed->refused_ms = all ? 0 : cluster_now(c);
 }
 
 bool missed_update(struct cluster *c, bool unanswered)
 {
-    struct missed *m = &c->missed;
+    struct missed *m = c->members->missed;
     uint64_t applied = consensus_applied(c->o.consensus);
     const json_t *oldest;
     while ((oldest = json_array_get(m->parts, 0)) != NULL &&
@@ -173,24 +192,31 @@ bool missed_update(struct cluster *c, bool unanswered)
     return differs;
 }
 
+bool missed_denies(struct cluster *c)
+{
+    return c->members->missed->denies;
+}
+
 void missed_deny(struct cluster *c, json_t *pending)
 {
-    for (size_t i = 0; c->missed.denies && i < json_array_size(c->missed.parts); i++) {
-        (void)add_part(pending, json_array_get(c->missed.parts, i)); /* keep_part has tried it */
+    struct missed *missed = c->members->missed;
+    for (size_t i = 0; missed->denies && i < json_array_size(missed->parts); i++) {
+        (void)add_part(pending, json_array_get(missed->parts, i)); /* keep_part has tried it */
     }
 }
 
 bool missed_unknown(struct cluster *c)
 {
-    const struct consensus_pair *now = &pair_look(c)->now;
+    struct missed *missed = c->members->missed;
+    const struct consensus_pair *now = pair_facts(c);
     if (now->stopped) {
-        return c->missed.refused_ms != 0 && cluster_now(c) - c->missed.refused_ms < REFUSAL_MS;
+        return missed->refused_ms != 0 && cluster_now(c) - missed->refused_ms < REFUSAL_MS;
     }
     return now->leader != 0 && consensus_lacked(c->o.consensus) > known_index(c);
 }
 
 void missed_close(struct cluster *c)
 {
-    json_decref(c->missed.parts);
-    c->missed = (struct missed){0};
+    json_decref(c->members->missed->parts);
+    *c->members->missed = (struct missed){0};
 }

@@ -7,15 +7,7 @@
 
 struct cluster;
 
-struct missed {
-    json_t *parts;       /* the leader's answers that have commands, oldest first */
-    size_t bytes;        /* of those commands */
-    uint64_t last;       /* the index up to which they are complete */
-    bool asked;          /* the last report has asked for more */
-    uint64_t refused_ms; /* when a leader last gave no usable answer; 0: the last one was usable */
-    bool changed;        /* since missed_update last said so */
-    bool denies;         /* the commands are pending */
-};
+struct missed *missed_new(void); /* release it with free() */
 
 /* The exchange: a host adds its question to @report, and the leader its answer to @table. */
 void missed_ask(struct cluster *c, json_t *report);
@@ -25,6 +17,7 @@ void missed_answered(struct cluster *c, const json_t *table);
 /* Forgets what is applied by now. @unanswered: a read barrier has failed, so the rest begins to
  * deny. True: missed_deny would add other commands than before. */
 bool missed_update(struct cluster *c, bool unanswered);
+bool missed_denies(struct cluster *c); /* whether missed_deny adds any commands */
 void missed_deny(struct cluster *c, json_t *pending);
 /* Whether a leader has changes that this host has neither applied nor been told. */
 bool missed_unknown(struct cluster *c);

@@ -2,7 +2,9 @@
  * leadership and then its vote to the other one, and gets the vote back like any standby that has
  * caught up. This file also tracks whether this host is in step, on which fencing and the address
  * depend. */
-#include "cluster/members/pair.h"
+#include "cluster/health.h"
+#include "cluster/lease.h"
+#include "cluster/members/pair_private.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +13,9 @@
 #include "cluster/leading.h"
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/members/hosts.h"
+#include "cluster/members/voters.h"
+#include "cluster/report.h"
+#include "cluster/state.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
@@ -27,7 +32,7 @@ enum {
 };
 
 /* The host that is further away gives its vote to the other one. */
-enum absence { PRESENT, RESTING, UNABLE, STOPPING };
+enum absence { PRESENT, IN_MAINTENANCE, UNABLE, STOPPING };
 
 /* --- what this host knows ------------------------------------------------------------------- */
 
@@ -66,17 +71,18 @@ static bool may_be_in_step(const struct pair *p)
     return both_vote(p) && !offered && !p->now.stopped && p->other.hands_over;
 }
 
-struct pair *pair_look(struct cluster *c)
+struct pair *pair_refresh(struct cluster *c)
 {
     struct pair *p = c->pair;
     uint64_t now = cluster_now(c), membership = p->now.membership;
     consensus_pair(c->o.consensus, &p->now);
     note_other(p);
-    if (!may_be_in_step(p) || now - p->looked_ms >= BREAK_MS || p->now.membership != membership) {
+    if (!may_be_in_step(p) || now - p->refreshed_ms >= BREAK_MS ||
+        p->now.membership != membership) {
         p->in_step_ms = 0;
         p->read_counts = false;
     }
-    p->looked_ms = now;
+    p->refreshed_ms = now;
     p->led_ms = p->now.leader != 0 ? now : p->led_ms;
     if (both_vote(p)) {
         p->paired = true;
@@ -85,6 +91,17 @@ struct pair *pair_look(struct cluster *c)
         p->unpaired_ms = now;
     }
     return p;
+}
+
+const struct consensus_pair *pair_facts(struct cluster *c)
+{
+    return &pair_refresh(c)->now;
+}
+
+bool pair_stayed_in_step(struct cluster *c)
+{
+    const struct pair *p = pair_refresh(c);
+    return p->in_step_ms != 0 && !p->met_generation;
 }
 
 static bool both_recorded(struct pair *p)
@@ -96,7 +113,7 @@ static bool both_recorded(struct pair *p)
 
 bool pair_in_step(struct cluster *c)
 {
-    struct pair *p = pair_look(c);
+    struct pair *p = pair_refresh(c);
 #ifdef TSR_BREAK_PAIR_WAIT_FOR_ALL
     return both_vote(p) && !p->now.offered && p->now.current;
 #endif
@@ -109,7 +126,7 @@ static void on_read(struct consensus_read *read, int status)
     struct cluster *c = p->c;
     tsr_assert(p->reading); /* there is one read at a time, because they share p->read */
     p->reading = false;
-    if (status == 0 && !c->closing && pair_look(c)->read_counts) {
+    if (status == 0 && !c->closing && pair_refresh(c)->read_counts) {
         p->in_step_ms = cluster_now(c);
         log_info("cluster", "this host is in step with the only other voter");
         lease_renew(c); /* the holder may stay only after another renewal */
@@ -126,7 +143,7 @@ static void get_in_step(struct pair *p)
     }
     p->reading = p->read_counts = true;
     p->read = (struct consensus_read){.cb = on_read, .arg = p};
-    p->c->pending++;
+    cluster_pend(p->c);
     consensus_read_index(p->c->o.consensus, &p->read);
 }
 
@@ -153,7 +170,7 @@ static enum absence absence_of(struct cluster *c, const struct hosts *hosts, uin
     if (health_cannot(c, id).commit && other_knows_work(c->pair)) {
         return UNABLE;
     }
-    return host != NULL && host->resting ? RESTING : PRESENT;
+    return host != NULL && host->in_maintenance ? IN_MAINTENANCE : PRESENT;
 }
 
 /* Whether the other host should be the only voter. A witness alone would serve nobody. */
@@ -199,13 +216,14 @@ static void transferred(void *arg, int status)
 static void give_leadership(struct pair *p)
 {
     struct cluster *c = p->c;
-    bool good_moment = !c->granting && health_fresh(c, raft_id_host(p->now.other));
-    if (cluster_now(c) < p->transfer_next_ms || !(good_moment || c->cannot.commit)) {
+    bool good_moment = !lease_is_moving(c) && health_fresh(c, raft_id_host(p->now.other));
+    if (cluster_now(c) < p->transfer_next_ms ||
+        !(good_moment || health_cannot(c, c->o.self).commit)) {
         return;
     }
     if (consensus_transfer(c->o.consensus, p->now.other, transferred, c) == 0) {
         p->transfer_next_ms = cluster_now(c) + TRANSFER_PAUSE_MS;
-        c->pending++;
+        cluster_pend(c);
     }
 }
 
@@ -244,7 +262,7 @@ struct voters_change pair_duty(struct cluster *c, const struct hosts *hosts,
                                struct voters_change change)
 {
     static const struct voters_change nothing = {VOTERS_NOTHING, 0};
-    struct pair *p = pair_look(c);
+    struct pair *p = pair_refresh(c);
     uint64_t other = p->now.other;
     if (other == 0) {
         return change;
@@ -270,7 +288,7 @@ bool pair_host_leaves(struct cluster *c, uint64_t host)
     if (!health_stops(c, host)) {
         return false;
     }
-    struct pair *p = pair_look(c);
+    struct pair *p = pair_refresh(c);
     return p->other.hands_over &&
            (host == c->o.self ? both_vote(p) : host == raft_id_host(p->now.other) && !c->stopping);
 }
@@ -298,7 +316,7 @@ static bool may_hand_over(struct pair *p)
 
 bool pair_awaits_return(struct cluster *c)
 {
-    struct pair *p = pair_look(c);
+    struct pair *p = pair_refresh(c);
     hosts_auto_t *hosts = NULL;
     if (hosts_read(c, &hosts) != 0) {
         return c->leader && may_hand_over(p);
@@ -309,7 +327,7 @@ bool pair_awaits_return(struct cluster *c)
 
 bool pair_awaits_handover(struct cluster *c)
 {
-    struct pair *p = pair_look(c);
+    struct pair *p = pair_refresh(c);
     hosts_auto_t *hosts = NULL;
     p->leaving = true;
     if (hosts_read(c, &hosts) != 0) {
@@ -331,7 +349,7 @@ bool pair_holder_may_stay(struct cluster *c, uint64_t holder)
 #ifdef TSR_BREAK_PAIR_RELEASE
     return false;
 #endif
-    struct pair *p = pair_look(c);
+    struct pair *p = pair_refresh(c);
     const struct host_seen *s = health_seen(c, holder);
     const struct host_report *report = abilities_report(c, holder);
     bool older = report != NULL && s->report_ms != 0 && !report->able[ABILITY_HANDS_OVER];
@@ -362,13 +380,13 @@ void pair_on_split(void *cluster, const struct rollback_split *split)
 bool pair_goes_on_without(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    struct pair *p = pair_look(c);
+    struct pair *p = pair_refresh(c);
     if (strcmp(json_str_or(op->args, "code", ""), "HOST_TWICE") != 0 || p->o.take_over == NULL ||
         raft_id_host(p->now.other) != op->from ||
         p->now.other != (uint64_t)json_int(op->args, "raft_id", 0) || p->now.stopped ||
         p->now.leader == c->o.raft_id || c->stopping ||
         cluster_now(c) - c->started_ms < LEADERLESS_MS ||
-        cluster_now(c) - atomic_load(&c->a_contact_ms) < LEADERLESS_MS) {
+        cluster_now(c) - state_contact_ms(c) < LEADERLESS_MS) {
         return false;
     }
     if (json_bool(op->args, "notices_rollbacks", false)) {
@@ -384,7 +402,7 @@ bool pair_goes_on_without(struct cluster_op *op)
 
 void pair_report(struct cluster *c, json_t *report)
 {
-    struct pair *p = pair_look(c);
+    struct pair *p = pair_refresh(c);
     json_set_bool(report, "in_step", p->in_step_ms != 0);
     if (p->o.fence != NULL) {
         json_set_bool(report, "fences", true);
@@ -405,7 +423,7 @@ void pair_report(struct cluster *c, json_t *report)
 
 void pair_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
-    struct pair *p = pair_look(c);
+    struct pair *p = pair_refresh(c);
     if (p->now.other == 0) {
         return;
     }
@@ -413,7 +431,7 @@ void pair_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
     uint64_t away = p->now.votes ? other : c->o.self, voter = p->now.votes ? c->o.self : other;
     const struct host *record = hosts_by_id(hosts, away);
     if (!both_vote(p) && record != NULL && !record->left_behind &&
-        (record->resting || health_cannot(c, away).commit || !is_up(hosts, away))) {
+        (record->in_maintenance || health_cannot(c, away).commit || !is_up(hosts, away))) {
         warning_add(list, (struct warning){.code = "ONE_VOTER", .host = record->name},
                     "host %s has no vote, so all changes depend on host %s%s", record->name,
                     hosts_name(hosts, voter),
@@ -434,14 +452,15 @@ static void on_tick(struct timer *timer)
 {
     struct pair *p = container_of(timer, struct pair, timer);
     struct cluster *c = p->c;
-    (void)pair_look(c);
+    (void)pair_refresh(c);
     timer_start(&p->timer, p->now.other != 0 ? TICK_MS : IDLE_TICK_MS);
     get_in_step(p);
     if (c->leader && (has_offered(p) || (p->now.other != 0 && c->stopping))) {
         cluster_kick(c);
     } else if (p->now.other != 0 && p->now.leader == p->now.other) {
         offer_vote(p);
-    } else if (both_vote(p) && p->now.leader != 0 && !c->leader && c->cannot.commit) {
+    } else if (both_vote(p) && p->now.leader != 0 && !c->leader &&
+               health_cannot(c, c->o.self).commit) {
         decline_leadership(p);
     }
     fence_tick(c);

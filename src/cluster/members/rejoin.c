@@ -19,9 +19,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/health.h"
+#include "cluster/host_notes.h"
+#include "cluster/members/duplicate_process.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
 #include "cluster/internal.h"
+#include "cluster/members/private.h"
+#include "cluster/members/rejoin.h"
+#include "cluster/members/rejoin_private.h"
+#include "cluster/send.h"
+#include "cluster/status/symptoms.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
@@ -39,6 +47,21 @@ enum {
     TELL_REBUILT_MS = 60 * 1000,       /* how long a rebuilt host reports it */
 };
 
+static bool has_diverged(struct cluster *c, const struct host_seen *s)
+{
+    return *host_note(&c->members->rejoin->diverged, s) != 0;
+}
+
+static void set_diverged(struct cluster *c, const struct host_seen *s, bool diverged)
+{
+    *host_note(&c->members->rejoin->diverged, s) = diverged;
+}
+
+struct rejoin *rejoin_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct rejoin)));
+}
+
 /* --- may the group do without that host? ---------------------------------------------------- */
 
 /* Whether its store is undamaged and equal to the majority's, as far as we know. */
@@ -46,7 +69,7 @@ static bool state_good(struct cluster *c, uint64_t host)
 {
     const struct host_seen *s = health_seen(c, host);
     return host == c->o.self ? meta_damaged(c->o.meta) == 0
-                             : s != NULL && !s->diverged && s->report.damaged_records == 0;
+                             : s != NULL && !has_diverged(c, s) && s->report.damaged_records == 0;
 }
 
 /* Whether the voters that answer and are healthy, without @host, are a majority of all. If all
@@ -98,7 +121,7 @@ static void show_damage(struct cluster *c, uint64_t host, const json_t *args)
     json_set_str(report, "version", json_str_or(args, "version", ""));
     host_report_keep(&s->report,
                      report); /* report_ms stays unchanged, because the host is not up */
-    s->diverged = false;
+    set_diverged(c, s, false);
 }
 
 static void command_id(uint64_t host, const char *nonce, uint8_t out[COMMAND_ID_SIZE])
@@ -257,9 +280,10 @@ static bool digest_text(struct cluster *c, uint64_t index, char out[2 * FSM_DIGE
 
 void rejoin_report(struct cluster *c, json_t *report)
 {
+    struct rejoin *rejoin = c->members->rejoin;
     char text[2 * FSM_DIGEST_SIZE + 1];
-    if (digest_text(c, c->check_index, text)) {
-        json_set_int(report, "check_index", (int64_t)c->check_index);
+    if (digest_text(c, rejoin->check_index, text)) {
+        json_set_int(report, "check_index", (int64_t)rejoin->check_index);
         json_set_str(report, "check_digest", text);
     }
     if (c->o.rebuilt_code != NULL && cluster_now(c) - c->started_ms < TELL_REBUILT_MS) {
@@ -275,13 +299,13 @@ void rejoin_heard(struct cluster *c, struct host_seen *s)
     uint64_t index = s->report.check_index;
     if (c->leader && digest != NULL && s->id != c->o.self && digest_text(c, index, own)) {
         bool differs = strcmp(own, digest) != 0;
-        if (differs && !s->diverged) {
+        if (differs && !has_diverged(c, s)) {
             log_error("cluster", "STATE_DIVERGED: the state of host=%llu differs at index %llu",
                       (unsigned long long)s->id, (unsigned long long)index);
         }
-        s->diverged = differs;
+        set_diverged(c, s, differs);
     }
-    host_report_judge(&s->report, VERDICT_DIVERGED, s->diverged);
+    host_report_judge(&s->report, VERDICT_DIVERGED, has_diverged(c, s));
 }
 
 /* Counts the hosts of the cluster, and how many of them reported lately and agree with this leader
@@ -296,7 +320,7 @@ static void count_states(struct cluster *c, unsigned *all, unsigned *agree, unsi
         struct host_seen *s = health_seen(c, hosts[i].id);
         if (hosts[i].id == c->o.self) {
             (*agree)++;
-        } else if (s != NULL && health_fresh(c, s->id) && s->diverged) {
+        } else if (s != NULL && health_fresh(c, s->id) && has_diverged(c, s)) {
             (*differ)++;
         } else if (s != NULL && health_fresh(c, s->id) && s->report.check_digest != NULL) {
             (*agree)++;
@@ -319,11 +343,11 @@ void rejoin_answer(struct cluster *c, struct host_seen *s, json_t *answer)
     unsigned all, agree, differ;
     char why[128];
     const char *code = NULL, *reason = NULL;
-    json_set_int(answer, "check", (int64_t)c->check_index);
+    json_set_int(answer, "check", (int64_t)c->members->rejoin->check_index);
     if (s->report.damaged_records > 0) {
         code = "STATE_DAMAGED";
         reason = "records of the metadata store fail their checksum";
-    } else if (s->diverged) {
+    } else if (has_diverged(c, s)) {
         count_states(c, &all, &agree, &differ);
         if (agree >= all / 2 + 1) {
             code = "STATE_DIVERGED";
@@ -340,7 +364,7 @@ void rejoin_answer(struct cluster *c, struct host_seen *s, json_t *answer)
 void rejoin_answered(struct cluster *c, json_t *answer)
 {
     const json_t *rebuild = json_obj(answer, "rebuild");
-    c->check_index = (uint64_t)json_int(answer, "check", 0);
+    c->members->rejoin->check_index = (uint64_t)json_int(answer, "check", 0);
     if (rebuild != NULL && c->o.on_rebuild != NULL) {
         c->o.on_rebuild(c->o.arg, json_str_or(rebuild, "code", "STATE_DAMAGED"),
                         json_str_or(rebuild, "reason", ""));
@@ -355,20 +379,21 @@ static void handed_over(void *arg, int status)
 
 void rejoin_duty(struct cluster *c)
 {
+    struct rejoin *rejoin = c->members->rejoin;
     uint64_t now = cluster_now(c);
     unsigned all, agree, differ;
-    if (now >= c->check_next_ms) {
-        c->check_next_ms = now + CHECK_EVERY_MS;
-        c->check_index = consensus_applied(c->o.consensus);
+    if (now >= rejoin->check_next_ms) {
+        rejoin->check_next_ms = now + CHECK_EVERY_MS;
+        rejoin->check_index = consensus_applied(c->o.consensus);
     }
     count_states(c, &all, &agree, &differ);
     bool ill = meta_damaged(c->o.meta) > 0 || differ >= all / 2 + 1;
-    if (!ill || all < 3 || now < c->hand_over_ms) {
+    if (!ill || all < 3 || now < rejoin->hand_over_ms) {
         return;
     }
-    c->hand_over_ms = now + HAND_OVER_EVERY_MS;
+    rejoin->hand_over_ms = now + HAND_OVER_EVERY_MS;
     log_error("cluster", "the store of this host is damaged: leadership is handed over");
-    c->pending++;
+    cluster_pend(c);
     if (consensus_transfer(c->o.consensus, 0, handed_over, c) != 0) {
         cluster_unpend(c);
     }

@@ -75,10 +75,10 @@ void host_note_orders(const struct host *record, bool rest, json_t *notes)
     if (host_has_drain(record)) {
         (void)json_array_append_new(notes, json_sprintf("The drain of host %s has ended.", name));
     }
-    if (record->resting && rest) {
+    if (record->in_maintenance && rest) {
         (void)json_array_append_new(notes,
                                     json_sprintf("The maintenance of host %s has ended.", name));
-    } else if (record->resting) {
+    } else if (record->in_maintenance) {
         (void)json_array_append_new(
             notes, json_sprintf("Host %s is still in maintenance: end it with `tessera host "
                                 "maintenance %s off`.",

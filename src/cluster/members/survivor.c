@@ -1,8 +1,11 @@
 /* The survivor is the one of two hosts that is in step while the other is silent. Its log has every
  * acknowledged change, so it keeps serving (docs/adr/0012-two-hosts.md). */
 #include "cluster/members/missed.h"
-#include "cluster/members/pair.h"
+#include "cluster/members/pair_private.h"
 #include "cluster/placement/orders.h"
+#include "cluster/state.h"
+#include "cluster/status/symptoms.h"
+#include "cluster/status/warnings.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/pending.h"
@@ -17,15 +20,15 @@ static bool setting_is_on(struct cluster *c)
 
 bool survivor_enabled(struct cluster *c)
 {
-    struct pair *p = pair_look(c);
+    struct pair *p = pair_refresh(c);
     return p->now.other != 0 && p->other.survives && setting_is_on(c);
 }
 
 bool survivor_serves(struct cluster *c)
 {
-    struct pair *p = pair_look(c);
-    return p->now.leader == 0 && !p->met_generation && !c->watch.removed && survivor_enabled(c) &&
-           pair_in_step(c);
+    struct pair *p = pair_refresh(c);
+    return p->now.leader == 0 && !p->met_generation && !symptoms_removed(c) &&
+           survivor_enabled(c) && pair_in_step(c);
 }
 
 static bool setting_is_missing(struct cluster *c)
@@ -39,8 +42,8 @@ static bool setting_is_missing(struct cluster *c)
 /* The command needs a quorum and both hosts, and a host that lacks changes may lack this one. */
 void survivor_note(struct cluster *c, json_t *notes)
 {
-    struct pair *p = pair_look(c);
-    bool works = atomic_load(&c->a_ready) && p->now.leader != 0 && pair_in_step(c);
+    struct pair *p = pair_refresh(c);
+    bool works = state_ready(c) && p->now.leader != 0 && pair_in_step(c);
     if (works && p->other.survives && setting_is_missing(c)) {
         status_warn(
             notes, "SURVIVOR_OFF",
@@ -72,7 +75,7 @@ static void collect_pending(struct pair *p, uint64_t up_to, bool unanswered)
     if (!missed_update(c, unanswered) && same) {
         return;
     }
-    json_t *pending = span.last != 0 || c->missed.denies ? tsr_need(json_object()) : NULL;
+    json_t *pending = span.last != 0 || missed_denies(c) ? tsr_need(json_object()) : NULL;
     p->pending = span;
     p->pending_unknown = !consensus_visit(c->o.consensus, span, add_pending, pending);
     missed_deny(c, pending);
@@ -86,15 +89,15 @@ static void collect_pending(struct pair *p, uint64_t up_to, bool unanswered)
  * stay so until they are applied or overwritten. */
 static void publish(struct cluster *c, bool unanswered)
 {
-    struct pair *p = pair_look(c);
+    struct pair *p = pair_refresh(c);
     bool enabled = survivor_enabled(c), alone = unanswered || p->now.leader == 0;
     if (p->now.leader != 0) {
         p->met_generation = false;
     }
     collect_pending(p, enabled && alone ? UINT64_MAX : p->pending.last, unanswered);
-    atomic_store(&c->a_uninformed, missed_unknown(c));
-    atomic_store(&c->a_may_survive, enabled);
-    atomic_store(&c->a_survivor, survivor_serves(c) && !p->pending_unknown);
+    atomic_store(&p->uninformed, missed_unknown(c));
+    atomic_store(&p->may_survive, enabled);
+    atomic_store(&p->survivor, survivor_serves(c) && !p->pending_unknown);
 }
 
 void survivor_publish(struct cluster *c)
@@ -102,12 +105,19 @@ void survivor_publish(struct cluster *c)
     publish(c, false);
 }
 
+void survivor_health(struct cluster *c, struct cluster_health *out)
+{
+    out->may_survive = atomic_load(&c->pair->may_survive);
+    out->survivor = atomic_load(&c->pair->survivor);
+    out->uninformed = atomic_load(&c->pair->uninformed);
+}
+
 /* A request must not rely on what a timer has seen, because the log may have grown since, or the
  * process may have been paused. */
 static void on_barrier(void *arg, int status)
 {
     struct cluster *c = arg;
-    if (status != 0 || c->pair->pending.last != 0 || c->missed.denies) {
+    if (status != 0 || c->pair->pending.last != 0 || missed_denies(c)) {
         publish(c, status != 0);
     }
 }
@@ -120,7 +130,7 @@ void survivor_start(struct cluster *c)
 void survivor_close(struct cluster *c)
 {
     pending_on_barrier(c->o.meta, NULL, NULL);
-    atomic_store(&c->a_survivor, false);
+    atomic_store(&c->pair->survivor, false);
     missed_close(c);
 }
 

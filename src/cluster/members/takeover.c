@@ -6,7 +6,10 @@
 
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/members/lacking.h"
-#include "cluster/members/pair.h"
+#include "cluster/members/pair_private.h"
+#include "cluster/send.h"
+#include "cluster/state.h"
+#include "cluster/status/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -24,7 +27,7 @@ enum {
 
 void takeover_begin(struct cluster *c, bool complete)
 {
-    struct pair *p = pair_look(c);
+    struct pair *p = pair_refresh(c);
     struct generation fork = {
         .index = p->now.durable, .term = consensus_last_term(c->o.consensus), .takeover = complete};
     log_warn("cluster", "this host takes over with its log up to index %llu%s",
@@ -63,7 +66,7 @@ static const char still_answers[] =
 static bool is_possible(struct takeover_request *t)
 {
     struct cluster *c = t->op->c;
-    const struct pair *p = pair_look(c);
+    const struct pair *p = pair_refresh(c);
     if (c->stopping || c->stops_soon || c->closing || p->now.stopped || p->o.take_over == NULL) {
         refuse(t, TSR_EUNAVAILABLE, "This host is stopping, or is taking over already.");
     } else if (p->now.other == 0 ? p->now.leader != 0 : p->now.votes && !p->now.other_votes) {
@@ -103,7 +106,7 @@ static bool is_silent(struct cluster *c)
     const struct pair *p = c->pair;
     /* A standby does not forget its leader, so only the time of the last contact tells. */
     return cluster_now(c) - c->started_ms >= SILENT_MS &&
-           cluster_now(c) - atomic_load(&c->a_contact_ms) >= SILENT_MS &&
+           cluster_now(c) - state_contact_ms(c) >= SILENT_MS &&
            (p->now.leader == 0 || !p->now.votes) &&
            (c->o.probe == NULL || reach_missed(c, raft_id_host(p->now.other)));
 }
@@ -192,9 +195,9 @@ void takeover_op(struct cluster_op *op)
 {
     struct takeover_request *t = tsr_need(calloc(1, sizeof(*t)));
     t->op = op;
-    (void)pair_look(op->c);
+    (void)pair_refresh(op->c);
     pair_other_name(op->c, t->other);
-    op->c->pending++;
+    cluster_pend(op->c);
     timer_init(&t->timer, op->c->o.loop, ping);
     if (is_possible(t)) {
         t->images.c = op->c;

@@ -43,7 +43,7 @@ static unsigned wanted_in_zones(const struct voters_member *members, size_t coun
 static unsigned promote_rank(const struct voters_member *members, size_t count, size_t at)
 {
     const struct voters_member *m = &members[at];
-    return (m->resting ? 1024u : 0) + 2 * zone_votes(members, count, m->zone) + !m->image;
+    return (m->may_go_away ? 1024u : 0) + 2 * zone_votes(members, count, m->zone) + !m->image;
 }
 
 static const struct voters_member *to_promote(const struct voters_member *members, size_t count)
@@ -94,7 +94,7 @@ static bool spreads_votes(const struct voters_member *members, size_t count,
         unsigned n = zone_votes(members, count, members[i].zone);
         most = n > most ? n : most;
     }
-    return standby->likely && !standby->resting &&
+    return standby->likely && !standby->may_go_away &&
            zone_votes(members, count, standby->zone) + 1 < most;
 }
 

@@ -19,9 +19,9 @@ struct voters_member {
     bool fresh;    /* reported lately */
     bool likely;   /* fresh, and not about to stop; or recorded as up, while the leader is too new
                     * to have heard from it */
-    bool resting;  /* in maintenance or being drained */
-    unsigned zone; /* the same number for members of the same zone */
-    bool lost;     /* silent for longer than repair_after */
+    bool may_go_away; /* in maintenance or being drained */
+    unsigned zone;    /* the same number for members of the same zone */
+    bool lost;        /* silent for longer than repair_after */
 };
 
 enum voters_step { VOTERS_NOTHING, VOTERS_REMOVE, VOTERS_PROMOTE, VOTERS_DEMOTE };

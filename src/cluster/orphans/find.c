@@ -138,6 +138,6 @@ void orphans_find(struct cluster *c, orphans_cb cb, void *arg)
     *f = (struct finding){.c = c, .cb = cb, .arg = arg};
     f->barrier = (struct meta_barrier){
         .loop = c->o.loop, .timeout_ms = CATCH_UP_MS, .cb = caught_up, .arg = f};
-    c->pending++;
+    cluster_pend(c);
     meta_barrier(c->o.meta, &f->barrier);
 }

@@ -4,9 +4,11 @@
 #include <string.h>
 
 #include "cluster/abilities.h"
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/orphans/orphans.h"
 #include "cluster/scrub.h"
+#include "cluster/status/warnings.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/chunk/disks.h"

@@ -26,6 +26,7 @@ void orphans_note(struct cluster *c, struct meta_view *view, const struct hosts 
                   json_t *notes);
 
 /* remove.c */
+struct orphan_orders *orphan_orders_new(void); /* release it with free() */
 void orphans_op_remove_listed(struct cluster_op *op);
 void orphans_op_remove(struct cluster_op *op);
 /* Follows an order to remove this host's orphans, if the log has one. */

@@ -13,12 +13,22 @@
 #include "cluster/members/hosts.h"
 #include "cluster/orphans/orphans.h"
 #include "cluster/scrub.h"
+#include "cluster/send.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/chunk/orphans.h"
 #include "tessera/meta/directory.h"
 
 enum { ORDER_ID = 32, ORDER_AGAIN_MS = 5000, ORDER_VOID = -1 };
+
+struct orphan_orders {
+    uint64_t next_ms; /* when to check for an order; UINT64_MAX while one is being followed */
+};
+
+struct orphan_orders *orphan_orders_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct orphan_orders)));
+}
 
 static void order_id(uint64_t host, char out[ORDER_ID])
 {
@@ -74,7 +84,7 @@ static void remove_found(struct cluster *c, const struct orphans *found, int64_t
                                                  .chunks = end,
                                                  .chunk_count = found->chunk_count,
                                                  .written_before_us = written_before_us};
-    c->pending++;
+    cluster_pend(c);
     chunk_orphans_remove(c->o.chunks, &removal->req);
 }
 
@@ -121,7 +131,7 @@ static void order_ends(struct cluster *c, void *arg, int status, json_t *result,
     (void)status; /* an order that is still there is followed again */
     (void)result;
     (void)err;
-    c->orphans_next_ms = cluster_now(c) + ORDER_AGAIN_MS;
+    c->orphan_orders->next_ms = cluster_now(c) + ORDER_AGAIN_MS;
 }
 
 /* The order also ends if it could not be followed, so that it never covers a disk that is mounted
@@ -179,8 +189,8 @@ static void follow_order(struct cluster *c, void *arg, int status, const struct 
 
 void orphans_tick(struct cluster *c)
 {
-    if (c->o.chunks != NULL && cluster_now(c) >= c->orphans_next_ms && order_time(c) != 0) {
-        c->orphans_next_ms = UINT64_MAX;
+    if (c->o.chunks != NULL && cluster_now(c) >= c->orphan_orders->next_ms && order_time(c) != 0) {
+        c->orphan_orders->next_ms = UINT64_MAX;
         orphans_find(c, follow_order, NULL);
     }
 }

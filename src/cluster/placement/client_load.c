@@ -1,6 +1,13 @@
 /* Tells this host's replicator when drains and rebalances should yield to downloads. The sources of
  * a move are other hosts, so the downloads of all hosts count. */
+#include <stdlib.h>
+
+#include "cluster/health.h"
+#include "cluster/host_notes.h"
 #include "cluster/internal.h"
+#include "cluster/placement/client_load.h"
+#include "cluster/placement/private.h"
+#include "tessera/base/need.h"
 #include "tessera/repair.h"
 
 enum {
@@ -8,8 +15,19 @@ enum {
     YIELD_MS = 2000,              /* this bridges the gaps between downloads, and late reports */
 };
 
+struct client_load {
+    struct host_notes bytes_out; /* what each host had sent to clients at the last tick */
+    uint64_t yield_until_ms;
+};
+
+struct client_load *client_load_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct client_load)));
+}
+
 void client_load_tick(struct cluster *c)
 {
+    struct client_load *load = c->placement->client_load;
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = health_hosts(c, hosts);
     int64_t sent = 0;
@@ -20,18 +38,21 @@ void client_load_tick(struct cluster *c)
             continue;
         }
         int64_t total = health_report(c, s->id)->bytes_out;
-        if (s->bytes_out_before > 0 && total > s->bytes_out_before) {
-            int64_t growth = total - s->bytes_out_before;
+        uint64_t *noted = host_note(&load->bytes_out, s);
+        int64_t before = (int64_t)*noted;
+        if (before > 0 && total > before) {
+            int64_t growth = total - before;
             sent += growth < BUSY_BYTES ? growth : BUSY_BYTES;
         }
-        s->bytes_out_before = total;
+        *noted = (uint64_t)total;
         degraded = degraded || !hosts[i].up || hosts[i].cannot.serve;
     }
     if (sent >= BUSY_BYTES) {
-        c->yield_until_ms = cluster_now(c) + YIELD_MS;
+        load->yield_until_ms = cluster_now(c) + YIELD_MS;
     }
     if (c->o.replicator != NULL && *c->o.replicator != NULL) {
-        replicator_set_yielding(*c->o.replicator, !degraded && cluster_now(c) < c->yield_until_ms,
+        replicator_set_yielding(*c->o.replicator,
+                                !degraded && cluster_now(c) < load->yield_until_ms,
                                 cluster_replicas(c->o.meta, c->o.replicas));
     }
 }

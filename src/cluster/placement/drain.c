@@ -5,11 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/health.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/placement/guard.h"
 #include "cluster/placement/orders.h"
+#include "cluster/placement/planner.h"
 #include "cluster/placement/survey.h"
 #include "cluster/members/hosts.h"
+#include "cluster/send.h"
 #include "cluster/status/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -25,7 +28,7 @@ enum { PIECES_WAIT_US = 2 * 60 * 1000 * 1000 };
 struct subject {
     uint64_t id;
     const char *name; /* from the request */
-    bool image, leaving, paused, resting;
+    bool image, leaving, paused, in_maintenance;
     int64_t drain_since_us;
     unsigned others; /* image hosts besides it that are not leaving */
 };
@@ -48,7 +51,7 @@ static bool find_subject(struct cluster_op *op, struct subject *out)
                             .image = host->role == HOST_IMAGE,
                             .leaving = host->leaving,
                             .paused = host->paused,
-                            .resting = host->resting,
+                            .in_maintenance = host->in_maintenance,
                             .drain_since_us = json_int(host->json, "drain_since", 0)};
     hosts_each(h, hosts) {
         out->others += h != host && h->role == HOST_IMAGE && !h->leaving;
@@ -379,7 +382,7 @@ void drain_op_maintenance(struct cluster_op *op)
     if (!find_subject(op, &s)) {
         return;
     }
-    if (on == s.resting) {
+    if (on == s.in_maintenance) {
         op_done(op, 0, json_object(), NULL);
         return;
     }

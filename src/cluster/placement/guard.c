@@ -9,9 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/failed_disks.h"
 #include "cluster/placement/guard_check.h"
+#include "cluster/placement/planner.h"
+#include "cluster/placement/private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/reason.h"
@@ -44,6 +47,17 @@ struct waiter {
     guard_cb cb;
     void *arg;
 };
+
+struct guards {
+    struct list checks; /* of struct guard: those that run, and those whose result is kept */
+};
+
+struct guards *guards_new(void)
+{
+    struct guards *guards = tsr_need(calloc(1, sizeof(*guards)));
+    list_init(&guards->checks);
+    return guards;
+}
 
 /* --- requests ------------------------------------------------------------------------------- */
 
@@ -210,7 +224,8 @@ static bool is_about(const struct guard *g, const struct guard_hosts *hosts)
 static struct guard *guard_for(struct cluster *c, enum guard_kind kind,
                                const struct guard_hosts *hosts, const char *disks)
 {
-    list_each(link, &c->guards)
+    struct guards *guards = c->placement->guards;
+    list_each(link, &guards->checks)
     {
         struct guard *g = container_of(link, struct guard, link);
         if (g->check.kind != kind || !is_about(g, hosts)) {
@@ -236,7 +251,7 @@ static struct guard *guard_for(struct cluster *c, enum guard_kind kind,
         cluster_kick(c);
     }
     list_init(&g->waiters);
-    list_push(&c->guards, &g->link);
+    list_push(&guards->checks, &g->link);
     timer_init(&g->timer, c->o.loop, on_guard_timer);
     restart(g);
     return g;
@@ -253,7 +268,7 @@ static void ask(struct cluster *c, enum guard_kind kind, const struct guard_host
 {
     struct waiter *w = tsr_need(calloc(1, sizeof(*w)));
     *w = (struct waiter){.c = c, .cb = cb, .arg = arg};
-    c->pending++;
+    cluster_pend(c);
     list_init(&w->link);
     timer_init(&w->timer, c->o.loop, on_waiter_timer);
     timer_start(&w->timer, c->leader ? wait_ms : 1);
@@ -325,9 +340,9 @@ json_t *guard_failed_disks(struct cluster *c, const struct guard_hosts *hosts)
 bool guard_drain_due(struct cluster *c, const struct plan_load *load)
 {
     bool lost = false, copying = false;
-    for (size_t i = 0; i < c->seen_count; i++) {
+    for (size_t i = 0; i < health_count(c); i++) {
         const struct host_report *report =
-            health_fresh(c, c->seen[i].id) ? &c->seen[i].report : &host_report_none;
+            health_fresh(c, health_at(c, i)->id) ? &health_at(c, i)->report : &host_report_none;
         lost = lost || report->data_lost > 0;
         copying = copying || report->replicas_missing > 0;
     }
@@ -342,7 +357,7 @@ uint64_t guard_drain_left(const struct guard_result *result, uint64_t held)
 
 void guards_forget(struct cluster *c, uint64_t host)
 {
-    list_each(link, &c->guards)
+    list_each(link, &c->placement->guards->checks)
     {
         struct guard *g = container_of(link, struct guard, link);
         if (guard_subject(&g->check, host) >= 0 && list_empty(&g->waiters)) {
@@ -353,7 +368,7 @@ void guards_forget(struct cluster *c, uint64_t host)
 
 void guards_end(struct cluster *c)
 {
-    list_each(link, &c->guards)
+    list_each(link, &c->placement->guards->checks)
     {
         discard(container_of(link, struct guard, link));
     }

@@ -77,4 +77,6 @@ void guards_forget(struct cluster *c, uint64_t host);
 /* This host does not lead any more. */
 void guards_end(struct cluster *c);
 
+struct guards *guards_new(void); /* release it with free() */
+
 #endif

@@ -5,10 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/health.h"
 #include "cluster/holdings.h"
 #include "cluster/leading.h"
+#include "cluster/members/host_ops.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/failed_disks.h"
+#include "cluster/placement/planner.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -35,7 +38,8 @@ int guard_subject(const struct guard_check *k, uint64_t host)
 
 static bool counts(const struct guard_check *k, const struct plan_host *h)
 {
-    return (guard_subject(k, h->id) < 0 || k->kind == GUARD_DISK) && h->id != k->c->departing &&
+    return (guard_subject(k, h->id) < 0 || k->kind == GUARD_DISK) &&
+           h->id != host_op_departing(k->c) &&
            (k->kind == GUARD_STOP ? h->steady : h->readable && !h->leaving);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cluster/abilities.h"
+#include "cluster/health.h"
 #include "cluster/holdings.h"
 #include "cluster/placement/failed_disks.h"
 #include "cluster/placement/guard_check.h"

@@ -2,6 +2,7 @@
  * page at a time, and guard_check.c asks all other hosts for each. An older host lists none. */
 #include <string.h>
 
+#include "cluster/health.h"
 #include "cluster/holdings.h"
 #include "cluster/placement/guard_check.h"
 #include "tessera/base/str.h"

@@ -4,6 +4,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/placement/orders.h"
 #include "cluster/placement/planner.h"
+#include "cluster/send.h"
 #include "tessera/base/log.h"
 
 static void replicas_set(struct cluster *c, void *arg, int status, json_t *result,

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cluster/abilities.h"
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/failed_disks.h"
 #include "cluster/placement/planner.h"
@@ -24,16 +25,16 @@ static void read_host(struct cluster *c, const struct placement_host *known,
                       const struct host *record, struct plan_host *out)
 {
     const struct host_report *report = health_report(c, known->id);
-    bool resting = record->resting;
+    bool in_maintenance = record->in_maintenance;
     *out = (struct plan_host){.id = known->id, .up = known->up};
     (void)str_copy(out->zone, sizeof(out->zone), known->zone);
     out->leaving = record->leaving;
-    out->lost = known->lost && !resting;
-    out->closed = known->weight == 0 || out->leaving || resting || record->paused;
+    out->lost = known->lost && !in_maintenance;
+    out->closed = known->weight == 0 || out->leaving || in_maintenance || record->paused;
     /* Records say what was true before. Only a recent report says what is true now. */
     bool heard = known->up && report->json != NULL && health_fresh(c, known->id);
     out->readable = heard && !report->cannot.serve;
-    out->steady = out->sure = heard && report->disk == REPORT_DISK_OK && !resting;
+    out->steady = out->sure = heard && report->disk == REPORT_DISK_OK && !in_maintenance;
     out->blind = failed_disks_any(report);
     out->full = report->replicas_no_room > 0;
     out->capacity = known->total_bytes;

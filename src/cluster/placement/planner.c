@@ -6,8 +6,10 @@
 
 #include "cluster/leading.h"
 #include "cluster/placement/planner.h"
+#include "cluster/placement/private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"
 
@@ -20,40 +22,64 @@ enum {
 };
 
 struct planner {
-    struct plan_walk walk;
-    uint64_t changes; /* of this walk */
+    bool wanted;            /* something has changed since the last walk began */
+    bool walking;           /* a walk has begun, or waits until the hosts are known */
+    struct plan_walk *walk; /* NULL until then, and between walks */
+    uint64_t changes;       /* how many placements this walk has changed */
+    uint64_t work_ns;       /* how much of the loop's time it has taken */
+    size_t in_flight;       /* commands that have no outcome yet */
+    bool saw_moves;         /* the last walk moved replicas, or found some on their way */
+    uint64_t next_ms;       /* when a walk begins although nobody wants one */
 };
+
+struct planner *planner_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct planner)));
+}
 
 void planner_want(struct cluster *c)
 {
-    c->plan_wanted = true;
+    c->placement->planner->wanted = true;
 }
 
 bool planner_is_busy(const struct cluster *c)
 {
-    return c->plan_wanted || c->plan_running || c->plan_pending > 0 || c->plan_soon;
+    struct planner *planner = c->placement->planner;
+    return planner->wanted || planner->walking || planner->in_flight > 0 || planner->saw_moves;
+}
+
+bool planner_is_walking(const struct cluster *c)
+{
+    return c->placement->planner->walking;
+}
+
+bool planner_saw_moves(const struct cluster *c)
+{
+    return c->placement->planner->saw_moves;
 }
 
 void planner_end(struct cluster *c)
 {
-    free(c->planner);
-    c->planner = NULL;
-    c->plan_running = false;
+    struct planner *planner = c->placement->planner;
+    free(planner->walk);
+    planner->walk = NULL;
+    planner->walking = false;
 }
 
 static void placed(struct cluster *c, void *arg, int status, json_t *result, const struct err *err)
 {
+    struct planner *planner = c->placement->planner;
     (void)arg;
     (void)result;
-    tsr_assert(c->plan_pending > 0);
-    c->plan_pending--;
+    tsr_assert(planner->in_flight > 0);
+    planner->in_flight--;
     if (status != 0 && status != TSR_ENOENT) {
         /* The image has changed meanwhile (TSR_EVERSION), or there is no quorum. The next walk
          * looks again. */
         if (status != TSR_EVERSION) {
             log_warn("cluster", "placement not recorded: %s", err->msg);
         }
-        c->plan_wanted = true;
+        planner->wanted = true;
     }
 }
 
@@ -67,13 +93,13 @@ static bool place(void *arg, const struct plan_record *record, const struct plan
     for (size_t i = 0; i < change->count; i++) {
         json_array_append_new(ids, json_integer((json_int_t)change->placement[i]));
     }
-    c->planner->changes++;
-    c->plan_pending++;
+    c->placement->planner->changes++;
+    c->placement->planner->in_flight++;
     cluster_submit_verdict(c,
                            json_pack("{s:s,s:s,s:I,s:o}", "op", "image.place", "id", record->id,
                                      "version", (json_int_t)record->version, "placement", ids),
                            placed, NULL);
-    return c->plan_pending < INFLIGHT_MAX;
+    return c->placement->planner->in_flight < INFLIGHT_MAX;
 }
 
 /* --- the order to even out the hosts ---------------------------------------------------------- */
@@ -124,32 +150,35 @@ static void end_order(struct cluster *c)
 
 static bool begin(struct cluster *c, const struct plan_host *hosts, size_t count)
 {
-    c->planner = c->planner != NULL ? c->planner : calloc(1, sizeof(*c->planner));
-    if (c->planner == NULL) {
+    struct planner *planner = c->placement->planner;
+    planner->walk = planner->walk != NULL ? planner->walk : calloc(1, sizeof(*planner->walk));
+    if (planner->walk == NULL) {
         return false;
     }
     json_auto_t *order = planner_order(c);
-    plan_walk_begin(&c->planner->walk, hosts, count, planner_replicas(c), planner_least(c),
+    plan_walk_begin(planner->walk, hosts, count, planner_replicas(c), planner_least(c),
                     planner_is_running(order));
-    c->planner->changes = 0;
-    c->plan_running = true;
+    planner->changes = 0;
+    planner->walking = true;
     return true;
 }
 
 /* All images were handled. */
 static void finish(struct cluster *c)
 {
-    const struct plan *plan = &c->planner->walk.plan;
-    bool moving = c->planner->changes > 0 || plan->moving > 0;
+    struct planner *planner = c->placement->planner;
+    const struct plan *plan = &planner->walk->plan;
+    bool moving = planner->changes > 0 || plan->moving > 0;
     if (plan->balance && !moving) {
         end_order(c);
     }
-    c->plan_soon = moving;
+    planner->saw_moves = moving;
     planner_end(c);
 }
 
 static void slice(struct cluster *c)
 {
+    struct planner *planner = c->placement->planner;
     struct plan_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = planner_hosts(c, hosts);
     /* No hosts means that they are unknown at the moment. No image may lose its placement because
@@ -157,11 +186,11 @@ static void slice(struct cluster *c)
     if (count == 0) {
         return;
     }
-    bool same = c->planner != NULL && plan_follow(&c->planner->walk.plan, hosts, count);
+    bool same = planner->walk != NULL && plan_follow(&planner->walk->plan, hosts, count);
     if (!same && !begin(c, hosts, count)) {
         return;
     }
-    int rv = plan_walk_step(&c->planner->walk, c->o.meta, SLICE, place, c);
+    int rv = plan_walk_step(planner->walk, c->o.meta, SLICE, place, c);
     if (rv == 0) {
         finish(c);
     } else if (rv != TSR_EAGAIN) {
@@ -171,20 +200,21 @@ static void slice(struct cluster *c)
 
 void planner_duty(struct cluster *c)
 {
+    struct planner *planner = c->placement->planner;
     /* A walk also starts from time to time without a cause, because a full host may have room
      * again, or an upload may have chosen its hosts before others joined. */
-    bool due = c->plan_wanted || cluster_now(c) >= c->plan_next_ms;
-    if (!c->plan_running && due && c->plan_pending == 0) {
-        c->plan_wanted = false;
-        c->plan_running = true;
-        c->plan_work_ns = 0;
+    bool due = planner->wanted || cluster_now(c) >= planner->next_ms;
+    if (!planner->walking && due && planner->in_flight == 0) {
+        planner->wanted = false;
+        planner->walking = true;
+        planner->work_ns = 0;
     }
-    if (c->plan_running && c->plan_pending < INFLIGHT_MAX) {
+    if (planner->walking && planner->in_flight < INFLIGHT_MAX) {
         /* Waiting for a turn or a majority does not count as work. */
         uint64_t began = loop_now_ns(c->o.loop);
         slice(c);
-        c->plan_work_ns += loop_now_ns(c->o.loop) - began;
-        c->plan_next_ms = cluster_now(c) + (c->plan_soon ? SOON_MS : EVERY_MS) +
-                          SHARE * c->plan_work_ns / 1000000;
+        planner->work_ns += loop_now_ns(c->o.loop) - began;
+        planner->next_ms = cluster_now(c) + (planner->saw_moves ? SOON_MS : EVERY_MS) +
+                           SHARE * planner->work_ns / 1000000;
     }
 }

@@ -6,6 +6,14 @@
 #include "cluster/internal.h"
 #include "cluster/placement/plan_walk.h"
 
+struct planner *planner_new(void);    /* release it with free() */
+void planner_want(struct cluster *c); /* something has changed, so a walk is due */
+void planner_duty(struct cluster *c); /* leader: begins a walk, or does its next slice */
+void planner_end(struct cluster *c);  /* ends a running walk */
+bool planner_is_walking(const struct cluster *c);
+/* Whether the last walk moved replicas, or found some on their way. */
+bool planner_saw_moves(const struct cluster *c);
+
 /* The image hosts as the plan sees them. 0: they could not be read, or this host has just become
  * the leader and has not heard from all of them. */
 size_t planner_hosts(struct cluster *c, struct plan_host out[CLUSTER_HOSTS_MAX]);

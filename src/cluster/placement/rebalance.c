@@ -7,8 +7,10 @@
 
 #include "cluster/jobs/jobs.h"
 #include "cluster/placement/orders.h"
+#include "cluster/placement/planner.h"
 #include "cluster/placement/survey.h"
 #include "cluster/members/hosts.h"
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"

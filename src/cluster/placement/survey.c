@@ -1,15 +1,26 @@
 #include "cluster/placement/survey.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
+#include "cluster/placement/planner.h"
+#include "cluster/placement/private.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
 enum {
     SLICE = 4096, /* a few milliseconds */
     WAIT_MS = 100,
     DEADLINE_MS = 7000, /* the asking host waits for 8 s */
+};
+
+struct surveys {
+    struct cluster *c;
+    struct list questions; /* of struct ask; the walk answers the first one */
+    struct timer timer;    /* runs the next slice of the walk */
 };
 
 /* Whether the host of copy @i has the replica, or may have it on a failed disk. */
@@ -34,8 +45,8 @@ static json_t *lost_manifests(struct cluster *c)
 {
     json_t *lost = json_object(), *name;
     size_t k;
-    for (size_t i = 0; i < c->seen_count; i++) {
-        json_array_foreach(c->seen[i].report.data_lost_names, k, name)
+    for (size_t i = 0; i < health_count(c); i++) {
+        json_array_foreach(health_at(c, i)->report.data_lost_names, k, name)
         {
             (void)json_object_set(lost, json_string_value(name), name);
         }
@@ -221,7 +232,7 @@ static bool begin(struct ask *ask)
  * some images may have changed after they were looked at. */
 static void invite(struct ask *first)
 {
-    list_each(link, &first->c->surveys)
+    list_each(link, &first->c->placement->surveys->questions)
     {
         struct ask *ask = container_of(link, struct ask, link);
         ask->invited = ask->kind == first->kind && ask->host == first->host;
@@ -266,9 +277,10 @@ static int look_on(struct ask *ask)
  * questions there are. */
 static void on_timer(struct timer *t)
 {
-    struct cluster *c = container_of(t, struct cluster, survey_timer);
-    tsr_assert(!list_empty(&c->surveys)); /* the timer runs only for a question */
-    struct ask *first = container_of(c->surveys.next, struct ask, link);
+    struct cluster *c = container_of(t, struct surveys, timer)->c;
+    tsr_assert(
+        !list_empty(&c->placement->surveys->questions)); /* the timer runs only for a question */
+    struct ask *first = container_of(c->placement->surveys->questions.next, struct ask, link);
     struct list answered, *link;
     int rv = look_on(first);
     if (rv == TSR_EAGAIN) {
@@ -276,7 +288,7 @@ static void on_timer(struct timer *t)
         return;
     }
     list_init(&answered);
-    list_each(other, &c->surveys)
+    list_each(other, &c->placement->surveys->questions)
     {
         struct ask *ask = container_of(other, struct ask, link);
         if (ask != first && ask->invited && rv == 0) {
@@ -287,7 +299,7 @@ static void on_timer(struct timer *t)
     }
     list_remove(&first->link);
     list_push(&answered, &first->link);
-    if (!list_empty(&c->surveys)) {
+    if (!list_empty(&c->placement->surveys->questions)) {
         timer_start(t, 1);
     }
     while ((link = list_pop(&answered)) != NULL) {
@@ -295,21 +307,24 @@ static void on_timer(struct timer *t)
     }
 }
 
-void surveys_init(struct cluster *c)
+struct surveys *surveys_new(struct cluster *c)
 {
-    list_init(&c->surveys);
-    timer_init(&c->survey_timer, c->o.loop, on_timer);
+    struct surveys *surveys = tsr_need(calloc(1, sizeof(*surveys)));
+    surveys->c = c;
+    list_init(&surveys->questions);
+    timer_init(&surveys->timer, c->o.loop, on_timer);
+    return surveys;
 }
 
 void ask_start(struct ask *ask)
 {
     struct cluster *c = ask->c;
     ask->deadline_ms = cluster_now(c) + DEADLINE_MS;
-    c->pending++;
-    if (list_empty(&c->surveys)) {
-        timer_start(&c->survey_timer, 1);
+    cluster_pend(c);
+    if (list_empty(&c->placement->surveys->questions)) {
+        timer_start(&c->placement->surveys->timer, 1);
     }
-    list_push(&c->surveys, &ask->link);
+    list_push(&c->placement->surveys->questions, &ask->link);
 }
 
 const char *ask_trouble(const struct ask *ask, int status)

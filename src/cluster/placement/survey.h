@@ -54,7 +54,7 @@ struct ask {
     bool invited; /* gets the answer to the question that is looked into */
 };
 
-void surveys_init(struct cluster *c);
+struct surveys *surveys_new(struct cluster *c); /* release it with free() */
 void ask_start(struct ask *ask);
 /* Why there is no answer, for the user, after @done got the @status. */
 const char *ask_trouble(const struct ask *ask, int status);

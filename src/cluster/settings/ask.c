@@ -2,8 +2,11 @@
 #include <stdlib.h>
 
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
+#include "cluster/send.h"
 #include "cluster/settings/settings.h"
+#include "cluster/status/warnings.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/config.h"
 #include "tessera/base/need.h"

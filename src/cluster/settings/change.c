@@ -7,6 +7,7 @@
 
 #include "cluster/abilities.h"
 #include "cluster/placement/planner.h"
+#include "cluster/send.h"
 #include "cluster/settings/settings.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/config.h"

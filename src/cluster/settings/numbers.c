@@ -1,5 +1,6 @@
 /* The five settings that older releases store too. Each has a record of its own, with a number or a
  * boolean, which its users read from the store. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/abilities.h"
@@ -9,6 +10,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/duration.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/pair.h"
 #include "tessera/meta.h"
@@ -17,6 +19,16 @@
 #include "tessera/repair.h"
 
 enum setting_type { SETTING_NUMBER, SETTING_SECONDS, SETTING_SWITCH };
+
+struct settings_in_use {
+    uint64_t repair_rate;     /* bytes a second; 0: no limit */
+    unsigned replicas_logged; /* the number of replicas that the log has last mentioned */
+};
+
+struct settings_in_use *settings_in_use_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct settings_in_use)));
+}
 
 static const struct cluster_setting {
     const char *name, *help;
@@ -100,21 +112,22 @@ bool settings_is_number(const char *name)
 void settings_use_rate(struct cluster *c)
 {
     if (c->o.replicator != NULL && *c->o.replicator != NULL) {
-        replicator_set_rate(*c->o.replicator, c->repair_rate);
+        replicator_set_rate(*c->o.replicator, c->settings->repair_rate);
     }
 }
 
 void settings_follow(struct cluster *c)
 {
+    struct settings_in_use *in_use = c->settings;
     unsigned replicas = cluster_replicas(c->o.meta, c->o.replicas);
-    if (replicas != c->replicas_logged && replicas != c->o.replicas) {
+    if (replicas != in_use->replicas_logged && replicas != c->o.replicas) {
         log_info("cluster",
                  "replicas=%u of this host's settings is ignored: for the cluster it is set to %u",
                  c->o.replicas, replicas);
     }
-    c->replicas_logged = replicas;
+    in_use->replicas_logged = replicas;
     json_auto_t *rate = set_value(c, "repair_mib_per_second");
-    c->repair_rate = (uint64_t)(json_is_integer(rate) ? json_integer_value(rate) : 0) << 20;
+    in_use->repair_rate = (uint64_t)(json_is_integer(rate) ? json_integer_value(rate) : 0) << 20;
     settings_use_rate(c);
     if (c->o.settings_user != NULL) {
         c->o.settings_user->follow(c->o.arg);

@@ -26,6 +26,7 @@ void settings_ask_hosts(struct cluster_op *op, json_t *question, settings_answer
 void settings_op_answer(struct cluster_op *op);
 
 /* numbers.c */
+struct settings_in_use *settings_in_use_new(void); /* release it with free() */
 bool settings_is_number(const char *name);
 json_t *settings_list_numbers(struct cluster *c);
 /* The command that stores @value, which may be null. NULL: @op was refused. */

@@ -19,9 +19,13 @@
 #include <string.h>
 
 #include "cluster/abilities.h"
+#include "cluster/health.h"
 #include "cluster/internal.h"
 #include "cluster/members/hosts.h"
+#include "cluster/members/membership.h"
 #include "cluster/placement/planner.h"
+#include "cluster/report.h"
+#include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/repair/backlog.h"
@@ -91,7 +95,7 @@ static void own_answer_finish(struct replicator_backlog *backlog)
     cluster_health(c, &health);
     json_t *work = json_array();
     add_work(work, !health.ready, "quorum");
-    add_work(work, c->leader && (c->changing_members || c->promoting != 0), "members");
+    add_work(work, c->leader && (membership_is_changing(c)), "members");
     add_work(work, c->leader && planner_is_busy(c), "placement");
     if (backlog->disk_failed) {
         add_work(work, true, "disk");

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/planner.h"
 #include "tessera/base/assert.h"

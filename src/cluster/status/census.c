@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "cluster/status/private.h"
+#include "cluster/status/status.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
 #include "tessera/base/need.h"
@@ -144,22 +146,22 @@ static void on_timer(struct timer *timer)
 
 void census_start(struct cluster *c)
 {
-    c->census = tsr_need(calloc(1, sizeof(*c->census)));
-    c->census->c = c;
-    timer_init(&c->census->timer, c->o.loop, on_timer);
-    timer_start(&c->census->timer, LOOK_MS);
+    c->status->census = tsr_need(calloc(1, sizeof(*c->status->census)));
+    c->status->census->c = c;
+    timer_init(&c->status->census->timer, c->o.loop, on_timer);
+    timer_start(&c->status->census->timer, LOOK_MS);
 }
 
 void census_end(struct cluster *c)
 {
-    struct census *s = c->census;
+    struct census *s = c->status->census;
     if (s != NULL) {
         timer_stop(&s->timer);
         count_free(s->done);
         count_free(s->running);
         free(s->lent);
         free(s);
-        c->census = NULL;
+        c->status->census = NULL;
     }
 }
 
@@ -175,7 +177,7 @@ static uint64_t translate(uint64_t set, const uint64_t now[CLUSTER_HOSTS_MAX])
 
 bool census_fill(struct cluster *c, const json_t *hosts, struct tolerance *t)
 {
-    struct census *s = c->census;
+    struct census *s = c->status->census;
     uint64_t now[CLUSTER_HOSTS_MAX] = {0};
     size_t at = 0, size;
     const void *key;

@@ -10,6 +10,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/health.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
 #include "tessera/base/assert.h"
@@ -88,8 +89,8 @@ void clock_duty(struct cluster *c)
     int64_t ahead_us[CLUSTER_HOSTS_MAX + 1] = {0};
     size_t count = 1;
     bool awaits = leading_ms(c) <= c->o.suspect_ms;
-    for (size_t i = 0; i < c->seen_count; i++) {
-        const struct host_seen *s = &c->seen[i];
+    for (size_t i = 0; i < health_count(c); i++) {
+        const struct host_seen *s = health_at(c, i);
         if (s->id != c->o.self && s->clock_known && health_fresh(c, s->id)) {
             ahead_us[count++] = s->clock_us - own_base_us(c);
         }

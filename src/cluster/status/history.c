@@ -4,7 +4,9 @@
 
 #include <stdlib.h>
 
+#include "cluster/health.h"
 #include "cluster/internal.h"
+#include "cluster/status/private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
@@ -129,13 +131,13 @@ static void read_reports(struct cluster *c)
         };
     }
     if (count > 0) {
-        history_add(c->history, cluster_now(c), readings, count, capacity_read(c));
+        history_add(c->status->history, cluster_now(c), readings, count, capacity_read(c));
     }
 }
 
 void history_tick(struct cluster *c)
 {
-    if (cluster_now(c) - c->history->last_ms >= READ_EVERY_MS) {
+    if (cluster_now(c) - c->status->history->last_ms >= READ_EVERY_MS) {
         read_reports(c);
     }
 }
@@ -143,5 +145,5 @@ void history_tick(struct cluster *c)
 void history_op(struct cluster_op *op)
 {
     read_reports(op->c);
-    op_done(op, 0, history_json(op->c->history, loop_wall_us(op->c->o.loop)), NULL);
+    op_done(op, 0, history_json(op->c->status->history, loop_wall_us(op->c->o.loop)), NULL);
 }

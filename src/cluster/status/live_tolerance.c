@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/health.h"
 #include "cluster/internal.h"
 #include "cluster/members/pair.h"
 #include "cluster/status/census.h"
 #include "cluster/status/roll_call.h"
+#include "cluster/status/status.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
@@ -95,7 +97,7 @@ static void add_excused(struct buf *text, const struct tolerance *t, uint64_t lo
 {
     struct tolerance all = *t;
     const char *before = " (not counting on ";
-    all.resting = all.leaving = 0;
+    all.in_maintenance = all.leaving = 0;
     struct loss_cost least = tolerance_cost(&all, lost, loss);
     if (least.majority == cost->majority && least.address == cost->address &&
         least.unavailable == cost->unavailable) {

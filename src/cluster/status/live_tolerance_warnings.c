@@ -2,12 +2,15 @@
  * its replicas, and zones that can fail. */
 #include <string.h>
 
+#include "cluster/health.h"
 #include "cluster/internal.h"
 #include "cluster/placement/plan_walk.h"
 #include "cluster/placement/planner.h"
 #include "cluster/status/image_name.h"
 #include "cluster/status/live_tolerance.h"
 #include "cluster/status/setup.h"
+#include "cluster/status/status.h"
+#include "cluster/status/warnings.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
@@ -117,7 +120,7 @@ static void add_cause(struct cluster *c, const struct tolerance *t, enum image_l
         }
         return;
     }
-    uint64_t away = l->takers & (t->resting | ~t->up | ~t->serving);
+    uint64_t away = l->takers & (t->in_maintenance | ~t->up | ~t->serving);
     add_hosts(text, "; down or in maintenance: ", t, away);
     if (lack == LACK_REPLICA) {
         uint64_t full = t->full | ~t->writable | too_small(c, t, l->largest);
@@ -157,7 +160,7 @@ static void warn_images(struct cluster *c, const struct tolerance *t, json_t *li
 static void warn_service(const struct tolerance *t, json_t *list)
 {
     buf_auto_t names = {0};
-    if (t->serving == 0 || (t->serving & ~t->resting) != 0) {
+    if (t->serving == 0 || (t->serving & ~t->in_maintenance) != 0) {
         return;
     }
     add_hosts(&names, "", t, t->serving);

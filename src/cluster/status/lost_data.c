@@ -3,13 +3,18 @@
  * belong. It leaves out those whose data may be on a host or a disk that is away by now, which
  * IMAGES_UNAVAILABLE names. However many images are lost, reports and status stay short. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/internal.h"
 #include "cluster/placement/orders.h"
 #include "cluster/settings/settings.h"
 #include "cluster/status/image_name.h"
+#include "cluster/status/lost_data.h"
+#include "cluster/status/private.h"
 #include "repair/lost.h"
+#include "cluster/status/warnings.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
 #include "tessera/cluster/tolerance.h"
@@ -18,39 +23,60 @@
 
 enum { IMAGES_TOLD = 5 };
 
+struct lost_data {
+    struct {
+        uint64_t ms, bytes; /* the start of the present measurement, and what had come by then */
+        uint64_t result;    /* of the last one, in bytes a second */
+    } rate;
+    struct {
+        int64_t since_us;    /* when this host began to lack replicas; 0: it has all */
+        uint64_t bytes;      /* what had come by then */
+        uint64_t lacking_ms; /* when it last lacked some */
+    } fetching;
+};
+
+struct lost_data *lost_data_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct lost_data)));
+}
+
 /* How fast replicas are fetched, over some seconds. */
 static uint64_t fetch_rate(struct cluster *c, uint64_t bytes)
 {
+    struct lost_data *data = c->status->lost_data;
     enum { MEASURE_MS = 4000 };
-    uint64_t now = cluster_now(c), ms = now - c->fetch_rate.ms;
-    if (c->fetch_rate.ms == 0 || bytes < c->fetch_rate.bytes) {
-        c->fetch_rate.ms = now;
-        c->fetch_rate.bytes = bytes;
+    uint64_t now = cluster_now(c), ms = now - data->rate.ms;
+    if (data->rate.ms == 0 || bytes < data->rate.bytes) {
+        data->rate.ms = now;
+        data->rate.bytes = bytes;
     } else if (ms >= MEASURE_MS) {
-        c->fetch_rate.rate = (bytes - c->fetch_rate.bytes) * 1000 / ms;
-        c->fetch_rate.ms = now;
-        c->fetch_rate.bytes = bytes;
+        data->rate.result = (bytes - data->rate.bytes) * 1000 / ms;
+        data->rate.ms = now;
+        data->rate.bytes = bytes;
     }
-    return c->fetch_rate.rate;
+    return data->rate.result;
 }
 
 /* How much has come since this host began to lack replicas. There may be a pause before the planner
  * gives it more. */
 static void report_fetched(struct cluster *c, const struct replicator_stats *stats, json_t *report)
 {
+    struct lost_data *data = c->status->lost_data;
     enum { PAUSE_MS = 10 * 1000 };
     uint64_t now = cluster_now(c);
     if (stats->missing == 0) {
-        c->fetching.since_us = now - c->fetching.lacking_ms > PAUSE_MS ? 0 : c->fetching.since_us;
+        data->fetching.since_us =
+            now - data->fetching.lacking_ms > PAUSE_MS ? 0 : data->fetching.since_us;
         return;
     }
-    if (c->fetching.since_us == 0) {
-        c->fetching.since_us = loop_wall_us(c->o.loop);
-        c->fetching.bytes = stats->fetched_bytes;
+    if (data->fetching.since_us == 0) {
+        data->fetching.since_us = loop_wall_us(c->o.loop);
+        data->fetching.bytes = stats->fetched_bytes;
     }
-    c->fetching.lacking_ms = now;
-    json_set_int(report, "replicas_since", c->fetching.since_us);
-    json_set_int(report, "replicas_fetched", (int64_t)(stats->fetched_bytes - c->fetching.bytes));
+    data->fetching.lacking_ms = now;
+    json_set_int(report, "replicas_since", data->fetching.since_us);
+    json_set_int(report, "replicas_fetched",
+                 (int64_t)(stats->fetched_bytes - data->fetching.bytes));
 }
 
 static json_t *hex_names(const struct chunk_id *ids, size_t count)

@@ -2,10 +2,27 @@
  * store is nearly full. All hosts have the same records, so at MAP_PERCENT of the map there is time
  * to make room before a change fails. A full disk only stops its own host
  * (consensus/disk_full.c). */
+#include <stdlib.h>
+
+#include "cluster/health.h"
 #include "cluster/internal.h"
+#include "cluster/status/metadata_space.h"
+#include "cluster/status/private.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 
 enum { SPACE_EVERY_MS = 5000, MAP_PERCENT = 80 };
+
+struct metadata_space {
+    struct kv_stat map;  /* of this host's store, as last measured */
+    uint64_t measure_ms; /* when it is measured next */
+    bool no_creates;     /* new images are refused */
+};
+
+struct metadata_space *metadata_space_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct metadata_space)));
+}
 
 bool metadata_space_short(const struct host_report *report)
 {
@@ -15,12 +32,13 @@ bool metadata_space_short(const struct host_report *report)
 
 void metadata_space_report(struct cluster *c, const struct consensus_status *st, json_t *report)
 {
+    struct metadata_space *space = c->status->metadata_space;
     uint64_t now = cluster_now(c);
-    if (now >= c->map_next_ms && meta_space(c->o.meta, &c->map) == 0) {
-        c->map_next_ms = now + SPACE_EVERY_MS; /* it walks the list of free pages */
+    if (now >= space->measure_ms && meta_space(c->o.meta, &space->map) == 0) {
+        space->measure_ms = now + SPACE_EVERY_MS; /* it walks the list of free pages */
     }
-    json_set_int(report, "map_used", (int64_t)c->map.used_bytes);
-    json_set_int(report, "map_bytes", (int64_t)c->map.map_bytes);
+    json_set_int(report, "map_used", (int64_t)space->map.used_bytes);
+    json_set_int(report, "map_bytes", (int64_t)space->map.map_bytes);
     if (st->stopped) {
         json_set_bool(report, "stopped", true);
     }
@@ -32,8 +50,9 @@ void metadata_space_report(struct cluster *c, const struct consensus_status *st,
 
 static void room_set(struct cluster *c, bool refuse)
 {
-    if (c->no_creates != refuse) {
-        c->no_creates = refuse;
+    struct metadata_space *space = c->status->metadata_space;
+    if (space->no_creates != refuse) {
+        space->no_creates = refuse;
         log_warn("cluster", refuse ? "a metadata store is nearly full: no new images"
                                    : "there is room for metadata again");
         meta_refuse_creates(c->o.meta, refuse);
@@ -43,19 +62,24 @@ static void room_set(struct cluster *c, bool refuse)
 void metadata_space_duty(struct cluster *c)
 {
     bool refuse = false;
-    for (size_t i = 0; i < c->seen_count; i++) {
-        refuse =
-            refuse || (health_fresh(c, c->seen[i].id) && metadata_space_short(&c->seen[i].report));
+    for (size_t i = 0; i < health_count(c); i++) {
+        refuse = refuse || (health_fresh(c, health_at(c, i)->id) &&
+                            metadata_space_short(&health_at(c, i)->report));
     }
     room_set(c, refuse);
 }
 
 void metadata_space_answer(struct cluster *c, json_t *answer)
 {
-    json_set_bool(answer, "no_creates", c->no_creates);
+    json_set_bool(answer, "no_creates", c->status->metadata_space->no_creates);
 }
 
 void metadata_space_answered(struct cluster *c, const json_t *answer)
 {
     room_set(c, json_bool(answer, "no_creates", false));
+}
+
+bool metadata_space_refuses(struct cluster *c)
+{
+    return c->status->metadata_space->no_creates;
 }

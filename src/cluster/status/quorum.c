@@ -2,8 +2,11 @@
 
 #include <string.h>
 
+#include "cluster/health.h"
 #include "cluster/members/pair.h"
 #include "cluster/status/notices.h"
+#include "cluster/status/symptoms.h"
+#include "cluster/status/warnings.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/base/warning.h"
 
@@ -18,14 +21,14 @@ enum quorum quorum_assess(struct cluster *c, const struct consensus_status *st,
     cluster_health(c, &health);
     bool full = st->log_full || st->store_full;
     bool early = cluster_now(c) - c->started_ms < LOOK_ELECTIONS * c->o.election_ms;
-    if (c->watch.removed) {
+    if (symptoms_removed(c)) {
         return QUORUM_LEFT;
     }
     if (!health.ready && (t->count == 0 || (early && !health.met))) {
         return QUORUM_AWAITED;
     }
     uint64_t voters = t->voters;
-    if (full && st->ready && pair_look(c)->now.offered) {
+    if (full && st->ready && pair_facts(c)->offered) {
         voters &= ~tolerance_host(t, c->o.self); /* it has no room for the entry that says so */
     }
     unsigned half = host_set_size(voters) / 2;
@@ -84,7 +87,7 @@ static json_t *advise_takeover(const char *other, bool damaged, bool in_step, bo
 static void warn_lost(struct cluster *c, json_t *list)
 {
     static const char text[] = "no majority of voters can be reached: changes are refused";
-    const struct consensus_pair *pair = &pair_look(c)->now;
+    const struct consensus_pair *pair = pair_facts(c);
     struct warning w = {.code = "NO_QUORUM"};
     char other[64];
     pair_other_name(c, other);

@@ -11,13 +11,20 @@
  * The ports that only hosts use are tried less often. A firewall may block one of them, and then
  * the host looks healthy to some hosts and dead to others. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/health.h"
+#include "cluster/host_notes.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/status/private.h"
+#include "cluster/status/reach.h"
+#include "cluster/status/reach_private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
 #include "tessera/sys/transfers.h"
@@ -31,6 +38,11 @@ enum {
     PORT_SHIFT = 56, /* probes get port and host in one number, as ids are small */
 };
 
+struct reach *reach_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct reach)));
+}
+
 static const char *const port_names[REACH_PORTS] = {"api", "data", "consensus"};
 
 static uint64_t key_of(uint64_t host, enum reach_port port)
@@ -38,26 +50,27 @@ static uint64_t key_of(uint64_t host, enum reach_port port)
     return host | (uint64_t)port << PORT_SHIFT;
 }
 
-static struct reach *reach_of(struct cluster *c, uint64_t key)
+static struct port_probe *probe_of(struct cluster *c, uint64_t key)
 {
+    struct reach *reach = c->status->reach;
     uint64_t host = key & (((uint64_t)1 << PORT_SHIFT) - 1);
     enum reach_port port = (enum reach_port)(key >> PORT_SHIFT);
-    for (size_t i = 0; i < c->reach_count; i++) {
-        if (c->reach[i].host == host && c->reach[i].port == port) {
-            return &c->reach[i];
+    for (size_t i = 0; i < reach->count; i++) {
+        if (reach->probes[i].host == host && reach->probes[i].port == port) {
+            return &reach->probes[i];
         }
     }
-    if (c->reach_count == array_len(c->reach)) {
+    if (reach->count == array_len(reach->probes)) {
         return NULL;
     }
-    struct reach *r = &c->reach[c->reach_count++];
-    *r = (struct reach){.host = host, .port = port};
+    struct port_probe *r = &reach->probes[reach->count++];
+    *r = (struct port_probe){.host = host, .port = port};
     return r;
 }
 
 void cluster_probed(struct cluster *c, uint64_t host, bool reached)
 {
-    struct reach *r = reach_of(c, host);
+    struct port_probe *r = probe_of(c, host);
     if (r != NULL) {
         r->pending = false;
         r->misses = reached ? 0 : r->misses + 1;
@@ -67,10 +80,10 @@ void cluster_probed(struct cluster *c, uint64_t host, bool reached)
 
 static void probe(struct cluster *c, uint64_t key, const char *url)
 {
-    struct reach *r = url[0] != '\0' ? reach_of(c, key) : NULL;
+    struct port_probe *r = url[0] != '\0' ? probe_of(c, key) : NULL;
     if (r != NULL && !r->pending) {
         r->pending = true;
-        c->pending++;
+        cluster_pend(c);
         c->o.probe(c->o.arg, c, key, url);
     }
 }
@@ -85,20 +98,21 @@ static void probe_port(struct cluster *c, const struct host *host, enum reach_po
     if (host->state == HOST_UP && address[0] != '\0') {
         (void)snprintf(url, sizeof(url), "tls://%s", address);
         probe(c, key, url);
-    } else if (reach_of(c, key) != NULL) {
-        reach_of(c, key)->misses = 0;
+    } else if (probe_of(c, key) != NULL) {
+        probe_of(c, key)->misses = 0;
     }
 }
 
 void reach_probe(struct cluster *c)
 {
+    struct reach *reach = c->status->reach;
     uint64_t now = cluster_now(c);
-    if (c->o.probe == NULL || now - c->reach_ms < PROBE_EVERY_MS) {
+    if (c->o.probe == NULL || now - reach->probed_ms < PROBE_EVERY_MS) {
         return;
     }
-    c->reach_ms = now;
-    bool ports = now - c->reach_ports_ms >= PORTS_EVERY_MS;
-    c->reach_ports_ms = ports ? now : c->reach_ports_ms;
+    reach->probed_ms = now;
+    bool ports = now - reach->ports_probed_ms >= PORTS_EVERY_MS;
+    reach->ports_probed_ms = ports ? now : reach->ports_probed_ms;
     hosts_auto_t *hosts = NULL;
     if (hosts_read(c, &hosts) != 0) {
         return;
@@ -117,16 +131,43 @@ void reach_probe(struct cluster *c)
 
 bool reach_missed(struct cluster *c, uint64_t host)
 {
-    struct reach *r = host == c->o.self ? NULL : reach_of(c, host);
+    struct port_probe *r = host == c->o.self ? NULL : probe_of(c, host);
     return r != NULL && r->misses >= PROBE_MISSES;
+}
+
+bool reach_api_answered(const struct cluster *c, uint64_t host)
+{
+    struct reach *reach = c->status->reach;
+    for (size_t i = 0; i < reach->count; i++) {
+        if (reach->probes[i].host == host && reach->probes[i].port == REACH_API) {
+            return reach->probes[i].misses == 0;
+        }
+    }
+    return false;
+}
+
+void reach_forget(struct cluster *c, uint64_t host)
+{
+    struct reach *reach = c->status->reach;
+    for (size_t i = reach->count; i-- > 0;) {
+        if (reach->probes[i].host == host) {
+            reach->probes[i] = reach->probes[--reach->count];
+        }
+    }
+}
+
+void reach_note_blocked(struct cluster *c, bool blocked)
+{
+    c->status->reach->blocked = blocked;
 }
 
 void reach_report(struct cluster *c, json_t *report)
 {
+    struct reach *reach = c->status->reach;
     json_auto_t *ports = json_array();
     json_t *list = json_array();
-    for (size_t i = 0; i < c->reach_count; i++) {
-        const struct reach *r = &c->reach[i];
+    for (size_t i = 0; i < reach->count; i++) {
+        const struct port_probe *r = &reach->probes[i];
         if (r->misses >= PROBE_MISSES && r->port == REACH_API) {
             json_array_append_new(list, json_integer((json_int_t)r->host));
         } else if (r->misses >= PROBE_MISSES) {
@@ -139,9 +180,9 @@ void reach_report(struct cluster *c, json_t *report)
         json_object_set(report, "unreached_ports", ports);
     }
     if (transfers_progress()) {
-        c->reach_serving_until_ms = cluster_now(c) + SERVING_COUNTS_MS;
+        reach->serving_until_ms = cluster_now(c) + SERVING_COUNTS_MS;
     }
-    if (cluster_now(c) < c->reach_serving_until_ms) {
+    if (cluster_now(c) < reach->serving_until_ms) {
         json_object_set_new(report, "serving", json_true());
     }
     endpoint_report(c, report);
@@ -163,8 +204,8 @@ static bool believed(struct cluster *c, uint64_t host)
         return false;
     }
     unsigned reporters = 0, against = 0;
-    for (size_t i = 0; i < c->seen_count; i++) {
-        const struct host_seen *s = &c->seen[i];
+    for (size_t i = 0; i < health_count(c); i++) {
+        const struct host_seen *s = health_at(c, i);
         if (s->id != host && s->report.json != NULL && health_fresh(c, s->id)) {
             reporters++;
             against += has(s->report.unreached, host);
@@ -200,8 +241,9 @@ void reach_duty(struct cluster *c)
             continue;
         }
         bool now = cut < image && health_fresh(c, h->id) && !just_back(c, s) && believed(c, h->id);
-        if (now != s->cut) {
-            s->cut = now;
+        uint64_t *was_cut = host_note(&c->status->reach->cut, s);
+        if (now != (*was_cut != 0)) {
+            *was_cut = now;
             log_warn("cluster", "the API of host %s %s", h->name,
                      now ? "cannot be reached by the other hosts" : "is reachable again");
         }
@@ -213,7 +255,7 @@ void reach_duty(struct cluster *c)
 
 bool reach_port_missed(struct cluster *c, uint64_t host, enum reach_port port)
 {
-    const struct reach *r = reach_of(c, key_of(host, port));
+    const struct port_probe *r = probe_of(c, key_of(host, port));
     return r != NULL && r->misses >= PROBE_MISSES;
 }
 
@@ -259,7 +301,7 @@ static void warn_port(struct cluster *c, json_t *list, const struct hosts *hosts
             used += n > 0 ? (size_t)n : 0;
         }
     }
-    if (used == 0 && id == c->o.self && port == REACH_CONSENSUS && c->watch.blocked) {
+    if (used == 0 && id == c->o.self && port == REACH_CONSENSUS && c->status->reach->blocked) {
         used = str_copy(by, sizeof(by), "the others"); /* without a leader, no reports come */
     }
     if (used > 0) {

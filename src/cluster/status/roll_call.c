@@ -2,6 +2,10 @@
 
 #include <stdlib.h>
 
+#include "cluster/health.h"
+#include "cluster/host_notes.h"
+#include "cluster/send.h"
+#include "cluster/status/private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -17,6 +21,20 @@ struct host_roll_call {
         uint64_t host;
     } pings[CLUSTER_HOSTS_MAX];
 };
+
+struct roll_calls {
+    struct host_notes missed_ms; /* when each host last missed a roll call; 0: it answered */
+};
+
+static uint64_t *missed_ms(struct cluster *c, const struct host_seen *host)
+{
+    return host_note(&c->status->roll_calls->missed_ms, host);
+}
+
+struct roll_calls *roll_calls_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct roll_calls)));
+}
 
 static void settle(struct host_roll_call *call)
 {
@@ -38,7 +56,7 @@ static void pinged(struct cluster *c, void *arg, int status, json_t *result)
     struct host_seen *seen = health_seen(c, ping->host);
     (void)result;
     if (seen != NULL) {
-        seen->missed_ms = status != 0 ? ping->call->began_ms : 0;
+        *missed_ms(c, seen) = status != 0 ? ping->call->began_ms : 0;
     }
     settle(ping->call);
 }
@@ -51,8 +69,8 @@ void roll_call_hosts(struct cluster_op *op, void (*then)(struct cluster_op *op))
     call->then = then;
     call->began_ms = cluster_now(c);
     call->open = 1;
-    for (size_t i = 0; i < c->seen_count; i++) {
-        uint64_t host = c->seen[i].id;
+    for (size_t i = 0; i < health_count(c); i++) {
+        uint64_t host = health_at(c, i)->id;
         if (host != c->o.self && (health_fresh(c, host) || health_awaited(c, host))) {
             call->pings[i] = (struct roll_ping){call, host};
             call->open++;
@@ -67,14 +85,14 @@ static void pinged_without_quorum(struct cluster *c, void *arg, int status, json
     struct host_seen *seen = health_seen(c, (uint64_t)(uintptr_t)arg);
     (void)result;
     if (seen != NULL && !c->leader) {
-        seen->missed_ms = status != 0 ? cluster_now(c) : 0;
+        *missed_ms(c, seen) = status != 0 ? cluster_now(c) : 0;
     }
 }
 
 void roll_call_without_quorum(struct cluster *c)
 {
-    for (size_t i = 0; i < c->seen_count; i++) {
-        uint64_t host = c->seen[i].id;
+    for (size_t i = 0; i < health_count(c); i++) {
+        uint64_t host = health_at(c, i)->id;
         if (host != c->o.self) {
             cluster_peer(c, host, PEER_PING, json_object(), PING_MS, pinged_without_quorum,
                          (void *)(uintptr_t)host);
@@ -85,5 +103,5 @@ void roll_call_without_quorum(struct cluster *c)
 bool roll_call_missed(struct cluster *c, uint64_t host)
 {
     const struct host_seen *seen = health_seen(c, host);
-    return seen != NULL && seen->missed_ms != 0 && seen->missed_ms >= seen->report_ms;
+    return seen != NULL && *missed_ms(c, seen) != 0 && *missed_ms(c, seen) >= seen->report_ms;
 }

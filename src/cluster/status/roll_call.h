@@ -12,4 +12,6 @@ bool roll_call_missed(struct cluster *c, uint64_t host);
 /* Asks the other hosts while no leader does. roll_call_missed has the outcome a moment later. */
 void roll_call_without_quorum(struct cluster *c);
 
+struct roll_calls *roll_calls_new(void); /* release it with free() */
+
 #endif

@@ -1,12 +1,30 @@
 #include "cluster/status/service_tokens.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "cluster/status/private.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
 
 enum { WARNED_MS = 3600 * 1000 };
+
+struct token_lapse {
+    atomic_uint_fast64_t until_ms; /* the end of its warning */
+    atomic_bool locked;            /* guards the address, and only for one copy or comparison */
+    char address[64];
+};
+
+struct service_tokens {
+    struct token_lapse lapses[TOKEN_SERVICES];
+};
+
+struct service_tokens *service_tokens_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct service_tokens)));
+}
 
 static void lock(struct token_lapse *lapse)
 {
@@ -22,7 +40,7 @@ static void unlock(struct token_lapse *lapse)
 void service_tokens_note(struct cluster *c, enum token_service service, const char *address,
                          bool has_token)
 {
-    struct token_lapse *lapse = &c->token_lapses[service];
+    struct token_lapse *lapse = &c->status->service_tokens->lapses[service];
     uint64_t now_ms = loop_now_ms(c->o.loop);
     if (has_token && atomic_load(&lapse->until_ms) <= now_ms) {
         return;
@@ -41,7 +59,7 @@ void service_tokens_warn(struct cluster *c, json_t *list)
 {
     static const char *const names[] = {[TOKEN_OF_NOVA] = "Nova", [TOKEN_OF_CINDER] = "Cinder"};
     for (size_t i = 0; i < TOKEN_SERVICES; i++) {
-        struct token_lapse *lapse = &c->token_lapses[i];
+        struct token_lapse *lapse = &c->status->service_tokens->lapses[i];
         char address[sizeof(lapse->address)];
         if (atomic_load(&lapse->until_ms) <= loop_now_ms(c->o.loop)) {
             continue;

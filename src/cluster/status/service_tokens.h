@@ -5,11 +5,7 @@
 
 #include "tessera/cluster/service_tokens.h"
 
-struct token_lapse {
-    atomic_uint_fast64_t until_ms; /* the end of its warning */
-    atomic_bool locked;            /* guards the address, and only for one copy or comparison */
-    char address[64];
-};
+struct service_tokens *service_tokens_new(void); /* release it with free() */
 
 /* Appends this host's warnings to @list. */
 void service_tokens_warn(struct cluster *c, json_t *list);

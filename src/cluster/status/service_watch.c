@@ -4,8 +4,13 @@
 #include <string.h>
 
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/health.h"
 #include "cluster/internal.h"
+#include "cluster/state.h"
+#include "cluster/status/metadata_space.h"
+#include "cluster/status/private.h"
 #include "cluster/status/roll_call.h"
+#include "cluster/status/status.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 
@@ -110,7 +115,7 @@ static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
         .keystone = c->o.stale.keystone,
         .address = endpoint_address(c),
         .room = service_watch_room(c).state,
-        .metadata_full = c->no_creates,
+        .metadata_full = metadata_space_refuses(c),
         .hosts = host_set_size(t->image_hosts & t->up),
         .hosts_unreachable = count_warnings(warnings, "API_UNREACHABLE"),
         .hosts_without_keystone = count_warnings(warnings, "KEYSTONE_UNREACHABLE"),
@@ -157,7 +162,7 @@ static void log_answer(struct service_watch *watch, enum service_action action)
 struct service service_watch_update(struct cluster *c, enum quorum quorum,
                                     const struct live_tolerance *live, const json_t *warnings)
 {
-    struct service_watch *watch = c->service_watch;
+    struct service_watch *watch = c->status->service_watch;
     struct service_facts facts = read_facts(c, quorum, live, warnings);
     watch->now = service_assess(&facts);
     watch->quorum = quorum;
@@ -176,9 +181,9 @@ struct service service_watch_update(struct cluster *c, enum quorum quorum,
 
 void service_watch_tick(struct cluster *c)
 {
-    struct service_watch *watch = c->service_watch;
+    struct service_watch *watch = c->status->service_watch;
     uint64_t now = cluster_now(c);
-    bool turned = atomic_load(&c->a_ready) != (watch->quorum == QUORUM_HELD);
+    bool turned = state_ready(c) != (watch->quorum == QUORUM_HELD);
     if (turned || now - watch->updated_ms >= UPDATE_EVERY_MS) {
         json_decref(status_warnings(c));
     }
@@ -190,5 +195,5 @@ void service_watch_tick(struct cluster *c)
 
 void service_watch_op(struct cluster_op *op)
 {
-    op_done(op, 0, service_render(&op->c->service_watch->now), NULL);
+    op_done(op, 0, service_render(&op->c->status->service_watch->now), NULL);
 }

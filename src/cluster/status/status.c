@@ -7,13 +7,18 @@
 #include "cluster/certificates/certificates.h"
 #include "cluster/disks/disks.h"
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
 #include "cluster/orphans/orphans.h"
 #include "cluster/internal.h"
 #include "cluster/status/capacity.h"
 #include "cluster/status/live_tolerance.h"
+#include "cluster/status/metadata_space.h"
+#include "cluster/status/reach.h"
 #include "cluster/status/setup.h"
+#include "cluster/status/status.h"
+#include "cluster/status/warnings.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -51,7 +56,7 @@ static struct consensus_status *read_group(struct cluster *c)
         votes = votes || (st->members[i].id == st->self && st->members[i].role == CONSENSUS_VOTER);
     }
     bool full = st->log_full || st->store_full; /* then its time of contact stands still */
-    uint64_t heard_ms = full ? pair_look(c)->now.heard_ms : st->contact_ms;
+    uint64_t heard_ms = full ? pair_facts(c)->heard_ms : st->contact_ms;
     if (!votes && cluster_now(c) - heard_ms >= c->o.suspect_ms) {
         st->leader = 0;
         st->ready = false;

@@ -8,10 +8,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/health.h"
+#include "cluster/members/duplicate_process.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
 #include "cluster/placement/orders.h"
+#include "cluster/status/clock.h"
 #include "cluster/status/notices.h"
+#include "cluster/status/private.h"
+#include "cluster/status/reach.h"
+#include "cluster/status/symptoms.h"
+#include "cluster/status/warnings.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/log.h"
@@ -27,6 +34,7 @@ enum {
     /* the leader must change more than FLAPPING_CHANGES times within this time */
     FLAPPING_MS = 600000,
     FLAPPING_CHANGES = 3,
+    WATCH_CHANGES = 16, /* how many changes of leader are remembered */
     CERT_SOON_DAYS = 30,
     DAY_S = 86400,
     /* after this time without a leader, ask another host whether this one still belongs to the
@@ -35,6 +43,28 @@ enum {
 };
 
 _Static_assert((int)FLAPPING_CHANGES < (int)WATCH_CHANGES, "the ring holds the changes that count");
+
+/* A host stopped leading. If its process has ended since, that explains the change. */
+struct leader_change {
+    uint64_t at_ms, host; /* 0: unknown, the first leader that this host knows */
+    int64_t life;         /* of the process that led */
+};
+
+struct symptoms {
+    /* The last known leader: its term, its host, and when this host last knew a leader. */
+    uint64_t term, leader_host, leader_ms;
+    struct leader_change changes[WATCH_CHANGES]; /* the last ones, in a ring */
+    unsigned change;                             /* how many there have been */
+    unsigned asked; /* counts the hosts that symptoms_ask has chosen, so that they take turns */
+    bool removed;   /* the others say that this host no longer belongs to the cluster */
+    /* Leader: the commit index at commit_ms, and the one that all hosts should have applied. */
+    uint64_t commit, commit_ms, commit_before;
+};
+
+struct symptoms *symptoms_new(void)
+{
+    return tsr_need(calloc(1, sizeof(struct symptoms)));
+}
 
 /* --- this host ------------------------------------------------------------------------------ */
 
@@ -45,7 +75,7 @@ static int64_t life_of(struct cluster *c, uint64_t host)
 
 void symptoms_publish(struct cluster *c, const struct consensus_status *st)
 {
-    struct symptoms *w = &c->watch;
+    struct symptoms *w = c->status->symptoms;
     if (st->leader != 0 && st->term != w->term) {
         w->term = st->term;
         if (!st->log_full && !st->store_full) {
@@ -73,7 +103,7 @@ static bool is_explained(struct cluster *c, const struct leader_change *change,
 
 static bool flapping(struct cluster *c, const struct hosts *hosts)
 {
-    const struct symptoms *w = &c->watch;
+    const struct symptoms *w = c->status->symptoms;
     unsigned count = 0;
     for (unsigned i = 0; i < WATCH_CHANGES && i < w->change; i++) {
         count += cluster_now(c) - w->changes[i].at_ms < FLAPPING_MS &&
@@ -103,7 +133,7 @@ void symptoms_report(struct cluster *c, json_t *report)
  * each time. */
 uint64_t symptoms_ask(struct cluster *c)
 {
-    struct symptoms *w = &c->watch;
+    struct symptoms *w = c->status->symptoms;
     hosts_auto_t *hosts = NULL;
     if (cluster_now(c) - w->leader_ms < LEADERLESS_ASK_MS || hosts_read(c, &hosts) != 0) {
         return 0;
@@ -117,15 +147,21 @@ uint64_t symptoms_ask(struct cluster *c)
     return 0;
 }
 
+bool symptoms_removed(const struct cluster *c)
+{
+    return c->status->symptoms->removed;
+}
+
 void symptoms_answered(struct cluster *c, int status)
 {
-    if (status == TSR_EFORBIDDEN && !c->watch.removed) {
+    struct symptoms *symptoms = c->status->symptoms;
+    if (status == TSR_EFORBIDDEN && !symptoms->removed) {
         log_error("cluster",
                   "this host was removed from the cluster, or came back with the disk of "
                   "an earlier incarnation: run `tessera host reset` and join again");
     }
     if (status == 0 || status == TSR_EFORBIDDEN) {
-        c->watch.removed = status == TSR_EFORBIDDEN;
+        symptoms->removed = status == TSR_EFORBIDDEN;
     }
 }
 
@@ -160,7 +196,7 @@ void symptoms_note(struct cluster *c, const struct host_report *before, json_t *
 /* Finds hosts that answer but have not applied what was committed a while ago. */
 void symptoms_duty(struct cluster *c)
 {
-    struct symptoms *w = &c->watch;
+    struct symptoms *w = c->status->symptoms;
     uint64_t now = cluster_now(c);
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
     consensus_status(c->o.consensus, st);
@@ -170,8 +206,8 @@ void symptoms_duty(struct cluster *c)
         w->commit_ms = now;
     }
     free(st);
-    for (size_t i = 0; i < c->seen_count; i++) {
-        struct host_seen *s = &c->seen[i];
+    for (size_t i = 0; i < health_count(c); i++) {
+        struct host_seen *s = health_at(c, i);
         if (s->report.json != NULL) {
             host_report_judge(&s->report, VERDICT_BEHIND,
                               health_fresh(c, s->id) && s->report.applied < w->commit_before);
@@ -295,7 +331,7 @@ void symptoms_warnings(struct cluster *c, json_t *list, const struct hosts *host
         status_warn(list, "LEADER_FLAPPING", "more than %d changes of leader within %d minutes",
                     FLAPPING_CHANGES, FLAPPING_MS / 60000);
     }
-    if (c->watch.removed) {
+    if (c->status->symptoms->removed) {
         status_warn(list, "HOST_REMOVED",
                     "this host was removed, or has the disk of an earlier "
                     "incarnation: run `tessera host reset` and join again");

@@ -91,7 +91,7 @@ static uint64_t may_be_switched_off(const struct tolerance *t)
     for (size_t i = 0; i < t->group_count && emptied != 0; i++) {
         emptied &= ~t->groups[i].whole;
     }
-    return t->resting | emptied;
+    return t->in_maintenance | emptied;
 }
 
 /* Handover, fencing and the address without a lease need exactly two members (members/pair.c). */

@@ -61,7 +61,7 @@ static void read_host(struct tolerance *t, const struct host *host, bool led, in
         {&t->writable, !report->cannot.commit},
         {&t->serving, image && running && !report->cannot.serve},
         {&t->hiding, image && running && has_hidden_disk(host, NULL)},
-        {&t->resting, host->resting},
+        {&t->in_maintenance, host->in_maintenance},
         {&t->leaving, host->leaving},
         {&t->full, report->replicas_no_room > 0},
         {&t->joining, is_joining(host, now_us)},

@@ -12,11 +12,16 @@
 #include "cluster/internal.h"
 #include "cluster/members/pair.h"
 #include "cluster/origins.h"
+#include "cluster/state.h"
 #include "cluster/status/ceph.h"
+#include "cluster/status/lost_data.h"
+#include "cluster/status/metadata_space.h"
 #include "cluster/status/notices.h"
 #include "cluster/status/live_tolerance.h"
 #include "cluster/status/service_watch.h"
+#include "cluster/status/symptoms.h"
 #include "cluster/status/warning_codes.h"
+#include "cluster/status/warnings.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
 #include "tessera/cluster/runs.h"
@@ -141,7 +146,7 @@ static void warn_data(json_t *list, const struct host *host)
 static void warn_maintenance(struct cluster *c, json_t *list, const struct host *host)
 {
     int64_t since = 0;
-    if (!host->resting ||
+    if (!host->in_maintenance ||
         time_parse(json_str_or(host->json, "maintenance_since", ""), &since) != 0) {
         return;
     }
@@ -160,7 +165,7 @@ static void advise_down(struct cluster *c, const struct host *host, json_t *warn
         json_set_str(warning, "reason", "damaged");
         json_set_str(warning, "remedy",
                      "Leave it running. It rebuilds itself when there is a quorum without it.");
-    } else if (!atomic_load(&c->a_ready)) {
+    } else if (!state_ready(c)) {
         json_set_str(warning, "remedy",
                      "Start it. If it runs, check the network to the other hosts.");
     }
@@ -212,7 +217,7 @@ static struct hosts *hosts_to_assess(const struct cluster *c, const json_t *all)
     json_auto_t *chosen = json_array();
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *host = json_array_get(all, i);
-        if (!c->watch.removed || host_decode(host).id == c->o.self) {
+        if (!symptoms_removed(c) || host_decode(host).id == c->o.self) {
             (void)json_array_append(chosen, host);
         }
     }
@@ -224,7 +229,7 @@ static void add_runs(struct cluster *c, json_t *list, json_t *out)
 {
     meta_view_auto_t *view = NULL;
     json_auto_t *entries = NULL;
-    if (c->watch.removed || meta_view_open(c->o.meta, &view) != 0 ||
+    if (symptoms_removed(c) || meta_view_open(c->o.meta, &view) != 0 ||
         meta_dir_list(view, DIR_RUN, "", "", SIZE_MAX, &entries) != 0) {
         return;
     }
@@ -274,7 +279,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
     add_runs(c, list, out);
     /* otherwise nobody has told this host about the others */
     bool joined = json_array_size(all) > 0;
-    if (joined && !c->watch.removed) {
+    if (joined && !symptoms_removed(c)) {
         quorum_warnings(c, quorum, &o->t, list);
         if (quorum == QUORUM_HELD) {
             warn_uploads(c, list);

@@ -323,7 +323,7 @@ static void health_checks_tell_the_truth(void **state)
     struct cluster_health cut = good, rests = good, alone = good, new = good, holder = good;
     struct cluster_health late = good, late_alone = good;
     cut.cut = true;
-    rests.resting = true;
+    rests.in_maintenance = true;
     alone.ready = false;
     alone.stale_ms = 1001;
     new.applied = 0;

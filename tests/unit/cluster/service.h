@@ -4,6 +4,7 @@
 #define TEST_CLUSTER_SERVICE_H
 
 #include "played.h"
+#include "cluster/status/warnings.h"
 
 /* --- time ----------------------------------------------------------------------------------- */
 

@@ -1,5 +1,6 @@
 /* Sparse images of older releases get `stored`, once all hosts know the command for it. */
 #include "service.h"
+#include "cluster/backfill_private.h"
 
 enum { MIB = 1 << 20, CHUNKS = 16, WALK_MS = 65000 };
 
@@ -73,7 +74,7 @@ static void the_service_can_close_while_a_manifest_is_read(void **state)
     w.manifest_of = manifest_of;
     image_on(1, CHUNKS, "[1]");
     uint64_t end = sim_now_ms(w.sim) + WALK_MS;
-    while (!w.c->backfill.busy) {
+    while (!w.c->backfill->busy) {
         check(sim_step(w.sim) && sim_now_ms(w.sim) < end);
     }
     service_close();

@@ -1,11 +1,15 @@
 /* When a host goes by the others' clock, and when by its own again. */
 #include "cluster/leading.h"
+#include "cluster/status/clock.h"
 #include "tessera/base/log.h"
 #include "test.h"
 
 enum { SELF = 1, FAR_US = CLOCK_SKEW_MS * 1000, NEAR_US = FAR_US / 2, STEP_US = FAR_US / 4 };
 
 static struct cluster c;
+static struct host_seen seen[5];
+static size_t seen_count;
+static uint64_t leader_since_ms;
 static uint64_t now_ms;
 static int64_t own_us, ahead_us; /* this host's clock, and how far the cluster's is ahead */
 static unsigned told, warned;
@@ -34,7 +38,20 @@ uint64_t cluster_now(struct cluster *cluster)
 
 uint64_t leading_ms(struct cluster *cluster)
 {
-    return now_ms - cluster->leader_since_ms;
+    (void)cluster;
+    return now_ms - leader_since_ms;
+}
+
+size_t health_count(struct cluster *cluster)
+{
+    (void)cluster;
+    return seen_count;
+}
+
+struct host_seen *health_at(struct cluster *cluster, size_t index)
+{
+    (void)cluster;
+    return &seen[index];
 }
 
 uint64_t leading_silence_ms(struct cluster *cluster, const struct host_seen *s)
@@ -71,8 +88,10 @@ static void begin(bool leader)
     memset(silent, 0, sizeof(silent));
     c = (struct cluster){
         .o = {.loop = &loop, .self = SELF, .suspect_ms = 2000, .on_clock = corrected, .arg = &told},
-        .leader = leader,
-        .leader_since_ms = now_ms};
+        .leader = leader};
+    leader_since_ms = now_ms;
+    memset(seen, 0, sizeof(seen));
+    seen_count = 0;
 }
 
 static void passes(uint64_t ms)
@@ -145,12 +164,12 @@ static void an_answer_without_a_time_changes_nothing(void **state)
 /* Host @id reports a clock that is so far ahead of this host's own. */
 static void reports(uint64_t id, int64_t us)
 {
-    struct host_seen *s = &c.seen[id - 1];
+    struct host_seen *s = &seen[id - 1];
     json_t *report = json_object();
     if (us != INT64_MIN) {
         json_set_int(report, "wall_us", own_us + us);
     }
-    c.seen_count = c.seen_count < id ? id : c.seen_count;
+    seen_count = seen_count < id ? id : seen_count;
     *s = (struct host_seen){.id = id, .report = host_report_decode(report), .report_ms = now_ms};
     clock_heard(&c, s);
     s->report = host_report_none;

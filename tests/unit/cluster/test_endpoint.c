@@ -5,6 +5,7 @@
 #include "cluster/endpoint/clients.h"
 #include "cluster/endpoint/holding.h"
 #include "cluster/internal.h"
+#include "cluster/lease.h"
 #include "tessera/base/log.h"
 
 #include "cluster/endpoint/endpoint.h"

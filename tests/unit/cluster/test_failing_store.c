@@ -2,6 +2,7 @@
  * and the duties go on. */
 #include "service.h"
 
+#include "cluster/imports_private.h"
 #include "tessera/cluster/authority.h"
 
 static const struct {
@@ -193,7 +194,7 @@ static void an_import_stays_where_it_runs(void **state)
     bool hit = true;
     for (unsigned after = 1; hit; after++) {
         check(after < 100);
-        w.c->import_next_ms = 0;
+        w.c->imports->next_ms = 0;
         (void)store_fails(after);
         imports_duty(w.c);
         hit = store_fails(0);

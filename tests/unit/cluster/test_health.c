@@ -1,7 +1,10 @@
 /* How the leader judges a host, to the millisecond, and what it makes of that for uploads, votes
  * and its own succession. */
+#include "cluster/handover_private.h"
+#include "cluster/health_private.h"
 #include "cluster/members/hosts.h"
 #include "service.h"
+#include "cluster/members/membership.h"
 
 static uint64_t now;
 
@@ -60,8 +63,8 @@ static void a_host_is_fresh_until_the_time_to_suspect_it(void **state)
     check(!placed(2).up && !member(2).fresh && !member(2).likely);
     heard(SELF, 10 * SUSPECT_MS, false); /* this host is here */
     check(health_fresh(w.c, SELF) && !health_awaited(w.c, SELF));
-    size_t known = w.c->seen_count;
-    check(health_seen(w.c, 0) == NULL && w.c->seen_count == known); /* 0 is no host */
+    size_t known = w.c->health->count;
+    check(health_seen(w.c, 0) == NULL && w.c->health->count == known); /* 0 is no host */
     check(placed(SELF).up && member(SELF).fresh && member(SELF).self);
     service_close();
 }
@@ -176,7 +179,7 @@ static void the_successor_has_the_longest_log(void **state)
         size_t count = members_view(w.c, &st, hosts, members);
         st.commit_index = 10;
         memcpy(st.match, rows[i].match, sizeof(rows[i].match));
-        w.c->handover_next_ms = 0;
+        w.c->handover->next_ms = 0;
         w.transfers = 0;
         handover_duty(w.c, &st, members, count, hosts);
         check_int(w.transfers == 0 ? 0 : w.transfer_to >> 16, rows[i].to);

@@ -1,6 +1,7 @@
 /* What operators ask of hosts: to lead, to leave, to take another role. Each refusal changes
  * nothing, and what is done is done in an order in which nothing is lost. */
 #include "service.h"
+#include "cluster/lease.h"
 
 /* Refused with that text, and nothing was applied or handed over. */
 static void check_refused(int code, const char *why)

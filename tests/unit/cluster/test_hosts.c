@@ -1,34 +1,48 @@
 /* Records and reports as structs, and the places that hosts take in the leader's tables. */
+#include "cluster/health_private.h"
+#include "cluster/members/duplicate_process_private.h"
 #include "cluster/members/hosts.h"
 
 #include "cluster/internal.h"
 #include "test.h"
+#include "cluster/members/parts.h"
+#include "cluster/members/private.h"
+#include "cluster/status/parts.h"
+#include "cluster/status/private.h"
+#include "cluster/status/reach_private.h"
 
 static void hosts_that_left_take_no_places(void **state)
 {
     (void)state;
     static const char *const states[] = {"up", "down", "left", "left"};
     struct cluster *c = calloc(1, sizeof(*c));
+    c->health = health_new();
+    c->status = status_parts_new();
+    c->members = members_parts_new();
     json_t *hosts = json_array();
     for (unsigned i = 0; i < CLUSTER_HOSTS_MAX; i++) {
         uint64_t id = i + 1;
-        c->seen[c->seen_count++] = (struct host_seen){.id = id, .report.json = json_object()};
-        c->reach[c->reach_count++] = (struct reach){.host = id};
-        c->lives[c->life_count++] = (struct life){.raft_id = id << 16 | 1};
+        c->health->seen[c->health->count++] =
+            (struct host_seen){.id = id, .report.json = json_object()};
+        c->status->reach->probes[c->status->reach->count++] = (struct port_probe){.host = id};
+        c->members->processes->lives[c->members->processes->count++] =
+            (struct life){.raft_id = id << 16 | 1};
         json_array_append_new(hosts, json_pack("{s:i,s:s}", "id", (int)id, "state", states[i % 4]));
     }
     hosts_auto_t *decoded = hosts_decode(hosts);
     hosts_forget(c, decoded);
-    check_int(c->seen_count, CLUSTER_HOSTS_MAX / 2);
-    check_int(c->reach_count, CLUSTER_HOSTS_MAX / 2);
-    check_int(c->life_count, CLUSTER_HOSTS_MAX / 2);
-    for (size_t i = 0; i < c->seen_count; i++) {
-        check((c->seen[i].id - 1) % 4 < 2);
-        check((c->reach[i].host - 1) % 4 < 2);
-        check(((c->lives[i].raft_id >> 16) - 1) % 4 < 2);
-        json_decref(c->seen[i].report.json);
+    check_int(c->health->count, CLUSTER_HOSTS_MAX / 2);
+    check_int(c->status->reach->count, CLUSTER_HOSTS_MAX / 2);
+    check_int(c->members->processes->count, CLUSTER_HOSTS_MAX / 2);
+    for (size_t i = 0; i < c->health->count; i++) {
+        check((c->health->seen[i].id - 1) % 4 < 2);
+        check((c->status->reach->probes[i].host - 1) % 4 < 2);
+        check(((c->members->processes->lives[i].raft_id >> 16) - 1) % 4 < 2);
     }
     json_decref(hosts);
+    health_free(c->health);
+    status_parts_free(c->status);
+    members_parts_free(c->members);
     free(c);
 }
 

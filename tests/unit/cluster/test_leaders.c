@@ -1,6 +1,8 @@
 /* Who leads: changes that mean trouble and those that have a cause, what a host does that knows no
  * leader, and whose reports the leader takes. */
 #include "service.h"
+#include "cluster/health.h"
+#include "cluster/lease_private.h"
 
 static bool flaps(void)
 {
@@ -72,7 +74,7 @@ static void an_open_grant_does_not_bind_the_next_term(void **state)
     w.hosts[2].silent = w.no_majority = true;
     passes(20000);
     check_int(applied("endpoint.grant"), 0);
-    check(w.c->granting);
+    check(w.c->lease->granting);
     leads(false);
     passes(1000);
     w.no_majority = false;

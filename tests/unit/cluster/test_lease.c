@@ -3,12 +3,16 @@
 #include "../meta/fixture.h"
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/leading.h"
+#include "cluster/lease_private.h"
+#include "cluster/members/duplicate_process.h"
 #include "cluster/members/pair.h"
+#include "cluster/status/reach.h"
 
 enum { SELF = 1, OTHER = 2, TERM = 1 };
 
 static uint64_t now_ms, leader_host;
 static struct cluster c;
+static struct lease lease;
 static struct store s;
 
 static uint64_t played_now(struct loop *loop)
@@ -26,9 +30,15 @@ uint64_t cluster_now(struct cluster *cluster)
     return now_ms;
 }
 
-uint64_t leading_unrenewed_ms(struct cluster *cluster)
+uint64_t leading_since(struct cluster *cluster, uint64_t start_ms)
 {
-    return now_ms - cluster->lease_answered_ms;
+    (void)cluster;
+    return now_ms - start_ms;
+}
+
+struct host_work health_cannot(struct cluster *cluster, uint64_t id)
+{
+    return id == SELF ? (struct host_work){0} : health_report(cluster, id)->cannot;
 }
 
 uint64_t cluster_leader_host(struct cluster *cluster)
@@ -287,9 +297,10 @@ static void open_cluster(uint64_t holder, uint64_t leader)
     c = (struct cluster){.o = {.loop = &loop, .meta = s.m, .self = SELF},
                          .leader = leader == SELF,
                          .leader_term = TERM,
-                         .lease_answered_ms = now_ms};
-    atomic_store(&c.a_endpoint_host, holder);
-    atomic_store(&c.a_endpoint_epoch, 1);
+                         .lease = &lease};
+    lease = (struct lease){.answered_ms = now_ms};
+    atomic_store(&lease.recorded_host, holder);
+    atomic_store(&lease.recorded_epoch, 1);
 }
 
 /* A renewal by @from that reaches this leader. */
@@ -311,7 +322,7 @@ static void a_lease_counts_from_the_moment_at_which_its_renewal_was_sent(void **
     now_ms += 900;
     answer_call(0);
     check(lease_held(&c));
-    check_int(atomic_load(&c.a_lease_until_ms), sent + LEASE_VALID_MS);
+    check_int(atomic_load(&lease.until_ms), sent + LEASE_VALID_MS);
     now_ms = sent + LEASE_VALID_MS - 1;
     check(lease_held(&c));
     now_ms = sent + LEASE_VALID_MS; /* and not 900 ms later */
@@ -327,7 +338,7 @@ static void an_answer_that_comes_too_late_gives_no_lease(void **state)
     now_ms += LEASE_VALID_MS;
     answer_call(0);
     check(!lease_held(&c));
-    check(!atomic_load(&c.a_endpoint));
+    check(!atomic_load(&lease.held));
     lease_renew(&c);
     answer_call(TSR_ETIMEOUT);
     check(!lease_held(&c));
@@ -347,11 +358,11 @@ static void a_lease_ends_with_its_epoch(void **state)
     check(!lease_held(&c));
     lease_renew(&c);
     check(call.cb == NULL); /* it asks for that epoch no more */
-    c.released_epoch = 0;
+    lease.released_epoch = 0;
     lease_renew(&c);
     answer_call(0);
     check(lease_held(&c));
-    atomic_store(&c.a_endpoint_epoch, 2); /* it was granted anew, here or elsewhere */
+    atomic_store(&lease.recorded_epoch, 2); /* it was granted anew, here or elsewhere */
     check(!lease_held(&c));
     store_close(&s);
 }
@@ -360,24 +371,24 @@ static void a_leader_answers_only_what_a_majority_confirmed(void **state)
 {
     (void)state;
     open_cluster(OTHER, SELF);
-    c.lease_answered_ms = 5;
+    lease.answered_ms = 5;
     renewal_arrives(OTHER, 1);
     check_int(outcome, 1);
     answer_confirmation(TSR_ENOQUORUM);
     check_code(outcome, TSR_ENOQUORUM);
-    check_int(c.lease_answered_ms, 5);
+    check_int(lease.answered_ms, 5);
     renewal_arrives(OTHER, 2); /* another epoch than the one in the log */
     answer_confirmation(0);
     check_code(outcome, TSR_ECONFLICT);
     renewal_arrives(SELF, 1); /* another host */
     answer_confirmation(0);
     check_code(outcome, TSR_ECONFLICT);
-    check_int(c.lease_answered_ms, 5);
+    check_int(lease.answered_ms, 5);
     renewal_arrives(OTHER, 1);
     now_ms += 300;
     answer_confirmation(0);
     check_ok(outcome);
-    check_int(c.lease_answered_ms, now_ms);
+    check_int(lease.answered_ms, now_ms);
     check_int(c.pending, 0);
     store_close(&s);
 }
@@ -405,8 +416,8 @@ static void a_leader_grants_only_what_surely_ended(void **state)
     check_code(outcome, TSR_ECONFLICT);
     now_ms += 400;
     answer_grant(0);
-    check(!c.granting);
-    check_int(c.lease_answered_ms, now_ms); /* the new holder has its whole span */
+    check(!lease.granting);
+    check_int(lease.answered_ms, now_ms); /* the new holder has its whole span */
     store_close(&s);
 }
 
@@ -423,11 +434,11 @@ static void the_outcome_of_a_grant_of_an_earlier_term_changes_nothing(void **sta
             check_int(grants, 1);
             c.leader = again == 1;
             c.leader_term += again;
-            c.lease_answered_ms = 7;
+            lease.answered_ms = 7;
             answer_grant(known == 1 ? 0 : TSR_ETIMEOUT);
             check_int(grants, 1); /* it is not sent again, either */
-            check(c.granting);
-            check_int(c.lease_answered_ms, 7);
+            check(lease.granting);
+            check_int(lease.answered_ms, 7);
             store_close(&s);
         }
     }
@@ -437,8 +448,8 @@ static void the_outcome_of_a_grant_of_an_earlier_term_changes_nothing(void **sta
 static int64_t granted_to(void)
 {
     grant.cb = NULL;
-    c.granting = false;
-    c.lease_answered_ms = now_ms - LEASE_EXPIRY_MS;
+    lease.granting = false;
+    lease.answered_ms = now_ms - LEASE_EXPIRY_MS;
     grants = 0;
     grant.host = 0;
     lease_duty(&c);

@@ -1,6 +1,7 @@
 /* Hosts that come back: with a damaged log, as a second process of the same host, or while nobody
  * leads yet. */
 #include "service.h"
+#include "cluster/health.h"
 
 /* Host @id asks to rejoin, as one that cannot vouch for its log; the answer's code. */
 static int rejoins(uint64_t id, uint64_t incarnation, const char *nonce)

@@ -1,6 +1,7 @@
 /* The sentences about images whose data no host has: names of any length, and how many there are.
  */
 #include "service.h"
+#include "cluster/status/lost_data.h"
 
 enum { TOLD = 5 };
 

@@ -1,5 +1,10 @@
 /* More hosts than the leader has room for in its tables: it knows nothing of them, and goes on. */
 #include "service.h"
+#include "cluster/health_private.h"
+#include "cluster/members/duplicate_process_private.h"
+#include "cluster/members/private.h"
+#include "cluster/status/private.h"
+#include "cluster/status/reach_private.h"
 
 enum { ANOTHER = 15 }; /* all places have this host, which never answers */
 
@@ -7,15 +12,15 @@ static void no_room_is_left(void)
 {
     w.hosts[ANOTHER].silent = true;
     for (unsigned i = 0; i < CLUSTER_HOSTS_MAX; i++) {
-        json_decref(i < w.c->seen_count ? w.c->seen[i].report.json : NULL);
-        w.c->seen[i] = (struct host_seen){.id = ANOTHER};
-        w.c->lives[i] = (struct life){.raft_id = ANOTHER << 16};
+        json_decref(i < w.c->health->count ? w.c->health->seen[i].report.json : NULL);
+        w.c->health->seen[i] = (struct host_seen){.id = ANOTHER};
+        w.c->members->processes->lives[i] = (struct life){.raft_id = ANOTHER << 16};
     }
-    w.c->seen_count = w.c->life_count = CLUSTER_HOSTS_MAX;
-    for (unsigned i = 0; i < array_len(w.c->reach); i++) {
-        w.c->reach[i] = (struct reach){.host = ANOTHER};
+    w.c->health->count = w.c->members->processes->count = CLUSTER_HOSTS_MAX;
+    for (unsigned i = 0; i < array_len(w.c->status->reach->probes); i++) {
+        w.c->status->reach->probes[i] = (struct port_probe){.host = ANOTHER};
     }
-    w.c->reach_count = array_len(w.c->reach);
+    w.c->status->reach->count = array_len(w.c->status->reach->probes);
 }
 
 static void hosts_beyond_the_tables_are_silent_ones(void **state)

@@ -1,6 +1,7 @@
 /* What the leader does with the group behind the log: members follow the hosts' records, and
  * leadership goes to a host that can bear it. */
 #include "service.h"
+#include "cluster/status/symptoms.h"
 
 static unsigned voters(void)
 {

@@ -1,5 +1,6 @@
 /* Jobs that a client drives with one call after the other: they last as long as the calls come. */
 #include "cluster/jobs/jobs.h"
+#include "cluster/jobs/noted_private.h"
 #include "service.h"
 
 enum { ENDED_MS = 10000 };

@@ -2,6 +2,7 @@
 #include "../meta/fixture.h"
 #include "cluster/leading.h"
 #include "cluster/placement/planner.h"
+#include "cluster/placement/private.h"
 
 enum { IMAGES = 40, INFLIGHT = 32, MINUTE = 60 * 1000 };
 
@@ -122,7 +123,10 @@ static void open_library(struct store *s, struct cluster *c, unsigned images)
     slice_ns = 0;
     slices = submits = waiting_count = 0;
     hosts_known = 2;
-    *c = (struct cluster){.o = {.loop = &loop, .meta = s->m, .replicas = 2}};
+    static struct placement_parts parts;
+    free(parts.planner);
+    parts.planner = planner_new();
+    *c = (struct cluster){.o = {.loop = &loop, .meta = s->m, .replicas = 2}, .placement = &parts};
 }
 
 static void what_a_walk_waits_for_is_no_work(void **state)
@@ -142,7 +146,7 @@ static void what_a_walk_waits_for_is_no_work(void **state)
     planner_duty(&c);
     check_int(submits, IMAGES);
     answer(&c);
-    check(!c.plan_running);
+    check(!planner_is_walking(&c));
     unsigned before = slices;
     planner_duty(&c);
     check_int(slices, before);
@@ -228,7 +232,7 @@ static void a_walk_is_repeated_in_time(void **state)
         }
         planner_duty(&c);
         check_int(submits, 0);
-        check(!c.plan_running);
+        check(!planner_is_walking(&c));
         for (unsigned n = 1; n <= 3; n++) {
             sleep_ms((moving == 1 ? 250 : 30000) - 1);
             planner_duty(&c);
@@ -256,7 +260,7 @@ static void a_walk_that_cannot_read_ends(void **state)
         planner_duty(&c);
         failed = kv_mem_failed(s.kv);
         (void)kv_mem_fail_after(s.kv, 0);
-        check(!c.plan_running);
+        check(!planner_is_walking(&c));
         answer_as(&c, TSR_ENOENT);
     }
     check(after > 5);

@@ -1,6 +1,8 @@
 /* When a host says that it is ready, and how old it says its data may be. */
 #include "service.h"
 
+#include "cluster/lease_private.h"
+#include "cluster/state.h"
 #include "tessera/base/metric.h"
 
 static struct cluster_health health(void)
@@ -102,10 +104,10 @@ static void the_admin_endpoint_ends_with_the_lease(void **state)
     service_open(3, 3);
     cluster_health(w.c, &h);
     check(h.endpoint && h.leader);
-    atomic_store(&w.c->a_lease_until_ms, sim_now_ms(w.sim) + 1);
+    atomic_store(&w.c->lease->until_ms, sim_now_ms(w.sim) + 1);
     cluster_health(w.c, &h);
     check(h.endpoint);
-    atomic_store(&w.c->a_lease_until_ms, sim_now_ms(w.sim));
+    atomic_store(&w.c->lease->until_ms, sim_now_ms(w.sim));
     cluster_health(w.c, &h);
     check(!h.endpoint);
     leads(false); /* this is known at once */

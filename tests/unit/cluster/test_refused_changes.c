@@ -1,6 +1,8 @@
 /* What the leader cannot do at once, it does a little later: the group refuses changes of its
  * members, or the other hosts have not reported yet. Nothing of the attempts is left. */
 #include "service.h"
+#include "cluster/handover_private.h"
+#include "cluster/members/membership.h"
 
 static unsigned voters(void)
 {
@@ -30,7 +32,7 @@ static void what_was_refused_is_tried_again(void **state)
     service_open(4, 1);
     service_prepare = NULL;
     check_int(voters(), 1);
-    check(!w.c->changing_members);
+    check(!membership_is_changing(w.c));
     size_t before = pending();
     passes(20000);
     check_int(pending(), before); /* however often */
@@ -65,7 +67,7 @@ static void a_transfer_that_is_refused_is_tried_again(void **state)
     w.transfer_refused = TSR_EBUSY;
     w.group.log_full = true;
     passes(3000);
-    check(!w.c->handing_over);
+    check(!w.c->handover->running);
     check_int(w.transfers, 0);
     w.transfer_refused = 0;
     passes(6000);

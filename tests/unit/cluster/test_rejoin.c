@@ -3,7 +3,12 @@
  * the cluster service are played here. */
 #include "../meta/fixture.h"
 #include "cluster/internal.h"
+#include "cluster/members/duplicate_process.h"
 #include "cluster/members/pair.h"
+#include "cluster/members/private.h"
+#include "cluster/members/rejoin_private.h"
+#include "cluster/send.h"
+#include "cluster/status/symptoms.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 
@@ -11,6 +16,9 @@ enum { SELF = 1, HOSTS = 5, SUSPECT_MS = 1500 };
 
 static struct store s;
 static struct cluster c;
+static struct rejoin rejoin;
+static struct members_parts members = {.rejoin = &rejoin};
+static struct host_seen heard[HOSTS];
 static struct consensus_status group;
 static uint64_t now_ms;
 static int64_t later_us; /* how far the clock is ahead of the store's last change */
@@ -109,7 +117,9 @@ void cluster_submit_as(struct cluster *cluster, const uint8_t *id, json_t *comma
 struct host_seen *health_seen(struct cluster *cluster, uint64_t id)
 {
     check(id >= 1 && id <= HOSTS);
-    return &cluster->seen[id - 1];
+    (void)cluster;
+    heard[id - 1].slot = (unsigned)id - 1;
+    return &heard[id - 1];
 }
 
 bool health_fresh(struct cluster *cluster, uint64_t id)
@@ -236,7 +246,10 @@ static void open_group(unsigned voters)
     later_us = 3600 * 1000000ll; /* every host joined long ago */
     transfers = 0;
     host_count = HOSTS;
-    c = (struct cluster){.o = {.loop = &loop, .meta = s.m, .self = SELF}, .leader = true};
+    c = (struct cluster){
+        .o = {.loop = &loop, .meta = s.m, .self = SELF}, .leader = true, .members = &members};
+    rejoin = (struct rejoin){0};
+    memset(heard, 0, sizeof(heard));
     group = (struct consensus_status){.member_count = HOSTS};
     for (uint64_t id = 1; id <= HOSTS; id++) {
         group.members[id - 1].id = id << 16 | 1;
@@ -340,7 +353,7 @@ static void a_host_whose_state_differs_does_not_count(void **state)
 {
     (void)state;
     open_group(3);
-    health_seen(&c, 2)->diverged = true;
+    *host_note(&rejoin.diverged, health_seen(&c, 2)) = true;
     check(!told_to_rebuild(3));
     check_refused(3, "1 of 3 voters answer without it and are healthy, 2 are needed: nothing is "
                      "discarded");
@@ -370,12 +383,12 @@ static void a_host_rebuilds_a_differing_state_when_most_hosts_agree(void **state
         unsigned agree = cases[i].agree, known = agree + cases[i].silent, id = 2;
         for (; id < 2 + known + cases[i].differ; id++) {
             health_seen(&c, id)->report.check_digest = "the same";
-            health_seen(&c, id)->diverged = id >= 2 + known;
+            *host_note(&rejoin.diverged, health_seen(&c, id)) = id >= 2 + known;
             if (id >= 2 + agree && id < 2 + known) {
                 falls_silent(id);
             }
         }
-        health_seen(&c, 5)->diverged = true;
+        *host_note(&rejoin.diverged, health_seen(&c, 5)) = true;
         json_t *answer = json_object();
         rejoin_answer(&c, health_seen(&c, 5), answer);
         const char *code = json_str_or(json_obj(answer, "rebuild"), "code", "none");
@@ -485,7 +498,7 @@ static void a_state_that_differs_is_told_once(void **state)
         seen->report.check_index = s.index;
         seen->report.check_digest = i == 2 ? own : "another";
         rejoin_heard(&c, seen);
-        check_int(seen->diverged, i != 2);
+        check_int(*host_note(&rejoin.diverged, seen), i != 2);
         check_int(told, lines[i]);
     }
     log_set_sink(NULL, NULL);

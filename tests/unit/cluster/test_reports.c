@@ -1,6 +1,9 @@
 /* Reports between hosts: what each tells the leader, what comes back, who is refused, and what a
  * host does that is told to begin anew. */
 #include "service.h"
+#include "cluster/members/private.h"
+#include "cluster/members/rejoin_private.h"
+#include "cluster/status/metadata_space.h"
 
 static void told(uint64_t id, const char *members)
 {
@@ -60,10 +63,10 @@ static void a_host_goes_by_what_the_leader_answers(void **state)
     cluster_health(w.c, &health);
     check(health.cut && health.ready && !health.leader);
     check_int(health.leader_host, 2);
-    check(w.c->no_creates);
+    check(metadata_space_refuses(w.c));
     w.report_answer = "{'no_creates':false,'reports':{'1':{}}}";
     passes(1000);
-    check(!w.c->no_creates);
+    check(!metadata_space_refuses(w.c));
     cluster_health(w.c, &health);
     check(!health.cut);
     service_close();
@@ -277,7 +280,7 @@ static void a_host_with_a_damaged_store_begins_anew_while_most_are_well(void **s
     w.report_answer = "{'rebuild':{'code':'STATE_DIVERGED','reason':'r'},'check':3}";
     passes(1000);
     check_str(w.rebuild, "STATE_DIVERGED");
-    check_int(w.c->check_index, 3);
+    check_int(w.c->members->rejoin->check_index, 3);
     check_int(json_int(w.report, "check_index", 0), 3);
     service_close();
 }
@@ -419,11 +422,11 @@ static void creates_are_refused_while_a_store_is_nearly_full(void **state)
     service_open(3, 3);
     told(2, "'map_used':80,'map_bytes':100");
     passes(1000);
-    check(w.c->no_creates);
+    check(metadata_space_refuses(w.c));
     check(json_bool(w.hosts[3].answer, "no_creates", false));
     w.hosts[2].silent = true; /* what it said is old */
     passes(SUSPECT_MS + 500);
-    check(!w.c->no_creates);
+    check(!metadata_space_refuses(w.c));
     service_close();
 }
 

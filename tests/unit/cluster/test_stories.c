@@ -5,6 +5,7 @@
  * messages may change. With TSR_GOLDEN=DIR, what this version does is written there. */
 #include "service.h"
 
+#include "cluster/health_private.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/log.h"
 #include "tessera/sys/fs.h"
@@ -114,7 +115,7 @@ static json_t *health(void)
     struct cluster_health h;
     cluster_health(w.c, &h);
     return json_pack("{s:b,s:b,s:b,s:b,s:I,s:I,s:I,s:b,s:b}", "ready", h.ready, "cut", h.cut,
-                     "resting", h.resting, "leader", h.leader, "leader_host",
+                     "resting", h.in_maintenance, "leader", h.leader, "leader_host",
                      (json_int_t)h.leader_host, "endpoint_host", (json_int_t)h.endpoint_host,
                      "endpoint_epoch", (json_int_t)h.endpoint_epoch, "endpoint", h.endpoint, "met",
                      h.met);
@@ -252,8 +253,8 @@ static void another_host_leads(void)
     w.group.leader = 0;
     passes(30000);
     step("nobody leads");
-    for (size_t i = 0; i < w.c->seen_count; i++) { /* as after a start */
-        host_report_keep(&w.c->seen[i].report, NULL);
+    for (size_t i = 0; i < w.c->health->count; i++) { /* as after a start */
+        host_report_keep(&w.c->health->seen[i].report, NULL);
     }
     w.group.log_full = true;
     passes(1000);

@@ -1,6 +1,7 @@
 /* What hosts say of themselves, compared. */
 #include "cluster/internal.h"
 #include "test.h"
+#include "cluster/status/symptoms.h"
 
 static const char *differs(const char *a, const char *b)
 {

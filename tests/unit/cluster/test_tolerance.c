@@ -11,7 +11,7 @@ struct model {
     struct sim *sim;
     unsigned count;
     struct model_host {
-        bool up, votes, image, resting, removed, address, hands_over, fences;
+        bool up, votes, image, in_maintenance, removed, address, hands_over, fences;
         char zone[2];
         bool has[IMAGES];
     } hosts[HOSTS];
@@ -76,9 +76,9 @@ static void model_read(struct model *m, struct tolerance *t)
                                         : h->up    ? "up"
                                                    : "down",
                                         "roles", h->image ? "image" : "witness", "raft_role",
-                                        h->votes ? "voter" : "standby", "maintenance", h->resting,
-                                        "report", "hands_over", h->hands_over, "fences", h->fences,
-                                        "endpoint", "unfit", !h->address));
+                                        h->votes ? "voter" : "standby", "maintenance",
+                                        h->in_maintenance, "report", "hands_over", h->hands_over,
+                                        "fences", h->fences, "endpoint", "unfit", !h->address));
     }
     tolerance_read(t, hosts, 2, 0);
     json_decref(hosts);
@@ -121,7 +121,7 @@ static struct model after(const struct model *m, unsigned chosen, enum loss loss
         }
     }
     for (unsigned i = 0; i < m->count && loss != LOSS_REMOVE; i++) {
-        if (then.hosts[i].resting && then.hosts[i].up) {
+        if (then.hosts[i].in_maintenance && then.hosts[i].up) {
             lose(&then, i, LOSS_STOP);
         }
     }
@@ -185,7 +185,7 @@ static void what_the_advice_allows_keeps_its_promise(void **state)
         for (unsigned step = 0; step < STEPS; step++) {
             struct model_host *h = &m.hosts[draw(&m, m.count)];
             h->up = h->up || (!h->removed && draw(&m, 2) == 0);
-            h->resting = draw(&m, 4) == 0;
+            h->in_maintenance = draw(&m, 4) == 0;
             allowed += take_step(&m, seed);
         }
         sim_free(m.sim);

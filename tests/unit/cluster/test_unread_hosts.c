@@ -4,6 +4,7 @@
 
 #include "cluster/abilities.h"
 #include "cluster/placement/planner.h"
+#include "cluster/status/status.h"
 
 enum { CALLS_MAX = 60 }; /* more than a request makes; the duties never stop making them */
 

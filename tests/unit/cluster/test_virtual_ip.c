@@ -3,6 +3,7 @@
 
 #include "cluster/endpoint/endpoint.h"
 #include "virtual_ip.h"
+#include "cluster/endpoint/move_cause.h"
 
 static void with_an_address(void)
 {
@@ -157,7 +158,7 @@ static void give_cause(enum move_cause cause)
     if (cause == MOVE_STOP) {
         w.transfer_refused = TSR_EUNAVAILABLE; /* of the leadership */
         cluster_step_down(w.c, noted, &stopped);
-    } else if (cause == MOVE_REST) {
+    } else if (cause == MOVE_MAINTENANCE) {
         ask("host.drain", "{'host':'host1'}");
     } else {
         ask("endpoint.move", "{}");
@@ -176,7 +177,7 @@ static void a_grant_tells_its_cause_unless_that_delays_an_older_host(void **stat
         const char *reason;
     } rows[] = {{MOVE_OPERATOR, false, "moved by operator"},
                 {MOVE_STOP, false, "moved because the holder stops"},
-                {MOVE_REST, false, "moved because the holder is drained or in maintenance"},
+                {MOVE_MAINTENANCE, false, "moved because the holder is drained or in maintenance"},
                 {MOVE_STOP, true, "moved by operator"}};
     for (size_t i = 0; i < array_len(rows); i++) {
         begin(4);

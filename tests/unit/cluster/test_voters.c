@@ -181,7 +181,7 @@ static void no_vote_moves_while_a_host_is_away_or_about_to_be(void **state)
     assert_int_equal(voters_next(m, 4, 4).step, VOTERS_PROMOTE);
     m[1].likely = false;
     assert_int_equal(voters_next(m, 4, 4).step, VOTERS_NOTHING);
-    m[1].likely = m[3].resting = true;
+    m[1].likely = m[3].may_go_away = true;
     assert_int_equal(voters_next(m, 4, 4).step, VOTERS_NOTHING);
 }
 

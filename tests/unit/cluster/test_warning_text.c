@@ -1,6 +1,7 @@
 /* Sentences of warnings: a long one is cut, and never lost. */
 #include "cluster/internal.h"
 #include "test.h"
+#include "cluster/status/warnings.h"
 
 static void a_long_text_ends_with_a_whole_character(void **state)
 {

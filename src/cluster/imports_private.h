@@ -1,0 +1,16 @@
+/* The state of imports.c. */
+#ifndef CLUSTER_IMPORTS_PRIVATE_H
+#define CLUSTER_IMPORTS_PRIVATE_H
+
+#include "cluster/imports.h"
+#include "cluster/staged.h"
+
+struct imports {
+    size_t in_flight;    /* commands that have no outcome yet */
+    uint64_t next_ms;    /* when the running imports are checked next */
+    uint64_t expire_ms;  /* when staged data and tasks are */
+    char task_after[64]; /* where that check of tasks begins */
+    struct staged_ages staged;
+};
+
+#endif

@@ -1,0 +1,44 @@
+/* Which host is the admin endpoint, and for how long (lease.c). Private to cluster/; control loop.
+ */
+#ifndef CLUSTER_LEASE_H
+#define CLUSTER_LEASE_H
+
+#include "cluster/endpoint/move_cause.h"
+#include "cluster/internal.h"
+
+enum {
+    LEASE_RENEW_MS = 500, /* how often the holder renews its lease */
+    /* The holder acts as the admin endpoint for this long after it has sent a renewal that was
+       answered. */
+    LEASE_VALID_MS = 2000,
+    /* The leader grants the role again when it has answered no renewal for this long. */
+    LEASE_EXPIRY_MS = 3000,
+};
+
+struct lease *lease_new(void); /* release it with free() */
+
+/* Every host. */
+void lease_note_record(struct cluster *c, const json_t *record); /* of the endpoint, in the store */
+uint64_t lease_holder(struct cluster *c); /* according to that record; 0: there is none */
+bool lease_held(struct cluster *c);       /* whether this host may act as the admin endpoint now */
+void lease_publish(struct cluster *c);    /* brings the answer of lease_health up to date */
+void lease_health(struct cluster *c, struct cluster_health *out); /* its fields; any thread */
+void lease_op_show(struct cluster_op *op);
+
+/* The holder. */
+void lease_renew(struct cluster *c);          /* every LEASE_RENEW_MS */
+void lease_on_release(struct cluster_op *op); /* the leader asks for the role back */
+
+/* The leader. */
+void lease_on_leader(struct cluster *c); /* this host has just become the leader */
+/* It has not run for a while, and that time does not count against the holder. */
+void lease_discount_pause(struct cluster *c);
+/* For how long it has run and led without answering a renewal. */
+uint64_t lease_unrenewed_ms(struct cluster *c);
+bool lease_is_moving(struct cluster *c); /* a move or a grant has begun, and has no outcome yet */
+void lease_on_renew(struct cluster_op *op);
+void lease_duty(struct cluster *c);        /* grants the role again after the lease has ended */
+void lease_op_move(struct cluster_op *op); /* for an operator, or for a holder that `stops` */
+void lease_move(struct cluster_op *op, enum move_cause cause);
+
+#endif

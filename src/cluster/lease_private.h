@@ -1,0 +1,25 @@
+/* The state of lease.c. */
+#ifndef CLUSTER_LEASE_PRIVATE_H
+#define CLUSTER_LEASE_PRIVATE_H
+
+#include "cluster/lease.h"
+
+struct lease {
+    /* On the holder. */
+    bool renewing;           /* a renewal is on its way */
+    uint64_t sent_ms, epoch; /* of the last renewal that extended the lease; 0: there was none */
+    uint64_t granted_ms;     /* as sent_ms, without renewals that one of two voters gave itself */
+    uint64_t released_epoch; /* this host has given that epoch back, and never uses it again */
+
+    /* On the leader. */
+    uint64_t answered_ms;  /* when it last answered a renewal */
+    bool granting;         /* the role is being moved, so no renewal is answered */
+    uint64_t away_next_ms; /* before this time, it does not try again to find a better holder */
+
+    /* What other threads read, through lease_health. */
+    atomic_uint_fast64_t recorded_host, recorded_epoch; /* as in the store */
+    atomic_uint_fast64_t until_ms;                      /* when this host's lease ends */
+    atomic_bool held;
+};
+
+#endif

@@ -1,0 +1,67 @@
+/* The state that the files listed in pair.h share. */
+#ifndef CLUSTER_MEMBERS_PAIR_PRIVATE_H
+#define CLUSTER_MEMBERS_PAIR_PRIVATE_H
+
+#include "cluster/members/pair.h"
+
+/* What the other host reported last. It is kept while there is no leader to pass reports on. */
+struct pair_other {
+    uint64_t raft_id;
+    bool hands_over, survives, fences;
+    uint64_t fence_timeout_ms;
+};
+
+struct fencing {
+    struct fence_call call, question;
+    bool calling, asking, failed;
+    bool broken;              /* the last call showed that the hook cannot be relied on */
+    uint64_t called_ms;       /* when that call ended */
+    uint64_t tried_for;       /* the host that it was about; 0: there was no call yet */
+    uint64_t stamp, watch_ms; /* of the hook's files at that call; when they were last compared */
+    struct cluster_op *asker; /* waits for the question */
+    uint64_t term;            /* when the call began */
+    uint64_t turn;            /* how many turns this host has used in the present silence */
+    char failure[ERR_MSG_SIZE];
+    uint64_t
+        off_stamp; /* of the hook's files when `off` last failed; that counts until they change */
+    char off_failure[ERR_MSG_SIZE];
+    /* in the present silence */
+    enum link_loss link, worst_link; /* at the last look; at any look */
+    uint64_t link_back_ms;           /* when a link came back; 0: none did */
+    uint64_t looked_ms;              /* when the last look at the links and the other host began */
+    bool looking;
+    unsigned unanswered;   /* looks in a row that found no sign of the other host */
+    uint64_t confirmed_ms; /* when the hook said "off"; 0: no such word waits to be believed */
+};
+
+struct pair {
+    struct cluster *c;
+    struct pair_options o;
+    struct timer timer;
+    struct consensus_pair now; /* as of the last pair_refresh */
+    struct pair_other other;
+    uint64_t refreshed_ms;
+    uint64_t led_ms;     /* when this host last knew a leader, or started */
+    uint64_t in_step_ms; /* since when this host is in step; 0: it is not */
+    struct consensus_read read;
+    bool reading, read_counts;
+    bool met_generation;           /* another one, since this host last knew a leader */
+    struct consensus_span pending; /* the entries whose commands deny access now */
+    bool pending_unknown;          /* this release cannot tell what they revoke */
+    bool leaving;                  /* the process stops, and has given the admin endpoint away */
+    /* leader */
+    uint64_t transfer_next_ms;
+    bool paired;          /* the other host may still believe that there are two voters */
+    uint64_t unpaired_ms; /* when that ended */
+    uint64_t removal_sent;
+    bool telling;
+    struct fencing fencing;
+    /* What other threads read, through survivor_health. */
+    atomic_bool may_survive, survivor, uninformed;
+};
+
+/* Asks consensus for the present facts, notes whether they end the time in which this host was in
+ * step, and returns the state. */
+struct pair *pair_refresh(struct cluster *c);
+
+#endif

@@ -1,0 +1,15 @@
+/* The exchange of reports between each host and the leader (report.c). Private to cluster/; control
+ * loop. */
+#ifndef CLUSTER_REPORT_H
+#define CLUSTER_REPORT_H
+
+#include "cluster/internal.h"
+
+enum { REPORT_EVERY_MS = 500 };
+
+struct reports *reports_new(void);           /* release it with free() */
+void report_send(struct cluster *c);         /* every host, every REPORT_EVERY_MS */
+void report_received(struct cluster_op *op); /* leader */
+void report_pull(struct cluster *c);         /* leader: asks hosts whose reports do not arrive */
+
+#endif

@@ -1,0 +1,30 @@
+/* Which ports of other hosts this host reaches, and which hosts clients cannot reach (reach.c).
+ * Private to cluster/; control loop. */
+#ifndef CLUSTER_STATUS_REACH_H
+#define CLUSTER_STATUS_REACH_H
+
+#include "cluster/internal.h"
+
+enum reach_port { REACH_API, REACH_DATA, REACH_CONSENSUS, REACH_PORTS };
+
+struct reach *reach_new(void);                        /* release it with free() */
+void reach_probe(struct cluster *c);                  /* every host */
+void reach_report(struct cluster *c, json_t *report); /* every host */
+/* this host failed to reach it several times in a row */
+bool reach_missed(struct cluster *c, uint64_t host);
+/* leader: finds hosts that clients cannot reach */
+void reach_duty(struct cluster *c);
+bool reach_cut(struct cluster *c, uint64_t host); /* according to the leader */
+bool reach_port_missed(struct cluster *c, uint64_t host, enum reach_port port); /* by this host */
+/* Whether some host cannot connect to @host for consensus, so that it misses changes. */
+bool reach_blocked(struct cluster *c, const struct hosts *hosts, uint64_t host);
+/* ports between the hosts that are blocked */
+void reach_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
+/* Whether this host has tried the API of @host, and the last attempt succeeded. Unlike in
+ * reach_missed, one miss is enough to say no. */
+bool reach_api_answered(const struct cluster *c, uint64_t host);
+/* Another host says whether it fails to connect to the consensus port of this one. */
+void reach_note_blocked(struct cluster *c, bool blocked);
+void reach_forget(struct cluster *c, uint64_t host); /* it has left the cluster */
+
+#endif

@@ -1,0 +1,26 @@
+/* The state of reach.c. */
+#ifndef CLUSTER_STATUS_REACH_PRIVATE_H
+#define CLUSTER_STATUS_REACH_PRIVATE_H
+
+#include "cluster/host_notes.h"
+#include "cluster/status/reach.h"
+
+/* What this host knows about one port of another host. */
+struct port_probe {
+    uint64_t host;
+    enum reach_port port;
+    unsigned misses; /* failed attempts in a row */
+    bool pending;    /* an attempt is under way */
+};
+
+struct reach {
+    struct port_probe probes[CLUSTER_HOSTS_MAX * REACH_PORTS];
+    size_t count;
+    uint64_t probed_ms;        /* when the APIs were last tried */
+    uint64_t ports_probed_ms;  /* when the other ports were */
+    uint64_t serving_until_ms; /* until then, this host reports that its transfers make progress */
+    bool blocked;          /* another host says that it cannot connect to this one's consensus */
+    struct host_notes cut; /* leader: 1 if it has logged that clients cannot reach a host */
+};
+
+#endif

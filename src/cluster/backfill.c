@@ -1,6 +1,14 @@
-/* Each host walks the images once, and reads the manifests of its own replicas. It reads no image
+/* Chunks of zeros take no room, so the planner needs to know how many bytes a replica really takes.
+ * The records of images from older releases do not say that.
+ *
+ * Each host walks the images once, and reads the manifests of its own replicas. It reads no image
  * data, so it finds only whole chunks of zeros, and the result is an upper bound. The command is
- * idempotent, so it does no harm if several holders of an image send it. */
+ * idempotent, so it does no harm if several holders of an image send it.
+ *
+ * The walk waits for a minute after the start, then runs in slices, and is done at the last image.
+ * After an error it starts over.
+ *
+ * Invariant: one image is handled at a time, because all share one request for the manifest. */
 #include "cluster/backfill.h"
 
 #include <stdlib.h>
@@ -10,6 +18,7 @@
 #include "cluster/internal.h"
 #include "cluster/placement/plan_walk.h"
 #include "cluster/send.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/cluster.h"
 
@@ -20,7 +29,8 @@ enum {
 
 struct backfill *backfill_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct backfill)));
+    struct backfill *backfill = tsr_need(calloc(1, sizeof(*backfill)));
+    return backfill;
 }
 
 static void walk(struct cluster *c);
@@ -88,6 +98,7 @@ static bool visit(void *arg, const struct meta_text *text)
         !chunk_manifest_here(c->o.chunks, &id)) {
         return true;
     }
+    tsr_assert(!b->busy);
     b->busy = true;
     b->counted = record.image.size;
     b->read =

@@ -2,7 +2,19 @@
  *
  * Every host reports to the leader. The host that leads also performs the duties (health, lease,
  * members, planner and others). Each duty compares the present state with the wanted one and does
- * the next step. So a lost call or a change of leader needs no special treatment. */
+ * the next step. So a lost call or a change of leader needs no special treatment.
+ *
+ * The service goes through these states:
+ *
+ *   new        the parts exist, and no timer runs
+ *   started    this host reports, and renews its lease if it has one
+ *   leading    it also runs the duties; it goes back to started when it loses the leadership
+ *   stopping   it hands its roles to other hosts (step_down.c)
+ *   closing    the timers are stopped, and it waits for the callbacks that are still to come
+ *
+ * Invariant: the state of all parts exists for as long as a callback may use it. Work that will
+ * call back counts as pending, and the service is freed only when it is closing and nothing is
+ * pending. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -49,8 +61,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 
-/* The leader compares the reports of the hosts this often. Its rounds are shorter while it plans.
- */
+/* How often the leader compares the reports of the hosts. Its rounds may be shorter than that. */
 enum { ASSESS_EVERY_MS = 200 };
 
 struct lifecycle {
@@ -88,6 +99,7 @@ static void open_parts(struct cluster *c)
 
 static void free_parts(struct cluster *c)
 {
+    tsr_assert(c->closing && c->pending == 0);
     events_forget(c);
     free(c->state);
     free(c->reports);
@@ -161,6 +173,8 @@ static void on_lease_timer(struct timer *t)
     timer_start(&c->lifecycle->lease_timer, LEASE_RENEW_MS);
 }
 
+/* One round of the leader's duties. While the planner walks over the images, the rounds follow each
+ * other quickly. The duties that compare all reports with each other then skip most rounds. */
 static void on_duty_timer(struct timer *t)
 {
     struct cluster *c = container_of(t, struct lifecycle, duty_timer)->c;

@@ -3,7 +3,13 @@
  *
  * The leader stores what it reported last together with the events, so that the next leader reports
  * only what is new. A warning counts only when it has lasted for a while, and it ends only when it
- * has been away for longer. So a warning that comes and goes is reported once. */
+ * has been away for longer. So a warning that comes and goes is reported once.
+ *
+ * So a warning is first only seen. After WARNING_BEGINS_MS it is reported as raised, and when it
+ * has been absent for WARNING_ENDS_MS, as ended.
+ *
+ * Invariant: one command that stores events is on its way at a time. Each is made from what the
+ * previous one has stored, so a second one would repeat its events. */
 #include "cluster/events.h"
 
 #include <stdio.h>
@@ -35,7 +41,8 @@ struct events {
 
 struct events *events_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct events)));
+    struct events *events = tsr_need(calloc(1, sizeof(*events)));
+    return events;
 }
 
 /* Returns the event (borrowed), or NULL. Takes the reference to @text. */
@@ -87,7 +94,7 @@ static bool has_own_event(const char *code)
 /* Notes which warnings there are, and since when this leader sees them: {"CODE host": {warning,
  * first, last}}. If a warning that was not reported yet disappears for a while, its time
  * starts over. */
-static void look(struct cluster *c, const json_t *list, const json_t *reported)
+static void note_present(struct cluster *c, const json_t *list, const json_t *reported)
 {
     struct events *events = c->events;
     json_t *warning, *seen;
@@ -193,7 +200,7 @@ static void note_warnings(struct cluster *c, json_t *memory, json_t *own)
         (void)json_object_set_new(memory, "warnings", reported);
     }
     events->warned = events->warned != NULL ? events->warned : json_object();
-    look(c, list, reported);
+    note_present(c, list, reported);
     tell_new(c, reported, own);
     tell_ended(c, reported, own);
 }
@@ -204,6 +211,7 @@ static void stored(struct cluster *c, void *arg, int status, json_t *result, con
 {
     (void)arg;
     (void)result;
+    tsr_assert(c->events->storing);
     c->events->storing = false;
     if (status != 0 && status != TSR_EVERSION && c->leader) { /* the next round tries it again */
         log_debug("cluster", "events not stored: %s", err->msg);
@@ -219,6 +227,8 @@ void events_forget(struct cluster *c)
     c->events->warned = NULL;
 }
 
+/* Submits the events that are not stored yet. @last: this host is about to stop, so it adds no
+ * events of its own. */
 static void store(struct cluster *c, bool last)
 {
     struct events *events = c->events;

@@ -5,7 +5,12 @@
  * does not move back and forth.
  *
  * A host whose disk is full keeps leading while no majority of others has room. A new leader could
- * not even begin, and this one still tells all hosts why changes are refused. */
+ * not even begin, and this one still tells all hosts why changes are refused.
+ *
+ * So the leader is either watching, handing over, or pausing after an attempt.
+ *
+ * Invariant: at most one handover runs at a time, and none begins during a change of the
+ * members. */
 #include <stdlib.h>
 
 #include "cluster/handover.h"
@@ -31,7 +36,8 @@ enum {
 
 struct handover *handover_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct handover)));
+    struct handover *handover = tsr_need(calloc(1, sizeof(*handover)));
+    return handover;
 }
 
 static uint64_t sync_ms_of(struct cluster *c, uint64_t host)
@@ -53,7 +59,10 @@ static bool majority_has_room(struct cluster *c, const struct voters_member *mem
     return with_room > voters / 2;
 }
 
-/* The best voter to take over, 0 = none. @faster_ms > 0: its disk must be this fast. */
+/* Chooses the voter to take over: a healthy image host that has every committed entry, and of those
+ * the one with the longest log. Returns 0 if there is none. If the reason is a slow disk,
+ * @faster_ms is how long this host's log writes take, and the successor must be SLOWER_TIMES as
+ * fast. */
 static uint64_t successor(struct cluster *c, const struct consensus_status *st,
                           const struct voters_member *members, size_t count, uint64_t faster_ms)
 {
@@ -93,6 +102,7 @@ static void hand_over(struct cluster *c, uint64_t to, const char *why)
 {
     struct handover *handover = c->handover;
     tsr_assert(!handover->running && to != 0);
+    tsr_assert(!membership_is_changing(c));
     handover->running = true;
     cluster_pend(c);
     if (consensus_transfer(c->o.consensus, to, handed_over, c) != 0) {

@@ -1,5 +1,20 @@
-/* How the hosts are: the leader judges each host by its reports (report.c), and records in the log
- * which hosts are up and which are down. */
+/* Which hosts are up. A host that has died cannot say so, and uploads must not wait for it. So the
+ * leader keeps a table with the last report of each host (report.c), and judges each host by how
+ * long it has been silent. The other hosts keep a copy of the reports, for their status.
+ *
+ * For the leader, a host is in one of these states:
+ *
+ *   fresh     it has reported within suspect_ms
+ *   awaited   it has not, but this leader has been listening for less time than that
+ *   suspect   it has been silent for longer, and gets no new data
+ *   down      silent for down_ms: the log records that, and its uploads and imports are ended
+ *   lost      silent for repair_after_ms: other hosts make new replicas of its images
+ *
+ * One report makes it fresh again, and the leader then records it as up. Silence counts only while
+ * this host runs and leads (leading.h).
+ *
+ * Invariant: the table has at most one entry for each host, and each entry has a slot of its own,
+ * under which other parts keep their notes about that host (host_notes.h). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,7 +43,8 @@ static void clear(struct health *health)
 
 struct health *health_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct health)));
+    struct health *health = tsr_need(calloc(1, sizeof(*health)));
+    return health;
 }
 
 void health_free(struct health *health)
@@ -41,6 +57,7 @@ static unsigned free_slot(const struct health *health)
 {
     bool taken[CLUSTER_HOSTS_MAX] = {false};
     for (size_t i = 0; i < health->count; i++) {
+        tsr_assert(!taken[health->seen[i].slot]);
         taken[health->seen[i].slot] = true;
     }
     tsr_assert(health->count < CLUSTER_HOSTS_MAX); /* so the search ends */
@@ -163,7 +180,9 @@ bool health_awaited(struct cluster *c, uint64_t id)
     return id != c->o.self && not_heard_yet(c, health_seen(c, id));
 }
 
-/* Only the leader has the reports at first hand. */
+/* The record of a host says what was true a while ago. The leader has the host's reports at first
+ * hand, so it corrects @p: a host that has just fallen silent or is stopping gets no new data,
+ * although it is still recorded as up. */
 static void use_report(struct cluster *c, struct placement_host *p)
 {
     const struct host_seen *s = health_seen(c, p->id);
@@ -212,6 +231,8 @@ size_t health_hosts(struct cluster *c, struct placement_host out[CLUSTER_HOSTS_M
     return hosts_read(c, &hosts) == 0 ? health_places(c, hosts, out) : 0;
 }
 
+/* The record changes only when the command has been applied, and several rounds of duties may pass
+ * before that. So the command is repeated at most once a second. */
 static void set_state(struct cluster *c, struct host_seen *s, const struct host *host,
                       const char *state)
 {
@@ -227,7 +248,8 @@ static void set_state(struct cluster *c, struct host_seen *s, const struct host 
     planner_want(c);
 }
 
-/* Whether the uploads that it was receiving are lost. */
+/* Records the host as up or down if its reports say something else than its record. Returns whether
+ * the uploads that it was receiving will never finish, so that the caller ends them. */
 static bool assess(struct cluster *c, const struct host *host)
 {
     if (host->state == HOST_LEFT) {

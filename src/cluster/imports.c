@@ -1,10 +1,14 @@
-/* The leader's duties for imports, once a second, based on the present state and not on events.
+/* An import runs on one host, and nobody is waiting for it on a connection. If that host dies, the
+ * image would stay in `importing` for ever. So once a second the leader checks all running imports.
  *
  * An import whose host is down, left or unknown is assigned to another host with the next epoch,
  * once. That host claims it and starts over. If that host is lost, too, the import fails, and the
- * image returns to `queued` with a message. So nothing stays in `importing` without a host that
- * works on it. Staged data that nobody imported in time, and tasks that ended two days ago, are
- * deleted. */
+ * image returns to `queued` with a message. Staged data that nobody imported in time, and tasks
+ * that ended two days ago, are deleted.
+ *
+ * Invariant: a round begins only when all commands of the previous one have an outcome, so it never
+ * decides twice about one import. It submits at most IMPORT_INFLIGHT_MAX commands about images, and
+ * one about tasks. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -52,6 +56,7 @@ static void done(struct cluster *c, void *arg, int status, json_t *result, const
 static void send(struct cluster *c, json_t *command)
 {
     if (command != NULL) {
+        tsr_assert(c->imports->in_flight <= IMPORT_INFLIGHT_MAX);
         c->imports->in_flight++;
         cluster_submit_verdict(c, command, done, NULL);
     }
@@ -81,7 +86,8 @@ static uint64_t runner_choose(const struct placement_host *hosts, size_t count, 
     return 0;
 }
 
-/* A host whose record cannot be read is not known to be gone. */
+/* Whether the host that has an import will not finish it. A record that cannot be read is no
+ * evidence of that, so the import then stays where it is. */
 static bool cannot_run(struct cluster *c, struct meta_view *view, uint64_t id)
 {
     json_auto_t *host = NULL;
@@ -132,7 +138,8 @@ static void lost_imports(struct cluster *c, struct meta_view *view)
     }
 }
 
-/* Measures how long this leader has seen the data, and does not use the wall clock. */
+/* Deletes staged data that nobody has imported within stage_life_ms. A wrong wall clock must not
+ * delete it early, so its age is how long this leader has seen it (staged.h). */
 static void old_staged(struct cluster *c, struct meta_view *view)
 {
     struct imports *imports = c->imports;
@@ -156,8 +163,8 @@ static void old_staged(struct cluster *c, struct meta_view *view)
     staged_ages_end(&imports->staged);
 }
 
-/* Deletes a slice of them each second, because there may be many, and this thread has other work to
- * do. */
+/* Deletes the records of tasks that have expired. There may be many, so each call reads one slice
+ * of them, and the next call continues behind it. */
 static void old_tasks(struct cluster *c, struct meta_view *view)
 {
     struct imports *imports = c->imports;

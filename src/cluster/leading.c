@@ -1,11 +1,20 @@
-/* The leader's clock stands still while a round of its duties is overdue. The next round moves the
- * starting points of all measurements forward by that delay. */
+/* A leader whose process was paused for ten seconds has heard from nobody for ten seconds. If it
+ * counted that as the others' silence, it would declare them all down and take the admin endpoint
+ * from a healthy holder.
+ *
+ * So the leader measures with a clock of its own, which is in one of two states. It runs while the
+ * rounds of duties come on time. It stands still as soon as a round is overdue. When the late round
+ * begins, the starting points of all measurements move forward by the delay.
+ *
+ * Invariant: no measurement includes time in which a round was overdue, so no starting point lies
+ * after the beginning of the present round. */
 #include "cluster/leading.h"
 
 #include <stdlib.h>
 
 #include "cluster/health.h"
 #include "cluster/lease.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
 enum { LATE_MS = LEADING_ROUND_MS + 50 }; /* timers are never exact */
@@ -17,7 +26,8 @@ struct leading {
 
 struct leading *leading_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct leading)));
+    struct leading *leading = tsr_need(calloc(1, sizeof(*leading)));
+    return leading;
 }
 
 /* The present, without the time for which the next round is overdue. */
@@ -62,6 +72,7 @@ void leading_round(struct cluster *c)
         c->leading->since_ms = now - leading_ms(c);
     }
     c->leading->round_ms = now;
+    tsr_assert(c->leading->since_ms <= now);
 }
 
 uint64_t leading_ms(struct cluster *c)

@@ -18,7 +18,20 @@
  * While the outcome of a grant is unknown, all renewals are refused.
  *
  * One of two voters extends its lease by itself (members/pair.c), so that reads go on when the
- * other one is gone. The role then moves only when the holder has given it back. */
+ * other one is gone. The role then moves only when the holder has given it back.
+ *
+ * A host is in one of these states for the epoch in the record:
+ *
+ *   other      the record names another host
+ *   named      it names this host, but no answered renewal is recent enough
+ *   holding    a renewal that was sent within LEASE_VALID_MS has been answered
+ *   released   this host has given the role back
+ *
+ * The leader either answers renewals, or is granting and answers none.
+ *
+ * Invariant: at most one host is holding at any time. For that, a lease is counted from a moment
+ * that has passed, an epoch that was released is never extended, and a grant is submitted only
+ * while renewals are refused. */
 #include <stdlib.h>
 
 #include "cluster/endpoint/endpoint.h"
@@ -47,7 +60,8 @@ enum { AWAY_PAUSE_MS = 3000 };
 
 struct lease *lease_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct lease)));
+    struct lease *lease = tsr_need(calloc(1, sizeof(*lease)));
+    return lease;
 }
 
 static json_t *read_endpoint(struct cluster *c)
@@ -104,12 +118,16 @@ bool lease_held(struct cluster *c)
 
 struct renewal {
     uint64_t sent_ms, epoch;
-    bool handed_over; /* by the holder before */
+    bool handed_over; /* the previous holder has given the address up by itself */
 };
 
+/* Lets this host act as the admin endpoint until LEASE_VALID_MS after @r was sent. The answer to an
+ * old renewal may arrive after this host has extended the lease by itself, and must not shorten
+ * it. */
 static void lease_extend(struct cluster *c, const struct renewal *r)
 {
     struct lease *lease = c->lease;
+    tsr_assert(r->epoch > lease->released_epoch && r->sent_ms <= cluster_now(c));
     if (r->epoch == lease->epoch && r->sent_ms < lease->sent_ms) {
         return;
     }
@@ -240,6 +258,8 @@ struct confirm {
     struct cluster_op *op;
 };
 
+/* A majority has said whether this host still leads. The renewal is answered only if it does, if
+ * the asker is still the recorded holder, and if no move has begun meanwhile. */
 static void confirm_cb(struct consensus_read *read, int status)
 {
     struct confirm *f = read->arg;
@@ -416,7 +436,9 @@ static void move_asking(struct cluster *c, enum move_cause cause)
     lease_move(op, cause);
 }
 
-/* Otherwise the holder would give the address up for a grant that never comes. */
+/* Whether a majority of the voters can commit a change now. A planned move begins with the holder
+ * giving the address up. Without such a majority the grant would never follow, and nobody would
+ * have the address. */
 static bool grant_can_commit(struct cluster *c)
 {
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
@@ -561,6 +583,7 @@ static void on_move_timer(struct timer *t)
     move_grant(container_of(t, struct move, timer));
 }
 
+/* The holder has answered the request to give the role back, or has failed to. */
 static void released(struct cluster *c, void *arg, int status, json_t *result)
 {
     struct lease *lease = c->lease;
@@ -591,7 +614,8 @@ static void released_self(void *arg)
     timer_start(&m->timer, 1);
 }
 
-/* move_away would undo the move at once, and running transfers would be cut for nothing. */
+/* Whether @to is in maintenance or cannot take the virtual IP, while the holder is healthy.
+ * move_away would then undo the move at once, and running transfers would be cut for nothing. */
 static bool would_return(struct cluster *c, const struct host *to, uint64_t holder)
 {
     return to != NULL && (to->in_maintenance || endpoint_unfit(c, to->id)) && holder != 0 &&

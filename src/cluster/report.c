@@ -1,6 +1,17 @@
-/* The exchange of reports: twice a second each host tells the leader how it is. The leader answers
- * with what it knows of all hosts, so that every host can place uploads and order its sources by
- * fresh facts. */
+/* The exchange of reports. Every host must know which hosts are alive and have room, to place
+ * uploads and to choose the sources of a download. These facts change too often for the log. So
+ * twice a second each host tells the leader how it is, and the leader answers with what it knows of
+ * all hosts. Other parts add their own fields to the report and to the answer.
+ *
+ * Where a report goes depends on what this host knows:
+ *
+ *   it leads                it notes its own report as it notes those of the others
+ *   another host leads      it sends the report there, and keeps the answer
+ *   it knows no leader      after a while it sends the report to the other hosts in turn, which
+ *                           can at least say whether it still belongs to the cluster
+ *
+ * Invariant: a host has at most one report on its way. So a slow leader gets no pile of old
+ * reports, and an answer never replaces a newer one. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -45,7 +56,8 @@ struct reports {
 
 struct reports *reports_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct reports)));
+    struct reports *reports = tsr_need(calloc(1, sizeof(*reports)));
+    return reports;
 }
 
 /* --- this host's own report ----------------------------------------------------------------- */
@@ -167,7 +179,9 @@ static void take_reports(struct cluster *c, json_t *reports)
     }
 }
 
-/* Whose reports the leader takes, and hears at the moment. */
+/* The leader has accepted the reports in its table, so they come from the right process of each
+ * host. This host remembers those processes, so that it can refuse a second one with the same
+ * identity (members/duplicate_process.c). */
 static void learn_lives(struct cluster *c, json_t *table)
 {
     size_t i;
@@ -231,6 +245,7 @@ static void take_answer(struct cluster *c, json_t *answer)
 static void report_done(struct cluster *c, void *arg, int status, json_t *result)
 {
     (void)arg;
+    tsr_assert(c->reports->sending);
     c->reports->sending = false;
     symptoms_answered(c, status);
     cluster_life_refused(c, status);
@@ -243,13 +258,17 @@ static void report_done(struct cluster *c, void *arg, int status, json_t *result
     }
 }
 
-/* Without a leader's word this host still knows the records: good enough to order sources. */
+/* Tells the API's threads about the hosts without waiting for an answer to a report. The leader has
+ * the reports itself. A host without a leader has only the records, which are good enough to order
+ * the sources of a download. */
 static void load_from_store(struct cluster *c)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     share_load(c, hosts, health_hosts(c, hosts));
 }
 
+/* The leader has got a report. It counts as a sign of life, and the parts that compare hosts see
+ * it. */
 static void note_report(struct cluster *c, uint64_t from, json_t *report)
 {
     struct host_seen *s = health_seen(c, from);
@@ -275,6 +294,7 @@ static bool waits_to_lead(struct cluster *c)
     return !c->leader && cluster_leader_host(c) == c->o.self;
 }
 
+/* No leader is at work. The report is kept for the status, but nothing is concluded from it. */
 static void keep_report(struct cluster *c, uint64_t from, json_t *report)
 {
     struct host_seen *s = health_seen(c, from);
@@ -340,6 +360,8 @@ void report_pull(struct cluster *c)
     }
 }
 
+/* The leader has missed this host's reports, and sends its table to ask for one (report_pull).
+ * Returns false if @op is something else, such as an ordinary report. */
 static bool answer_pull(struct cluster_op *op)
 {
     struct cluster *c = op->c;

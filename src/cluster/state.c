@@ -1,6 +1,14 @@
-/* What the threads of the API may know of the cluster: who leads, whether this host is ready, how
- * old its data may be. The control thread writes it into atomic variables, and cluster_health reads
- * them. */
+/* The threads of the API must know who leads, whether this host is ready, and how old its data may
+ * be. They need that for every request, and cannot wait for the control thread. So the control
+ * thread writes it into atomic variables after each round, and cluster_health reads them.
+ *
+ * The host is ready while it has recent proof of a quorum, knows where uploads can go, has room for
+ * changes, and belongs to the cluster. Otherwise it is not ready, and stale_access.c decides what
+ * it still serves.
+ *
+ * Invariant: an answer does not become too hopeful when the control thread stalls. The age of the
+ * data and the end of the lease are published as points in time, which the reader compares with the
+ * clock. */
 #include <stdlib.h>
 
 #include "cluster/abilities.h"
@@ -34,7 +42,8 @@ struct state {
 
 struct state *state_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct state)));
+    struct state *state = tsr_need(calloc(1, sizeof(*state)));
+    return state;
 }
 
 bool state_ready(struct cluster *c)

@@ -1,5 +1,12 @@
-/* Ends upload sessions that nobody else will end: those of hosts that went down (the leader does
- * that), and those that the previous process of this host left behind. */
+/* While an image receives data, its record has a session that names the receiving host, and no
+ * other upload can begin. That host ends the session, unless it dies first. Two others then do it
+ * in its place:
+ *
+ *   the leader         when the host is down, or has been unable to commit for as long
+ *   the host itself    after a restart, which may be too quick for the leader to notice
+ *
+ * Invariant: a host ends one session of its previous process at a time, and searches again only
+ * when it knows the outcome. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,6 +15,7 @@
 #include "cluster/send.h"
 #include "cluster/state.h"
 #include "cluster/upload_sessions.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 #include "tessera/base/image_status.h"
@@ -23,7 +31,8 @@ struct upload_sessions {
 
 struct upload_sessions *upload_sessions_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct upload_sessions)));
+    struct upload_sessions *sessions = tsr_need(calloc(1, sizeof(*sessions)));
+    return sessions;
 }
 
 /* --- images by status ----------------------------------------------------------------------- */
@@ -87,6 +96,7 @@ static void own_done(struct cluster *c, void *arg, int status, json_t *result,
     (void)status;
     (void)result;
     (void)err;
+    tsr_assert(c->upload_sessions->aborting);
     c->upload_sessions->aborting = false; /* checked again at the next report */
 }
 

@@ -5,7 +5,9 @@
  * public key.
  *
  * Each admission counts the token's uses down, from the version that it has read. Hundreds may come
- * at once, so each host runs one at a time, and repeats it if another host was faster. */
+ * at once, so each host runs one at a time, and repeats it if another host was faster.
+ *
+ * Invariant: only the first admission in the list runs. The others wait for it. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -25,7 +25,8 @@ struct rotation {
 
 struct rotation *rotation_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct rotation)));
+    struct rotation *rotation = tsr_need(calloc(1, sizeof(*rotation)));
+    return rotation;
 }
 
 /* Takes the reference to @next. */

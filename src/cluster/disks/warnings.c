@@ -19,7 +19,8 @@ struct volume_warnings {
 
 struct volume_warnings *volume_warnings_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct volume_warnings)));
+    struct volume_warnings *warnings = tsr_need(calloc(1, sizeof(*warnings)));
+    return warnings;
 }
 
 void volume_warnings_free(struct volume_warnings *warnings)

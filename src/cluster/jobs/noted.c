@@ -16,7 +16,8 @@ enum { ENDED_MS = 10 * 1000 };
 
 struct noted_jobs *noted_jobs_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct noted_jobs)));
+    struct noted_jobs *jobs = tsr_need(calloc(1, sizeof(*jobs)));
+    return jobs;
 }
 
 static struct noted_job *find(struct cluster *c, const char *id)

@@ -28,7 +28,8 @@ struct addresses {
 
 struct addresses *addresses_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct addresses)));
+    struct addresses *addresses = tsr_need(calloc(1, sizeof(*addresses)));
+    return addresses;
 }
 
 static const char *const keys[] = {"api_url", "peer_address", "raft_address", "zone", "version"};

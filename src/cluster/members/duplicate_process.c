@@ -22,7 +22,9 @@
  * A process refused as OLD cannot trust its log. It notes that and asks to rejoin, like any host
  * with a damaged log (rejoin.c). The answer comes once no other process of that host reports. A
  * process that is refused as LIVE for GIVE_UP_MS ends, and a person must decide which of the two is
- * right. A process forgets all this when it ends, but the other hosts remember. */
+ * right. A process forgets all this when it ends, but the other hosts remember.
+ *
+ * Invariant: what is known of a host never goes back to an earlier incarnation. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -51,7 +53,8 @@ enum {
 
 struct duplicate_process *duplicate_process_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct duplicate_process)));
+    struct duplicate_process *processes = tsr_need(calloc(1, sizeof(*processes)));
+    return processes;
 }
 
 static struct life *life_of(struct cluster *c, uint64_t host)
@@ -70,6 +73,8 @@ static struct life *life_of(struct cluster *c, uint64_t host)
     return l;
 }
 
+/* Notes that this host has seen two processes of one host, for the warning HOST_TWICE. The log gets
+ * at most one line a minute. */
 static void tell(struct cluster *c, struct life *l, const char *what)
 {
     uint64_t now = cluster_now(c);
@@ -81,7 +86,10 @@ static void tell(struct cluster *c, struct life *l, const char *what)
     l->twice_ms = now;
 }
 
-/* 0 also if nothing is known about that incarnation, because other code distinguishes those. */
+/* Judges a process by the table at the top of this file. @l is what is known of its host, and @live
+ * says that the known process still has a connection to this host. Returns 0 to accept it,
+ * TSR_ECORRUPT for OLD, or TSR_EEXIST for LIVE. A process of another incarnation is accepted here,
+ * because symptoms_check_member deals with those. */
 static int assess(struct cluster *c, struct life *l, uint64_t raft_id,
                   const struct peer_life *reported, bool live)
 {
@@ -179,6 +187,7 @@ static void take(struct life *l, uint64_t raft_id, const json_t *report, uint64_
 {
     struct peer_life reported = life_in(report);
     uint64_t applied = (uint64_t)json_int(report, "applied", 0);
+    tsr_assert(raft_id >= l->raft_id);
     if (raft_id > l->raft_id) {
         *l = (struct life){.raft_id = raft_id};
     }
@@ -211,7 +220,9 @@ bool duplicate_process_refuses(struct cluster_op *op)
     return true;
 }
 
-/* When a report arrived that is @age_ms old, as far as it proves that its sender is alive. */
+/* The leader says that it got a report @age_ms ago. Returns that moment on this host's clock, or 0
+ * if it is no proof that the sender is still alive, because this host has seen its connection end
+ * since. */
 static uint64_t heard_at(struct cluster *c, const struct life *l, int64_t age_ms)
 {
     uint64_t now = cluster_now(c);

@@ -29,7 +29,7 @@ enum {
     RETRY_MS = 30000,    /* between status calls, while the hook is known to fail */
     RECHECK_MS = 60000,  /* between status calls, while it works */
     WATCH_MS = 1000,     /* between looks at its files; a change causes a status call */
-    LOOK_MS = 500, /* between looks at the links and the other host, while there is no leader */
+    PROBE_MS = 500, /* between probes of the links and the other host, while there is no leader */
     PING_MS = 1000,
     UNANSWERED_MIN = 2,
     FADE_MS = 15000, /* after "off", the signs of life must end within this time */
@@ -245,10 +245,10 @@ void fence_op_status(struct cluster_op *op)
 
 /* --- links, and signs of life ---------------------------------------------------------------- */
 
-static void look_ended(void *arg, int answer)
+static void probe_ended(void *arg, int answer)
 {
     struct pair *p = arg;
-    p->fencing.looking = false;
+    p->fencing.probing = false;
     p->fencing.unanswered = answer == TSR_EEXIST ? 0 : p->fencing.unanswered + 1;
     cluster_unpend(p->c);
 }
@@ -257,26 +257,26 @@ static void pinged(struct cluster *c, void *arg, int status, json_t *result)
 {
     (void)result;
     if (status == 0 || c->closing) {
-        look_ended(arg, TSR_EEXIST);
+        probe_ended(arg, TSR_EEXIST);
     } else {
-        endpoint_probe(c->o.endpoint, look_ended, arg); /* another machine has the virtual IP */
+        endpoint_probe(c->o.endpoint, probe_ended, arg); /* another machine has the virtual IP */
     }
 }
 
-static void look_around(struct pair *p)
+static void probe_links_and_other(struct pair *p)
 {
     struct fencing *f = &p->fencing;
     uint64_t now = cluster_now(p->c);
-    if (now - f->looked_ms < LOOK_MS) {
+    if (now - f->probed_ms < PROBE_MS) {
         return;
     }
     enum link_loss link = p->o.link_loss != NULL ? p->o.link_loss(p->o.arg) : LINK_LOST_NONE;
-    f->looked_ms = now;
+    f->probed_ms = now;
     f->link_back_ms = link < f->link ? now : f->link_back_ms;
     f->link = link;
     f->worst_link = link > f->worst_link ? link : f->worst_link;
-    if (!f->looking) {
-        f->looking = true;
+    if (!f->probing) {
+        f->probing = true;
         cluster_pend(p->c);
         cluster_peer(p->c, raft_id_host(p->now.other), PEER_PING, json_object(), PING_MS, pinged,
                      p);
@@ -309,7 +309,7 @@ void fence_tick(struct cluster *c)
     }
     try_hook(p);
     if (p->o.fence != NULL && may_fence(c)) {
-        look_around(p);
+        probe_links_and_other(p);
     }
     if (f->calling) {
         atomic_store(&f->call.canceled, !still_alone(p));

@@ -4,7 +4,10 @@
  * that up first. A leader that must leave hands over leadership, and the new leader gets the same
  * request. Before all that, the leader looks for images that would be lost, first in the records
  * and then by asking the hosts that stay. Each step that cannot be done yet is tried again until
- * the deadline. */
+ * the deadline.
+ *
+ * Invariant: at most one host has passed that check and is leaving. Two hosts that leave together
+ * could each count on the replicas of the other. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,7 +49,8 @@ struct departures {
 
 struct departures *departures_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct departures)));
+    struct departures *departures = tsr_need(calloc(1, sizeof(*departures)));
+    return departures;
 }
 
 /* --- transfer of leadership ----------------------------------------------------------------- */

@@ -1,7 +1,14 @@
-/* Makes the membership of the consensus group follow the hosts' records. The leader adds hosts that
+/* Operators add and remove hosts by changing records in the log, but the consensus group has a list
+ * of members of its own. This file makes that list follow the records. The leader adds hosts that
  * were recorded, promotes them while voters are needed, replaces a lost voter by a standby, and
- * removes hosts that left or came back under a new incarnation. It makes one change at a time. Each
- * round does the next step, which voters.c chooses. */
+ * removes hosts that left or came back under a new incarnation.
+ *
+ * The leader is in one of two states. While it is idle, each round asks voters.c for the next step,
+ * and begins it. While a change runs, a round only checks whether a member that is to get a vote is
+ * still alive.
+ *
+ * Invariant: one change runs at a time. Raft is only safe if each majority of the new members
+ * overlaps with each majority of the old ones. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -33,7 +40,8 @@ struct membership {
 
 struct membership *membership_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct membership)));
+    struct membership *membership = tsr_need(calloc(1, sizeof(*membership)));
+    return membership;
 }
 
 bool membership_is_changing(struct cluster *c)
@@ -45,6 +53,7 @@ static void changed(void *arg, int status)
 {
     struct change *ch = arg;
     struct cluster *c = ch->c;
+    tsr_assert(membership_is_changing(c));
     log_write(status == 0 ? LOG_INFO : LOG_WARN, "cluster",
               "member %s host=%llu incarnation=%llu status=%s", ch->what,
               (unsigned long long)raft_id_host(ch->id),
@@ -69,7 +78,8 @@ static struct change *change_new(struct cluster *c, uint64_t id, const char *wha
     return ch;
 }
 
-/* The change did not begin, so nothing will call back. */
+/* Consensus has been asked for the change, and @rv is its answer. If it has refused, it will not
+ * call back, so the change ends here. */
 static void change_begun(struct change *ch, int rv)
 {
     if (rv != 0) {

@@ -4,13 +4,20 @@
  *
  * A read barrier that fails at such a host still learns the read index. If the leader has not told
  * everything up to there, the host serves no user. A host whose consensus has stopped gets no read
- * index, so it relies on the answer to its last report. */
+ * index, so it relies on the answer to its last report.
+ *
+ * The commands are first only kept. They begin to deny when a read barrier fails, and are forgotten
+ * when the host has applied them.
+ *
+ * Invariant: together with what the host has applied, the kept commands are complete up to `last`,
+ * and they take at most KEPT_BYTES_MAX. */
 #include "cluster/members/missed.h"
 
 #include <stdlib.h>
 
 #include "cluster/members/pair.h"
 #include "cluster/members/private.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/pending.h"
 
@@ -34,9 +41,11 @@ struct missed {
 
 struct missed *missed_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct missed)));
+    struct missed *missed = tsr_need(calloc(1, sizeof(*missed)));
+    return missed;
 }
 
+/* The index up to which this host has either applied the commands or been told of them. */
 static uint64_t known_index(struct cluster *c)
 {
     struct missed *missed = c->members->missed;
@@ -51,7 +60,8 @@ struct gathered {
     size_t bytes;
 };
 
-/* A command that this release cannot judge is told too, and the other host then refuses it. */
+/* Adds one command of the log to the answer, unless it revokes nothing. A command that this release
+ * cannot judge is added too. The other host cannot judge it either, and then serves no user. */
 static bool gather(void *arg, const char *data, size_t size)
 {
     struct gathered *g = arg;
@@ -137,6 +147,9 @@ static size_t bytes_of(const json_t *part)
     return bytes;
 }
 
+/* Keeps one answer of the leader. Returns false if it is of no use: it would leave a gap after what
+ * this host knows, there is no room for it, or this release cannot tell what one of its commands
+ * revokes. */
 static bool keep_part(struct cluster *c, json_t *part)
 {
     struct missed *m = c->members->missed;
@@ -185,6 +198,7 @@ bool missed_update(struct cluster *c, bool unanswered)
         m->changed = true;
         (void)json_array_remove(m->parts, 0);
     }
+    tsr_assert(m->bytes <= KEPT_BYTES_MAX && (m->bytes > 0) == (json_array_size(m->parts) > 0));
     bool denies = json_array_size(m->parts) > 0 && (m->denies || unanswered);
     bool differs = denies != m->denies || (denies && m->changed);
     m->denies = denies;

@@ -1,17 +1,29 @@
-/* Two hosts without a witness. A host that stops, is in maintenance or has a full disk gives the
- * leadership and then its vote to the other one, and gets the vote back like any standby that has
- * caught up. This file also tracks whether this host is in step, on which fencing and the address
- * depend. */
-#include "cluster/health.h"
-#include "cluster/lease.h"
+/* Two hosts without a witness. Both must agree to every change, so the cluster would stop whenever
+ * one of them is away. Therefore a host that stops, is in maintenance or has a full disk first
+ * gives the leadership and then its vote to the other one. It gets the vote back like any standby
+ * that has caught up.
+ *
+ * A host that crashes cannot do that. Whether the other one may then go on serving, keep the
+ * address or take over depends on whether it is "in step": whether its log certainly has every
+ * acknowledged change. That is so while both hosts vote, because no change is committed without
+ * either.
+ *
+ *   not in step   one host has no vote, this one has offered its own, or the process was paused
+ *   asking        both vote, and a read index is on its way to prove that this is still true
+ *   in step       the read index has succeeded, and nothing has changed since it was asked for
+ *
+ * Invariant: this host counts as in step only while it knows both hosts as voters, under the
+ * membership in which it asked. */
 #include "cluster/members/pair_private.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/abilities.h"
+#include "cluster/health.h"
 #include "cluster/leading.h"
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/lease.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/voters.h"
 #include "cluster/report.h"
@@ -82,6 +94,7 @@ struct pair *pair_refresh(struct cluster *c)
         p->in_step_ms = 0;
         p->read_counts = false;
     }
+    tsr_assert(p->in_step_ms == 0 || both_vote(p));
     p->refreshed_ms = now;
     p->led_ms = p->now.leader != 0 ? now : p->led_ms;
     if (both_vote(p)) {
@@ -134,7 +147,8 @@ static void on_read(struct consensus_read *read, int status)
     cluster_unpend(c);
 }
 
-/* Messages may be old, above all after a pause. The answer to a read index is not. */
+/* After a pause, queued heartbeats can make an outdated host look current. A read index needs a
+ * fresh reply, so only its success marks this host as in step. */
 static void get_in_step(struct pair *p)
 {
     if (p->in_step_ms != 0 || p->reading || !may_be_in_step(p) || p->now.changing ||
@@ -155,7 +169,8 @@ void pair_other_name(struct cluster *c, char out[64])
 
 /* --- the vote ------------------------------------------------------------------------------- */
 
-/* A leader that does not tell what it can do would give the vote back to a full host at once. */
+/* Whether the other host's release reports what a host can do. One that does not knows nothing of
+ * full disks. As the leader, it would give the vote straight back to a full host. */
 static bool other_knows_work(struct pair *p)
 {
     return other_report(p) != NULL && json_obj(other_report(p)->json, "can") != NULL;
@@ -182,7 +197,9 @@ static bool other_is_better(struct pair *p, const struct hosts *hosts)
            absence_of(c, hosts, c->o.self) > absence_of(c, hosts, raft_id_host(p->now.other));
 }
 
-/* A change of leader would interrupt the move of the admin endpoint, which comes first. */
+/* Whether this host should give the leadership and its vote to the other one now. A host that stops
+ * first moves the admin endpoint, because a change of leader would interrupt that move. `leaving`
+ * says that it has done so. */
 static bool gives_way(struct pair *p, const struct hosts *hosts)
 {
     return both_vote(p) && p->leaving == p->c->stopping && other_is_better(p, hosts);
@@ -212,7 +229,9 @@ static void transferred(void *arg, int status)
     cluster_unpend(arg);
 }
 
-/* A leader that cannot commit will never finish a grant, and may not even have begun to lead. */
+/* Hands the leadership over, but not in the middle of a move of the admin endpoint, and not to a
+ * silent host. A leader that cannot commit waits for neither, because it would never finish the
+ * move, and may never have got a report. */
 static void give_leadership(struct pair *p)
 {
     struct cluster *c = p->c;
@@ -246,7 +265,10 @@ static void removal_sent(struct cluster *c, void *arg, int status, json_t *resul
     cluster_kick(c);
 }
 
-/* A host that has acknowledged a later entry knows that its removal is committed. */
+/* Before the other host is taken out of the group, it must learn that its record says it has left.
+ * Otherwise it would go on as one of two hosts. So the leader commits an empty command. That needs
+ * the other host's acknowledgment, with which it learns that everything before is committed.
+ * Returns whether that has happened. */
 static bool knows_removal(struct pair *p)
 {
     uint64_t member = p->now.other;
@@ -308,7 +330,9 @@ static bool is_up(const struct hosts *hosts, uint64_t id)
     return host != NULL && host->state == HOST_UP;
 }
 
-/* Without the records, a host that stops waits for as long as a handover is possible. */
+/* For a stopping host that cannot read the records of the hosts. It cannot tell whether the other
+ * host is fit, so it keeps waiting as long as there is a leader and the other release can take a
+ * vote. */
 static bool may_hand_over(struct pair *p)
 {
     return p->other.hands_over && cluster_now(p->c) - p->led_ms < LEADERLESS_MS;
@@ -375,8 +399,10 @@ void pair_on_split(void *cluster, const struct rollback_split *split)
     }
 }
 
-/* That host has stopped its consensus for good. A release that notices rollbacks asks only if it
- * has committed nothing alone. */
+/* The other host was started on an older state of its disk, has noticed that, and asks to rejoin.
+ * It runs no consensus any more, so this host will never have a quorum again, and goes on alone. If
+ * the other release notices rollbacks, it asks only when it has committed nothing by itself, and a
+ * takeover is enough. Otherwise the two histories may differ. */
 bool pair_goes_on_without(struct cluster_op *op)
 {
     struct cluster *c = op->c;

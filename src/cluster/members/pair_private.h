@@ -26,11 +26,11 @@ struct fencing {
         off_stamp; /* of the hook's files when `off` last failed; that counts until they change */
     char off_failure[ERR_MSG_SIZE];
     /* in the present silence */
-    enum link_loss link, worst_link; /* at the last look; at any look */
+    enum link_loss link, worst_link; /* at the last probe; at any probe */
     uint64_t link_back_ms;           /* when a link came back; 0: none did */
-    uint64_t looked_ms;              /* when the last look at the links and the other host began */
-    bool looking;
-    unsigned unanswered;   /* looks in a row that found no sign of the other host */
+    uint64_t probed_ms;              /* when the last probe of the links and the other host began */
+    bool probing;
+    unsigned unanswered;   /* probes in a row that found no sign of the other host */
     uint64_t confirmed_ms; /* when the hook said "off"; 0: no such word waits to be believed */
 };
 

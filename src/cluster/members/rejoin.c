@@ -14,7 +14,11 @@
  * the digest of the store there. If a host has damaged records or differs while a majority of the
  * hosts agrees with the leader, the answer to its report tells it to rebuild, and it comes back as
  * above. A leader in the minority hands over leadership first. If neither side has a majority,
- * nobody discards anything, and STATE_DIVERGED stays until an operator decides. */
+ * nobody discards anything, and STATE_DIVERGED stays until an operator decides.
+ *
+ * Invariant: a host discards its state only while a healthy majority of the voters exists without
+ * it. The leader's store is what the others are compared with, so the leader never counts as
+ * diverged itself. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -54,12 +58,14 @@ static bool has_diverged(struct cluster *c, const struct host_seen *s)
 
 static void set_diverged(struct cluster *c, const struct host_seen *s, bool diverged)
 {
+    tsr_assert(!diverged || s->id != c->o.self);
     *host_note(&c->members->rejoin->diverged, s) = diverged;
 }
 
 struct rejoin *rejoin_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct rejoin)));
+    struct rejoin *rejoin = tsr_need(calloc(1, sizeof(*rejoin)));
+    return rejoin;
 }
 
 /* --- may the group do without that host? ---------------------------------------------------- */

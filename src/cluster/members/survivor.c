@@ -1,5 +1,13 @@
-/* The survivor is the one of two hosts that is in step while the other is silent. Its log has every
- * acknowledged change, so it keeps serving (docs/adr/0012-two-hosts.md). */
+/* When one of two hosts crashes, the other one has no quorum. A host without a quorum normally soon
+ * refuses logins and private images, because the others may have revoked access without it. But one
+ * of two voters knows better: no change can be committed without it. So if it is in step (pair.c)
+ * while the other is silent, it is the survivor, and keeps serving (docs/adr/0012-two-hosts.md).
+ *
+ * The end of its log may have entries of which it does not know whether they were committed. These
+ * are pending, and deny whatever they would revoke.
+ *
+ * Invariant: this host is published as the survivor only while it is in step, knows no leader, and
+ * understands all pending entries. */
 #include "cluster/members/missed.h"
 #include "cluster/members/pair_private.h"
 #include "cluster/placement/orders.h"

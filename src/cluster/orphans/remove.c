@@ -5,7 +5,10 @@
  * A host that is away gets an order in the directory, "orphans"/"host-ID". It follows the order
  * once, for the disks that it can read then, and only for files that are older than the order. So
  * an order that returns with a backup or a rolled-back log covers no newer data. The order is void
- * if the host has joined anew since, because its data may have been in use in another history. */
+ * if the host has joined anew since, because its data may have been in use in another history.
+ *
+ * Invariant: a host follows one order at a time, and does not check for the next one before it has
+ * ended. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +17,7 @@
 #include "cluster/orphans/orphans.h"
 #include "cluster/scrub.h"
 #include "cluster/send.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/chunk/orphans.h"
@@ -27,7 +31,8 @@ struct orphan_orders {
 
 struct orphan_orders *orphan_orders_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct orphan_orders)));
+    struct orphan_orders *orders = tsr_need(calloc(1, sizeof(*orders)));
+    return orders;
 }
 
 static void order_id(uint64_t host, char out[ORDER_ID])
@@ -131,6 +136,7 @@ static void order_ends(struct cluster *c, void *arg, int status, json_t *result,
     (void)status; /* an order that is still there is followed again */
     (void)result;
     (void)err;
+    tsr_assert(c->orphan_orders->next_ms == UINT64_MAX);
     c->orphan_orders->next_ms = cluster_now(c) + ORDER_AGAIN_MS;
 }
 

@@ -22,7 +22,8 @@ struct client_load {
 
 struct client_load *client_load_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct client_load)));
+    struct client_load *load = tsr_need(calloc(1, sizeof(*load)));
+    return load;
 }
 
 void client_load_tick(struct cluster *c)

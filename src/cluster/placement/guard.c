@@ -1,9 +1,18 @@
-/* Keeps one check for each question, and answers the requests that wait for it.
+/* Before a host stops or leaves, the other hosts must confirm its replicas (guard_check.c). That
+ * can take much longer than a request may wait, and several requests may ask the same. So this file
+ * keeps one check for each question, and answers the requests that wait for it.
+ *
+ *   yielding   the host of a drain is still dropping replicas, which leaves less to check
+ *   running    the hosts are being asked; a request whose time is up is told to ask again
+ *   ended      the result is delivered, and then kept for a while
  *
  * A result normally serves only the requests that waited for it. If a request had to leave without
  * it, a later one gets it too, for about as long as the check took. A check begins again if a host
  * that it relies on has stopped or will leave, or if the disks of such a host or of the host in
- * question have changed. If only the records have changed, it catches up with them. */
+ * question have changed. If only the records have changed, it catches up with them.
+ *
+ * Invariant: a request succeeds only with the result of a check that has ended, and that still
+ * holds at the moment of the answer. */
 #include "cluster/placement/guard.h"
 
 #include <stdlib.h>
@@ -68,6 +77,7 @@ static void answer(struct waiter *w, int status)
     struct cluster *c = w->c;
     struct err err = {0};
     char images[COUNT_TEXT];
+    tsr_assert(status != 0 || (w->guard != NULL && w->guard->ended_ms != 0));
     if (status == TSR_EAGAIN) {
         (void)reason_set(&err, status, REASON_CHECKING,
                          "the other hosts are still checking their replicas (%s so far): ask again",
@@ -105,6 +115,8 @@ static void guard_free(struct guard *g)
     free(g);
 }
 
+/* Ends a check, and fails the requests that wait for it. If calls to other hosts are still open,
+ * on_answered frees it later. */
 static void discard(struct guard *g)
 {
     struct list *link;
@@ -147,7 +159,9 @@ static void restart(struct guard *g)
     timer_start(&g->timer, 1);
 }
 
-/* Answers one request in each turn of the loop, because its callback may change what holds. */
+/* The check has ended. Before each answer, this makes sure that the result still holds. It answers
+ * only one request in each turn of the loop, because the callback may act on the result, for
+ * example by removing a host. */
 static void deliver(struct guard *g)
 {
     if (list_empty(&g->waiters)) {
@@ -221,6 +235,7 @@ static bool is_about(const struct guard *g, const struct guard_hosts *hosts)
            memcmp(g->check.subjects.ids, hosts->ids, hosts->count * sizeof(hosts->ids[0])) == 0;
 }
 
+/* Returns the check for this question, and begins one if there is none. */
 static struct guard *guard_for(struct cluster *c, enum guard_kind kind,
                                const struct guard_hosts *hosts, const char *disks)
 {
@@ -335,8 +350,10 @@ json_t *guard_failed_disks(struct cluster *c, const struct guard_hosts *hosts)
     return paths;
 }
 
-/* A damaged replica stays `present` in the record, so the plan waits for ever for a copy of an
- * image that is whole nowhere. Hosts report such images as lost, and not as missing. */
+/* Normally a drain is done when the plan holds no image on the host any more. But a damaged replica
+ * stays `present` in the record, so the plan waits for ever for a copy of an image that is whole
+ * nowhere. Hosts report such images as lost. So the drain is also done when there are lost images,
+ * and nothing is being copied any more. */
 bool guard_drain_due(struct cluster *c, const struct plan_load *load)
 {
     bool lost = false, copying = false;

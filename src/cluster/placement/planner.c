@@ -1,6 +1,16 @@
-/* The leader's walk over all placements. It depends on the present state and not on events. A walk
- * starts when hosts changed, when leadership began, or after a while without one; sooner while
- * replicas are on their way. The replicators carry out the placements. */
+/* Hosts fail, fill up, join and leave, and each image must still have its replicas. The leader does
+ * not react to single events, which it could miss. It walks over all images, asks plan.h where each
+ * one should be, and records the placements that differ. The replicators of the hosts then copy and
+ * drop the data.
+ *
+ *   idle       until hosts change, the leadership begins, or some time has passed
+ *   waiting    a walk is due, but the leader has not heard from all hosts yet
+ *   walking    one slice of the images in each round of duties
+ *
+ * The next walk comes sooner while replicas are on their way.
+ *
+ * Invariant: at most INFLIGHT_MAX placements have no outcome yet, and a walk begins only when there
+ * is none. Otherwise it would plan from records that are about to change. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -34,7 +44,8 @@ struct planner {
 
 struct planner *planner_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct planner)));
+    struct planner *planner = tsr_need(calloc(1, sizeof(*planner)));
+    return planner;
 }
 
 void planner_want(struct cluster *c)
@@ -83,6 +94,8 @@ static void placed(struct cluster *c, void *arg, int status, json_t *result, con
     }
 }
 
+/* Submits the new placement of one image, if it has changed. Returns whether the walk may go on
+ * without waiting for outcomes. */
 static bool place(void *arg, const struct plan_record *record, const struct plan_change *change)
 {
     struct cluster *c = arg;
@@ -93,13 +106,15 @@ static bool place(void *arg, const struct plan_record *record, const struct plan
     for (size_t i = 0; i < change->count; i++) {
         json_array_append_new(ids, json_integer((json_int_t)change->placement[i]));
     }
-    c->placement->planner->changes++;
-    c->placement->planner->in_flight++;
+    struct planner *planner = c->placement->planner;
+    tsr_assert(planner->walking && planner->in_flight < INFLIGHT_MAX);
+    planner->changes++;
+    planner->in_flight++;
     cluster_submit_verdict(c,
                            json_pack("{s:s,s:s,s:I,s:o}", "op", "image.place", "id", record->id,
                                      "version", (json_int_t)record->version, "placement", ids),
                            placed, NULL);
-    return c->placement->planner->in_flight < INFLIGHT_MAX;
+    return planner->in_flight < INFLIGHT_MAX;
 }
 
 /* --- the order to even out the hosts ---------------------------------------------------------- */
@@ -124,8 +139,9 @@ bool planner_is_paused(const json_t *order)
     return strcmp(json_str_or(order, "state", ""), "paused") == 0;
 }
 
-/* No replica is on its way any more, and none would be better elsewhere. But if nothing may move at
- * present, the order stays. */
+/* A walk of a rebalance has found nothing to move, so the operator's order is marked as done. But
+ * while a host of the first release runs, nothing may move at all. That is no sign of balance, so
+ * the order then stays. */
 static void end_order(struct cluster *c)
 {
     hosts_auto_t *hosts = NULL;
@@ -176,6 +192,8 @@ static void finish(struct cluster *c)
     planner_end(c);
 }
 
+/* Handles the next images. If the hosts have changed too much for the present plan, the walk starts
+ * over. */
 static void slice(struct cluster *c)
 {
     struct planner *planner = c->placement->planner;

@@ -1,3 +1,13 @@
+/* Operators ask what a drain or a rebalance would move, and how much a running one has left. To
+ * answer, the leader runs the planner's walk over all images as a dry run, and adds up the result.
+ * That takes a while in a large library.
+ *
+ * A question waits in a queue. At the front, it waits until the hosts are known, and is then
+ * answered slice by slice. Equal questions that were waiting when its walk began get the same
+ * answer.
+ *
+ * Invariant: only the first question of the queue is worked on, and the timer runs only while there
+ * is one. */
 #include "cluster/placement/survey.h"
 
 #include <stdlib.h>
@@ -68,7 +78,7 @@ static bool is_incomplete(const struct ask *ask, const struct plan_record *recor
     return true;
 }
 
-static void look_at_leaving(struct ask *ask, const struct plan_record *record)
+static void count_leaving(struct ask *ask, const struct plan_record *record)
 {
     const struct plan_image *image = &record->image;
     for (size_t i = 0; i < image->count; i++) {
@@ -126,7 +136,7 @@ static bool has_source(const struct plan *plan, const struct plan_image *image)
     return !recorded; /* then the hosts search each other for the chunks */
 }
 
-static void look_at_copies(struct ask *ask, const struct plan_image *image)
+static void count_copies(struct ask *ask, const struct plan_image *image)
 {
     bool moving = false, known = false;
     for (size_t i = 0; i < image->placed; i++) {
@@ -142,7 +152,7 @@ static void look_at_copies(struct ask *ask, const struct plan_image *image)
     }
 }
 
-static void look_at_drains(struct ask *ask, const struct plan_image *image, bool roomless)
+static void count_drains(struct ask *ask, const struct plan_image *image, bool roomless)
 {
     for (size_t i = 0; i < image->count; i++) {
         int at = may_have(ask, image, i) ? plan_find(&ask->walk.plan, image->copies[i].host) : -1;
@@ -157,11 +167,11 @@ static bool each(void *arg, const struct plan_record *record, const struct plan_
 {
     struct ask *ask = arg;
     int64_t size = record->image.size > 0 ? record->image.size : 0;
-    look_at_leaving(ask, record);
+    count_leaving(ask, record);
     if (ask->kind == ASK_JOBS) {
-        look_at_copies(ask, &record->image);
+        count_copies(ask, &record->image);
         if (change->short_of) {
-            look_at_drains(ask, &record->image, change->roomless);
+            count_drains(ask, &record->image, change->roomless);
         }
         return true;
     }
@@ -259,7 +269,7 @@ static void copy_answer(struct ask *to, const struct ask *from)
 }
 
 /* Looks at the next images. TSR_EAGAIN: there are more. */
-static int look_on(struct ask *ask)
+static int continue_walk(struct ask *ask)
 {
     if (!ask->c->leader) {
         return ask->c->closing ? TSR_ECANCELED : TSR_ENOTLEADER;
@@ -278,17 +288,17 @@ static int look_on(struct ask *ask)
 static void on_timer(struct timer *t)
 {
     struct cluster *c = container_of(t, struct surveys, timer)->c;
-    tsr_assert(
-        !list_empty(&c->placement->surveys->questions)); /* the timer runs only for a question */
-    struct ask *first = container_of(c->placement->surveys->questions.next, struct ask, link);
+    struct list *questions = &c->placement->surveys->questions;
+    tsr_assert(!list_empty(questions));
+    struct ask *first = container_of(questions->next, struct ask, link);
     struct list answered, *link;
-    int rv = look_on(first);
+    int rv = continue_walk(first);
     if (rv == TSR_EAGAIN) {
         timer_start(t, first->begun ? 1 : WAIT_MS);
         return;
     }
     list_init(&answered);
-    list_each(other, &c->placement->surveys->questions)
+    list_each(other, questions)
     {
         struct ask *ask = container_of(other, struct ask, link);
         if (ask != first && ask->invited && rv == 0) {
@@ -299,7 +309,7 @@ static void on_timer(struct timer *t)
     }
     list_remove(&first->link);
     list_push(&answered, &first->link);
-    if (!list_empty(&c->placement->surveys->questions)) {
+    if (!list_empty(questions)) {
         timer_start(t, 1);
     }
     while ((link = list_pop(&answered)) != NULL) {

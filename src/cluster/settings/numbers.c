@@ -27,7 +27,8 @@ struct settings_in_use {
 
 struct settings_in_use *settings_in_use_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct settings_in_use)));
+    struct settings_in_use *in_use = tsr_need(calloc(1, sizeof(*in_use)));
+    return in_use;
 }
 
 static const struct cluster_setting {

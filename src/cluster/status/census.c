@@ -1,3 +1,6 @@
+/* A status says how many images lack replicas, and must not read every record for that. So each
+ * host counts the images by the set of hosts that hold them (census.h). It keeps the last complete
+ * count for answers, while the next one may be running in slices. */
 #include "cluster/status/census.h"
 
 #include <stdlib.h>

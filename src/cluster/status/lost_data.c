@@ -37,7 +37,8 @@ struct lost_data {
 
 struct lost_data *lost_data_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct lost_data)));
+    struct lost_data *data = tsr_need(calloc(1, sizeof(*data)));
+    return data;
 }
 
 /* How fast replicas are fetched, over some seconds. */

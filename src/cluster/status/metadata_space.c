@@ -1,7 +1,9 @@
 /* Room for metadata. Each host reports its own, and the leader refuses new images while any voter's
  * store is nearly full. All hosts have the same records, so at MAP_PERCENT of the map there is time
- * to make room before a change fails. A full disk only stops its own host
- * (consensus/disk_full.c). */
+ * to make room before a change fails. A full disk only stops its own host (consensus/disk_full.c).
+ *
+ * The leader's verdict is "refuse" or "accept". It travels in the answers to reports, so that every
+ * host refuses new images itself. */
 #include <stdlib.h>
 
 #include "cluster/health.h"
@@ -21,7 +23,8 @@ struct metadata_space {
 
 struct metadata_space *metadata_space_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct metadata_space)));
+    struct metadata_space *space = tsr_need(calloc(1, sizeof(*space)));
+    return space;
 }
 
 bool metadata_space_short(const struct host_report *report)

@@ -9,7 +9,13 @@
  * that the probes fail, and moving the virtual IP would cut every one of them.
  *
  * The ports that only hosts use are tried less often. A firewall may block one of them, and then
- * the host looks healthy to some hosts and dead to others. */
+ * the host looks healthy to some hosts and dead to others.
+ *
+ * A port is either untried, answering, or missed after PROBE_MISSES failures in a row. One success
+ * makes it answering again.
+ *
+ * Invariant: at most one probe of each port is under way, so a network that drops packets does not
+ * make them pile up. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,7 +46,8 @@ enum {
 
 struct reach *reach_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct reach)));
+    struct reach *reach = tsr_need(calloc(1, sizeof(*reach)));
+    return reach;
 }
 
 static const char *const port_names[REACH_PORTS] = {"api", "data", "consensus"};
@@ -198,6 +205,8 @@ static bool has(const json_t *list, uint64_t host)
     return false;
 }
 
+/* Whether enough of the other hosts report that they cannot reach the API of @host, and its own
+ * transfers do not prove them wrong. */
 static bool believed(struct cluster *c, uint64_t host)
 {
     if (health_report(c, host)->serving) {

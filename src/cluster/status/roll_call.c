@@ -33,7 +33,8 @@ static uint64_t *missed_ms(struct cluster *c, const struct host_seen *host)
 
 struct roll_calls *roll_calls_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct roll_calls)));
+    struct roll_calls *calls = tsr_need(calloc(1, sizeof(*calls)));
+    return calls;
 }
 
 static void settle(struct host_roll_call *call)

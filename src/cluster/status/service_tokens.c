@@ -1,3 +1,6 @@
+/* A service such as Nova may be set up without the token that it needs, and only its requests show
+ * that. The threads of the API note the last such request of each service here, and the status
+ * warns of it for a while. */
 #include "cluster/status/service_tokens.h"
 
 #include <stdlib.h>
@@ -23,7 +26,8 @@ struct service_tokens {
 
 struct service_tokens *service_tokens_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct service_tokens)));
+    struct service_tokens *tokens = tsr_need(calloc(1, sizeof(*tokens)));
+    return tokens;
 }
 
 static void lock(struct token_lapse *lapse)

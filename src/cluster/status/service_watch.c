@@ -1,3 +1,6 @@
+/* Operators want to know whether clients are served, and the log should say when that changed, even
+ * if nobody asked for a status at the time. This file gathers the facts for service.c, keeps its
+ * last answers, and logs each change. A start or a stop of this host is not logged as an outage. */
 #include "cluster/status/service_watch.h"
 
 #include <stdlib.h>

@@ -63,7 +63,8 @@ struct symptoms {
 
 struct symptoms *symptoms_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct symptoms)));
+    struct symptoms *symptoms = tsr_need(calloc(1, sizeof(*symptoms)));
+    return symptoms;
 }
 
 /* --- this host ------------------------------------------------------------------------------ */

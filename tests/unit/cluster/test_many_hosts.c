@@ -13,7 +13,7 @@ static void no_room_is_left(void)
     w.hosts[ANOTHER].silent = true;
     for (unsigned i = 0; i < CLUSTER_HOSTS_MAX; i++) {
         json_decref(i < w.c->health->count ? w.c->health->seen[i].report.json : NULL);
-        w.c->health->seen[i] = (struct host_seen){.id = ANOTHER};
+        w.c->health->seen[i] = (struct host_seen){.id = ANOTHER, .slot = i};
         w.c->members->processes->lives[i] = (struct life){.raft_id = ANOTHER << 16};
     }
     w.c->health->count = w.c->members->processes->count = CLUSTER_HOSTS_MAX;

@@ -1942,6 +1942,9 @@ paths:
                   generation: {type: string, description: Empty in the cluster's first generation.}
                   drill: {type: boolean}
                   continues: {$ref: '#/components/schemas/ContinuedGenerations'}
+                  now: {type: integer, description: Microseconds since 1970.}
+                  public_scope: {enum: [cluster, domain], description: The setting of the host that answers.}
+                  sources: {type: object, additionalProperties: {$ref: '#/components/schemas/MirrorSource'}, description: By the ids of the clusters.}
                   images: {type: array, items: {$ref: '#/components/schemas/MirrorMark'}}
                   pairs: {type: array, maxItems: 1000, items: {$ref: '#/components/schemas/ProjectPair'}}
                   next_pair: {type: [string, 'null'], description: The marker of the next page of pairs.}
@@ -2067,6 +2070,43 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/mirror/sources/{cluster}:
+    parameters:
+    - name: cluster
+      in: path
+      required: true
+      schema: {type: string}
+      description: The source's id.
+    post:
+      operationId: reportToMirrorSource
+      tags: [Images]
+      summary: Record a run of a mirror or a promotion, for the way back
+      x-access: admin
+      security:
+      - {token: [admin]}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [event]
+              properties:
+                event: {enum: [run, way_back, promotion]}
+                seen_at: {type: integer, description: The source's time when the run began.}
+                tags: {type: array, maxItems: 32, items: {type: string}, description: What a run selects.}
+                delay_ms: {type: integer, description: 'With tags: how long that run keeps deleted images.'}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/MirrorSource'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
         default: {$ref: '#/components/responses/Failure'}
 
   /v1/images/{image}/compressed:
@@ -3296,6 +3336,15 @@ components:
         promoted: {type: boolean, description: It is the state of a copy at its promotion.}
         remove_members: {type: array, items: {type: string}, description: 'Only in a request: members to remove, even while the image is not shared.'}
         at: {type: integer, description: Microseconds since 1970.}
+    MirrorSource:
+      type: object
+      required: [tags, delay_ms, returning, promoted_at, handed_back]
+      properties:
+        tags: {type: [array, 'null'], items: {type: string}, description: Empty if the runs select all images.}
+        delay_ms: {type: integer}
+        returning: {type: boolean, description: 'A way back from that cluster has run within a day, and has not ended.'}
+        promoted_at: {type: [integer, 'null'], description: 'When the last promotion began, in microseconds since 1970.'}
+        handed_back: {type: boolean, description: That promotion ended a way back.}
     MirrorMark:
       type: object
       required: [id, name, status, cluster, promoted, generation, from, whole, gone, gone_ms]

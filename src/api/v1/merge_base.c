@@ -69,7 +69,7 @@ static int read_members_if_deleted(struct api_req *r, struct meta_view *view, js
 
 int api_merge_base_of_copy(struct api_req *r, struct meta_view *view, const char *id, json_t **out)
 {
-    json_auto_t *record = NULL, *members = NULL;
+    json_auto_t *record = NULL, *members = NULL, *source = NULL;
     int rv = meta_image_get(view, id, &record);
     const json_t *mirror = json_obj(record, "mirror");
     if (mirror == NULL) {
@@ -81,6 +81,9 @@ int api_merge_base_of_copy(struct api_req *r, struct meta_view *view, const char
     }
     json_auto_t *image = tsr_need(image_render(record));
     json_object_set(image, "os_glance_members", members);
+    if (meta_dir_get(view, DIR_MIRROR_SOURCE, json_str_or(mirror, "cluster", ""), &source) == 0) {
+        json_set_int(image, "os_glance_seen_at", json_int(source, "seen_at", 0));
+    }
     json_object_del(image, "locations"); /* they may have secrets */
     /* The promotion deactivates such a copy, which must not count as somebody's change. */
     if (image_status_in(record, IMAGE_COMPLETE) && !json_bool(mirror, "whole", false)) {

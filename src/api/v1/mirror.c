@@ -89,11 +89,16 @@ static bool note_mirrored(void *arg, const struct meta_text *record)
     return json_array_size(l->images) < PAGE;
 }
 
-/* The way back reads these records here, because existing credentials allow no other path. */
+/* The other site reads these records here, because existing credentials allow no other path. */
 static int add_records(struct api_req *r, struct meta_view *view, json_t *out)
 {
     const char *after = api_param(r, "pairs_after"), *image = api_param(r, "merge_base");
-    int rv = after != NULL ? api_project_pairs_page(view, after, out) : 0;
+    json_set_int(out, "now", loop_wall_us(r->o->loop));
+    json_set_str(out, "public_scope", r->o->public_in_domain ? "domain" : "cluster");
+    int rv = api_mirror_sources_add(view, loop_wall_us(r->o->loop), out);
+    if (rv == 0 && after != NULL) {
+        rv = api_project_pairs_page(view, after, out);
+    }
     if (rv != 0 || image == NULL) {
         return rv;
     }
@@ -210,5 +215,7 @@ const struct api_route api_mirror_routes[] = {
     {HTTP_METHOD_GET, "/v1/mirror/images/{}", mirror_get, API_ADMIN | API_READ | API_NO_BODY},
     {HTTP_METHOD_PUT, "/v1/mirror/images/{}", mirror_put, API_ADMIN | API_READ | API_JSON},
     {HTTP_METHOD_DELETE, "/v1/mirror/images/{}", mirror_delete, API_ADMIN | API_READ | API_NO_BODY},
+    {HTTP_METHOD_POST, "/v1/mirror/sources/{}", api_mirror_source_post,
+     API_ADMIN | API_READ | API_JSON},
     {0},
 };

@@ -13,6 +13,11 @@ void api_project_pairs_post(struct api_req *r);
 /* Sets `pairs` and `next_pair` in @out. @after is "" or an earlier `next_pair`. */
 int api_project_pairs_page(struct meta_view *view, const char *after, json_t *out);
 
+/* mirror_source.c */
+void api_mirror_source_post(struct api_req *r);
+/* Sets `sources` in @out. */
+int api_mirror_sources_add(struct meta_view *view, int64_t now_us, json_t *out);
+
 /* merge_base.c */
 void api_merge_base_get(struct api_req *r);
 void api_merge_base_put(struct api_req *r);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/login/connect.h"
+#include "cli/migrate/closing.h"
 #include "cli/migrate/commands.h"
 #include "cli/migrate/data.h"
 #include "cli/migrate/glance_rules.h"
@@ -51,6 +52,16 @@ static int open_tessera(struct migration *m, struct err *err)
 }
 
 /* --- steps ---------------------------------------------------------------------------------- */
+
+static int note_copy(void *arg, const json_t *image)
+{
+    return json_set_bool(arg, json_str_or(image, "id", ""), true);
+}
+
+static int list_copies(struct worker *w, json_t *ids, struct err *err)
+{
+    return migration_each_origin(w->m, note_copy, ids, err);
+}
 
 static int64_t measure(struct migration *m)
 {
@@ -129,7 +140,7 @@ static int compare_size(const void *a, const void *b)
     return x->size < y->size ? 1 : x->size > y->size ? -1 : 0;
 }
 
-static int move(struct migration *m, const struct options *o)
+static int move(struct migration *m, const struct options *o, struct closing *closing)
 {
     struct err err = {0};
     interrupt_say("\ntessera: interrupted. Run the same command again to continue\n");
@@ -142,7 +153,12 @@ static int move(struct migration *m, const struct options *o)
         report_end(m, false);
         return CLI_UNAVAILABLE;
     }
-    int rv = migration_metadefs(m, false, &err);
+    /* An image may have been closed at the source while it waited for its turn or for its data. */
+    closing_stop(closing);
+    int rv = atomic_load(&m->sent) > 0 ? closing_pass(closing, &err) : 0;
+    if (rv == 0) {
+        rv = migration_metadefs(m, false, &err);
+    }
     if (o->remove) {
         remove_deleted(m);
     }
@@ -151,11 +167,11 @@ static int move(struct migration *m, const struct options *o)
     return rv != 0 ? migration_say(&err) : undone ? CLI_FAILED : CLI_OK;
 }
 
-static int run(struct migration *m, const struct options *o)
+static int survey_and_move(struct migration *m, const struct options *o, struct closing *closing)
 {
     struct err err = {0};
-    if (pairs_prepare(m, &(struct pairs_source){0}, &err) != 0 || migration_survey(m, &err) != 0 ||
-        pairs_add_owners(m, &err) != 0 || migration_metadefs(m, true, &err) != 0) {
+    if (migration_survey(m, &err) != 0 || pairs_add_owners(m, &err) != 0 ||
+        migration_metadefs(m, true, &err) != 0) {
         return migration_say(&err);
     }
     if (o->check) {
@@ -190,7 +206,24 @@ static int run(struct migration *m, const struct options *o)
                        str_count(images, (int64_t)json_array_size(m->deleted), "image"));
         rv = cli_confirm_loss(o->yes, text);
     }
-    return rv == CLI_OK ? move(m, o) : rv;
+    return rv == CLI_OK ? move(m, o, closing) : rv;
+}
+
+static int run(struct migration *m, const struct options *o)
+{
+    struct closing closing = {
+        .m = m, .every_ms = CLOSING_EVERY_MS, .list_copies = list_copies, .close = migration_close};
+    struct err err = {0};
+    if (pairs_prepare(m, &(struct pairs_source){0}, &err) != 0 ||
+        (!m->dry_run && closing_pass(&closing, &err) != 0)) {
+        return migration_say(&err);
+    }
+    if (!m->dry_run) {
+        closing_start(&closing);
+    }
+    int code = survey_and_move(m, o, &closing);
+    closing_stop(&closing);
+    return code;
 }
 
 /* --- the command ---------------------------------------------------------------------------- */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/migrate/data.h"
+#include "cli/migrate/pairs.h"
 #include "cli/migrate/state.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
@@ -79,8 +80,12 @@ static int bring_data(struct worker *w, const json_t *image, bool created, struc
 
 static int create(struct worker *w, const json_t *original, json_t **out, struct err *err)
 {
+    int rv = pairs_refresh(w, err);
+    if (rv != 0) {
+        return rv;
+    }
     json_auto_t *copied = state_to_copy(original, original, NULL);
-    json_auto_t *body = metadata_of(copied, w->m->projects);
+    json_auto_t *body = metadata_of(copied, w->projects);
     (void)json_object_set(body, "id", json_object_get(original, "id"));
     (void)json_object_del(body, ""); /* only a patch can add a nameless property */
     int status = site_call(&w->target, "POST", "/v2/images", body, out, err);
@@ -94,6 +99,7 @@ static int create(struct worker *w, const json_t *original, json_t **out, struct
     json_object_update_existing(made, copied);
     json_set_str(made, "created_at", json_str(original, "created_at"));
     json_set_str(made, STATE_GENERATION, json_str(w->m->history, "generation"));
+    state_complete_base(made, w->projects, NULL);
     json_auto_t *record = json_pack("{s:s,s:O}", "source", w->m->source_id, "image", made);
     return state_store_base(&w->target, json_str_or(original, "id", ""), record, err);
 }
@@ -111,35 +117,6 @@ static int set_origin(struct worker *w, const json_t *made, const json_t *change
 
 /* --- merging -------------------------------------------------------------------------------- */
 
-static bool has_new_member(const json_t *base, const json_t *state)
-{
-    json_auto_t *all = json_copy(json_obj(base, STATE_MEMBERS));
-    json_object_update(all, json_obj(state, STATE_MEMBERS));
-    return merge_is_shared(base) &&
-           json_object_size(all) > json_object_size(json_obj(base, STATE_MEMBERS));
-}
-
-/* Members change no time of their image. But one that is older than the @record that lacks it was
- * removed, and has come back with a database. */
-static int find_returned_member(struct worker *w, const char *id, const json_t *record, bool *out,
-                                struct err *err)
-{
-    const json_t *copied = json_obj(json_obj(record, "image"), STATE_MEMBERS);
-    json_auto_t *times = NULL;
-    const char *project;
-    json_t *changed;
-    int status = state_read_member_field(&w->source, id, "updated_at", "", &times, err);
-    json_object_foreach(times, project, changed)
-    {
-        int64_t us;
-        if (json_str(copied, project) == NULL && time_parse(json_string_value(changed), &us) == 0 &&
-            us + CLOCK_SKEW_US < json_int(record, "at", 0)) {
-            *out = true;
-        }
-    }
-    return migration_code(status);
-}
-
 /* A Glance does not say that it was restored, but one image proves it for all. The survey compares
  * the changed images before the run merges any. */
 static int plan_with_record(struct worker *w, const json_t *original, const json_t *local,
@@ -154,33 +131,45 @@ static int plan_with_record(struct worker *w, const json_t *original, const json
         rewind.restored = true;
     }
     int rv = state_merge_plan(w, original, local, base, rewind, out, err);
-    if (rv != 0 || !merged_before || rewind.restored || rewind.older ||
-        !has_new_member(base, out->copied)) {
+    if (rv != 0 || !merged_before || rewind.restored || rewind.older) {
         return rv;
     }
-    rv = find_returned_member(w, json_str_or(original, "id", ""), record, &rewind.restored, err);
+    rv = state_find_returned_member(&w->source, json_str_or(original, "id", ""), base, out->copied,
+                                    json_int(record, "at", 0) - CLOCK_SKEW_US, &rewind.restored,
+                                    err);
     if (rv != 0 || !rewind.restored) {
         return rv;
     }
     state_merge_free(out);
-    *out = (struct state_merge){0};
     return state_merge_plan(w, original, local, base, rewind, out, err);
 }
 
-/* *base_out stays NULL unless an earlier run has copied this very image. */
+/* *record_out is the record of the merge base. It is NULL unless an earlier run has copied this
+ * very image. */
 static int plan_merge(struct worker *w, const json_t *original, const json_t *local,
-                      json_t **base_out, struct state_merge *out, struct err *err)
+                      json_t **record_out, struct state_merge *out, struct err *err)
 {
     json_auto_t *record = NULL;
     int rv = state_read_base(&w->target, json_str_or(original, "id", ""), &record, err);
-    if (rv != 0) {
+    bool copied = !json_bool(record, "promoted", false) &&
+                  step_same_text(json_obj(record, "image"), original, "created_at");
+    json_decref(*record_out);
+    *record_out = copied ? json_incref(record) : NULL;
+    return rv == 0 ? plan_with_record(w, original, local, *record_out, out, err) : rv;
+}
+
+int migration_close(struct worker *w, const char *id, struct err *err)
+{
+    json_auto_t *original = NULL, *local = NULL, *record = NULL;
+    state_merge_auto_t merge = {0};
+    int rv;
+    if ((rv = migration_read(&w->target, id, &local, err)) != 0 ||
+        (rv = migration_read_original(w, id, &original, err)) != 0 || local == NULL ||
+        original == NULL) {
         return rv;
     }
-    json_t *base = json_obj(record, "image");
-    if (!json_bool(record, "promoted", false) && step_same_text(base, original, "created_at")) {
-        *base_out = json_incref(base);
-    }
-    return plan_with_record(w, original, local, *base_out != NULL ? record : NULL, out, err);
+    rv = plan_merge(w, original, local, &record, &merge, err);
+    return rv == 0 && record != NULL ? state_merge_close(w, local, &merge, record, err) : rv;
 }
 
 static void note_merge(struct item *i, const json_t *original, const json_t *local,
@@ -192,11 +181,12 @@ static void note_merge(struct item *i, const json_t *original, const json_t *loc
     if (i->step == STEP_NEW || i->step == STEP_DATA) {
         return;
     }
-    i->widened = merge_widens(merge->have, merge->want);
-    bool later = step_is_later(local, original);
+    i->widened = merge_widens(merge->unclosed, merge->want);
+    bool differs =
+        !json_equal(merge->have, merge->want) || !json_equal(merge->unclosed, merge->want);
     bool same_age = step_same_text(original, local, "created_at") &&
                     step_same_text(original, local, "updated_at");
-    if (!json_equal(merge->have, merge->want) || !(later || same_age)) {
+    if (differs || !(merge->ours_later || same_age)) {
         i->step = STEP_CHANGED;
     } else {
         i->step = same_age && json_equal(merge->have, merge->theirs) ? STEP_SAME : STEP_KEPT;
@@ -206,22 +196,31 @@ static void note_merge(struct item *i, const json_t *original, const json_t *loc
 static int merge_image(struct worker *w, struct item *i, const json_t *original,
                        const json_t *local, struct err *err)
 {
-    json_auto_t *base = NULL;
+    json_auto_t *record = NULL, *newer = NULL;
     state_merge_auto_t merge = {0};
-    int rv = plan_merge(w, original, local, &base, &merge, err);
+    int rv = plan_merge(w, original, local, &record, &merge, err);
+    /* @original may be from before the change that has closed the copy, and would open it again. */
+    if (rv == 0 && merge.unclosed != merge.have &&
+        (rv = migration_read_original(w, i->id, &newer, err)) == 0) {
+        if (newer == NULL) {
+            return err_set(err, TSR_ENOENT, "it was deleted in Glance meanwhile");
+        }
+        original = newer;
+        state_merge_free(&merge);
+        rv = plan_merge(w, original, local, &record, &merge, err);
+    }
     if (rv != 0) {
         return rv;
     }
     note_merge(i, original, local, &merge);
-    rv = state_merge_apply(w, i->id, &merge, base, err);
+    rv = state_merge_apply(w, i->id, &merge, json_obj(record, "image"), err);
     bool unchanged = (i->step == STEP_SAME || i->step == STEP_KEPT) && !i->old_origin;
     bool awaits_data = metadata_has_data(original) && !metadata_has_data(local);
     if (rv != 0 || unchanged || awaits_data) {
         return rv;
     }
     bool changed_here = i->step == STEP_KEPT || !json_equal(merge.want, merge.theirs);
-    return set_origin(w, original,
-                      changed_here && step_is_later(local, original) ? local : original, err);
+    return set_origin(w, original, changed_here && merge.ours_later ? local : original, err);
 }
 
 static int tell_differences(const struct item *i, const struct state_merge *merge, struct err *err)
@@ -276,7 +275,7 @@ static int bring(struct worker *w, struct item *i, const json_t *original, json_
             *err = why;
             return TSR_EEXIST;
         }
-        i->step = step_decide(original, *local, w->m->projects);
+        i->step = step_decide(original, *local, w->projects);
         if (rv != 0) {
             return rv;
         }
@@ -327,16 +326,16 @@ static int read_original(struct worker *w, struct item *i, const json_t *local, 
 {
     json_auto_t *listed = i->listed != NULL ? json_parse(i->listed, strlen(i->listed)) : NULL;
     bool recent = i->step != STEP_SAME && clock_now_ms() - w->m->listed_ms < LISTED_MS;
-    if (listed != NULL && (recent || step_decide(listed, local, w->m->projects) == STEP_SAME)) {
+    if (listed != NULL && (recent || step_decide(listed, local, w->projects) == STEP_SAME)) {
         *out = json_incref(listed);
         return 0;
     }
-    return migration_read(&w->source, i->id, out, err);
+    return migration_read_original(w, i->id, out, err);
 }
 
 int migration_compare(struct worker *w, struct item *i, struct err *err)
 {
-    json_auto_t *original = NULL, *local = NULL, *base = NULL;
+    json_auto_t *original = NULL, *local = NULL, *record = NULL;
     state_merge_auto_t merge = {0};
     int rv;
     if ((rv = migration_read(&w->target, i->id, &local, err)) != 0 ||
@@ -344,7 +343,7 @@ int migration_compare(struct worker *w, struct item *i, struct err *err)
         local == NULL) {
         return rv;
     }
-    rv = plan_merge(w, original, local, &base, &merge, err);
+    rv = plan_merge(w, original, local, &record, &merge, err);
     if (rv != 0) {
         return rv;
     }
@@ -355,7 +354,7 @@ int migration_compare(struct worker *w, struct item *i, struct err *err)
 static int take_step(struct worker *w, struct item *i, const json_t *original, json_t **local,
                      struct err *err)
 {
-    i->step = step_decide(original, *local, w->m->projects);
+    i->step = step_decide(original, *local, w->projects);
     int rv = step_refuse(i->step, err);
     if (rv != 0) {
         return rv;
@@ -379,6 +378,9 @@ static int copy_once(struct worker *w, struct item *i, struct err *err)
     }
     rv = take_step(w, i, original, &local, err);
     if (rv != 0 && local != NULL && !metadata_has_data(local) && i->conflict != MERGE_OWNER) {
+        if (i->step == STEP_NEW) {
+            (void)await_end(w, i->id, NULL); /* this run's upload would count as a user's */
+        }
         if (i->step == STEP_NEW && migration_remove(w, i->id, NULL) == 0) {
             rv = err_set(err, TSR_ENOENT, "it was deleted in Glance meanwhile");
         } else {
@@ -390,44 +392,6 @@ static int copy_once(struct worker *w, struct item *i, struct err *err)
 }
 
 /* --- trouble -------------------------------------------------------------------------------- */
-
-/* A proxy whose Glance is away may answer 404 to everything, so the list must work, too. */
-static int check_deleted(struct site_link *source, const char *id, struct err *err)
-{
-    json_auto_t *image = NULL, *page = NULL;
-    int rv = migration_read(source, id, &image, err);
-    if (rv != 0) {
-        return rv;
-    }
-    if (image != NULL) {
-        return err_set(err, TSR_ECONFLICT, "Glance still has it");
-    }
-    rv = migration_code(site_call(source, "GET", "/v2/images?limit=1", NULL, &page, err));
-    if (rv != 0) {
-        return rv;
-    }
-    if (json_arr(page, "images") == NULL) {
-        return err_set(err, TSR_EPROTO, "Glance does not answer as an image service");
-    }
-    return 0;
-}
-
-int migration_delete(struct worker *w, const char *id, struct err *err)
-{
-    static const char patch[] = "[{\"op\":\"replace\",\"path\":\"/protected\",\"value\":false}]";
-    char path[128];
-    json_auto_t *unprotect = json_parse(patch, sizeof(patch) - 1);
-    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    (void)site_call(&w->target, "PATCH", path, unprotect, NULL, NULL);
-    int status = site_call(&w->target, "DELETE", path, NULL, NULL, err);
-    return status == 404 ? 0 : migration_code(status);
-}
-
-int migration_remove(struct worker *w, const char *id, struct err *err)
-{
-    int rv = check_deleted(&w->source, id, err);
-    return rv == 0 ? migration_delete(w, id, err) : rv;
-}
 
 int64_t migration_room(struct migration *m, struct site_link *target)
 {

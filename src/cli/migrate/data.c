@@ -42,11 +42,11 @@ struct flow {
 
 /* --- finding the data ----------------------------------------------------------------------- */
 
-static int get_from(const struct site_link *glance, size_t server, const char *id,
+static int get_from(const struct site_link *source, size_t server, const char *id,
                     struct http_client_request *request, struct err *err)
 {
     char path[128];
-    struct site_link link = *glance;
+    struct site_link link = *source;
     struct http_client_reply reply = {0};
     struct err why = {0};
     link.server = server;
@@ -92,10 +92,10 @@ static int attempt_body(void *arg, const void *data, size_t size)
 }
 
 /* A server behind a firewall would cost a timeout for each image, so it is skipped for a while. */
-static int attempt_at(const struct site_link *glance, size_t number, const char *id,
+static int attempt_at(const struct site_link *source, size_t number, const char *id,
                       struct attempt *a, struct err *err)
 {
-    struct site_server *server = &glance->site->servers[number];
+    struct site_server *server = &source->site->servers[number];
     struct http_client_request watched = *a->request;
     if (clock_now_ms() < atomic_load(&server->skipped_until_ms)) {
         return err_set(err, TSR_ETIMEOUT, "Glance at %.120s does not answer", server->url);
@@ -103,24 +103,24 @@ static int attempt_at(const struct site_link *glance, size_t number, const char 
     watched.head = attempt_head;
     watched.write_body = attempt_body;
     watched.arg = a;
-    int status = get_from(glance, number, id, &watched, err);
+    int status = get_from(source, number, id, &watched, err);
     if (status == TSR_ETIMEOUT && !a->begun) {
         atomic_store(&server->skipped_until_ms, clock_now_ms() + SKIPPED_MS);
     }
     return status;
 }
 
-int data_get(struct site_link *glance, const char *id, struct http_client_request *request,
+int data_get(struct site_link *source, const char *id, struct http_client_request *request,
              struct err *err)
 {
-    int status = get_from(glance, 0, id, request, err);
+    int status = get_from(source, 0, id, request, err);
     if (status != 204) {
         return status;
     }
     struct attempt attempt = {.request = request};
-    for (size_t n = 1; n < glance->site->server_count && !attempt.begun; n++) {
+    for (size_t n = 1; n < source->site->server_count && !attempt.begun; n++) {
         struct err why = {0};
-        int got = attempt_at(glance, n, id, &attempt, &why);
+        int got = attempt_at(source, n, id, &attempt, &why);
         /* A refusal says more than silence, and silence more than "not here". */
         bool lacks = got == 204 || got == 404;
         if (attempt.begun || (!lacks && (status == 204 || (status < 0 && got > 0)))) {
@@ -309,10 +309,10 @@ static int flow_open(struct flow *f, const json_t *image, struct err *err)
     return 0;
 }
 
-int data_copy(struct site_link *glance, struct site_link *tessera, const json_t *image,
+int data_copy(struct site_link *source, struct site_link *target, const json_t *image,
               atomic_llong *bytes, bool *again_out, struct err *err)
 {
-    struct flow f = {.from = glance, .id = json_str_or(image, "id", ""), .bytes = bytes};
+    struct flow f = {.from = source, .id = json_str_or(image, "id", ""), .bytes = bytes};
     pthread_t thread;
     *again_out = false;
     int rv = flow_open(&f, image, err);
@@ -324,7 +324,7 @@ int data_copy(struct site_link *glance, struct site_link *tessera, const json_t 
         (void)close(f.out);
         rv = err_set(err, TSR_ENOMEM, "no thread can be started");
     } else {
-        rv = send_data(&f, tessera, again_out, err);
+        rv = send_data(&f, target, again_out, err);
         (void)close(f.in);
         f.in = -1;
         (void)pthread_join(thread, NULL);
@@ -365,12 +365,12 @@ static int count_piece(void *arg, const void *data, size_t size)
     return s->bytes < MEASURED_BYTES && s->ms < MEASURED_MS ? 0 : TSR_ECANCELED;
 }
 
-int64_t data_rate(struct site_link *glance, const char *image)
+int64_t data_rate(struct site_link *source, const char *image)
 {
     struct sample sample = {0};
     struct http_client_request request = {
         .write_body = count_piece, .arg = &sample, .read_size = -1};
     struct err ignored = {0};
-    (void)data_get(glance, image, &request, &ignored);
+    (void)data_get(source, image, &request, &ignored);
     return sample.bytes * 1000 / (int64_t)(sample.ms + 1);
 }

@@ -129,9 +129,14 @@ static int read_history(struct migration *m, struct err *err)
     site_link_auto_t link = site_link_new(&m->source.site);
     json_auto_t *page = NULL;
     int status = site_call(&link, "GET", "/v1/mirror?marker=~", NULL, &page, err);
-    if (status == 200 && json_str(page, "generation") != NULL) {
-        m->history = json_incref(page);
+    if (status != 200 || json_str(page, "generation") == NULL) {
+        return is_unreachable(status) ? err->code : 0;
     }
+    site_link_auto_t target = site_link_new(&m->target);
+    json_auto_t *own = NULL;
+    m->history = json_incref(page);
+    status = site_call(&target, "GET", "/v1/mirror?marker=~", NULL, &own, err);
+    migration_confine(m, own);
     return is_unreachable(status) ? err->code : 0;
 }
 

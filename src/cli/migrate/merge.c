@@ -170,6 +170,16 @@ static void intersect(json_t *result, const json_t *a, const json_t *b)
     take(result, is_deactivated(a) ? a : b, "status");
 }
 
+json_t *merge_closed(const json_t *have, const json_t *want)
+{
+    json_t *closed = merge_state(have, NULL);
+    intersect(closed, have, want);
+    if (!same(have, want, "owner")) {
+        json_set_str(closed, "owner", NULL);
+    }
+    return closed;
+}
+
 static void add_new_members(json_t *result, const json_t *base, const json_t *side)
 {
     const char *project;

@@ -39,6 +39,9 @@ struct merge {
 json_t *merge_state(const json_t *image, const json_t *projects);
 /* Returns the state that the image should have here. New reference. */
 json_t *merge_states(const struct merge *m, enum merge_conflict *conflict_out);
+/* Returns the state @have without the readers that @want lacks. It has no owner if @want has
+ * another one. Nobody gains anything by it, and no other field differs. New reference. */
+json_t *merge_closed(const json_t *have, const json_t *want);
 /* Whether the state @to lets some project read that the state @from keeps out. */
 bool merge_widens(const json_t *from, const json_t *to);
 bool merge_is_shared(const json_t *image);

@@ -33,6 +33,7 @@ void migration_init(struct migration *m)
     m->pair_notes = json_array();
     m->unknown = json_object();
     m->deleted = json_array();
+    m->outlived = json_array();
     m->metadefs = json_array();
     map_init(&m->here);
     atomic_store(&m->room_left, INT64_MAX);
@@ -53,6 +54,8 @@ void migration_free(struct migration *m)
     json_decref(m->pair_notes);
     json_decref(m->unknown);
     json_decref(m->deleted);
+    json_decref(m->outlived);
+    json_decref(m->partners);
     json_decref(m->metadefs);
     remote_close(&m->source);
 }
@@ -71,14 +74,17 @@ struct item *migration_add(struct migration *m, const char *id, const char *name
 
 struct worker migration_worker(struct migration *m)
 {
-    return (struct worker){
-        .m = m, .source = site_link_new(&m->source.site), .target = site_link_new(&m->target)};
+    return (struct worker){.m = m,
+                           .source = site_link_new(&m->source.site),
+                           .target = site_link_new(&m->target),
+                           .projects = json_incref(m->projects)};
 }
 
 void migration_worker_free(struct worker *w)
 {
     site_link_free(&w->source);
     site_link_free(&w->target);
+    json_decref(w->projects);
 }
 
 bool migration_to_copy(const struct item *i)

@@ -18,6 +18,7 @@ struct item {
     bool widened;    /* a change in Glance lets more projects read it */
     bool shared;     /* it may have members, which the list does not contain */
     bool is_private; /* it may have members, which Glance does not tell */
+    bool confined;   /* it is public at the source, and private here: see migration_confine */
     bool data_seen;  /* Glance has sent some of its data */
     bool old_origin; /* Tessera has it with an origin that this run must replace */
     int64_t size;    /* the size of its data; 0: it has none, or Glance does not know it */
@@ -43,10 +44,12 @@ struct migration {
     bool dry_run;       /* it changes nothing */
     char source_id[65]; /* the id under which the pairs with this source are stored */
     json_t *projects;   /* ids in Tessera by ids in Glance; NULL: they are the same */
+    json_t *partners;   /* the same for the stored pairs alone, as the run has found them */
     json_t *former_ids; /* the same by the ids that copies got before their project was paired */
     json_t *unknown;    /* projects that have no partner in Tessera: {id: name} */
     json_t *pair_notes; /* as in struct pairing */
     json_t *history;    /* the source's {generation, continues}; NULL for a Glance */
+    bool confines;      /* public images end at their domain at the source, but not here */
     atomic_bool rolled_back; /* the source has an image that is older than its merge base */
     struct rules rules;
     const json_t *glance_rules; /* of a plan: see glance_rules.h */
@@ -55,8 +58,10 @@ struct migration {
     uint64_t listed_ms; /* when that was */
     struct item *items; /* all images of Glance */
     size_t count, room;
-    struct map here;  /* their numbers, from 1, by id; valid during the survey */
-    json_t *deleted;  /* images that came from there and have been deleted there: [{id, name}] */
+    struct map here; /* their numbers, from 1, by id; valid during the survey */
+    json_t *deleted; /* images that came from there and have been deleted there: [{id, name}] */
+    json_t
+        *outlived; /* the same for those that have changed here, and so stay: [{id, name, why}] */
     json_t *metadefs; /* [{namespace, step, why}] */
     size_t unproven;  /* images that Glance does not have, and that may have come from another */
     size_t other_url; /* images that Glance has, and that were copied from another URL */
@@ -74,6 +79,8 @@ struct migration {
 struct worker {
     struct migration *m;
     struct site_link source, target;
+    json_t *projects;       /* as in struct migration, with the changes that pairs_refresh found */
+    uint64_t pairs_read_ms; /* when that was */
 };
 
 /* Call it when `cli` is set. */
@@ -105,20 +112,33 @@ int migration_source(struct migration *m, const json_t *status, struct err *err)
 /* Calls @fn with {id, name, from} for each image in Tessera that a migration has brought. */
 int migration_each_origin(struct migration *m, int (*fn)(void *arg, const json_t *image), void *arg,
                           struct err *err);
+/* original.c: a public image of a source with `public_scope = domain` is public only within its
+ * domain. If it would be public everywhere here, a run takes it for private. Call this when
+ * `history` is set. @own_history is the same of this cluster. */
+void migration_confine(struct migration *m, const json_t *own_history);
+/* Whether an image from one of the next two functions is private only for that reason. */
+bool migration_is_confined(const json_t *original);
+extern const char migration_confined_text[];
+/* As site_each_image and migration_read, for the source's images as a run copies them. */
+int migration_each_original(struct worker *w, int (*fn)(void *arg, const json_t *image), void *arg,
+                            struct err *err);
+int migration_read_original(struct worker *w, const char *id, json_t **out, struct err *err);
 /* preflight.c: says why an image could not be copied. For migration_each. */
 int migration_judge(struct worker *w, struct item *i, struct err *err);
 /* survey.c: lists the images of both services, and decides what to do with each. Changes
  * nothing. */
 int migration_survey(struct migration *m, struct err *err);
 /* projects.c: returns them as in struct pairing. *out stays NULL with an external Keystone. */
-int migration_own_projects(struct site_link *tessera, json_t **out, struct err *err);
+int migration_own_projects(struct site_link *target, json_t **out, struct err *err);
 int migration_their_projects(struct migration *m, json_t *ours, json_t **out, struct err *err);
 /* quotas.c: leaves out images that the quotas of their projects do not admit. */
 int migration_quotas(struct migration *m, struct err *err);
 /* Whether one more image of @size bytes is known to exceed the quota of @project. */
-bool migration_exceeds_quota(struct site_link *tessera, const char *project, int64_t size);
+bool migration_exceeds_quota(struct site_link *target, const char *project, int64_t size);
 /* copy.c: copies one image, or merges the changes of both sides. For migration_each. */
 int migration_copy(struct worker *w, struct item *i, struct err *err);
+/* Takes from a copy the readers that the merge will take from it. For struct closing. */
+int migration_close(struct worker *w, const char *id, struct err *err);
 /* Stops the migration if Glance fails whatever it is asked for. */
 void migration_stop_without_source(struct worker *w);
 /* The same if either service does. */
@@ -130,12 +150,16 @@ int migration_code(int status);
 /* Finds the step and the conflict of an image that both have, and changes nothing. Returns
  * TSR_ECONFLICT with the differences if a run would change it or name it. */
 int migration_compare(struct worker *w, struct item *i, struct err *err);
-/* Reads an image of either service. *image_out is NULL if the service answers that it has none. */
+/* Reads an image as either service shows it. *image_out is NULL if the service answers that it has
+ * none. */
 int migration_read(struct site_link *link, const char *id, json_t **image_out, struct err *err);
-/* Deletes an image in Tessera if Glance says now that it does not have it. */
+/* A deletion is merged like any other change. TSR_ECONFLICT: the image has changed here since it
+ * was copied, or no record says whether it has, so it must stay. */
+int migration_check_unchanged(struct worker *w, const char *id, struct err *err);
+/* Deletes an unchanged image in Tessera if Glance says now that it does not have it. */
 int migration_remove(struct worker *w, const char *id, struct err *err);
 /* How much image data the cluster can still take, counting each image once; -1: unknown. */
-int64_t migration_room(struct migration *m, struct site_link *tessera);
+int64_t migration_room(struct migration *m, struct site_link *target);
 /* metadefs.c: copies metadata definitions. @dry_run: only compares. */
 int migration_metadefs(struct migration *m, bool dry_run, struct err *err);
 

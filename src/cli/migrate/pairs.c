@@ -10,8 +10,9 @@
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
 
-enum { STORED_AT_ONCE = 1000, TRIES = 3 };
+enum { STORED_AT_ONCE = 1000, TRIES = 3, PAIRS_A_MS = 5 };
 
 /* --- the cluster's records ------------------------------------------------------------------ */
 
@@ -226,8 +227,10 @@ static void use_pairs(struct migration *m, const struct pairing *p, bool returni
     const char *id;
     json_t *pair;
     m->projects = pairing_translation(p, returning);
+    m->partners = tsr_need(json_object());
     json_object_foreach(p->pairs, id, pair)
     {
+        json_set_str(m->partners, id, pairing_local_id(pair));
         pairing_add_former(pair, p->ours, m->former_ids);
         if (json_str(pair, "project") == NULL) {
             json_set_str(m->unknown, id, json_str_or(pair, "source_name", id));
@@ -297,6 +300,36 @@ int pairs_prepare(struct migration *m, const struct pairs_source *source, struct
         rv = prepare_once(m, source, err);
     }
     return rv;
+}
+
+/* Thousands of pairs take long to read, so the more there are, the longer an answer serves. A dry
+ * run has not stored the pairs that it uses. */
+int pairs_refresh(struct worker *w, struct err *err)
+{
+    const struct migration *m = w->m;
+    uint64_t now = clock_now_ms();
+    if (m->partners == NULL || m->dry_run ||
+        now - w->pairs_read_ms < json_object_size(m->partners) / PAIRS_A_MS) {
+        return 0;
+    }
+    json_auto_t *all = json_array();
+    int rv = pairs_read(&w->target, all, err);
+    if (rv != 0) {
+        return rv;
+    }
+    json_auto_t *pairs = pairs_of_source(all, m->source_id);
+    const char *id;
+    json_t *pair;
+    json_decref(w->projects);
+    w->projects = tsr_need(json_copy(m->projects));
+    w->pairs_read_ms = now;
+    json_object_foreach(pairs, id, pair)
+    {
+        if (strcmp(pairing_local_id(pair), json_str_or(m->partners, id, id)) != 0) {
+            json_set_str(w->projects, id, pairing_local_id(pair));
+        }
+    }
+    return 0;
 }
 
 int pairs_add_owners(struct migration *m, struct err *err)

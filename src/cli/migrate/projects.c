@@ -149,9 +149,9 @@ static int read_projects(struct side *s, json_t *ours, json_t **out, struct err 
     return 0;
 }
 
-int migration_own_projects(struct site_link *tessera, json_t **out, struct err *err)
+int migration_own_projects(struct site_link *target, json_t **out, struct err *err)
 {
-    int rv = read_projects(&(struct side){.link = tessera, .prefix = "/identity"}, NULL, out, err);
+    int rv = read_projects(&(struct side){.link = target, .prefix = "/identity"}, NULL, out, err);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 

@@ -104,10 +104,10 @@ static int read_room(struct migration *m, struct site_link *link, const char *pr
 
 /* --- deciding ------------------------------------------------------------------------------- */
 
-bool migration_exceeds_quota(struct site_link *tessera, const char *project, int64_t size)
+bool migration_exceeds_quota(struct site_link *target, const char *project, int64_t size)
 {
     json_auto_t *quota = NULL;
-    if (read_quota(tessera, project, &quota, NULL) != 0) {
+    if (read_quota(target, project, &quota, NULL) != 0) {
         return false;
     }
     struct room r = room_of(quota);

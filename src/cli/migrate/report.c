@@ -65,6 +65,16 @@ size_t report_left_out(const struct migration *m)
 
 /* --- warnings ------------------------------------------------------------------------------- */
 
+static bool has_confined(const struct migration *m)
+{
+    for (size_t n = 0; n < m->count; n++) {
+        if (m->items[n].confined) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns [{code, message}]. */
 static json_t *warnings_of(const struct migration *m)
 {
@@ -83,6 +93,12 @@ static json_t *warnings_of(const struct migration *m)
             (void)json_array_append_new(
                 warnings, json_pack("{s:s,s:o}", "code", "ODD_IMAGE", "message", message));
         }
+    }
+    if (has_confined(m)) {
+        (void)json_array_append_new(warnings,
+                                    json_pack("{s:s,s:o}", "code", "PUBLIC_SCOPE", "message",
+                                              json_sprintf("Some images have fewer readers: %s.",
+                                                           migration_confined_text)));
     }
     if (m->ceph) {
         (void)json_array_append_new(
@@ -184,6 +200,7 @@ static void print_all(const struct migration *m, int64_t rate, int64_t room)
         redact_url(m->source.site.servers[0].url, url, sizeof(url)), "total", (json_int_t)m->count,
         "bytes", (json_int_t)report_bytes_to_copy(m), "images", images, "metadefs", definitions,
         "deleted", m->deleted, "unknown_projects", m->unknown);
+    (void)json_object_set(out, "deleted_but_kept", m->outlived);
     (void)json_object_set_new(out, "warnings", warnings_of(m));
     if (m->glance_rules != NULL) {
         (void)json_object_set_new(out, "rules", json_deep_copy(m->glance_rules));
@@ -234,6 +251,14 @@ static void print_reason(const char *why)
 static void print_conflicts(const struct migration *m)
 {
     char name[80];
+    for (size_t n = 0; n < json_array_size(m->outlived); n++) {
+        const json_t *image = json_array_get(m->outlived, n);
+        const char *id = json_str_or(image, "id", "");
+        (void)printf(
+            "%s (%s) was deleted in Glance, but stays, because %s. If nobody needs it, run "
+            "`tessera image delete %s`\n",
+            id, clean(json_str_or(image, "name", ""), name), json_str_or(image, "why", ""), id);
+    }
     for (size_t n = 0; n < m->count; n++) {
         const struct item *i = &m->items[n];
         if (i->why == NULL && i->conflict != MERGE_CLEAN) {

@@ -15,7 +15,7 @@ enum { MARK = 32, CHECKED_AT_ONCE = 100 };
 
 struct survey {
     struct migration *m;
-    struct site_link source, target;
+    struct worker w;
     struct map there; /* the digests, by id */
     json_t *asked;    /* the images that Tessera is asked about next, and their items */
     size_t items[CHECKED_AT_ONCE];
@@ -42,7 +42,7 @@ static int ask(struct survey *s)
     json_t *why;
     size_t i;
     json_auto_t *body = json_pack("{s:O}", "images", s->asked);
-    int status = site_call(&s->target, "POST", "/v1/images/check", body, &answer, &s->err);
+    int status = site_call(&s->w.target, "POST", "/v1/images/check", body, &answer, &s->err);
     json_array_foreach(json_arr(answer, "refusals"), i, why)
     {
         struct item *item = &s->m->items[s->items[i < CHECKED_AT_ONCE ? i : 0]];
@@ -93,7 +93,7 @@ static enum step compare(struct survey *s, const json_t *image, const char *id)
     }
     if (known != NULL) {
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-        int status = site_call(&s->target, "GET", path, NULL, &there, NULL);
+        int status = site_call(&s->w.target, "GET", path, NULL, &there, NULL);
         if (status != 200) {
             json_decref(there);
             there = NULL;
@@ -115,13 +115,13 @@ static bool is_in_ceph(const json_t *image)
 }
 
 /* Glance often shows locations only on its internal endpoint, but its stores on all. */
-static bool has_ceph_store(struct site_link *glance)
+static bool has_ceph_store(struct site_link *source)
 {
     json_auto_t *answer = NULL;
     json_t *store;
     size_t i;
     bool found = false;
-    (void)site_call(glance, "GET", "/v2/info/stores/detail", NULL, &answer, NULL);
+    (void)site_call(source, "GET", "/v2/info/stores/detail", NULL, &answer, NULL);
     json_array_foreach(json_arr(answer, "stores"), i, store)
     {
         found = found || strcmp(json_str_or(store, "type", ""), "rbd") == 0;
@@ -143,7 +143,8 @@ static int note_here(void *arg, const json_t *image)
     (void)str_copy(i->owner, sizeof(i->owner), json_str_or(image, "owner", ""));
     i->size = metadata_has_data(image) ? json_int(image, "size", 0) : 0;
     i->shared = strcmp(json_str_or(image, "visibility", ""), "shared") == 0;
-    i->is_private = strcmp(json_str_or(image, "visibility", ""), "private") == 0;
+    i->confined = migration_is_confined(image);
+    i->is_private = !i->confined && strcmp(json_str_or(image, "visibility", ""), "private") == 0;
     i->step = compare(s, image, id);
     if (step_refuse(i->step, &why) != 0) {
         i->why = strdup(why.msg);
@@ -158,19 +159,19 @@ static int note_here(void *arg, const json_t *image)
 
 /* --- gone ----------------------------------------------------------------------------------- */
 
-static int list_after(struct site_link *glance, const char *id)
+static int list_after(struct site_link *source, const char *id)
 {
     char path[128];
     (void)snprintf(path, sizeof(path), "/v2/images?limit=1&marker=%.64s", id);
-    return site_call(glance, "GET", path, NULL, NULL, NULL);
+    return site_call(source, "GET", path, NULL, NULL, NULL);
 }
 
 /* Glance keeps the records of deleted images, and lets administrators begin a list at one. That
  * proves that it had the image, provided that it refuses an id that it never had. */
-static bool once_had(struct site_link *glance, const char *id)
+static bool once_had(struct site_link *source, const char *id)
 {
-    return list_after(glance, id) == 200 &&
-           list_after(glance, "ffffffff-ffff-ffff-ffff-ffffffffffff") == 400;
+    return list_after(source, id) == 200 &&
+           list_after(source, "ffffffff-ffff-ffff-ffff-ffffffffffff") == 400;
 }
 
 /* Names an image that Glance does not list, and that must stay in Tessera all the same. */
@@ -181,6 +182,25 @@ static void note_kept(struct migration *m, const json_t *image, const char *why)
     i->why = tsr_need(strdup(why));
 }
 
+static int note_deleted(struct survey *s, const json_t *image)
+{
+    const char *id = json_str_or(image, "id", "");
+    json_auto_t *entry = json_pack("{s:s,s:s?}", "id", id, "name", json_str(image, "name"));
+    struct err why = {0};
+    int rv = migration_check_unchanged(&s->w, id, &why);
+    if (rv == TSR_ECONFLICT) {
+        json_set_str(entry, "why", why.msg);
+        json_array_append(s->m->outlived, entry);
+        return 0;
+    }
+    if (rv != 0) {
+        s->err = why;
+        return rv;
+    }
+    json_array_append(s->m->deleted, entry);
+    return 0;
+}
+
 /* A list misses an image that is hidden or shown again while it is read, and a policy may filter
  * it. So only the answer about the image itself shows that it was deleted. */
 static int ask_for_unlisted(struct survey *s, const json_t *unlisted, enum origin_match match)
@@ -189,18 +209,17 @@ static int ask_for_unlisted(struct survey *s, const json_t *unlisted, enum origi
     json_auto_t *image = NULL;
     struct err why = {0};
     int rv = 0;
-    if (migration_read(&s->source, id, &image, &why) != 0) {
+    if (migration_read_original(&s->w, id, &image, &why) != 0) {
         (void)err_wrap(&why, TSR_EINVAL, "it is not listed, but may still exist");
         note_kept(s->m, unlisted, why.msg);
     } else if (image != NULL) {
         rv = note_here(s, image);
-    } else if (match == ORIGIN_SAME && list_after(&s->source, id) != 200) {
+    } else if (match == ORIGIN_SAME && list_after(&s->w.source, id) != 200) {
         note_kept(s->m, unlisted,
                   "Glance shows neither the image nor a record of its deletion, so it stays in "
                   "Tessera. Is Glance's database new, restored or purged?");
-    } else if (match == ORIGIN_SAME || once_had(&s->source, id)) {
-        (void)json_array_append_new(
-            s->m->deleted, json_pack("{s:s,s:s?}", "id", id, "name", json_str(unlisted, "name")));
+    } else if (match == ORIGIN_SAME || once_had(&s->w.source, id)) {
+        rv = note_deleted(s, unlisted);
     } else {
         s->m->unproven++;
     }
@@ -239,12 +258,12 @@ static void free_marks(struct map *marks)
 
 static int list_both(struct survey *s)
 {
-    int rv = site_each_image(&s->target, note_there, s, &s->err);
+    int rv = site_each_image(&s->w.target, note_there, s, &s->err);
     s->m->listed_ms = clock_now_ms();
     if (rv != 0) {
         return rv;
     }
-    rv = site_each_image(&s->source, note_here, s, &s->err);
+    rv = migration_each_original(&s->w, note_here, s, &s->err);
     if (rv != 0) {
         return rv;
     }
@@ -261,15 +280,12 @@ static int list_both(struct survey *s)
 
 int migration_survey(struct migration *m, struct err *err)
 {
-    struct survey s = {.m = m,
-                       .source = site_link_new(&m->source.site),
-                       .target = site_link_new(&m->target),
-                       .asked = json_array()};
+    struct survey s = {.m = m, .w = migration_worker(m), .asked = json_array()};
     map_init(&s.there);
     int rv = list_both(&s);
     if (rv == 0) {
         report_begin(m);
-        m->ceph = m->ceph || (m->plan && has_ceph_store(&s.source));
+        m->ceph = m->ceph || (m->plan && has_ceph_store(&s.w.source));
         migration_each(m, migration_judge, false);
     }
     if (atomic_load(&m->stopped)) {
@@ -280,7 +296,6 @@ int migration_survey(struct migration *m, struct err *err)
     }
     free_marks(&s.there);
     json_decref(s.asked);
-    site_link_free(&s.source);
-    site_link_free(&s.target);
+    migration_worker_free(&s.w);
     return rv;
 }

@@ -1,11 +1,13 @@
-/* tessera mirror: makes this cluster follow the images of another one. A run copies deactivations
- * first, then all other metadata, and last the data. */
+/* tessera mirror: makes this cluster follow the images of another one. A run closes access
+ * first (closing.h), then copies all other metadata, and last the data. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/health/run_report.h"
 #include "cli/login/connect.h"
+#include "cli/migrate/closing.h"
 #include "cli/mirror/commands.h"
 #include "cli/mirror/mirror.h"
 #include "cli/mirror/chunks.h"
@@ -14,37 +16,13 @@
 #include "tessera/base/duration.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
-#include "tessera/client/retry.h"
-#include "tessera/sys/clock.h"
-#include "tessera/sys/loop.h"
+#include "tessera/client/clouds.h"
 
-enum { JOBS = 4, RATE_MIN = 16 * 1024, POLL_MS = 30000, NAP_MS = 50 };
+enum { JOBS = 4, RATE_MIN = 16 * 1024 };
+static const char unit_config[] = "/etc/tessera/mirror.yaml";
 static const int64_t delay_ms = INT64_C(7) * 24 * 3600 * 1000;
 
 /* --- the data ------------------------------------------------------------------------------- */
-
-struct watcher {
-    struct work work;
-    struct mirror *mi;
-    atomic_bool ended;
-};
-
-/* Data may take hours, during which the timer starts no other run. A failure here shows in the
- * transfer, or in the next run. */
-static void watch_deactivations(struct work *work)
-{
-    struct watcher *watcher = container_of(work, struct watcher, work);
-    struct worker w = migration_worker(&watcher->mi->m);
-    w.source.impatient = w.target.impatient = true;
-    for (uint64_t last = clock_now_ms(); !atomic_load(&watcher->ended); retry_pause(NAP_MS)) {
-        if (clock_now_ms() - last >= (uint64_t)watcher->mi->look_ms) {
-            struct err ignored = {0};
-            (void)mirror_deactivations(&w, &ignored);
-            last = clock_now_ms();
-        }
-    }
-    migration_worker_free(&w);
-}
 
 static bool needs(const struct mirror *mi, size_t n, enum action action)
 {
@@ -86,9 +64,7 @@ static bool copy_each(struct mirror *mi, enum action action)
 
 static int copy_data(struct mirror *mi, struct err *err)
 {
-    struct watcher watcher = {.work = {.run = watch_deactivations}, .mi = mi};
     struct chunks chunks;
-    struct pool *pool = NULL;
     bool all = false;
     int rv = mirror_find_lost(mi, err);
     if (rv != 0 || mi->m.dry_run) {
@@ -103,10 +79,6 @@ static int copy_data(struct mirror *mi, struct err *err)
     if (mi->images_left == 0) {
         return 0;
     }
-    if (thread_pool_new("watch", 1, &pool) != 0) {
-        return err_set(err, TSR_ENOMEM, "no thread can be started");
-    }
-    pool_submit(pool, &watcher.work);
     rv = chunks_open(&chunks, &mi->m, mi->spool, mi->rate, err);
     if (rv == 0) {
         mi->chunks = &chunks;
@@ -118,8 +90,6 @@ static int copy_data(struct mirror *mi, struct err *err)
     mi->link_bytes = atomic_load(&chunks.link_bytes);
     mi->reused_bytes = atomic_load(&chunks.reused_bytes);
     chunks_close(&chunks, all);
-    atomic_store(&watcher.ended, true);
-    thread_pool_free(pool);
     return rv;
 }
 
@@ -149,22 +119,119 @@ static int meet(struct mirror *mi, struct worker *w, struct err *err)
     }
     (void)snprintf(mi->header, sizeof(mi->header), "X-Tessera-Mirror: %s", mi->source.cluster);
     mi->m.target.header = mi->header;
+    migration_confine(&mi->m, mi->own_history);
     return 0;
 }
 
-static int prepare(struct mirror *mi, struct err *err)
+struct copies {
+    const struct mirror *mi;
+    json_t *ids;
+};
+
+static void note_copy(void *arg, const json_t *mark)
+{
+    const struct copies *c = arg;
+    if (mirror_here(c->mi, mark) == HERE_COPY) {
+        json_set_bool(c->ids, json_str_or(mark, "id", ""), true);
+    }
+}
+
+static int list_copies(struct worker *w, json_t *ids, struct err *err)
+{
+    return mirror_each_mark(&w->target, note_copy, &(struct copies){mirror_of(w), ids}, err);
+}
+
+/* The survey only reads and pairs the projects. Access is closed even if that fails. */
+static int survey_and_close(struct mirror *mi, struct closing *closing, struct err *err)
+{
+    json_auto_t *closed = json_object();
+    struct err why = {0};
+    int rv = mirror_survey(mi, err);
+    mi->closed = closed;
+    int closing_rv = rv == TSR_ECONNECT || rv == TSR_ETIMEOUT ? 0 : closing_pass(closing, &why);
+    mi->closed = NULL;
+    for (size_t n = 0; n < mi->m.count; n++) {
+        mi->outcomes[n].updated = json_bool(closed, mi->m.items[n].id, false);
+    }
+    if (rv == 0 && closing_rv != 0) {
+        *err = why;
+        return closing_rv;
+    }
+    return rv;
+}
+
+/* An adoption is typed by hand, without the timer's options, and must not delete sooner than that.
+ */
+static void recall_delay(struct mirror *mi)
+{
+    int64_t remembered =
+        json_int(mirror_remembered(mi->own_history, mi->source.cluster), "delay_ms", 0);
+    if (mi->adopt && !mi->delay_given && remembered > mi->delay_ms) {
+        mi->delay_ms = remembered;
+    }
+}
+
+static int remember(const struct mirror *mi, struct site_link *here, struct err *err)
+{
+    const char *event = mi->way_back == WAY_BACK_FIRST_SITE ? "way_back" : "run";
+    json_t *more = json_object();
+    json_set_int(more, "seen_at", json_int(mi->m.history, "now", 0));
+    if (!mi->adopt) {
+        json_object_set(more, "tags", mi->tags);
+        json_set_int(more, "delay_ms", mi->delay_ms);
+    }
+    return mirror_tell(here, mi->source.cluster, event, more, NULL, err);
+}
+
+static int prepare(struct mirror *mi, struct closing *closing, struct err *err)
 {
     struct worker w = migration_worker(&mi->m);
     int rv = meet(mi, &w, err);
     if (rv == 0) {
-        rv = mirror_deactivations(&w, err);
+        recall_delay(mi);
+        rv = survey_and_close(mi, closing, err);
+    }
+    if (rv == 0 && mi->promote && mi->way_back != WAY_BACK_FIRST_SITE) {
+        mi->no_source = true;
+        rv = err_set(err, TSR_EINVAL,
+                     "--promote ends the way back at the first site, but the source has promoted "
+                     "no images of this cluster in a failover");
+    }
+    if (rv == 0 && !mi->m.dry_run) {
+        rv = remember(mi, &w.target, err);
     }
     migration_worker_free(&w);
-    return rv == 0 ? mirror_survey(mi, err) : rv;
+    return rv;
+}
+
+static int end_way_back(struct mirror *mi, struct err *err)
+{
+    site_link_auto_t here = site_link_new(&mi->own_images);
+    json_auto_t *marks = json_array(), *staying = json_array(), *result = NULL;
+    int rv = mirror_find_promotable(&here, mi->source.cluster, marks, staying, err);
+    if (rv != 0 || (rv = mirror_promote(&here, marks, &result, err)) != 0 ||
+        (rv = mirror_end_way_back(&here, mi->source.cluster, err)) != 0) {
+        return rv;
+    }
+    mi->promoted = json_incref(json_arr(result, "promoted"));
+    mi->ended = json_array_size(staying) == 0;
+    return 0;
+}
+
+static int follow(struct mirror *mi, struct closing *closing, struct err *err)
+{
+    if (!mi->m.dry_run) {
+        closing_start(closing);
+    }
+    migration_each(&mi->m, mirror_follow, false);
+    int rv = atomic_load(&mi->m.stopped) ? 0 : copy_data(mi, err);
+    closing_stop(closing);
+    bool promotes = rv == 0 && mi->promote && !mi->m.dry_run && mirror_is_complete(mi);
+    return promotes ? end_way_back(mi, err) : rv;
 }
 
 /* Returns the exit code. If that is not CLI_OK, @err says why. */
-static int run(struct mirror *mi, json_t **facts_out, struct err *err)
+static int run(struct mirror *mi, struct closing *closing, json_t **facts_out, struct err *err)
 {
     struct migration *m = &mi->m;
     char images[COUNT_TEXT];
@@ -177,10 +244,10 @@ static int run(struct mirror *mi, json_t **facts_out, struct err *err)
     mi->own_images.name = m->target.name = "this cluster";
     m->target.needs_quorum = m->source.site.needs_quorum = true;
     m->source.site.stall_ms = CHUNKS_STALL_MS;
-    if (prepare(mi, err) != 0) {
+    if (prepare(mi, closing, err) != 0) {
         return migration_say(err);
     }
-    if (mi->tag_count > 0 && m->count == 0) {
+    if (json_array_size(mi->tags) > 0 && m->count == 0) {
         (void)fputs("tessera: warning: no image of the source has a tag that --tag names\n",
                     stderr);
     }
@@ -192,8 +259,8 @@ static int run(struct mirror *mi, json_t **facts_out, struct err *err)
                       str_count(images, mi->followed, "promoted image"));
     }
     interrupt_say("\ntessera: interrupted. The next run continues\n");
-    migration_each(m, mirror_follow, false);
-    int rv = atomic_load(&m->stopped) ? 0 : copy_data(mi, err);
+    mirror_announce(mi);
+    int rv = follow(mi, closing, err);
     *facts_out = mirror_summary(mi);
     if (rv != 0) {
         return migration_say(err);
@@ -205,6 +272,11 @@ static int run(struct mirror *mi, json_t **facts_out, struct err *err)
     int64_t left_out = json_int(*facts_out, "left_out", 0);
     (void)err_set(err, TSR_ECONFLICT, "the output of the run names %s that it could not mirror",
                   str_count(images, left_out, "image"));
+    if (left_out > 0 && mi->promote && !m->dry_run) {
+        (void)fputs(
+            "tessera: nothing was promoted. Settle the images that are named, and repeat this\n",
+            stderr);
+    }
     return left_out > 0 ? CLI_FAILED : CLI_OK;
 }
 
@@ -222,13 +294,18 @@ static bool take_options(struct cli *cli, struct mirror *mi)
     const char *delay = cli_option(cli, "--delete-after"), *tag;
     int64_t count = JOBS;
     mi->adopt = cli_flag(cli, "--adopt");
+    mi->promote = cli_flag(cli, "--promote");
+    mi->delay_given = delay != NULL;
     mi->m.dry_run = cli_flag(cli, "--dry-run");
     mi->spool = cli_option(cli, "--spool");
     while ((tag = cli_option(cli, "--tag")) != NULL) {
-        if (mi->tag_count == MIRROR_TAGS || tag[0] == '\0') {
+        if (json_array_size(mi->tags) == MIRROR_TAGS || tag[0] == '\0' ||
+            json_array_append_new(mi->tags, json_string(tag)) != 0) {
             return refuse("--tag needs a tag, and can be given up to 32 times");
         }
-        mi->tags[mi->tag_count++] = tag;
+    }
+    if (mi->promote && !mi->adopt) {
+        return refuse("--promote ends the way back, which needs --adopt");
     }
     if (jobs != NULL && str_to_i64(jobs, 1, CHUNKS_WORKERS_MAX, &count) != 0) {
         return refuse("--jobs needs a number from 1 to 8");
@@ -262,6 +339,38 @@ static bool choose_spool(struct mirror *mi, char *memory, size_t room)
     return true;
 }
 
+/* The timer's unit names its file in the environment. The same command must work by hand. */
+static void use_unit_config(const char *cloud)
+{
+    static const char variable[] = "OS_CLIENT_CONFIG_FILE";
+    struct err ignored = {0};
+    if (clouds_getenv(variable) != NULL || strcmp(cloud, clouds_variables) == 0) {
+        return;
+    }
+    json_auto_t *found = clouds_find(cloud, &ignored);
+    if (found == NULL && ignored.code == TSR_ENOENT && access(unit_config, F_OK) == 0) {
+        (void)setenv(variable, unit_config, 1);
+    }
+}
+
+/* Otherwise the status would show a mirror that has ended. */
+static void forget_runs(struct cli *cli, const char *subject)
+{
+    json_auto_t *status = NULL;
+    json_t *line;
+    size_t i;
+    (void)cli_try(cli, "GET", "/v1/status", NULL, &status);
+    json_array_foreach(json_arr(status, "runs"), i, line)
+    {
+        char path[128];
+        if (strcmp(json_str_or(line, "kind", ""), "mirror") == 0 &&
+            strcmp(json_str_or(line, "subject", ""), subject) == 0) {
+            (void)snprintf(path, sizeof(path), "/v1/runs/%.64s", json_str_or(line, "id", ""));
+            (void)cli_call(cli, "DELETE", path, NULL, NULL);
+        }
+    }
+}
+
 /* A source that does not answer is a failed run, which this cluster must hear of. A slip at the
  * keyboard is none, because no good run would ever end its warning. */
 static int connect_and_run(struct mirror *mi, struct run_report *report,
@@ -270,6 +379,15 @@ static int connect_and_run(struct mirror *mi, struct run_report *report,
     struct cli *cli = mi->m.cli;
     struct err err = {0};
     json_t *facts = NULL;
+    struct closing closing = {.m = &mi->m,
+                              .every_ms = CLOSING_EVERY_MS,
+                              .list_copies = list_copies,
+                              .close = mirror_close,
+                              .follows_deletions = true};
+    if (report->every_ms > 0 && report->every_ms < closing.every_ms) {
+        closing.every_ms = report->every_ms;
+    }
+    use_unit_config(report->subject);
     bool opened = remote_open(&mi->m.source, "the source", "the source's identity service",
                               report->subject, pins, &err) == 0;
     mi->no_source = mi->m.source.cloud == NULL;
@@ -282,9 +400,12 @@ static int connect_and_run(struct mirror *mi, struct run_report *report,
         run_report_begin(cli, report);
     }
     if (opened) {
-        code = run(mi, &facts, &err);
+        code = run(mi, &closing, &facts, &err);
     }
-    if (mi->m.dry_run || (mi->no_source && report->every_ms == 0)) {
+    if (mi->ended) {
+        forget_runs(cli, report->subject);
+    }
+    if (mi->m.dry_run || mi->ended || (mi->no_source && report->every_ms == 0)) {
         json_decref(facts);
         return code;
     }
@@ -297,7 +418,8 @@ static int connect_and_run(struct mirror *mi, struct run_report *report,
 
 int cmd_mirror(struct cli *cli)
 {
-    struct mirror mi = {.m = {.cli = cli}, .delay_ms = delay_ms, .look_ms = POLL_MS};
+    json_auto_t *tags = json_array();
+    struct mirror mi = {.m = {.cli = cli}, .tags = tags, .delay_ms = delay_ms};
     struct run_report report = {
         .kind = "mirror", .subject = cli_option(cli, "--from"), .own_line = true};
     struct site_pins pins = {0};
@@ -307,9 +429,6 @@ int cmd_mirror(struct cli *cli)
         !choose_spool(&mi, spool, sizeof(spool))) {
         return CLI_USAGE;
     }
-    if (report.every_ms > 0 && report.every_ms < mi.look_ms) {
-        mi.look_ms = report.every_ms;
-    }
     migration_init(&mi.m);
     int rv = connect_and_run(&mi, &report, &pins);
     for (size_t n = 0; n < mi.m.count; n++) {
@@ -318,6 +437,7 @@ int cmd_mirror(struct cli *cli)
     }
     migration_free(&mi.m);
     json_decref(mi.own_history);
+    json_decref(mi.promoted);
     free(mi.outcomes);
     return rv;
 }

@@ -171,12 +171,19 @@ static int move_state(struct move *m, const char *id, const json_t *have, json_t
         return err_wrap(&s->err, rv, id);
     }
     json_array_append_new(m->moved, json_string(id));
-    if (!recorded || !json_bool(record, "promoted", false)) {
+    if (!recorded) {
         return 0;
     }
+    json_t *partners = json_obj(json_obj(record, "image"), STATE_PARTNERS);
+    const char *partner = json_str(m->former, json_str_or(partners, m->theirs, ""));
+    if (partner != NULL) {
+        json_set_str(partners, m->theirs, partner);
+    }
     /* The base of a promoted image has the ids of this cluster. */
-    json_object_set_new(record, "image",
-                        state_translate_base(json_obj(record, "image"), m->former));
+    if (json_bool(record, "promoted", false)) {
+        json_object_set_new(record, "image",
+                            state_translate_base(json_obj(record, "image"), m->former));
+    }
     return state_store_base(&s->link, id, record, &s->err);
 }
 
@@ -220,7 +227,8 @@ static int move_image(void *arg, const json_t *image)
     return json_equal(have, want) ? 0 : move_state(m, json_str_or(image, "id", ""), have, want);
 }
 
-/* The pair is stored last, so that the same command can continue after a failure. */
+/* The images move before the pair is stored, so that the same command can continue after a failure.
+ * A run that is going on uses the old pair until then, so they are moved once more afterwards. */
 static int change_pair(struct session *s, json_t *pair, const char *project, json_t *moved)
 {
     json_auto_t *before = json_copy(pair), *former = json_object();
@@ -240,7 +248,12 @@ static int change_pair(struct session *s, json_t *pair, const char *project, jso
     if (rv != 0) {
         return err_wrap(&s->err, rv, "the change is not complete, so run the command again");
     }
-    return pairs_store(&s->link, changed, &s->err);
+    rv = pairs_store(&s->link, changed, &s->err);
+    if (rv == 0 && (rv = site_each_image(&s->link, move_image, &m, &s->err)) != 0) {
+        return err_wrap(&s->err, rv,
+                        "the pair is stored, but only the next run completes the change");
+    }
+    return rv;
 }
 
 /* --- changing ------------------------------------------------------------------------------- */

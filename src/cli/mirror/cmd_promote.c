@@ -3,13 +3,11 @@
 #include <string.h>
 
 #include "cli/login/connect.h"
-#include "cli/migrate/state.h"
 #include "cli/mirror/commands.h"
 #include "cli/mirror/mirror.h"
 #include "cli/terminal/confirm.h"
 #include "cli/terminal/meter.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
 
 static void collect(void *arg, const json_t *mark)
@@ -19,14 +17,20 @@ static void collect(void *arg, const json_t *mark)
     }
 }
 
+static int open_site(struct cli *cli, struct site *site, struct err *err)
+{
+    int rv = connect_site(site, cli, err);
+    site->name = "this cluster";
+    return rv;
+}
+
 static int read_marks(struct cli *cli, json_t *marks)
 {
     struct site site;
     struct err err = {0};
-    if (connect_site(&site, cli, &err) != 0) {
+    if (open_site(cli, &site, &err) != 0) {
         return migration_say(&err);
     }
-    site.name = "this cluster";
     site_link_auto_t link = site_link_new(&site);
     return mirror_each_mark(&link, collect, marks, &err) == 0 ? CLI_OK : migration_say(&err);
 }
@@ -110,51 +114,18 @@ static int read_named(struct cli *cli, json_t *marks)
     return CLI_OK;
 }
 
-/* The way back asks whether the source was restored since. If this fails, it assumes so. */
-static void record_generation(struct cli *cli, const json_t *mark)
+/* These look like any deactivated image from now on, and nothing deletes them any more. */
+static void warn_deleted(const json_t *result)
 {
-    const char *generation = json_str_or(mark, "generation", "");
-    char path[128];
-    json_auto_t *answer = NULL;
-    (void)snprintf(path, sizeof(path), "/v1/merge-bases/%.64s", json_str_or(mark, "id", ""));
-    if (generation[0] != '\0') {
-        (void)cli_try(cli, "GET", path, NULL, &answer);
+    const json_t *deleted = json_arr(result, "deleted_at_source");
+    for (size_t n = 0; n < json_array_size(deleted); n++) {
+        const char *id = json_string_value(json_array_get(deleted, n));
+        (void)fprintf(
+            stderr,
+            "tessera: warning: %s was deleted at the source, and now stays here for good. "
+            "Run `tessera image delete %s`, or reactivate it if that was a mistake\n",
+            id, id);
     }
-    json_t *record = json_obj(answer, "merge_base");
-    if (json_bool(record, "promoted", false)) {
-        json_set_str(json_obj(record, "image"), STATE_GENERATION, generation);
-        (void)cli_call(cli, "PUT", path, record, NULL);
-    }
-}
-
-/* Adds the ids to @result, and to its lists of those that users cannot download yet. */
-static int promote_each(struct cli *cli, const json_t *marks, json_t *result)
-{
-    for (size_t n = 0; n < json_array_size(marks); n++) {
-        const json_t *mark = json_array_get(marks, n);
-        json_t *id = json_object_get(mark, "id");
-        char path[128];
-        (void)snprintf(path, sizeof(path), "/v1/mirror/images/%.64s", json_str_or(mark, "id", ""));
-        int rv = cli_call(cli, "DELETE", path, NULL, NULL);
-        if (rv != CLI_OK) {
-            return rv;
-        }
-        (void)json_array_append(json_arr(result, "promoted"), id);
-        record_generation(cli, mark);
-        /* A full quota must not hold up a failover. */
-        if (json_str(mark, "gone") != NULL &&
-            mirror_restore_owner(cli, json_string_value(id)) != CLI_OK) {
-            (void)fprintf(
-                stderr, "tessera: %s may have no owner; its property %s then names the last one\n",
-                json_string_value(id), mirror_former_owner);
-        }
-        if (!metadata_has_data(mark)) {
-            (void)json_array_append(json_arr(result, "without_data"), id);
-        } else if (image_status_in(mark, IMAGE_DEACTIVATED) || !json_bool(mark, "whole", false)) {
-            (void)json_array_append(json_arr(result, "deactivated"), id);
-        }
-    }
-    return CLI_OK;
 }
 
 static void print_promoted(const json_t *result)
@@ -162,8 +133,15 @@ static void print_promoted(const json_t *result)
     char images[COUNT_TEXT];
     const json_t *deactivated = json_arr(result, "deactivated");
     const json_t *empty = json_arr(result, "without_data");
+    const json_t *staying = json_arr(result, "still_following");
     printf("Promoted %s.\n",
            str_count(images, (int64_t)json_array_size(json_arr(result, "promoted")), "image"));
+    if (json_array_size(staying) > 0) {
+        printf(
+            "The way back leaves the source its own images, so %s will go on following it. If the "
+            "source is lost, run this command again to promote those too.\n",
+            str_count(images, (int64_t)json_array_size(staying), "image"));
+    }
     for (size_t n = 0; n < json_array_size(deactivated); n++) {
         printf("%s is deactivated.\n", json_string_value(json_array_get(deactivated, n)));
     }
@@ -188,27 +166,69 @@ static void warn_unpaired(struct cli *cli)
     }
 }
 
+/* A way back ends only when all its images are promoted, so that the command can be repeated after
+ * a failure. For other sources this changes nothing. */
+static int end_ways_back(struct site_link *link, const json_t *marks, struct err *err)
+{
+    json_auto_t *ended = json_object();
+    for (size_t n = 0; n < json_array_size(marks); n++) {
+        const char *cluster = json_str_or(json_array_get(marks, n), "cluster", "");
+        int rv = json_bool(ended, cluster, false) ? 0 : mirror_end_way_back(link, cluster, err);
+        if (rv != 0) {
+            return rv;
+        }
+        json_set_bool(ended, cluster, true);
+    }
+    return 0;
+}
+
+static int promote(struct cli *cli, struct site_link *link, json_t *marks, json_t *staying)
+{
+    struct err err = {0};
+    json_auto_t *result = NULL, *ids = json_array();
+    int rv = mirror_promote(link, marks, &result, &err);
+    json_array_extend(marks, staying);
+    if (rv == 0) {
+        rv = end_ways_back(link, marks, &err);
+    }
+    for (size_t n = 0; n < json_array_size(staying); n++) {
+        json_array_append(ids, json_object_get(json_array_get(staying, n), "id"));
+    }
+    json_object_set(result, "still_following", ids);
+    if (cli->json) {
+        print_json(result);
+    } else {
+        if (!cli->quiet) {
+            print_promoted(result);
+            warn_unpaired(cli);
+        }
+        warn_deleted(result);
+    }
+    return rv == 0 ? CLI_OK : migration_say(&err);
+}
+
 int cmd_mirror_promote(struct cli *cli)
 {
     char text[160], images[COUNT_TEXT];
     bool all = cli_flag(cli, "--all"), yes = cli_flag(cli, "--yes");
-    json_auto_t *marks = json_array();
-    json_auto_t *result = json_pack("{s:[],s:[],s:[]}", "promoted", "deactivated", "without_data");
-    int rv = all == (cli->argc == 0) ? cli_connect(cli) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = all ? read_marks(cli, marks) : read_named(cli, marks)) != CLI_OK) {
-        return rv;
+    json_auto_t *marks = json_array(), *staying = json_array();
+    struct site site;
+    struct err err = {0};
+    int code = all == (cli->argc == 0) ? cli_connect(cli) : CLI_USAGE;
+    if (code != CLI_OK || (code = read_named(cli, marks)) != CLI_OK) {
+        return code;
+    }
+    if (open_site(cli, &site, &err) != 0) {
+        return migration_say(&err);
+    }
+    site_link_auto_t link = site_link_new(&site);
+    if (all && mirror_find_promotable(&link, NULL, marks, staying, &err) != 0) {
+        return migration_say(&err);
     }
     (void)snprintf(text, sizeof(text), "%s will stop following the source.",
                    str_count(images, (int64_t)json_array_size(marks), "image"));
-    if (all && json_array_size(marks) > 0 && (rv = cli_confirm_loss(yes, text)) != CLI_OK) {
-        return rv;
+    if (all && json_array_size(marks) > 0 && (code = cli_confirm_loss(yes, text)) != CLI_OK) {
+        return code;
     }
-    rv = promote_each(cli, marks, result);
-    if (cli->json) {
-        print_json(result);
-    } else if (!cli->quiet) {
-        print_promoted(result);
-        warn_unpaired(cli);
-    }
-    return rv;
+    return promote(cli, &link, marks, staying);
 }

@@ -4,6 +4,7 @@ const struct cli_command cli_mirror_commands[] = {
     {
         .name = "mirror",
         .args = "--from CLOUD [--tag TAG] [--rate SIZE] [--delete-after DURATION] [--adopt] "
+                "[--promote] "
                 "[--dry-run] [--every DURATION] [--jobs N] [--spool DIR] [--fingerprint SHA256]",
         .group = CLI_GROUP_BACKUP,
         .help = "Follow the images of another cluster",
@@ -11,13 +12,16 @@ const struct cli_command cli_mirror_commands[] = {
                    "until they are promoted. The unit tessera-mirror runs this command under a "
                    "timer.",
         .options = CLI_OPTIONS(
-            {"--from CLOUD",
-             "Read from this cloud of clouds.yaml; envvars stands for the OS_* variables"},
+            {"--from CLOUD", "Read from this cloud of clouds.yaml or /etc/tessera/mirror.yaml; "
+                             "envvars stands for the OS_* variables"},
             {"--tag TAG", "Copy only images with this tag; may be repeated for any of several"},
             {"--rate SIZE", "Receive at most so many bytes a second"},
             {"--delete-after DURATION",
              "Keep an image so long after the source has deleted it (default: 7d)"},
-            {"--adopt", "Let the source take over images here that have its ids and data"},
+            {"--adopt", "Go back after a failover, or else let the source take over images here "
+                        "that have its ids and data"},
+            {"--promote",
+             "With --adopt at the first site, end the way back if all its images have arrived"},
             {"--dry-run", "Show what a run would do, and change nothing"},
             {"--every DURATION", "Warn in the status if no run succeeds at this interval"},
             {"--jobs N", "Send N requests at a time (default: 4, at most 8)"},
@@ -44,8 +48,9 @@ const struct cli_command cli_mirror_commands[] = {
         .help = "Make mirrored images this cluster's own",
         .details = "They can then be changed here, and follow the source no more. The source need "
                    "not answer.",
-        .options = CLI_OPTIONS({"--all", "Promote all mirrored images"},
-                               {"--yes", "Do not ask for confirmation"}),
+        .options = CLI_OPTIONS(
+            {"--all", "Promote all mirrored images, or on the way back all that it has brought"},
+            {"--yes", "Do not ask for confirmation"}),
         .examples =
             CLI_EXAMPLES("tessera mirror promote debian-12", "tessera mirror promote --all"),
         .run = cmd_mirror_promote,

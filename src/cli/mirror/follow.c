@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/migrate/pairs.h"
 #include "cli/migrate/state.h"
 #include "cli/mirror/mirror.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/id.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -73,9 +73,9 @@ static int ask_for_deletion(struct worker *w, const char *id, struct sides *s, s
     return 0;
 }
 
-static enum step step_of(const struct mirror *mi, const json_t *source, const json_t *local)
+static enum step step_of(const struct worker *w, const json_t *source, const json_t *local)
 {
-    enum step step = step_decide(source, local, mi->m.projects);
+    enum step step = step_decide(source, local, w->projects);
     if (!metadata_has_data(source) || !metadata_has_data(local)) {
         return step;
     }
@@ -86,34 +86,35 @@ static enum step step_of(const struct mirror *mi, const json_t *source, const js
 
 /* This cluster is read first. So what the source says is never older than what another run has
  * copied from it, and this run does not undo that. */
-static int read_sides(struct worker *w, const char *id, bool rescued, struct sides *s,
+static int read_sides(struct worker *w, const char *id, const struct outcome *o, struct sides *s,
                       struct err *err)
 {
     const struct mirror *mi = mirror_of(w);
     int rv;
     if ((rv = migration_read(&w->target, id, &s->local, err)) != 0 ||
         (rv = mirror_read_mark(&w->target, id, &s->mark, err)) != 0 ||
-        (rv = migration_read(&w->source, id, &s->source, err)) != 0) {
+        (rv = migration_read_original(w, id, &s->source, err)) != 0) {
         return rv;
     }
     s->facts = (struct facts){.here = s->local != NULL ? mirror_here(mi, s->mark) : HERE_NOTHING,
-                              .adopt = mi->adopt,
+                              .adopt = o->adoptable,
                               .same_url = strcmp(json_str_or(s->mark, "from", ""), mi->from) == 0,
                               .served = image_status_in(s->local, IMAGE_ACTIVE),
                               .noted = there_of(s->mark),
                               .noted_ms = json_int(s->mark, "gone_ms", 0),
                               .delay_ms = mi->delay_ms};
     if (s->source == NULL) {
-        return s->facts.here == HERE_COPY || mi->adopt ? ask_for_deletion(w, id, s, err) : 0;
+        return s->facts.here == HERE_COPY || o->adoptable ? ask_for_deletion(w, id, s, err) : 0;
     }
     s->facts.there = THERE_PRESENT;
     s->facts.selected = mirror_selects(mi, s->source);
-    s->facts.step = step_of(mi, s->source, s->local);
-    s->facts.half_copied = rescued && metadata_has_data(s->local) && !metadata_has_data(s->source);
+    s->facts.step = step_of(w, s->source, s->local);
+    s->facts.half_copied =
+        o->rescued && metadata_has_data(s->local) && !metadata_has_data(s->source);
     if (s->local == NULL) {
         return ask_for_own_deletion(w, id, &s->facts.gone_here, err);
     }
-    bool failed_over = rescued || s->facts.here == HERE_PROMOTED;
+    bool failed_over = o->rescued || s->facts.here == HERE_PROMOTED;
     return failed_over ? mirror_was_merged(w, id, &s->facts.merged, err) : 0;
 }
 
@@ -174,11 +175,12 @@ static int copy_state(struct worker *w, const json_t *source, const json_t *loca
     json_auto_t *have = NULL, *theirs = NULL;
     int rv;
     if ((rv = state_read(&w->target, local, &have, err)) != 0 ||
-        (rv = state_read(&w->source, source, &theirs, err)) != 0) {
+        (rv = state_read(&w->source, source, &theirs, err)) != 0 ||
+        (rv = pairs_refresh(w, err)) != 0) {
         return rv;
     }
     note_strangers(w->m, theirs, o);
-    json_auto_t *want = merge_state(theirs, w->m->projects);
+    json_auto_t *want = merge_state(theirs, w->projects);
     o->updated = o->updated || !json_equal(have, want);
     if (w->m->dry_run) {
         return 0;
@@ -267,12 +269,26 @@ static enum action foresee(struct facts f)
     return decide_action(&f) == ACTION_DELETE ? ACTION_DELETE : action;
 }
 
+/* A promotion keeps images that their owners had deleted. The way back need not bring those. */
+static int ask_if_unwanted(struct worker *w, const char *id, const struct sides *s,
+                           struct outcome *o, struct err *err)
+{
+    json_auto_t *record = NULL;
+    if (!o->rescued || s->local != NULL || s->facts.gone_here < THERE_PENDING ||
+        image_status_in(s->source, IMAGE_ACTIVE)) {
+        return 0;
+    }
+    int rv = mirror_read_their_base(w, id, &record, err);
+    o->unwanted = json_bool(json_obj(record, "image"), MIRROR_GONE, false);
+    return rv;
+}
+
 static int take_step(struct worker *w, const char *id, struct outcome *o, struct err *err)
 {
     struct mirror *mi = mirror_of(w);
     struct sides s __attribute__((cleanup(sides_free))) = {0};
-    int rv = read_sides(w, id, o->rescued, &s, err);
-    if (rv != 0) {
+    int rv = read_sides(w, id, o, &s, err);
+    if (rv != 0 || (rv = ask_if_unwanted(w, id, &s, o, err)) != 0) {
         return rv;
     }
     o->action = decide_action(&s.facts);
@@ -350,33 +366,68 @@ int mirror_follow(struct worker *w, struct item *i, struct err *err)
     return rv;
 }
 
-/* --- deactivations -------------------------------------------------------------------------- */
+/* --- closing -------------------------------------------------------------------------------- */
 
-struct sweep {
-    struct worker *w;
-    struct err failure;
-};
-
-static int follow_deactivation(void *arg, const json_t *image)
+/* Returns the state that the copy with the state @have will get. Until the projects are paired,
+ * its owner and members cannot be compared. An image with other data may be somebody else's. */
+static int read_wanted(struct worker *w, const struct sides *s, const json_t *have, json_t **out,
+                       struct err *err)
 {
-    struct sweep *s = arg;
-    const char *id = json_str_or(image, "id", "");
-    json_auto_t *mark = NULL;
-    if (image_status_in(image, IMAGE_DEACTIVATED) && uuid_valid(id) &&
-        mirror_read_mark(&s->w->target, id, &mark, &s->failure) == 0 &&
-        mirror_here(mirror_of(s->w), mark) == HERE_COPY && image_status_in(mark, IMAGE_ACTIVE)) {
-        (void)deactivate(s->w, id, &s->failure);
+    json_auto_t *theirs = NULL;
+    bool paired = mirror_of(w)->paired;
+    int rv = state_read(&w->source, s->source, &theirs, err);
+    if (rv != 0 || (rv = pairs_refresh(w, err)) != 0) {
+        return rv;
     }
-    return 0; /* one failure must not keep the others active */
+    *out = merge_state(theirs, w->projects);
+    if (!paired) {
+        json_object_set(*out, STATE_MEMBERS, json_obj(have, STATE_MEMBERS));
+    }
+    if (!paired || s->facts.step == STEP_CLASH) {
+        json_object_set(*out, "owner", json_object_get(have, "owner"));
+    }
+    if (!metadata_has_data(s->local)) {
+        json_object_set(*out, "status", json_object_get(have, "status"));
+    }
+    return 0;
 }
 
-int mirror_deactivations(struct worker *w, struct err *err)
+/* The former owner loses the copy even if the new one's quota has no room for it. */
+static int close_state(struct worker *w, const char *id, const json_t *have, const json_t *want,
+                       struct err *err)
 {
-    struct sweep s = {.w = w};
-    int rv = site_each_image_with(&w->source, "&status=deactivated", follow_deactivation, &s, err);
-    if (rv == 0 && s.failure.code != 0) {
-        *err = s.failure;
-        return err->code;
+    struct mirror *mi = mirror_of(w);
+    json_auto_t *closed = merge_closed(have, want), *given = merge_state(closed, NULL);
+    if (json_equal(have, closed)) {
+        return 0;
     }
-    return rv;
+    int rv = mi->m.dry_run ? 0 : state_change(&w->target, id, have, closed, err);
+    if (rv != 0) {
+        return rv;
+    }
+    (void)atomic_fetch_add(&mi->deactivated, !step_same_text(have, closed, "status"));
+    if (mi->closed != NULL) {
+        json_set_bool(mi->closed, id, true);
+    }
+    json_object_set(given, "owner", json_object_get(want, "owner"));
+    return mi->m.dry_run ? 0 : state_change(&w->target, id, closed, given, err);
+}
+
+int mirror_close(struct worker *w, const char *id, struct err *err)
+{
+    struct sides s __attribute__((cleanup(sides_free))) = {0};
+    json_auto_t *have = NULL, *want = NULL;
+    int rv = read_sides(w, id, &(struct outcome){0}, &s, err);
+    if (rv != 0 || s.facts.here != HERE_COPY) {
+        return rv;
+    }
+    if (s.source == NULL) {
+        bool withdraws = decide_action(&s.facts) == ACTION_WITHDRAW && !w->m->dry_run;
+        return withdraws ? withdraw(w, id, &s, err) : 0;
+    }
+    if ((rv = state_read(&w->target, s.local, &have, err)) != 0 ||
+        (rv = read_wanted(w, &s, have, &want, err)) != 0) {
+        return rv;
+    }
+    return close_state(w, id, have, want, err);
 }

@@ -92,6 +92,22 @@ int mirror_mark(struct mirror *mi, struct site_link *here, const char *id, json_
     return status == 409 ? TSR_ECONFLICT : migration_code(status);
 }
 
+int mirror_tell(struct site_link *here, const char *cluster, const char *event, json_t *more,
+                json_t **out, struct err *err)
+{
+    char path[128];
+    json_auto_t *body = more != NULL ? more : json_object();
+    json_set_str(body, "event", event);
+    (void)snprintf(path, sizeof(path), "/v1/mirror/sources/%.64s", cluster);
+    int status = site_call(here, "POST", path, body, out, err);
+    return status == 404 ? 0 : migration_code(status);
+}
+
+const json_t *mirror_remembered(const json_t *history, const char *cluster)
+{
+    return json_obj(json_obj(history, "sources"), cluster);
+}
+
 enum here mirror_here(const struct mirror *mi, const json_t *mark)
 {
     if (mark == NULL) {

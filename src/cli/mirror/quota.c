@@ -24,7 +24,7 @@ static int release(struct site_link *here, const char *id, const char *project, 
 int mirror_free_quota(struct worker *w, const struct item *needy, struct err *err)
 {
     const struct mirror *mi = mirror_of(w);
-    const char *project = metadata_project(mi->m.projects, needy->owner);
+    const char *project = metadata_project(w->projects, needy->owner);
     if (project[0] == '\0' || !migration_exceeds_quota(&w->target, project, needy->size)) {
         return 0;
     }
@@ -39,19 +39,16 @@ int mirror_free_quota(struct worker *w, const struct item *needy, struct err *er
     return 0;
 }
 
-int mirror_restore_owner(struct cli *cli, const char *id)
+int mirror_restore_owner(struct site_link *here, const char *id, struct err *err)
 {
-    char path[128];
     json_auto_t *image = NULL;
-    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    int code = cli_call(cli, "GET", path, NULL, &image);
+    int rv = migration_read(here, id, &image, err);
     const char *owner = json_str(image, mirror_former_owner);
-    if (code != CLI_OK || owner == NULL || json_str(image, "owner") != NULL) {
-        return code;
+    if (rv != 0 || owner == NULL || json_str(image, "owner") != NULL) {
+        return rv;
     }
-    json_auto_t *have = metadata_of(image, NULL), *want = metadata_of(image, NULL);
+    json_auto_t *have = merge_state(image, NULL), *want = merge_state(image, NULL);
     json_set_str(want, "owner", owner);
     json_object_del(want, mirror_former_owner);
-    json_auto_t *patch = metadata_patch(have, want);
-    return cli_call(cli, "PATCH", path, patch, NULL);
+    return state_change(here, id, have, want, err);
 }

@@ -46,8 +46,9 @@ static const struct {
                               "since, so it stays." SETTLE},
     [ACTION_KEEP_REPLACED] =
         {"source_replaced", "another cluster answers at the source's URL now, so it stays." SETTLE},
-    [ACTION_KEEP_OWN] = {"id_taken", "this cluster has an image with this id that is no copy from "
-                                     "the source; --adopt lets the source take it over"},
+    [ACTION_KEEP_OWN] =
+        {"id_taken", "this cluster has an image with this id that is no copy from "
+                     "the source; --adopt lets the source take it over, except on the way back"},
     [ACTION_KEEP_CLASH] = {"other_data", "its data here does not have the checksums that the "
                                          "source shows, and is not replaced"},
 };
@@ -73,8 +74,79 @@ static bool is_deleted_here(const struct outcome *o)
  * fail for an id that was deleted here, because none of them could ever copy it. */
 static bool is_problem(const struct mirror *mi, const struct outcome *o)
 {
-    return o->action >= ACTION_KEEP_UNPROVEN || (is_deleted_here(o) && o->rescued && mi->adopt);
+    return o->action >= ACTION_KEEP_UNPROVEN ||
+           (is_deleted_here(o) && o->rescued && mi->adopt && !o->unwanted) ||
+           (o->action == ACTION_AWAIT_DATA && mi->promote && o->scope != SCOPE_STAYS);
 }
+
+bool mirror_is_complete(const struct mirror *mi)
+{
+    for (size_t n = 0; n < mi->m.count; n++) {
+        const struct item *i = &mi->m.items[n];
+        const struct outcome *o = &mi->outcomes[n];
+        if (i->why != NULL || is_problem(mi, o) || (i->confined && o->action == ACTION_ALIGN)) {
+            return false;
+        }
+    }
+    return !atomic_load(&mi->m.stopped);
+}
+
+/* --- what the way back takes over ----------------------------------------------------------- */
+
+/* Returns [{id, name, code, why}] of the images that it takes over, or else of those that stay. */
+static json_t *scope_of(const struct mirror *mi, bool taken)
+{
+    bool first = mi->way_back == WAY_BACK_FIRST_SITE;
+    json_t *list = json_array();
+    for (size_t n = 0; n < mi->m.count; n++) {
+        const struct item *i = &mi->m.items[n];
+        enum scope scope = mi->outcomes[n].scope;
+        if (taken && scope == SCOPE_PROMOTED) {
+            add_remark(list, i, "promoted",
+                       first ? "the source has promoted it" : "it was promoted here");
+        } else if (taken && scope == SCOPE_MADE_AWAY) {
+            add_remark(list, i, "made_meanwhile",
+                       first ? "it was made there after the failover"
+                             : "it was made here after the failover");
+        } else if (!taken && scope == SCOPE_STAYS) {
+            add_remark(list, i, "own_there", "it has nothing to do with the failover");
+        }
+    }
+    return list;
+}
+
+static void print_scope(const char *heading, const json_t *list)
+{
+    if (json_array_size(list) > 0) {
+        (void)puts(heading);
+    }
+    for (size_t n = 0; n < json_array_size(list); n++) {
+        const json_t *r = json_array_get(list, n);
+        char_auto_t *name = print_safe(json_str(r, "name"));
+        (void)printf("  %s (%s): %s\n", json_str(r, "id"), name, json_str(r, "why"));
+    }
+}
+
+void mirror_announce(const struct mirror *mi)
+{
+    char images[COUNT_TEXT];
+    if (mi->m.cli->json || mi->m.cli->quiet) {
+        return;
+    }
+    json_auto_t *taken = scope_of(mi, true), *left = scope_of(mi, false);
+    print_scope(
+        mi->way_back == WAY_BACK_FIRST_SITE
+            ? "The way back takes these images over. At its end the source has only copies of them:"
+            : "The way back makes these images read-only copies of the source's:",
+        taken);
+    if (json_array_size(left) > 0) {
+        (void)printf("It leaves the source %s of its own, which -o json lists.\n",
+                     str_count(images, (int64_t)json_array_size(left), "image"));
+    }
+    (void)fflush(stdout);
+}
+
+/* --- the result ----------------------------------------------------------------------------- */
 
 static void add_change(json_t *notes, const struct item *i, const struct outcome *o)
 {
@@ -190,6 +262,9 @@ static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *r
         add_remark(json_arr(result, "notes"), i, "untagged",
                    "it has none of the tags any more; it stays, and still follows the source");
     }
+    if (aligned && i->confined) {
+        add_remark(json_arr(result, "problems"), i, "public_scope", migration_confined_text);
+    }
     if (i->why == NULL) {
         add_adoption(json_arr(result, "notes"), i, o);
     }
@@ -290,6 +365,11 @@ static void print_result(const struct mirror *mi, json_t *result)
            (long long)json_int(result, "copied", 0), (long long)json_int(result, "updated", 0),
            (long long)json_int(result, "deactivated", 0), (long long)json_int(result, "deleted", 0),
            link, reused);
+    if (mi->promoted != NULL) {
+        printf("Promoted %s. Point clients at this site, and run `tessera mirror --from source "
+               "--adopt` at the other one.\n",
+               str_count(images, (int64_t)json_array_size(mi->promoted), "image"));
+    }
 }
 
 json_t *mirror_summary(const struct mirror *mi)
@@ -308,6 +388,11 @@ json_t *mirror_summary(const struct mirror *mi)
     }
     (void)json_object_update(result, facts);
     (void)json_object_set(result, "pair_notes", mi->m.pair_notes);
+    (void)json_object_set_new(result, "taken_over", scope_of(mi, true));
+    (void)json_object_set_new(result, "left_to_source", scope_of(mi, false));
+    if (mi->promoted != NULL) {
+        (void)json_object_set(result, "promoted", mi->promoted);
+    }
     if (mi->m.dry_run) {
         (void)json_object_set_new(result, "plan", plan_of(mi));
     }

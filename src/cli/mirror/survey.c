@@ -15,9 +15,9 @@ struct known {
     uint8_t digest[32]; /* of the image here */
     char *name;         /* NULL: it needs no look if the source does not list it */
     enum here here;
-    bool current; /* its mark is */
-    bool rescued; /* as in struct outcome */
-    bool done;    /* it has an item, or needs none */
+    bool current;                             /* its mark is */
+    bool rescued, promoted_there, copy_there; /* as in struct outcome */
+    bool done;                                /* it has an item, or needs none */
 };
 
 struct survey {
@@ -75,30 +75,44 @@ static void note_mark(void *arg, const json_t *mark)
 static void note_their_mark(void *arg, const json_t *mark)
 {
     struct survey *s = arg;
+    struct known *k = known_of(s, mark);
+    k->promoted_there = json_bool(mark, "promoted", false);
+    k->copy_there = !k->promoted_there;
     if (strcmp(json_str_or(mark, "cluster", ""), s->mi->own.cluster) == 0) {
-        struct known *k = known_of(s, mark);
-        k->rescued = json_bool(mark, "promoted", false);
+        k->rescued = k->promoted_there;
         k->done = !k->rescued;
         s->mi->followed += k->done && k->here == HERE_PROMOTED;
         s->pairs.returning = s->pairs.returning || k->rescued;
         json_set_bool(s->pairs.mirrored, json_str_or(mark, "id", ""), k->here == HERE_COPY);
-    } else if (json_bool(mark, "promoted", false)) {
+    } else if (k->promoted_there) {
         json_set_bool(s->failed_over, json_str_or(mark, "cluster", ""), true);
     }
 }
 
-bool mirror_selects(const struct mirror *mi, const json_t *image)
+/* No tags select all images. */
+static bool has_any_tag(const json_t *image, const json_t *wanted)
 {
     const json_t *tags = json_arr(image, "tags");
     for (size_t i = 0; i < json_array_size(tags); i++) {
-        const char *tag = json_string_value(json_array_get(tags, i));
-        for (size_t n = 0; n < mi->tag_count && tag != NULL; n++) {
-            if (strcmp(tag, mi->tags[n]) == 0) {
+        for (size_t n = 0; n < json_array_size(wanted); n++) {
+            if (json_equal(json_array_get(tags, i), json_array_get(wanted, n))) {
                 return true;
             }
         }
     }
-    return mi->tag_count == 0;
+    return json_array_size(wanted) == 0;
+}
+
+bool mirror_selects(const struct mirror *mi, const json_t *image)
+{
+    return has_any_tag(image, mi->tags);
+}
+
+void mirror_skip(struct mirror *mi, size_t n)
+{
+    mi->outcomes[n].action = ACTION_IGNORE;
+    mi->m.items[n].step = STEP_SAME;
+    mi->m.items[n].shared = false;
 }
 
 static struct item *add_item(struct mirror *mi, const char *id, const char *name,
@@ -109,6 +123,7 @@ static struct item *add_item(struct mirror *mi, const char *id, const char *name
     if (mi->m.room != room) {
         mi->outcomes = tsr_need(realloc(mi->outcomes, mi->m.room * sizeof(*mi->outcomes)));
     }
+    outcome.adoptable = mi->adopt;
     mi->outcomes[mi->m.count - 1] = outcome;
     i->step = STEP_CHANGED;
     return i;
@@ -132,14 +147,24 @@ static int note_source(void *arg, const json_t *image)
     step_mark(image, mi->m.projects, digest);
     bool same = k->current && memcmp(digest, k->digest, sizeof(digest)) == 0;
     bool is_new = k->here == HERE_NOTHING && metadata_has_data(image);
+    const json_t *remembered = mirror_remembered(mi->own_history, mi->source.cluster);
     struct outcome outcome = {.action = is_new ? ACTION_CREATE
                                         : same ? ACTION_ALIGN
                                                : ACTION_IGNORE,
                               .untagged = !selected,
-                              .rescued = k->rescued};
+                              .rescued = k->rescued,
+                              .promoted_there = k->promoted_there,
+                              .copy_there = k->copy_there,
+                              .here = k->here,
+                              .unselected_before =
+                                  !has_any_tag(image, json_arr(remembered, "tags"))};
+    if (time_parse(json_str_or(image, "created_at", ""), &outcome.created_us) != 0) {
+        return err_set(s->err, TSR_EPROTO, "the source lists an image without a valid time");
+    }
     struct item *i = add_item(mi, id, json_str_or(image, "name", ""), outcome);
     i->step = is_new ? STEP_NEW : same ? STEP_SAME : STEP_CHANGED;
     i->shared = strcmp(json_str_or(image, "visibility", ""), "shared") == 0;
+    i->confined = migration_is_confined(image);
     i->size = metadata_has_data(image) ? json_int(image, "size", 0) : 0;
     (void)str_copy(i->owner, sizeof(i->owner), json_str_or(image, "owner", ""));
     return 0;
@@ -183,21 +208,21 @@ static int pair_projects(struct survey *s, struct site_link *source)
     struct pairs_source known = s->pairs;
     known.inherited = inherited;
     known.reverse = reverse;
-    return pairs_prepare(&s->mi->m, &known, s->err);
+    rv = pairs_prepare(&s->mi->m, &known, s->err);
+    s->mi->paired = rv == 0;
+    return rv;
 }
 
-static int list_both(struct survey *s)
+static int list_both(struct survey *s, struct worker *w)
 {
-    site_link_auto_t here = site_link_new(&s->mi->m.target);
-    site_link_auto_t source = site_link_new(&s->mi->m.source.site);
     struct history after;
     int rv;
-    if ((rv = site_each_image(&here, note_local, s, s->err)) != 0 ||
-        (rv = mirror_each_mark(&here, note_mark, s, s->err)) != 0 ||
-        (rv = mirror_each_mark(&source, note_their_mark, s, s->err)) != 0 ||
-        (rv = pair_projects(s, &source)) != 0 ||
-        (rv = site_each_image(&source, note_source, s, s->err)) != 0 ||
-        (rv = mirror_history(&source, &after, NULL, s->err)) != 0) {
+    if ((rv = site_each_image(&w->target, note_local, s, s->err)) != 0 ||
+        (rv = mirror_each_mark(&w->target, note_mark, s, s->err)) != 0 ||
+        (rv = mirror_each_mark(&w->source, note_their_mark, s, s->err)) != 0 ||
+        (rv = pair_projects(s, &w->source)) != 0 ||
+        (rv = migration_each_original(w, note_source, s, s->err)) != 0 ||
+        (rv = mirror_history(&w->source, &after, NULL, s->err)) != 0) {
         return rv;
     }
     if (strcmp(after.cluster, s->mi->source.cluster) != 0 ||
@@ -216,7 +241,12 @@ int mirror_survey(struct mirror *mi, struct err *err)
                        .failed_over = failed_over,
                        .pairs = {.cluster = mi->source.cluster, .mirrored = mirrored}};
     map_init(&s.known);
-    int rv = list_both(&s);
+    struct worker w = migration_worker(&mi->m);
+    int rv = list_both(&s, &w);
     add_unlisted(&s);
+    if (rv == 0 && mi->adopt) {
+        rv = mirror_plan_way_back(mi, &w, failed_over, err);
+    }
+    migration_worker_free(&w);
     return rv == 0 ? pairs_add_owners(&mi->m, err) : rv;
 }

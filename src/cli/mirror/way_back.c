@@ -1,129 +1,227 @@
-/* After a failover both sites may have changed an image. A copy obeys its source, so an image
- * becomes one only if that loses no change of this site. Otherwise it gets the source's changes,
- * and stays this cluster's own (ADR 0020). */
+/* Decides which images a run with --adopt concerns after a failover.
+ *
+ * The way back has two parts. The first site copies from the second and promotes the copies, and
+ * then the second site's images become copies again. So whatever the first part brings is no longer
+ * the second site's own, and is deleted there when the first site deletes it. That is right only
+ * for the images that the second site has promoted, and for those that users made there while the
+ * first site was away. All others stay its own, even if the first site mirrors them.
+ *
+ * Both parts are the same command, and in both the source has promoted copies of this cluster's
+ * images. Each cluster remembers when it last promoted, and whether that ended a way back. */
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/migrate/state.h"
 #include "cli/mirror/mirror.h"
-#include "tessera/base/assert.h"
 
-static const json_t *if_with(const json_t *record, const struct history *other)
+enum { SECOND_US = 1000 * 1000 };
+
+int mirror_read_their_base(struct worker *w, const char *id, json_t **out, struct err *err)
 {
-    return strcmp(json_str_or(record, "source", ""), other->cluster) == 0 ? record : NULL;
+    char path[128];
+    json_auto_t *answer = NULL;
+    (void)snprintf(path, sizeof(path), "/v1/mirror?marker=~&merge_base=%.64s", id);
+    int status = site_call(&w->source, "GET", path, NULL, &answer, err);
+    *out = json_incref(json_obj(answer, "merge_base"));
+    return migration_code(status);
 }
 
-static json_t *with_their_ids(const struct migration *m, const json_t *state)
+static bool is_own(const struct outcome *o)
 {
-    json_auto_t *inverse = json_object();
-    const char *theirs;
-    json_t *ours;
-    json_object_foreach(m->projects, theirs, ours)
+    return o->here == HERE_OWN || o->here == HERE_PROMOTED;
+}
+
+/* Images show their times in whole seconds, so a promotion waits for the next one to begin. */
+static bool is_made_after(const struct outcome *o, int64_t promoted_us)
+{
+    return promoted_us > 0 && o->created_us / SECOND_US > promoted_us / SECOND_US;
+}
+
+/* Returns when a cluster began to serve in the place of its source, or 0. */
+static int64_t failover_of(const json_t *remembered)
+{
+    return json_bool(remembered, "handed_back", false) ? 0 : json_int(remembered, "promoted_at", 0);
+}
+
+/* --- which part is it? ---------------------------------------------------------------------- */
+
+/* A first site that was rebuilt is a new cluster, whose images the source has never had. A site
+ * that was filled from a backup or by a migration differs from it by having the source's images. */
+static bool is_rebuilt(const struct mirror *mi, json_t *failed_over)
+{
+    bool open = false;
+    const char *cluster;
+    json_t *unused;
+    json_object_foreach(failed_over, cluster, unused)
     {
-        json_set_str(inverse, json_string_value(ours), theirs);
+        open = open || !json_bool(mirror_remembered(mi->m.history, cluster), "handed_back", false);
     }
-    return state_translate_base(state, inverse);
+    for (size_t n = 0; n < mi->m.count; n++) {
+        if (mi->outcomes[n].created_us > 0 && is_own(&mi->outcomes[n])) {
+            return false;
+        }
+    }
+    return open;
 }
 
-static bool is_later(const json_t *record, const json_t *other)
+/* A promoted image keeps its mark for good, so a way back lasts only while it has work left. */
+static enum way_back find_part(const struct mirror *mi, json_t *failed_over)
 {
-    return record != NULL && json_int(record, "at", 0) >= json_int(other, "at", 0);
+    const json_t *ours = mirror_remembered(mi->own_history, mi->source.cluster);
+    const json_t *theirs = mirror_remembered(mi->m.history, mi->own.cluster);
+    bool rebuilt = is_rebuilt(mi, failed_over), to_adopt = false, to_copy = false;
+    for (size_t n = 0; n < mi->m.count; n++) {
+        const struct outcome *o = &mi->outcomes[n];
+        bool ours_before = o->rescued || (rebuilt && o->promoted_there);
+        to_adopt = to_adopt || (ours_before && is_own(o));
+        to_copy = to_copy || (ours_before && o->here == HERE_NOTHING);
+    }
+    /* A source before version 0.6.0 does not say why it has promoted. */
+    bool taken_back =
+        json_int(theirs, "promoted_at", 0) > 0 ? failover_of(theirs) == 0 : failover_of(ours) > 0;
+    if (taken_back) {
+        return to_adopt ? WAY_BACK_SECOND_SITE : WAY_BACK_NONE;
+    }
+    bool begun = json_bool(ours, "returning", false);
+    return to_adopt || to_copy || begun ? WAY_BACK_FIRST_SITE : WAY_BACK_NONE;
 }
 
-/* Each site has a record of its last promotion or merge, and the later one is the base. Returns
- * false if this is no way back. *base_out stays NULL if the promotion has left no record. */
-static bool choose_base(const struct mirror *mi, const json_t *ours, const json_t *theirs,
-                        bool rescued, json_t **base_out)
+/* --- the first site ------------------------------------------------------------------------- */
+
+/* Before version 0.6.0 only the merge bases have the time. The latest takes the fewest images. */
+static int find_last_promotion(const struct mirror *mi, struct worker *w, int64_t *out,
+                               struct err *err)
 {
-    if (is_later(theirs, ours)) {
-        json_t *image = json_obj(theirs, "image");
-        *base_out = json_bool(theirs, "promoted", false) ? json_incref(image)
-                                                         : with_their_ids(&mi->m, image);
-        return true;
+    for (size_t n = 0; n < mi->m.count; n++) {
+        json_auto_t *record = NULL;
+        if (!mi->outcomes[n].promoted_there) {
+            continue;
+        }
+        int rv = mirror_read_their_base(w, mi->m.items[n].id, &record, err);
+        if (rv != 0) {
+            return rv;
+        }
+        if (json_bool(record, "promoted", false) && json_int(record, "at", 0) > *out) {
+            *out = json_int(record, "at", 0);
+        }
     }
-    if (json_bool(ours, "promoted", false)) {
-        return false; /* the operator takes this site's promotion back */
-    }
-    *base_out = json_incref(json_obj(ours, "image"));
-    return theirs != NULL || rescued;
+    return 0;
 }
 
-int mirror_was_merged(struct worker *w, const char *id, bool *out, struct err *err)
+/* @replaced is NULL, or has the clusters of which this one may be the successor. */
+static int find_failover(const struct mirror *mi, struct worker *w, json_t *replaced, int64_t *out,
+                         struct err *err)
 {
-    json_auto_t *record = NULL;
-    int rv = state_read_base(&w->target, id, &record, err);
-    *out = if_with(record, &mirror_of(w)->source) != NULL && !json_bool(record, "promoted", false);
+    const char *cluster;
+    json_t *unused;
+    *out = failover_of(mirror_remembered(mi->m.history, mi->own.cluster));
+    json_object_foreach(replaced, cluster, unused)
+    {
+        int64_t at = failover_of(mirror_remembered(mi->m.history, cluster));
+        *out = at > *out ? at : *out;
+    }
+    return *out > 0 ? 0 : find_last_promotion(mi, w, out, err);
+}
+
+/* The promotion that ends the way back does not ask the source, so the copy must say this itself.
+ */
+static int note_that_it_stays(const struct mirror *mi, struct worker *w, const char *id,
+                              struct err *err)
+{
+    json_auto_t *old = NULL;
+    int rv = state_read_base(&w->target, id, &old, err);
+    if (rv != 0 || json_bool(json_obj(old, "image"), MIRROR_STAYS, false)) {
+        return rv;
+    }
+    json_auto_t *record =
+        json_pack("{s:s,s:{s:b}}", "source", mi->source.cluster, "image", MIRROR_STAYS, true);
+    return state_store_base(&w->target, id, record, err);
+}
+
+static bool has_rescued(const struct mirror *mi)
+{
+    for (size_t n = 0; n < mi->m.count; n++) {
+        if (mi->outcomes[n].rescued) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int plan_first_site(struct mirror *mi, struct worker *w, json_t *failed_over,
+                           struct err *err)
+{
+    bool rebuilt = !has_rescued(mi) && is_rebuilt(mi, failed_over);
+    int64_t failover_us = 0;
+    int rv = find_failover(mi, w, rebuilt ? failed_over : NULL, &failover_us, err);
+    for (size_t n = 0; n < mi->m.count && rv == 0; n++) {
+        struct outcome *o = &mi->outcomes[n];
+        if (o->created_us == 0 || (o->untagged && o->here != HERE_COPY)) {
+            continue;
+        }
+        o->adoptable = o->rescued || (rebuilt && o->promoted_there);
+        if (o->adoptable) {
+            o->scope = SCOPE_PROMOTED;
+        } else if (!o->copy_there && !o->promoted_there && is_made_after(o, failover_us)) {
+            o->scope = SCOPE_MADE_AWAY;
+            o->adoptable = o->here == HERE_PROMOTED;
+        } else if (o->here == HERE_COPY) {
+            o->scope = SCOPE_STAYS;
+            rv = mi->m.dry_run ? 0 : note_that_it_stays(mi, w, mi->m.items[n].id, err);
+        } else {
+            o->scope = SCOPE_STAYS;
+            mirror_skip(mi, n);
+        }
+    }
     return rv;
 }
 
-static int apply(struct worker *w, const json_t *source, const json_t *local,
-                 struct state_merge *merge, struct outcome *o, struct err *err)
-{
-    struct mirror *mi = mirror_of(w);
-    const char *id = json_str_or(source, "id", "");
-    site_link_auto_t link = site_link_new(&mi->own_images);
-    struct worker own = {.m = w->m, .target = link};
-    int rv =
-        metadata_has_data(local) ? mirror_set_format(&link, id, merge->have, merge->want, err) : 0;
-    if (rv != 0 || (rv = state_merge_apply(&own, id, merge, NULL, err)) != 0) {
-        return rv;
-    }
-    if (metadata_has_data(local) || !metadata_has_data(source)) {
-        return 0;
-    }
-    o->action = ACTION_FILL;
-    return mi->chunks != NULL ? mirror_fill(mi, &link, source, err) : 0;
-}
+/* --- the second site ------------------------------------------------------------------------ */
 
-/* The source may have removed any of the members that it hides, so none of them can stay. */
-static void note_dropped(const struct state_merge *merge, struct outcome *o)
+/* The first site may have promoted more than the way back has brought it. That does not give it an
+ * image which this site had before the failover. */
+static void plan_second_site(struct mirror *mi)
 {
-    json_t *members = json_obj(merge->have, STATE_MEMBERS);
-    if (o->dropped == NULL && json_object_size(members) > 0 && !merge_is_shared(merge->want)) {
-        o->dropped = json_incref(members);
+    int64_t failover_us = failover_of(mirror_remembered(mi->own_history, mi->source.cluster));
+    for (size_t n = 0; n < mi->m.count; n++) {
+        struct outcome *o = &mi->outcomes[n];
+        if (o->created_us == 0 || o->untagged || !is_own(o)) {
+            continue;
+        }
+        if (o->here == HERE_PROMOTED) {
+            o->scope = SCOPE_PROMOTED;
+        } else if (o->rescued && (failover_us == 0 || is_made_after(o, failover_us))) {
+            o->scope = SCOPE_MADE_AWAY;
+        } else {
+            o->adoptable = false;
+        }
     }
 }
 
-int mirror_merge(struct worker *w, const json_t *source, const json_t *local, struct outcome *o,
-                 struct err *err)
+/* The timer's runs have selected by tags, which nobody should have to remember on a bad day. If
+ * this site has no record of them, it leaves new images to the timer. */
+static void keep_selection(struct mirror *mi)
 {
-    const struct mirror *mi = mirror_of(w);
-    const char *id = json_str_or(source, "id", "");
-    char path[128];
-    json_auto_t *ours = NULL, *answer = NULL, *base = NULL;
-    state_merge_auto_t merge = {0};
-    int rv;
-    tsr_assert(o->action == ACTION_ADOPT);
-    (void)snprintf(path, sizeof(path), "/v1/mirror?marker=~&merge_base=%.64s", id);
-    if ((rv = state_read_base(&w->target, id, &ours, err)) != 0 ||
-        (rv = migration_code(site_call(&w->source, "GET", path, NULL, &answer, err))) != 0) {
-        return rv;
+    const json_t *tags = json_arr(mirror_remembered(mi->own_history, mi->source.cluster), "tags");
+    bool unknown = tags == NULL && mi->way_back == WAY_BACK_SECOND_SITE;
+    for (size_t n = 0; n < mi->m.count && json_array_size(mi->tags) == 0; n++) {
+        const struct outcome *o = &mi->outcomes[n];
+        bool is_new = o->here == HERE_NOTHING || (is_own(o) && !o->adoptable);
+        if (is_new && (unknown || o->unselected_before)) {
+            mirror_skip(mi, n);
+        }
     }
-    const json_t *theirs = if_with(json_obj(answer, "merge_base"), &mi->own);
-    bool way_back = choose_base(mi, if_with(ours, &mi->source), theirs, o->rescued, &base);
-    bool from_here = is_later(theirs, if_with(ours, &mi->source));
-    struct rewind rewind = from_here ? state_rewind(base, mi->own_history, local)
-                                     : state_rewind(base, mi->m.history, source);
-    rewind.ours = from_here;
-    rv = state_merge_plan(w, source, local, base, rewind, &merge, err);
-    if (rv != 0) {
-        return rv;
+}
+
+int mirror_plan_way_back(struct mirror *mi, struct worker *w, json_t *failed_over, struct err *err)
+{
+    mi->way_back = find_part(mi, failed_over);
+    if (mi->way_back == WAY_BACK_FIRST_SITE) {
+        return plan_first_site(mi, w, failed_over, err);
     }
-    if (!way_back) {
-        o->widened = metadata_has_data(local) && merge_widens(merge.have, merge.theirs);
-        return 0;
+    if (mi->way_back == WAY_BACK_SECOND_SITE) {
+        plan_second_site(mi);
     }
-    if (merge.conflict != MERGE_CLEAN) {
-        o->conflict = merge.conflict;
-    }
-    note_dropped(&merge, o);
-    if (json_equal(merge.want, merge.theirs)) {
-        return 0;
-    }
-    o->action = ACTION_LEAVE_MERGED;
-    o->updated = true;
-    if (mi->m.dry_run && merge.conflict == MERGE_OWNER) {
-        return err_set(err, TSR_ECONFLICT, "%s", merge_conflict_text(MERGE_OWNER));
-    }
-    return mi->m.dry_run ? 0 : apply(w, source, local, &merge, o, err);
+    keep_selection(mi);
+    return 0;
 }

@@ -102,6 +102,7 @@ GET    /v1/mirror/deletions/{{id}}   | cluster!       | 200
 GET    /v1/mirror/images/{{id}}      | cluster!       | 200
 PUT    /v1/mirror/images/{{id}} <empty> | cluster!    | 400
 DELETE /v1/mirror/images/{{id}}      | cluster!       | 409
+POST   /v1/mirror/sources/c <empty>  | cluster!       | 400
 GET    /v1/ceph                      | cluster        | 200
 GET    /v1/ceph/images               | cluster        | 200
 GET    /v1/ceph/images/none          | token          | 404

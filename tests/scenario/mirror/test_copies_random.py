@@ -1,14 +1,19 @@
 """Random renames, shares, revocations and changes of visibility at two sites, between runs of `migrate` and `mirror`, with promotions
-and the way back. A model says who may read afterwards. SEED repeats a run, and LONG=1 makes it longer."""
+and the way back. A model says who may read afterwards. Both sites also have images of their own, limits refuse changes, pairs change
+during a run, and the first site is reverted. No run may touch an image that it has not copied, or leave a reader whom the source has
+removed. SEED repeats a run, and LONG=1 makes it longer."""
 import collections
+import concurrent.futures
 import json
 import os
 import random
+import shutil
+import time
 
 import lib
 from lib import remedy
 from lib.migration import clouds, migrate
-from lib.mirrors import Mirror, Site, upload
+from lib.mirrors import Mirror, Site, codes, upload
 
 ROUNDS = 40 if os.environ.get("LONG") == "1" else 4
 TENANTS = range(4)
@@ -178,6 +183,146 @@ def swap_partners(a, b):
     b.projects[one], b.projects[other] = b.projects[other], b.projects[one]
 
 
+def readers(access):
+    if not access.active:
+        return set()
+    return {*TENANTS, "others"} if access.visibility in ("community", "public") else {access.owner, *access.members} - {None}
+
+
+def too_open(copy_site, source, images):
+    return [image for image in images if readers(copy_site.access(image)) - readers(source.access(image))]
+
+
+def tessera(side, *words):
+    done = remedy.on(side.cluster, "host1", *words)
+    if done.returncode != 0:
+        raise lib.ClusterFailure(f"{words}: {done.stderr}")
+    return done.stderr
+
+
+def configure(side, name, value=None):
+    tessera(side, "config", *(("unset", name) if value is None else ("set", name, value)))
+    side.cluster.settle()
+
+
+def limits(a, b, what, images, copy, results):
+    """The copying site refuses the tags that come with each change, and has no quota for one tenant."""
+    full = b.projects[a.dice.choice(TENANTS)]
+    copy()
+    configure(b, "image_tag_quota", "2")
+    tessera(b, "quota", "set", full, "image_count_total=1")
+    for _ in range(ROUNDS // 4):
+        a.change(images)
+        for image in images:
+            a.set(image, tags=sorted({*a.image(image)["tags"], "x", "y", "z"}), **({"owner": a.dice.choice(a.projects)} if a.dice.random() < 0.3 else {}))
+        results.equal(f"{what} fails for the limits", copy(), 1)
+        results.equal("but it leaves no reader whom the source has removed", too_open(b, a, images), [])
+    configure(b, "image_tag_quota")
+    tessera(b, "quota", "set", full, "image_count_total=")
+    results.equal("without the limits it succeeds", copy(), 0)
+    results.equal("and what it had closed counts as nobody's change", [i for i in images if b.access(i) != a.access(i)], [])
+
+
+def deletions(a, b, results):
+    """The source deletes images, some of which have changed at the target."""
+    config = clouds(b.cluster.dir, old=a.cluster.rc("admin"))
+    changes = [lambda i: b.upload(i, b"only here"), lambda i: b.set(i, name="mine"), lambda i: b.share(i, b.projects[0]), None, None]
+    images = {upload(a, "deleted", None if n == 0 else a.dice.choice([None, b"data"])): change for n, change in enumerate(changes)}
+    migrate(b.cluster, config)
+    for image, change in images.items():
+        if change:
+            change(image)
+        a.delete(image)
+    changed = {image for image, change in images.items() if change}
+    code, out, _ = migrate(b.cluster, config, "--delete", "--yes", "-o", "json")
+    results.equal("--delete succeeds", code, 0)
+    results.equal("it spares what has changed here", {image for image in images if b.show(image).status == 200}, changed)
+    results.equal("and names that", {image["id"] for image in json.loads(out)["deleted_but_kept"]}, changed)
+
+
+def pairs_change_meanwhile(a, b, what, copy, results, tags):
+    """The operator corrects pairs when a run has copied some of the new images."""
+    images = [a.add(tags=tags) for _ in range(8)]
+    for image in images:
+        a.share(image, a.dice.choice(a.projects))
+    enough = a.dice.randint(1, len(images) // 2)
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        running = thread.submit(copy)
+        lib.wait_for(lambda: running.done() or sum(b.show(image).status == 200 for image in images) >= enough, 120)
+        swap_partners(a, b)
+        running.result()
+    results.equal(f"{what} succeeds after pairs have changed during a run", copy(), 0)
+    results.equal("all images are with the new partners", [i for i in images if b.access(i) != a.access(i)], [])
+
+
+def snapshot(side, revert=False):
+    """As a hypervisor makes one, or goes back to it."""
+    data = side.cluster.host("host1")["data_dir"]
+    origin, target = (data + ".snapshot", data) if revert else (data, data + ".snapshot")
+    side.close()
+    side.cluster.kill("host1")
+    shutil.rmtree(target, ignore_errors=True)
+    shutil.copytree(origin, target)
+    side.cluster.start("host1")
+    side.cluster.await_ready()
+
+
+def own_images(a, b, forth, back, results):
+    """Each site has images of its own, and the first mirrors some of the second's. The way back is typed without options."""
+    def listed(result, key):
+        return {image["id"] for image in result[key]}
+
+    def is_writable(side, image):
+        return side.call("PUT", f"/v2/images/{image}/tags/writable").status == 204
+
+    mirrored, secret = [a.add(tags=["mirrored"]) for _ in range(5)], a.add()
+    for image in mirrored:
+        a.share(image, a.dice.choice(a.projects))
+    theirs, followed = b.add(), b.add(tags=["other way"])
+    twin = upload(b, "twin", b"data", secret)
+    run(forth)
+    results.equal("the other direction works", back.run("--tag", "other way")[0], 0)
+    snapshot(a)
+    for image in mirrored[:2]:
+        a.must("DELETE", f"/v2/images/{image}/members/{a.image(image)['members'].pop()}")
+    a.change(mirrored[2:])
+    time.sleep(1)  # members have whole seconds
+    run(forth)
+    tessera(b, "mirror", "promote", "--all", "--yes")
+    snapshot(a, revert=True)
+    made, unseen = b.add(), a.add()
+    before = {(side, image): side.image(image) for side, image in ((a, secret), (a, unseen), (b, twin), (b, theirs), (b, followed))}
+    served = accesses(b, mirrored)
+
+    in_one_step = a.dice.random() < 0.5
+    code, result, said = back.run("--adopt", *["--promote"] * in_one_step)
+    results.check("the way back succeeds", code == 0, "" if code == 0 else f"{result['problems']} {said}")
+    results.check("it announces what was promoted or made meanwhile", {*mirrored, made} <= listed(result, "taken_over"))
+    results.check("and that the second site keeps its own", {twin, theirs, followed} <= listed(result, "left_to_source"))
+    if not in_one_step:
+        tessera(a, "mirror", "promote", "--all", "--yes")
+    code, result, said = forth.run("--adopt")
+    results.check("the second site follows again", code == 0, "" if code == 0 else f"{result['problems']} {said}")
+    results.equal("no image that was not announced has changed", [image for (side, image), record in before.items() if side.image(image) != record], [])
+    results.equal("none has reached the other site", [a.show(theirs).status, b.show(unseen).status], [404, 404])
+    results.equal("the reverted site has added no reader", [i for i in mirrored for side in (a, b) if readers(side.access(i)) - readers(served[i])], [])
+    results.equal("the first site can change what it has taken over", [is_writable(a, i) for i in (mirrored[0], made, followed)], [True, True, False])
+    results.equal("and the second site its own", [is_writable(b, i) for i in (mirrored[0], made, followed, theirs, twin)], [False, False, True, True, True])
+
+
+def public_scope(a, b, forth, results):
+    image = a.add(tags=["mirrored"], visibility="public")
+    run(forth)
+    configure(a, "public_scope", "domain")
+    code, result, _ = forth.run("--tag", "mirrored")
+    results.equal("a run fails for the source's public_scope", (code, codes(result, "problems").get(image)), (1, "public_scope"))
+    results.equal("the copy is private meanwhile", b.access(image).visibility, "private")
+    remedy.follow(b.cluster, results, "public_scope = domain", result["problems"][0]["why"], "host1")
+    b.cluster.settle()
+    run(forth)
+    results.equal("and public after the advice", b.access(image).visibility, "public")
+
+
 def body(first, results):
     seed = lib.seed_from_environment()
     results.note(f"SEED={seed}")
@@ -185,11 +330,27 @@ def body(first, results):
     with lib.Cluster(hosts=1) as second, Side(first, dice) as a, Side(second, dice) as b:
         migration(a, b, results)
         hidden_members(a, b, results)
+        config = clouds(second.dir, old=first.rc("admin"))
+
+        def migration_run():
+            return migrate(second, config, "--jobs", "1")[0]
+
+        def mirror_run():
+            return forth.run("--tag", "mirrored")[0]
+
+        limits(a, b, "a migration", [a.add() for _ in range(6)], migration_run, results)
+        pairs_change_meanwhile(a, b, "a migration", migration_run, results, tags=[])
+        deletions(a, b, results)
         forth, back = Mirror(first, second, first.host("host1")["api_url"]), Mirror(second, first, second.host("host1")["api_url"])
         images = [a.add(tags=["mirrored"]) for _ in range(10)]
         for _ in range(ROUNDS // 2):
             failover(a, b, forth, back, images, results)
             swap_partners(a, b)
+        limits(a, b, "a mirror", images, mirror_run, results)
+        pairs_change_meanwhile(a, b, "a mirror", mirror_run, results, tags=["mirrored"])
+        for _ in range(ROUNDS // 4):
+            own_images(a, b, forth, back, results)
+        public_scope(a, b, forth, results)
 
 
 if __name__ == "__main__":

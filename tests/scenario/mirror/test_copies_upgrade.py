@@ -1,15 +1,16 @@
 """A mirror and a migration that version 0.4.0 began continue without copying again, although projects were renamed in between.
-The source keeps the old version."""
+The source keeps the old version. Those of version 0.5.0 continue too, and so does a failover that it began."""
 import contextlib
 import json
 import os
+import time
 from unittest import mock
 
 import lib
 from lib import remedy
 from lib.migration import clouds, migrate
 from lib.mirrors import Mirror, Site, upload
-from lib.releases import release
+from lib.releases import chosen_releases, release
 
 LONG_ONLY = True
 
@@ -69,12 +70,64 @@ def upgrade(run, new_programs, results):
             results.check("a member's new name gives its namesake no share", ours["rival"] not in b.image(lent)["members"])
 
 
+def switch(site):
+    """Restarts the site's host with the programs that are chosen now."""
+    site.close()
+    site.cluster.stop("host1")
+    site.cluster.start("host1")
+    site.cluster.await_ready()
+
+
+def migration_of_0_5(new_programs, results):
+    with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as a, Site(second) as b:
+        kept, gone, filled = upload(a, "kept", b"k"), upload(a, "gone", b"g"), upload(a, "filled", None)
+        results.equal("the old version migrates", migration_run(first, second)[0], 0)
+        time.sleep(1)  # updated_at has whole seconds
+        b.upload(filled, b"only here")
+        a.delete(gone)
+        a.delete(filled)
+        with programs(new_programs):
+            switch(b)
+            results.equal("the new version copies nothing again", migration_run(first, second)[:2], (0, 0))
+            migrate(second, clouds(second.dir, old=first.rc("admin")), "--delete", "--yes")
+            results.equal("--delete spares the data that was uploaded here", [b.show(i).status for i in (kept, gone, filled)], [200, 404, 200])
+
+
+def mirror_of_0_5(new_programs, results):
+    """The old version fails over, and the new one goes back, while the second site still has the old one."""
+    with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as a, Site(second) as b:
+        forth, back = Mirror(first, second, first.host("host1")["api_url"]), Mirror(second, first, second.host("host1")["api_url"])
+        golden, excluded, own = upload(a, "golden", b"g", tags=["golden"]), upload(a, "excluded", b"e"), upload(b, "own", b"o")
+        results.equal("the old version mirrors", forth.run("--tag", "golden")[0], 0)
+        with programs(new_programs):
+            code, result, _ = forth.run("--tag", "golden")
+            results.equal("the new command continues on old hosts without copying", (code, result["link_bytes"], result["images"]), (0, 0, 1))
+        second.tessera("host1", "mirror", "promote", "--all", "--yes")
+        time.sleep(1)  # created_at has whole seconds
+        made = upload(b, "made", b"m")
+        with programs(new_programs):
+            switch(a)
+            code, result, _ = back.run("--adopt", "--promote")
+            results.equal("the way back succeeds", code, 0)
+            results.equal("it takes over what was promoted or made since", set(result["promoted"]), {golden, made})
+            switch(b)
+            for words in (["--adopt"], ["--tag", "golden"]):
+                code, result, _ = forth.run(*words)
+                results.equal(f"{words[0]} follows without copying", (code, result["link_bytes"], result["images"]), (0, 0, 2))
+            results.equal("the other images stay where they were", [a.show(own).status, b.show(excluded).status], [404, 404])
+
+
 def main():
     results, new_programs = lib.Results("copies_upgrade"), lib.BIN
-    with programs(release("0.4.0")):
-        for run in (mirror_run, migration_run):
-            results.note(run.__name__)
-            upgrade(run, new_programs, results)
+    if "0.4.0" in chosen_releases():
+        with programs(release("0.4.0")):
+            for run in (mirror_run, migration_run):
+                results.note(run.__name__)
+                upgrade(run, new_programs, results)
+    with programs(release("0.5.0")):
+        for part in (migration_of_0_5, mirror_of_0_5):
+            results.note(part.__name__)
+            part(new_programs, results)
     return results.close()
 
 

@@ -102,6 +102,22 @@ static void no_merge_undoes_a_revocation_or_silently_drops_a_share(void **state)
     }
 }
 
+static void closing_takes_exactly_the_readers_that_must_go(void **state)
+{
+    (void)state;
+    json_auto_t *empty = json_pack("{s:s,s:{}}", "visibility", "shared", STATE_MEMBERS);
+    seed = 2;
+    for (int n = 0; n < 5000; n++) {
+        json_auto_t *have = changed(empty, 6), *want = changed(have, dice(5));
+        json_auto_t *closed = merge_closed(have, want), *again = merge_closed(closed, want);
+        check_int(readers(closed), readers(have) & readers(want));
+        check(agree(have, want, "owner") ? agree(closed, have, "owner") : is(closed, "owner", ""));
+        check(agree(closed, have, "name"));
+        check(json_equal(json_arr(closed, "tags"), json_arr(have, "tags")));
+        check(json_equal(closed, again));
+    }
+}
+
 static void a_restored_side_adds_no_reader_and_gives_no_image_away(void **state)
 {
     (void)state;
@@ -303,6 +319,7 @@ static void a_pair_follows_the_source_unless_an_operator_chose_it_here(void **st
 }
 
 TEST_MAIN(cmocka_unit_test(no_merge_undoes_a_revocation_or_silently_drops_a_share),
+          cmocka_unit_test(closing_takes_exactly_the_readers_that_must_go),
           cmocka_unit_test(a_restored_side_adds_no_reader_and_gives_no_image_away),
           cmocka_unit_test(only_its_first_name_pairs_a_project_and_only_once),
           cmocka_unit_test(an_upgrade_believes_unchanged_copies_and_no_names),

@@ -7,7 +7,9 @@
  * imports of each other are left out, and the build fails if two of them use one name at their top
  * level. Other modules get what they import from there.
  *
- * Comments that stand alone on their lines are left out, as each user would fetch them.
+ * The comments and the indentation of scripts are left out, as each user would fetch them. This is
+ * done by lines, without parsing. So a text in a script must not depend on its indentation, nor
+ * contain what looks like the end of a statement and a comment.
  *
  * The version is a digest of all files; where a file has @VERSION@, it gets it. So the page names
  * its parts by their content, and browsers may keep them for good. */
@@ -136,6 +138,38 @@ static void drop_comments(struct text *t)
     }
     free(t->data);
     *t = out;
+}
+
+/* The size of a line without the comment that follows its code. */
+static size_t code_size(const char *line, size_t size)
+{
+    for (size_t n = 1; n < size; n++) {
+        if (strchr(";,{", line[n - 1]) != NULL && strncmp(line + n, " // ", 4) == 0) {
+            return n;
+        }
+    }
+    return size;
+}
+
+/* It comes after joining, which knows declarations at the top level by their column. */
+static void trim_lines(struct text *t)
+{
+    struct text out = text_empty();
+    for (const char *line = t->data; *line != '\0';) {
+        line += strspn(line, " ");
+        size_t size = strcspn(line, "\n");
+        text_append(&out, line, code_size(line, size));
+        text_append(&out, "\n", 1);
+        line += size + (line[size] == '\n');
+    }
+    free(t->data);
+    *t = out;
+}
+
+static bool is_script(const struct file *f)
+{
+    const char *ending = strrchr(f->name, '.');
+    return ending != NULL && strcmp(ending, ".js") == 0;
 }
 
 /* --- joining -------------------------------------------------------------------------------- */
@@ -301,13 +335,16 @@ int main(int argc, char **argv)
     }
     for (size_t i = 0; i < count; i++) {
         files[i] = (struct file){base_name(argv[i + 2]), text_read(argv[i + 2]), false};
-        const char *ending = strrchr(files[i].name, '.');
-        if (ending != NULL && strcmp(ending, ".js") == 0) {
+        if (is_script(&files[i])) {
             drop_comments(&files[i].text);
         }
     }
     join(files);
     for (size_t i = 0; i < count; i++) {
+        /* A library is small already, and its strings may span lines. */
+        if (is_script(&files[i]) && strstr(files[i].text.data, "@license") == NULL) {
+            trim_lines(&files[i].text);
+        }
         hash = hash_add(hash, &files[i].text);
     }
     (void)snprintf(version, sizeof(version), "%08x%08x", (unsigned)(hash >> 32), (unsigned)hash);

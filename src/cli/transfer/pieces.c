@@ -54,11 +54,16 @@ static int ask_hosts(struct pieces *p, const char *method, const char *path, con
         char before[sizeof(p->cli->base)];
         (void)str_copy(before, sizeof(before), p->cli->base);
         (void)str_copy(p->cli->base, sizeof(p->cli->base), json_string_value(url));
-        json_decref(answer);
-        answer = NULL;
-        status = cli_try(p->cli, method, path, body, &answer);
-        if (status < 0 || status >= 500) {
+        json_auto_t *other = NULL;
+        int its = cli_try(p->cli, method, path, body, &other);
+        if (its < 0 || its >= 500) {
             (void)str_copy(p->cli->base, sizeof(p->cli->base), before);
+        }
+        /* A host's own address may be hidden from this client, so its silence explains nothing. */
+        if (its >= 0) {
+            status = its;
+            json_decref(answer);
+            answer = json_incref(other);
         }
     }
     if (status == 401) {

@@ -1,7 +1,8 @@
 /* One round of sending pieces. Three threads send what is missing, to the hosts that send_hosts.h
- * chooses. A thread only repeats a piece that it has taken back from a slow host. A host that does
- * not answer is left out for the rest of the round, a piece that did not arrive is missing in the
- * next round, and an expired token ends the round for a new login. */
+ * chooses. A host that does not answer is left out for the rest of the round. A thread sends a
+ * piece elsewhere if its host was silent or slow, because a firewall or NAT may hide all addresses
+ * but the user's own. Any other piece that did not arrive is missing in the next round, and an
+ * expired token ends the round for a new login. */
 #include <errno.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -56,7 +57,7 @@ struct sender {
     size_t part;
     uint64_t moved_ms; /* when it last sent something */
     struct send_attempt attempt;
-    bool stored, taken_back; /* how the attempt has ended */
+    bool stored, taken_back, unanswered; /* how the attempt has ended */
 };
 
 /* --- one piece ------------------------------------------------------------------------------ */
@@ -217,6 +218,7 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
         json_t *why = json_pack("{s:{s:s}}", "error", "message",
                                 rv == TSR_ECANCELED ? "it accepts no more data" : err.msg);
         leave_out(r, host, rv, why);
+        s->unanswered = true;
         json_decref(why);
     }
     atomic_store(&s->sending, 0);
@@ -254,11 +256,11 @@ static void sender_run(struct work *work)
     struct http_client_session *session = http_client_session_new();
     size_t n = 0;
     while (round_continues(r)) {
-        n = s->taken_back ? n : atomic_fetch_add(&r->next, 1);
+        n = s->taken_back || s->unanswered ? n : atomic_fetch_add(&r->next, 1);
         if (n >= r->missing_count || !send_hosts_begin(&r->choice, clock_now_ms(), &s->attempt)) {
             break;
         }
-        s->stored = s->taken_back = false;
+        s->stored = s->taken_back = s->unanswered = false;
         send_piece(s, session, r->missing[n], s->attempt.host);
         send_hosts_end(&r->choice, &s->attempt, s->stored, clock_now_ms());
     }

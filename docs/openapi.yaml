@@ -3133,6 +3133,48 @@ paths:
                 properties:
                   rights: {type: array, items: {type: string}}
                   images: {type: object, additionalProperties: {type: array, items: {type: string}}}
+                  members:
+                    type: object
+                    description: For each of these images whose visibility is shared, the number of its members that the caller sees.
+                    additionalProperties: {type: integer}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/properties/check:
+    post:
+      operationId: checkProperties
+      tags: [Images]
+      summary: List the values of properties that Nova rejects
+      description: It changes nothing. The command `tessera` warns of the same values.
+      x-access: user
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [properties]
+              properties:
+                properties: {type: object, additionalProperties: {type: string}}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [rejected]
+                properties:
+                  rejected:
+                    type: array
+                    items:
+                      type: object
+                      required: [property, value, accepted]
+                      properties:
+                        property: {type: string}
+                        value: {type: string}
+                        accepted: {type: string, description: 'What Nova takes instead, as text for people.'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         default: {$ref: '#/components/responses/Failure'}

@@ -30,8 +30,11 @@ export let stale = 0;
 /** Since when no host answers (ms), or 0. */
 export let lost = 0;
 /** Where this page comes from; behind a proxy there may be a path before /ui/. */
-const HOME = location.origin + location.pathname.replace(/\/ui\/.*/, '');
+export const HOME = location.origin + location.pathname.replace(/\/ui\/.*/, '');
 export let hosts = [HOME];
+/** Hosts that run, but that this browser does not reach: it may not trust their certificates, or have no route to them. */
+export let unreached = [];
+const answered = new Set(); // the addresses that have answered this page
 
 export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -100,6 +103,8 @@ function newKey() {
 
 async function askHost(base, path, init, ms) {
   const reply = await fetch(base + path, { ...init, signal: AbortSignal.timeout(ms), credentials: 'omit', cache: 'no-store' });
+  answered.add(base);
+  unreached = unreached.filter((url) => url !== base);
   // The body too: a host may die in the middle of it.
   return { status: reply.status, headers: reply.headers, ...(reply.status === 206 ? { data: await reply.arrayBuffer() } : { text: await reply.text() }) };
 }
@@ -122,6 +127,10 @@ function send(path, init, ms) {
         return open || resolve(refused);
       }
       const k = (first + asked++) % hosts.length;
+      // A firewall may drop what is sent to such a host. That must not hold up a refusal, nor a call that may take long.
+      if (unreached.includes(hosts[k]) && (refused || ms > PATIENCE)) {
+        return next();
+      }
       open++;
       timer = ms > PATIENCE ? 0 : setTimeout(next, SLOW);
       return askHost(hosts[k], path, init, ms).then(
@@ -175,10 +184,52 @@ export function failure(reply) {
   });
 }
 
-const noHost = () =>
-  new Failure('No host of the library answers.', {
-    help: `Tried: ${hosts.map((h) => new URL(h).host).join(', ')}. Check the network, or ask an administrator to start the hosts.`,
-  });
+// ---- when nothing answers ---------------------------------------------------------------------
+
+// A browser without the cluster's CA accepts one certificate at a time, which its user has confirmed. When the virtual IP
+// moves, or the host renews its certificate, every request fails as if the hosts were down. Only a reload brings the
+// browser's warning back, where the user can confirm the new certificate.
+
+let certificateRefused = false;
+let examining = null;
+
+/**
+ * Browsers do not tell a script why a request has failed. But when Chromium cannot fetch a service worker, here one that does not
+ * exist, a bad certificate is a SecurityError, and a dead address is not. That holds for a confirmed certificate too, so an
+ * ordinary request must fail as well.
+ */
+async function examineLoss() {
+  const refusal = await navigator.serviceWorker?.register('no-worker.js').catch((error) => error);
+  const fails = () => askHost(HOME, '/health', {}, PATIENCE).then(() => false, (error) => error.name === 'TypeError');
+  certificateRefused = refusal?.name === 'SecurityError' && refusal.message.includes('fetching the script') && (await fails()) && !!lost;
+  examining = null;
+  tell();
+}
+
+const NEW_CERTIFICATE = {
+  title: 'This address has a new certificate.',
+  text: 'The address has moved to another host, or its host has renewed the certificate. Reload the page, and confirm the browser’s warning.',
+};
+const SILENT_ADDRESS = {
+  title: 'This address does not answer.',
+  text: 'It may be moving to another host, whose certificate this browser has not accepted. If this lasts, reload the page, and confirm the browser’s warning.',
+};
+
+/** {title, text} if the page has lost its connection although the hosts may be well, and otherwise null. */
+export function cutOff() {
+  if (!lost) {
+    return null;
+  }
+  const others = hosts.slice(1);
+  return certificateRefused ? NEW_CERTIFICATE : others.length && !others.some((url) => answered.has(url)) ? SILENT_ADDRESS : null;
+}
+
+function noHost() {
+  const tried = `Tried: ${hosts.map((h) => new URL(h).host).join(', ')}. Check the network, reload the page, or ask an administrator to start the hosts.`;
+  return new Failure(cutOff()?.title ?? 'No host of the library answers.', { help: cutOff()?.text ?? tried });
+}
+
+// ---- calls ------------------------------------------------------------------------------------
 
 let loggedIn = null; // resolves when an ended login was renewed
 let goOn = (_) => {};
@@ -220,9 +271,10 @@ export async function call(method, path, { body, headers = {}, raw = false, toke
     }
     const reply = await (only ? askHost(only, path, init, ms).catch(() => {}) : send(path, init, ms));
     if (!reply) {
-      if (!lost && !only) {
-        lost = heard;
+      if (!only) {
+        lost ||= heard;
         tell();
+        await Promise.race([(examining ??= examineLoss()), pause(SLOW)]);
       }
       throw noHost();
     }
@@ -233,6 +285,7 @@ export async function call(method, path, { body, headers = {}, raw = false, toke
     }
     if (lost) {
       lost = 0;
+      certificateRefused = false;
       tell();
     }
     if (reply.status === 401 && !quiet && session) {
@@ -264,12 +317,9 @@ export async function lastTask(image) {
 /** The JSON answers of all hosts that give one, for what each host knows on its own. */
 export async function askAll(path) {
   const init = { headers: { 'X-Auth-Token': session?.token } };
-  const replies = await Promise.all(hosts.map((url) => askHost(url, path, init, PATIENCE).catch(() => null)));
+  const replies = await Promise.all(hosts.filter((url) => !unreached.includes(url)).map((url) => askHost(url, path, init, PATIENCE).catch(() => null)));
   return replies.filter((r) => r?.status === 200).map((r) => JSON.parse(r.text));
 }
-
-/** Hosts that run, but that this browser does not reach: it may not trust their certificates. */
-export let unreached = [];
 
 const running = async () => (await call('GET', '/v1/endpoints')).endpoints.filter((e) => e.state === 'up' && e.url !== HOME).map((e) => e.url);
 
@@ -291,11 +341,15 @@ async function tryHosts() {
   }
 }
 
+/** The cluster knows the page's address as its own. It does not know that of a tunnel, of NAT, or a DNS name that it was not told. */
+export let homeIsKnown = true;
+
 /** The other hosts, so that the page goes on when its own one dies. */
 export async function findHosts() {
   try {
     const { endpoints } = await call('GET', '/v1/endpoints');
     hosts = [...new Set([HOME, ...endpoints.map((e) => e.url)])];
+    homeIsKnown = endpoints.some((e) => e.url === location.origin);
     tryHosts().catch(() => {});
   } catch {
     // The page's own host will do.
@@ -434,6 +488,8 @@ export const frozen = () => !!(lost || stale);
 
 /** Which hosts hold an image: id -> {host: state}; for administrators, up to 20,000 images. */
 export let places = new Map();
+/** The images that have too few replicas, and no host to make the others. */
+export let lacking = new Set();
 /** Hosts of this version can be drained and put into maintenance; those of an earlier one lack the calls. */
 export let canMove = false;
 
@@ -445,14 +501,17 @@ export async function readPlaces() {
   }
   placesAt = Date.now();
   const found = new Map();
+  const short = new Set();
   let marker = '';
   try {
     while (isAdmin() && marker !== null && found.size < 20000) {
       const page = await call('GET', `/v1/replicas?marker=${marker}`);
       page.images.forEach((i) => found.set(i.id, Object.fromEntries(i.replicas.map((r) => [r.host, r.state]))));
+      page.images.filter((i) => i.lacks?.includes('replicas')).forEach((i) => short.add(i.id));
       marker = page.next ?? null;
     }
     places = found;
+    lacking = short;
     canMove = isAdmin();
   } catch {
     // What was seen last stays.

@@ -1,9 +1,10 @@
 // The frame of the page: login, head, and which screen is shown. A screen is a module with view(rest), and
 // start() and stop() for its refreshing; those that are not shown first are loaded when they are asked for.
-import { directory, ended, enter, every, findHosts, health, isAdmin, logIn, logInWith, logOut, lost, myProjects, onChange, pause, readDirectory, refreshHealth, session, stale, trouble } from './api.js';
+import { cutOff, directory, ended, enter, every, findHosts, health, isAdmin, logIn, logInWith, logOut, lost, myProjects, onChange, pause, readDirectory, refreshHealth, session, stale, trouble } from './api.js';
 import { arrived } from './list.js';
 import { closeDialogs, count, decoded, html, mount, nothing, open, problem, span, update } from './ui.js';
 import { key, start, stop, view } from './images.js';
+import { jobs, reloadPage } from './upload.js';
 
 const screens = {
   images: { title: 'Images', module: { view, start, stop, key } },
@@ -109,7 +110,7 @@ function judge() {
   const s = health.status;
   const down = s?.hosts.filter((h) => h.state !== 'up').length;
   if (health.error) {
-    return ['er', 'No host answers'];
+    return ['er', cutOff() ? 'Not connected' : 'No host answers'];
   }
   if (!health.at) {
     return ['no', 'Asking'];
@@ -168,9 +169,17 @@ const userMenu = () => html`<details
 
 const minutesLeft = () => Math.ceil((session.expires - Date.now()) / 60000);
 
+function lostNotice() {
+  if (cutOff()) {
+    return html`<div class="note er" role="alert"><p><b>${cutOff().title}</b> ${cutOff().text} ${jobs.some((j) => j.file && j.image) ? 'Then choose the file again, and the upload continues.' : nothing}</p>
+      <button class="btn sm" @click=${reloadPage}>Reload</button></div>`;
+  }
+  return shown.name === 'health' ? nothing : html`<div class="note er" role="alert"><p>No host has answered for ${span((Date.now() - lost) / 1000)}. What you see is as old as that; the page goes on by itself.</p></div>`;
+}
+
 function notices() {
   const left = minutesLeft();
-  return html`${lost && shown.name !== 'health' ? html`<div class="note er" role="alert"><p>No host has answered for ${span((Date.now() - lost) / 1000)}. What you see is as old as that; the page goes on by itself.</p></div>` : nothing}
+  return html`${lost ? lostNotice() : nothing}
   ${!lost && stale ? html`<div class="note"><p>Seen ${span(stale)} ago: changes are not possible now, because the hosts have no quorum.</p></div>` : nothing}
   ${!ended && !stale && left <= 5 ? html`<div class="note"><p>Your login ends in ${count(Math.max(left, 1), 'minute')}.</p><button class="btn sm" @click=${askAgain}>Log in again</button></div>` : nothing}`;
 }

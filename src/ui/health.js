@@ -1,6 +1,6 @@
 // Is the library healthy, and if not, what is to be done? One sentence, the hosts' answers, a card for each
 // warning, what happened, the hosts, and where the images are.
-import { every, health, hosts, isAdmin, lost, places, readPlaces, refreshHealth, takesChanges, trouble, unreached } from './api.js';
+import { cutOff, every, health, homeIsKnown, hosts, isAdmin, lost, places, readPlaces, refreshHealth, takesChanges, trouble, unreached } from './api.js';
 import { cacheTable, readCaches } from './caches.js';
 import { cards, start as startHosts } from './cards.js';
 import { charts, readHistory } from './charts.js';
@@ -9,7 +9,7 @@ import { diskTable } from './disks.js';
 import { newest, readEvents, row } from './events.js';
 import { actions, drainButton, joinToken, witnessToken } from './hosts.js';
 import { checklist, unfinished } from './setup.js';
-import { bones, bytes, cap, command, count, html, menu, moment, nothing, of, problem, span, trust, withCode } from './ui.js';
+import { bones, bytes, cap, command, count, html, menu, moment, nothing, of, problem, span, withCode } from './ui.js';
 
 const COLUMNS = 150; // of the map; more images share them
 let stops = [];
@@ -78,12 +78,16 @@ function ceph(c) {
   return html`<p class="mut">Ceph pool ${c.pool.split('/').pop()}: ${text}.</p>`;
 }
 
-/** Hosts that run, and that this browser does not reach. */
-const strangers = () =>
-  unreached.length
-    ? html`<article class="card iss lo"><h3>Let this browser trust all hosts</h3>
-        <p>It does not reach ${unreached.map((url) => new URL(url).host).join(', ')}, so these pages stop when their own host does. ${trust()}</p></article>`
+/** Hosts that run, and that this browser does not reach. They refuse the calls of a page from an address that they do not know. */
+function strangers() {
+  const remedy = homeIsKnown
+    ? html`Unless a firewall is in the way, it does not trust their certificates: <a class="link" href="ca.pem" download="tessera-ca.pem">download the authority</a>, and install it in the browser.`
+    : html`The cluster does not know the address of this page. With a tunnel or NAT, that is as expected. If all users open this address, make it the <code>public_endpoint</code>.`;
+  return unreached.length
+    ? html`<article class="card iss lo"><h3>${homeIsKnown ? 'Let this browser trust all hosts' : 'This browser uses one address'}</h3>
+        <p>It does not reach ${unreached.map((url) => new URL(url).host).join(', ')}. Uploads and downloads work without them, but the page cannot turn to them when its own host fails. ${remedy}</p></article>`
     : nothing;
+}
 
 // ---- what happened ----------------------------------------------------------------------------
 
@@ -160,7 +164,7 @@ function map(s) {
         >${groups.map((g) => html`<i class=${g.filter(here).length * 2 < g.length ? 'no' : up(h) ? 'yes' : 'away'}></i>`)}</span
       ><b>${total}</b></div>`;
   };
-  return html`<section class="sec"><h2>Where the images are <small>${size === 1 ? 'one column per image' : `one column per ${size} images, filled where most of them are`}</small></h2>${s.hosts.map(row)}</section>`;
+  return html`<section class="sec"><h2>Where the images are <small>${size === 1 ? 'one column per image' : `one column per ${size} images, filled where most of them are`}</small></h2>${s.hosts.filter((h) => h.role !== 'witness').map(row)}</section>`;
 }
 
 // ---- the screen -------------------------------------------------------------------------------
@@ -181,12 +185,16 @@ function memberView() {
 
 export function view() {
   const s = health.status;
+  const seenLast = () => (s ? html`<p class="mut">What was seen last, at ${moment(health.at)}:</p>${hostTable(s)}${map(s)}` : nothing);
+  if (health.error && cutOff()) {
+    return html`<div class="lead"><h1>This page is not connected.</h1><p>Since ${moment(lost)}. It cannot tell how the hosts are.</p></div>${seenLast()}`;
+  }
   if (health.error && lost) {
     return html`<div class="lead"><h1>No host answers.</h1>
         <p>Since ${moment(lost)}. Tried: ${hosts.map((h) => new URL(h).host).join(', ')}.</p></div>
-      <article class="card iss er sec"><h3>Start the hosts</h3><p>If they run, check the network between them and this computer. The page goes on by itself.</p>
+      <article class="card iss er sec"><h3>Start the hosts</h3><p>If they run, check the network between them and this computer, and reload the page in case a certificate has changed. Otherwise the page goes on by itself.</p>
         ${command(startHosts)}</article>
-      ${s ? html`<p class="mut">What was seen last, at ${moment(health.at)}:</p>${hostTable(s)}${map(s)}` : nothing}`;
+      ${seenLast()}`;
   }
   if (!isAdmin()) {
     return memberView();

@@ -1,10 +1,11 @@
 // One image: the panel beside the list, and what can be done to images.
 import { Failure, call, directory, each, isAdmin, lastTask, patch, projectName, session, site } from './api.js';
 import { ask, attempt, bytes, copyButton, count, day, fail, html, labelled, menu, nothing, open, problem, say, span, update } from './ui.js';
-import { actions, copiesOf, mayRetry, states, tiles } from './images.js';
+import { actions, copiesOf, mayRetry, states, tiles, visibilityOf } from './images.js';
 import { conditionOf, filter, find, forget, isSnapshot, nameOf, now, ownerOf, readAbout, refresh } from './list.js';
 import { may, mayBe, mayNow } from './rights.js';
 import { FORMATS, retryImport } from './add.js';
+import { novaWarnings } from './nova.js';
 import { links, projectId, share } from './share.js';
 import { importReport } from './unpack.js';
 
@@ -146,6 +147,7 @@ function difference(image, form) {
 
 function edit(image) {
   const form = { name: image.name ?? '', min_disk: image.min_disk, min_ram: image.min_ram, tags: image.tags.join(', '), rows: propertiesOf(image).map(([k, v]) => [k, asText(v)]), error: null };
+  const warnings = novaWarnings();
   open((close) => {
     const submit = async (event) => {
       event.preventDefault();
@@ -179,6 +181,7 @@ function edit(image) {
             <input aria-label="Property" ?required=${row[1]} .value=${row[0]} @input=${put(row, 0)} /><input aria-label=${`Value of ${row[0]}`} .value=${row[1]} @input=${put(row, 1)} />
             <button type="button" class="btn sm" aria-label=${`Remove ${row[0]}`} @click=${() => (form.rows.splice(n, 1), update())}>Remove</button></div>`,
         )}
+        ${warnings(form.rows.map(([k, v]) => [k.trim(), v]))}
       </div>
       <footer><span class="sp"></span><button type="button" class="btn" @click=${close}>Cancel</button><button class="btn pri">Save</button></footer></form>`;
   }, { form });
@@ -243,7 +246,7 @@ const code = (value, what) => html`<span class="mono">${value}</span> ${copyButt
 const inCeph = (c) => `${['ready', 'posted'].includes(c.state) ? 'In the pool.' : 'Not in the pool.'} ${c.reason ?? ''}`;
 
 const facts = (i) => html`<dl class="facts">
-  ${fact('Status', states[conditionOf(i)]?.[0] ?? i.status)}${fact('Visible to', audiences[i.visibility])} ${fact('ID', code(i.id, 'ID'))}
+  ${fact('Status', states[conditionOf(i)]?.[0] ?? i.status)}${fact('Visible to', visibilityOf(i) === 'Not shared' ? 'Its project alone, until it is shared' : audiences[i.visibility])} ${fact('ID', code(i.id, 'ID'))}
   ${fact('Owner', owner(i))}
   ${fact('Format', [i.disk_format, i.container_format !== 'bare' && i.container_format].filter(Boolean).join(' in '))} ${fact('Size', i.size !== null && bytes(i.size))}
   ${fact('Virtual size', i.virtual_size && bytes(i.virtual_size))}${fact('Minimum disk', i.min_disk ? `${i.min_disk} GiB` : '')}${fact('Minimum RAM', i.min_ram ? `${i.min_ram} MiB` : '')}
@@ -270,6 +273,8 @@ const flaws = (i) => [
 
 const more = (i) => [...(mayNow('modify_image', i) ? [['Visibility…', () => visibility([i])]] : []), ...actions(i).filter(([text]) => !/Download|Share|Link|Retry/.test(String(text)))];
 
+const panelWarnings = novaWarnings();
+
 function details(i) {
   const properties = propertiesOf(i);
   const report = !isSnapshot(i) && importReport(i); // Nova copies the properties of the VM's image
@@ -282,7 +287,7 @@ function details(i) {
       ${mayNow('modify_image', i) ? html`<button class="btn" @click=${() => edit(i)}>Edit…</button>` : nothing}
       ${more(i).length ? menu('More actions', () => more(i)) : nothing}
     </div>
-    ${i.status === 'queued' && shown.failure ? failedImport(shown.failure) : nothing}${flaws(i)}${facts(i)}
+    ${i.status === 'queued' && shown.failure ? failedImport(shown.failure) : nothing}${flaws(i)}${panelWarnings(properties)}${facts(i)}
     ${report ? html`<section><h2>Import</h2>${report}</section>` : nothing}
     ${i.tags.length ? html`<section><h2>Tags</h2>${i.tags.map((t) => html`<span class="tag">${t}</span>`)}</section>` : nothing}
     ${properties.length ? html`<section><h2>Properties</h2><dl class="facts props">${properties.map(([k, v]) => html`<dt>${k}</dt><dd>${asText(v)}</dd>`)}</dl></section>` : nothing}

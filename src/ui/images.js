@@ -1,8 +1,8 @@
 // The list of images: search, filters, marked rows, and the uploads above it.
-import { call, every, frozen, health, isAdmin, places, projectName, session } from './api.js';
+import { call, every, frozen, health, isAdmin, lacking, places, projectName, session } from './api.js';
 import { about, conditionOf, filter, filtered, find, found, isSnapshot, marked, nameOf, now, order, ownerOf, refresh, searchAll, setFilter, sums } from './list.js';
 import { ask, bones, bytes, count, day, html, menu, nothing, number, of, options, problem, render, update } from './ui.js';
-import { may, mayAny, mayNow } from './rights.js';
+import { may, mayAny, mayNow, memberCount } from './rights.js';
 import { findBroken, jobs, onDone, uploads } from './upload.js';
 
 const BLOCK = 10; // rows that are drawn or left out together: thousands of rows would make the page slow
@@ -96,7 +96,13 @@ const markable = (image) => isAdmin() || image.owner === session?.project?.id;
 const chosen = () => now.list.filter((i) => marked.has(i.id));
 const unmark = () => (marked.clear(), update());
 
-const visibilities = { private: 'Private', shared: 'Shared', community: 'Community', public: 'Public' };
+const visibilities = { private: 'Private', shared: 'Shareable', community: 'Community', public: 'Public' };
+
+/** The API calls every new image `shared`, which only means that it can have members. */
+export function visibilityOf(image) {
+  const members = image.visibility === 'shared' ? memberCount(image) : undefined;
+  return members === undefined ? (visibilities[image.visibility] ?? image.visibility) : members ? 'Shared' : 'Not shared';
+}
 
 function markedBar() {
   const images = chosen();
@@ -126,16 +132,18 @@ const sharedNotes = () =>
 
 // ---- the table --------------------------------------------------------------------------------
 
-/** One tile a host: filled where there is a copy, hatched where its host is away. */
+/** One tile for each replica that the image should have: filled if it is there, and hatched if its host is away. */
 export function tiles(id) {
   const own = copiesOf(id);
   const hosts = health.status?.hosts ?? [];
   if (!own || !hosts.length) {
     return nothing;
   }
-  const told = hosts.filter((h) => own[h.name]).map((h) => (h.state === 'up' ? h.name : `${h.name} (down)`));
-  return html`<span class="tiles" role="img" aria-label=${told.length ? `replicas on ${told.join(', ')}` : 'no replicas'} title=${told.join(', ')}
-    >${hosts.map((h) => html`<i class=${own[h.name] !== 'present' ? 'no' : h.state === 'up' ? 'yes' : 'away'}></i>`)}</span
+  const holders = hosts.filter((h) => own[h.name]);
+  const remark = (h) => (own[h.name] !== 'present' ? ' (missing)' : h.state === 'up' ? '' : ' (down)');
+  const told = [...holders.map((h) => h.name + remark(h)), ...(lacking.has(id) ? ['too few'] : [])];
+  return html`<span class="tiles" role="img" aria-label=${holders.length ? `replicas on ${told.join(', ')}` : 'no replicas'} title=${told.join(', ')}
+    >${holders.map((h) => html`<i class=${own[h.name] !== 'present' ? 'no' : h.state === 'up' ? 'yes' : 'away'}></i>`)}${lacking.has(id) && holders.every((h) => own[h.name] === 'present') ? html`<i class="no"></i>` : nothing}</span
   >`;
 }
 
@@ -176,7 +184,7 @@ function row(image, n) {
     <th scope="row"><a href=${`#/images/${image.id}`} title=${name} aria-label=${name} dir="auto">${cutInMiddle(name)}</a><small><span class=${`st phone ${shape}`}>${word}</span>${about(image)}</small></th>
     <td class="few"><span class=${`st ${shape}`}>${word}</span> ${progress(image)}</td>
     ${isAdmin() ? html`<td class="less cut" title=${projectName(image.owner)}>${projectName(image.owner)}</td>` : nothing}
-    <td class="less">${visibilities[image.visibility] ?? image.visibility}</td>
+    <td class="less">${visibilityOf(image)}</td>
     <td class="mono less">${image.disk_format ?? ''}</td>
     <td class="num few">${sizeOf(image)}</td>
     ${isAdmin() ? html`<td class="less">${tiles(image.id)}</td>` : nothing}

@@ -1,5 +1,5 @@
 // The hosts' addresses, the virtual IP, and whether one of two hosts can switch the other off.
-import { Failure, call, health, takesChanges } from './api.js';
+import { Failure, call, health, site, takesChanges, unreached } from './api.js';
 import { witnessToken } from './hosts.js';
 import { cap, command, html, nothing, open, problem, update } from './ui.js';
 
@@ -45,12 +45,16 @@ function verdict(r) {
 const findings = (r) => html`<p role="status" class=${`st ${verdict(r)[0]}`}>${verdict(r)[1]}</p>
   ${[r.warning && cap(r.warning), r.options_exposed && 'Every user of that host can read its fence_options_file.'].filter(Boolean).map((text) => html`<div class="note"><p>${text}</p></div>`)}`;
 
-/** The call acts on the host that answers, so no other one may get it. It switches nothing off. */
+/**
+ * The call acts on the host that answers, so no other one may get it. It switches nothing off.
+ * The page's own address will do if it leads to that host. A reply about that host shows that it has moved meanwhile.
+ */
 async function check(h) {
   let found = html`<p role="status">Asking the fence device…</p>`;
   open((close) => html`<header><h1>Fencing by ${h.name}</h1></header><div class="in">${found}</div><footer><span class="sp"></span><button class="btn pri" @click=${close}>Close</button></footer>`);
   const silent = new Failure(`This browser does not reach ${h.name}.`, { help: 'Run “tessera doctor” there.' });
-  found = await call('POST', '/v1/fence/status', { only: h.api_url, ms: (h.report.fence_timeout_ms ?? 0) + 10000 }).then(findings, (error) => html`${problem(error.status ? error : silent)}`);
+  const only = unreached.includes(h.api_url) && health.status.answered_by === h.name ? site() : h.api_url;
+  found = await call('POST', '/v1/fence/status', { only, ms: (h.report.fence_timeout_ms ?? 0) + 10000 }).then((r) => (r.host === h.name ? problem(silent) : findings(r)), (error) => html`${problem(error.status ? error : silent)}`);
   update();
 }
 

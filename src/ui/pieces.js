@@ -1,10 +1,10 @@
 // An upload in pieces, to several hosts at a time: what a host that dies, a login that ends or a reload interrupts
 // goes on from the pieces that the library has.
 import { Failure, call, failure, health, pause, session, waitForLogin } from './api.js';
+import { Routes, ask } from './routes.js';
 import { update } from './ui.js';
 
 const AT_A_TIME = 3;
-const REST = 3000; // before a host that did not answer is tried again
 const FULL = 8000; // before a piece is sent again for which there was no room
 const STILL = 5000; // after which a host that takes nothing is asked whether it is there
 const ANSWER = 10000; // for that answer, which a busy line holds up
@@ -12,14 +12,16 @@ const GONE = 300000; // a host, too, gives up a connection on which nothing come
 
 const sizeOf = (job, n) => Math.min(job.piece, job.file.size - n * job.piece);
 
-/** What the library has: by piece the number of a host, or undefined. */
+/** Notes what the library has. job.at has for each piece the position of its host in job.routes.all, or undefined. */
 function take(job, upload) {
   job.upload = upload.id;
   job.piece = upload.piece_bytes;
-  job.hosts = upload.hosts.length ? upload.hosts : job.hosts;
+  job.routes ??= new Routes();
   job.at = new Array(upload.piece_count);
-  const place = (name, n) => Math.max(0, job.hosts.indexOf(health.status?.hosts.find((h) => h.name === name)?.api_url ?? job.hosts[n]));
-  Object.entries(upload.pieces).forEach(([name, ranges], n) => ranges.forEach(([first, last]) => job.at.fill(place(name, n), first, last + 1)));
+  Object.entries(upload.pieces).forEach(([name, ranges], n) => {
+    const route = job.routes.add(health.status?.hosts.find((h) => h.name === name)?.api_url ?? upload.hosts[n]);
+    ranges.forEach(([first, last]) => job.at.fill(job.routes.all.indexOf(route), first, last + 1));
+  });
   job.under = new Map(); // piece -> {host, loaded}
 }
 
@@ -30,20 +32,11 @@ function count(job) {
   job.measure(sent);
 }
 
-/** Would that host take a piece? Its status, or 0: a refusal is learnt before 32 MiB are sent for nothing. */
-async function ask(host, token, ms = 5000) {
-  try {
-    return (await fetch(`${host}/v1/endpoints`, { headers: { 'X-Auth-Token': token }, credentials: 'omit', signal: AbortSignal.timeout(ms) })).status;
-  } catch {
-    return 0;
-  }
-}
-
 /** One piece to one host; the HTTP status, or 0 when the host is gone. */
-function put(job, n, host) {
+function put(job, n, route) {
   return new Promise((resolve) => {
     const xhr = new XMLHttpRequest();
-    const under = { host, loaded: 0, xhr };
+    const under = { host: job.routes.all.indexOf(route), loaded: 0, xhr };
     const size = sizeOf(job, n);
     let watch = 0;
     let still = 0; // ms without progress
@@ -52,7 +45,7 @@ function put(job, n, host) {
     const look = async () => {
       const mine = watch;
       still += STILL;
-      const lives = still < GONE && (await ask(job.hosts[host], session?.token, ANSWER));
+      const lives = still < GONE && (await ask(route.url, session?.token, ANSWER));
       if (mine !== watch) {
         return; // it moved meanwhile, or is over
       }
@@ -75,7 +68,7 @@ function put(job, n, host) {
       resolve({ status, text: xhr.responseText, headers: { get: (name) => xhr.getResponseHeader(name) } });
     };
     job.under.set(n, under);
-    xhr.open('PUT', `${job.hosts[host]}/v1/uploads/${job.upload}/pieces`);
+    xhr.open('PUT', `${route.url}/v1/uploads/${job.upload}/pieces`);
     xhr.setRequestHeader('X-Auth-Token', session.token);
     xhr.setRequestHeader('X-Tessera-Piece', n);
     xhr.setRequestHeader('Content-Type', 'application/octet-stream');
@@ -97,29 +90,25 @@ const spoilt = (text = 'The file changed while it was sent, or it cannot be read
 const read = (blob) => blob.arrayBuffer().catch(() => Promise.reject(spoilt()));
 
 /** Sends that piece until some host has it. */
-async function deliver(job, n, first) {
-  for (let host = first; !job.over; host = (host + 1) % job.hosts.length) {
-    if (job.full?.until > Date.now()) {
+async function deliver(job, n, lane) {
+  while (!job.over) {
+    const route = job.routes.choose(lane);
+    if (!route || job.full?.until > Date.now()) {
       await pause(500);
       continue;
     }
-    if ((job.resting[host] ?? 0) > Date.now()) {
-      if (job.hosts.every((_, h) => job.resting[h] > Date.now())) {
-        await pause(500);
-      }
-      continue;
-    }
     const token = session?.token;
-    const status = await ask(job.hosts[host], token);
+    const status = await ask(route.url, token);
     if (job.over) {
       return;
     }
-    const reply = status === 200 ? await put(job, n, host) : { status, text: '', headers: new Headers() };
+    const reply = status === 200 ? await put(job, n, route) : { status, text: '', headers: new Headers() };
     if (job.over && reply.status !== 200) {
       return; // it was stopped here
     }
     if (reply.status === 200) {
-      job.at[n] = host;
+      job.routes.delivered(route);
+      job.at[n] = job.routes.all.indexOf(route);
       job.sums[n] = JSON.parse(reply.text).sha256;
       job.full = null;
       count(job);
@@ -132,24 +121,24 @@ async function deliver(job, n, first) {
         await patiently(job, 'GET', `/v1/uploads/${job.upload}`); // fails if the upload is gone; otherwise only that host does not know it
       }
       await read(job.file.slice(0, 1));
-      job.resting[host] = Date.now() + REST;
+      job.routes.failed(route);
     } else if (reply.status === 413 && reply.headers.get('x-openstack-request-id')) {
       job.full = Object.assign(failure(reply), { until: Date.now() + FULL }); // a proxy's 413 has no such id, and stays
       update();
-    } else {
-      throw failure(reply);
+    } else if (route.direct || !(await job.routes.answered().then(() => job.routes.choose(lane)?.direct))) {
+      throw failure(reply); // otherwise a proxy may have refused, and there is a way around it by now
     }
   }
 }
 
-async function sendMissing(job) {
+async function sendMissing(job, hosts) {
   const left = Array.from(job.at.keys()).filter((n) => job.at[n] === undefined);
-  const lane = async (host) => {
+  const lane = async (k) => {
     while (left.length && !job.over) {
-      await deliver(job, left.shift(), host % job.hosts.length);
+      await deliver(job, left.shift(), k);
     }
   };
-  job.resting = [];
+  await job.routes.offer(hosts);
   try {
     await Promise.all(Array.from({ length: AT_A_TIME }, (_, k) => lane(k)));
   } catch (error) {
@@ -238,7 +227,7 @@ export async function send(job) {
     if (open) {
       job.state = 'sending';
       take(job, now);
-      await sendMissing(job);
+      await sendMissing(job, now.hosts);
     }
     if (!job.over) {
       digest ??= await compare(job);

@@ -5,7 +5,7 @@ import { update } from './ui.js';
 const RIGHTS_OLD = 60000; // ms after which a host is asked again
 const AT_ONCE = 100; // images in one request
 
-const said = new Map(); // id of an image, or '' for the own project -> {names, stamp, at}
+const said = new Map(); // id of an image, or '' for the own project -> {names, members, stamp, at}
 const asked = new Map(); // the same keys -> stamp, until the answer
 let queue = []; // of these, what is asked for after this drawing
 let whose = ''; // the user and project that these are about
@@ -16,7 +16,7 @@ async function readRights(keys) {
   const reply = await call('GET', `/v1/rights?images=${ids}`, { quiet: true }).catch(() => null);
   for (const key of keys) {
     const names = key ? (reply?.images[key] ?? (reply && [])) : reply?.rights;
-    said.set(key, { names: names ? new Set(names) : said.get(key)?.names, stamp: asked.get(key), at: Date.now() });
+    said.set(key, { names: names ? new Set(names) : said.get(key)?.names, members: reply ? reply.members?.[key] : said.get(key)?.members, stamp: asked.get(key), at: Date.now() });
     asked.delete(key);
   }
   update();
@@ -49,6 +49,17 @@ export function may(right, image) {
     askFor(key, stamp);
   }
   return is?.names ? is.names.has(right) : !isReader();
+}
+
+/** With how many projects the image is shared, as far as the user may know; undefined until a host has said it. */
+export function memberCount(image) {
+  may('get_members', image);
+  return said.get(image.id)?.members;
+}
+
+/** A change of the members does not change the image's time, so the page has to ask again. */
+export function membersChanged(image) {
+  askFor(image.id, image.updated_at);
 }
 
 /** Whether the user may change that, and the hosts take changes now. */

@@ -3,6 +3,7 @@ import { call, every, health, takesChanges } from './api.js';
 import { sh } from './add.js';
 import { certificates, readCertificates } from './certificates.js';
 import { network } from './network.js';
+import { bySubject } from './subjects.js';
 import { ask, bones, command, count, html, labelled, nothing, options, problem, say, update, withCode } from './ui.js';
 
 const PATIENCE = 20000; // ms; all hosts are asked, and one of them may be silent
@@ -114,6 +115,8 @@ const row = (s) => html`<tr>
   <td class="act">${s.settable !== false && takesChanges() ? buttons(s) : nothing}</td>
 </tr>`;
 
+const group = ([subject, settings]) => html`<tbody><tr class="subject"><th scope="rowgroup" colspan="4"><h2>${subject}</h2></th></tr>${settings.map(row)}</tbody>`;
+
 function matches(s) {
   const text = `${s.name} ${s.help}`.toLowerCase();
   return now.search.toLowerCase().split(/\s+/).every((word) => text.includes(word)) && (!now.changedOnly || originOf(s) !== 'default' || remarks(s).length > 0);
@@ -129,7 +132,7 @@ function list() {
       <label class="tick"><input type="checkbox" .checked=${now.changedOnly} @change=${(e) => ((now.changedOnly = e.target.checked), update())} /> Hide the defaults</label></div>
     <div class="wrap" ?hidden=${!found && now.error}><table class="stack settings">
       <thead><tr><th>Setting</th><th>Value</th><th class="c2">From</th><td class="c4"></td></tr></thead>
-      <tbody>${found?.map(row) ?? bones(6, ['w3', 'w2', 'w2', 'w1'])}</tbody>
+      ${found ? bySubject(found).map(group) : html`<tbody>${bones(6, ['w3', 'w2', 'w2', 'w1'])}</tbody>`}
     </table></div>
     <div class="foot" role="status">${found ? count(found.length, 'setting') : ''}</div>`;
 }

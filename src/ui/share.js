@@ -2,7 +2,7 @@
 import { Failure, call, directory, myProjects, patch, readDirectory } from './api.js';
 import { command, copyButton, fail, html, labelled, moment, nothing, open, options, problem, update } from './ui.js';
 import { nameOf, refresh } from './list.js';
-import { mayNow } from './rights.js';
+import { mayNow, membersChanged } from './rights.js';
 
 // ---- members ----------------------------------------------------------------------------------
 
@@ -42,6 +42,7 @@ export async function share(image) {
       fail(form, error);
     }
     await read();
+    membersChanged(image);
     refresh();
   };
   const add = run(async (element) => {

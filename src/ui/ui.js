@@ -138,7 +138,7 @@ export function say(text) {
 const partial = (error) =>
   /module/i.test(error.message) &&
   new Failure('The host of this page stopped answering before the page was complete.', {
-    help: html`Open it at another one: ${hosts.slice(1).map((h) => html`<a class="link" href=${`${h}/ui/`}>${new URL(h).host}</a> `)}`,
+    help: html`Reload the page${hosts.length > 1 ? ', or open it at another host:' : '.'} ${hosts.slice(1).map((h) => html`<a class="link" href=${`${h}/ui/`}>${new URL(h).host}</a> `)}`,
   });
 
 /** With a full stop: the hosts leave it out of some messages. */
@@ -175,9 +175,6 @@ export const command = (line) => html`<div class="do"><code class="cmd">${line}<
 
 /** Not for texts that may have a user's words, such as an image's name. */
 export const withCode = (text) => text.split('`').map((part, n) => (n % 2 ? html`<code>${part}</code>` : part));
-
-/** What helps when the browser knows the certificate of one host only. */
-export const trust = () => html`It may not trust their certificates: <a class="link" href="ca.pem" download="tessera-ca.pem">download the authority</a>, and install it in the browser.`;
 
 // ---- dialogs ----------------------------------------------------------------------------------
 

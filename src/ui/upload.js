@@ -1,9 +1,9 @@
 // Uploads: they go on above the list while one works elsewhere, one after the other.
-import { Failure, call, health, onChange, session, unreached } from './api.js';
-import { ask, bytes, html, nothing, of, problem, say, span, trust, update } from './ui.js';
+import { Failure, HOME, call, cutOff, health, onChange, session } from './api.js';
+import { ask, bytes, html, nothing, of, problem, say, span, update } from './ui.js';
 
 const TILES = 120;
-const KEPT = 'tessera.uploads'; // what this browser began and did not end: {upload id: {name, user}}
+const KEPT = 'tessera.uploads'; // what this browser began and did not end: {upload id: {name, user}}, or {image id: {name, user, packed}}
 
 /** {file, size, fields, image, state, sent, error, ...}; state: broken (no file), waiting, sending, paused, comparing, checking, unpacking, failed, done (with a report). */
 export const jobs = [];
@@ -39,6 +39,15 @@ function remember(id, value) {
   localStorage.setItem(KEPT, JSON.stringify({ ...remembered(), [id]: value }));
 }
 
+/** Whether the image of a packed file still needs that file. It is forgotten once it has data, or is gone. */
+async function lacksData(image) {
+  const { status } = await call('GET', `/v2/images/${image}`).catch((error) => ({ status: error.status === 404 ? 'deleted' : 'unknown' }));
+  if (['active', 'deactivated', 'deleted'].includes(status)) {
+    remember(image, undefined);
+  }
+  return status === 'queued' || status === 'uploading';
+}
+
 /** Uploads that this browser began, and that no tab goes on with: they need the file again. */
 export async function findBroken() {
   const mine = remembered();
@@ -47,23 +56,31 @@ export async function findBroken() {
   }
   const { uploads } = await call('GET', '/v1/uploads').catch(() => ({ uploads: null }));
   const { held } = (await navigator.locks?.query()) ?? { held: [] };
-  for (const [id, { name, user }] of Object.entries(mine)) {
+  const idle = (id) => !held.some((l) => l.name === id) && !jobs.some((j) => j.upload === id || j.image === id);
+  for (const [id, { name, user, packed }] of Object.entries(mine)) {
     const u = uploads?.find((x) => x.id === id);
-    if (uploads && !u && user === session?.user.id) {
+    if (packed) {
+      const unfinished = user === session?.user.id && idle(id) && (await lacksData(id));
+      if (unfinished && idle(id)) {
+        jobs.push({ ...packed, image: id, state: 'broken', sent: 0 });
+      }
+    } else if (uploads && !u && user === session?.user.id) {
       remember(id, undefined); // ended or given up elsewhere
-    } else if (u?.state === 'uploading' && !held.some((l) => l.name === id) && !jobs.some((j) => j.upload === id)) {
+    } else if (u?.state === 'uploading' && idle(id)) {
       jobs.push({ fields: { name }, image: u.image, upload: id, size: u.size, piece: u.piece_bytes, state: 'broken', sent: 0 });
     }
   }
   update();
 }
 
-async function chooseAgain(job, file) {
-  const { same } = await import('./pieces.js');
+/** Several files are an exported folder. A packed file is sent whole again, so there is nothing to compare it with. */
+async function chooseAgain(job, files) {
+  const [{ same }, { asOva, isDescriptor }] = await Promise.all([import('./pieces.js'), import('./unpack.js')]);
+  const file = files.some(isDescriptor) ? asOva(files) : files[0];
   Object.assign(job, { error: null, comparing: true });
   update();
   try {
-    if (file.size !== job.size || !(await same(job, file))) {
+    if (file.size !== job.size || (job.upload && !(await same(job, file)))) {
       throw new Failure('This is another file, or it was changed.', { help: `Choose the one of ${bytes(job.size)} that the upload began with, or give up and start over.` });
     }
     Object.assign(job, { file, state: 'waiting' });
@@ -77,27 +94,42 @@ async function chooseAgain(job, file) {
 
 // ---- one after the other ----------------------------------------------------------------------
 
-async function sendPieces(job) {
-  const { send } = await import('./pieces.js');
-  let free = (_) => {};
-  job.started = () => {
-    remember(job.upload, { name: job.fields.name, user: session.user.id });
-    navigator.locks?.request(job.upload, () => new Promise((resolve) => (free = resolve)));
-  };
+/** Runs @send, which calls its argument with the id and the entry by which a later page finds the job. A lock tells other tabs that it runs. */
+async function whileRemembered(job, send) {
+  let id;
+  let free;
+  const ended = new Promise((resolve) => (free = resolve));
   try {
-    await send(job);
+    const result = await send((key, entry) => {
+      id = key;
+      remember(id, { name: job.fields.name, user: session.user.id, ...entry });
+      navigator.locks?.request(id, () => ended);
+    });
     if (!job.over) {
-      remember(job.upload, undefined);
+      remember(id, undefined);
     }
+    return result;
   } finally {
     free(null);
   }
 }
 
+async function sendPieces(job) {
+  const { send } = await import('./pieces.js');
+  await whileRemembered(job, (keep) => {
+    job.started = () => keep(job.upload);
+    return send(job);
+  });
+}
+
 /** A packed file, of which the job imports one disk. */
 async function sendPacked(job) {
   const { importReport, otherDisks, send } = await import('./unpack.js');
-  const image = await send(job);
+  const { fields, size, disk, allDisks } = job;
+  const image = await whileRemembered(job, (keep) => {
+    keep(job.image, { packed: { fields, size, disk, allDisks } });
+    return send(job);
+  });
   if (!job.over) {
     showReport(image.name, importReport(image));
     (job.allDisks ? otherDisks(image) : []).forEach(({ disk, fields }) => startUpload(job.file, fields, { disk }));
@@ -187,6 +219,7 @@ async function drop(job) {
   }
   if (job.image) {
     await call('DELETE', `/v2/images/${job.image}`).catch(() => {});
+    remember(job.image, undefined);
   }
   done.forEach((f) => f());
   update();
@@ -217,8 +250,16 @@ function cancel(job) {
   });
 }
 
+let reloading = false;
+
+/** The page has advised the reload, so the browser need not ask whether to leave. */
+export function reloadPage() {
+  reloading = true;
+  location.reload();
+}
+
 addEventListener('beforeunload', (event) => {
-  if (jobs.some((j) => j.file && j.state !== 'failed')) {
+  if (!reloading && jobs.some((j) => j.file && j.state !== 'failed')) {
     event.preventDefault(); // the browser asks whether to leave
   }
 });
@@ -242,6 +283,9 @@ function rateOf(job) {
   }
   if (job.state === 'unpacking') {
     return 'The hosts are unpacking it';
+  }
+  if (job.state === 'sending' && cutOff()) {
+    return 'Waits for the connection; what was sent is kept for a day';
   }
   if (job.full) {
     return 'Waits for room; it goes on by itself';
@@ -276,21 +320,25 @@ function strip(job) {
     <span class="vh" role="status">${job.state === 'sending' ? `${Math.floor(percent / 10) * 10} percent of ${job.fields.name} sent` : job.state === 'checking' ? 'Checking' : ''}</span>`;
 }
 
-/** Which shade is which host, and who is missed. */
+/** Which shade is which host, and which addresses take no pieces. */
 function legend(job) {
-  const name = (url) => health.status?.hosts.find((h) => h.api_url === url)?.name ?? new URL(url).host;
-  const away = (job.hosts ?? []).filter((url, h) => job.resting?.[h] > Date.now() && !unreached.includes(url)).map(name);
-  const strange = (job.hosts ?? []).filter((url) => unreached.includes(url)).map(name);
-  return job.hosts?.length > 1
-    ? html`<div class="f">${job.hosts.map((url, h) => html`<span class="key"><i class=${shade(h)}></i>${name(url)}</span>`)}<span class="sp"></span>
-        ${away.length ? html`<span>${away.join(', ')} ${away.length === 1 ? 'does' : 'do'} not answer. ${away.length < job.hosts.length ? 'The others take the pieces.' : 'It goes on by itself.'}</span>` : nothing}
-        ${strange.length ? html`<span>This browser does not reach ${strange.join(', ')}. ${trust()}</span>` : nothing}</div>`
-    : nothing;
+  const routes = job.routes?.all ?? [];
+  if (routes.length < 2 || cutOff()) {
+    return nothing;
+  }
+  const name = (route) => health.status?.hosts.find((h) => h.api_url === route.url)?.name ?? new URL(route.url).host;
+  const keyed = routes.filter((r, n) => r.worked || (r.direct && r.answers) || job.at.includes(n) || [...job.under.values()].some((u) => u.host === n));
+  const failing = routes.filter((r) => r.failures && (!r.answers || r.restsUntil > Date.now()));
+  const away = failing.filter((r) => r.worked || r.url === HOME);
+  const hidden = failing.filter((r) => r.direct && !away.includes(r));
+  return html`<div class="f">${keyed.map((r) => html`<span class="key"><i class=${shade(routes.indexOf(r))}></i>${name(r)}</span>`)}<span class="sp"></span>
+    ${away.length ? html`<span>${away.map(name).join(', ')} ${away.length === 1 ? 'does' : 'do'} not answer. ${failing.length < routes.length ? 'The others take the pieces.' : 'It goes on by itself.'}</span>` : nothing}
+    ${hidden.length ? html`<span>This browser does not reach ${hidden.map(name).join(', ')} directly, which can only cost speed.</span>` : nothing}</div>`;
 }
 
 const broken = (job) => html`${problem(job.error)}
-  <p>This upload was interrupted. What was sent is kept for a day; choose the same file again, and it goes on.</p>
-  <input type="file" aria-label=${`File of ${job.fields.name}`} ?disabled=${job.comparing} @change=${(e) => e.target.files[0] && chooseAgain(job, e.target.files[0])} />
+  <p>This upload was interrupted. ${job.disk ? 'Choose the same file again, or the same files of a folder. A packed file is then sent from its beginning.' : 'What was sent is kept for a day; choose the same file again, and it goes on.'}</p>
+  <input type="file" aria-label=${`File of ${job.fields.name}`} ?multiple=${job.disk} ?disabled=${job.comparing} @change=${(e) => e.target.files[0] && chooseAgain(job, [...e.target.files])} />
   <span role="status">${job.comparing ? 'Comparing it with what was sent' : ''}</span>`;
 
 const failed = (job) => html`${problem(job.error)}

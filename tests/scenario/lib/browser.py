@@ -11,7 +11,7 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 KEYS = {"Tab": 9, "Enter": 13, "Escape": 27, " ": 32, "ArrowUp": 38, "ArrowDown": 40, "Backspace": 8, "Home": 36, "End": 35}
@@ -28,7 +28,9 @@ class BrowserFailure(Exception):
 class Browser:
     """Use it as a context; pages are opened by page()."""
 
-    def __init__(self, *options: str) -> None:
+    def __init__(self, *options: str, addresses: Iterable[str] = ()) -> None:
+        """@addresses: those that it may reach besides 127.0.0.1."""
+        rules = "MAP * ~NOTFOUND" + "".join(f", EXCLUDE {address}" for address in ("127.0.0.1", *addresses))
         self.folder = tempfile.mkdtemp(prefix="tessera-browser-")
         self.changed = threading.Condition()
         self.replies: dict[int, dict[str, Any]] = {}
@@ -41,7 +43,7 @@ class Browser:
         self.from_read, from_write = os.pipe()
         command = [PROGRAM or "chromium", "--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--no-first-run",
                    "--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage",
-                   "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--remote-debugging-pipe",
+                   f"--host-resolver-rules={rules}", "--remote-debugging-pipe",
                    f"--user-data-dir={self.folder}/profile", *options, "about:blank"]
         # Chromium reads commands from descriptor 3 and answers on 4, whatever their numbers are here.
         script = f'exec "$@" 3<&{to_read} 4>&{from_write}'
@@ -256,6 +258,15 @@ class Page:
     def press(self, label: str, back: bool = False) -> None:
         self.tab_to(label, back=back)
         self.key("Enter")
+
+    def confirm_certificate(self) -> None:
+        """Goes through the browser's warning, as a person without the CA does."""
+        if not self.sees("Your connection is not private", 60):
+            raise BrowserFailure(f"the browser does not warn: {self.text()[:200]}")
+        self.press("Advanced")
+        self.tab_to("Proceed to")
+        with contextlib.suppress(BrowserFailure):  # the page is gone before the key is up
+            self.key("Enter")
 
     def fill(self, label: str, text: str) -> None:
         """Replaces the text of a field, after Ctrl+A."""

@@ -145,6 +145,21 @@ static void rights_are_told_for_the_images_that_the_caller_sees(void **state)
     (void)get(admin(), 400, "/v1/rights?images=%s0", ids[0]);
 }
 
+static void values_that_nova_rejects_are_named(void **state)
+{
+    (void)state;
+    struct answer *a =
+        call("POST", "/v1/properties/check", admin(),
+             "{\"properties\": {\"hw_disk_bus\": \"floppy\", \"os_type\": \"linux\", "
+             "\"own\": \"any\", \"hw_vif_model\": 7}}");
+    const json_t *rejected = json_arr(a->body, "rejected");
+    check_int(json_array_size(rejected), 1);
+    check_str(json_str(json_array_get(rejected, 0), "property"), "hw_disk_bus");
+    check(strstr(json_str(json_array_get(rejected, 0), "accepted"), "virtio") != NULL);
+    check_int(call("POST", "/v1/properties/check", admin(), "{\"properties\": []}")->status, 400);
+    check_int(call("POST", "/v1/properties/check", admin(), "[]")->status, 400);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -152,6 +167,7 @@ int main(void)
         cmocka_unit_test(a_migration_learns_what_would_be_refused),
         cmocka_unit_test(images_are_found_by_their_origin),
         cmocka_unit_test(rights_are_told_for_the_images_that_the_caller_sees),
+        cmocka_unit_test(values_that_nova_rejects_are_named),
     };
     return cmocka_run_group_tests(tests, open_images, site_close);
 }

@@ -138,7 +138,7 @@ export function say(text) {
 const partial = (error) =>
   /module/i.test(error.message) &&
   new Failure('The host of this page stopped answering before the page was complete.', {
-    help: html`Reload the page${hosts.length > 1 ? ', or open it at another host:' : '.'} ${hosts.slice(1).map((h) => html`<a class="link" href=${`${h}/ui/`}>${new URL(h).host}</a> `)}`,
+    help: html`Open it at another one: ${hosts.slice(1).map((h) => html`<a class="link" href=${`${h}/ui/`}>${new URL(h).host}</a> `)}If its address has moved, reload the page.`,
   });
 
 /** With a full stop: the hosts leave it out of some messages. */

@@ -14,8 +14,9 @@ import threading
 import time
 
 import lib
-from lib import browser
+from lib import archives, browser
 from lib.ui_person import Person, image_named, trust
+from lib.ui_uploads import choose_files
 
 SLOW = True
 MANY = 240  # more than one page of the API that the page reads at first
@@ -557,14 +558,26 @@ def flow_many(b, cluster, results):
 
 
 def flow_certificates(cluster, results):
-    """A browser that trusts the page's own host alone: what that means, and what helps."""
-    with browser.Browser(trust(cluster.host("host1"))) as b:
+    """A browser that trusts the page's own host alone: what that means, and what helps. Then the page is opened by a name that the
+    cluster does not know, so that all hosts refuse its calls to their own addresses."""
+    with browser.Browser(trust(cluster.host("host1")), addresses=["localhost"]) as b, tempfile.NamedTemporaryFile(suffix=".iso") as iso:
         me = Person(b, cluster, results, trusting=False)
         me.log_in_as("admin")
         me.page.press("Health")
         me.sees("Let this browser trust all hosts")
         me.check("the authority is there to download", me.page.js("fetch(document.querySelector('a[download]').href).then((r) => r.text())").startswith("-----BEGIN CERT"))
         me.picture("certificates")
+        me.page.close()
+        iso.write(archives.iso(20))
+        iso.flush()
+        me = Person(b, cluster, results, trusting=False, url=cluster.host("host1")["api_url"].replace("127.0.0.1", "localhost"))
+        me.log_in_as("admin")
+        choose_files(me.page, iso.name)
+        me.page.fill("Name", "by-another-name")
+        me.page.press("Upload")
+        me.sees("by-another-name is ready", 120)
+    with lib.Client(cluster, "host1") as client:
+        client.call("DELETE", f"/v2/images/{image_named(cluster, 'by-another-name')['id']}")
 
 
 def flow_hosts_die(b, cluster, results):

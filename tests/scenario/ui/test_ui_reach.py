@@ -1,8 +1,8 @@
 """The page and the command work wherever one address of the cluster can be reached.
 
-Chromium lacks the CA, and its user confirms the warning by hand. It opens the page at the virtual IP, while a firewall silently
-drops what goes to the hosts' own addresses, and the address moves during an upload. With LONG=1 these addresses are also open and
-refused, and the browser comes through a tunnel, whose address the cluster does not know. Needs root, Chromium and qemu-img."""
+Chromium lacks the CA, and its user confirms the warning by hand. It opens the page at the virtual IP, at first with the hosts' own
+addresses open, then refused, then silently dropped. The address moves during an upload. At last the browser comes through a tunnel,
+whose address the cluster does not know. Needs root, Chromium and qemu-img."""
 import contextlib
 import hashlib
 import json
@@ -21,6 +21,7 @@ from lib.ui_person import Person
 from lib.ui_uploads import choose_files, finish_ova, write_file
 from lib.vip_watch import IP4, URL
 
+LONG_ONLY = True
 SLOW = True
 PIECE, TAIL = 32 * lib.MIB, 12345
 FIREWALLS = {"open": None, "refused": ("REJECT", "--reject-with", "tcp-reset"), "dropped": ("DROP",)}
@@ -196,24 +197,22 @@ def run(cluster, results):
     sums = write_files(folder)
     with browser.Browser("--no-proxy-server", addresses=[IP4, *(member.client_ip for member in cluster.members)]) as b:
         visit = Visit(b, cluster, results, URL, folder, sums)
-        for kind in FIREWALLS if lib.LONG else ["dropped"]:
+        for kind in FIREWALLS:
             with firewall(cluster, kind):
                 visit.uploads(kind)
                 visit.downloads("cd.iso", f"{kind}-cd.iso")
         with firewall(cluster, "dropped"):
             command_uses_its_address(cluster, results, folder, sums)
             holder_dies(visit)
-            if lib.LONG:
-                address_moves_under_an_ova(visit)
+            address_moves_under_an_ova(visit)
         visit.page.close()
-        if lib.LONG:
-            with tunnel() as url:
-                visit = Visit(b, cluster, results, url, folder, sums)
-                visit.uploads("tunnel")
-                visit.downloads("cloud.qcow2", "tunnel-cloud.qcow2")
-                visit.page.js("location.hash = '#/health'")
-                visit.me.sees("The cluster does not know the address of this page.", 60)
-                visit.me.picture("health-tunnel")
+        with tunnel() as url:
+            visit = Visit(b, cluster, results, url, folder, sums)
+            visit.uploads("tunnel")
+            visit.downloads("cloud.qcow2", "tunnel-cloud.qcow2")
+            visit.page.js("location.hash = '#/health'")
+            visit.me.sees("The cluster does not know the address of this page.", 60)
+            visit.me.picture("health-tunnel")
 
 
 def main():

@@ -199,9 +199,10 @@ let examining = null;
  * ordinary request must fail as well.
  */
 async function examineLoss() {
-  const refusal = await navigator.serviceWorker?.register('no-worker.js').catch((error) => error);
+  const allowed = await navigator.serviceWorker?.getRegistrations().catch(() => null); // a browser's settings can cause that error too
+  const refusal = allowed && (await navigator.serviceWorker.register('no-worker.js').catch((error) => error));
   const fails = () => askHost(HOME, '/health', {}, PATIENCE).then(() => false, (error) => error.name === 'TypeError');
-  certificateRefused = refusal?.name === 'SecurityError' && refusal.message.includes('fetching the script') && (await fails()) && !!lost;
+  certificateRefused = refusal?.name === 'SecurityError' && (await fails()) && !!lost;
   examining = null;
   tell();
 }

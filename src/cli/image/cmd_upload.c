@@ -305,6 +305,18 @@ static void warn_of_obstacle(const struct source *s, const json_t *fields)
     }
 }
 
+/* A conversion may take an hour, and a wrong password should not be found only then. The upload
+ * logs in once more, as this token may have expired by that time. */
+static int log_in_and_convert(struct cli *cli, struct source *s, const json_t *fields,
+                              const char *target, const char **format)
+{
+    int rv = cli_connect_image(cli);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    return convert_source(cli, s, fields, target, format);
+}
+
 static int upload_source(struct cli *cli, const struct upload_options *o, struct source *s,
                          const char *name, json_t *fields, char id[CLI_IMAGE_ID])
 {
@@ -314,7 +326,7 @@ static int upload_source(struct cli *cli, const struct upload_options *o, struct
         return rv;
     }
     const char *format = o->format;
-    rv = o->convert != NULL ? convert_source(cli, s, fields, o->convert, &format) : CLI_OK;
+    rv = o->convert != NULL ? log_in_and_convert(cli, s, fields, o->convert, &format) : CLI_OK;
     if (rv != CLI_OK) {
         return rv;
     }

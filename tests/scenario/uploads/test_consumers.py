@@ -96,8 +96,8 @@ def stored(routes, image):
     return Disk(routes.client.call("GET", f"/v2/images/{image['id']}/file").data, image["disk_format"])
 
 
-def check_warnings(results, routes, name, disk, refusals):
-    image, said = routes.file(disk.data, disk.format)
+def check_warnings(results, routes, name, disk, outcome, refusals):
+    image, said = outcome
     if not refusals:
         results.check(f"{name}: is taken without a word", image and not said and "tessera_unbootable" not in image, said)
     elif image:
@@ -108,13 +108,12 @@ def check_warnings(results, routes, name, disk, refusals):
         results.check(f"{name}: is refused because of Nova", "nova" in refusals and "nova_strict" in said, f"{said} {refusals}")
 
 
-def remedies(routes, disks):
+def remedies(routes, disks, outcomes):
     """{name: (the name of the original, what is stored in its place)}"""
-    made = {}
-    for name, disk in disks.items():
-        image, said = routes.file(disk.data, disk.format)
-        if not image or "--convert qcow2" in said:
-            made[f"{name}, with --convert"] = name, routes.file(disk.data, disk.format, "--convert", "qcow2")
+    names = [name for name, (image, said) in outcomes.items() if not image or "--convert qcow2" in said]
+    if not lib.LONG:
+        names = {disks[name].format: name for name in names}.values()  # one of each format
+    made = {f"{name}, with --convert": (name, routes.file(*disks[name], "--convert", "qcow2")) for name in names}
     for name, data in exported_disks().items():
         ova = archives.tar(*archives.export([("vm-1.vmdk", data)], archives.vsphere(["vm-1.vmdk"])))
         made[f"an OVA of {name}"] = f"VMDK of {name}", routes.file(ova, None, "--unpack")
@@ -127,10 +126,11 @@ def remedies(routes, disks):
 def body(cluster, results):
     with lib.Client(cluster, "host1") as client:
         routes, disks = Routes(cluster, client), all_disks(cluster.dir)
-        mended = remedies(routes, disks)
+        outcomes = {name: routes.file(*disk) for name, disk in disks.items()}
+        mended = remedies(routes, disks, outcomes)
         refusals, contents = judge(cluster.dir, {**disks, **{name: disk for name, (_, disk) in mended.items()}})
         for name, disk in disks.items():
-            check_warnings(results, routes, name, disk, refusals[name])
+            check_warnings(results, routes, name, disk, outcomes[name], refusals[name])
         for name, (original, _) in mended.items():
             results.equal(f"{name}: all accept it", refusals[name], {})
             results.check(f"{name}: a guest sees the same disk", contents.get(name) == contents[original])

@@ -3811,6 +3811,7 @@ components:
             store: {type: boolean, description: Its disks do not keep it from taking new image data.}
             serve: {type: boolean, description: It can read its replicas.}
         version: {type: string}
+        backup_timer: {type: boolean, description: The packaged timer of the nightly backup is set up on the host.}
         made_ms: {type: integer, description: 'When the report was made, on a clock of that host that only orders its reports.'}
         total_bytes: {type: integer}
         available_bytes: {type: integer}

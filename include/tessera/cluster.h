@@ -244,6 +244,8 @@ struct cluster_options {
     const struct settings_user *settings_user; /* NULL: this host has no settings file */
     struct stale_limits stale;
     void (*warn)(void *arg, json_t *warnings); /* NULL, or adds {code, text} to a status */
+    /* Adds what the daemon knows about its machine to this host's report. May be NULL. */
+    void (*on_report)(void *arg, json_t *report);
     void *arg;
 };
 int cluster_new(const struct cluster_options *options, struct cluster **out);

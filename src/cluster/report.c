@@ -107,6 +107,9 @@ static json_t *make_report(struct cluster *c)
     disks_report(c, r);
     job_report(c, r);
     history_report(r);
+    if (c->o.on_report != NULL) {
+        c->o.on_report(c->o.arg, r);
+    }
     health_note_own(c, host_report_decode(r).cannot);
     host_report_put_work(r, health_cannot(c, c->o.self));
     return r;

@@ -169,6 +169,7 @@ static int open_cluster(struct daemon *d, struct err *err)
         .on_clock = on_clock,
         .settings_user = &stored_user,
         .warn = notices_warn,
+        .on_report = backup_timer_report,
         .arg = d,
     };
     int64_t age_s = loop_wall_us(d->control) / 1000000 - d->contact_s;

@@ -4,6 +4,7 @@
 
 #include <stdatomic.h>
 
+#include "daemon/backup_timer.h"
 #include "tessera/api.h"
 #include "tessera/base/bufpool.h"
 #include "tessera/base/config.h"
@@ -253,6 +254,8 @@ struct daemon {
     bool init_busy;
     atomic_bool draining, stopping;
     int exit_code;
+
+    struct backup_timer backup_timer;
 };
 
 /* settings.c: what the parts take from the configuration, at the start and at SIGHUP. */

@@ -287,8 +287,8 @@ static void report_end(const struct data_run *r, struct run_report *run, int cod
                               "lacking_images", (json_int_t)json_array_size(r->lacking),
                               "read_bytes", (json_int_t)r->copy.read_bytes, "written_bytes",
                               (json_int_t)r->copy.written_bytes);
-    if (r->committed && schedule_place_is_beside_data(r->file->cli, r->dir.path)) {
-        json_set_int(facts, "beside_data", 1);
+    if (r->committed) {
+        schedule_place_describe(r->file->cli, r->dir.path, run->every_ms > 0, facts);
     }
     run_report_end(r->file->cli, run, cause_of(r, code), facts);
 }

@@ -15,6 +15,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/retry.h"
 #include "tessera/sys/fs.h"
 
 enum { SETTINGS_MAX = 1 << 20 };
@@ -139,6 +140,20 @@ static void expect(struct cli *cli, const char *kind, const char *dir, const cha
     struct run_report run = {.kind = kind, .subject = dir};
     if (duration_parse(every, &run.every_ms) == 0) {
         run_report_begin(cli, &run);
+    }
+}
+
+/* The host looks for the timer now and then. Until it has, the checklist would call it lost. */
+static void wait_until_reported(struct cli *cli)
+{
+    enum { WAIT_MS = 5000, LOOK_MS = 100 };
+    for (unsigned ms = 0; ms < WAIT_MS; ms += LOOK_MS) {
+        json_auto_t *status = NULL;
+        if (cli_try(cli, "GET", "/v1/status", NULL, &status) != 200 ||
+            json_bool(json_obj(schedule_place_host(status), "report"), "backup_timer", true)) {
+            return;
+        }
+        retry_pause(LOOK_MS);
     }
 }
 
@@ -267,7 +282,11 @@ static int turn_on(struct change *c, const char *dir)
         expect(c->cli, "verify", dir, verify_every);
     }
     int rv = moves ? forget_runs(c->cli, c->status, c->old_dir) : CLI_OK;
-    return proven || make_first_backup(c->cli) ? rv : CLI_FAILED;
+    if (!proven && !make_first_backup(c->cli)) {
+        return CLI_FAILED;
+    }
+    wait_until_reported(c->cli);
+    return rv;
 }
 
 static int apply(struct change *c)

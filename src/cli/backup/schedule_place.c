@@ -9,6 +9,8 @@
 
 #include "cli/backup/backup_dir.h"
 #include "cli/backup/dir_report.h"
+#include "cli/host/systemd.h"
+#include "tessera/base/hosts.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -100,15 +102,41 @@ static int check_apart(const json_t *status, const char *real, bool *shares_disk
     return rv;
 }
 
-bool schedule_place_is_beside_data(struct cli *cli, const char *dir)
+static bool is_beside_data(const json_t *status, const char *dir)
 {
-    json_auto_t *status = NULL;
     bool shares_disk = false;
-    if (cli->socket == NULL || cli_try(cli, "GET", "/v1/status", NULL, &status) != 200) {
-        return false;
-    }
     char_auto_t *real = resolve(dir);
     return check_apart(status, real, &shares_disk, &(struct err){0}) == 0 && shares_disk;
+}
+
+const json_t *schedule_place_host(const json_t *status)
+{
+    const json_t *hosts = json_arr(status, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i);
+        if (json_equal(json_object_get(host, "name"), json_object_get(status, "answered_by")) &&
+            !hosts_left(host)) {
+            return host;
+        }
+    }
+    return NULL;
+}
+
+void schedule_place_describe(struct cli *cli, const char *dir, bool scheduled, json_t *facts)
+{
+    json_auto_t *status = NULL;
+    if (cli->socket == NULL || cli_try(cli, "GET", "/v1/status", NULL, &status) != 200) {
+        return;
+    }
+    if (is_beside_data(status, dir)) {
+        json_set_int(facts, "beside_data", 1);
+    }
+    if (scheduled) {
+        json_set_int(facts, "host_id", json_int(schedule_place_host(status), "id", 0));
+    }
+    if (scheduled && systemd_is_inside("tessera-backup.service")) {
+        json_set_int(facts, "by_timer", 1);
+    }
 }
 
 /* Taking the lock proves that root, who also runs the unit, can write and lock there. */

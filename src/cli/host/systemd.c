@@ -58,6 +58,23 @@ static int run(const char *const *words, uint64_t timeout_ms, struct buf *output
     return process_run(&options, err);
 }
 
+bool systemd_is_inside(const char *unit)
+{
+    char line[USER_FILE_ROOM];
+    bool inside = false;
+    FILE *groups = fopen("/proc/self/cgroup", "re");
+    if (groups == NULL) {
+        return false;
+    }
+    while (!inside && fgets(line, sizeof(line), groups) != NULL) {
+        line[strcspn(line, "\n")] = '\0';
+        const char *slash = strrchr(line, '/');
+        inside = slash != NULL && strcmp(slash + 1, unit) == 0;
+    }
+    (void)fclose(groups);
+    return inside;
+}
+
 bool systemd_do(const char *const *words)
 {
     struct err err = {0};

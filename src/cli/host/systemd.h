@@ -13,6 +13,8 @@ pid_t systemd_process_at(const char *path);
 /* Whether @pid is tesserad.service. A daemon that was started in another way is not, and a command
  * for it must leave the units alone. */
 bool systemd_runs(pid_t pid);
+/* Whether this process belongs to the service @unit. */
+bool systemd_is_inside(const char *unit);
 
 /* Runs SYSTEMD_WORDS(...), and waits for it without a limit that matters. */
 bool systemd_do(const char *const *words);

@@ -168,6 +168,22 @@ static void schedule_id(const json_t *report, char out[ID_TEXT])
     (void)snprintf(out, ID_TEXT, "%s-%s", json_str(report, "kind"), hex);
 }
 
+/* Some facts say where the schedule is. A run by hand does not know them, so they stay. */
+static json_t *facts_after(const json_t *entry, const json_t *report)
+{
+    static const char *const of_schedule[] = {"host_id", "by_timer"};
+    const json_t *reported = json_obj(report, "facts");
+    json_t *facts = tsr_need(reported != NULL ? json_deep_copy(reported) : json_object());
+    for (size_t i = 0; i < array_len(of_schedule) && json_int(report, "every_ms", 0) == 0; i++) {
+        json_t *known = json_object_get(json_obj(entry, "facts"), of_schedule[i]);
+        if (known != NULL && json_object_get(facts, of_schedule[i]) == NULL &&
+            json_object_size(facts) < FACTS_MAX) {
+            json_object_set(facts, of_schedule[i], known);
+        }
+    }
+    return facts;
+}
+
 static void note_report(json_t *entry, const json_t *report, int64_t now_us)
 {
     if (!json_equal(json_object_get(entry, "subject"), json_object_get(report, "subject"))) {
@@ -185,8 +201,7 @@ static void note_report(json_t *entry, const json_t *report, int64_t now_us)
     }
     json_set_int(entry, "ended_at", now_us);
     json_set_str(entry, "error", json_str(report, "error"));
-    json_t *facts = json_obj(report, "facts");
-    json_object_set_new(entry, "facts", facts != NULL ? json_deep_copy(facts) : json_object());
+    json_object_set_new(entry, "facts", facts_after(entry, report));
     int64_t began_us = now_us - json_int(report, "took_ms", 0) * 1000;
     if (has_outcome(report, "good")) {
         json_set_int(entry, "good_at", began_us);

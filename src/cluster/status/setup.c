@@ -5,6 +5,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/members/hosts.h"
 #include "tessera/base/duration.h"
+#include "tessera/base/hosts.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -170,12 +171,35 @@ bool setup_is_complete_pair(struct cluster *c, const struct tolerance *t)
 enum backup_state {
     BACKUP_NONE,
     BACKUP_BY_HAND,
+    BACKUP_HOST_GONE,
+    BACKUP_TIMER_GONE,
+    BACKUP_HOST_DOWN,
     BACKUP_AWAITED,
     BACKUP_FAILING,
     BACKUP_CURRENT,
 };
 
-static enum backup_state backup_state_of(const json_t *run)
+/* A good run shows that there was a schedule. Whether there still is one, only its host can say.
+ * Of a schedule on another machine, nothing is known until it is overdue. */
+static enum backup_state schedule_state_of(const json_t *facts, const json_t *hosts)
+{
+    int64_t id = json_int(facts, "host_id", 0);
+    for (size_t i = 0; i < json_array_size(hosts) && id != 0; i++) {
+        const json_t *host = json_array_get(hosts, i);
+        if (json_int(host, "id", 0) != id || hosts_left(host)) {
+            continue;
+        }
+        if (strcmp(json_str_or(host, "state", ""), "down") == 0) {
+            return BACKUP_HOST_DOWN;
+        }
+        bool has_timer = json_bool(json_obj(host, "report"), "backup_timer", true);
+        return json_int(facts, "by_timer", 0) > 0 && !has_timer ? BACKUP_TIMER_GONE
+                                                                : BACKUP_CURRENT;
+    }
+    return id != 0 ? BACKUP_HOST_GONE : BACKUP_CURRENT;
+}
+
+static enum backup_state backup_state_of(const json_t *run, const json_t *hosts)
 {
     bool scheduled = json_int(run, "every_seconds", 0) > 0;
     bool good = json_str(run, "good_at") != NULL;
@@ -193,11 +217,15 @@ static enum backup_state backup_state_of(const json_t *run)
     if (!has_data) {
         return BACKUP_NONE;
     }
+    enum backup_state schedule = schedule_state_of(json_obj(run, "facts"), hosts);
+    if (schedule != BACKUP_CURRENT) {
+        return schedule;
+    }
     bool fails = json_str(run, "error") != NULL || json_bool(run, "overdue", false);
     return good && !fails ? BACKUP_CURRENT : BACKUP_FAILING;
 }
 
-static json_t *backup_item(const json_t *runs)
+static json_t *backup_item(const json_t *runs, const json_t *hosts)
 {
     static const char schedule[] = "tessera backup schedule DIRECTORY";
     enum backup_state best = BACKUP_NONE;
@@ -205,8 +233,9 @@ static json_t *backup_item(const json_t *runs)
     bool beside_data = false;
     for (size_t i = 0; i < json_array_size(runs); i++) {
         const json_t *run = json_array_get(runs, i);
-        if (backup_state_of(run) > best) {
-            best = backup_state_of(run);
+        enum backup_state state = backup_state_of(run, hosts);
+        if (state > best) {
+            best = state;
             place = json_str_or(run, "subject", "");
             beside_data = json_int(json_obj(run, "facts"), "beside_data", 0) > 0;
         }
@@ -225,6 +254,16 @@ static json_t *backup_item(const json_t *runs)
     case BACKUP_AWAITED:
         return item("backup", json_sprintf("The first backup to %s has not ended yet.", place),
                     "tessera backup schedule");
+    case BACKUP_HOST_DOWN:
+        return item("backup", json_sprintf("The host that backs up to %s is down.", place),
+                    "tessera doctor");
+    case BACKUP_TIMER_GONE:
+        return item("backup",
+                    json_sprintf("The host that backed up to %s has lost its schedule.", place),
+                    schedule);
+    case BACKUP_HOST_GONE:
+        return item("backup", json_sprintf("The host that backed up to %s was removed.", place),
+                    schedule);
     case BACKUP_BY_HAND:
         return item("backup", json_sprintf("The backup in %s has no schedule.", place), schedule);
     case BACKUP_NONE:
@@ -258,6 +297,7 @@ json_t *setup_render(struct cluster *c, const struct tolerance *t, const json_t 
     if (t->count == 0 || runs == NULL || deleted == NULL) { /* this host cannot know */
         return json_array();
     }
-    return json_pack("[o,o,o,o]", address_item(c, status), failover_item(t), backup_item(runs),
+    return json_pack("[o,o,o,o]", address_item(c, status), failover_item(t),
+                     backup_item(runs, json_arr(status, "hosts")),
                      undelete_item(json_int(deleted, "delete_delay", 0)));
 }

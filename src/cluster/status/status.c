@@ -271,9 +271,9 @@ void status_op(struct cluster_op *op)
     live_tolerance_of(c, hosts, &live);
     warnings_add(c, st, &live, records, hosts, out);
     json_object_set_new(out, "tolerance", live_tolerance_render(&live));
+    json_object_set_new(out, "hosts", hosts);
     json_object_set_new(out, "setup", setup_render(c, &live.t, out));
     json_object_set_new(out, "capacity", capacity_render(capacity_read(c)));
-    json_object_set_new(out, "hosts", hosts);
     free(st);
     op_done(op, 0, out, NULL);
 }

@@ -23,6 +23,10 @@ def listed(host, path):
     return {image["id"]: image for image in json.loads(host.must("backup", "images", path, "-o", "json"))["images"]}
 
 
+def backup_line(host):
+    return next(item for item in host.status()["setup"] if item["item"] == "backup")
+
+
 def counts(site, results):
     host, = site.cluster(1)
     host.upload(1)
@@ -39,6 +43,11 @@ def counts(site, results):
     results.check("a backup without data says so", "without image data" in said, said)
     results.equal("and so does the status", unprotected(host), {"no_data": 4})
     results.equal("backups know all fields of a run", re.findall(r"\brun\.\w+", host.log()), [])
+    host.must("backup", "create", folder, "--data", "--every", "24h")
+    facts = next(run["facts"] for run in host.status()["runs"] if run["subject"] == str(folder))
+    results.check("a schedule of cron needs no timer", backup_line(host)["done"])
+    host.call("POST", "/v1/runs", {"kind": "backup", "subject": str(folder), "outcome": "good", "every_ms": 86_400_000, "facts": {**facts, "by_timer": 1}})
+    results.check("one of the packaged timer is lost if the host has none", lib.wait_until(lambda: "lost its schedule" in backup_line(host)["text"], 30))
 
 
 def verification(site, results):

@@ -125,6 +125,10 @@ def schedules(results, one):
     results.equal("and the status expects nothing", (one.runs(), one.schedule()["scheduled"]), ([], False))
     one.shell(one.setup()["backup"]["command"].replace("DIRECTORY", "/srv/backups"))
     results.check("the checklist's command turns it on again", one.setup()["backup"]["done"])
+    one.shell(f"mv {BACKUP_CONF} {BACKUP_CONF}.away")
+    results.check("a schedule that is lost opens the line", lib.wait_until(lambda: "lost its schedule" in one.setup()["backup"]["text"], 30))
+    one.shell(f"mv {BACKUP_CONF}.away {BACKUP_CONF}; systemctl stop tessera-backup.timer; DPKG_MAINTSCRIPT_PACKAGE=tessera-server /var/lib/dpkg/info/tessera-server.postinst configure 0")
+    results.equal("installing the package again starts the timer", one.shell("systemctl show -P ActiveState tessera-backup.timer"), "active")
 
 
 def existing_host(results, host):

@@ -46,6 +46,7 @@ static void reported_cb(struct meta_submit *req, int status, json_t *result, con
     audit_end(r, status);
 }
 
+/* The chunk store has said whether the recorded replica is here. If it is not, the log is told. */
 static void has_cb(struct chunk_manifest_has *req, int status)
 {
     struct replicator *r = req->arg;
@@ -68,26 +69,23 @@ struct record_scan {
     bool recorded;
 };
 
-static bool find_record(void *arg, const struct meta_text *record)
+static bool find_record(void *arg, const struct image_data *image)
 {
     struct record_scan *scan = arg;
-    struct want want;
-    scan->recorded = wanted_of_text(record, scan->self, &want) && want.recorded;
+    scan->recorded = image_data_is_present(image, scan->self);
 #ifdef TSR_BREAK_PHANTOM
-    scan->recorded = scan->recorded && want.placed;
+    scan->recorded = scan->recorded && image_data_is_placed(image, scan->self);
 #endif
     return !scan->recorded;
 }
 
 static int is_recorded(struct replicator *r, const struct chunk_id *id, bool *out)
 {
-    char hex[65];
     struct record_scan scan = {.self = r->ctx->self};
     struct meta_view *view;
     int rv = meta_view_open(r->meta, &view);
     if (rv == 0) {
-        hex_encode(id->bytes, sizeof(id->bytes), hex);
-        rv = meta_manifest_scan(view, hex, find_record, &scan);
+        rv = image_data_scan(view, id, find_record, &scan);
         meta_view_close(view);
     }
     *out = scan.recorded;
@@ -123,7 +121,9 @@ bool replicator_may_be_incomplete(struct replicator *r)
     return stats.lost_count > 0 && r->disks_seen != 0;
 }
 
-/* Changes wait for a moment, so that many changes of images with the same data cost one look. */
+/* The pass has seen the record itself, so its suspects are looked up at once. Otherwise only an
+ * image has changed, and the lookup waits for a moment, so that many changes of images with the
+ * same data cost one. */
 void replicator_audit(struct replicator *r, const struct chunk_id *id, bool seen)
 {
     if (seen) {

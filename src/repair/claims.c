@@ -32,7 +32,7 @@ static void settled(struct chunk_claims_change *req, int status)
     }
 }
 
-/* Takes over @reason. */
+/* Stores the change of the claims that @reason asks for, if there is one. Takes over @reason. */
 static void settle(struct replicator *r, const struct chunk_id *id, struct manifest_reason *reason)
 {
     bool changes = reason->added.size + reason->removed.size > 0;

@@ -4,6 +4,7 @@
  * has lost its replicas, and needs a moment to find out and report it. Until then the replica here
  * may be the last one. */
 #include "repair/private.h"
+#include "tessera/base/assert.h"
 
 enum { CONFIRM_TIMEOUT_MS = 10 * 1000 };
 
@@ -51,6 +52,7 @@ void replicator_confirm(struct replicator *r, void (*cb)(struct replicator *r, b
 {
     struct replicator_confirm *c = &r->confirm;
     struct meta_view *view;
+    tsr_assert(r->dropping && !c->asking);
     c->cb = cb;
     c->at = c->count = 0;
     int rv = meta_view_open(r->meta, &view);

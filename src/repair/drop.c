@@ -1,5 +1,18 @@
-/* Drops a replica that no image wants here. replicator.c explains why this never deletes data that
- * is needed. */
+/* Drops a replica that no image wants here. The first verdict comes from this host's store, which
+ * may be behind, and an upload may store the same data again at any moment. So a drop takes these
+ * steps, and asks for the verdict again after each wait:
+ *
+ *   marking      the chunk store marks the manifest, unless an upload or a repair reserves it
+ *   reading      a linearizable read brings the store up to date
+ *   confirming   each host that keeps the data says that it has the manifest (confirm.c)
+ *   telling      if the record names this replica, the log is told that it is missing
+ *   deleting     the manifest goes into the trash, unless it was sealed or reserved since the mark
+ *
+ * replicator.c explains why this never deletes data that is needed.
+ *
+ * Invariant: one drop runs at a time. It deletes only after all keepers have confirmed, only data
+ * that has ended or is surplus, and never data that is being repaired or that a forgotten image may
+ * need. */
 #include "repair/private.h"
 
 #include "tessera/base/assert.h"
@@ -16,8 +29,9 @@ void replicator_note_dropping(struct replicator *r)
     atomic_store(&r->published.dropping_until_ms, replicator_now(r) + STALLED_MS);
 }
 
-/* This host is being drained. Its pinned data stays, too, but the record must not call it a replica
- * any more, because the drain waits for that. */
+/* Whether this host is being drained. A pin normally keeps a surplus replica both on the disk and
+ * in the record. But a drain waits until no record names the host, so then the log is told that the
+ * replica is missing, and only the data stays. */
 static bool is_leaving(struct replicator *r, struct meta_view *view)
 {
     json_t *host = NULL;
@@ -28,7 +42,9 @@ static bool is_leaving(struct replicator *r, struct meta_view *view)
     return leaving;
 }
 
-/* No placement names a host that was removed, but it keeps its data. Unknown counts as removed. */
+/* No placement names a host that was removed from the cluster, so all its replicas look surplus. It
+ * must keep them, in case the removal was a mistake. If its record cannot be read, it counts as
+ * removed. */
 static bool was_removed(struct replicator *r, struct meta_view *view)
 {
     json_auto_t *host = NULL;
@@ -37,11 +53,13 @@ static bool was_removed(struct replicator *r, struct meta_view *view)
     return rv != 0 || hosts_left(host);
 }
 
-/* Whether the images that have the data can do without the replica here. */
+/* Some images have the data. Decides whether they can do without the replica here. The records may
+ * say so, and the replica still stays if an upload in pieces or a pin needs it, if a host of the
+ * placements is not up, or if the keepers have not read their own replicas yet. */
 static enum verdict surplus_verdict(struct replicator *r, struct meta_view *view,
                                     const struct chunk_id *id)
 {
-    json_t *pinned = NULL;
+    struct image_data pinned;
     enum verdict verdict;
     bool in_piece = false;
     int rv = chunk_manifest_in_piece(r->ctx->chunks, id, &in_piece);
@@ -55,11 +73,10 @@ static enum verdict surplus_verdict(struct replicator *r, struct meta_view *view
     if (verdict == VERDICT_DROP && r->forgotten) {
         verdict = VERDICT_KEEP; /* only this host may know that another image had the same data */
     }
-    if (verdict != VERDICT_KEEP && replicator_pinned(r, view, id, &pinned) &&
+    if (verdict != VERDICT_KEEP && replicator_pinned(r, view, id, &pinned) != PIN_VOID &&
         (verdict == VERDICT_DROP || !is_leaving(r, view))) {
         verdict = VERDICT_KEEP;
     }
-    json_decref(pinned);
     bool doubt = false;
     if (verdict != VERDICT_KEEP && wanted_in_doubt(view, id, &doubt) != 0) {
         r->dirty = true;
@@ -96,8 +113,11 @@ enum verdict replicator_verdict(struct replicator *r, struct meta_view *view,
     return manifest_state_is_reason_to_delete(r->manifest_state) ? VERDICT_DROP : VERDICT_KEEP;
 }
 
+/* Ends the drop, whatever its outcome. @again: it has failed, so the manifest is checked again
+ * later. */
 static void drop_over(struct replicator *r, bool again)
 {
+    tsr_assert(r->dropping && r->busy > 0);
     r->busy--;
     r->dropping = false;
     if (r->closing) {
@@ -126,6 +146,7 @@ static void dropped_cb(struct chunk_manifest_drop *req, int status)
     drop_over(r, status != 0 && status != TSR_ENOENT);
 }
 
+/* The verdict on the replica that is being dropped, from the store as it is now. */
 static enum verdict current_verdict(struct replicator *r)
 {
     struct meta_view *view;
@@ -141,6 +162,7 @@ static enum verdict current_verdict(struct replicator *r)
     return verdict;
 }
 
+/* The last step. The caller has just got VERDICT_DROP from current_verdict. */
 static void drop_marked(struct replicator *r)
 {
     static const struct {
@@ -152,6 +174,11 @@ static void drop_marked(struct replicator *r)
         [MANIFEST_REMOVED] = {DROP_ENDED, "orphan-removed"},
         [MANIFEST_ENDED] = {DROP_ENDED, "ended"},
     };
+    bool surplus = r->manifest_state == MANIFEST_IN_USE;
+    tsr_assert(r->dropping && !r->closing);
+    tsr_assert(surplus ? !r->forgotten : manifest_state_is_reason_to_delete(r->manifest_state));
+    tsr_assert(!r->confirm.asking && r->confirm.at == r->confirm.count);
+    tsr_assert(map_get(&r->jobs, r->id.bytes, sizeof(r->id.bytes)) == NULL);
     r->drop_reason = reasons[r->manifest_state].word;
     tsr_assert(r->drop_reason != NULL);
     r->drop_req = (struct chunk_manifest_drop){.loop = r->ctx->loop,
@@ -200,6 +227,8 @@ static void confirmed_cb(struct replicator *r, bool confirmed)
     }
 }
 
+/* The store is up to date now, so the verdict can be trusted. Data that still looks like an orphan
+ * really is one, and is noted as such. */
 static void barrier_cb(struct meta_barrier *req, int status)
 {
     struct replicator *r = req->arg;
@@ -235,6 +264,7 @@ static void marked_cb(struct chunk_manifest_mark *req, int status)
 /* The replica looks unwanted, or like an orphan. The remaining steps are asynchronous. */
 void replicator_drop(struct replicator *r, const struct chunk_id *id)
 {
+    tsr_assert(!r->dropping);
     r->busy++;
     r->dropping = true;
     r->id = *id;
@@ -259,6 +289,7 @@ static void collected_cb(struct chunk_collect *req, int status)
 void replicator_collect(struct replicator *r)
 {
     r->checks_dropped = false;
+    tsr_assert(!r->dropping);
     r->busy++;
     r->dropping = true;
     r->collect_req = (struct chunk_collect){.loop = r->ctx->loop, .cb = collected_cb, .arg = r};

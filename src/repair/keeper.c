@@ -71,7 +71,9 @@ static struct reading *reading_of(struct keeper_lane *lane)
 
 /* --- the answer ----------------------------------------------------------------------------- */
 
-/* NULL: the replicator closes, or the question was withdrawn meanwhile. */
+/* Each answer in a lane begins with this. Returns the reading that it belongs to. NULL: the
+ * replicator is closing, or the reading is not needed any more, and the caller must not touch the
+ * lane. */
 static struct reading *answer_begin(struct keeper_lane *lane)
 {
     struct replicator *r = lane->r;
@@ -105,27 +107,30 @@ static uint64_t least_ms_for(const struct keeper_lane *lane, uint64_t bytes)
     uint64_t rate = lane->r->rate, sharers = 0;
     for (size_t i = 0; i < KEEPERS_READ; i++) {
         const struct keeper_lane *other = &lane->r->keepers.lanes[i];
-        sharers += other == lane || other->busy || other->resting;
+        sharers += other == lane || other->busy || other->pausing;
     }
     return rate > 0 ? bytes * sharers * 1000 / rate : 0;
 }
 
-static void rest(struct keeper_lane *lane, uint64_t ms)
+static void pause_lane(struct keeper_lane *lane, uint64_t ms)
 {
-    lane->resting = true;
-    lane->rest_rate = lane->r->rate;
+    lane->pausing = true;
+    lane->pause_rate = lane->r->rate;
     timer_start(&lane->timer, ms);
 }
 
-/* Rests as long as the rate demands for @bytes. The same manifest then comes first. */
+/* The keeper has read @bytes. The lane pauses for as long as the rate of repairs demands, and then
+ * continues with the same manifest. */
 static void read_on(struct keeper_lane *lane, uint64_t bytes)
 {
     uint64_t took_ms = replicator_now(lane->r) - lane->began_ms;
     uint64_t least_ms = least_ms_for(lane, bytes);
     replicator_note_dropping(lane->r);
-    rest(lane, least_ms > took_ms ? least_ms - took_ms : 0);
+    pause_lane(lane, least_ms > took_ms ? least_ms - took_ms : 0);
 }
 
+/* The keeper has reached the last chunk. If it lacked chunks that this host has, it is repairing
+ * them now, and must read again from the first of them. Otherwise its reading is done. */
 static void read_to_end(struct keeper_lane *lane, struct reading *reading, uint64_t bytes)
 {
     struct replicator *r = lane->r;
@@ -143,8 +148,10 @@ static void read_to_end(struct keeper_lane *lane, struct reading *reading, uint6
     read_on(lane, bytes);
 }
 
-/* The keeper lacks a chunk. Whether this host has it decides if it must wait. What this host does
- * not find may be on a failed disk. */
+/* The keeper lacks a chunk, and this host has checked its own copy. If that is good, the replica
+ * here must stay until the keeper has repaired its own. If it is bad too, there is nothing to wait
+ * for. But a chunk that this host does not find may be on a failed disk, so it then waits as
+ * well. */
 static void here_cb(struct chunk_check *req, int status)
 {
     struct keeper_lane *lane = req->arg;
@@ -167,8 +174,8 @@ static void here_cb(struct chunk_check *req, int status)
     }
 }
 
-static void look_here(struct keeper_lane *lane, struct reading *reading,
-                      const struct chunk_id *chunk)
+static void verify_here(struct keeper_lane *lane, struct reading *reading,
+                        const struct chunk_id *chunk)
 {
     struct replicator *r = lane->r;
     if (!reading->logged) {
@@ -207,7 +214,7 @@ static void read_cb(struct peer_call *call, int status, struct peer_bytes head,
     bool moved = next > reading->next;
     reading->next = next;
     if (!chunk_id_is_zero(&hurt)) {
-        look_here(lane, reading, &hurt);
+        verify_here(lane, reading, &hurt);
     } else if (next >= count) {
         read_to_end(lane, reading, bytes);
     } else if (moved) {
@@ -224,7 +231,7 @@ static void ask(struct keeper_lane *lane, struct reading *reading)
     struct replicator *r = lane->r;
     uint64_t pause_ms = replicator_pause_ms(r);
     if (pause_ms > 0) {
-        rest(lane, pause_ms);
+        pause_lane(lane, pause_ms);
         return;
     }
     memcpy(lane->head, lane->id.bytes, sizeof(lane->id.bytes));
@@ -245,7 +252,7 @@ static void ask(struct keeper_lane *lane, struct reading *reading)
 
 static void read_next(struct keeper_lane *lane)
 {
-    while (!lane->busy && !lane->resting &&
+    while (!lane->busy && !lane->pausing &&
            check_set_next(&lane->order, replicator_now(lane->r), &lane->id)) {
         struct reading *reading = reading_of(lane);
         if (reading != NULL) {
@@ -254,11 +261,11 @@ static void read_next(struct keeper_lane *lane)
     }
 }
 
-static void rested(struct timer *timer)
+static void on_pause_over(struct timer *timer)
 {
     struct keeper_lane *lane = container_of(timer, struct keeper_lane, timer);
     struct reading *reading = reading_of(lane);
-    lane->resting = false;
+    lane->pausing = false;
     if (reading != NULL) {
         ask(lane, reading);
     } else {
@@ -299,8 +306,9 @@ static bool is_reader(const struct evidence *evidence, uint64_t host)
     return false;
 }
 
-/* The search begins at a host that the manifest chooses, so that all hosts share the work. One of
- * @hosts does not read yet. */
+/* Chooses a host for the reading in @lane, and queues it. The search begins at a host that depends
+ * on the manifest, so that all hosts share the work. The caller has made sure that one of @hosts
+ * does not read yet. */
 static void begin_reading(struct replicator *r, struct evidence *evidence, size_t lane,
                           const struct chunk_id *id, const uint64_t *hosts, size_t count)
 {
@@ -399,7 +407,7 @@ void replicator_keepers_init(struct replicator *r)
         struct keeper_lane *lane = &r->keepers.lanes[i];
         lane->r = r;
         check_set_init(&lane->order);
-        timer_init(&lane->timer, r->ctx->loop, rested);
+        timer_init(&lane->timer, r->ctx->loop, on_pause_over);
     }
 }
 
@@ -407,9 +415,9 @@ void replicator_keepers_tick(struct replicator *r)
 {
     for (size_t i = 0; i < KEEPERS_READ; i++) {
         struct keeper_lane *lane = &r->keepers.lanes[i];
-        if (lane->resting && lane->rest_rate != r->rate) { /* a low rate makes rests of minutes */
-            rest(lane, 0);
-        } else if (lane->resting && r->rate > 0 && r->keepers.by_id.count > 0) {
+        if (lane->pausing && lane->pause_rate != r->rate) { /* a low rate pauses it for minutes */
+            pause_lane(lane, 0);
+        } else if (lane->pausing && r->rate > 0 && r->keepers.by_id.count > 0) {
             replicator_note_dropping(r);
         }
         read_next(lane);

@@ -16,6 +16,8 @@
 #include "tessera/base/log.h"
 #include "tessera/base/hosts.h"
 
+/* Data counts as lost when a repeated attempt, too, has heard from all hosts that they lack some of
+ * it. It then stays lost, even if a later attempt fails for another reason. */
 void replicator_note_lost(struct backoff *b, const struct job *job)
 {
     if (!job->lost || b->lost || b->count < 2) {
@@ -28,19 +30,10 @@ void replicator_note_lost(struct backoff *b, const struct job *job)
 }
 
 /* Sets *arg to whether the image has a recorded replica, and goes on until one has. */
-static bool find_replica(void *arg, const struct meta_text *record)
+static bool find_replica(void *arg, const struct image_data *image)
 {
-    static const char *const members[] = {"replicas", NULL};
     bool *found = arg;
-    json_t *image = json_parse_members(record->text, record->size, members), *state;
-    json_t *replicas = json_obj(image, "replicas");
-    const char *host;
-    *found = false;
-    json_object_foreach(replicas, host, state)
-    {
-        *found = *found || strcmp(json_str_or(replicas, host, ""), "present") == 0;
-    }
-    json_decref(image);
+    *found = image->present.count > 0;
     return !*found;
 }
 
@@ -56,21 +49,21 @@ static bool stores_images(const json_t *host)
     return false;
 }
 
-/* Looks for chunks that the hosts that should have them lack. An image with another placement may
- * share some of them. */
+/* The hosts that should have the data have failed to deliver it. Another host may have the missing
+ * chunks as part of another image, so the next attempt also asks all hosts that are up. If no
+ * replica is recorded at all, it asks every image host, up or not, because any of them may be the
+ * last holder. */
 void replicator_other_hosts(struct replicator *r, struct job *job)
 {
     struct meta_view *view = NULL;
     json_t *hosts = NULL, *host;
     size_t i;
-    char hex[65];
     bool recorded = true;
     if (meta_view_open(r->meta, &view) != 0) {
         return;
     }
     (void)meta_host_list(view, &hosts); /* without it, only the known hosts are asked */
-    hex_encode(job->manifest.bytes, 32, hex);
-    (void)meta_manifest_scan(view, hex, find_replica, &recorded);
+    (void)image_data_scan(view, &job->manifest, find_replica, &recorded);
     meta_view_close(view);
     json_array_foreach(hosts, i, host)
     {
@@ -90,7 +83,7 @@ void replicator_other_hosts(struct replicator *r, struct job *job)
 
 /* A lost chunk has come back, for example by an upload of the same data. So manifests that lacked
  * it may be complete. */
-static void look_for_found(struct replicator *r)
+static void retry_if_chunks_returned(struct replicator *r)
 {
     struct chunks_stats stats;
     chunks_stats(r->ctx->chunks, &stats);
@@ -152,7 +145,7 @@ static void publish_stats(struct replicator *r)
 
 void replicator_publish(struct replicator *r)
 {
-    look_for_found(r);
+    retry_if_chunks_returned(r);
     publish_stats(r);
 }
 

@@ -34,34 +34,47 @@ static void pass_break(struct replicator *r, int status)
 
 /* --- the walk ------------------------------------------------------------------------------- */
 
-/* Returns whether the image has data, and *here_out whether the pass found it on the disk. */
-static bool audit_record(struct replicator *r, const struct meta_text *record, struct want *want,
-                         bool *here_out)
+/* An image that has data, as the pass finds it. */
+struct found {
+    struct image_data image;
+    struct chunk_id manifest;
+    bool here;     /* the manifest was on the disk when the pass began */
+    bool recorded; /* the record says that this host has a replica */
+};
+
+/* Compares one record with the disk, and has a recorded replica audited if it may be missing.
+ * Returns false if the image has no data. */
+static bool audit_record(struct replicator *r, const struct meta_text *record, struct found *out)
 {
-    if (!wanted_of_text(record, r->ctx->self, want)) {
+    if (image_data_decode(record, &out->image) != 0) {
         r->dirty = true; /* impossible, because the store checks its records */
         return false;
     }
-    *here_out = want->has_data && map_get(&r->local_set, want->manifest.bytes, 32) != NULL;
-    if (*here_out && want->recorded) { /* drop_slice looks for this value */
-        (void)map_put(&r->local_set, want->manifest.bytes, 32, r->local);
+    if (!image_data_manifest(&out->image, &out->manifest)) {
+        return false;
     }
-    if (want->has_data && want->recorded && (!*here_out || replicator_may_be_incomplete(r))) {
-        replicator_audit(r, &want->manifest, true);
+    out->here = map_get(&r->local_set, out->manifest.bytes, 32) != NULL;
+    out->recorded = image_data_is_present(&out->image, r->ctx->self);
+    if (out->here && out->recorded) { /* this value tells drop_slice that a record knows it */
+        (void)map_put(&r->local_set, out->manifest.bytes, 32, r->local);
     }
-    return want->has_data;
+    if (out->recorded && (!out->here || replicator_may_be_incomplete(r))) {
+        replicator_audit(r, &out->manifest, true);
+    }
+    return true;
 }
 
 static bool consider_ahead(void *arg, const struct meta_text *record)
 {
-    struct want want;
-    bool here;
-    (void)audit_record(arg, record, &want, &here);
+    struct found found;
+    (void)audit_record(arg, record, &found);
     return true;
 }
 
-/* A host that has lost its disk needs hours to fetch everything. The records must not claim for all
- * that time that it has the images which the walk has not reached. */
+/* A host that has lost its disk needs hours to fetch everything, and the walk pauses whenever the
+ * queue is full. The records must not claim for all that time that the host has the images which
+ * the walk has not reached. So a second walk runs ahead, and only reports the replicas that are
+ * missing. */
 static void ahead_slice(struct replicator *r)
 {
     int rv = meta_walk_step(&r->ahead_walk, r->meta, WALK_SLICE, consider_ahead, r);
@@ -72,22 +85,19 @@ static void ahead_slice(struct replicator *r)
     replicator_step_soon(r);
 }
 
+/* Queues a repair if the image is placed here and its replica may be lacking. Returns false when
+ * the queue is full, which pauses the walk. */
 static bool consider(void *arg, const struct meta_text *record)
 {
     struct replicator *r = arg;
-    struct want want;
-    bool here;
-    if (!audit_record(r, record, &want, &here) || !want.placed) {
+    struct found found;
+    if (!audit_record(r, record, &found) || !image_data_is_placed(&found.image, r->ctx->self)) {
         return true;
     }
     struct chunks_stats stats;
     chunks_stats(r->ctx->chunks, &stats);
-    if (!want.recorded || !here || stats.lost_count > 0) {
-        json_t *image = json_parse(record->text, record->size);
-        if (image != NULL) {
-            replicator_add_job(r, &want.manifest, image, r->walk.index, want.recorded);
-            json_decref(image);
-        }
+    if (!found.recorded || !found.here || stats.lost_count > 0) {
+        replicator_add_job(r, &found.manifest, &found.image, r->walk.index, found.recorded);
     }
     return r->queued < QUEUE_MAX;
 }
@@ -104,8 +114,8 @@ static void walk_slice(struct replicator *r)
     }
     replicator_audit_next(r);
     replicator_start_jobs(r);
-    r->resting = r->pass == PASS_WALK && r->queued >= QUEUE_MAX;
-    if (r->resting && r->ahead == AHEAD_NOT_YET) {
+    r->walk_paused = r->pass == PASS_WALK && r->queued >= QUEUE_MAX;
+    if (r->walk_paused && r->ahead == AHEAD_NOT_YET) {
         r->ahead = AHEAD_RUNS;
         r->ahead_walk = r->walk;
     }
@@ -144,7 +154,8 @@ static void drop_slice(struct replicator *r)
 
 /* --- steps ---------------------------------------------------------------------------------- */
 
-/* Waiting for a disk or a majority does not count as work. */
+/* Runs one slice and measures it. When the pass ends, the next one is put off in proportion to the
+ * time that the slices took. Waiting for a disk or a majority is not counted. */
 static void pass_slice(struct replicator *r)
 {
     uint64_t began = loop_now_ns(r->ctx->loop);
@@ -161,7 +172,7 @@ static void pass_slice(struct replicator *r)
 
 void replicator_pass_step(struct replicator *r)
 {
-    if ((r->pass == PASS_WALK && !r->resting) || r->pass == PASS_DROP) {
+    if ((r->pass == PASS_WALK && !r->walk_paused) || r->pass == PASS_DROP) {
         pass_slice(r);
     } else if (r->ahead == AHEAD_RUNS) {
         ahead_slice(r);

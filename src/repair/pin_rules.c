@@ -6,23 +6,23 @@
 #include <string.h>
 
 #include "repair/wanted.h"
-#include "tessera/base/id.h"
 #include "tessera/repair.h"
 #include "tessera/replica/evict.h"
 
-bool pin_stands(struct meta_view *view, const struct chunk_pin *pin, json_t **image_out)
+enum pin_state pin_check(struct meta_view *view, const struct chunk_pin *pin,
+                         struct image_data *image)
 {
+    struct meta_text record;
     struct chunk_id manifest;
-    json_t *image = NULL;
-    *image_out = NULL;
-    int rv = meta_image_get(view, pin->name, &image);
-    if (rv == 0 && wanted_manifest(image, &manifest) &&
-        memcmp(manifest.bytes, pin->manifest.bytes, sizeof(manifest.bytes)) == 0) {
-        *image_out = image;
-        return true;
+    int rv = meta_image_text(view, pin->name, &record);
+    if (rv == TSR_ENOENT) {
+        return PIN_VOID;
     }
-    json_decref(image);
-    return rv != 0 && rv != TSR_ENOENT; /* unknown, so the pin stays */
+    if (rv != 0 || image_data_decode(&record, image) != 0) {
+        return PIN_UNKNOWN;
+    }
+    bool same = image_data_manifest(image, &manifest) && chunk_id_equal(&manifest, &pin->manifest);
+    return same ? PIN_STANDS : PIN_VOID;
 }
 
 int replica_pins_void(struct chunks *chunks, struct meta_view *view, struct chunk_pin **out,
@@ -31,11 +31,10 @@ int replica_pins_void(struct chunks *chunks, struct meta_view *view, struct chun
     size_t count, kept = 0;
     int rv = chunk_pins(chunks, out, &count);
     for (size_t i = 0; rv == 0 && i < count; i++) {
-        json_t *image;
-        if (!pin_stands(view, &(*out)[i], &image)) {
+        struct image_data image;
+        if (pin_check(view, &(*out)[i], &image) == PIN_VOID) {
             (*out)[kept++] = (*out)[i];
         }
-        json_decref(image);
     }
     *count_out = kept;
     return rv;
@@ -49,15 +48,9 @@ struct kept {
     struct evict_rank rank;
 };
 
-static bool take_size(void *arg, const struct meta_text *record)
+static bool take_size(void *arg, const struct image_data *image)
 {
-    struct json_member m;
-    size_t at = 0;
-    while (json_member_next(record->text, record->size, &at, &m)) {
-        if (json_member_is(&m, "size", 4)) {
-            (void)json_member_int(&m, arg);
-        }
-    }
+    *(int64_t *)arg = image->size;
     return false;
 }
 
@@ -65,12 +58,10 @@ static bool take_size(void *arg, const struct meta_text *record)
 static bool only_pinned(struct replica_ctx *ctx, struct meta_view *view,
                         const struct chunk_pin *pin, int64_t *bytes_out)
 {
-    char hex[65];
     enum verdict verdict;
     *bytes_out = -1; /* no image has this data */
-    hex_encode(pin->manifest.bytes, 32, hex);
     return chunk_manifest_here(ctx->chunks, &pin->manifest) &&
-           meta_manifest_scan(view, hex, take_size, bytes_out) == 0 && *bytes_out >= 0 &&
+           image_data_scan(view, &pin->manifest, take_size, bytes_out) == 0 && *bytes_out >= 0 &&
            wanted_verdict_all(view, &pin->manifest, ctx->self, &verdict) == 0 &&
            verdict != VERDICT_KEEP;
 }

@@ -1,12 +1,18 @@
-/* Compares pins with the store. Private to replica/. */
+/* Compares pins with the store. Private to repair/. */
 #ifndef REPAIR_PIN_RULES_H
 #define REPAIR_PIN_RULES_H
 
 #include "tessera/repair.h"
+#include "tessera/repair/image_data.h"
 
-/* Whether the pin's image exists and has that data. *image_out is then a new reference, or NULL if
- * the store cannot tell. */
-bool pin_stands(struct meta_view *view, const struct chunk_pin *pin, json_t **image_out);
+enum pin_state {
+    PIN_VOID,    /* the image is gone, or has other data now */
+    PIN_STANDS,  /* the image exists, and has the pinned data */
+    PIN_UNKNOWN, /* the store cannot tell, so the pin and its data stay */
+};
+/* After PIN_STANDS, @image is the pinned one. */
+enum pin_state pin_check(struct meta_view *view, const struct chunk_pin *pin,
+                         struct image_data *image);
 /* Whether an image of that size may be fetched for a pin. */
 bool pin_has_room(struct replica_ctx *ctx, int64_t bytes);
 

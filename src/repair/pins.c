@@ -82,23 +82,23 @@ void replicator_pins_load(struct replicator *r)
     free(old);
 }
 
-bool replicator_pinned(struct replicator *r, struct meta_view *view, const struct chunk_id *id,
-                       json_t **image_out)
+enum pin_state replicator_pinned(struct replicator *r, struct meta_view *view,
+                                 const struct chunk_id *id, struct image_data *image)
 {
     const struct chunk_pin *pin;
     size_t at = 0;
-    *image_out = NULL;
     replicator_pins_load(r); /* never drop an image that was pinned a moment ago */
     if (!r->pins_known) {
         r->dirty = true;
-        return true;
+        return PIN_UNKNOWN;
     }
     while ((pin = pin_next(r, &at, id)) != NULL) {
-        if (pin_stands(view, pin, image_out)) {
-            return true;
+        enum pin_state state = pin_check(view, pin, image);
+        if (state != PIN_VOID) {
+            return state;
         }
     }
-    return false;
+    return PIN_VOID;
 }
 
 /* --- those that go -------------------------------------------------------------------------- */
@@ -124,7 +124,9 @@ static void remove_pins(struct replicator *r, struct chunk_pin *pins, size_t cou
     chunk_pin_remove(r->ctx->chunks, &r->pin_req);
 }
 
-/* Now this host knows every image that it has ever answered for. */
+/* Some pin named an image that this host's store does not have. That might only have meant that the
+ * store was behind. After a linearizable read it is not, so the pins that are still void are
+ * removed. */
 static void void_barrier_cb(struct meta_barrier *req, int status)
 {
     struct replicator *r = req->arg;
@@ -153,9 +155,8 @@ static bool some_void(struct replicator *r, struct meta_view *view)
 {
     bool any = false;
     for (size_t i = 0; i < r->pin_count && !any; i++) {
-        json_t *image;
-        any = !pin_stands(view, &r->pins[i], &image);
-        json_decref(image);
+        struct image_data image;
+        any = pin_check(view, &r->pins[i], &image) == PIN_VOID;
     }
     return any;
 }

@@ -6,6 +6,7 @@
 
 #include "repair/check_set.h"
 #include "repair/lost.h"
+#include "repair/pin_rules.h"
 #include "repair/repair.h"
 #include "repair/wanted.h"
 #include "replica/wire.h"
@@ -94,12 +95,12 @@ struct keeper_lane {
     struct replicator *r;
     struct check_set order; /* the manifests that still have to be read */
     struct chunk_id id;     /* the one that is being read */
-    bool busy, resting;     /* a call or a request is under way; the timer runs */
+    bool busy, pausing;     /* a call or a request is under way; the timer runs */
     struct timer timer;
     struct peer_call call;
     uint8_t head[WIRE_CHECK];
     struct chunk_check req;
-    uint64_t began_ms, rest_rate;
+    uint64_t began_ms, pause_rate;
 };
 
 /* Surplus replicas here, while the hosts that keep the data read it. */
@@ -124,13 +125,14 @@ struct replicator {
     struct meta_watch watch;
     struct timer timer;
     struct task task; /* starts the next slice */
-    bool task_posted, closing, dirty;
+    bool task_posted, closing;
+    bool dirty;         /* a check was lost to an error, so a pass over everything is due */
     unsigned busy;      /* callbacks that are still to come, without those of repairs */
     bool dropping;      /* one of them belongs to a drop, so req, barrier and submit are in use */
     struct chunk_id id; /* of that drop */
     const char *drop_reason;
-    enum manifest_state manifest_state; /* behind the latest verdict */
-    bool forgotten;                     /* likewise: struct manifest_reason */
+    enum manifest_state manifest_state; /* what the latest replicator_verdict found */
+    bool forgotten;                     /* and its manifest_reason.forgotten */
     unsigned settling;                  /* changes of claims that are under way */
     struct map orphans;                 /* manifests */
     struct purge *purge;                /* the present round through the trash */
@@ -157,7 +159,7 @@ struct replicator {
     /* While the walk rests, the audit continues behind it, from this image on. */
     enum { AHEAD_NOT_YET, AHEAD_RUNS, AHEAD_DONE } ahead;
     struct meta_walk ahead_walk;
-    bool resting;         /* the walk waits until the queue is shorter */
+    bool walk_paused;     /* the walk waits until the queue is shorter */
     bool doubted;         /* something was kept only because of the present state of the hosts */
     bool disk_bad;        /* at the last check */
     uint64_t disks_seen;  /* chunks_disk_changes at the last check */
@@ -175,7 +177,7 @@ struct replicator {
     struct chunk_pin_change pin_req;
     struct meta_barrier pin_barrier;
 
-    struct sessions_look *sessions_look; /* the present check (sessions.c) */
+    struct session_sweep *session_sweep; /* the present check (sessions.c) */
     uint64_t sessions_next_ms;
 
     struct list queue, running;
@@ -209,15 +211,17 @@ static inline uint64_t replicator_now(const struct replicator *r)
     return loop_now_ms(r->ctx->loop);
 }
 
-/* replicator.c: starts the next slice of work; starts repairs, two at a time; starts one more,
- * unless it is under way or has just failed; whether it is too early to repeat one that failed.
- * @image has at least `id`, `status`, `placement` and `replicas`, as they were at @index. */
-void replicator_step_soon(struct replicator *r);
-void replicator_start_jobs(struct replicator *r);
-void replicator_add_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
-                        uint64_t index, bool recorded);
-void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
-                               uint64_t index);
+/* replicator.c */
+void replicator_step_soon(struct replicator *r);  /* schedules the next slice of work */
+void replicator_start_jobs(struct replicator *r); /* starts queued repairs, two at a time */
+/* Queues the repair of a replica, unless it is queued already or has just failed. @image has the
+ * data, as of @index of the log. @recorded: its record says that this host has the replica. */
+void replicator_add_job(struct replicator *r, const struct chunk_id *id,
+                        const struct image_data *image, uint64_t index, bool recorded);
+/* The same for a pinned image, whose replica is fetched but not reported. */
+void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id,
+                               const struct image_data *image, uint64_t index);
+/* Whether it is too early to repeat a repair that has failed. */
 bool replicator_waits(struct replicator *r, const struct backoff *b);
 /* No image wants the replica here any more. One that is being made ends with the next call of
  * replicator_end_useless, which must not be within a view of the store. */
@@ -231,18 +235,22 @@ void replicator_maybe_free(struct replicator *r);
 void replicator_pass_if_due(struct replicator *r);
 void replicator_pass_step(struct replicator *r);
 
-/* lost.c. After a failure: notes whether the data may be lost. Before another attempt:
- * adds hosts to ask. Once a tick: checks whether something was found, and updates
- * replicator_stats. */
+/* lost.c */
+/* A repair has failed. Notes whether that shows the data to be lost. */
 void replicator_note_lost(struct backoff *b, const struct job *job);
+/* A repair is tried again. Adds hosts to ask that the record does not name. */
 void replicator_other_hosts(struct replicator *r, struct job *job);
+/* Once a tick: notices lost chunks that have come back, and updates replicator_stats. */
 void replicator_publish(struct replicator *r);
 
-/* drop.c. One at a time: r->dropping. Whether a replica looks unwanted; begins a drop;
- * what follows after drops. */
+/* drop.c */
+/* What should become of the replica here, as far as @view shows. It may begin the readings that
+ * must come before a drop, and it sets r->manifest_state. */
 enum verdict replicator_verdict(struct replicator *r, struct meta_view *view,
                                 const struct chunk_id *id);
+/* Begins the steps that drop the replica if the verdict holds. r->dropping must be false. */
 void replicator_drop(struct replicator *r, const struct chunk_id *id);
+/* Moves the chunks that no manifest names any more into the trash. r->dropping must be false. */
 void replicator_collect(struct replicator *r);
 /* Surplus replicas have come closer to their drop, or only wait for the rate. */
 void replicator_note_dropping(struct replicator *r);
@@ -291,24 +299,27 @@ void replicator_keepers_tick(struct replicator *r);
 void replicator_keepers_close(struct replicator *r);
 void replicator_keepers_free(struct replicator *r);
 
-/* pins.c. Reads the pins again if they changed; checks them all from time to time;
- * whether there is one for this manifest (*image_out is then a new reference, or NULL if unknown);
- * notes that its replica is complete. */
-void replicator_pins_load(struct replicator *r);
-void replicator_pins_tick(struct replicator *r);
-bool replicator_pinned(struct replicator *r, struct meta_view *view, const struct chunk_id *id,
-                       json_t **image_out);
+/* pins.c */
+void replicator_pins_load(struct replicator *r); /* reads the pins again if they have changed */
+void replicator_pins_tick(struct replicator *r); /* checks them all from time to time */
+/* Whether a pin keeps the data of this manifest here. After PIN_STANDS, @image is the pinned one.
+ */
+enum pin_state replicator_pinned(struct replicator *r, struct meta_view *view,
+                                 const struct chunk_id *id, struct image_data *image);
+/* The replica is complete, so its pins note since when it is here. */
 void replicator_pin_here(struct replicator *r, const struct chunk_id *id);
 
 /* sessions.c: ends sessions that nobody else can end. */
 void replicator_sessions_tick(struct replicator *r);
 
-/* reconcile.c: checks some manifests now; those that failed and are due; those that were
- * sealed; and a slice of everything that is due. */
+/* reconcile.c. To check a manifest is to compare what the records want with what the disk has. */
+/* Queue a check for the next slice, or for a few seconds later. */
 void replicator_check(struct replicator *r, const struct chunk_id *ids, size_t count);
 void replicator_check_later(struct replicator *r, const struct chunk_id *id);
+/* Queue checks of the repairs that have failed, and of the manifests that uploads have sealed. */
 void replicator_check_failed(struct replicator *r, bool all);
 void replicator_check_sealed(struct replicator *r);
+/* Runs some of the checks that are due. */
 void replicator_check_slice(struct replicator *r);
 
 #endif

@@ -12,7 +12,13 @@
  *
  * Nobody can answer for an image that has no replica left. If all hosts answer and see all of their
  * disks, this host looks for that image's manifest, also in their trash, and keeps only what it
- * names. */
+ * names.
+ *
+ * A round lists a batch of due entries, asks the hosts one after the other, finds out whether their
+ * answers cover all images, and deletes. It then goes on with the next batch.
+ *
+ * Invariant: nothing is deleted before every host has been asked and the coverage is known. An
+ * entry that some host lacks goes only if another one has a good copy. */
 #include "repair/private.h"
 
 #include <stdlib.h>
@@ -24,14 +30,19 @@
 #include "tessera/base/hosts.h"
 
 enum {
-    LOOK_EVERY_MS = 2000,
+    ROUND_EVERY_MS = 2000,
     HELD_AGAIN_MS = 10 * 1000, /* after a round in which something had to stay */
     READ_ON_MS = 1000,         /* so that a host hashes at most 256 MiB a second for this */
     ASK_TIMEOUT_MS = 30 * 1000,
     LOST_CHUNKS_MAX = 1 << 20, /* bounds the memory; with more, the whole trash stays */
 };
 
-enum entry_state { ENTRY_UNUSED, ENTRY_LACKED, ENTRY_ELSEWHERE };
+enum entry_state {
+    ENTRY_UNUSED,    /* no host that has answered refers to it */
+    ENTRY_LACKED,    /* a host refers to it, and has no good copy */
+    ENTRY_ELSEWHERE, /* a host refers to it, and has just hashed a good copy */
+};
+/* Whether the hosts that have answered hold every image between them. */
 enum coverage { COVERAGE_UNKNOWN, COVERAGE_ALL, COVERAGE_NOT_ALL };
 
 /* The images without a replica. */
@@ -54,7 +65,7 @@ struct purge {
 
     uint64_t hosts[CONFIRM_HOSTS_MAX]; /* this one, and the others that are not down */
     bool unsure[CONFIRM_HOSTS_MAX];    /* it has failed to answer, or cannot see all of its disks */
-    bool silent[CONFIRM_HOSTS_MAX];    /* the first of these */
+    bool silent[CONFIRM_HOSTS_MAX];    /* it has failed to answer, and is not asked again */
     size_t host_count, host_at;
     bool host_down;
     enum coverage coverage;
@@ -66,7 +77,8 @@ struct purge {
     bool open[WIRE_NEED_MAX]; /* the present host has yet to answer for it */
     size_t count;
 
-    struct chunk_trash_entry asked[WIRE_NEED_MAX]; /* also those that go */
+    struct chunk_trash_entry
+        asked[WIRE_NEED_MAX]; /* of the present question; later those that go */
     uint8_t answers[WIRE_NEED_MAX];
     size_t asked_count;
     struct buf question;
@@ -96,7 +108,7 @@ void purge_free(struct replicator *r)
 static void end_round(struct purge *p)
 {
     struct replicator *r = p->r;
-    r->purge_next_ms = replicator_now(r) + (p->held ? HELD_AGAIN_MS : LOOK_EVERY_MS) +
+    r->purge_next_ms = replicator_now(r) + (p->held ? HELD_AGAIN_MS : ROUND_EVERY_MS) +
                        (PASS_SHARE - 1) * (p->work_ns / 1000000);
     purge_free(r);
 }
@@ -105,6 +117,7 @@ static void end_round(struct purge *p)
 static bool goes_on(struct purge *p)
 {
     struct replicator *r = p->r;
+    tsr_assert(r->purge == p && r->busy > 0);
     r->busy--;
     if (r->closing) {
         replicator_maybe_free(r);
@@ -142,6 +155,9 @@ static void purged(struct chunk_trash_purge *req, int status)
     list_due(p);
 }
 
+/* An entry that some host refers to may go if a good copy exists. One that no host refers to may go
+ * if the answers cover all images, this host can read all of its own disks, and no lost image needs
+ * it. */
 static bool may_go(const struct purge *p, size_t entry)
 {
     const struct chunk_id *id = &p->entries[entry].id;
@@ -156,10 +172,12 @@ static void purge_batch(struct purge *p)
 {
     struct chunks *chunks = p->r->ctx->chunks;
     size_t count = 0;
-    tsr_assert(p->host_at == p->host_count);
+    tsr_assert(p->host_count > 0 && p->host_at == p->host_count && !p->calling);
+    tsr_assert(p->coverage != COVERAGE_UNKNOWN && p->lost.fetch == NULL);
     tsr_assert(p->coverage != COVERAGE_ALL || p->lost.manifests.size == 0);
     for (size_t i = 0; i < p->count; i++) {
         bool goes = may_go(p, i);
+        tsr_assert(!goes || p->states[i] != ENTRY_LACKED);
         chunks_trash_mark(chunks, &p->entries[i], 1, !goes);
         if (goes) {
             p->asked[count++] = p->entries[i];
@@ -175,6 +193,17 @@ static void purge_batch(struct purge *p)
 /* --- what the images without a replica need ------------------------------------------------- */
 
 static void find_lost_manifest(struct purge *p);
+
+/* Whether all hosts have answered, and each can read all of its disks. */
+static bool sees_everything(const struct purge *p)
+{
+    for (size_t i = 0; i < p->host_count; i++) {
+        if (p->unsure[i]) {
+            return false;
+        }
+    }
+    return !p->host_down;
+}
 
 static void end_coverage(struct purge *p, enum coverage coverage)
 {
@@ -193,6 +222,9 @@ static int note_needed(struct lost_images *lost, const struct chunk_id *ids, siz
     return 0;
 }
 
+/* If the manifest was found, its chunks must stay. If the hosts have all said that they do not have
+ * it, nothing can be kept for that image. After any other failure nobody knows what it needs, so
+ * all unused entries stay. */
 static void lost_manifest_found(void *arg, int status, struct manifest *manifest, bool here)
 {
     struct purge *p = arg;
@@ -216,6 +248,8 @@ static void lost_manifest_found(void *arg, int status, struct manifest *manifest
     pause_for(p, 0, find_lost_manifest);
 }
 
+/* Fetches the manifest of the last lost image from any host or trash, to learn which chunks must
+ * stay for it. One fetch can ask only REPLICA_HOSTS_MAX hosts, so a large cluster needs several. */
 static void find_lost_manifest(struct purge *p)
 {
     struct lost_images *lost = &p->lost;
@@ -223,6 +257,7 @@ static void find_lost_manifest(struct purge *p)
         end_coverage(p, COVERAGE_ALL);
         return;
     }
+    tsr_assert(sees_everything(p)); /* otherwise "no host has it" would prove nothing */
     struct chunk_id id;
     memcpy(&id, lost->manifests.data + lost->manifests.size - sizeof(id), sizeof(id));
     size_t left = p->host_count - lost->hosts_asked;
@@ -236,37 +271,38 @@ static void find_lost_manifest(struct purge *p)
     }
 }
 
-static bool sees_everything(const struct purge *p)
+/* No host that has answered has a replica of this manifest. If all hosts have answered, the image
+ * is lost, and the manifest is looked for later. False: that cannot be concluded, or not be noted.
+ */
+static bool note_lost(struct purge *p, const struct chunk_id *manifest)
 {
-    for (size_t i = 0; i < p->host_count; i++) {
-        if (p->unsure[i]) {
-            return false;
-        }
-    }
-    return !p->host_down;
-}
-
-static bool note_lost(struct purge *p, const struct meta_text *record)
-{
-    struct want want;
-    return sees_everything(p) && wanted_of_text(record, p->hosts[0], &want) &&
-           note_needed(&p->lost, &want.manifest, 1) == 0 &&
-           buf_append(&p->lost.manifests, &want.manifest, sizeof(want.manifest)) == 0;
+    return sees_everything(p) && note_needed(&p->lost, manifest, 1) == 0 &&
+           buf_append(&p->lost.manifests, manifest, sizeof(*manifest)) == 0;
 }
 
 /* --- whether the answers cover all images --------------------------------------------------- */
 
-static bool check_covered(void *arg, const struct meta_text *record)
+/* Whether the answers show which chunks this image needs. They do if a host that has answered fully
+ * has a replica of it, because that host refers to all of them. */
+static bool is_covered(struct purge *p, const struct image_data *image)
 {
-    struct purge *p = arg;
+    struct chunk_id manifest;
+    if (!image_data_manifest(image, &manifest)) {
+        return true;
+    }
     for (size_t i = 0; i < p->host_count; i++) {
-        struct want want;
-        if (wanted_of_text(record, p->hosts[i], &want) &&
-            (!want.has_data || (want.recorded && !p->unsure[i]))) {
+        if (!p->unsure[i] && image_data_is_present(image, p->hosts[i])) {
             return true;
         }
     }
-    if (note_lost(p, record)) {
+    return note_lost(p, &manifest);
+}
+
+static bool check_covered(void *arg, const struct meta_text *record)
+{
+    struct purge *p = arg;
+    struct image_data image;
+    if (image_data_decode(record, &image) == 0 && is_covered(p, &image)) {
         return true;
     }
     p->coverage = COVERAGE_NOT_ALL;
@@ -287,6 +323,9 @@ static void walk_images(struct purge *p)
 
 /* --- asking the hosts ----------------------------------------------------------------------- */
 
+/* Asks the host with index @at about the entries for which no good copy is known yet. After the
+ * last host, the round goes on to the coverage, or straight to deleting if an earlier batch has
+ * found it. */
 static void ask_host(struct purge *p, size_t at)
 {
     p->host_at = at;
@@ -301,6 +340,8 @@ static void ask_host(struct purge *p, size_t at)
     ask(p);
 }
 
+/* The present host did not answer, or could not read all of its disks. An earlier batch may have
+ * counted on its replicas, so the coverage must be found again. */
 static void doubt_host(struct purge *p)
 {
     if (!p->unsure[p->host_at] && p->coverage == COVERAGE_ALL) {
@@ -309,7 +350,9 @@ static void doubt_host(struct purge *p)
     p->unsure[p->host_at] = true;
 }
 
-/* @answers NULL: the host did not answer. */
+/* @answers has one byte for each open entry, or is NULL if the host did not answer. A host hashes
+ * only so much for one question. It answers NEED_UNKNOWN for the rest, and is asked again after a
+ * pause. */
 static void take_answers(struct purge *p, const uint8_t *answers, bool partial)
 {
     bool unread = false;
@@ -321,6 +364,7 @@ static void take_answers(struct purge *p, const uint8_t *answers, bool partial)
         if (!p->open[i]) {
             continue;
         }
+        tsr_assert(p->states[i] != ENTRY_ELSEWHERE); /* that is final, so nobody is asked */
         uint8_t answer = *answers++;
         p->open[i] = answer == NEED_UNKNOWN;
         unread = unread || p->open[i];

@@ -1,12 +1,21 @@
-/* A rolled-back log lacks its newest entries. So if it has the ending of the newest image that had
- * some data, it also knows all earlier ones, and the claims need only name the newest images. A
- * claim that the log does not explain belongs to another history, and stays for good. */
+/* A restore or a rollback can make the log forget images whose data is still on the disks. So "no
+ * image names this manifest" is no reason to delete it. Instead, each manifest has claims, which
+ * name the uploads and images for which this host stored it. It may go only if the log records for
+ * each claim how that upload or image ended.
+ *
+ * A claim that the log does not explain belongs to another history, and stays for good. Many images
+ * may share one manifest, but the claims need only name the newest of them: a rolled-back log lacks
+ * its newest entries, so if it has the ending of the newest image, it also knows all earlier ones.
+ *
+ * Invariant: a manifest that some image has is in use, whatever its claims say. One without claims,
+ * or with an unexplained one, is never given a reason to be deleted. */
 #include "tessera/repair/reason.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/chunk/claims.h"
 #include "tessera/chunk/pieces.h"
@@ -33,12 +42,28 @@ void reason_free(struct manifest_reason *reason)
     buf_free(&reason->added);
 }
 
-struct chunk_claim reason_claim_of(const json_t *image, uint64_t index)
+struct chunk_claim reason_claim_of(const struct image_data *image, uint64_t index)
 {
-    bool active = image_status_in(image, IMAGE_COMPLETE);
+    bool active = (image->status & IMAGE_COMPLETE) != 0;
     struct chunk_claim claim = {.kind = active ? CLAIM_IMAGE : CLAIM_STAGED, .index = index};
-    (void)str_copy(claim.name, sizeof(claim.name), json_str_or(image, "id", ""));
+    (void)str_copy(claim.name, sizeof(claim.name), image->id);
     return claim;
+}
+
+/* The caller ends the sessions that are not in @sessions, so an unreadable one is an error. */
+static int add_session(const json_t *record, struct map *sessions)
+{
+    struct image_data image;
+    size_t size = 0;
+    char_auto_t *text = json_text(record, &size);
+    if (text == NULL) {
+        return TSR_ENOMEM;
+    }
+    if (image_data_decode(&(struct meta_text){text, size}, &image) != 0 || image.incomplete) {
+        return TSR_ECORRUPT;
+    }
+    size = strlen(image.session);
+    return size > 0 ? map_put(sessions, image.session, size, sessions) : 0;
 }
 
 int reason_open_sessions(struct meta_view *view, struct map *out)
@@ -50,8 +75,7 @@ int reason_open_sessions(struct meta_view *view, struct map *out)
         rv = meta_images_by_status(view, image_status_name(statuses[i]), images);
     }
     for (size_t i = 0; rv == 0 && i < json_array_size(images); i++) {
-        const char *id = json_str(json_obj(json_array_get(images, i), "session"), "id");
-        rv = id != NULL ? map_put(out, id, strlen(id), out) : 0;
+        rv = add_session(json_array_get(images, i), out);
     }
     return rv;
 }
@@ -86,9 +110,11 @@ static const struct chunk_claim *find_same(const struct chunk_claim *claims, siz
     return NULL;
 }
 
-static void name_undelete(struct inquiry *q, const json_t *image)
+/* If a user has taken a deletion of @image back, the manifest should have a claim that says when.
+ * judge_undelete needs it if the log later forgets that. */
+static void name_undelete(struct inquiry *q, const struct image_data *image)
 {
-    struct chunk_claim claim = reason_claim_of(image, (uint64_t)json_int(image, "undeleted_at", 0));
+    struct chunk_claim claim = reason_claim_of(image, (uint64_t)image->undeleted_us);
     claim.kind = CLAIM_UNDELETE;
     if (claim.index != 0 && q->undelete_count < IMAGES_MAX &&
         find_same(q->undeletes, q->undelete_count, &claim) == NULL) {
@@ -96,30 +122,36 @@ static void name_undelete(struct inquiry *q, const json_t *image)
     }
 }
 
-static int read_claim(struct inquiry *q, const struct meta_text *record, struct chunk_claim *out)
+/* Makes the claim that @image should have on the manifest. TSR_ENOENT: it has other data, or none.
+ */
+static int read_claim(struct inquiry *q, const struct image_data *image, struct chunk_claim *out)
 {
-    static const char *const members[] = {"id", "manifest", "status", "undeleted_at", NULL};
-    json_auto_t *image = json_parse_members(record->text, record->size, members);
-    if (image == NULL) {
-        return TSR_ENOMEM;
-    }
     *out = reason_claim_of(image, meta_view_index(q->view));
-    if (strcmp(json_str_or(image, "manifest", ""), q->hex) != 0) {
+    if (strcmp(image->manifest_hex, q->hex) != 0) {
         return TSR_ENOENT;
     }
     name_undelete(q, image);
     return 0;
 }
 
-/* TSR_ENOENT: there is no such image, or it does not have the data. */
-static int find_image(struct inquiry *q, const char *id, struct chunk_claim *out)
+/* Also finds an image that is deleted, as long as it can be undeleted. */
+static int read_image(struct inquiry *q, const char *id, struct image_data *out)
 {
     struct meta_text record;
     int rv = soft_delete_any_text(q->view, id, &record);
-    return rv != 0 ? rv : read_claim(q, &record, out);
+    return rv != 0 ? rv : image_data_decode(&record, out);
 }
 
-/* If there is no room, @claim replaces the oldest one, unless it is older still. */
+/* TSR_ENOENT: there is no such image, or it does not have the data. */
+static int find_image(struct inquiry *q, const char *id, struct chunk_claim *out)
+{
+    struct image_data image;
+    int rv = read_image(q, id, &image);
+    return rv != 0 ? rv : read_claim(q, &image, out);
+}
+
+/* Adds @claim to those that the manifest should have. Only the newest IMAGES_MAX are kept, so if
+ * there is no room, it replaces the oldest one, unless it is older still. */
 static void name_image(struct inquiry *q, const struct chunk_claim *claim)
 {
     size_t oldest = 0;
@@ -138,11 +170,11 @@ static void name_image(struct inquiry *q, const struct chunk_claim *claim)
     }
 }
 
-static bool name_recorded_image(void *arg, const struct meta_text *record)
+static bool name_recorded_image(void *arg, const struct image_data *image)
 {
     struct inquiry *q = arg;
     struct chunk_claim claim;
-    q->status = read_claim(q, record, &claim);
+    q->status = read_claim(q, image, &claim);
     if (q->status == 0) {
         name_image(q, &claim);
     }
@@ -151,8 +183,13 @@ static bool name_recorded_image(void *arg, const struct meta_text *record)
 
 /* --- one claim ------------------------------------------------------------------------------ */
 
-/* If this history knows the data as merely staged, neither its expiry nor the deletion of that
- * record says anything about the history in which it was imported. */
+/* Judges a claim that names an image. The data is in use if the image still has it, has ended if
+ * the log says so, and is an orphan otherwise.
+ *
+ * One case needs care. The claim may say that the image was active, while a restored log knows the
+ * data as merely staged. The import then happened in a history that the log has forgotten. That the
+ * staged data expires, or that its record is deleted, says nothing about that image, so the claim
+ * stays unexplained. */
 static int judge_image(struct inquiry *q, const struct chunk_claim *claim, enum manifest_state *out)
 {
     struct chunk_claim now;
@@ -179,14 +216,12 @@ static int judge_image(struct inquiry *q, const struct chunk_claim *claim, enum 
 /* When the image's last delete_delay began. 0: it is not deleted, or went without a delay. */
 static int find_deletion(struct inquiry *q, const char *id, int64_t *us_out)
 {
-    static const char *const members[] = {"deleted", NULL};
-    struct meta_text record;
+    struct image_data image;
     struct data_ending ending = {0};
-    int rv = soft_delete_any_text(q->view, id, &record);
+    int rv = read_image(q, id, &image);
     if (rv == 0) {
-        json_auto_t *image = json_parse_members(record.text, record.size, members);
-        *us_out = json_int(json_obj(image, "deleted"), "at", 0);
-        return image != NULL ? 0 : TSR_ENOMEM;
+        *us_out = image.deleted_us;
+        return 0;
     }
     if (rv != TSR_ENOENT) {
         return rv;
@@ -196,8 +231,9 @@ static int find_deletion(struct inquiry *q, const char *id, int64_t *us_out)
     return rv;
 }
 
-/* If the image's last deletion is older than its undelete, this history has forgotten the undelete.
- * The delay then runs out although the user has taken the deletion back. */
+/* The claim says that a user took a deletion of the image back, and its index is the time of that.
+ * A restored log may know the deletion, but not the undelete, and would then purge an image that
+ * the user wants. So a deletion explains the claim only if it is newer than the undelete. */
 static int judge_undelete(struct inquiry *q, const struct chunk_claim *claim,
                           enum manifest_state *out)
 {
@@ -208,6 +244,8 @@ static int judge_undelete(struct inquiry *q, const struct chunk_claim *claim,
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
+/* The log has no ending for the upload. It is still running if some image names it, and otherwise
+ * the log has never heard of it. */
 static int judge_open_session(struct inquiry *q, const char *session, enum manifest_state *out)
 {
     struct map open;
@@ -218,6 +256,8 @@ static int judge_open_session(struct inquiry *q, const char *session, enum manif
     return rv;
 }
 
+/* Judges a claim that names an upload. If the upload ended with this manifest, the claim passes to
+ * its image. If it ended with other data or none, nothing ever used this manifest. */
 static int judge_session(struct inquiry *q, const char *session, enum manifest_state *out)
 {
     struct session_ending ending;
@@ -263,6 +303,8 @@ static int judge(struct inquiry *q, const struct chunk_claim *claim, enum manife
 
 /* --- all claims ----------------------------------------------------------------------------- */
 
+/* Whether an operator has made a new image of this data (`orphans --recover`). That image takes the
+ * place of the claims that the log does not explain. */
 static bool was_recovered(struct inquiry *q)
 {
     char id[UUID_TEXT + 1];
@@ -271,6 +313,9 @@ static bool was_recovered(struct inquiry *q)
     return find_image(q, id, &claim) == 0;
 }
 
+/* The manifest is in use. Works out how its stored claims must change so that they name the present
+ * images. Claims that have ended are removed. Those that are undecided or unexplained stay, because
+ * they must still protect the data when the present images are gone. */
 static int plan_change(struct inquiry *q, const struct chunk_claim *claims,
                        const enum manifest_state *states, size_t count, struct manifest_reason *out)
 {
@@ -300,6 +345,8 @@ static int plan_change(struct inquiry *q, const struct chunk_claim *claims,
     return out->removed.failed || out->added.failed ? TSR_ENOMEM : 0;
 }
 
+/* Judges each claim, and takes the most cautious state. The claims may be outdated, so it then also
+ * searches the records for images with this data. */
 static int judge_all(struct inquiry *q, const struct chunk_claim *claims,
                      enum manifest_state *states, size_t count, struct manifest_reason *out)
 {
@@ -312,13 +359,18 @@ static int judge_all(struct inquiry *q, const struct chunk_claim *claims,
         out->state = states[i] < out->state ? states[i] : out->state;
     }
     if (q->image_count < IMAGES_MAX) {
-        int rv = meta_manifest_scan(q->view, q->hex, name_recorded_image, q);
+        int rv = image_data_scan(q->view, q->manifest, name_recorded_image, q);
         if (rv != 0 || q->status != 0) {
             return rv != 0 ? rv : q->status;
         }
     }
     if (q->image_count == 0) {
         tsr_assert(out->state != MANIFEST_IN_USE);
+        bool may_go = manifest_state_is_reason_to_delete(out->state);
+        tsr_assert(!may_go || count > 0);
+        for (size_t i = 0; may_go && i < count; i++) {
+            tsr_assert(manifest_state_is_reason_to_delete(states[i]));
+        }
         return 0;
     }
     out->state = MANIFEST_IN_USE;

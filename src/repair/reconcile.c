@@ -5,24 +5,23 @@
 #include <string.h>
 
 #include "repair/pin_rules.h"
-#include "tessera/base/id.h"
 
-/* The placement does not name this host. Is the image pinned? */
+/* No placement names this host, but a pin may want the data here. If so, this queues its repair
+ * when it is missing or may be damaged, and returns true. */
 static bool check_pinned(struct replicator *r, struct meta_view *view, const struct chunk_id *id,
                          bool failed)
 {
-    json_t *image;
+    struct image_data image;
     struct chunks_stats stats;
-    if (!replicator_pinned(r, view, id, &image) || image == NULL) {
+    if (replicator_pinned(r, view, id, &image) != PIN_STANDS) {
         return false;
     }
     bool here = chunk_manifest_here(r->ctx->chunks, id);
     chunks_stats(r->ctx->chunks, &stats);
     if ((!here || failed || stats.lost_count > 0) &&
-        (here || pin_has_room(r->ctx, json_int(image, "size", 0)))) {
-        replicator_add_pinned_job(r, id, image, meta_view_index(view));
+        (here || pin_has_room(r->ctx, image.size > 0 ? image.size : 0))) {
+        replicator_add_pinned_job(r, id, &image, meta_view_index(view));
     }
-    json_decref(image);
     return true;
 }
 
@@ -32,14 +31,15 @@ static bool check_pinned(struct replicator *r, struct meta_view *view, const str
 static bool check_unrecorded(struct replicator *r, struct meta_view *view,
                              const struct chunk_id *id)
 {
-    json_t *image = NULL;
-    r->dirty = wanted_unrecorded(view, id, r->ctx->self, &image) != 0 || r->dirty;
-    if (image == NULL) {
-        return false;
+    struct image_data image;
+    bool found = false;
+    if (wanted_unrecorded(view, id, r->ctx->self, &image, &found) != 0) {
+        r->dirty = true;
     }
-    replicator_add_job(r, id, image, meta_view_index(view), false);
-    json_decref(image);
-    return true;
+    if (found) {
+        replicator_add_job(r, id, &image, meta_view_index(view), false);
+    }
+    return found;
 }
 
 struct image_scan {
@@ -51,33 +51,28 @@ struct image_scan {
     unsigned count;
 };
 
-/* A replica that is recorded may still be missing, because a host with new disks learns about all
- * images from the log. It may also lack a chunk that a pass did not repair, because the
- * records did not place the replica here yet. One job serves all images with the same data. */
-static bool check_image(void *arg, const struct meta_text *record)
+/* Queues a repair if the image is placed here, unless the replica is recorded, on the disk and
+ * above suspicion. The record alone is not enough: a host with new disks still finds its old
+ * replicas in the log. One job serves all images with the same data, so the scan ends with it. */
+static bool check_image(void *arg, const struct image_data *image)
 {
-    static const char *const members[] = {"id",     "placement", "replicas", "replicas_wanted",
-                                          "status", NULL};
     struct image_scan *scan = arg;
-    struct want want;
+    uint64_t self = scan->r->ctx->self;
     scan->count++;
-    if (!wanted_of_text(record, scan->r->ctx->self, &want) || !want.placed) {
+    if (!image_data_is_placed(image, self)) {
         return true;
     }
     scan->wanted = true;
-    if (want.recorded && !scan->failed && !scan->suspect && scan->here) {
+    bool recorded = image_data_is_present(image, self);
+    if (recorded && !scan->failed && !scan->suspect && scan->here) {
         return true;
     }
-    json_t *image = json_parse_members(record->text, record->size, members);
-    if (image != NULL) {
-        replicator_add_job(scan->r, scan->id, image, scan->index, want.recorded);
-    } else {
-        scan->r->dirty = true;
-    }
-    json_decref(image);
+    replicator_add_job(scan->r, scan->id, image, scan->index, recorded);
     return false;
 }
 
+/* Hundreds of images may share one manifest, and each change of one of them would have all of them
+ * read again. Such a manifest is checked at most every few seconds. */
 static bool too_early(const struct replicator *r, const struct chunk_id *id)
 {
     for (unsigned i = 0; i < CROWDS; i++) {
@@ -89,9 +84,10 @@ static bool too_early(const struct replicator *r, const struct chunk_id *id)
     return false;
 }
 
+/* Queues a repair of the replica if anything wants it here: a placement, a pin, or an image that
+ * lacks replicas elsewhere. Otherwise it cancels a repair that is no longer of use. */
 static int check_images(struct replicator *r, struct meta_view *view, const struct chunk_id *id)
 {
-    char hex[65];
     struct chunks_stats stats;
     chunks_stats(r->ctx->chunks, &stats);
     bool suspect = stats.lost_count > 0 && map_get(&r->found_whole, id->bytes, 32) == NULL;
@@ -101,8 +97,7 @@ static int check_images(struct replicator *r, struct meta_view *view, const stru
                               .suspect = suspect,
                               .here = chunk_manifest_here(r->ctx->chunks, id),
                               .failed = map_get(&r->backoffs, id->bytes, 32) != NULL};
-    hex_encode(id->bytes, 32, hex);
-    int rv = meta_manifest_scan(view, hex, check_image, &scan);
+    int rv = image_data_scan(view, id, check_image, &scan);
     if (rv == 0 && !scan.wanted && !check_pinned(r, view, id, scan.failed) &&
         !(scan.here && check_unrecorded(r, view, id))) {
         replicator_forget_job(r, id);
@@ -117,7 +112,8 @@ static int check_images(struct replicator *r, struct meta_view *view, const stru
     return rv;
 }
 
-/* 0, or an error of the store. */
+/* Fetches the replica if it is wanted, or begins to drop it if it is not. Returns 0, or an error of
+ * the store. */
 static int check_one(struct replicator *r, struct meta_view *view, const struct chunk_id *id)
 {
     if (too_early(r, id)) {

@@ -18,11 +18,11 @@
  *   activation is not decided, or a repair that is not yet reported.
  * - Then a linearizable read follows. So everything that was decided before the session ended is
  *   in our store.
- * - Now either the log has an ending for each claim on the manifest (reason.c), or all images that
- * have this data can do without it: they are recorded as present on every host of their placement,
- * all these hosts are recorded as up, each of them has just confirmed that it has the manifest, and
- * the log was told that this host gives its replica up. Before that, two of these hosts (or the
- * only one) have read and hashed all of the data.
+ * - Now there must be a reason. One is that the log has an ending for each claim on the manifest
+ *   (reason.c). The other is that all images with this data can do without this replica: it is
+ *   recorded as present on every host of their placements, all these hosts are recorded as up, two
+ *   of them (or the only one) have read and hashed all of the data, each has just confirmed that it
+ *   has the manifest, and the log was told that this host gives its replica up.
  * - The drop fails if the manifest was sealed or reserved again after it was marked.
  *
  * Without a quorum the read fails, and nothing is dropped. A manifest that no image has, and that
@@ -288,8 +288,8 @@ void replicator_start_jobs(struct replicator *r)
         r->running_count++;
     }
     if (r->queued < QUEUE_MAX / 2 &&
-        (r->resting || check_set_has_due(&r->checks, replicator_now(r)))) {
-        r->resting = false;
+        (r->walk_paused || check_set_has_due(&r->checks, replicator_now(r)))) {
+        r->walk_paused = false;
         replicator_step_soon(r);
     }
 }
@@ -315,7 +315,7 @@ static bool in_backoff(struct replicator *r, const struct chunk_id *id)
     return true;
 }
 
-static void add_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
+static void add_job(struct replicator *r, const struct chunk_id *id, const struct image_data *image,
                     uint64_t index, bool recorded, bool pinned)
 {
     if (map_get(&r->jobs, id->bytes, 32) != NULL || in_backoff(r, id)) {
@@ -346,16 +346,16 @@ static void add_job(struct replicator *r, const struct chunk_id *id, const json_
     r->queued++;
 }
 
-void replicator_add_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
-                        uint64_t index, bool recorded)
+void replicator_add_job(struct replicator *r, const struct chunk_id *id,
+                        const struct image_data *image, uint64_t index, bool recorded)
 {
     add_job(r, id, image, index, recorded, false);
 }
 
-void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
-                               uint64_t index)
+void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id,
+                               const struct image_data *image, uint64_t index)
 {
-    add_job(r, id, image, index, wanted_recorded(image, r->ctx->self), true);
+    add_job(r, id, image, index, image_data_is_present(image, r->ctx->self), true);
 }
 
 /* --- steps ---------------------------------------------------------------------------------- */

@@ -18,9 +18,9 @@
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 
-enum { LOOK_EVERY_MS = 5000, IDLE_MS = 15 * 1000 };
+enum { SWEEP_EVERY_MS = 5000, IDLE_MS = 15 * 1000 };
 
-struct sessions_look {
+struct session_sweep {
     struct replicator *r;
     struct chunk_sessions_idle idle;
     struct chunk_session_end end;
@@ -29,17 +29,17 @@ struct sessions_look {
     size_t count, at, ended;
 };
 
-static void look_end(struct sessions_look *look)
+static void sweep_end(struct session_sweep *sweep)
 {
-    struct replicator *r = look->r;
-    if (look->ended > 0) {
-        log_info("replica", "sessions of hosts that went away ended count=%zu", look->ended);
+    struct replicator *r = sweep->r;
+    if (sweep->ended > 0) {
+        log_info("replica", "sessions of hosts that went away ended count=%zu", sweep->ended);
         r->checks_dropped = true; /* collect */
         replicator_step_soon(r);
     }
-    free(look->ids);
-    free(look);
-    r->sessions_look = NULL;
+    free(sweep->ids);
+    free(sweep);
+    r->session_sweep = NULL;
     r->busy--;
     if (r->closing) {
         replicator_maybe_free(r);
@@ -48,25 +48,25 @@ static void look_end(struct sessions_look *look)
 
 /* --- ending --------------------------------------------------------------------------------- */
 
-static void end_next(struct sessions_look *look);
+static void end_next(struct session_sweep *sweep);
 
 static void ended_cb(struct chunk_session_end *req, int status)
 {
-    struct sessions_look *look = req->arg;
-    look->ended += status == 0;
-    end_next(look);
+    struct session_sweep *sweep = req->arg;
+    sweep->ended += status == 0;
+    end_next(sweep);
 }
 
-static void end_next(struct sessions_look *look)
+static void end_next(struct session_sweep *sweep)
 {
-    struct replicator *r = look->r;
-    if (look->at == look->count || r->closing) {
-        look_end(look);
+    struct replicator *r = sweep->r;
+    if (sweep->at == sweep->count || r->closing) {
+        sweep_end(sweep);
         return;
     }
-    look->end = (struct chunk_session_end){.loop = r->ctx->loop, .cb = ended_cb, .arg = look};
-    memcpy(look->end.session, look->ids[look->at++], SESSION_ID_SIZE);
-    chunk_session_end(r->ctx->chunks, &look->end);
+    sweep->end = (struct chunk_session_end){.loop = r->ctx->loop, .cb = ended_cb, .arg = sweep};
+    memcpy(sweep->end.session, sweep->ids[sweep->at++], SESSION_ID_SIZE);
+    chunk_session_end(r->ctx->chunks, &sweep->end);
 }
 
 /* --- which ---------------------------------------------------------------------------------- */
@@ -83,72 +83,76 @@ static int named_sessions(struct replicator *r, struct map *out)
     return rv;
 }
 
-static void keep_over(struct sessions_look *look, const struct map *named)
+/* Leaves only those idle sessions in the list that no image names. These are over, and will be
+ * ended. */
+static void select_unnamed(struct session_sweep *sweep, const struct map *named)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < look->count; i++) {
+    for (size_t i = 0; i < sweep->count; i++) {
         char hex[2 * SESSION_ID_SIZE + 1];
-        hex_encode(look->ids[i], SESSION_ID_SIZE, hex);
+        hex_encode(sweep->ids[i], SESSION_ID_SIZE, hex);
         if (map_get(named, hex, strlen(hex)) == NULL) {
-            memmove(look->ids[kept++], look->ids[i], SESSION_ID_SIZE);
+            memmove(sweep->ids[kept++], sweep->ids[i], SESSION_ID_SIZE);
         }
     }
-    look->count = kept;
+    sweep->count = kept;
 }
 
 static void barrier_cb(struct meta_barrier *req, int status)
 {
-    struct sessions_look *look = req->arg;
+    struct session_sweep *sweep = req->arg;
     struct map named;
     map_init(&named);
     if (status == 0) {
-        status = named_sessions(look->r, &named);
+        status = named_sessions(sweep->r, &named);
     }
     if (status == 0) {
-        keep_over(look, &named);
+        select_unnamed(sweep, &named);
     } else {
-        look->count = 0;
+        sweep->count = 0;
     }
     map_free(&named);
-    end_next(look);
+    end_next(sweep);
 }
 
+/* The chunk store has listed the idle sessions. Those that begin with the boot tag of this process
+ * are its own, and are left out. */
 static void idle_cb(struct chunk_sessions_idle *req, int status)
 {
-    struct sessions_look *look = req->arg;
-    struct replicator *r = look->r;
+    struct session_sweep *sweep = req->arg;
+    struct replicator *r = sweep->r;
     (void)status; /* then there are none */
-    look->ids = req->sessions;
+    sweep->ids = req->sessions;
     for (size_t i = 0; i < req->session_count; i++) {
-        if (memcmp(look->ids[i], r->ctx->boot, sizeof(r->ctx->boot)) != 0) {
-            memmove(look->ids[look->count++], look->ids[i], SESSION_ID_SIZE);
+        if (memcmp(sweep->ids[i], r->ctx->boot, sizeof(r->ctx->boot)) != 0) {
+            memmove(sweep->ids[sweep->count++], sweep->ids[i], SESSION_ID_SIZE);
         }
     }
-    if (look->count == 0 || r->closing) {
-        look->count = 0;
-        look_end(look);
+    if (sweep->count == 0 || r->closing) {
+        sweep->count = 0;
+        sweep_end(sweep);
         return;
     }
-    look->barrier = (struct meta_barrier){
-        .loop = r->ctx->loop, .timeout_ms = 5000, .cb = barrier_cb, .arg = look};
-    meta_barrier(r->meta, &look->barrier);
+    sweep->barrier = (struct meta_barrier){
+        .loop = r->ctx->loop, .timeout_ms = 5000, .cb = barrier_cb, .arg = sweep};
+    meta_barrier(r->meta, &sweep->barrier);
 }
 
 void replicator_sessions_tick(struct replicator *r)
 {
     uint64_t now = replicator_now(r);
-    struct sessions_look *look = NULL;
-    if (r->sessions_look == NULL && now >= r->sessions_next_ms) {
-        look = calloc(1, sizeof(*look));
+    struct session_sweep *sweep = NULL;
+    if (r->session_sweep == NULL && now >= r->sessions_next_ms) {
+        sweep = calloc(1, sizeof(*sweep));
     }
-    if (look == NULL) {
+    if (sweep == NULL) {
         return;
     }
-    r->sessions_next_ms = now + LOOK_EVERY_MS;
-    r->sessions_look = look;
+    r->sessions_next_ms = now + SWEEP_EVERY_MS;
+    r->session_sweep = sweep;
     r->busy++;
-    look->r = r;
-    look->idle = (struct chunk_sessions_idle){
-        .loop = r->ctx->loop, .cb = idle_cb, .arg = look, .idle_ms = IDLE_MS};
-    chunk_sessions_idle(r->ctx->chunks, &look->idle);
+    sweep->r = r;
+    sweep->idle = (struct chunk_sessions_idle){
+        .loop = r->ctx->loop, .cb = idle_cb, .arg = sweep, .idle_ms = IDLE_MS};
+    chunk_sessions_idle(r->ctx->chunks, &sweep->idle);
 }

@@ -4,38 +4,26 @@
 
 #include "tessera/chunk.h"
 #include "tessera/meta.h"
+#include "tessera/repair/image_data.h"
 
-/* The manifest of the image's data. False: it has no data. */
-bool wanted_manifest(const json_t *image, struct chunk_id *out);
-/* Whether the placement names @host, and whether its replica is recorded. */
-bool wanted_placed(const json_t *image, uint64_t host);
-bool wanted_recorded(const json_t *image, uint64_t host);
 /* Whether the image has its own number of replicas, or else @usual, on whichever hosts. During a
  * move its placement names more hosts than that. */
-bool wanted_enough_recorded(const json_t *image, unsigned usual);
+bool wanted_enough_recorded(const struct image_data *image, unsigned usual);
 /* Hosts that may have the data: first those with a recorded replica, and then the rest of the
  * placement, which may have it without having reported it. */
-size_t wanted_sources(const json_t *image, uint64_t *out, size_t max);
+size_t wanted_sources(const struct image_data *image, uint64_t *out, size_t max);
 
 /* The command that records whether @host has the replica of @id. NULL: out of memory. */
 json_t *wanted_report(const struct chunk_id *id, uint64_t host, bool present);
-
-/* What a record says about one host, from its text and without parsing it. */
-struct want {
-    bool has_data, placed, recorded;
-    struct chunk_id manifest;
-};
-/* False: the record must be parsed. */
-bool wanted_of_text(const struct meta_text *record, uint64_t host, struct want *out);
 
 /* Whether this image can do without the replica on @host. */
 enum verdict {
     VERDICT_KEEP,
     VERDICT_DROP,
-    VERDICT_TELL_THEN_DROP,
-    VERDICT_ORPHAN, /* keep it, and find out whether the store is only behind (drop.c) */
+    VERDICT_TELL_THEN_DROP, /* the record names this replica, so the log must be told first */
+    VERDICT_ORPHAN,         /* keep it, and find out whether the store is only behind (drop.c) */
 };
-enum verdict wanted_verdict(const json_t *image, uint64_t host);
+enum verdict wanted_verdict(const struct image_data *image, uint64_t host);
 /* Whether all images with the data of @id can. TSR_*. */
 int wanted_verdict_all(struct meta_view *view, const struct chunk_id *id, uint64_t host,
                        enum verdict *out);
@@ -43,9 +31,9 @@ int wanted_verdict_all(struct meta_view *view, const struct chunk_id *id, uint64
  * record says. TSR_*. */
 int wanted_in_doubt(struct meta_view *view, const struct chunk_id *id, bool *out);
 /* Finds an image with the data of @id that has no recorded replica on @self, although a host of its
- * placement is down or lacks the replica. *image_out: a new reference, or NULL. TSR_*. */
+ * placement is down or lacks the replica. TSR_*. */
 int wanted_unrecorded(struct meta_view *view, const struct chunk_id *id, uint64_t self,
-                      json_t **image_out);
+                      struct image_data *out, bool *found_out);
 /* The hosts except @self that should have the data of @id, for any image. TSR_ETOOBIG: more than
  * @max; TSR_*. */
 int wanted_holders(struct meta_view *view, const struct chunk_id *id, uint64_t self, uint64_t *out,

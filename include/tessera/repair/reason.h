@@ -11,6 +11,7 @@
 #include "tessera/base/map.h"
 #include "tessera/chunk.h"
 #include "tessera/meta.h"
+#include "tessera/repair/image_data.h"
 
 /* If a manifest has several claims, the first of these states that one of them has is its own. */
 enum manifest_state {
@@ -42,8 +43,8 @@ int reason_find(struct chunks *chunks, struct meta_view *view, const struct chun
                 struct manifest_reason *out);
 void reason_free(struct manifest_reason *reason);
 
-/* The claim of @image, of which `id` and `status` are read, as it is at @index of the log. */
-struct chunk_claim reason_claim_of(const json_t *image, uint64_t index);
+/* The claim of @image, as it is at @index of the log. */
+struct chunk_claim reason_claim_of(const struct image_data *image, uint64_t index);
 /* Adds the sessions of all images that receive data to @out, by their ids as text. */
 int reason_open_sessions(struct meta_view *view, struct map *out);
 /* The id of the image that `orphans --recover` makes of @manifest. Such an image takes over the

@@ -36,8 +36,8 @@ void plan_walk_begin(struct plan_walk *w, const struct plan_host *hosts, size_t 
 int plan_walk_step(struct plan_walk *w, struct meta *meta, size_t max, plan_each_fn each,
                    void *arg);
 
-/* Reads a record's text without parsing it, because a walk over a large library is mostly reading.
- * False: the image has no data. */
+/* Decodes a record (tessera/repair/image_data.h) into the form that the plan needs. False: the
+ * image has no data. */
 bool plan_record_read(const struct meta_text *text, struct plan_record *out);
 
 #endif

@@ -3,6 +3,7 @@
 #include "tessera/cluster.h"
 #include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
+#include "tessera/repair/image_data.h"
 
 static unsigned bounded(int64_t replicas)
 {
@@ -27,15 +28,15 @@ unsigned cluster_replicas(struct meta *meta, unsigned own)
 
 unsigned cluster_image_replicas(struct meta *meta, const char *image_id, unsigned own)
 {
-    static const char *const members[] = {"replicas_wanted", NULL};
     meta_view_auto_t *view = NULL;
     struct meta_text text;
+    struct image_data image;
     if (meta_view_open(meta, &view) != 0) {
         return bounded(own);
     }
-    json_auto_t *image = soft_delete_any_text(view, image_id, &text) == 0
-                             ? json_parse_members(text.text, text.size, members)
-                             : NULL;
-    int64_t replicas = json_int(image, "replicas_wanted", 0);
-    return bounded(replicas > 0 ? replicas : set_for_all(view, own));
+    if (soft_delete_any_text(view, image_id, &text) == 0 && image_data_decode(&text, &image) == 0 &&
+        image.replicas_wanted > 0) {
+        return image.replicas_wanted;
+    }
+    return bounded(set_for_all(view, own));
 }

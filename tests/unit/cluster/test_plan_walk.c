@@ -65,7 +65,7 @@ static void each_record_is_read_for_itself(void **state)
         {"{'manifest':'a','placement':[10,90],'replicas':{'10':'present','90':'present','9':"
          "'missing'}}",
          "10+ 90+"},
-        {"{'manifest':'a','placement':[],'replicas':{'1/':'present','1:':'present'}}", "| 0+"},
+        {"{'manifest':'a','placement':[],'replicas':{'1/':'present','1:':'present'}}", ""},
         {"{'manifest':'a','placement':[1,'x',2],'replicas':null}", "1 2"},
         {"{'manifest':'a','placement':[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17]}",
          "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16"},

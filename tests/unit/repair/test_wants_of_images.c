@@ -131,9 +131,12 @@ static void wants_of_all_images_count(void **state)
         check_int(doubt, (all & ~up) != 0);
         doubts += doubt;
         for (unsigned i = 0; i < IMAGES; i++) {
-            json_t *one = image(&s, uuid(i));
+            struct meta_text record;
+            struct image_data one;
+            check_ok(meta_image_text(v, uuid(i), &record));
+            check_ok(image_data_decode(&record, &one));
             uint64_t sources[HOSTS];
-            size_t count = wanted_sources(one, sources, HOSTS);
+            size_t count = wanted_sources(&one, sources, HOSTS);
             unsigned recorded = 0, seen = 0;
             for (size_t k = 0; k < count; k++) {
                 bool is = (present[i] >> sources[k] & 1) != 0;
@@ -142,8 +145,7 @@ static void wants_of_all_images_count(void **state)
                 seen |= 1u << sources[k];
             }
             check_int(seen, present[i] | placed[i]);
-            check_int(wanted_sources(one, sources, count - 1), count - 1);
-            json_decref(one);
+            check_int(wanted_sources(&one, sources, count - 1), count - 1);
         }
         meta_view_close(v);
         store_close(&s);
@@ -212,8 +214,8 @@ static void a_store_that_fails_drops_nothing(void **state)
     store_close(&s);
 }
 
-/* The same is true of a record that is damaged. */
-static void a_record_that_cannot_be_parsed_drops_nothing(void **state)
+/* The same is true of a lack of memory. Only the records of hosts need any. */
+static void a_lack_of_memory_drops_nothing(void **state)
 {
     (void)state;
     if (!heap_can_fail()) {
@@ -230,7 +232,7 @@ static void a_record_that_cannot_be_parsed_drops_nothing(void **state)
             check(failed || !kept);
             harmless += failed && !kept;
         }
-        check(after > 3);
+        check(question != 1 || after > 3);
         check_int(harmless, question == 1 ? HOSTS : 0); /* one in the record of each host */
         meta_view_close(v);
     }
@@ -239,4 +241,4 @@ static void a_record_that_cannot_be_parsed_drops_nothing(void **state)
 
 TEST_MAIN(cmocka_unit_test(wants_of_all_images_count),
           cmocka_unit_test(a_store_that_fails_drops_nothing),
-          cmocka_unit_test(a_record_that_cannot_be_parsed_drops_nothing))
+          cmocka_unit_test(a_lack_of_memory_drops_nothing))

@@ -27,7 +27,8 @@ struct batch {
     char states[HOLDINGS_MAX + 1];
 };
 
-/* Takes the reference to @result, which is NULL after a failure. */
+/* Answers the request, and adds whether a failed disk may hide data. Takes the reference to
+ * @result, which is NULL after a failure. */
 static void finish(struct batch *b, int status, json_t *result)
 {
     struct cluster_op *op = b->op;
@@ -50,7 +51,10 @@ static void answer(struct batch *b, uint32_t next)
 
 /* --- replicas ------------------------------------------------------------------------------- */
 
-static void replica_verifyed(struct replica_verify *check, int status)
+/* A slice of a replica has been checked. If the replica is not finished, the answer says where the
+ * asker should continue. Otherwise the next replica of the batch follows, as long as there is
+ * time. */
+static void replica_verified(struct replica_verify *check, int status)
 {
     struct batch *b = check->arg;
     bool hurt = check->bad + check->gone > 0;
@@ -84,7 +88,7 @@ static void check_replicas(struct batch *b)
                                        .next = b->from,
                                        .quick = json_bool(b->op->args, "quick", false),
                                        .strict = true,
-                                       .cb = replica_verifyed,
+                                       .cb = replica_verified,
                                        .arg = b};
     replica_verify_start(&b->check);
 }
@@ -120,7 +124,8 @@ static void manifest_listed(struct chunk_manifest_get *req, int status)
 
 static void check_chunks(struct batch *b);
 
-/* A chunk that is not there and that nothing needs is no error, but nothing was read. */
+/* The check also succeeds for a chunk that is absent and that nothing here needs. So only a check
+ * that has read some bytes shows that this host has it. */
 static void chunk_checked(struct chunk_check *req, int status)
 {
     struct batch *b = req->arg;
@@ -147,7 +152,7 @@ static void check_chunks(struct batch *b)
 
 /* --- the index ------------------------------------------------------------------------------ */
 
-static void look_up(struct batch *b)
+static void answer_from_index(struct batch *b)
 {
     for (size_t i = 0; i < b->count; i++) {
         bool here = chunk_manifest_here(b->op->c->o.chunks, &b->ids[i]);
@@ -269,7 +274,7 @@ bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint
     } else if (more != NULL) {
         check_replicas(b);
     } else if (indexed != NULL) {
-        look_up(b);
+        answer_from_index(b);
     } else if (upload != NULL) {
         list_pieces(b, upload);
     } else if (ids != NULL) {

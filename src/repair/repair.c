@@ -124,6 +124,8 @@ static uint64_t missing_bytes(struct repair *r)
     return bytes;
 }
 
+/* Sets how much of the free space this repair expects to need, so that another repair does not
+ * count on the same room. */
 static void claim(struct repair *r, uint64_t bytes)
 {
     *r->o.claimed += bytes - r->claim;
@@ -136,6 +138,9 @@ static void note_partial(struct repair *r, uint64_t bytes)
     r->partial = bytes;
 }
 
+/* Ends the repair, and tells the replicator whether the data is lost and how much room was lacking.
+ * After most failures the session stays open, so that the next attempt finds the chunks that were
+ * fetched. After success, a cancel or a full disk it is ended. */
 static void end(struct repair *r, int status)
 {
     r->status = status;
@@ -164,7 +169,8 @@ static void end(struct repair *r, int status)
     chunk_session_end(r->o.ctx->chunks, &r->end);
 }
 
-/* True: the repair ends here. */
+/* Each step begins with this. If the previous step has failed or the repair was canceled, it ends
+ * the repair and returns true. @r may then be gone. */
 static bool stops(struct repair *r, int status)
 {
     if (status == 0 && r->canceled) {
@@ -247,13 +253,16 @@ static void seal(struct repair *r)
 
 /* --- fetch ---------------------------------------------------------------------------------- */
 
-/* What a sealed replica lacks, even its manifest, may come back with a failed disk. */
+/* The replica was complete here, and one of the disks has just failed. What it lacks, even its
+ * manifest, may come back with that disk, so the repair waits instead of copying it all. */
 static bool waits_for_disk(struct repair *r)
 {
     struct chunks *chunks = r->o.ctx->chunks;
     return chunks_await_disk(chunks) && chunk_manifest_here(chunks, &r->o.manifest);
 }
 
+/* Whether all missing chunks fit, beside what other repairs will need. Their exact size takes work
+ * to find, so that is only done if full chunks would not fit. */
 static bool has_room(struct repair *r)
 {
     uint64_t room = (uint64_t)chunks_room(r->o.ctx->chunks);
@@ -265,6 +274,9 @@ static bool has_room(struct repair *r)
     return *r->o.lacking <= room;
 }
 
+/* A lane has nothing more to fetch. When it is the last one, the replica is sealed. If chunks were
+ * skipped, the repair fails instead, unless no host has them. What is left of the image is then
+ * sealed as incomplete, provided that this adds something to what was sealed before. */
 static void lane_idle(struct lane *lane, int status)
 {
     struct repair *r = lane->r;
@@ -281,8 +293,8 @@ static void lane_idle(struct lane *lane, int status)
         return;
     }
     bool sealed = r->here || r->has.incomplete;
-    bool keeps_rest = r->sources.nowhere && !r->o.pinned && (r->fetched_any || !sealed);
-    if (!stops(r, r->status != 0 || keeps_rest ? r->status : r->gap)) {
+    bool seals_remains = r->sources.nowhere && !r->o.pinned && (r->fetched_any || !sealed);
+    if (!stops(r, r->status != 0 || seals_remains ? r->status : r->gap)) {
         seal(r);
     }
 }
@@ -311,6 +323,9 @@ static uint64_t pace_ns(const struct lane *lane)
     return rate > 0 ? manifest_chunk_size(&r->manifest, lane->n) * 1000000000ull / rate : 0;
 }
 
+/* A chunk could not be fetched. The lane goes on with the next one, and the unused part of the
+ * bandwidth limit is given back. But if many in a row found no source that answers, the repair
+ * gives up. */
 static void skip_chunk(struct lane *lane, int status)
 {
     struct repair *r = lane->r;
@@ -455,6 +470,8 @@ static void have_cb(struct chunk_have *req, int status)
     ask_slice(r);
 }
 
+/* Asks the chunk store which of the next chunks it has, and reserves those for the session. After
+ * the last slice, the missing ones are fetched. */
 static void ask_slice(struct repair *r)
 {
     const struct manifest *m = &r->manifest;
@@ -494,6 +511,8 @@ static void start_asking(struct repair *r)
 
 /* --- is it here, and whole? ----------------------------------------------------------------- */
 
+/* The replica is recorded and here, and some chunk on this host is known to be lost. The replica is
+ * only verified if that chunk is one of its own. */
 static void lost_cb(struct chunk_list *req, int status)
 {
     struct repair *r = req->arg;

@@ -91,6 +91,8 @@ void replicator_maybe_free(struct replicator *r)
 
 /* --- jobs ----------------------------------------------------------------------------------- */
 
+/* Remembers a failed repair, and when to try it again. The wait grows with each failure. @lacking:
+ * how many bytes of room were missing, if that was the cause. */
 static void note_failure(struct replicator *r, const struct job *job, uint64_t lacking)
 {
     const struct chunk_id *id = &job->manifest;
@@ -139,6 +141,8 @@ void replicator_forget_failure(struct replicator *r, const struct chunk_id *id)
     free(b);
 }
 
+/* While any chunk on this host is lost, every replica is under suspicion, and each check would
+ * repair it again. So those that a repair has found whole are remembered until the next pass. */
 static void note_whole(struct replicator *r, const struct chunk_id *id)
 {
     struct chunks_stats stats;
@@ -234,6 +238,8 @@ static bool disk_is_fine(const struct replicator *r)
     return stats.disk == CHUNK_DISK_FINE;
 }
 
+/* Each running job has an equal part of the bandwidth limit. A new job takes over the pace of the
+ * one before it, so that many small jobs cannot exceed the limit. */
 static struct pace *pace_take(struct replicator *r)
 {
     struct pace *p = r->paces;
@@ -360,6 +366,8 @@ void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id,
 
 /* --- steps ---------------------------------------------------------------------------------- */
 
+/* Does one slice of work, the most urgent first: single checks, then the collection of what was
+ * dropped, and then the pass. */
 static void step_task(struct task *task)
 {
     struct replicator *r = container_of(task, struct replicator, task);
@@ -387,7 +395,7 @@ void replicator_step_soon(struct replicator *r)
 }
 
 /* Nothing is repaired while the disk is away. When it is back, everything on it is checked. */
-static void look_at_disk(struct replicator *r)
+static void notice_disk_changes(struct replicator *r)
 {
     bool fine = disk_is_fine(r);
     if (fine && r->disk_bad) {
@@ -407,7 +415,7 @@ static void tick(struct timer *timer)
 {
     struct replicator *r = container_of(timer, struct replicator, timer);
     timer_start(&r->timer, TICK_MS);
-    look_at_disk(r);
+    notice_disk_changes(r);
     replicator_publish(r);
     replicator_check_sealed(r);
     replicator_check_failed(r, false);

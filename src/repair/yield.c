@@ -11,6 +11,8 @@ void replicator_set_yielding(struct replicator *r, bool yielding, unsigned repli
     r->yielding = yielding;
 }
 
+/* Nothing pauses if an operator has set a rate, or while a replica is really lacking. Such an
+ * urgent job may be queued behind a move, or need the room that a drop would free. */
 uint64_t replicator_pause_ms(struct replicator *r)
 {
     /* An urgent job may wait for a move's place, or for the room of a surplus replica. */

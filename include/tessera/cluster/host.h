@@ -51,9 +51,9 @@ static inline bool host_has_drain(const struct host *host)
     return host->leaving || host->paused;
 }
 
-/* The command that ends the drain of a host, and with @rest also its maintenance. NULL: neither
- * was ordered. */
-json_t *host_orders_end(const struct host *host, bool rest);
+/* The command that ends the drain of a host, and with @ends_maintenance also its maintenance. NULL:
+ * neither was ordered. */
+json_t *host_orders_end(const struct host *host, bool ends_maintenance);
 
 /* --- lists ---------------------------------------------------------------------------------- */
 

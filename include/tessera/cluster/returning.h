@@ -19,10 +19,11 @@ const struct host *host_returning(const struct hosts *hosts, const char *name, u
 enum host_role host_role(const struct host *record);
 
 /* These add sentences to the array @notes. The first is for a host that comes back with @role and
- * @zone. The second tells what host_orders_end(@record, @rest) ends and what it leaves. */
+ * @zone. The second tells what host_orders_end(@record, @ends_maintenance) ends and what it leaves.
+ */
 void host_note_return(const struct host *record, enum host_role role, const char *zone,
                       json_t *notes);
-void host_note_orders(const struct host *record, bool rest, json_t *notes);
+void host_note_orders(const struct host *record, bool ends_maintenance, json_t *notes);
 
 /* What a host without a store needs to call that host: its entry in hosts.json. A new reference. */
 json_t *host_contact(const struct host *record);

@@ -75,14 +75,14 @@ struct host host_decode(const json_t *json)
     return h;
 }
 
-json_t *host_orders_end(const struct host *host, bool rest)
+json_t *host_orders_end(const struct host *host, bool ends_maintenance)
 {
     json_auto_t *set = json_object();
     if (host_has_drain(host)) {
         json_set_bool(set, "drain", false);
         json_set_bool(set, "drain_paused", false);
     }
-    if (rest && host->in_maintenance) {
+    if (ends_maintenance && host->in_maintenance) {
         json_set_bool(set, "maintenance", false);
     }
     if (json_object_size(set) == 0) {

@@ -126,7 +126,7 @@ struct departure {
     uint64_t deadline_ms, host;
     const char *method;  /* the method to pass on to the next leader */
     enum host_role role; /* the new one; HOST_NO_ROLE: removal */
-    bool looking;        /* for images that would be lost: `sole` */
+    bool checking;       /* whether images would be lost: first `sole`, then the guard */
     bool passed;         /* nothing would be lost, and departures.host is its host */
     struct sole sole;
     json_t *result; /* of a removal that is recorded */
@@ -185,8 +185,8 @@ static bool votes_in_pair(struct cluster *c, uint64_t host)
     return pair.other_votes && raft_id_host(pair.other) == host;
 }
 
-/* The operator may switch a removed host off at once, and one of two is needed for the quorum until
- * it has lost its vote. */
+/* The operator may switch a removed host off as soon as the command returns. But one of two hosts
+ * is needed for the quorum until it has lost its vote. So the answer waits for that. */
 static void await_vote_gone(struct timer *t)
 {
     struct departure *d = container_of(t, struct departure, timer);
@@ -214,8 +214,8 @@ static void recorded(struct cluster *c, void *arg, int status, json_t *result,
     await_vote_gone(&d->timer);
 }
 
-/* If a host comes back under its name, it takes over the record. So its order to leave is
- * removed. */
+/* The command that removes a host. A host that later joins under the same name takes over the
+ * record, and must not inherit a drain or maintenance. So these are ended in the same command. */
 static json_t *removal(const struct host *host, uint64_t id)
 {
     json_t *end = host != NULL ? host_orders_end(host, true) : NULL;
@@ -224,7 +224,8 @@ static json_t *removal(const struct host *host, uint64_t id)
                        : json_pack("{s:s,s:[o,o]}", "op", "batch", "commands", end, remove);
 }
 
-/* A drain has done its work when its host becomes a witness. */
+/* The command that changes a host's role. It also ends a drain, which has done its work when the
+ * host becomes a witness. */
 static json_t *role_change(const struct host *host, uint64_t id, enum host_role role)
 {
     json_t *set = json_pack("{s:[s]}", "roles", host_role_name(role));
@@ -386,7 +387,8 @@ static void refuse_unknown(struct departure *d)
                         "try again");
 }
 
-/* One host leaves at a time, because each of two could rely on the other's replicas. */
+/* The other hosts have been asked. Refuses if anything would be lost, and otherwise lets the host
+ * leave. Only one host leaves at a time, because each of two could rely on the other's replicas. */
 static void guarded(void *arg, int status, const struct guard_result *result, const struct err *err)
 {
     struct departure *d = arg;
@@ -410,13 +412,15 @@ static void guarded(void *arg, int status, const struct guard_result *result, co
     } else {
         c->members->departures->host = d->host;
         d->passed = true;
-        d->looking = false;
+        d->checking = false;
         step(d);
     }
 }
 
-/* The host gives nothing up if the removal is refused in the end. */
-static void look_further(struct departure *d)
+/* Searches the records for images that only this host has, and then has the guard ask the other
+ * hosts. All this comes before the host gives up the admin endpoint or the leadership, so that a
+ * refused removal changes nothing. */
+static void check_records(struct departure *d)
 {
     struct cluster *c = d->op->c;
     int rv = last_replica_step(&d->sole, c->o.meta);
@@ -441,11 +445,13 @@ static void look_further(struct departure *d)
     }
 }
 
+/* Does the next thing that the departure needs. Each of these calls this function again when it is
+ * done, until the change is recorded. */
 static void step(struct departure *d)
 {
     struct cluster *c = d->op->c;
-    if (d->looking && c->leader) {
-        look_further(d);
+    if (d->checking && c->leader) {
+        check_records(d);
         return;
     }
     bool holder = endpoint_holder(c) == d->host;
@@ -471,7 +477,7 @@ static void depart(struct cluster_op *op, uint64_t host, const char *method, enu
     d->method = method;
     d->role = role;
     d->deadline_ms = cluster_now(op->c) + ROLE_DEADLINE_MS;
-    d->looking =
+    d->checking =
         role == HOST_NO_ROLE ? !json_bool(op->args, "lose_images", false) : role == HOST_WITNESS;
     last_replica_begin(&d->sole, host);
     timer_init(&d->timer, op->c->o.loop, on_depart_timer);
@@ -489,7 +495,9 @@ static int majority_without(struct cluster *c, uint64_t host, enum loss loss)
     return tolerance_cost(&o.t, tolerance_host(&o.t, host), loss).majority ? 0 : TSR_ECONFLICT;
 }
 
-/* Of two voters, none can be removed any more once it is stopped. */
+/* Refuses to remove a host that is up. The usual advice is to stop it first. But if the quorum
+ * depends on it, as with two voters, no removal could be committed after that. The advice is then
+ * to use --force. */
 static void refuse_running(struct cluster_op *op, uint64_t host)
 {
     int rv = majority_without(op->c, host, LOSS_STOP);
@@ -503,8 +511,9 @@ static void refuse_running(struct cluster_op *op, uint64_t host)
                       "it is stopped");
 }
 
-/* A host that was heard a moment ago may have been stopped since. It is up if another report
- * comes. */
+/* An operator often stops a host and removes it right away. Its last report is then still fresh. So
+ * the removal waits: if another report comes the host is up, and if the last one grows old it is
+ * not. */
 struct doubt {
     struct cluster_op *op;
     uint64_t host, report_ms;

@@ -69,13 +69,13 @@ void host_note_return(const struct host *record, enum host_role role, const char
     }
 }
 
-void host_note_orders(const struct host *record, bool rest, json_t *notes)
+void host_note_orders(const struct host *record, bool ends_maintenance, json_t *notes)
 {
     const char *name = record->name;
     if (host_has_drain(record)) {
         (void)json_array_append_new(notes, json_sprintf("The drain of host %s has ended.", name));
     }
-    if (record->in_maintenance && rest) {
+    if (record->in_maintenance && ends_maintenance) {
         (void)json_array_append_new(notes,
                                     json_sprintf("The maintenance of host %s has ended.", name));
     } else if (record->in_maintenance) {

@@ -22,8 +22,9 @@ static unsigned zone_votes(const struct voters_member *members, size_t count, un
     return n;
 }
 
-/* Five voters survive the loss of a zone only if no zone has more than two. If that is impossible,
- * three voters in three zones do. */
+/* How many voters there should be. Five survive the loss of a zone only if no zone has more than
+ * two of them. With three zones of which two have a single host, that is impossible, and three
+ * voters, one in each zone, are safer. */
 static unsigned wanted_in_zones(const struct voters_member *members, size_t count, unsigned hosts)
 {
     unsigned zones = 0, seats = 0, wanted = voters_wanted(hosts);
@@ -39,7 +40,8 @@ static unsigned wanted_in_zones(const struct voters_member *members, size_t coun
                                                                                            : wanted;
 }
 
-/* The one with the lower rank is promoted first. */
+/* The member with the lowest rank is promoted. Those in maintenance or being drained come last.
+ * Otherwise the zone with the fewest votes wins, and then an image host before a witness. */
 static unsigned promote_rank(const struct voters_member *members, size_t count, size_t at)
 {
     const struct voters_member *m = &members[at];
@@ -60,7 +62,8 @@ static const struct voters_member *to_promote(const struct voters_member *member
     return best < count ? &members[best] : NULL;
 }
 
-/* The one with the higher rank is demoted first. */
+/* The voter with the highest rank is demoted: a lost one, then a silent one, then one in the zone
+ * with the most votes, and then a witness before an image host. */
 static unsigned demote_rank(const struct voters_member *members, size_t count, size_t at)
 {
     const struct voters_member *m = &members[at];
@@ -81,8 +84,9 @@ static const struct voters_member *to_demote(const struct voters_member *members
     return worst < count ? &members[worst] : NULL;
 }
 
-/* Whether to move a vote to @standby. It is promoted first, so the cluster never has fewer voters
- * than it should. All voters must be up, because one more voter needs a larger majority. */
+/* Whether a vote should move to @standby, because its zone has at least two votes fewer than
+ * another. The standby is promoted first and a voter demoted in a later round, so the cluster never
+ * has too few voters. One more voter needs a larger majority, so all voters must be up. */
 static bool spreads_votes(const struct voters_member *members, size_t count,
                           const struct voters_member *standby)
 {

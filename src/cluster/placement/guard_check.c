@@ -1,5 +1,11 @@
-/* For each image of a page, as many holders are asked as must confirm it, in one batch or a few for
- * each holder. If some do not confirm it, the next round asks the next ones. */
+/* One check of whether the cluster can do without some hosts, its "subjects". The records may be
+ * out of date, so the other hosts must confirm the replicas themselves.
+ *
+ * The check goes through the subjects' images a page at a time (guard_page.c). For each image, as
+ * many holders are asked as must confirm it, in one batch or a few for each holder. If some do not
+ * confirm it, the next round asks the next ones. The subjects' orphans and the pieces of unfinished
+ * uploads follow in the same way. Sets of hosts are bit masks, by the index in the check's array of
+ * hosts. */
 #include "cluster/placement/guard_check.h"
 
 #include <stdlib.h>
@@ -36,13 +42,18 @@ int guard_subject(const struct guard_check *k, uint64_t host)
     return -1;
 }
 
-static bool counts(const struct guard_check *k, const struct plan_host *h)
+/* Whether a replica on this host is a reason to do without the subjects. It is not if the host is a
+ * subject itself, or is about to go too. A host that only gives up a failed disk may confirm with
+ * its other disks. */
+static bool may_confirm(const struct guard_check *k, const struct plan_host *h)
 {
     return (guard_subject(k, h->id) < 0 || k->kind == GUARD_DISK) &&
            h->id != host_op_departing(k->c) &&
            (k->kind == GUARD_STOP ? h->steady : h->readable && !h->leaving);
 }
 
+/* A number that changes when the host restarts or its disks change. What it has confirmed before
+ * then counts no more. */
 static uint64_t stamp_of(struct cluster *c, uint64_t host)
 {
     const struct host_report *report = health_report(c, host);
@@ -59,8 +70,9 @@ int guard_host_index(const struct plan_host *hosts, size_t count, uint64_t id)
     return -1;
 }
 
-/* A host that is silent, but not yet recorded as down, may still serve its images. A host whose
- * disk has failed serves them again as soon as the disk is back. */
+/* Whether the host certainly serves no images now, so that stopping it loses nothing. That is so if
+ * it is recorded as down, or says itself that it cannot serve. A host that is merely silent may
+ * still serve. So may one with a failed disk, as soon as the disk is back. */
 static bool serves_nothing(struct guard_check *k, uint64_t id)
 {
     int at = guard_host_index(k->hosts, k->host_count, id);
@@ -111,7 +123,7 @@ static void begin(struct guard_check *k)
         k->subjects.count == 1 ? guard_host_index(k->hosts, k->host_count, k->subjects.ids[0]) : -1;
     k->own = k->own >= 0 && k->hosts[k->own].readable ? k->own : -1;
     for (size_t i = 0; i < k->host_count; i++) {
-        k->usable |= counts(k, &k->hosts[i]) ? guard_bit(i) : 0;
+        k->usable |= may_confirm(k, &k->hosts[i]) ? guard_bit(i) : 0;
         k->stamps[i] = stamp_of(k->c, k->hosts[i].id);
     }
     for (size_t i = 0; i < k->subjects.count && k->host_count > 0; i++) {
@@ -128,7 +140,7 @@ bool guard_check_holds(struct guard_check *k)
         uint64_t host = k->hosts[i].id;
         int at = guard_host_index(now, count, host);
         bool relied_on = (k->relied_on & guard_bit(i)) != 0;
-        if (relied_on && (at < 0 || !counts(k, &now[at]))) {
+        if (relied_on && (at < 0 || !may_confirm(k, &now[at]))) {
             return false;
         }
         if ((relied_on || guard_subject(k, host) >= 0) && stamp_of(k->c, host) != k->stamps[i]) {
@@ -138,8 +150,10 @@ bool guard_check_holds(struct guard_check *k)
     return true;
 }
 
-/* In a busy cluster the records never stand still. But each walk asks only for what is new, so the
- * walks get shorter, and what arrives during the last one was a race with the answer anyway. */
+/* Images may have been uploaded while the check ran, so it walks again if the log has grown. In a
+ * busy cluster the log always has. But a walk asks only about new images, so the walks get shorter.
+ * They end when one was quick, found nothing new, or was the last allowed. What arrived during that
+ * one was a race with the answer anyway. */
 bool guard_check_is_behind(const struct guard_check *k, uint64_t ended_ms)
 {
     return consensus_applied(k->c->o.consensus) != k->walk_index &&
@@ -186,6 +200,8 @@ static void batch_send(struct batch *b)
                  quick ? GUARD_QUICK_MS : GUARD_READ_MS, batch_answered, b);
 }
 
+/* Notes that a host has confirmed a manifest, so that neither a later walk nor another image with
+ * the same data asks it again. */
 static void remember(struct guard_check *k, const char *manifest, uint64_t bit)
 {
     uint64_t *hosts = map_get(&k->confirmed, manifest, strlen(manifest));
@@ -198,7 +214,8 @@ static void remember(struct guard_check *k, const char *manifest, uint64_t bit)
     k->learned = true;
 }
 
-/* A host that has found a bad chunk repairs or reports it by itself. */
+/* Takes a host's answer for the next image of the batch. If a recorded replica is absent, the
+ * record is corrected. A damaged one is left to its host, which repairs or reports it by itself. */
 static void take_state(struct batch *b, char state)
 {
     struct guard_check *k = b->k;
@@ -293,7 +310,8 @@ static void batch_add(struct guard_check *k, struct batch **filling, size_t host
     }
 }
 
-/* Each image begins with another host, so that all share the work. */
+/* For each image of the page that lacks confirmations, asks as many further holders as are lacking.
+ * Each image begins with another host, so that all share the work. */
 static void ask_round(struct guard_check *k)
 {
     struct batch *filling[CLUSTER_HOSTS_MAX] = {NULL};
@@ -320,6 +338,8 @@ static void ask_round(struct guard_check *k)
 
 /* --- the result ----------------------------------------------------------------------------- */
 
+/* One confirmed replica is enough, except in a drain: if the image has two or more hosts that stay,
+ * two must confirm it. */
 static bool is_confirmed(const struct guard_check *k, const struct guard_image *image)
 {
     unsigned staying = 0;
@@ -330,16 +350,19 @@ static bool is_confirmed(const struct guard_check *k, const struct guard_image *
     return host_set_size(image->whole) >= (staying > 1 ? 2u : 1u);
 }
 
-/* Whether to look at the single chunks. If the image may be whole on a host that cannot be asked,
- * only a drain does that. It takes long, so it ends when enough images are known to be needed. */
-static bool compares(const struct guard_check *k, const struct guard_image *image)
+/* No other host has confirmed the whole image. The subject is then only needed if it has chunks
+ * that the others lack, and this decides whether to find that out (guard_remains.c). If a host that
+ * could not be asked may have the whole image, only a drain goes to that trouble. Comparing takes
+ * long, so it stops when enough needed images have been found to name in the answer. */
+static bool compares_chunks(const struct guard_check *k, const struct guard_image *image)
 {
     return !image->unseen && k->subjects.count == 1 && image->whole == 0 &&
            (image->believed == 0 || k->kind == GUARD_DRAIN) &&
            k->result.needed.count < IMAGE_LIST_NAMED;
 }
 
-/* The pieces of one upload follow each other. */
+/* An upload needs the subject if no other host has one of its pieces. The pieces of an upload
+ * follow each other, so remembering the last upload is enough to name each only once. */
 static void settle_piece(struct guard_check *k, const struct guard_image *piece)
 {
     if (piece->whole == 0 && strcmp(k->last_upload, piece->id) != 0) {
@@ -356,11 +379,13 @@ static void settle_orphan(struct guard_result *result, const struct guard_image 
     }
 }
 
+/* All holders have been asked. Adds the image to the result, and to its needed images if it cannot
+ * do without the subjects. TSR_EAGAIN: its chunks are still being compared. */
 static int settle_image(struct guard_check *k, const struct guard_image *image)
 {
     bool held = image->present || image->unseen;
     bool needed = image->unrecorded ? image->whole == 0 : held && !is_confirmed(k, image);
-    if (compares(k, image)) {
+    if (compares_chunks(k, image)) {
         enum guard_finding finding = guard_remains_step(k, image);
         if (finding == FINDING_OPEN) {
             return TSR_EAGAIN;

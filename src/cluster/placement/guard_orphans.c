@@ -1,4 +1,4 @@
-/* A host may have the only copy of data that belongs to no image (../orphans.c), or of an image
+/* A host may have the only copy of data that belongs to no image (orphans/), or of an image
  * that the records place elsewhere. No record names such data, so the host lists it, a page at a
  * time. guard_check.c then asks all other hosts for each item. */
 #include <string.h>
@@ -25,6 +25,8 @@ static bool may_have_forgotten(const struct cluster *c)
     return false;
 }
 
+/* Some data of the subject cannot be listed. That only matters if it may belong to forgotten
+ * images. */
 static void note_unseen(struct guard_check *k)
 {
     k->result.orphans_unknown = k->result.orphans_unknown || may_have_forgotten(k->c);
@@ -68,7 +70,9 @@ static void add_orphan(struct guard_check *k, const json_t *item)
     guard_page_add(k, &image);
 }
 
-/* Loose chunks are on disks that work, so they do not go with a failed one. */
+/* The first page of a host's list also says whether it could read all of its disks, and how many
+ * chunks belong to no manifest. Those are on disks that work, so giving up a failed disk does not
+ * lose them. */
 static void take_first_page(struct guard_check *k, const json_t *result)
 {
     const struct host_report *report = health_report(k->c, k->subjects.ids[k->orphans.subject]);

@@ -17,8 +17,9 @@ enum { SLICE = 4096 }; /* records in one step: a few milliseconds */
 
 /* --- the records ---------------------------------------------------------------------------- */
 
-/* While the host runs, another one may delete its surplus replica at any moment, because this host
- * has one. Such a replica is no reason to give up this host's data. */
+/* Notes the host of copy @i as one that can confirm the image. A replica outside the placement is
+ * surplus, and its host may drop it at any moment because the subject has one. So it does not count
+ * when a running subject is to give up its data. */
 static void add_holder(const struct guard_check *k, const struct plan_image *record, size_t i,
                        struct guard_image *image)
 {
@@ -32,7 +33,9 @@ static void add_holder(const struct guard_check *k, const struct plan_image *rec
     }
 }
 
-/* Returns whether the check is about the image. */
+/* Fills in who has the image, and returns whether the check is about it. It is if the record names
+ * a subject. If a subject has a failed disk or is away, it may be about other images too, as the
+ * top of this file explains. */
 static bool read_copies(const struct guard_check *k, const struct plan_image *record,
                         struct guard_image *image)
 {
@@ -92,8 +95,9 @@ struct lookup {
     struct guard_image *images[HOLDINGS_MAX];
 };
 
-/* Without a proper answer, the host may have all of them. */
-static void looked_up(struct cluster *c, void *arg, int status, json_t *result)
+/* The subject has said which of these images its index knows. Those that it does not know need no
+ * check. Without a proper answer, it may have all of them. */
+static void index_answered(struct cluster *c, void *arg, int status, json_t *result)
 {
     struct lookup *l = arg;
     struct guard_check *k = l->k;
@@ -106,8 +110,9 @@ static void looked_up(struct cluster *c, void *arg, int status, json_t *result)
     guard_check_answered(k);
 }
 
-/* Asks about some images from *@at on. */
-static void look_up(struct guard_check *k, size_t *at)
+/* Asks the subject whether its index knows the images that the records place elsewhere. One call
+ * takes as many as fit, from *@at on, and advances *@at. */
+static void ask_index(struct guard_check *k, size_t *at)
 {
     struct lookup *l = tsr_need(calloc(1, sizeof(*l)));
     json_t *manifests = json_array();
@@ -127,7 +132,7 @@ static void look_up(struct guard_check *k, size_t *at)
     holdings_ask(k->c, k->subjects.ids[0], "replica.check",
                  json_pack("{s:s,s:b,s:o}", "manifest", l->images[0]->manifest, "quick", true,
                            "indexed", manifests),
-                 GUARD_QUICK_MS, looked_up, l);
+                 GUARD_QUICK_MS, index_answered, l);
 }
 
 int guard_page_read(struct guard_check *k)
@@ -136,7 +141,7 @@ int guard_page_read(struct guard_check *k)
     int rv = meta_walk_step(&k->walk, k->c->o.meta, SLICE, add_image, k);
     k->last_page = k->walk.ended;
     for (size_t at = 0; rv == 0 && !k->away && at < k->image_count;) {
-        look_up(k, &at);
+        ask_index(k, &at);
     }
     return rv;
 }

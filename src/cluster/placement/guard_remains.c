@@ -13,13 +13,15 @@ static uint64_t own_set(const struct guard_check *k)
     return k->own >= 0 ? guard_bit((size_t)k->own) : 0;
 }
 
+/* The host that was asked gave no usable answer, so this check does not ask it again. */
 static void note_silent(struct guard_check *k)
 {
     k->usable &= ~guard_bit((size_t)k->remains.asked);
     k->own = k->remains.asked == k->own ? -1 : k->own;
 }
 
-/* The host in question may answer before its report says that a disk has failed. */
+/* Whether the subject has answered that one of its disks has failed. Its report may not say so
+ * yet. */
 static bool is_blind(const struct guard_check *k, const json_t *answer)
 {
     return k->remains.asked == k->own && json_bool(answer, "failed_disk", false);
@@ -44,6 +46,9 @@ static void listed(struct cluster *c, void *arg, int status, json_t *result)
     guard_check_answered(k);
 }
 
+/* A host has read the chunks that are still in question. Those that another host has are struck
+ * from the list. If the subject has one of the remaining ones, it is needed. If it has none, nobody
+ * has them. */
 static void chunks_read(struct cluster *c, void *arg, int status, json_t *result)
 {
     struct guard_check *k = arg;

@@ -7,9 +7,9 @@
 #include "tessera/meta/walk.h"
 
 struct sole {
-    char host[24];
+    uint64_t host;
     struct meta_walk walk;
-    char others[CLUSTER_HOSTS_MAX][24]; /* ids of those that belong to the cluster */
+    uint64_t others[CLUSTER_HOSTS_MAX]; /* ids of those that belong to the cluster */
     size_t other_count;
     uint64_t count;
     char first[64]; /* id of one of them */

@@ -18,6 +18,7 @@ int plan_find(const struct plan *p, uint64_t id)
     return -1;
 }
 
+/* Zones are compared for every image, so each gets a number: the index of its first host. */
 static unsigned zone_of(const struct plan *p, size_t host)
 {
     for (size_t i = 0; i < host; i++) {
@@ -28,7 +29,8 @@ static unsigned zone_of(const struct plan *p, size_t host)
     return (unsigned)host;
 }
 
-/* A host whose disk is unknown counts as average. */
+/* A host's share of the data is in proportion to its capacity. A host whose capacity is unknown
+ * counts as average. Hosts that are lost, leaving or closed take no part. */
 static void shares_set(struct plan *p)
 {
     double known = 0;
@@ -44,6 +46,7 @@ static void shares_set(struct plan *p)
     }
 }
 
+/* Numbers the zones, and counts those that have a host which takes new replicas. */
 static void zones_set(struct plan *p)
 {
     for (size_t i = 0; i < p->count; i++) {
@@ -105,8 +108,9 @@ bool plan_follow(struct plan *p, const struct plan_host *hosts, size_t count)
 
 /* --- shares --------------------------------------------------------------------------------- */
 
-/* Gives each host its part of all bytes, but no more than one replica of each image. The rest goes
- * to the other hosts. */
+/* Works out how many of @bytes each host should hold, in proportion to its share. A very large host
+ * could be due more than one replica of every image, which is impossible. It is capped at that, and
+ * the rest is divided again among the others. */
 static void targets_set(struct plan *p, double bytes)
 {
     bool capped[PLAN_HOSTS_MAX] = {false}, again = true;

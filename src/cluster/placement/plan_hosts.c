@@ -41,7 +41,8 @@ static void read_host(struct cluster *c, const struct placement_host *known,
     out->room = known->cannot.commit ? 0 : planner_room(known->available_bytes);
 }
 
-/* A new leader has no reports, not even its own. Hosts that are down send none. */
+/* Whether the leader knows enough about the host to plan. A new leader has no reports, not even its
+ * own. It waits for each host until that has reported, or has been silent for too long. */
 static bool is_heard(struct cluster *c, uint64_t id)
 {
     return id == c->o.self ? health_report(c, id)->json != NULL : !health_awaited(c, id);
@@ -68,7 +69,9 @@ json_t *planner_outdated(struct cluster *c, const struct hosts *hosts)
     return names;
 }
 
-/* An order of an older version names no targets. */
+/* A rebalance moves data only to the hosts that its order names as targets. Returns whether a
+ * running order leaves this host out. An order of an older release has no targets, and leaves none
+ * out. */
 static bool is_left_out(const json_t *order, uint64_t id)
 {
     const json_t *targets = json_arr(order, "targets");

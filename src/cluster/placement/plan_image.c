@@ -1,5 +1,10 @@
 /* The rule for one image: which replicas stay, which hosts get one, and which replicas may be
- * deleted. */
+ * deleted.
+ *
+ * The decision is worked out in a draft, which has a "spot" for each host that the record names.
+ * First the hosts that stay are chosen, up to the wanted number. If each of them certainly has its
+ * replica, the image is "solid". Only then may other replicas leave the placement, or move for the
+ * sake of zones and balance. An image that is not solid gets new hosts, and keeps what it has. */
 #include <string.h>
 
 #include "cluster/placement/plan.h"
@@ -12,7 +17,7 @@ struct spot {
     bool kept; /* until a move away from it is complete */
 };
 
-struct look {
+struct draft {
     struct plan *p;
     int64_t size;
     unsigned want, stay, count;
@@ -21,69 +26,72 @@ struct look {
 };
 
 /* Whether the replica is recorded as missing, but may be on a failed disk. */
-static bool is_unseen(const struct look *l, const struct spot *s)
+static bool is_unseen(const struct draft *d, const struct spot *s)
 {
-    return s->placed && !s->present && l->p->hosts[s->host].blind;
+    return s->placed && !s->present && d->p->hosts[s->host].blind;
 }
 
 /* --- who stays ------------------------------------------------------------------------------ */
 
-/* Whether the replica counts for the future. One that waits for room on a full host does not,
- * because there may be room elsewhere. */
-static bool can_stay(const struct look *l, const struct spot *s)
+/* Whether the host can be one of those that keep the image. It cannot if it is lost or being
+ * drained. Nor can it if it has yet to fetch the replica and has no room for it, because another
+ * host may have room. */
+static bool can_stay(const struct draft *d, const struct spot *s)
 {
-    const struct plan_host *h = &l->p->hosts[s->host];
-    bool stuck = !s->present && h->full && h->room >= 0 && h->room < l->size;
+    const struct plan_host *h = &d->p->hosts[s->host];
+    bool stuck = !s->present && h->full && h->room >= 0 && h->room < d->size;
     return !h->lost && !h->leaving && !stuck;
 }
 
-/* Existing replicas come before those that must be fetched. During a move, however, the order
- * of the placement counts, because a move puts the new host in front of the one that has the
- * replica. */
-static unsigned rank_of(const struct look *l, const struct spot *s)
+/* The lower the rank, the sooner a host is chosen to stay. Normally placed replicas that exist come
+ * first, then other existing ones, and last those that must be fetched. But that would undo every
+ * move, whose new host has no replica yet. A move puts the new host early in the placement, so with
+ * `ordered` only that order counts. */
+static unsigned rank_of(const struct draft *d, const struct spot *s)
 {
-    return l->ordered ? !s->placed : s->present ? !s->placed : 2;
+    return d->ordered ? !s->placed : s->present ? !s->placed : 2;
 }
 
 /* How many zones are in use if @without (a spot, or -1) leaves and host @with (or -1) is added. */
-static unsigned zones_used(const struct look *l, int without, int with)
+static unsigned zones_used(const struct draft *d, int without, int with)
 {
     unsigned zones[REPLICA_HOSTS_MAX + 1], n = 0;
-    for (unsigned i = 0; i <= l->count; i++) {
-        int host = i == l->count                            ? with
-                   : l->spots[i].stays && (int)i != without ? l->spots[i].host
+    for (unsigned i = 0; i <= d->count; i++) {
+        int host = i == d->count                            ? with
+                   : d->spots[i].stays && (int)i != without ? d->spots[i].host
                                                             : -1;
         bool known = host < 0;
         for (unsigned k = 0; k < n && !known; k++) {
-            known = zones[k] == l->p->loads[host].zone;
+            known = zones[k] == d->p->loads[host].zone;
         }
         if (!known) {
-            zones[n++] = l->p->loads[host].zone;
+            zones[n++] = d->p->loads[host].zone;
         }
     }
     return n;
 }
 
 /* Whether the replicas could be in more zones. */
-static bool lacks_zones(const struct look *l)
+static bool lacks_zones(const struct draft *d)
 {
-    unsigned most = l->want < l->p->zones ? l->want : l->p->zones;
-    return most > 1 && zones_used(l, -1, -1) < most;
+    unsigned most = d->want < d->p->zones ? d->want : d->p->zones;
+    return most > 1 && zones_used(d, -1, -1) < most;
 }
 
-static void pick_holders(struct look *l, bool ordered)
+/* Chooses the hosts that stay, by their rank, until there are as many as the image wants. */
+static void pick_holders(struct draft *d, bool ordered)
 {
-    l->ordered = ordered;
-    l->stay = 0;
-    for (unsigned i = 0; i < l->count; i++) {
-        l->spots[i].stays = false;
+    d->ordered = ordered;
+    d->stay = 0;
+    for (unsigned i = 0; i < d->count; i++) {
+        d->spots[i].stays = false;
     }
-    for (unsigned rank = 0; rank < 3 && l->stay < l->want; rank++) {
-        for (unsigned i = 0; i < l->count && l->stay < l->want; i++) {
-            struct spot *s = &l->spots[i];
-            if (!s->stays && rank_of(l, s) == rank && can_stay(l, s)) {
+    for (unsigned rank = 0; rank < 3 && d->stay < d->want; rank++) {
+        for (unsigned i = 0; i < d->count && d->stay < d->want; i++) {
+            struct spot *s = &d->spots[i];
+            if (!s->stays && rank_of(d, s) == rank && can_stay(d, s)) {
                 s->stays = true;
-                l->stay++;
+                d->stay++;
             }
         }
     }
@@ -96,78 +104,80 @@ unsigned plan_wanted(const struct plan *p, const struct plan_image *image)
     return want < REPLICA_HOSTS_MAX ? want : REPLICA_HOSTS_MAX;
 }
 
-static void look_begin(struct look *l, struct plan *p, const struct plan_image *image)
+/* Makes the spots, and chooses who stays. If the image has more hosts than it needs and too few
+ * zones, a move into another zone may be under way. The order of the placement is then tried, and
+ * used if it gives more zones. */
+static void draft_begin(struct draft *d, struct plan *p, const struct plan_image *image)
 {
-    l->p = p;
-    l->size = image->size > 0 ? image->size : 0;
-    l->stay = l->count = 0;
-    l->want = plan_wanted(p, image);
+    d->p = p;
+    d->size = image->size > 0 ? image->size : 0;
+    d->stay = d->count = 0;
+    d->want = plan_wanted(p, image);
     for (size_t i = 0; i < image->count; i++) {
         int host = plan_find(p, image->copies[i].host);
         if (host >= 0) { /* otherwise the host left, or does not store images any more */
-            l->spots[l->count++] = (struct spot){
+            d->spots[d->count++] = (struct spot){
                 .host = host, .placed = i < image->placed, .present = image->copies[i].present};
         }
     }
-    pick_holders(l, p->balance);
-    if (!p->balance && l->count > l->stay && lacks_zones(l)) {
-        /* A replica moves into another zone without a rebalance, and may be on its way. */
-        unsigned zones = zones_used(l, -1, -1);
-        pick_holders(l, true);
-        pick_holders(l, zones_used(l, -1, -1) > zones);
+    pick_holders(d, p->balance);
+    if (!p->balance && d->count > d->stay && lacks_zones(d)) {
+        unsigned zones = zones_used(d, -1, -1);
+        pick_holders(d, true);
+        pick_holders(d, zones_used(d, -1, -1) > zones);
     }
 }
 
 /* Whether as many replicas as wanted certainly exist. */
-static bool is_solid(const struct look *l)
+static bool is_solid(const struct draft *d)
 {
-    for (unsigned i = 0; i < l->count; i++) {
-        const struct spot *s = &l->spots[i];
-        if (s->stays && (!s->present || !l->p->hosts[s->host].sure)) {
+    for (unsigned i = 0; i < d->count; i++) {
+        const struct spot *s = &d->spots[i];
+        if (s->stays && (!s->present || !d->p->hosts[s->host].sure)) {
             return false;
         }
     }
-    return l->want > 0 && l->stay == l->want;
+    return d->want > 0 && d->stay == d->want;
 }
 
 /* --- hosts that get a replica ---------------------------------------------------------------- */
 
-static bool is_spot(const struct look *l, int host)
+static bool is_spot(const struct draft *d, int host)
 {
-    for (unsigned i = 0; i < l->count; i++) {
-        if (l->spots[i].host == host) {
+    for (unsigned i = 0; i < d->count; i++) {
+        if (d->spots[i].host == host) {
             return true;
         }
     }
     return false;
 }
 
-static bool has_room(const struct look *l, int host)
+static bool has_room(const struct draft *d, int host)
 {
-    const struct plan_host *h = &l->p->hosts[host];
-    return h->room < 0 || h->room - l->p->loads[host].coming >= l->size;
+    const struct plan_host *h = &d->p->hosts[host];
+    return h->room < 0 || h->room - d->p->loads[host].coming >= d->size;
 }
 
-static double fullness(const struct look *l, int host)
+static double fullness(const struct draft *d, int host)
 {
-    return (double)(l->p->loads[host].used + l->size) / l->p->loads[host].share;
+    return (double)(d->p->loads[host].used + d->size) / d->p->loads[host].share;
 }
 
 /* The best host that has nothing of the image. A host in an unused zone comes first, and then the
  * emptiest one. @up: only a host that can begin at once. */
-static int best_new(const struct look *l, bool up)
+static int best_new(const struct draft *d, bool up)
 {
     int best = -1;
     unsigned best_zones = 0;
-    for (int i = 0; i < (int)l->p->count; i++) {
-        const struct plan_host *h = &l->p->hosts[i];
-        if (h->lost || h->leaving || h->closed || (up && !h->up) || !has_room(l, i) ||
-            is_spot(l, i)) {
+    for (int i = 0; i < (int)d->p->count; i++) {
+        const struct plan_host *h = &d->p->hosts[i];
+        if (h->lost || h->leaving || h->closed || (up && !h->up) || !has_room(d, i) ||
+            is_spot(d, i)) {
             continue;
         }
-        unsigned zones = zones_used(l, -1, i);
+        unsigned zones = zones_used(d, -1, i);
         if (best < 0 || zones > best_zones ||
-            (zones == best_zones && fullness(l, i) < fullness(l, best))) {
+            (zones == best_zones && fullness(d, i) < fullness(d, best))) {
             best = i;
             best_zones = zones;
         }
@@ -175,57 +185,60 @@ static int best_new(const struct look *l, bool up)
     return best;
 }
 
-static void load_add(struct look *l, int host, bool present)
+static void load_add(struct draft *d, int host, bool present)
 {
-    l->p->loads[host].used += l->size;
-    l->p->loads[host].coming += present ? 0 : l->size;
+    d->p->loads[host].used += d->size;
+    d->p->loads[host].coming += present ? 0 : d->size;
 }
 
-/* No host can take a replica. Returns whether that is for lack of room. If a host has room, but is
- * away or closed, a drain waits for that host instead. */
-static bool blame_room(const struct look *l)
+/* No host can take another replica of the image. Returns whether only more room would help, so that
+ * the operator gets the right advice. That is not so if some host has room but is away or closed.
+ * Such a host is marked as one that a drain waits for. */
+static bool lacks_only_room(const struct draft *d)
 {
     bool roomless = false, awaited = false, drained = false;
-    for (unsigned i = 0; i < l->count; i++) {
-        const struct plan_host *h = &l->p->hosts[l->spots[i].host];
-        drained = drained || (h->leaving && (l->spots[i].present || is_unseen(l, &l->spots[i])));
-        roomless = roomless || (!l->spots[i].stays && !h->lost && !h->leaving);
+    for (unsigned i = 0; i < d->count; i++) {
+        const struct plan_host *h = &d->p->hosts[d->spots[i].host];
+        drained = drained || (h->leaving && (d->spots[i].present || is_unseen(d, &d->spots[i])));
+        roomless = roomless || (!d->spots[i].stays && !h->lost && !h->leaving);
     }
-    for (int i = 0; i < (int)l->p->count; i++) {
-        const struct plan_host *h = &l->p->hosts[i];
-        if (h->leaving || (is_spot(l, i) && !h->lost)) {
+    for (int i = 0; i < (int)d->p->count; i++) {
+        const struct plan_host *h = &d->p->hosts[i];
+        if (h->leaving || (is_spot(d, i) && !h->lost)) {
             continue;
         }
-        bool fits = h->lost || has_room(l, i);
+        bool fits = h->lost || has_room(d, i);
         roomless = roomless || !fits;
         awaited = awaited || fits;
-        l->p->loads[i].awaited = l->p->loads[i].awaited || (fits && drained && !h->steady);
+        d->p->loads[i].awaited = d->p->loads[i].awaited || (fits && drained && !h->steady);
     }
     return roomless && !awaited;
 }
 
-static void add_hosts(struct look *l, struct plan_change *out)
+/* Gives an image with too few hosts new ones. If not enough are found, placed hosts that have no
+ * room keep their place, and fetch the replica when they get room. */
+static void add_hosts(struct draft *d, struct plan_change *out)
 {
-    while (l->stay < l->want) {
-        int host = best_new(l, true);
-        host = host >= 0 ? host : best_new(l, false); /* it fetches its replica when it is back */
+    while (d->stay < d->want) {
+        int host = best_new(d, true);
+        host = host >= 0 ? host : best_new(d, false); /* it fetches its replica when it is back */
         if (host < 0) {
             break;
         }
-        l->spots[l->count++] = (struct spot){.host = host, .stays = true};
-        l->stay++;
-        load_add(l, host, false);
+        d->spots[d->count++] = (struct spot){.host = host, .stays = true};
+        d->stay++;
+        load_add(d, host, false);
         out->copies++;
     }
-    out->short_of = l->stay < l->want;
-    out->roomless = out->short_of && blame_room(l);
-    for (unsigned i = 0; i < l->count && l->stay < l->want; i++) {
+    out->short_of = d->stay < d->want;
+    out->roomless = out->short_of && lacks_only_room(d);
+    for (unsigned i = 0; i < d->count && d->stay < d->want; i++) {
         /* there is no room anywhere, so the replica may wait where it is */
-        struct spot *s = &l->spots[i];
-        const struct plan_host *h = &l->p->hosts[s->host];
+        struct spot *s = &d->spots[i];
+        const struct plan_host *h = &d->p->hosts[s->host];
         if (!s->stays && s->placed && !s->present && !h->lost && !h->leaving) {
             s->stays = true;
-            l->stay++;
+            d->stay++;
         }
     }
 }
@@ -234,51 +247,52 @@ static void add_hosts(struct look *l, struct plan_change *out)
 
 /* Whether the host exceeds its share by more than half the image. Then a move brings both hosts
  * nearer to their shares. So moves come to an end, and hardly a byte is moved in vain. */
-static bool is_over(const struct look *l, int host)
+static bool is_over(const struct draft *d, int host)
 {
-    const struct plan_load *load = &l->p->loads[host];
-    return load->shares && (double)load->used - load->target > (double)l->size / 2;
+    const struct plan_load *load = &d->p->loads[host];
+    return load->shares && (double)load->used - load->target > (double)d->size / 2;
 }
 
-static bool is_under(const struct look *l, int host)
+static bool is_under(const struct draft *d, int host)
 {
-    const struct plan_load *load = &l->p->loads[host];
-    return load->shares && load->target - (double)load->used > (double)l->size / 2;
+    const struct plan_load *load = &d->p->loads[host];
+    return load->shares && load->target - (double)load->used > (double)d->size / 2;
 }
 
-/* Whether host @to is better than the one at spot @at, because of the zones, or (@even) to fill the
- * hosts alike. @lacks: the result of lacks_zones. */
-static bool is_better(const struct look *l, int at, int to, bool lacks, bool even)
+/* Whether the replica at spot @at would be better on host @to. It would if the image then uses more
+ * zones. With @even it also would if the zones stay the same, and the move is from a host above its
+ * share to one below. @lacks is the result of lacks_zones. */
+static bool is_better(const struct draft *d, int at, int to, bool lacks, bool even)
 {
-    even = even && is_under(l, to) && is_over(l, l->spots[at].host);
-    if (!l->p->loads[to].shares || (!even && !lacks)) {
+    even = even && is_under(d, to) && is_over(d, d->spots[at].host);
+    if (!d->p->loads[to].shares || (!even && !lacks)) {
         return false;
     }
-    unsigned now = l->p->zones > 1 ? zones_used(l, -1, -1) : 1;
-    unsigned then = l->p->zones > 1 ? zones_used(l, at, to) : 1;
+    unsigned now = d->p->zones > 1 ? zones_used(d, -1, -1) : 1;
+    unsigned then = d->p->zones > 1 ? zones_used(d, at, to) : 1;
     return then > now || (then == now && even);
 }
 
-static void load_move(struct look *l, int from, int to)
+static void load_move(struct draft *d, int from, int to)
 {
-    l->p->loads[from].used -= l->size;
-    l->p->loads[to].used += l->size;
+    d->p->loads[from].used -= d->size;
+    d->p->loads[to].used += d->size;
 }
 
 /* There are more replicas than are wanted, so it costs nothing to choose which ones stay. */
-static void choose_surplus(struct look *l)
+static void choose_surplus(struct draft *d)
 {
-    for (unsigned i = 0; i < l->count; i++) {
-        struct spot *spare = &l->spots[i];
-        if (spare->stays || !spare->placed || !spare->present || !can_stay(l, spare) ||
-            !l->p->hosts[spare->host].sure) {
+    for (unsigned i = 0; i < d->count; i++) {
+        struct spot *spare = &d->spots[i];
+        if (spare->stays || !spare->placed || !spare->present || !can_stay(d, spare) ||
+            !d->p->hosts[spare->host].sure) {
             continue;
         }
-        bool lacks = lacks_zones(l);
-        for (unsigned k = 0; k < l->count; k++) {
-            if (l->spots[k].stays && is_better(l, (int)k, spare->host, lacks, true)) {
-                load_move(l, l->spots[k].host, spare->host);
-                l->spots[k].stays = false;
+        bool lacks = lacks_zones(d);
+        for (unsigned k = 0; k < d->count; k++) {
+            if (d->spots[k].stays && is_better(d, (int)k, spare->host, lacks, true)) {
+                load_move(d, d->spots[k].host, spare->host);
+                d->spots[k].stays = false;
                 spare->stays = true;
                 break;
             }
@@ -288,15 +302,15 @@ static void choose_surplus(struct look *l)
 
 /* The best host to replace the one at spot @at, or -1. This costs a copy, so it is only done for
  * zones, or if the hosts differ by too much. */
-static int best_move(const struct look *l, int at)
+static int best_move(const struct draft *d, int at)
 {
     int best = -1;
-    bool lacks = lacks_zones(l),
-         even = l->p->balance && l->p->uneven && is_over(l, l->spots[at].host);
-    for (int i = 0; (lacks || even) && i < (int)l->p->count; i++) {
-        bool evens = even && !l->p->hosts[i].left_out;
-        if (l->p->hosts[i].sure && is_better(l, at, i, lacks, evens) && has_room(l, i) &&
-            !is_spot(l, i) && (best < 0 || fullness(l, i) < fullness(l, best))) {
+    bool lacks = lacks_zones(d),
+         even = d->p->balance && d->p->uneven && is_over(d, d->spots[at].host);
+    for (int i = 0; (lacks || even) && i < (int)d->p->count; i++) {
+        bool evens = even && !d->p->hosts[i].left_out;
+        if (d->p->hosts[i].sure && is_better(d, at, i, lacks, evens) && has_room(d, i) &&
+            !is_spot(d, i) && (best < 0 || fullness(d, i) < fullness(d, best))) {
             best = i;
         }
     }
@@ -304,57 +318,62 @@ static int best_move(const struct look *l, int at)
 }
 
 /* Puts the new host in the old one's place. The old one waits at the end of the list. */
-static void move_replicas(struct look *l, struct plan_change *out)
+static void move_replicas(struct draft *d, struct plan_change *out)
 {
-    unsigned count = l->count;
+    unsigned count = d->count;
     for (unsigned i = 0; i < count; i++) {
-        int to = l->spots[i].stays ? best_move(l, (int)i) : -1;
+        int to = d->spots[i].stays ? best_move(d, (int)i) : -1;
         if (to < 0) {
             continue;
         }
-        load_move(l, l->spots[i].host, to);
-        l->p->loads[to].coming += l->size;
-        l->spots[l->count] = l->spots[i];
-        l->spots[l->count].stays = false;
-        l->spots[l->count++].kept = true;
-        l->spots[i] = (struct spot){.host = to, .stays = true};
+        load_move(d, d->spots[i].host, to);
+        d->p->loads[to].coming += d->size;
+        d->spots[d->count] = d->spots[i];
+        d->spots[d->count].stays = false;
+        d->spots[d->count++].kept = true;
+        d->spots[i] = (struct spot){.host = to, .stays = true};
         out->copies++;
     }
 }
 
 /* --- the placement that comes of it ---------------------------------------------------------- */
 
-/* Whether the host may have chunks that exist nowhere else, although its replica is missing. It
- * stays in the placement, so that it keeps them and the others fetch them from there. */
-static bool may_have_remains(const struct look *l, const struct spot *s)
+/* If no running host has a whole replica, a host whose replica is recorded as missing may still
+ * have chunks that exist nowhere else. Such a host stays in the placement, so that it keeps them
+ * and the others can fetch them. */
+static bool may_have_remains(const struct draft *d, const struct spot *s)
 {
-    for (unsigned i = 0; i < l->count; i++) {
-        if (l->spots[i].present && l->p->hosts[l->spots[i].host].up) {
+    for (unsigned i = 0; i < d->count; i++) {
+        if (d->spots[i].present && d->p->hosts[d->spots[i].host].up) {
             return false;
         }
     }
-    return s->placed && !s->present && !l->p->hosts[s->host].lost;
+    return s->placed && !s->present && !d->p->hosts[s->host].lost;
 }
 
-/* @solid: replicas that are not needed may be deleted. If replicas are missing, every existing one
- * counts, and so does one on a failed disk, because the others may have rotted. */
-static bool is_placed(const struct look *l, const struct spot *s, bool solid)
+/* Whether the host belongs in the new placement. Those that stay do, and so does the source of a
+ * move. If the image is not @solid, so do all placed hosts that have or may have data of it,
+ * because the others may have rotted. If it is, only a lost host keeps its place in addition, since
+ * it may come back with its replica. */
+static bool is_placed(const struct draft *d, const struct spot *s, bool solid)
 {
-    const struct plan_host *h = &l->p->hosts[s->host];
+    const struct plan_host *h = &d->p->hosts[s->host];
     bool needed = solid ? h->lost && !h->leaving : true;
-    return s->stays || s->kept || (s->present && needed && (s->placed || l->stay < l->want)) ||
-           (!solid && (may_have_remains(l, s) || is_unseen(l, s)));
+    return s->stays || s->kept || (s->present && needed && (s->placed || d->stay < d->want)) ||
+           (!solid && (may_have_remains(d, s) || is_unseen(d, s)));
 }
 
-static void write_placement(const struct look *l, bool solid, struct plan_change *out)
+/* A placement has room for REPLICA_HOSTS_MAX hosts. Those that stay always get a place, and the
+ * others share what is left. */
+static void write_placement(const struct draft *d, bool solid, struct plan_change *out)
 {
-    unsigned others = REPLICA_HOSTS_MAX - l->stay;
+    unsigned others = REPLICA_HOSTS_MAX - d->stay;
     out->count = 0;
-    for (unsigned i = 0; i < l->count; i++) {
-        const struct spot *s = &l->spots[i];
-        if (is_placed(l, s, solid) && (s->stays || others > 0)) {
+    for (unsigned i = 0; i < d->count; i++) {
+        const struct spot *s = &d->spots[i];
+        if (is_placed(d, s, solid) && (s->stays || others > 0)) {
             others -= !s->stays;
-            out->placement[out->count++] = l->p->hosts[s->host].id;
+            out->placement[out->count++] = d->p->hosts[s->host].id;
         }
     }
 }
@@ -370,32 +389,33 @@ static bool is_changed(const struct plan_image *image, const struct plan_change 
 
 /* Whether a leaving host must keep its replica for now. If only one other host has the data, that
  * host reads all of it before this one gives its replica up (repair/keeper.c). */
-static bool is_held(const struct look *l, const struct spot *s, bool solid)
+static bool is_held(const struct draft *d, const struct spot *s, bool solid)
 {
-    const struct plan_host *h = &l->p->hosts[s->host];
-    if (is_unseen(l, s)) {
+    const struct plan_host *h = &d->p->hosts[s->host];
+    if (is_unseen(d, s)) {
         return h->leaving && !solid;
     }
-    return h->leaving && s->present && (!solid || (l->want == 1 && h->up));
+    return h->leaving && s->present && (!solid || (d->want == 1 && h->up));
 }
 
-/* A leaving host keeps the image until all others are there. While there is something to copy and
- * somebody to copy it from, nobody waits. Returns whether the image waits for a host, or for the
- * upgrade of one. */
-static bool note_awaited(const struct look *l)
+/* A drained host must keep this image until the hosts that stay have it. Operators want to know
+ * when that makes no progress. As long as there is a readable source and a host that fetches, all
+ * is well. Otherwise the hosts that are in the way are marked as awaited. Returns whether the image
+ * waits for a host, or for the upgrade of one. */
+static bool note_awaited(const struct draft *d)
 {
-    bool readable = false, fetched = l->stay < l->want, unsure = false, waits = false;
-    for (unsigned i = 0; i < l->count; i++) {
-        const struct spot *s = &l->spots[i];
-        bool there = l->p->hosts[s->host].readable;
+    bool readable = false, fetched = d->stay < d->want, unsure = false, waits = false;
+    for (unsigned i = 0; i < d->count; i++) {
+        const struct spot *s = &d->spots[i];
+        bool there = d->p->hosts[s->host].readable;
         readable = readable || (s->present && there);
         fetched = fetched || (s->stays && !s->present && there);
-        unsure = unsure || (s->stays && !l->p->hosts[s->host].sure);
+        unsure = unsure || (s->stays && !d->p->hosts[s->host].sure);
     }
-    for (unsigned i = 0; i < l->count && !(readable && fetched); i++) {
-        const struct spot *s = &l->spots[i];
-        if (readable ? s->stays && !l->p->hosts[s->host].steady : s->present) {
-            l->p->loads[s->host].awaited = waits = true;
+    for (unsigned i = 0; i < d->count && !(readable && fetched); i++) {
+        const struct spot *s = &d->spots[i];
+        if (readable ? s->stays && !d->p->hosts[s->host].steady : s->present) {
+            d->p->loads[s->host].awaited = waits = true;
         }
     }
     return waits || (unsure && !fetched);
@@ -403,43 +423,43 @@ static bool note_awaited(const struct look *l)
 
 bool plan_count(struct plan *p, const struct plan_image *image)
 {
-    struct look l;
+    struct draft d;
     struct plan_change out;
-    look_begin(&l, p, image);
-    bool solid = is_solid(&l);
+    draft_begin(&d, p, image);
+    bool solid = is_solid(&d);
     p->image_count++;
-    p->image_bytes += l.size;
-    p->lacking_bytes += l.size * (l.want - l.stay);
+    p->image_bytes += d.size;
+    p->lacking_bytes += d.size * (d.want - d.stay);
     bool moving = false;
-    for (unsigned i = 0; i < l.count; i++) {
-        struct plan_load *load = &p->loads[l.spots[i].host];
-        if (l.spots[i].stays) {
-            moving = moving || !l.spots[i].present;
-            load_add(&l, l.spots[i].host, l.spots[i].present);
-        } else if (is_held(&l, &l.spots[i], solid)) {
+    for (unsigned i = 0; i < d.count; i++) {
+        struct plan_load *load = &p->loads[d.spots[i].host];
+        if (d.spots[i].stays) {
+            moving = moving || !d.spots[i].present;
+            load_add(&d, d.spots[i].host, d.spots[i].present);
+        } else if (is_held(&d, &d.spots[i], solid)) {
             load->held++;
-            load->held_bytes += l.size;
-            load->waiting += note_awaited(&l);
+            load->held_bytes += d.size;
+            load->waiting += note_awaited(&d);
         }
     }
     p->moving += moving;
-    write_placement(&l, solid, &out);
-    return l.stay < l.want || is_changed(image, &out) || lacks_zones(&l);
+    write_placement(&d, solid, &out);
+    return d.stay < d.want || is_changed(image, &out) || lacks_zones(&d);
 }
 
 void plan_next(struct plan *p, const struct plan_image *image, struct plan_change *out)
 {
-    struct look l;
-    look_begin(&l, p, image);
+    struct draft d;
+    draft_begin(&d, p, image);
     out->copies = 0;
     out->short_of = out->roomless = false;
-    out->solid = is_solid(&l);
+    out->solid = is_solid(&d);
     if (!out->solid) {
-        add_hosts(&l, out);
+        add_hosts(&d, out);
     } else {
-        choose_surplus(&l);
-        move_replicas(&l, out);
+        choose_surplus(&d);
+        move_replicas(&d, out);
     }
-    write_placement(&l, out->solid, out);
+    write_placement(&d, out->solid, out);
     out->changed = is_changed(image, out);
 }

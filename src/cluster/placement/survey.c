@@ -64,6 +64,8 @@ static json_t *lost_manifests(struct cluster *c)
     return lost;
 }
 
+/* Whether no host has the whole image: one has reported its data as lost, or no replica is
+ * recorded. */
 static bool is_incomplete(const struct ask *ask, const struct plan_record *record)
 {
     const struct plan_image *image = &record->image;
@@ -78,6 +80,8 @@ static bool is_incomplete(const struct ask *ask, const struct plan_record *recor
     return true;
 }
 
+/* Counts the image for each host that is being drained and may have it. An image that is whole
+ * nowhere keeps such a drain from ending, so these are counted and named separately. */
 static void count_leaving(struct ask *ask, const struct plan_record *record)
 {
     const struct plan_image *image = &record->image;
@@ -136,6 +140,8 @@ static bool has_source(const struct plan *plan, const struct plan_image *image)
     return !recorded; /* then the hosts search each other for the chunks */
 }
 
+/* Counts each replica of the image that a host has yet to fetch, as part of a move or of a
+ * repair. */
 static void count_copies(struct ask *ask, const struct plan_image *image)
 {
     bool moving = false, known = false;
@@ -152,6 +158,7 @@ static void count_copies(struct ask *ask, const struct plan_image *image)
     }
 }
 
+/* No host can take this image. Counts that for each drain that it holds up. */
 static void count_drains(struct ask *ask, const struct plan_image *image, bool roomless)
 {
     for (size_t i = 0; i < image->count; i++) {

@@ -57,7 +57,8 @@ static bool find_mirrored(void *arg, const struct meta_text *record)
     return !*found;
 }
 
-/* Whether the log has had a command of mirrors: for this image, or for one of the first ones. */
+/* Whether the log is known to have had a command of mirrors: the image of the request, or one of
+ * the first in the library, shows it. */
 static bool has_mirrored(struct cluster_op *op)
 {
     enum { LOOKED_AT = 2000 };
@@ -77,8 +78,9 @@ static bool has_mirrored(struct cluster_op *op)
     return found;
 }
 
-/* An older host would let users change a mirrored image. But once the log has such a command, a
- * host that is down must hold up neither the mirror nor a promotion. */
+/* An older host would let users change a mirrored image, so all hosts must first report that they
+ * know mirrors. But a host that is down reports nothing, and must not hold up a running mirror or a
+ * promotion. If the log already has such commands, all hosts knew them then, and that is enough. */
 static bool mirrors_known(struct cluster_op *op)
 {
     return (abilities_known(op->c, ABILITY_MIRRORS) == HOSTS_UNHEARD && has_mirrored(op)) ||
@@ -120,8 +122,9 @@ void origins_op_promote(struct cluster_op *op)
 
 /* --- owners without a partner --------------------------------------------------------------- */
 
-/* Returns the id that the images of @pair have here if no project has it, unless an operator wants
- * that. A partner may have been deleted since the last run. */
+/* A migration pairs each project of the source with one here. If there is no partner, or it has
+ * been deleted since, the images have an owner that is no project. Returns that owner's id. NULL:
+ * all is well, or an operator has chosen it so. */
 static const char *unpaired_owner(struct meta_view *view, const json_t *pair)
 {
     const char *partner = json_str(pair, "project");

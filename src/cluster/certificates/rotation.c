@@ -17,7 +17,7 @@
 #include "tessera/base/str.h"
 #include "tessera/cluster/authority.h"
 
-enum { LOOK_MS = 500 };
+enum { CHECK_EVERY_MS = 500 };
 
 struct rotation {
     uint64_t next_ms; /* when the leader next checks whether a step is due */
@@ -60,7 +60,9 @@ static void stepped(struct cluster *c, void *arg, int status, json_t *result, co
     op_done(arg, status, status == 0 ? json_object() : NULL, err);
 }
 
-/* All hosts must know what to do, and nobody may be left from the last change. False: answered. */
+/* A change of the authority locks out every host that cannot follow it. So all hosts must run a
+ * release that can, and none may still be away since the previous change. False: the request was
+ * answered. */
 static bool may_begin(struct cluster_op *op, const json_t *record, const struct hosts *hosts)
 {
     const char *id;
@@ -175,12 +177,15 @@ void rotation_op(struct cluster_op *op)
 
 /* --- what the leader does ------------------------------------------------------------------- */
 
+/* Does the steps that need no operator. When the hosts have their new certificates, and no cache
+ * would be locked out, the trust in the old authority ends. Hosts that were away then are struck
+ * from the record when they have caught up. */
 void rotation_duty(struct cluster *c)
 {
     if (cluster_now(c) < c->rotation->next_ms) {
         return;
     }
-    c->rotation->next_ms = cluster_now(c) + LOOK_MS;
+    c->rotation->next_ms = cluster_now(c) + CHECK_EVERY_MS;
     json_auto_t *record = authority_stored(c->o.meta);
     char name[65];
     if (authority_step(record) == AUTHORITY_ISSUE ? !cache_behind(c, record, name)

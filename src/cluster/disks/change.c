@@ -67,7 +67,8 @@ static bool find(const struct cluster_op *op, struct disk_info *out)
     return i < count;
 }
 
-/* The answer does not wait for the event, because a full disk may be why there is no majority. */
+/* Records the change for the list of events. The answer does not wait for that: the operator may be
+ * adding a disk because full disks have stopped all commits. */
 static void record_event(struct cluster_op *op, const char *event)
 {
     struct cluster *c = op->c;
@@ -83,8 +84,10 @@ static void record_event(struct cluster_op *op, const char *event)
                    NULL, NULL);
 }
 
-/* Returns why the disk of @owner (id 0: it has no record) cannot be taken. NULL: it
- * can. A host that is down may only be cut off, and still write to a disk that both can reach. */
+/* The disk belongs to @owner, whose id is 0 if it has no record. Two hosts must never write to one
+ * disk, and a host that counts as down may only be cut off. So the owner must have been removed, or
+ * be down with the operator's word that it is off. Returns the end of the refusal, or NULL if the
+ * disk may be taken. */
 static const char *why_not_adopted(const struct change *ch, const struct host *owner)
 {
     struct cluster_health health;
@@ -146,7 +149,8 @@ static void changed(struct chunk_disk_change *req, int status)
     free(ch);
 }
 
-/* An adoption begins without an owner, and its refusal says whose disk it is. */
+/* Asks the chunk store for the change. It refuses a disk of another host, and says whose it is.
+ * `changed` then decides about an adoption, and asks again. */
 static void start(struct cluster_op *op, enum disk_action action, const char *event)
 {
     struct cluster *c = op->c;
@@ -207,8 +211,9 @@ static uint64_t stamp_now(struct cluster *c)
     return failed_disks_stamp(&(struct host_report){.disks = disks});
 }
 
-/* The check may have counted on a disk that has failed since. Its refusal begins like that of a
- * check that goes on, so that `tessera` asks again. */
+/* The last step before a failed disk is removed. The check for lost images may have counted on
+ * another disk of this host that has failed since. The request is then refused in the words of a
+ * check that is still running, so that `tessera` asks again. */
 static void pieces_forgotten(void *arg, int status)
 {
     struct removal *r = arg;

@@ -87,7 +87,9 @@ static int64_t part_of(int64_t value, int64_t part, int64_t whole)
     return whole > 0 ? (int64_t)((double)value * ((double)part / (double)whole)) : 0;
 }
 
-/* Adds up how fast data moves, and how much of incomplete images has arrived. */
+/* A host reports one rate for all that it fetches, for repairs and moves alike. This gives the
+ * moves their part of it, in proportion to the bytes that are left, and adds that up over all
+ * hosts. The same is done for what has arrived of incomplete replicas. */
 static void add_up_moves(struct listing *l)
 {
     const struct plan *plan = &l->ask.walk.plan;
@@ -101,7 +103,9 @@ static void add_up_moves(struct listing *l)
     }
 }
 
-/* @left: of whole images. Drains and the rebalance share the rate by what is left of them. */
+/* Fills in the progress of a drain or the rebalance. @left is the size of the images that it has
+ * yet to move. Hosts do not say for which job they fetch, so each job gets a part of the total
+ * rate, and of the partly fetched bytes, in proportion to @left. */
 static void put_moves(const struct listing *l, struct job *j, int64_t left, int64_t total)
 {
     j->left = j->done = -1;
@@ -114,7 +118,7 @@ static void put_moves(const struct listing *l, struct job *j, int64_t left, int6
     j->rate = part_of(l->moving_rate, left, l->moving_left);
 }
 
-/* "Waits until these hosts are upgraded: host2, host4." Nothing if there are none. */
+/* Appends a sentence that names the hosts which must be upgraded first, if there are any. */
 static void name_outdated(const struct listing *l, struct buf *out)
 {
     const char *before = "Waiting until these hosts are upgraded: ";
@@ -131,8 +135,7 @@ static void name_outdated(const struct listing *l, struct buf *out)
     }
 }
 
-/* "Waits until these hosts are up and not in maintenance: host2, host4." Nothing if there are none.
- */
+/* Appends a sentence that names the hosts which a drain waits for, if there are any. */
 static void name_awaited(const struct listing *l, struct buf *out)
 {
     const struct plan *plan = &l->ask.walk.plan;
@@ -173,9 +176,9 @@ static void why_drain_waits(const struct listing *l, int at, struct buf *out)
     }
 }
 
-/* Nothing more can be moved. Returns how many images need the host all the same, or -1
- * while the other hosts are being asked. */
-static int64_t still_needed(const struct listing *l, int at, struct buf *why)
+/* The drain has moved all that it can, and the other hosts must now confirm their replicas. Returns
+ * how many images still need the host, or -1 while they are being asked. */
+static int64_t count_still_needed(const struct listing *l, int at, struct buf *why)
 {
     char images[COUNT_TEXT];
     if (l->ask.left[at].listed == 0) {
@@ -201,6 +204,8 @@ static void name_incomplete(const struct ask_left *left, struct buf *out)
     }
 }
 
+/* An empty host may still be needed for the quorum or the virtual IP. Appends a sentence if so,
+ * before the operator switches it off. */
 static void name_last_need(struct cluster *c, uint64_t host, struct buf *out)
 {
     struct live_tolerance o;
@@ -231,7 +236,7 @@ static void add_drain(struct listing *l, const struct host *host, int at)
     if (known && !host->paused && !guard_drain_due(l->op->c, load)) {
         why_drain_waits(l, at, &why);
     } else if (known && !host->paused) {
-        int64_t needed = still_needed(l, at, &why);
+        int64_t needed = count_still_needed(l, at, &why);
         empty = needed == 0;
         j.images_left = needed >= 0 ? needed : j.images_left;
     }
@@ -249,7 +254,7 @@ static void add_drain(struct listing *l, const struct host *host, int at)
 
 /* Which hosts hold the rebalance up; @out stays empty if one of them fetches something. Returns how
  * much has to be fetched. */
-static int64_t look_at_moves(const struct listing *l, struct buf *out)
+static int64_t why_rebalance_waits(const struct listing *l, struct buf *out)
 {
     const struct plan *plan = &l->ask.walk.plan;
     const char *before = "Waiting for hosts that are down or full: ";
@@ -295,7 +300,7 @@ static void add_rebalance(struct listing *l)
     if (has_ended(&j)) {
         j.ended_us = json_int(l->order, "at", 0);
     } else {
-        int64_t left = look_at_moves(l, &why);
+        int64_t left = why_rebalance_waits(l, &why);
         put_moves(l, &j, left > 0 ? left : 0, json_int(l->order, "bytes", 0));
         if (why.size > 0 && planner_is_running(l->order)) {
             j.state = "waiting";
@@ -305,7 +310,8 @@ static void add_rebalance(struct listing *l)
     add_job(l, &j);
 }
 
-/* A host counts the chunks of a disk, and not their bytes. */
+/* Lists the disks of a host that are being drained. The host reports only how many chunks are left
+ * on them, so these jobs have no bytes and no rate. */
 static void add_disk_drains(struct listing *l, const struct host *host)
 {
     bool up = health_fresh(l->op->c, host->id);
@@ -340,8 +346,8 @@ static void add_disk_drains(struct listing *l, const struct host *host)
 
 /* --- repairs and scrubs ----------------------------------------------------------------------- */
 
-/* A host that lost its disk reports one lost replica after the other, as it comes to them. But it
- * says how many it lacks. Their sizes are taken to be average. */
+/* After a host has lost a disk, the records catch up only one replica at a time, but its report
+ * says at once how many it lacks. Returns how many of those the records do not show yet. */
 static uint64_t not_reported_yet(const struct listing *l, const struct host_report *report, int at)
 {
     int64_t known = (int64_t)(l->ask.lacking[at].images + l->ask.moving[at].images);
@@ -349,6 +355,7 @@ static uint64_t not_reported_yet(const struct listing *l, const struct host_repo
     return missing > known ? (uint64_t)(missing - known) : 0;
 }
 
+/* Estimates the size of that many images from the average of the library. */
 static int64_t bytes_of(const struct plan *plan, uint64_t images)
 {
     return plan->image_count > 0
@@ -380,8 +387,8 @@ static const char *why_repair_waits(const struct host *host, const struct host_r
     return lost + lacking->sourceless >= lacking->images + later ? no_source_text : NULL;
 }
 
-/* Replicas that the host lacks. Nobody began that. The total is what has come since the host last
- * had all replicas, and what is left. */
+/* Lists the replicas that a host lacks as one job. No operator has begun it, so no total is stored.
+ * The total is what has arrived since the host last had all its replicas, plus what is left. */
 static void add_repair(struct listing *l, const struct host *host, int at)
 {
     const struct host_report *report = health_report(l->op->c, host->id);
@@ -416,7 +423,8 @@ static int64_t time_of(const json_t *pass, const char *key)
     return text != NULL && time_parse(text, &us) == 0 ? us : 0;
 }
 
-/* The report says which part of the objects is read. Their sizes are alike. */
+/* Lists the host's running scrub, or else its last one. The bytes that are left are estimated from
+ * the average size of the objects that it has read. */
 static void add_scrub(struct listing *l, const struct host *host)
 {
     const struct host_report *report = health_report(l->op->c, host->id);
@@ -514,7 +522,8 @@ static void measured(struct ask *ask, int status)
     list_end(l);
 }
 
-/* Whether anything may be copied. Only then all images are looked at. */
+/* Whether any replicas may be on their way. Measuring that takes a walk over all images, which an
+ * idle cluster is spared. */
 static bool is_copying(struct listing *l)
 {
     hosts_each(host, l->hosts) {

@@ -127,10 +127,11 @@ static size_t forks_since(const struct lineage *l, const char *id)
     return 0;
 }
 
-/* Whether the log that @fork took over has every entry that was committed with this host's help.
- * A host may not know that its last entries were committed. So its log must not be more up to date
- * than the other one (Raft, section 5.4.1), unless no entry could be committed without that host.
- */
+/* Another host has begun a new generation from its own log. This host may simply rejoin if that log
+ * has every entry that was committed with this host's help. It may not know that its own last
+ * entries were committed, so its log must not be more up to date than the other one (Raft, section
+ * 5.4.1). The exception is a pair: there, no entry could be committed without the host that
+ * forked. */
 static bool fork_has_all(const struct generation *fork, const struct log_position *at)
 {
     bool ahead =

@@ -78,10 +78,11 @@ static bool state_good(struct cluster *c, uint64_t host)
                              : s != NULL && !has_diverged(c, s) && s->report.damaged_records == 0;
 }
 
-/* Whether the voters that answer and are healthy, without @host, are a majority of all. If all
- * hosts applied something that shows the same fault everywhere, nobody gives up its data. For a
- * moment, the group still has the old member of a host that was removed or has just rejoined. Such
- * a member does not count as healthy, because its log is gone or about to be. */
+/* Whether the healthy voters that answer, not counting @host, are a majority of all voters. Only
+ * then may @host discard its state. If a fault has hit all hosts alike, there is no such majority,
+ * and nobody discards anything. For a moment, the group may still have the old member of a host
+ * that was removed or has just rejoined. That member does not count, because its log is gone or
+ * about to be. */
 static bool has_quorum_without(struct cluster *c, uint64_t host, char *why, size_t why_size)
 {
     hosts_auto_t *hosts = NULL;
@@ -110,7 +111,8 @@ static bool has_quorum_without(struct cluster *c, uint64_t host, char *why, size
 
 /* --- host.rejoin (leader) ------------------------------------------------------------------- */
 
-/* `status` shows this on every host until the host reports again by itself. */
+/* A host that asks to rejoin sends no reports, so the status would only call it down. This puts its
+ * damage in the place of its report, until it reports again by itself. */
 static void show_damage(struct cluster *c, uint64_t host, const json_t *args)
 {
     struct host_seen *s = health_seen(c, host);
@@ -130,6 +132,8 @@ static void show_damage(struct cluster *c, uint64_t host, const json_t *args)
     set_diverged(c, s, false);
 }
 
+/* Derives the id of the rejoin's command from the host's nonce, so that a repeated request is
+ * applied only once. */
 static void command_id(uint64_t host, const char *nonce, uint8_t out[COMMAND_ID_SIZE])
 {
     char text[128];
@@ -160,6 +164,9 @@ static void rejoined(struct cluster *c, void *arg, int status, json_t *result,
     op_done(op, status, result, err);
 }
 
+/* The command that records the host again, under its next incarnation. A host that a restore or a
+ * recovery has left behind may have data that the log has forgotten, so a mark to keep such data is
+ * stored with it. */
 static json_t *add_command(struct cluster *c, const struct host *record)
 {
     static const char *const kept[] = {"name",         "zone",         "roles",  "api_url",
@@ -176,7 +183,8 @@ static json_t *add_command(struct cluster *c, const struct host *record)
                      generation_keep_data(loop_wall_us(c->o.loop)));
 }
 
-/* Limits how often something can go wrong again and again. */
+/* Whether the host has rejoined less than @gap_us ago. A host whose state is damaged again at once
+ * must not rebuild itself in a tight loop. */
 static bool joined_within(struct cluster *c, const struct host *record, int64_t gap_us)
 {
     int64_t age = loop_wall_us(c->o.loop) - json_int(record->json, "joined_at", 0);

@@ -27,8 +27,10 @@ const struct host *host_formerly(const struct hosts *hosts, const char *name)
     return NULL;
 }
 
-/* The present name decides. A former name may have been given to another machine since, and a disk
- * may have been moved. So it takes both of them, unless the cluster is waiting for that host. */
+/* A machine joins, and may be a host that the cluster knows. It is if it has that host's present
+ * name. A former name alone proves little, because another machine may have it now, and so do that
+ * host's images alone, because a disk may have been moved. So it takes both, unless the host was
+ * left behind and the cluster is waiting for it. */
 const struct host *host_returning(const struct hosts *hosts, const char *name, uint64_t images_of)
 {
     hosts_each_record(h, hosts) {

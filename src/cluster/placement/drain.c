@@ -77,6 +77,7 @@ static void set_fields(struct cluster_op *op, uint64_t host, json_t *set)
         flag_set, op);
 }
 
+/* Returns the fields that set a flag of a host's record, and note when that happened. */
 static json_t *flag_at(struct cluster_op *op, const char *flag, bool value)
 {
     char since[32];
@@ -115,7 +116,8 @@ static bool question_failed(struct question *q, int status)
     return status != 0;
 }
 
-/* The reason why the host cannot be drained. False: the request was answered. */
+/* Refuses the drain if the host stores nothing, or if too few image hosts would be left. False: the
+ * request was answered. */
 static bool may_drain(struct cluster_op *op, const struct subject *s)
 {
     unsigned least = planner_least(op->c), wanted = planner_replicas(op->c);
@@ -149,7 +151,9 @@ static void begin_drain(const struct question *q)
     set_fields(op, q->subject.id, set);
 }
 
-/* Hosts that are being drained or in maintenance take no replicas, however much room they have. */
+/* The dry run has found images that no other host can take. The advice depends on why. Hosts that
+ * are down, being drained or in maintenance take no replicas, however much room they have, and a
+ * larger disk would not help then. */
 static void refuse_stuck(const struct question *q)
 {
     char images[COUNT_TEXT], hosts[COUNT_TEXT];
@@ -174,6 +178,7 @@ static void refuse_stuck(const struct question *q)
             images, (long long)(q->ask.stuck_bytes >> 20), q->subject.name);
 }
 
+/* The dry run of the drain has ended. The drain begins only if every image has somewhere to go. */
 static void drain_asked(struct ask *ask, int status)
 {
     struct question *q = container_of(ask, struct question, ask);
@@ -311,6 +316,8 @@ static void drain_guarded(void *arg, int status, const struct guard_result *resu
     free(q);
 }
 
+/* The dry run has ended, and its figures make the answer. If the drain has nothing left to move,
+ * the other hosts must first confirm their replicas before the answer calls the host empty. */
 static void drain_shown(struct ask *ask, int status)
 {
     struct question *q = container_of(ask, struct question, ask);

@@ -98,7 +98,7 @@ static bool is_running(const struct scrubber *s)
 
 /* --- telling -------------------------------------------------------------------------------- */
 
-static void scrub_tell(struct scrubber *s)
+static void scrub_publish(struct scrubber *s)
 {
     struct scrub_stats st = {
         .now = s->memo.now, .last = s->memo.last, .hurry = s->memo.hurry, .paused = s->paused};
@@ -131,7 +131,8 @@ static void saved_cb(struct chunk_memo_put *req, int status)
     (void)scrub_closes(s);
 }
 
-/* Called once a minute, and when a pass begins or ends. */
+/* Stores the position of the pass if it has changed: at once when a pass has begun or ended, and
+ * otherwise at most once a minute. */
 static void scrub_save(struct scrubber *s)
 {
     bool turn = s->memo.now.begun_us != s->saved.now.begun_us;
@@ -227,7 +228,8 @@ static void scrub_note(struct scrubber *s, const struct chunk_check *req, int st
     now->gone += status == TSR_ENOENT;
 }
 
-/* This says nothing about the object: the disk is away, or there is no memory. */
+/* The object could not be checked, for a reason that says nothing about it, such as a disk that is
+ * away. It is tried again, but after many refusals it is skipped, so that the pass can end. */
 static void scrub_refused(struct scrubber *s, const struct chunk_id *id, int status)
 {
     if (++s->refused == REFUSED_MAX) {
@@ -278,7 +280,7 @@ static void scrub_tick(struct timer *timer)
                     : s->paused                   ? LOOK_MS
                                                   : scrub_wait_ms(s);
     scrub_save(s);
-    scrub_tell(s);
+    scrub_publish(s);
     if (wait > 0) {
         timer_start(timer, wait);
     } else {
@@ -297,6 +299,8 @@ static void take_request(struct scrubber *s, const json_t *request)
     }
 }
 
+/* An operator may pause this host's scrub, or let a pass that was asked for go on at the normal
+ * pace (`calm_at`). */
 static void take_order(struct scrubber *s, const json_t *order)
 {
     s->paused = json_bool(order, "paused", false);
@@ -312,7 +316,7 @@ static void take_period(struct scrubber *s, const json_t *days)
 }
 
 /* Reads what operators ordered, and follows it at once. */
-static void look_for_orders(struct scrubber *s)
+static void follow_orders(struct scrubber *s)
 {
     struct meta_view *view = NULL;
     json_t *request = NULL, *order = NULL, *days = NULL;
@@ -344,7 +348,7 @@ static void look_for_orders(struct scrubber *s)
 static void changed_cb(struct meta_watch *watch, unsigned kinds)
 {
     if ((kinds & (META_DIRECTORY | META_SETTINGS)) != 0) {
-        look_for_orders(watch->arg);
+        follow_orders(watch->arg);
     }
 }
 
@@ -365,7 +369,7 @@ int scrubber_new(struct loop *loop, struct chunks *chunks, struct meta *meta, ui
     timer_start(&s->timer, 0);
     s->watch = (struct meta_watch){.loop = loop, .cb = changed_cb, .arg = s};
     meta_watch_add(meta, &s->watch);
-    look_for_orders(s);
+    follow_orders(s);
     *out = s;
     return 0;
 }

@@ -97,6 +97,20 @@ static int close_if_member_left(struct worker *w, const struct closing *c, const
     return json_object_size(ours) > 0 ? c->close(w, id, err) : 0;
 }
 
+/* A repeated pass does not wait for a side, so its failures are no reason to end the run. */
+static bool is_side_gone(struct pass *p, int failure, struct err *why)
+{
+    struct migration *m = p->c->m;
+    if (p->w.source.impatient) {
+        return failure == TSR_ECONNECT || failure == TSR_ETIMEOUT;
+    }
+    migration_stop_without_sites(&p->w);
+    if (atomic_load(&m->stopped)) {
+        (void)err_set(why, TSR_EUNAVAILABLE, "%s", m->stopped_by.msg);
+    }
+    return atomic_load(&m->stopped);
+}
+
 /* A failure of one image must not leave the others open, unless a side does not answer at all. */
 static int close_each(struct pass *p, const json_t *ids, struct err *err)
 {
@@ -105,9 +119,9 @@ static int close_each(struct pass *p, const json_t *ids, struct err *err)
         struct err why = {0};
         int rv = ids == p->shared ? close_if_member_left(&p->w, p->c, id, &why)
                                   : p->c->close(&p->w, id, &why);
-        if (rv == TSR_ECONNECT) {
+        if (rv != 0 && is_side_gone(p, rv, &why)) {
             *err = why;
-            return rv;
+            return why.code;
         }
     }
     return 0;

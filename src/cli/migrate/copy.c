@@ -366,6 +366,15 @@ static int take_step(struct worker *w, struct item *i, const json_t *original, j
     return merge_image(w, i, original, *local, err);
 }
 
+/* Removes a new image without data again, if the reason is that Glance has deleted it. The upload
+ * of this run must have ended, or it would count as a user's. */
+static bool undo_creation(struct worker *w, const char *id)
+{
+    json_auto_t *original = NULL;
+    return migration_read_original(w, id, &original, NULL) == 0 && original == NULL &&
+           await_end(w, id, NULL) == 0 && migration_remove(w, id, NULL) == 0;
+}
+
 static int copy_once(struct worker *w, struct item *i, struct err *err)
 {
     json_auto_t *original = NULL, *local = NULL;
@@ -378,10 +387,7 @@ static int copy_once(struct worker *w, struct item *i, struct err *err)
     }
     rv = take_step(w, i, original, &local, err);
     if (rv != 0 && local != NULL && !metadata_has_data(local) && i->conflict != MERGE_OWNER) {
-        if (i->step == STEP_NEW) {
-            (void)await_end(w, i->id, NULL); /* this run's upload would count as a user's */
-        }
-        if (i->step == STEP_NEW && migration_remove(w, i->id, NULL) == 0) {
+        if (i->step == STEP_NEW && undo_creation(w, i->id)) {
             rv = err_set(err, TSR_ENOENT, "it was deleted in Glance meanwhile");
         } else {
             /* When Glance deletes it, a later run knows that it came from there. */

@@ -143,7 +143,8 @@ def images(api):
     api("getMergeBase")
     api("getCompressed", headers={"Range": "bytes=2-3"})
     api("setMirrorMark", {"cluster": "c", "generation": "", "from": "elsewhere", "adopt": True, "data": True})
-    api("reportToMirrorSource", {"event": "run", "tags": ["golden"]}, cluster="c")
+    api.words["cluster"] = "c"
+    api("reportToMirrorSource", {"event": "run", "tags": ["golden"]})
     for name in ("listMirrored", "getMirrorMark", "getDeletion", "promoteImage"):
         api(name)
     api("checkImages", {"images": [{"image": {"name": "good"}}, {"image": {"disk_format": "bad"}}]})

@@ -7,6 +7,7 @@
 #include "chunk/chunks.h"
 #include "tessera/base/id.h"
 #include "tessera/meta/usage.h"
+#include "clocks.h"
 #include "fault.h"
 #include "owed.h"
 
@@ -98,6 +99,7 @@ void check_step(struct world *w)
     }
     check_holder(w);
     check_address(w);
+    clocks_check(w);
     reach_note(w);
     note_unseen_disks(w);
     check_deletions(w);
@@ -294,7 +296,7 @@ static bool times_agree(struct world *w, char *why, size_t size)
             return false;
         }
     }
-    return true;
+    return clocks_settled(w, why, size);
 }
 
 static bool settled(struct world *w, char *why, size_t size)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "clocks.h"
 #include "fault.h"
 
 enum { EVERY_MIN_MS = 100, EVERY_MAX_MS = 1300, TRIES_MAX = 8, TRY_MS = 40 };
@@ -134,27 +135,6 @@ static bool pause_leader(struct world *w)
     world_note(w, "host %u leads and is paused for %llu ms", h->n, (unsigned long long)ms);
     host_pause(h, ms);
     clients_upload_through(h, h->paused_until_ms + world_below(w, 200));
-    return true;
-}
-
-/* --- clocks --------------------------------------------------------------------------------- */
-
-static bool clock_jump(struct sim_host *h)
-{
-    int64_t us = ((int64_t)world_below(h->w, 2 * 86400) - 86400) * 1000000;
-    world_note(h->w, "host %u: clock is off by %lld s", h->n, (long long)(us / 1000000));
-    sim_loop_wall(h->control, us);
-    sim_loop_wall(h->worker, us);
-    return true;
-}
-
-/* Up to a tenth too fast or too slow. */
-static bool drift(struct sim_host *h)
-{
-    int64_t ppm = (int64_t)world_below(h->w, 200001) - 100000;
-    world_note(h->w, "host %u: clock drifts by %lld ppm", h->n, (long long)ppm);
-    sim_loop_drift(h->control, ppm);
-    sim_loop_drift(h->worker, ppm);
     return true;
 }
 
@@ -424,9 +404,9 @@ static bool inflict(struct world *w, enum sim_fault fault)
     case FAULT_index_error:
         return fault_index_error(h);
     case FAULT_clock:
-        return clock_jump(h);
+        return clocks_jump(h);
     case FAULT_drift:
-        return drift(h);
+        return clocks_drift(h);
     case FAULT_wipe:
         return fault_wipe(h);
     case FAULT_log_rot:

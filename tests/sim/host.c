@@ -10,6 +10,7 @@
 #include "tessera/image/import.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/repair.h"
+#include "clocks.h"
 #include "copies.h"
 
 enum {
@@ -280,13 +281,6 @@ static void open_worker(struct sim_host *h)
     };
 }
 
-static void on_clock(void *arg, int64_t ahead_us)
-{
-    struct sim_host *h = arg;
-    sim_loop_correct(h->control, ahead_us);
-    sim_loop_correct(h->worker, ahead_us);
-}
-
 static int open_services(struct sim_host *h)
 {
     uint8_t boot[4];
@@ -318,10 +312,9 @@ static int open_services(struct sim_host *h)
         .down_ms = SIM_DOWN_MS,
         .repair_after_ms = h->w->repair_after_ms,
         .replicas = (unsigned)h->w->limits.replicas,
-        .on_clock = on_clock,
         .arg = h,
     };
-    on_clock(h, 0); /* a process that begins goes by its own clock */
+    clocks_open(h, &options);
     memcpy(options.boot, boot, sizeof(boot));
     int rv = cluster_new(&options, &h->cluster);
     if (rv == 0 && h->w->pair) {
@@ -655,6 +648,7 @@ void host_bootstrap(struct sim_host *h)
                   (json_int_t)SIM_CHUNK_BYTES, add_command(h, false), "op", "host.state", "id",
                   (json_int_t)h->n, "state", "up", "op", "endpoint.grant", "host", (json_int_t)h->n,
                   "epoch", (json_int_t)1, "address", h->name, "reason", "cluster formed");
+    clocks_plant(list);
     j->submit.loop = h->worker;
     j->submit.command = json_pack("{s:s,s:o}", "op", "batch", "commands", list);
     j->submit.timeout_ms = 10000;

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "world.h"
+#include "clocks.h"
 
 enum records { RECORDS_IMAGES, RECORDS_IMAGE, RECORDS_HOSTS };
 
@@ -29,7 +29,14 @@ static json_t *records_read(struct sim_host *h, enum records which, const char *
 
 json_t *records_images(struct sim_host *h)
 {
-    return records_read(h, RECORDS_IMAGES, NULL);
+    json_t *images = records_read(h, RECORDS_IMAGES, NULL);
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        if (strcmp(record_id(json_array_get(images, i)), clocks_deleted_image) == 0) {
+            json_array_remove(images, i); /* it is no client's */
+            break;
+        }
+    }
+    return images;
 }
 
 json_t *records_image(struct sim_host *h, const char *id)

@@ -204,6 +204,9 @@ struct cluster_options {
     int64_t cert_expires_s; /* when this host's certificate ends, by the wall clock; 0 = unknown */
     /* at the start: the time since the last proof of a quorum; 0 = unknown */
     uint64_t contact_age_ms;
+    /* No right clock shows a time before @built_us. The others are those of struct time_trust when
+     * this host last ran; 0 = unknown. */
+    int64_t built_us, agreed_us, proven_us;
     uint64_t suspect_ms, down_ms, repair_after_ms;
     uint64_t election_ms; /* for how long a newly started host may look for its leader */
     uint64_t

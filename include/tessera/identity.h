@@ -164,8 +164,9 @@ void identity_mac(const struct identity *id, const void *data, size_t size, uint
 
 /* Housekeeping of the leader. Call it once a minute on a loop. It makes new token keys daily, and
  * deletes old keys, expired revocations and join tokens. Its submits end with meta_detach at the
- * latest, so free the identity after that, when the loop has run once more. */
-void identity_duties(struct identity *id, struct loop *loop);
+ * latest, so free the identity after that, when the loop has run once more. @all_close_keys: every
+ * host refuses the late tokens of a closed key, so dates in the future may be lowered. */
+void identity_duties(struct identity *id, struct loop *loop, bool all_close_keys);
 
 /* --- the directory's fixed parts, for the identity face ------------------------------------- */
 enum { IDENTITY_ROLES = 4, ASSIGNMENT_ID_MAX = 3 * IDENTITY_ID_MAX + 16 };
@@ -192,6 +193,9 @@ int identity_roles_assigned(struct meta_view *view, const char *user, enum calle
  * TSR_EUNAVAILABLE. @valid_from_out: tokens issued before that are invalid. */
 int identity_caller_fill(struct meta_view *view, const char *user, enum caller_scope scope,
                          const char *target, struct caller *caller, int64_t *valid_from_out);
+/* Changes the @record of a user, project or domain so that the tokens issued so far are invalid.
+ * Its valid_from always grows, even if a clock is behind. */
+void identity_void_tokens(json_t *record, int64_t now_us);
 
 /* --- policy (pure): may this caller do that to this image? ---------------------------------- */
 enum image_action {

@@ -6,6 +6,7 @@
 #include "chunk/chunks.h"
 #include "chunk/disks/set.h"
 #include "tessera/base/log.h"
+#include "tessera/sys/expiry.h"
 
 size_t chunks_working_disks(struct chunks *c, struct chunk_store **out)
 {
@@ -18,12 +19,12 @@ size_t chunks_working_disks(struct chunks *c, struct chunk_store **out)
 
 int64_t chunks_trash_now_s(struct chunks *c)
 {
-    return loop_wall_us(c->loop) / 1000000;
+    return expiry_horizon_us(c->loop, (int64_t)c->options.trash_keep_ms * 1000) / 1000000;
 }
 
 int64_t chunks_trash_later_s(struct chunks *c)
 {
-    return chunks_trash_now_s(c) + (int64_t)((c->options.trash_keep_ms + 999) / 1000);
+    return loop_wall_us(c->loop) / 1000000 + (int64_t)((c->options.trash_keep_ms + 999) / 1000);
 }
 
 int64_t chunks_trash_bytes(struct chunks *c)

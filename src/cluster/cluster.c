@@ -22,6 +22,7 @@
 #include "cluster/caches/caches.h"
 #include "cluster/calls.h"
 #include "cluster/certificates/certificates.h"
+#include "cluster/clock/clock.h"
 #include "cluster/disks/disks.h"
 #include "cluster/handover.h"
 #include "cluster/health.h"
@@ -49,7 +50,6 @@
 #include "cluster/settings/settings.h"
 #include "cluster/state.h"
 #include "cluster/status/census.h"
-#include "cluster/status/clock.h"
 #include "cluster/status/history.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/parts.h"
@@ -76,6 +76,8 @@ struct lifecycle {
 
 static void open_parts(struct cluster *c)
 {
+    c->clock = clock_new(&c->o);
+    c->purger = purger_new();
     c->state = state_new();
     c->reports = reports_new();
     c->leading = leading_new();
@@ -99,6 +101,8 @@ static void open_parts(struct cluster *c)
 
 static void free_parts(struct cluster *c)
 {
+    free(c->clock);
+    free(c->purger);
     tsr_assert(c->closing && c->pending == 0);
     events_forget(c);
     free(c->state);
@@ -152,6 +156,7 @@ static void on_report_timer(struct timer *t)
     if (hosts_read(c, &hosts) == 0) {
         hosts_forget(c, hosts);
     }
+    clock_tick(c);
     state_publish(c);
     reach_probe(c);
     duplicate_process_watch(c);
@@ -187,7 +192,7 @@ static void on_duty_timer(struct timer *t)
     report_pull(c);
     health_duty(c);
     if (compares) {
-        clock_duty(c);
+        clock_tick(c);
         symptoms_duty(c);
         reach_duty(c);
     }
@@ -201,7 +206,8 @@ static void on_duty_timer(struct timer *t)
     rotation_duty(c);
     events_duty(c);
     uint64_t now = cluster_now(c);
-    if (now - c->lifecycle->minute_ms >= 60000 && c->o.leader_minute != NULL) {
+    bool minute_due = c->lifecycle->minute_ms == 0 || now - c->lifecycle->minute_ms >= 60000;
+    if (minute_due && c->o.leader_minute != NULL && clock_is_compared(c)) {
         c->lifecycle->minute_ms = now;
         c->o.leader_minute(c->o.arg);
         caches_sweep(c);
@@ -221,6 +227,11 @@ static void on_records(struct meta_watch *watch, unsigned kinds)
     if ((kinds & META_SETTINGS) != 0) {
         settings_follow(c);
     }
+}
+
+void cluster_kick_minute(struct cluster *c)
+{
+    c->lifecycle->minute_ms = 0;
 }
 
 void cluster_kick(struct cluster *c)
@@ -295,6 +306,7 @@ void cluster_start(struct cluster *c)
     }
     c->lifecycle->records = (struct meta_watch){.loop = c->o.loop, .cb = on_records, .arg = c};
     meta_watch_add(c->o.meta, &c->lifecycle->records);
+    clock_tick(c);
     settings_follow(c);
     census_start(c);
     timer_start(&c->lifecycle->report_timer, 1);

@@ -20,8 +20,6 @@ struct host_seen {
     uint64_t back_ms;       /* when its reports came again after a silence; 0: there was none */
     uint64_t unable_ms;     /* since when it reports that it cannot commit; 0: it can */
     uint64_t state_sent_ms; /* when the command that it is up or down was last submitted */
-    int64_t clock_us;       /* its clock, relative to the start of loop_now_ns */
-    bool clock_known;
 };
 
 struct health *health_new(void);

@@ -27,6 +27,7 @@
 #include "tessera/base/hosts.h"
 #include "tessera/base/image_status.h"
 #include "tessera/meta.h"
+#include "tessera/sys/expiry.h"
 
 enum {
     IMPORT_EVERY_MS = 1000,
@@ -168,7 +169,6 @@ static void old_staged(struct cluster *c, struct meta_view *view)
 static void old_tasks(struct cluster *c, struct meta_view *view)
 {
     struct imports *imports = c->imports;
-    int64_t now = loop_wall_us(c->o.loop);
     json_auto_t *tasks = NULL, *ids = json_array();
     json_t *task;
     size_t i;
@@ -179,7 +179,8 @@ static void old_tasks(struct cluster *c, struct meta_view *view)
     json_array_foreach(tasks, i, task)
     {
         const char *id = json_str_or(task, "id", "");
-        if (json_int(task, "expires_at", INT64_MAX) <= now) {
+        int64_t end_us = json_int(task, "expires_at", INT64_MAX);
+        if (end_us <= expiry_horizon_us(c->o.loop, end_us - json_int(task, "updated_at", 0))) {
             json_array_append_new(ids, json_string(id));
         }
         (void)str_copy(imports->task_after, sizeof(imports->task_after), id);

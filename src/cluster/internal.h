@@ -6,7 +6,6 @@
 #ifndef CLUSTER_INTERNAL_H
 #define CLUSTER_INTERNAL_H
 
-#include "cluster/purger.h"
 #include "tessera/cluster.h"
 #include "tessera/cluster/host.h"
 
@@ -42,13 +41,14 @@ struct cluster {
     struct members_parts *members;
     struct placement_parts *placement;
     struct status_parts *status;
-    struct purger purger;
-    int64_t clock_us; /* how far the cluster's time is ahead of this host's own clock */
-    bool clock_known;
+    struct purger *purger;
+    struct cluster_clock *clock; /* clock/clock.c */
 };
 
 uint64_t cluster_now(struct cluster *c); /* monotonic, in milliseconds */
 void cluster_kick(struct cluster *c);    /* the leader runs its duties soon */
+/* The leader's next round includes what it otherwise does once a minute. */
+void cluster_kick_minute(struct cluster *c);
 
 /* Work begins whose callback will use the service. The service is not freed before each such call
  * has been followed by one of cluster_unpend. */

@@ -1,77 +1,109 @@
 /* The time of day decides when a delay has ended, because a delay outlasts leaders and restarts.
- * But a clock that is set far ahead would end all delays at once. So the leader also waits until
- * the clock has run steadily for an hour, or for the image's delay if that is shorter. */
+ * But the date of a deletion may come from a wrong clock. So before the leader asks whether a delay
+ * is over, it checks when the delay began, and notes a better start if it knows one. */
 #include "cluster/purger.h"
 
 #include <stdlib.h>
 
+#include "cluster/clock/clock.h"
 #include "cluster/internal.h"
 #include "cluster/send.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/id.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
+#include "tessera/sys/expiry.h"
 
-enum { EVERY_MS = 1000, SLICE = 100, JUMP_MS = 10000, STEADY_MS = 3600 * 1000 };
+enum { EVERY_MS = 1000, SLICE = 100 };
 
-static void watch_clock(struct cluster *c, struct purger *p)
+struct purger {
+    char after[UUID_TEXT + 1]; /* where the walk through the deleted images continues */
+    uint64_t next_ms;
+    unsigned pending;
+};
+
+struct purger *purger_new(void)
 {
-    uint64_t now = cluster_now(c);
-    int64_t base_ms = loop_wall_us(c->o.loop) / 1000 - (int64_t)now;
-    if (llabs(base_ms - p->base_ms) > JUMP_MS) {
-        p->steady_since_ms = now;
-    }
-    p->base_ms = base_ms;
+    struct purger *p = tsr_need(calloc(1, sizeof(*p)));
+    return p;
 }
 
-static bool is_due(struct cluster *c, struct meta_view *view, const json_t *image)
+/* The start of a delay, as far as this leader knows better. @created_us: of the cluster. */
+static struct soft_delete_start review_start(struct cluster *c, struct soft_delete_start start,
+                                             int64_t created_us)
 {
-    const json_t *deleted = json_obj(image, "deleted");
-    int64_t delay_ms = (json_int(deleted, "until", 0) - json_int(deleted, "at", 0)) / 1000;
-    int64_t steady_ms = (int64_t)(cluster_now(c) - c->purger.steady_since_ms), due_us = 0;
-    return (steady_ms >= STEADY_MS || steady_ms >= delay_ms) &&
-           soft_delete_due(view, image, &due_us) == 0 && loop_wall_us(c->o.loop) >= due_us;
+    struct time_trust time = expiry_trust(c->o.loop);
+    int64_t corrected_us = clock_corrected_at_us(c), disputed_us = clock_disputed_from_us(c);
+    bool impossible = expiry_is_future(start.at_us, time.now_us) ||
+                      (!start.noted && expiry_is_future(created_us, start.at_us));
+    /* The hosts were off between the dispute and its end, or the dispute was about this leap. */
+    bool was_behind =
+        start.disputed && !time.disputed && expiry_is_future(time.now_us, time.proven_us);
+    if (impossible || was_behind) {
+        start.at_us = time.now_us;
+    } else if (expiry_is_future(corrected_us, start.at_us)) {
+        start.at_us = corrected_us;
+    }
+    start.disputed = time.disputed && (start.disputed || start.at_us >= disputed_us);
+    return start;
 }
 
 /* After a failure, the next walk meets the image again. */
-static void purged(struct cluster *c, void *arg, int status, json_t *result, const struct err *err)
+static void submitted(struct cluster *c, void *arg, int status, json_t *result,
+                      const struct err *err)
 {
     (void)arg, (void)status, (void)result, (void)err;
-    tsr_assert(c->purger.pending > 0);
-    c->purger.pending--;
+    tsr_assert(c->purger->pending > 0);
+    c->purger->pending--;
 }
 
-static void purge(struct cluster *c, const json_t *image)
+static void submit(struct cluster *c, json_t *command)
+{
+    c->purger->pending++;
+    cluster_submit(c, meta_mark_routine(command), submitted, NULL);
+}
+
+static void visit(struct cluster *c, struct meta_view *view, const json_t *image,
+                  int64_t created_us)
 {
     const char *id = json_str_or(image, "id", "");
-    json_int_t at = json_int(json_obj(image, "deleted"), "at", 0);
-    log_info("cluster", "the delay of a deleted image has ended image=%s", id);
-    c->purger.pending++;
-    cluster_submit(c,
-                   meta_mark_routine(
-                       json_pack("{s:s,s:s,s:I}", "op", "image.purge", "id", id, "deleted_at", at)),
-                   purged, NULL);
+    struct soft_delete_start start;
+    if (soft_delete_start(view, image, &start) != 0) {
+        return;
+    }
+    struct soft_delete_start better = review_start(c, start, created_us);
+    if (better.at_us != start.at_us) {
+        log_info("cluster", "a clock was wrong, so a deleted image's delay starts again image=%s",
+                 id);
+    }
+    if (better.at_us != start.at_us || better.disputed != start.disputed) {
+        submit(c, soft_delete_note_start(image, &better));
+    } else if (start.at_us + start.delay_us <= expiry_horizon_us(c->o.loop, start.delay_us)) {
+        json_int_t at = json_int(json_obj(image, "deleted"), "at", 0);
+        log_info("cluster", "the delay of a deleted image has ended image=%s", id);
+        submit(c, json_pack("{s:s,s:s,s:I}", "op", "image.purge", "id", id, "deleted_at", at));
+    }
 }
 
 void purger_duty(struct cluster *c)
 {
-    struct purger *p = &c->purger;
+    struct purger *p = c->purger;
     meta_view_auto_t *view = NULL;
-    json_auto_t *images = NULL;
-    if (cluster_now(c) < p->next_ms || p->pending > 0) {
+    json_auto_t *images = NULL, *cluster = NULL;
+    if (cluster_now(c) < p->next_ms || p->pending > 0 || !clock_is_compared(c)) {
         return;
     }
     p->next_ms = cluster_now(c) + EVERY_MS;
-    watch_clock(c, p);
     if (meta_view_open(c->o.meta, &view) != 0 ||
-        soft_delete_list(view, NULL, p->after, SLICE, &images) != 0) {
+        soft_delete_list(view, NULL, p->after, SLICE, &images) != 0 ||
+        (json_array_size(images) > 0 && meta_cluster_get(view, &cluster) != 0)) {
         return;
     }
     for (size_t i = 0; i < json_array_size(images); i++) {
-        if (is_due(c, view, json_array_get(images, i))) {
-            purge(c, json_array_get(images, i));
-        }
+        visit(c, view, json_array_get(images, i), json_int(cluster, "created_at", 0));
     }
     (void)str_copy(p->after, sizeof(p->after),
                    json_str_or(json_array_get(images, SLICE - 1), "id", ""));

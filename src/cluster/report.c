@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "cluster/disks/disks.h"
+#include "cluster/clock/clock.h"
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
 #include "cluster/host_notes.h"
@@ -34,7 +35,6 @@
 #include "cluster/scrub.h"
 #include "cluster/send.h"
 #include "cluster/state.h"
-#include "cluster/status/clock.h"
 #include "cluster/status/lost_data.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/notices.h"
@@ -285,7 +285,7 @@ static void note_report(struct cluster *c, uint64_t from, json_t *report)
     if (was_unable && !s->report.cannot.store) {
         planner_want(c); /* it gets the images that it missed */
     }
-    clock_heard(c, s);
+    clock_heard(c, from, report);
     rejoin_heard(c, s);
     addresses_heard(c, s);
 }

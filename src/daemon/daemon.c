@@ -32,6 +32,7 @@
 #include "tessera/sys/scheduling.h"
 #include "tessera/sys/signal.h"
 #include "tessera/repair.h"
+#include "tessera/sys/built.h"
 
 enum {
     BUFFERS_MIN = 4,
@@ -129,7 +130,7 @@ static void on_address(void *arg, uint64_t raft_id, const char *address)
 static void leader_minute(void *arg)
 {
     struct daemon *d = arg;
-    identity_duties(d->identity, d->control);
+    identity_duties(d->identity, d->control, cluster_all_know(d->load, ABILITY_CLOSED_KEYS));
 }
 
 static int open_cluster(struct daemon *d, struct err *err)
@@ -167,11 +168,13 @@ static int open_cluster(struct daemon *d, struct err *err)
         .renew = certificate_order,
         .on_twice = on_twice,
         .on_clock = on_clock,
+        .built_us = built_s() * 1000000,
         .settings_user = &stored_user,
         .warn = notices_warn,
         .on_report = backup_timer_report,
         .arg = d,
     };
+    rejoin_times(d, &cluster);
     int64_t age_s = loop_wall_us(d->control) / 1000000 - d->contact_s;
     if (d->contact_s != 0 && age_s > 0) { /* otherwise the clock is wrong, and nothing is known */
         cluster.contact_age_ms = (uint64_t)age_s * 1000;

@@ -349,6 +349,8 @@ struct rejoin;
 void rejoin_keep_hosts(struct daemon *d);       /* updates hosts.json while this host works */
 bool rejoin_possible(const struct daemon *d);   /* whether there is a host to ask */
 int64_t rejoin_contact(const struct daemon *d); /* the time in hosts.json, for d->contact_s */
+/* Sets the agreed and the proven time from hosts.json. */
+void rejoin_times(const struct daemon *d, struct cluster_options *options);
 /* @why: a sentence about the present state, which is updated. @done: the files are ready for a
  * fresh start. */
 int rejoin_start(struct daemon *d, char *why, size_t why_size, void (*done)(void *arg), void *arg,

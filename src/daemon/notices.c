@@ -1,5 +1,6 @@
 /* What this host finds wrong with itself, for the status of every host and for its log. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "daemon/daemon.h"
@@ -12,8 +13,9 @@
 #include "tessera/base/warning.h"
 #include "tessera/peer.h"
 #include "tessera/sys/built.h"
+#include "tessera/sys/expiry.h"
 
-enum { REBUILT_TOLD_MS = 70 * 1000 };
+enum { REBUILT_TOLD_MS = 70 * 1000, CLOCK_WRONG_S = 24 * 3600 };
 
 static void add(const struct daemon *d, json_t *list, const char *code, const char *text)
 {
@@ -21,20 +23,22 @@ static void add(const struct daemon *d, json_t *list, const char *code, const ch
                        (struct warning){.code = code, .host = d->files.me.name, .detail = text});
 }
 
+/* The cluster's time is the best that is known, even on a host that hears no other. */
 static void warn_clock(const struct daemon *d, json_t *list)
 {
-    int64_t own_s = (loop_wall_us(d->control) - d->clock_ahead_us) / 1000000;
-    char now[TIME_TEXT], floor[TIME_TEXT], text[ERR_MSG_SIZE];
-    if (clock_plausible(d, own_s)) {
+    int64_t time_us = expiry_trust(d->control).now_us;
+    int64_t own_us = loop_wall_us(d->control) - d->clock_ahead_us;
+    char own[TIME_TEXT], other[TIME_TEXT], text[ERR_MSG_SIZE];
+    bool before_build = own_us / 1000000 < built_s();
+    if (!before_build && llabs(own_us - time_us) / 1000000 <= CLOCK_WRONG_S) {
         return;
     }
-    bool built = own_s < built_s();
-    time_format_seconds(own_s * 1000000, now);
-    time_format_seconds((built ? built_s() : d->contact_s) * 1000000, floor);
-    (void)snprintf(text, sizeof(text),
-                   "its clock shows %s, but this host %s at %s. Set the clock, and keep it "
-                   "synchronized with NTP. No certificate is renewed until then",
-                   now, built ? "runs a version built" : "was last running", floor);
+    time_format_seconds(own_us, own);
+    time_format_seconds(before_build ? built_s() * 1000000 : time_us, other);
+    (void)snprintf(
+        text, sizeof(text),
+        "its clock shows %s, but %s %s. Set the clock, and keep it synchronized with NTP", own,
+        before_build ? "this host runs a version built at" : "the cluster's time is", other);
     add(d, list, "CLOCK_WRONG", text);
 }
 

@@ -49,13 +49,20 @@ bool grant_is_local(const json_t *grant)
     return json_bool(grant, "local", false);
 }
 
-int grant_check(struct meta_view *view, const json_t *grant, int64_t now_us, struct caller *out)
+int grant_fill(struct meta_view *view, const json_t *grant, struct caller *out,
+               int64_t *valid_from_out)
 {
     const char *project = json_str(grant, "project"), *domain = json_str_or(grant, "domain", "");
     enum caller_scope scope = project != NULL     ? SCOPE_PROJECT
                               : domain[0] != '\0' ? SCOPE_DOMAIN
                                                   : SCOPE_SYSTEM;
-    int64_t valid_from = 0;
+    return identity_caller_fill(view, json_str_or(grant, "user", ""), scope,
+                                project != NULL ? project : domain, out, valid_from_out);
+}
+
+int grant_check(struct meta_view *view, const json_t *grant, int64_t now_us, struct caller *out)
+{
+    int64_t issued_us = json_int(grant, "issued_at", 0), valid_from = 0;
     *out = (struct caller){.expires_us = INT64_MAX};
     if (grant_is_local(grant)) {
         out->local_admin = true;
@@ -63,9 +70,8 @@ int grant_check(struct meta_view *view, const json_t *grant, int64_t now_us, str
         out->roles = identity_roles_implied(ROLE_ADMIN);
         return 0;
     }
-    int rv = identity_caller_fill(view, json_str_or(grant, "user", ""), scope,
-                                  project != NULL ? project : domain, out, &valid_from);
-    if (rv == 0 && json_int(grant, "issued_at", 0) < valid_from) {
+    int rv = grant_fill(view, grant, out, &valid_from);
+    if (rv == 0 && (issued_us < valid_from || future_token(issued_us, valid_from, now_us))) {
         return TSR_EUNAUTHORIZED;
     }
     (void)str_copy(out->appcred_id, sizeof(out->appcred_id), json_str_or(grant, "appcred", ""));

@@ -1,7 +1,7 @@
 /* Housekeeping by the leader: makes a new token key each day, and deletes what has ended. It sends
  * at most one batch a minute. If a batch is refused because something changed meanwhile, the next
  * one finds the same work again. There may be many revoked tokens, so each minute reads a part of
- * them. */
+ * them. It goes by sys/expiry.h, so that a wrong clock deletes nothing. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,14 +27,21 @@ static int64_t longest_us(const char *setting)
     return config_find(setting)->max * 1000;
 }
 
-static void add_put(json_t *commands, enum dir_kind kind, const char *id, json_t *value)
+bool housekeeping_new_key(struct identity *id, struct loop *loop, int64_t now_us, json_t *commands)
 {
-    (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:o,s:s}", "op", "dir.put",
-                                                    "kind", dir_kind_name(kind), "id", id, "value",
-                                                    value, "if", "absent"));
+    char name[9];
+    json_t *value = NULL;
+    if (key_record_new(id->cluster_key, loop, now_us, name, &value) != 0) {
+        return false;
+    }
+    log_info("identity", "new token key %s", name);
+    json_t *put =
+        json_pack("{s:s,s:s,s:s,s:o,s:s}", "op", "dir.put", "kind", dir_kind_name(DIR_TOKEN_KEY),
+                  "id", name, "value", value, "if", "absent");
+    return json_array_append_new(commands, put) == 0;
 }
 
-static void add_delete(json_t *commands, enum dir_kind kind, const char *id)
+void housekeeping_delete(json_t *commands, enum dir_kind kind, const char *id)
 {
     (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind",
                                                     dir_kind_name(kind), "id", id));
@@ -54,48 +61,57 @@ static int64_t successor(const json_t *keys, int64_t created)
     return best;
 }
 
-static void sweep_keys(struct identity *id, struct meta_view *view, struct loop *loop,
-                       json_t *commands)
+static void sweep_keys(struct identity *id, const json_t *keys, struct loop *loop, json_t *commands)
 {
-    json_auto_t *keys = NULL;
-    json_t *key, *value = NULL;
-    int64_t now = loop_wall_us(loop), newest = INT64_MIN;
+    int64_t now = expiry_trust(loop).now_us, newest = INT64_MIN;
     /* A token keeps its end when token_life_ms shrinks. */
     int64_t keep = longest_us("token_life_ms") + id->expired_window_us + GRACE_S * second_us;
-    char name[9];
+    int64_t over = expiry_horizon_us(loop, keep);
+    const json_t *key;
     size_t i;
-    if (meta_dir_list(view, DIR_TOKEN_KEY, "", "", SWEEP_MAX, &keys) != 0) {
-        return;
-    }
     json_array_foreach(keys, i, key)
     {
-        int64_t created = json_int(key, "created_at", 0), next = successor(keys, created);
-        newest = created > newest ? created : newest;
-        if (next != INT64_MAX && next < now - keep) {
-            add_delete(commands, DIR_TOKEN_KEY, json_str_or(key, "id", ""));
+        int64_t created = json_int(key, "created_at", 0);
+        if (created > newest && !expiry_is_future(created, now)) {
+            newest = created;
+        }
+        if (successor(keys, created) < over - keep) {
+            housekeeping_delete(commands, DIR_TOKEN_KEY, json_str_or(key, "id", ""));
         }
     }
-    if ((newest == INT64_MIN || newest < now - DAY_S * second_us) &&
-        key_record_new(id->cluster_key, loop, now, name, &value) == 0) {
-        add_put(commands, DIR_TOKEN_KEY, name, value);
-        log_info("identity", "new token key %s", name);
+    if (newest < now - DAY_S * second_us) {
+        (void)housekeeping_new_key(id, loop, now, commands);
     }
 }
 
-static bool has_ended(struct meta_view *view, enum dir_kind kind, const json_t *record,
-                      int64_t before)
+static bool has_ended(struct meta_view *view, struct loop *loop, enum dir_kind kind,
+                      const json_t *record)
 {
-    if (dir_kind_row(kind)->expiry == DIR_EXPIRES_WITH_IMAGE) {
+    enum dir_expiry expiry = dir_kind_row(kind)->expiry;
+    if (expiry == DIR_EXPIRES_WITH_IMAGE) {
         const char *id = json_str_or(record, "id", "");
         json_auto_t *kept = NULL;
         return meta_image_deleted(view, id) && soft_delete_get(view, id, &kept) == TSR_ENOENT;
     }
-    return json_int(record, "expires_at", INT64_MAX) < before;
+    int64_t expires = json_int(record, "expires_at", INT64_MAX);
+    if (expires == INT64_MAX) {
+        return false;
+    }
+    if (expiry == DIR_EXPIRES_AFTER_TOKENS) {
+        /* A window that grows must not bring a revoked token back. */
+        int64_t keep = longest_us("token_expired_window_ms") + GRACE_S * second_us;
+        return expiry_is_over(loop, expires + keep + 1, longest_us("token_life_ms") + keep);
+    }
+    struct time_trust time = expiry_trust(loop);
+    /* Of these entries, only join tokens do not say when they were made. */
+    int64_t created = json_int(record, "created_at", expires - longest_us("join_token_life_ms"));
+    return expiry_is_over(loop, expires + 1, expires - created) ||
+           (kind == DIR_LINK && future_link_is_revoked(view, record, &time));
 }
 
 /* Reads on after the id @after, and moves it on up to the first entry that has ended, as the batch
  * may be refused. After the last entry it begins again. */
-static void sweep_expired(struct meta_view *view, enum dir_kind kind, int64_t before,
+static void sweep_expired(struct meta_view *view, struct loop *loop, enum dir_kind kind,
                           char after[SWEEP_ID_MAX], json_t *commands)
 {
     json_auto_t *list = NULL;
@@ -112,8 +128,8 @@ static void sweep_expired(struct meta_view *view, enum dir_kind kind, int64_t be
         if (json_array_size(commands) >= SWEEP_MAX) {
             break;
         }
-        if (has_ended(view, kind, record, before)) {
-            add_delete(commands, kind, id);
+        if (has_ended(view, loop, kind, record)) {
+            housekeeping_delete(commands, kind, id);
             ended = true;
         } else if (!ended) {
             (void)str_copy(after, SWEEP_ID_MAX, id);
@@ -139,30 +155,33 @@ static void swept(struct meta_submit *req, int status, json_t *result, const str
 json_t *housekeeping_commands(struct identity *id, struct loop *loop)
 {
     meta_view_auto_t *view = NULL;
+    json_auto_t *keys = NULL;
     json_t *commands = json_array();
-    int64_t now = loop_wall_us(loop);
     if (commands == NULL || meta_view_open(id->meta, &view) != 0) {
         return commands;
     }
-    sweep_keys(id, view, loop, commands);
+    if (meta_dir_list(view, DIR_TOKEN_KEY, "", "", SWEEP_MAX, &keys) == 0) {
+        if (future_mend(id, view, loop, keys, commands)) {
+            return commands; /* the rest waits, because it might change the same entries */
+        }
+        sweep_keys(id, keys, loop, commands);
+    }
     for (enum dir_kind kind = 0; kind < DIR_UNKNOWN; kind++) {
         enum dir_expiry expiry = dir_kind_row(kind)->expiry;
-        if (expiry == DIR_EXPIRES_AT_ONCE || expiry == DIR_EXPIRES_WITH_IMAGE) {
-            sweep_expired(view, kind, now, id->swept_to[kind], commands);
-        } else if (expiry == DIR_EXPIRES_AFTER_TOKENS) {
-            /* A window that grows must not bring a revoked token back. */
-            int64_t keep = longest_us("token_expired_window_ms") + GRACE_S * second_us;
-            sweep_expired(view, kind, now - keep, id->swept_to[kind], commands);
+        if (expiry == DIR_EXPIRES_AT_ONCE || expiry == DIR_EXPIRES_WITH_IMAGE ||
+            expiry == DIR_EXPIRES_AFTER_TOKENS) {
+            sweep_expired(view, loop, kind, id->swept_to[kind], commands);
         }
     }
     return commands;
 }
 
-void identity_duties(struct identity *id, struct loop *loop)
+void identity_duties(struct identity *id, struct loop *loop, bool all_close_keys)
 {
     if (atomic_exchange(&id->duties_busy, true)) {
         return; /* the last batch is still under way */
     }
+    id->older_hosts = !all_close_keys;
     struct sweep *s = calloc(1, sizeof(*s));
     json_t *commands = housekeeping_commands(id, loop);
     if (s == NULL || json_array_size(commands) == 0) {

@@ -106,10 +106,11 @@ static int check_fully(struct identity *id, struct meta_view *view, const char *
     if (rv != 0) {
         return rv;
     }
-    if (t.issued_us < valid_from) {
+    if (t.issued_us < valid_from || future_token(t.issued_us, valid_from, now_us)) {
         return TSR_EUNAUTHORIZED;
     }
-    if (out->appcred_id[0] != '\0') {
+    rv = key_check_date(id, view, t.key_id, t.issued_us);
+    if (rv == 0 && out->appcred_id[0] != '\0') {
         rv = directory_apply_appcred(view, now_us, out);
     }
     return rv;

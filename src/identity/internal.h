@@ -8,6 +8,7 @@
 #include "tessera/base/list.h"
 #include "tessera/identity.h"
 #include "tessera/meta/kinds.h"
+#include "tessera/sys/expiry.h"
 
 enum { TOKEN_KEY_SIZE = 32, KEY_CACHE_SIZE = 16, FAILURE_SLOTS = 1024, CHECKED_SLOTS = 256 };
 enum { PROVEN_SLOTS = 1024 };
@@ -18,6 +19,8 @@ struct cached_key {
     bool used;
     uint32_t id;
     int64_t loaded_us;
+    int64_t signs_until; /* at this state of the directory (meta_view_directory) */
+    uint64_t state;
     uint8_t secret[TOKEN_KEY_SIZE];
 };
 
@@ -58,11 +61,12 @@ struct identity {
     /* passwords that are hashed, or wait for it, by user and by client (hashing.c) */
     struct list hashing_users, hashing_clients;
     atomic_bool duties_busy;
+    bool older_hosts; /* control: some host may ignore that a key is closed */
     /* control: up to where the leader has looked for what has ended */
     char swept_to[DIR_UNKNOWN][SWEEP_ID_MAX];
 };
 
-/* --- keys.c: records token_key {id, key (sealed, base64url), created_at} -------------------- */
+/* --- keys.c: records token_key {id, key (sealed, base64url), created_at, signs_until} ------- */
 
 /* A new key's record, with @id_out "%08x". */
 int key_record_new(const uint8_t cluster_key[32], struct loop *loop, int64_t now_us, char id_out[9],
@@ -70,6 +74,10 @@ int key_record_new(const uint8_t cluster_key[32], struct loop *loop, int64_t now
 /* TSR_EUNAUTHORIZED: there is no such key; TSR_EUNAVAILABLE. */
 int key_find(struct identity *id, struct meta_view *view, uint32_t key_id, int64_t now_us,
              uint8_t out[TOKEN_KEY_SIZE]);
+/* The latest date of a token for which a key vouches; INT64_MAX unless it is closed (future.c). */
+int64_t key_signs_until(const json_t *record);
+/* TSR_EUNAUTHORIZED: the key does not vouch for a token of that date; TSR_EUNAVAILABLE. */
+int key_check_date(struct identity *id, struct meta_view *view, uint32_t key_id, int64_t issued_us);
 /* The key to sign with now. TSR_EUNAVAILABLE: there is none. */
 int key_signing(struct identity *id, struct meta_view *view, int64_t now_us, uint32_t *key_id_out,
                 uint8_t out[TOKEN_KEY_SIZE]);
@@ -119,9 +127,26 @@ int password_verify(const char *password, const char *text);
  * TSR_EUNAVAILABLE. */
 int keys_auth_code(int rv);
 
-/* --- housekeeping.c: what the leader would submit now; an array, empty most of the time
- * ----------- */
+/* --- housekeeping.c ------------------------------------------------------------------------- */
+
+/* What the leader would submit now; an array, empty most of the time. */
 json_t *housekeeping_commands(struct identity *id, struct loop *loop);
+/* These append a command. */
+void housekeeping_delete(json_t *commands, enum dir_kind kind, const char *id);
+bool housekeeping_new_key(struct identity *id, struct loop *loop, int64_t now_us, json_t *commands);
+
+/* --- future.c: what a clock that was ahead has dated ---------------------------------------- */
+
+/* Whether a token or grant of that date is refused, because a wrong clock has issued it. */
+bool future_token(int64_t issued_us, int64_t valid_from_us, int64_t now_us);
+/* Whether a link whose maker's login is dated ahead has been revoked since. It must be deleted,
+ * because the revocation may not cover that date. */
+bool future_link_is_revoked(struct meta_view *view, const json_t *link,
+                            const struct time_trust *time);
+/* Appends the commands that mend such dates, and returns true, if there are any. @keys: all token
+ * keys, which it may change. */
+bool future_mend(struct identity *id, struct meta_view *view, struct loop *loop, json_t *keys,
+                 json_t *commands);
 
 /* --- directory.c, for login and check ------------------------------------------------------- */
 

@@ -4,7 +4,8 @@
  * key signs at once. It signs until a newer key does. The record has no end date, because a cluster
  * that cannot make new keys for a day (without a majority) must still let people in. housekeeping.c
  * deletes old keys. A host notices that within a minute, because it uses an opened key for a minute
- * without looking. */
+ * without looking. After a clock was ahead, future.c closes all keys, and a new one signs at once.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -81,6 +82,11 @@ static int record_open(const struct identity *id, const json_t *record, uint8_t 
     return 0;
 }
 
+int64_t key_signs_until(const json_t *record)
+{
+    return json_int(record, "signs_until", INT64_MAX);
+}
+
 /* --- cache ---------------------------------------------------------------------------------- */
 
 static bool is_fresh(const struct cached_key *k, int64_t now_us)
@@ -121,10 +127,51 @@ static void cache_put(struct identity *id, uint32_t key_id, int64_t now_us,
         }
     }
     best->used = true;
+    best->state = 0;
     best->id = key_id;
     best->loaded_us = now_us;
     memcpy(best->secret, secret, TOKEN_KEY_SIZE);
     pthread_mutex_unlock(&id->key_lock);
+}
+
+static void cache_note_end(struct identity *id, struct meta_view *view, uint32_t key_id,
+                           const json_t *record)
+{
+    uint64_t state = meta_view_directory(view);
+    pthread_mutex_lock(&id->key_lock);
+    for (size_t i = 0; i < KEY_CACHE_SIZE; i++) {
+        if (id->keys[i].id == key_id) {
+            id->keys[i].signs_until = key_signs_until(record);
+            id->keys[i].state = state;
+        }
+    }
+    pthread_mutex_unlock(&id->key_lock);
+}
+
+/* A key is closed by the command that lowers a valid_from, so the cache counts only as long as the
+ * directory has not changed. */
+int key_check_date(struct identity *id, struct meta_view *view, uint32_t key_id, int64_t issued_us)
+{
+    uint64_t state = meta_view_directory(view);
+    bool vouches = false;
+    pthread_mutex_lock(&id->key_lock);
+    for (size_t i = 0; i < KEY_CACHE_SIZE && state != 0 && !vouches; i++) {
+        const struct cached_key *k = &id->keys[i];
+        vouches = k->id == key_id && k->state == state && issued_us <= k->signs_until;
+    }
+    pthread_mutex_unlock(&id->key_lock);
+    if (vouches) {
+        return 0;
+    }
+    char text[9];
+    json_auto_t *record = NULL;
+    (void)snprintf(text, sizeof(text), "%08" PRIx32, key_id);
+    int rv = meta_dir_get(view, DIR_TOKEN_KEY, text, &record);
+    if (rv != 0 && rv != TSR_ENOENT) {
+        return TSR_EUNAVAILABLE;
+    }
+    cache_note_end(id, view, key_id, record);
+    return issued_us <= key_signs_until(record) ? 0 : TSR_EUNAUTHORIZED;
 }
 
 int key_find(struct identity *id, struct meta_view *view, uint32_t key_id, int64_t now_us,
@@ -145,6 +192,7 @@ int key_find(struct identity *id, struct meta_view *view, uint32_t key_id, int64
         return rv;
     }
     cache_put(id, key_id, now_us, out);
+    cache_note_end(id, view, key_id, record);
     return 0;
 }
 
@@ -155,13 +203,16 @@ static bool is_newer(const json_t *a, const json_t *b)
     return b == NULL || json_int(a, "created_at", 0) > json_int(b, "created_at", 0);
 }
 
-/* Chooses the newest key that every host should have, or the oldest one if all are too new. */
+/* Chooses the newest open key that every host should have, or the oldest one if all are too new. */
 static const json_t *choose(const json_t *records, int64_t now_us)
 {
     const json_t *settled = NULL, *oldest = NULL, *record;
     size_t i;
     json_array_foreach(records, i, record)
     {
+        if (key_signs_until(record) != INT64_MAX) {
+            continue;
+        }
         bool old_enough = json_int(record, "created_at", 0) <= now_us - minute_us;
         if (old_enough && is_newer(record, settled)) {
             settled = record;
@@ -191,6 +242,7 @@ int key_signing(struct identity *id, struct meta_view *view, int64_t now_us, uin
         *key_id_out = (uint32_t)bytes[0] << 24 | (uint32_t)bytes[1] << 16 |
                       (uint32_t)bytes[2] << 8 | bytes[3];
         rv = key_find(id, view, *key_id_out, now_us, out);
+        cache_note_end(id, view, *key_id_out, record);
     }
     return rv == TSR_EUNAUTHORIZED ? TSR_EUNAVAILABLE : rv;
 }

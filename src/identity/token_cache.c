@@ -18,6 +18,7 @@ bool token_cache_get(struct identity *id, const uint8_t digest[32], uint64_t sta
     pthread_mutex_lock(&id->checked_lock);
     const struct checked_slot *slot = slot_of(id, digest);
     bool found = slot->state == state && state != 0 && slot->caller.expires_us > now_us &&
+                 !expiry_is_future(slot->caller.issued_us, now_us) &&
                  digest_compare(slot->digest, digest, sizeof(slot->digest)) == 0;
     if (found) {
         *out = slot->caller;

@@ -16,6 +16,7 @@
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"
 #include "tessera/meta/pending.h"
+#include "tessera/sys/expiry.h"
 
 enum { USUAL_S = 3600, LONGEST_S = 365 * 24 * 3600, FILE_NAME_MAX = 100, ENTRY_ID = 160 };
 enum { PAGE_LINKS = 1000, PROJECT_LINKS_MAX = 1000 /* to one image */ };
@@ -78,7 +79,8 @@ int link_open(const struct identity *identity, struct meta_view *view, const cha
     }
     link_secret(identity, link, expected);
     if (digest_compare(expected, secret, LINK_SECRET_TEXT) != 0 ||
-        strcmp(json_str_or(link, "file_name", ""), file_name) != 0) {
+        strcmp(json_str_or(link, "file_name", ""), file_name) != 0 ||
+        expiry_is_future(json_int(link, "created_at", 0), now_us)) {
         json_decref(link);
         return TSR_ENOENT;
     }

@@ -96,12 +96,53 @@ int soft_delete_usage(struct meta_view *v, struct meta_usage *out)
     return meta_usage_get(v, usage_of_deleted, out);
 }
 
-int soft_delete_due(struct meta_view *v, const json_t *image, int64_t *at_out)
+/* Whether @note is about the image's present deletion. The times of a record never decrease, so
+ * after a date in the future all its deletions have that date, and only the version tells them
+ * apart. */
+static bool is_about(const json_t *note, const json_t *image)
+{
+    int64_t deleted_at = json_int(json_obj(image, "deleted"), "at", 0);
+    return json_int(note, "deleted_at", -1) == deleted_at &&
+           (json_int(note, "at", 0) >= deleted_at ||
+            json_int(note, "image_version", -1) == json_int(image, "version", 0));
+}
+
+int soft_delete_start(struct meta_view *v, const json_t *image, struct soft_delete_start *out)
 {
     const json_t *deleted = json_obj(image, "deleted");
-    int64_t at = json_int(deleted, "at", 0), until = json_int(deleted, "until", INT64_MAX);
-    int64_t restored = 0;
+    int64_t at = json_int(deleted, "at", 0), restored = 0;
+    json_auto_t *note = NULL;
     int rv = meta_last_restore(v, &restored);
-    *at_out = restored > at && until < INT64_MAX ? restored + (until - at) : until;
+    if (rv == 0) {
+        rv = meta_dir_get(v, DIR_DELAY, json_str_or(image, "id", ""), &note);
+    }
+    *out = (struct soft_delete_start){
+        .at_us = restored > at ? restored : at,
+        .delay_us = json_int(deleted, "until", INT64_MAX / 2) - at,
+        .restored_us = restored,
+    };
+    if (is_about(note, image) && json_int(note, "restored_at", -1) == restored) {
+        out->at_us = json_int(note, "at", out->at_us);
+        out->noted = true;
+        out->disputed = json_bool(note, "disputed", false);
+    }
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
+json_t *soft_delete_note_start(const json_t *image, const struct soft_delete_start *start)
+{
+    return json_pack("{s:s,s:s,s:s,s:{s:I,s:I,s:I,s:I,s:b}}", "op", "dir.put", "kind",
+                     dir_kind_name(DIR_DELAY), "id", json_str_or(image, "id", ""), "value",
+                     "deleted_at", (json_int_t)json_int(json_obj(image, "deleted"), "at", 0),
+                     "image_version", (json_int_t)json_int(image, "version", 0), "restored_at",
+                     (json_int_t)start->restored_us, "at", (json_int_t)start->at_us, "disputed",
+                     start->disputed);
+}
+
+int soft_delete_due(struct meta_view *v, const json_t *image, int64_t *at_out)
+{
+    struct soft_delete_start start;
+    int rv = soft_delete_start(v, image, &start);
+    *at_out = start.at_us + start.delay_us;
     return rv;
 }

@@ -26,6 +26,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/clock.h"
+#include "tessera/sys/expiry.h"
 #include "tessera/sys/scheduling.h"
 
 enum { THREAD_NAME = 16, HOST_NAME = 64, RANDOM_BYTES = 512 };
@@ -68,6 +69,13 @@ static int64_t op_wall_us(struct loop *loop)
 {
     (void)loop;
     return clock_wall_us();
+}
+
+static struct expiry_state *op_expiry(struct loop *loop)
+{
+    static struct expiry_state of_process = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    (void)loop;
+    return &of_process;
 }
 
 static void from_system(void *out, size_t size)
@@ -210,6 +218,7 @@ static void op_timer_stop(struct loop *loop, struct timer *timer)
 static const struct loop_ops uv_ops = {
     .now_ns = op_now_ns,
     .wall_us = op_wall_us,
+    .expiry = op_expiry,
     .post = op_post,
     .timer_start = op_timer_start,
     .timer_stop = op_timer_stop,

@@ -29,6 +29,7 @@ struct sim_loop {
     unsigned group;
     int64_t wall_us, drift_ppm, correction_us;
     uint64_t drift_from_ns;
+    struct expiry_state *expiry;
     struct task *first, *last;
     bool woken; /* a SIM_TASKS event is pending */
     struct timer_heap timers;
@@ -203,7 +204,13 @@ static void sim_loop_random(struct loop *loop, void *out, size_t size)
     }
 }
 
+static struct expiry_state *sim_loop_expiry(struct loop *loop)
+{
+    return loop_of(loop)->expiry;
+}
+
 static const struct loop_ops sim_loop_ops = {
+    .expiry = sim_loop_expiry,
     .now_ns = sim_loop_now,
     .wall_us = sim_loop_wall_us,
     .post = sim_loop_post,
@@ -231,6 +238,11 @@ void sim_loop_wall(struct loop *loop, int64_t offset_us)
 void sim_loop_correct(struct loop *loop, int64_t us)
 {
     loop_of(loop)->correction_us = us;
+}
+
+void sim_loop_share_expiry(struct loop *loop, struct expiry_state *state)
+{
+    loop_of(loop)->expiry = state;
 }
 
 void sim_loop_drift(struct loop *loop, int64_t ppm)

@@ -45,6 +45,8 @@ void sim_pool_tail(struct pool *pool, unsigned percent, uint64_t max_us);
 void sim_loop_wall(struct loop *loop, int64_t offset_us);
 /* loop_wall_us returns a time @us ahead of the loop's clock, like the cluster's time on a host. */
 void sim_loop_correct(struct loop *loop, int64_t us);
+/* The loops of one process share @state. Without one, a loop trusts its wall clock. */
+void sim_loop_share_expiry(struct loop *loop, struct expiry_state *state);
 /* From now on the loop's wall clock runs @ppm millionths too fast, or too slow if negative. */
 void sim_loop_drift(struct loop *loop, int64_t ppm);
 /* Pauses the host's process: nothing of it runs until then. */

@@ -11,6 +11,7 @@
 #include "identity/internal.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/soft_delete.h"
+#include "tessera/sys/expiry.h"
 
 enum { DAY_S = 86400, YEAR_S = 365 * DAY_S, LOOK_EVERY_MS = 250, NEAR_ENOUGH_S = 600 };
 static const int64_t second_us = 1000000, day_us = DAY_S * INT64_C(1000000);
@@ -19,6 +20,8 @@ const char clocks_deleted_image[] = "00000000-0000-4000-8000-00000000dead";
 static const char planted[] = "planted";
 
 static bool tampered[SIM_HOSTS_MAX + 1]; /* a fault has touched that host's clock */
+static struct expiry_state expiry_states[SIM_HOSTS_MAX + 1];
+static uint64_t stored_for[SIM_HOSTS_MAX + 1]; /* the incarnation that has written that state */
 
 static int64_t true_us(const struct world *w)
 {
@@ -106,6 +109,9 @@ void clocks_check(struct world *w)
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
         if (h->up) {
+            if (expiry_horizon_us(h->worker, day_us) > true_us(w) + NEAR_ENOUGH_S * second_us) {
+                fail_early(h, "the trash, uploads and tasks");
+            }
             unsigned failing = kv_mem_fail_after(h->meta_kv, 0);
             check_records(h);
             (void)kv_mem_fail_after(h->meta_kv, failing);
@@ -139,6 +145,16 @@ static void on_clock(void *arg, int64_t ahead_us)
 
 void clocks_open(struct sim_host *h, struct cluster_options *options)
 {
+    struct expiry_state *state = &expiry_states[h->n];
+    if (h->raft_id ==
+        stored_for[h->n]) { /* what the last process published stands for hosts.json */
+        options->agreed_us = state->trust.agreed_us;
+        options->proven_us = state->trust.proven_us;
+    }
+    stored_for[h->n] = h->raft_id;
+    sim_loop_share_expiry(h->control, state);
+    sim_loop_share_expiry(h->worker, state);
+    options->built_us = SIM_START_US - 100 * day_us;
     options->on_clock = on_clock;
     options->leader_minute = leader_minute;
     on_clock(h, 0); /* a process that begins goes by its own clock */

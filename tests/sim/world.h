@@ -17,6 +17,7 @@
  * history.c      what they saw must have an order (linearizability per image)
  * fault*.c       what goes wrong, and never more at once than was promised
  * blind_spots.c  runs in which more than that goes wrong
+ * clocks.c       wrong clocks, and what they must not erase
  * operator.c     the operator of those runs, who follows all advice
  * check_log.c    what must hold of the logs of all hosts
  * check_copies.c what must hold of image data, judged by the disks

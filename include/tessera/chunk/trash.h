@@ -12,8 +12,8 @@ struct chunk_trash_entry {
     struct chunk_id id;
 };
 
-/* Values for the `due_s` of a discard: the present second of the loop's wall clock, and that plus
- * trash_keep_ms. Any thread. */
+/* Values for the `due_s` of a discard: the latest second that is certainly past (sys/expiry.h), and
+ * the present one plus trash_keep_ms. Any thread. */
 int64_t chunks_trash_now_s(struct chunks *c);
 int64_t chunks_trash_later_s(struct chunks *c);
 /* What the trashes of the working disks hold. Any thread, without waiting for a disk. */

@@ -28,6 +28,7 @@ enum ability {
     ABILITY_SURVIVES,       /* it follows survivor_serves: members/survivor.c */
     ABILITY_VERIFIED_DROPS, /* placement/plan_hosts.c */
     ABILITY_OWNER_MESSAGES, /* of import.fail */
+    ABILITY_CLOSED_KEYS,    /* it honors signs_until of token keys: identity/future.c */
     ABILITY_COUNT,
 };
 

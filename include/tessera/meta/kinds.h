@@ -93,6 +93,8 @@
       FIELDS("source image promoted at", "", "")) \
     X(MIRROR_SOURCE, "mirror_source", TASKS, NEVER, DIR_ALONE, MATTERS, SILENT, \
       FIELDS("tags delay_ms seen_at ran way_back_at promoted_at handed_back", "", "")) \
+    X(DELAY, "delay", TASKS, WITH_IMAGE, DIR_ALONE, ROUTINE, SILENT, \
+      FIELDS("deleted_at image_version restored_at at disputed", "", "")) \
     X(JOB, "job", DIRECTORY, NEVER, DIR_ALONE, MATTERS, TOLD(tell_rebalance), \
       FIELDS("state plan targets begun_at by bytes at", "", "")) \
     X(SCRUB, "scrub", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, TOLD(tell_scrub), \

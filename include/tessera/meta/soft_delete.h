@@ -29,8 +29,20 @@ int soft_delete_list(struct meta_view *v, const char *owner, const char *after, 
                      json_t **array_out);
 /* The number and the size of all of them. */
 int soft_delete_usage(struct meta_view *v, struct meta_usage *out);
-/* When the leader purges @image, in microseconds since 1970. A backup cannot know that an image was
- * undeleted after it, so a restore starts the delay again. */
+
+/* When the delay of a deleted image began. Usually that is the date of its deletion. But a backup
+ * cannot know that an image was undeleted after it, so a restore starts the delay again. So does
+ * the leader if a wrong clock has given that date. Times are in microseconds since 1970. */
+struct soft_delete_start {
+    int64_t at_us, delay_us;
+    int64_t restored_us; /* the cluster's last restore, or 0 */
+    bool noted;          /* it comes from soft_delete_note_start */
+    bool disputed;       /* the clocks disagreed then, and have not agreed since */
+};
+int soft_delete_start(struct meta_view *v, const json_t *image, struct soft_delete_start *out);
+/* The command that stores another start. It holds until the next undeletion or restore. */
+json_t *soft_delete_note_start(const json_t *image, const struct soft_delete_start *start);
+/* When that delay ends. */
 int soft_delete_due(struct meta_view *v, const json_t *image, int64_t *at_out);
 
 #endif

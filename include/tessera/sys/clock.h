@@ -1,5 +1,5 @@
 /* The wall clock of this process: the system's clock, corrected by the time that the cluster agrees
- * on (cluster/status/clock.c). Loops and new certificates use it, and the log uses the system's
+ * on (cluster/clock/clock.c). Loops and new certificates use it, and the log uses the system's
  * clock. Any thread. */
 #ifndef TESSERA_SYS_CLOCK_H
 #define TESSERA_SYS_CLOCK_H

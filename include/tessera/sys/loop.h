@@ -15,6 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct expiry_state;
 struct loop;
 
 /* A message to a loop. It belongs to the caller, who may free it or post it again inside `run`. */
@@ -40,6 +41,8 @@ struct loop_ops {
     void (*timer_start)(struct loop *loop, struct timer *timer);
     void (*timer_stop)(struct loop *loop, struct timer *timer);
     void (*random)(struct loop *loop, void *out, size_t size);
+    /* for sys/expiry.h; NULL, or a result of NULL: the wall clock is trusted */
+    struct expiry_state *(*expiry)(struct loop *loop);
 };
 struct loop {
     const struct loop_ops *ops;

@@ -151,7 +151,7 @@ void ident_domain_update(struct api_req *r)
     }
     /* Old tokens must not become valid again when the domain is enabled again. */
     if (json_bool(record, "enabled", true) && !json_bool(given, "enabled", true)) {
-        (void)json_set_int(record, "valid_from", loop_wall_us(r->o->loop));
+        identity_void_tokens(record, loop_wall_us(r->o->loop));
     }
     copy_fields(given, record);
     put_domain(r, record, "present", 200);

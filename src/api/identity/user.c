@@ -296,7 +296,7 @@ static void update_with(struct api_req *r, const char *hash)
     /* null: the user can no longer log in with a password */
     bool removed = json_is_null(json_object_get(given, "password"));
     if (hash != NULL || removed || disabled) {
-        (void)json_set_int(record, "valid_from", loop_wall_us(r->o->loop));
+        identity_void_tokens(record, loop_wall_us(r->o->loop));
     }
     copy_fields(given, record);
     if (hash != NULL) {
@@ -353,7 +353,7 @@ static void store_password(struct api_req *r, const char *hash)
         return;
     }
     (void)json_set_str(record, "password", hash);
-    (void)json_set_int(record, "valid_from", loop_wall_us(r->o->loop));
+    identity_void_tokens(record, loop_wall_us(r->o->loop));
     put_user(r, record, "present", 204);
 }
 

@@ -7,10 +7,12 @@
 #include "cluster/caches/caches.h"
 #include "cluster/send.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/config.h"
 #include "tessera/cache/protocol.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"
 #include "tessera/meta/pending.h"
+#include "tessera/sys/expiry.h"
 
 enum { SWEEP_MAX = 100 };
 
@@ -113,6 +115,7 @@ void caches_sweep(struct cluster *c)
     if (meta_view_open(c->o.meta, &view) != 0) {
         return;
     }
+    int64_t life_us = config_find("join_token_life_ms")->max * 1000; /* no entry lasts longer */
     json_auto_t *commands = json_array();
     for (enum dir_kind kind = 0; kind < DIR_UNKNOWN; kind++) {
         if (dir_kind_row(kind)->expiry != DIR_EXPIRES_BY_CACHES) {
@@ -123,7 +126,7 @@ void caches_sweep(struct cluster *c)
         for (size_t i = 0; i < json_array_size(all) && json_array_size(commands) < SWEEP_MAX; i++) {
             const json_t *entry = json_array_get(all, i);
             const char *image = json_str(entry, "image");
-            if (json_int(entry, "expires_at", INT64_MAX) < loop_wall_us(c->o.loop) ||
+            if (expiry_is_over(c->o.loop, json_int(entry, "expires_at", INT64_MAX), life_us) ||
                 (image != NULL && meta_image_deleted(view, image))) {
                 (void)json_array_append_new(commands, deletion(kind, entry));
             }

@@ -14,6 +14,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_IMAGE_REPLICAS] = "image_replicas",
     [ABILITY_LEDGER] = "ledger",
     [ABILITY_OWNER_MESSAGES] = "owner_messages",
+    [ABILITY_CLOSED_KEYS] = "closed_keys",
     [ABILITY_LINKS] = "links",
     [ABILITY_LISTS_TRANSFERS] = "lists_transfers",
     [ABILITY_METADEF_ENTRIES] = "metadef_entries",

@@ -11,9 +11,9 @@
 #include "cluster/health.h"
 #include "cluster/members/duplicate_process.h"
 #include "cluster/members/hosts.h"
+#include "cluster/clock/clock.h"
 #include "cluster/internal.h"
 #include "cluster/placement/orders.h"
-#include "cluster/status/clock.h"
 #include "cluster/status/notices.h"
 #include "cluster/status/private.h"
 #include "cluster/status/reach.h"
@@ -188,8 +188,8 @@ void symptoms_note(struct cluster *c, const struct host_report *before, json_t *
     for (size_t i = 0; i < array_len(assessed); i++) {
         host_report_judge(&report, assessed[i], before->verdicts[assessed[i]]);
     }
-    int64_t skew_ms = (report.wall_us - loop_wall_us(c->o.loop)) / 1000;
-    if (report.wall_us > 0 && (llabs(skew_ms) > CLOCK_SKEW_MS)) {
+    int64_t skew_ms = report.wall_us > 0 ? clock_skew_ms(c, report.wall_us) : 0;
+    if (skew_ms != 0) {
         json_set_int(json, "clock_skew_ms", skew_ms);
     }
 }

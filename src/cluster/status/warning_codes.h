@@ -52,9 +52,9 @@
       "A host reports, but has not applied what was committed three seconds ago.",                 \
       "Check that host's disk, network and load.")                                                 \
     X(CLOCK_SKEW, WARNING,                                                                         \
-      "A host's clock differs from the others' by more than two seconds. For tokens and the "      \
-      "times of images, the host uses the time that most clocks show (with two hosts, the "        \
-      "leader's). The order of changes, leases and time-outs do not depend on clocks.",            \
+      "A host's clock differs from the cluster's time by more than two seconds. The host uses"     \
+      " the cluster's time instead. The order of changes, leases and time-outs do not depend "     \
+      "on clocks.",                                                                                \
       "Set that host's clock.")                                                                    \
     X(SETTINGS_DIFFER, WARNING,                                                                    \
       "A host and the leader have different values for settings that should be the same on "       \
@@ -106,8 +106,9 @@
       "a token on another host with `tessera cluster token create`, and join the host again "      \
       "under its old name with `tessera cluster join TOKEN`.")                                     \
     X(CLOCK_WRONG, WARNING,                                                                        \
-      "A host's clock shows a time before its version was built, or before the host last "         \
-      "ran. The host renews no certificate until the clock is right.",                             \
+      "A host's clock shows a time before its version was built, or is off by more than a "        \
+      "day. The host uses the cluster's time instead. Unless most clocks agree, nothing is "       \
+      "erased by the date alone.",                                                                 \
       "Set that host's clock, and use a time service.")                                            \
     X(RELOAD_REFUSED, WARNING,                                                                     \
       "A host refused its settings file at the last reload, and still uses the old settings. "     \

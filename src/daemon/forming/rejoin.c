@@ -29,6 +29,7 @@
 #include "tessera/cluster/returning.h"
 #include "tessera/sys/fs.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/sys/expiry.h"
 
 enum {
     ASK_TIMEOUT_MS = 12000, /* a command may take 10 s */
@@ -105,7 +106,13 @@ static int64_t contact_at(struct daemon *d)
     return at - at % CONTACT_EVERY_S;
 }
 
-/* The other hosts and that time, as text. NULL if the store knows no host, or cannot be read. */
+/* Rounded down, so that the file does not change every second. */
+static json_int_t rough_s(int64_t us)
+{
+    return us / 1000000 - us / 1000000 % CONTACT_EVERY_S;
+}
+
+/* The other hosts and the times, as text. NULL if the store knows no host, or cannot be read. */
 static char *others(struct daemon *d, size_t *size_out)
 {
     hosts_auto_t *hosts = NULL;
@@ -118,8 +125,10 @@ static char *others(struct daemon *d, size_t *size_out)
             json_array_append_new(out, host_contact(h));
         }
     }
+    struct time_trust time = expiry_trust(d->control);
     json_auto_t *file =
-        json_pack("{s:o, s:I}", "hosts", out, "contact_s", (json_int_t)contact_at(d));
+        json_pack("{s:o,s:I,s:I,s:I}", "hosts", out, "contact_s", (json_int_t)contact_at(d),
+                  "agreed_s", rough_s(time.agreed_us), "proven_s", rough_s(time.proven_us));
     return json_text(file, size_out);
 }
 
@@ -161,6 +170,19 @@ int64_t rejoin_contact(const struct daemon *d)
 {
     json_auto_t *file = read_hosts(d);
     return json_int(file, "contact_s", 0);
+}
+
+static int64_t stored_us(const json_t *file, const char *name)
+{
+    int64_t seconds = json_int(file, name, 0);
+    return seconds > 0 && seconds < INT64_MAX / 4000000 ? seconds * 1000000 : 0;
+}
+
+void rejoin_times(const struct daemon *d, struct cluster_options *options)
+{
+    json_auto_t *file = read_hosts(d);
+    options->agreed_us = stored_us(file, "agreed_s");
+    options->proven_us = stored_us(file, "proven_s");
 }
 
 bool rejoin_possible(const struct daemon *d)

@@ -22,6 +22,7 @@
 #include "tessera/meta/uploads.h"
 #include "tessera/base/hosts.h"
 #include "tessera/base/image_status.h"
+#include "tessera/sys/expiry.h"
 
 enum {
     ROUND_MS = 250,
@@ -179,7 +180,14 @@ static bool is_overdue(const struct pieces_supervisor *s, const struct pieces_up
 {
     bool spared =
         u->state != PIECES_COMPLETE && u->created_at < s->back_us && s->round_us < s->grace_us;
-    return u->expired || (u->expires_at != 0 && s->round_us >= u->expires_at && !spared);
+    struct loop *loop = s->ctx->loop;
+    int64_t life_us = s->ctx->pieces->life_ms * 1000;
+    /* An end far ahead may also come from a longer stage_life_ms, so the start must be wrong too.
+     */
+    bool misdated = life_us != 0 && expiry_is_future(u->created_at, s->round_us);
+    bool ended = u->expires_at != 0 && (u->expires_at <= s->round_us || misdated) &&
+                 expiry_is_over(loop, u->expires_at, life_us);
+    return u->expired || (ended && !spared);
 }
 
 static bool is_coordinator(struct pieces_supervisor *s)

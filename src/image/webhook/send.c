@@ -22,6 +22,7 @@
 #include "tessera/meta.h"
 #include "tessera/sys/http_client.h"
 #include "tessera/meta/directory.h"
+#include "tessera/sys/expiry.h"
 
 enum {
     TICK_MS = 1000,
@@ -259,7 +260,8 @@ static json_t *read_oldest(struct webhook *w, size_t count)
  * them although no host could send for long, or a clock is wrong. */
 static size_t given_up(struct webhook *w)
 {
-    int64_t oldest = loop_wall_us(w->o.loop) - (int64_t)w->o.keep_ms * 1000;
+    int64_t keep_us = (int64_t)w->o.keep_ms * 1000;
+    int64_t oldest = expiry_horizon_us(w->o.loop, keep_us) - keep_us;
     uint64_t now = loop_now_ms(w->o.loop);
     size_t count = 0, size = json_array_size(w->list);
     if (w->trouble[0] == '\0') {

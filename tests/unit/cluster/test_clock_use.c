@@ -1,19 +1,27 @@
-/* When a host goes by the others' clock, and when by its own again. */
+/* When a host goes by the others' clock, when by its own, and how far it trusts that time. */
+#include "../meta/fixture.h"
+#include "cluster/clock/clock.h"
 #include "cluster/leading.h"
-#include "cluster/status/clock.h"
+#include "cluster/members/hosts.h"
 #include "tessera/base/log.h"
-#include "test.h"
+#include "tessera/sys/expiry.h"
 
 enum { SELF = 1, FAR_US = CLOCK_SKEW_MS * 1000, NEAR_US = FAR_US / 2, STEP_US = FAR_US / 4 };
+#define MINUTE (60 * INT64_C(1000000))
+#define HOUR (60 * MINUTE)
+#define DAY (24 * HOUR)
+#define YEAR (365 * DAY)
+#define BEGIN (57 * YEAR)
+#define SILENT INT64_MIN
 
 static struct cluster c;
-static struct host_seen seen[5];
-static size_t seen_count;
-static uint64_t leader_since_ms;
-static uint64_t now_ms;
-static int64_t own_us, ahead_us; /* this host's clock, and how far the cluster's is ahead */
+static struct store s;
+static struct expiry_state expiry;
+static uint64_t now_ms, elected_ms;
+static int64_t true_us;
+static int64_t off_us[4]; /* how far each host's clock is ahead of the true time, or SILENT */
+static int64_t ahead_us;  /* how far the cluster's time is ahead of this host's clock */
 static unsigned told, warned;
-static bool silent[5];
 
 static uint64_t played_now(struct loop *loop)
 {
@@ -24,10 +32,17 @@ static uint64_t played_now(struct loop *loop)
 static int64_t played_wall(struct loop *loop)
 {
     (void)loop;
-    return own_us + ahead_us;
+    return true_us + off_us[SELF] + ahead_us;
 }
 
-static const struct loop_ops played_ops = {.now_ns = played_now, .wall_us = played_wall};
+static struct expiry_state *played_expiry(struct loop *loop)
+{
+    (void)loop;
+    return &expiry;
+}
+
+static const struct loop_ops played_ops = {
+    .now_ns = played_now, .wall_us = played_wall, .expiry = played_expiry};
 static struct loop loop = {.ops = &played_ops};
 
 uint64_t cluster_now(struct cluster *cluster)
@@ -36,34 +51,20 @@ uint64_t cluster_now(struct cluster *cluster)
     return now_ms;
 }
 
+void cluster_kick_minute(struct cluster *cluster)
+{
+    (void)cluster;
+}
+
 uint64_t leading_ms(struct cluster *cluster)
 {
     (void)cluster;
-    return now_ms - leader_since_ms;
+    return now_ms - elected_ms;
 }
 
-size_t health_count(struct cluster *cluster)
+int hosts_read(struct cluster *cluster, struct hosts **out)
 {
-    (void)cluster;
-    return seen_count;
-}
-
-struct host_seen *health_at(struct cluster *cluster, size_t index)
-{
-    (void)cluster;
-    return &seen[index];
-}
-
-uint64_t leading_silence_ms(struct cluster *cluster, const struct host_seen *s)
-{
-    (void)cluster;
-    return now_ms - s->report_ms;
-}
-
-bool health_fresh(struct cluster *cluster, uint64_t id)
-{
-    (void)cluster;
-    return !silent[id];
+    return hosts_load(cluster->o.meta, out);
 }
 
 static void corrected(void *arg, int64_t us)
@@ -79,25 +80,77 @@ static void logged(void *arg, enum log_level level, const char *line)
     warned += level == LOG_WARN;
 }
 
-static void begin(bool leader)
+/* This host starts with a clock that is off by @own_us, after it was off for @outage_us. */
+static void boots(bool leader, int64_t outage_us, int64_t own_us)
 {
-    log_set_sink(logged, NULL);
-    now_ms = 500000;
-    own_us = 1800000000000000;
+    struct time_trust stored = expiry_trust(&loop);
+    free(c.clock);
+    true_us += outage_us;
+    off_us[SELF] = own_us;
     ahead_us = told = warned = 0;
-    memset(silent, 0, sizeof(silent));
-    c = (struct cluster){
-        .o = {.loop = &loop, .self = SELF, .suspect_ms = 2000, .on_clock = corrected, .arg = &told},
-        .leader = leader};
-    leader_since_ms = now_ms;
-    memset(seen, 0, sizeof(seen));
-    seen_count = 0;
+    elected_ms = now_ms = 500000;
+    c = (struct cluster){.o = {.loop = &loop,
+                               .meta = s.m,
+                               .self = SELF,
+                               .suspect_ms = 2000,
+                               .built_us = BEGIN - YEAR,
+                               .agreed_us = stored.agreed_us,
+                               .proven_us = stored.proven_us,
+                               .on_clock = corrected,
+                               .arg = &told},
+                         .leader = leader};
+    c.clock = clock_new(&c.o);
 }
 
-static void passes(uint64_t ms)
+static void begin(bool leader, int hosts)
 {
-    now_ms += ms;
-    own_us += (int64_t)ms * 1000;
+    log_set_sink(logged, NULL);
+    store_open(&s);
+    add_hosts(&s, hosts);
+    true_us = BEGIN;
+    for (int id = 1; id <= 3; id++) {
+        off_us[id] = id <= hosts ? 0 : SILENT;
+    }
+    ahead_us = 0;
+    expiry.published = false;
+    boots(leader, 0, 0);
+}
+
+static int end(void **state)
+{
+    (void)state;
+    free(c.clock);
+    c.clock = NULL;
+    store_close(&s);
+    return 0;
+}
+
+/* That time passes, and then the other hosts report for some seconds. */
+static void runs(int64_t us)
+{
+    for (int round = 0; round < 16; round++, us = 500000) {
+        now_ms += (uint64_t)us / 1000;
+        true_us += us;
+        for (uint64_t id = 2; id <= 3; id++) {
+            if (off_us[id] != SILENT) {
+                json_auto_t *report =
+                    json_pack("{s:I}", "wall_us", (json_int_t)(true_us + off_us[id]));
+                clock_heard(&c, id, report);
+            }
+        }
+        clock_tick(&c);
+    }
+}
+
+static int64_t error_us(void)
+{
+    return loop_wall_us(&loop) - true_us;
+}
+
+/* How far the horizon for things that live long is behind the true time. */
+static int64_t lag_us(void)
+{
+    return true_us - expiry_horizon_us(&loop, 100 * YEAR);
 }
 
 /* --- a host that follows ---------------------------------------------------------------------- */
@@ -107,7 +160,7 @@ static void passes(uint64_t ms)
 static int64_t hears(int64_t us)
 {
     json_t *answer = json_object();
-    json_set_int(answer, "wall_us", own_us + us);
+    json_set_int(answer, "wall_us", true_us + off_us[SELF] + us);
     clock_answered(&c, answer);
     json_decref(answer);
     return ahead_us;
@@ -116,8 +169,9 @@ static int64_t hears(int64_t us)
 static void a_clock_is_corrected_from_two_seconds_until_it_is_within_one(void **state)
 {
     (void)state;
+    begin(false, 2);
     for (int sign = -1; sign <= 1; sign += 2) {
-        begin(false);
+        boots(false, 0, 0);
         check_int(hears(sign * FAR_US), 0);
         check_int(told, 1); /* from now on the time is known */
         check_int(hears(0), 0);
@@ -136,7 +190,7 @@ static void small_differences_do_not_move_the_time(void **state)
 {
     (void)state;
     int64_t off = 5 * (int64_t)FAR_US;
-    begin(false);
+    begin(false, 2);
     check_int(hears(off), off);
     check_int(hears(off + STEP_US - 1), off);
     check_int(hears(off - STEP_US + 1), off);
@@ -149,7 +203,7 @@ static void small_differences_do_not_move_the_time(void **state)
 static void an_answer_without_a_time_changes_nothing(void **state)
 {
     (void)state;
-    begin(false);
+    begin(false, 2);
     json_t *answer = json_object();
     clock_answered(&c, answer); /* of an older version */
     json_decref(answer);
@@ -159,90 +213,147 @@ static void an_answer_without_a_time_changes_nothing(void **state)
     check_int(told, 0);
 }
 
+static void a_survivor_keeps_the_time_whatever_happens_to_its_clock(void **state)
+{
+    (void)state;
+    begin(false, 2);
+    off_us[SELF] = -8 * HOUR;
+    (void)hears(8 * HOUR);
+    runs(MINUTE);
+    check_int(error_us(), 0);
+    off_us[SELF] = 14 * YEAR;
+    check(lag_us() >= -3000000); /* even before it has noticed */
+    runs(MINUTE);
+    check_int(error_us(), 0);
+    off_us[SELF] = 0;
+    runs(MINUTE);
+    check_int(ahead_us, 0);
+}
+
 /* --- the leader ------------------------------------------------------------------------------- */
-
-/* Host @id reports a clock that is so far ahead of this host's own. */
-static void reports(uint64_t id, int64_t us)
-{
-    struct host_seen *s = &seen[id - 1];
-    json_t *report = json_object();
-    if (us != INT64_MIN) {
-        json_set_int(report, "wall_us", own_us + us);
-    }
-    seen_count = seen_count < id ? id : seen_count;
-    *s = (struct host_seen){.id = id, .report = host_report_decode(report), .report_ms = now_ms};
-    clock_heard(&c, s);
-    s->report = host_report_none;
-    json_decref(report);
-}
-
-static void a_leader_goes_by_the_clocks_of_most_hosts_that_it_hears(void **state)
-{
-    (void)state;
-    int64_t day = 86400 * 1000000ll;
-    begin(true);
-    reports(1, 0);
-    reports(2, day);
-    reports(3, day + 10);
-    passes(700); /* what was reported goes on */
-    clock_duty(&c);
-    check_int(ahead_us, day);
-    silent[3] = true; /* of two clocks, the one in use stays */
-    clock_duty(&c);
-    check_int(ahead_us, day);
-    silent[2] = true;
-    passes(c.o.suspect_ms);
-    clock_duty(&c);
-    check_int(ahead_us, 0);
-    silent[2] = silent[3] = false;
-    reports(2, INT64_MIN); /* it does not know the time */
-    reports(3, INT64_MIN);
-    clock_duty(&c);
-    check_int(ahead_us, 0);
-}
-
-static void a_leader_that_has_hardly_listened_keeps_its_correction(void **state)
-{
-    (void)state;
-    begin(true);
-    passes(10 * c.o.suspect_ms);
-    reports(2, 9 * (int64_t)FAR_US);
-    reports(3, 9 * (int64_t)FAR_US);
-    clock_duty(&c);
-    silent[2] = silent[3] =
-        true; /* after a pause their reports are old, but they were not silent */
-    clock_duty(&c);
-    check_int(ahead_us, 9 * (int64_t)FAR_US);
-}
 
 static void a_new_leader_waits_for_the_others(void **state)
 {
     (void)state;
-    json_t *answer = json_object();
-    begin(true);
-    reports(1, 0);
-    passes(c.o.suspect_ms);
+    json_auto_t *answer = json_object();
+    begin(true, 3);
+    now_ms += c.o.suspect_ms;
+    true_us += (int64_t)c.o.suspect_ms * 1000;
     clock_answer(&c, answer);
     check_int(told, 0);
     check(json_object_get(answer, "wall_us") == NULL); /* nobody may go by this clock yet */
-    passes(1);
+    off_us[2] = off_us[3] = 9 * (int64_t)FAR_US;
+    runs(0);
     clock_answer(&c, answer);
-    check_int(told, 1);
-    check_int(json_int(answer, "wall_us", 0), own_us);
-    reports(2, 9 * (int64_t)FAR_US);
-    reports(3, 9 * (int64_t)FAR_US);
-    clock_answer(&c, answer);
-    check_int(json_int(answer, "wall_us", 0), own_us + 9 * (int64_t)FAR_US);
-    json_t *report = json_object();
+    check_int(json_int(answer, "wall_us", 0), true_us + 9 * (int64_t)FAR_US);
+    json_auto_t *report = json_object();
     clock_report(&c, report); /* what its own clock shows */
-    check_int(json_int(report, "wall_us", 0), own_us);
-    json_decref(report);
-    json_decref(answer);
+    check_int(json_int(report, "wall_us", 0), true_us);
 }
 
-TEST_MAIN(cmocka_unit_test(a_clock_is_corrected_from_two_seconds_until_it_is_within_one),
-          cmocka_unit_test(small_differences_do_not_move_the_time),
-          cmocka_unit_test(an_answer_without_a_time_changes_nothing),
-          cmocka_unit_test(a_leader_goes_by_the_clocks_of_most_hosts_that_it_hears),
-          cmocka_unit_test(a_leader_that_has_hardly_listened_keeps_its_correction),
-          cmocka_unit_test(a_new_leader_waits_for_the_others))
+static void a_leader_that_was_paused_keeps_its_correction(void **state)
+{
+    (void)state;
+    begin(true, 3);
+    off_us[2] = off_us[3] = 9 * (int64_t)FAR_US;
+    runs(0);
+    now_ms += 10000; /* their reports are old now, but they were not silent */
+    true_us += 10000000;
+    clock_tick(&c);
+    check_int(ahead_us, 9 * (int64_t)FAR_US);
+}
+
+static void a_leader_with_a_dead_battery_goes_by_the_other_clock(void **state)
+{
+    (void)state;
+    begin(true, 2);
+    for (int64_t off = -56 * YEAR; off < 20 * YEAR; off += 70 * YEAR) {
+        boots(true, DAY, off);
+        check(lag_us() >= DAY - 3000000);
+        runs(2 * HOUR);
+        check_int(error_us(), 0);
+        check(expiry_in_doubt(&loop));
+        check(lag_us() >= DAY - 3000000);
+        check_int(clock_skew_ms(&c, true_us), 0);
+        check_int(clock_skew_ms(&c, true_us + off), off / 1000);
+    }
+}
+
+static void in_doubt_ages_count_in_running_time(void **state)
+{
+    (void)state;
+    begin(true, 2);
+    boots(true, 60 * DAY, 14 * YEAR);
+    runs(0);
+    int64_t end_us = true_us + 7 * DAY;
+    runs(7 * DAY - MINUTE);
+    check(!expiry_is_over(&loop, end_us, 7 * DAY));
+    runs(2 * MINUTE);
+    check(expiry_is_over(&loop, end_us, 7 * DAY));
+    check(expiry_in_doubt(&loop));
+}
+
+static void a_leap_at_a_start_is_believed_after_an_hour(void **state)
+{
+    (void)state;
+    begin(true, 1);
+    boots(true, 11 * YEAR, 0);
+    runs(0);
+    check_int(error_us(), 0);
+    runs(HOUR - MINUTE);
+    check(lag_us() > 10 * YEAR);
+    boots(true, 0, 0); /* a restart is no proof */
+    runs(0);
+    check(expiry_in_doubt(&loop));
+    runs(HOUR);
+    check_int(lag_us(), 0);
+    check(!expiry_in_doubt(&loop));
+    check_int(clock_corrected_at_us(&c), 0);
+}
+
+static void clocks_that_all_agree_win_even_with_a_step_back(void **state)
+{
+    (void)state;
+    begin(true, 2);
+    runs(0);
+    off_us[1] = off_us[2] = 14 * YEAR;
+    runs(0);
+    check_int(error_us(), 14 * YEAR);
+    check(clock_corrected_at_us(&c) > true_us);
+    runs(23 * HOUR);
+    check(lag_us() >= -3000000);
+    runs(2 * HOUR);
+    check_int(lag_us(), -14 * YEAR);
+    off_us[1] = off_us[2] = 0;
+    runs(0);
+    check_int(error_us(), 0);
+    check(!expiry_in_doubt(&loop));
+    check(expiry_trust(&loop).set_back);
+}
+
+/* Its clock continues where it stopped, as a machine without a battery restores it from a file. */
+static void a_host_that_kept_running_knows_how_long_the_leader_was_off(void **state)
+{
+    (void)state;
+    begin(true, 2);
+    boots(true, DAY, -DAY);
+    json_int_t now = true_us;
+    json_auto_t *report = json_pack("{s:I,s:{s:I,s:I,s:I}}", "wall_us", now, "times", "now_us", now,
+                                    "agreed_us", now, "proven_us", now);
+    clock_heard(&c, 2, report);
+    runs(0);
+    check_int(error_us(), 0);
+}
+
+#define with(test) cmocka_unit_test_teardown(test, end)
+TEST_MAIN(with(a_clock_is_corrected_from_two_seconds_until_it_is_within_one),
+          with(small_differences_do_not_move_the_time),
+          with(an_answer_without_a_time_changes_nothing),
+          with(a_survivor_keeps_the_time_whatever_happens_to_its_clock),
+          with(a_new_leader_waits_for_the_others),
+          with(a_leader_that_was_paused_keeps_its_correction),
+          with(a_leader_with_a_dead_battery_goes_by_the_other_clock),
+          with(in_doubt_ages_count_in_running_time),
+          with(a_leap_at_a_start_is_believed_after_an_hour),
+          with(clocks_that_all_agree_win_even_with_a_step_back),
+          with(a_host_that_kept_running_knows_how_long_the_leader_was_off))

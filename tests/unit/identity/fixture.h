@@ -10,12 +10,14 @@
 #include "tessera/base/id.h"
 #include "tessera/identity.h"
 #include "tessera/meta/directory.h"
+#include "tessera/sys/expiry.h"
 
 #define PASSWORD "correct horse"
 #define SECOND INT64_C(1000000)
 
 struct fake_loop {
     struct loop loop;
+    struct expiry_state expiry;
     int64_t wall_us;
     uint64_t now_ns, seed;
     struct task *first, **last;
@@ -64,8 +66,15 @@ static inline void fake_random(struct loop *loop, void *out, size_t size)
         ((uint8_t *)out)[i] = (uint8_t)(l->seed >> 33);
     }
 }
-static const struct loop_ops fake_loop_ops = {
-    .now_ns = fake_now, .wall_us = fake_wall, .post = fake_post, .random = fake_random};
+static inline struct expiry_state *fake_expiry(struct loop *loop)
+{
+    return &((struct fake_loop *)loop)->expiry;
+}
+static const struct loop_ops fake_loop_ops = {.expiry = fake_expiry,
+                                              .now_ns = fake_now,
+                                              .wall_us = fake_wall,
+                                              .post = fake_post,
+                                              .random = fake_random};
 
 static inline void fake_submit(struct pool *pool, struct work *work)
 {

@@ -2,6 +2,7 @@
 #include "fixture.h"
 
 #include "identity/internal.h"
+#include "tessera/identity/grant.h"
 #include "tessera/meta/directory.h"
 
 static struct world w;
@@ -213,8 +214,162 @@ static void a_merge_base_goes_with_its_image(void **state)
     check_int(count_of("merge_base"), 0);
 }
 
+/* --- wrong clocks --------------------------------------------------------------------------- */
+
+#define HOUR (3600 * SECOND)
+
+/* The cluster's time steps by @us. A step forward is not proven. */
+static void time_steps(int64_t us, bool disputed)
+{
+    int64_t before = w.loop.wall_us;
+    w.loop.wall_us += us;
+    struct time_trust trust = {.now_us = w.loop.wall_us,
+                               .agreed_us = w.loop.wall_us,
+                               .proven_us = us > 0 ? before : w.loop.wall_us,
+                               .disputed = disputed,
+                               .set_back = us < 0};
+    expiry_publish(&w.loop.loop, &trust);
+}
+
+/* As a login dates it. */
+static void issue_now(char text[512])
+{
+    struct caller c;
+    int64_t valid_from = 0;
+    struct meta_view *v = open_view(&w);
+    check_ok(identity_caller_fill(v, w.admin, SCOPE_PROJECT, w.admin_project, &c, &valid_from));
+    meta_view_close(v);
+    make_caller(&w, w.admin, SCOPE_PROJECT, w.admin_project, &c);
+    c.issued_us = valid_from > c.issued_us ? valid_from : c.issued_us;
+    check_ok(issue(&w, &c, text));
+}
+
+static bool works(const char *text)
+{
+    struct caller c;
+    return check_token(&w, text, &c) == 0;
+}
+
+static void change_password(void)
+{
+    json_t *user = NULL;
+    advance(&w, SECOND);
+    struct meta_view *v = open_view(&w);
+    check_ok(meta_dir_get(v, DIR_USER, w.admin, &user));
+    meta_view_close(v);
+    identity_void_tokens(user, w.loop.wall_us);
+    check_ok(put(&w, "user", w.admin, user));
+}
+
+static void put_link(const char *id, int64_t life_us)
+{
+    json_int_t now = w.loop.wall_us;
+    check_ok(put(&w, "link", id,
+                 json_pack("{s:s,s:I,s:I,s:{s:s,s:s,s:I}}", "image", "i", "created_at", now,
+                           "expires_at", now + life_us, "maker", "user", w.admin, "project",
+                           w.admin_project, "issued_at", now)));
+}
+
+static void an_unproven_time_deletes_only_what_has_run_out(void **state)
+{
+    (void)state;
+    put_link("short", DAY);
+    put_link("long", 300 * DAY);
+    check_ok(put(&w, "revocation", "r",
+                 json_pack("{s:I}", "expires_at", (json_int_t)(w.loop.wall_us + HOUR))));
+    time_steps(5000 * DAY, true);
+    check_int(round_of_duties(), 1); /* a new key */
+    check_int(round_of_duties(), 0);
+    advance(&w, LONGEST + DAY);
+    (void)round_of_duties();
+    check_int(count_of("link"), 1);
+    check_int(count_of("revocation"), 0);
+}
+
+static void a_token_from_the_future_is_refused_even_when_its_date_comes(void **state)
+{
+    (void)state;
+    char early[512], future[512], fresh[512];
+    advance(&w, HOUR);
+    issue_now(early);
+    time_steps(HOUR, false);
+    issue_now(future);
+    check(works(future));
+    time_steps(-HOUR, false);
+    check(!works(future));
+    check(round_of_duties() > 0);
+    check_int(round_of_duties(), 0);
+    check(works(early));
+    change_password();
+    issue_now(fresh);
+    advance(&w, HOUR);
+    check(!works(future));
+    check(works(fresh));
+}
+
+/* As an older release has left it: nobody knows of a step. */
+static void a_key_from_the_future_is_replaced_once_the_time_is_undoubted(void **state)
+{
+    (void)state;
+    w.loop.wall_us += 5000 * DAY;
+    check_int(round_of_duties(), 1);
+    w.loop.wall_us -= 5000 * DAY;
+    time_steps(0, true);
+    check_int(round_of_duties(), 0);
+    time_steps(0, false);
+    check_int(round_of_duties(), 3); /* two keys are closed, and one is made */
+    check_int(round_of_duties(), 0);
+    advance(&w, DAY + 1);
+    check_int(round_of_duties(), 1);
+}
+
+static void a_password_from_the_future_locks_nobody_out_and_revives_nothing(void **state)
+{
+    (void)state;
+    char revoked[512], lifted[512], fresh[512];
+    w.loop.wall_us += HOUR;
+    issue_now(revoked);
+    put_link("revoked", 300 * DAY);
+    change_password();
+    w.loop.wall_us -= HOUR;
+    issue_now(lifted);
+    check(works(lifted));
+    change_password();
+    check(!works(lifted));
+    check(round_of_duties() > 0);
+    check_int(round_of_duties(), 0);
+    check_int(count_of("link"), 0);
+    issue_now(fresh);
+    for (int minute = 0; minute < 90; minute++, advance(&w, 60 * SECOND)) {
+        check(!works(revoked));
+        check(!works(lifted));
+        check(works(fresh));
+    }
+}
+
+static void a_link_from_the_future_goes_after_its_life_or_with_the_password(void **state)
+{
+    (void)state;
+    time_steps(5000 * DAY, false);
+    put_link("short", HOUR);
+    put_link("long", 300 * DAY);
+    time_steps(-5000 * DAY, false);
+    advance(&w, HOUR + 1);
+    while (round_of_duties() > 0) {
+    }
+    check_int(count_of("link"), 1);
+    change_password();
+    check_int(round_of_duties(), 1);
+    check_int(count_of("link"), 0);
+}
+
 #define with(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-TEST_MAIN(with(each_key_has_its_own_name_and_secret),
+TEST_MAIN(with(an_unproven_time_deletes_only_what_has_run_out),
+          with(a_token_from_the_future_is_refused_even_when_its_date_comes),
+          with(a_key_from_the_future_is_replaced_once_the_time_is_undoubted),
+          with(a_password_from_the_future_locks_nobody_out_and_revives_nothing),
+          with(a_link_from_the_future_goes_after_its_life_or_with_the_password),
+          with(each_key_has_its_own_name_and_secret),
           with(a_key_is_made_daily_and_kept_as_long_as_its_tokens_live),
           with(a_token_outlives_a_shorter_life_of_tokens), with(a_cluster_without_key_gets_one),
           with(revocations_and_join_tokens_go_when_they_have_ended),

@@ -7,12 +7,19 @@
 
 struct config;
 
-/* Writes a backup into @file. Without @secrets it leaves out passwords, application credentials,
+/* What the head of a backup says about its making. */
+struct backup_making {
+    int64_t made_at_us;
+    bool secrets;
+    bool stale;         /* no majority has confirmed the state */
+    bool time_in_doubt; /* so no older backup may be forgotten by this date */
+};
+
+/* Writes a backup into @file. Without secrets it leaves out passwords, application credentials,
  * keys and join tokens, so nobody who reads it can log in, sign tokens or make certificates. With
- * @secrets the head contains the cluster's key under "cluster_key". @stale: no majority has
- * confirmed the state, and the head says so. The head also has those settings of @cfg (may be NULL)
- * that the cluster does not store. Blocking: pool threads. */
-int identity_backup(struct identity *id, const struct config *cfg, bool secrets, bool stale,
-                    int64_t made_at_us, struct fs *fs, struct fs_file *file, int64_t *size_out);
+ * them the head contains the cluster's key under "cluster_key". The head also has those settings of
+ * @cfg (may be NULL) that the cluster does not store. Blocking: pool threads. */
+int identity_backup(struct identity *id, const struct config *cfg, struct backup_making making,
+                    struct fs *fs, struct fs_file *file, int64_t *size_out);
 
 #endif

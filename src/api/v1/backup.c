@@ -17,6 +17,7 @@
 #include "tessera/identity/asker.h"
 #include "tessera/identity/backup.h"
 #include "tessera/meta/kinds.h"
+#include "tessera/sys/expiry.h"
 
 enum { SEND_PIECE = 256 * 1024 };
 
@@ -26,6 +27,7 @@ struct backup {
     const char *dir;
     const struct config *config;
     bool secrets, stale, busy; /* busy: a thread or another part is working */
+    bool time_in_doubt;
     int64_t made_at, size, at;
     long got; /* the result of the step: a code, or the size of a piece */
     struct fs_file *file;
@@ -212,8 +214,11 @@ static void write_run(struct work *work)
         rv = fs_unlink(fs_real(), path);
     }
     if (rv == 0) {
-        rv = identity_backup(b->identity, b->config, b->secrets, b->stale, b->made_at, fs_real(),
-                             b->file, &b->size);
+        struct backup_making making = {.made_at_us = b->made_at,
+                                       .secrets = b->secrets,
+                                       .stale = b->stale,
+                                       .time_in_doubt = b->time_in_doubt};
+        rv = identity_backup(b->identity, b->config, making, fs_real(), b->file, &b->size);
     }
     b->got = rv;
 }
@@ -313,6 +318,7 @@ static void backup_get(struct api_req *r)
     b->dir = r->o->image->convert_dir;
     b->secrets = with;
     b->made_at = loop_wall_us(r->o->loop);
+    b->time_in_doubt = expiry_in_doubt(r->o->loop);
     r->state = b;
     r->on_dead = backup_dead;
     tell_jobs(b, false);

@@ -71,7 +71,9 @@ static void a_backup_has_secrets_only_when_it_is_asked_for_them(void **state)
         struct err err = {0};
         int64_t size = 0;
         check_ok(fs_open(fs, "/b", FS_WRITE | FS_CREATE | FS_TRUNC, &file));
-        check_ok(identity_backup(w.identity, NULL, secrets != 0, false, 77, fs, file, &size));
+        check_ok(identity_backup(w.identity, NULL,
+                                 (struct backup_making){.made_at_us = 77, .secrets = secrets != 0},
+                                 fs, file, &size));
         fs_close(fs, file);
         check_ok(meta_backup_open(fs, "/b", &backup, &err));
         check_int(json_int(backup.header, "made_at", 0), 77);

@@ -77,7 +77,8 @@ struct worker migration_worker(struct migration *m)
     return (struct worker){.m = m,
                            .source = site_link_new(&m->source.site),
                            .target = site_link_new(&m->target),
-                           .projects = json_incref(m->projects)};
+                           .projects = json_incref(m->projects),
+                           .former_ids = json_incref(m->former_ids)};
 }
 
 void migration_worker_free(struct worker *w)
@@ -85,6 +86,7 @@ void migration_worker_free(struct worker *w)
     site_link_free(&w->source);
     site_link_free(&w->target);
     json_decref(w->projects);
+    json_decref(w->former_ids);
 }
 
 bool migration_to_copy(const struct item *i)

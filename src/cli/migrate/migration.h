@@ -79,7 +79,8 @@ struct migration {
 struct worker {
     struct migration *m;
     struct site_link source, target;
-    json_t *projects;       /* as in struct migration, with the changes that pairs_refresh found */
+    /* As in struct migration, with the changes that pairs_refresh has found. */
+    json_t *projects, *former_ids;
     uint64_t pairs_read_ms; /* when that was */
 };
 

@@ -302,6 +302,30 @@ int pairs_prepare(struct migration *m, const struct pairs_source *source, struct
     return rv;
 }
 
+static void use_changed_pairs(struct worker *w, json_t *pairs)
+{
+    const struct migration *m = w->m;
+    json_auto_t *moves = tsr_need(json_object()); /* {id here when the run began: id now} */
+    const char *id;
+    json_t *value;
+    json_decref(w->projects);
+    json_decref(w->former_ids);
+    w->projects = tsr_need(json_copy(m->projects));
+    w->former_ids = tsr_need(json_object());
+    json_object_foreach(pairs, id, value)
+    {
+        const char *before = json_str_or(m->partners, id, id), *now = pairing_local_id(value);
+        if (strcmp(before, now) != 0) {
+            json_set_str(w->projects, id, now);
+            json_set_str(moves, before, now);
+        }
+    }
+    json_object_foreach(m->former_ids, id, value)
+    {
+        json_set_str(w->former_ids, id, metadata_project(moves, json_string_value(value)));
+    }
+}
+
 /* Thousands of pairs take long to read, so the more there are, the longer an answer serves. A dry
  * run has not stored the pairs that it uses. */
 int pairs_refresh(struct worker *w, struct err *err)
@@ -318,17 +342,8 @@ int pairs_refresh(struct worker *w, struct err *err)
         return rv;
     }
     json_auto_t *pairs = pairs_of_source(all, m->source_id);
-    const char *id;
-    json_t *pair;
-    json_decref(w->projects);
-    w->projects = tsr_need(json_copy(m->projects));
+    use_changed_pairs(w, pairs);
     w->pairs_read_ms = now;
-    json_object_foreach(pairs, id, pair)
-    {
-        if (strcmp(pairing_local_id(pair), json_str_or(m->partners, id, id)) != 0) {
-            json_set_str(w->projects, id, pairing_local_id(pair));
-        }
-    }
     return 0;
 }
 

@@ -26,7 +26,7 @@ int pairs_store(struct site_link *link, const json_t *pairs, struct err *err);
 /* Pairs new projects, and sets the fields of @m that translate ids. It stores the pairs before any
  * image depends on them, unless the run only looks. */
 int pairs_prepare(struct migration *m, const struct pairs_source *source, struct err *err);
-/* An operator may correct a pair while a run goes on. This brings the `projects` of @w up to date.
+/* An operator may correct a pair while a run goes on. This brings the ids in @w up to date.
  * Call it before an image gets an owner or members. */
 int pairs_refresh(struct worker *w, struct err *err);
 /* After the survey, notes the owners that the source's identity service has not listed. */

@@ -11,6 +11,8 @@
 
 /* In a merge base: {project: true} */
 static const char state_revoked[] = "os_glance_revoked";
+/* In a merge base: {id at the source: id here} of its owner and members, as they were copied. */
+static const char state_partners[] = "os_glance_partners";
 /* In a merge base: the digest of the data that was copied, or "" if there was none. */
 static const char state_data[] = "os_glance_data";
 /* In a merge base: {from, to, updated_at}, the states around state_merge_close and the time before
@@ -292,7 +294,7 @@ void state_complete_base(json_t *base, const json_t *projects, const json_t *loc
     {
         json_set_str(partners, member, metadata_project(projects, member));
     }
-    json_object_set_new(base, STATE_PARTNERS, partners);
+    json_object_set_new(base, state_partners, partners);
     json_set_str(base, state_data, data_of(local));
 }
 
@@ -323,7 +325,7 @@ static bool is_later(const json_t *local, const json_t *have, const json_t *base
 static json_t *with_present_partners(const struct worker *w, const json_t *state,
                                      const json_t *base)
 {
-    const json_t *partners = json_obj(base, STATE_PARTNERS);
+    const json_t *partners = json_obj(base, state_partners);
     const char *owner = json_str_or(base, "owner", ""), *member;
     json_auto_t *moves = tsr_need(json_object()), *stays = tsr_need(json_object());
     json_t *answer;
@@ -338,7 +340,7 @@ static json_t *with_present_partners(const struct worker *w, const json_t *state
     const char *ours = json_str(state, "owner"), *given = json_str(partners, owner);
     bool as_given = ours != NULL && given != NULL && strcmp(ours, given) == 0;
     json_set_str(moved, "owner", as_given ? metadata_project(w->projects, owner) : ours);
-    return merge_state(moved, w->m->former_ids);
+    return merge_state(moved, w->former_ids);
 }
 
 /* A base of version 0.5.0 does not name the data. But a run gives a copy the time of its original,
@@ -443,7 +445,7 @@ static int merge_hidden_members(struct worker *w, const char *id, const json_t *
     bool stay_hidden = !merge_is_shared(merge->have) && !merge_is_shared(merge->want);
     json_object_foreach(stored, project, answer)
     {
-        const char *ours = metadata_project(w->m->former_ids, project);
+        const char *ours = metadata_project(w->former_ids, project);
         bool copied = base == NULL || json_str(json_obj(before, STATE_MEMBERS), ours) != NULL;
         json_object_set(members, ours, answer);
         if (stay_hidden && copied &&

@@ -7,8 +7,6 @@
 
 /* In a merge base: the generation of the cluster that showed it. Without it, the first one. */
 #define STATE_GENERATION "os_glance_generation"
-/* In a merge base: {id at the source: id here} of its owner and members, as they were copied. */
-#define STATE_PARTNERS "os_glance_partners"
 
 /* Returns {project: answer} of a shared image. */
 int state_read_members(struct site_link *link, const char *id, json_t **out, struct err *err);

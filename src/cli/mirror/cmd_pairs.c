@@ -171,19 +171,13 @@ static int move_state(struct move *m, const char *id, const json_t *have, json_t
         return err_wrap(&s->err, rv, id);
     }
     json_array_append_new(m->moved, json_string(id));
-    if (!recorded) {
+    if (!recorded || !json_bool(record, "promoted", false)) {
         return 0;
     }
-    json_t *partners = json_obj(json_obj(record, "image"), STATE_PARTNERS);
-    const char *partner = json_str(m->former, json_str_or(partners, m->theirs, ""));
-    if (partner != NULL) {
-        json_set_str(partners, m->theirs, partner);
-    }
-    /* The base of a promoted image has the ids of this cluster. */
-    if (json_bool(record, "promoted", false)) {
-        json_object_set_new(record, "image",
-                            state_translate_base(json_obj(record, "image"), m->former));
-    }
+    /* The base of a promoted image has the ids of this cluster. Any other is left to the runs, one
+     * of which may be storing a newer one just now. */
+    json_object_set_new(record, "image",
+                        state_translate_base(json_obj(record, "image"), m->former));
     return state_store_base(&s->link, id, record, &s->err);
 }
 

@@ -265,6 +265,7 @@ def snapshot(side, revert=False):
     shutil.copytree(origin, target)
     side.cluster.start("host1")
     side.cluster.await_ready()
+    side.names = {project: side.must("GET", f"/identity/v3/projects/{project}")["project"]["name"] for project in side.names}
 
 
 def own_images(a, b, forth, back, results):

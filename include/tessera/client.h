@@ -44,9 +44,9 @@ struct site {
     const char *socket, *ca_file; /* these go before @cloud */
     const char *header;           /* every request has it; may be NULL */
     bool needs_quorum;            /* site_call fails if a host answers from an old state */
-    uint64_t stall_ms;       /* how long site_call bears silence; 0: as long as a call may take */
-    const char *fixed_token; /* of a caller that logs in itself; may be NULL */
-                             /* Writes a new token to @out. May be NULL. */
+    uint64_t stall_ms;            /* how long site_call bears silence; 0: two minutes */
+    const char *fixed_token;      /* of a caller that logs in itself; may be NULL */
+                                  /* Writes a new token to @out. May be NULL. */
     int (*login)(void *arg, char out[SITE_TOKEN], struct err *err);
     void *arg;
     /* private */

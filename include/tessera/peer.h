@@ -42,7 +42,8 @@
     X(CACHE_REPORT, 19) /* cache -> host: its state and its images */                 \
     X(RENEW, 20)        /* cache -> host: a new certificate */                        \
     X(CACHE_CHUNK, 21)  /* cache -> host or cache: one chunk under a grant */         \
-    X(NEED, 22)         /* does anything on your host need what my trash has? */
+    X(NEED, 22)         /* does anything on your host need what my trash has? */      \
+    X(SEAL_STEPS, 23)   /* how far has the seal of this session got? */
 
 enum peer_call_type {
 #define X(name, number) PEER_##name = number,
@@ -77,12 +78,17 @@ struct peer_call {
     uint64_t host_id;
     enum peer_call_type type;
     struct peer_bytes head, body;
-    /* 0 = 10 s. A call whose large body is being written may end up to 2 s late. */
+    /* How long the call may go without progress; 0 = 10 s. Bulk data makes progress while its own
+     * bytes travel, or those ahead of it on the connection, so its size needs no allowance. */
     uint64_t timeout_ms;
     peer_call_cb cb;
     void *arg;
     size_t received; /* bytes of the reply so far, as they travel; the caller may read it */
-    void *state[8];  /* private */
+    /* When it began, and when it last made progress. The caller may read both, and may advance
+     * `moved_ms` if it learns in another way that the peer is working on the call. */
+    uint64_t began_ms, moved_ms;
+    uint64_t turn_ms; /* private: when it last waited for an earlier call */
+    void *state[8];   /* private */
 };
 
 /* How the layers above call other hosts. */
@@ -103,6 +109,12 @@ void peer_call_start(struct peer_net *net, struct peer_call *call);
 /* The callback runs soon with TSR_ECANCELED, unless it has run already. Canceling a CACHE_CHUNK
  * that was sent closes its connection, which is the only way to stop the sender. */
 void peer_call_cancel(struct peer_net *net, struct peer_call *call);
+
+/* For implementations of peer_net. Bulk data has just moved on the connection of @call. It belongs
+ * to a call that began at @began_ms, which may be @call itself. */
+void peer_call_note_traffic(struct peer_call *call, uint64_t began_ms, uint64_t now_ms);
+/* For the same: how long @call may still wait. 0: it has timed out. */
+uint64_t peer_call_time_left(const struct peer_call *call, uint64_t now_ms);
 
 /* A request from another host. The handler answers exactly once with peer_reply, now or later, on
  * the same loop. The data is valid until then. */

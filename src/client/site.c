@@ -15,7 +15,7 @@
 #include "tessera/client/login.h"
 #include "tessera/client/retry.h"
 
-enum { AGAIN_MAX = 5, CALL_MS = 120000, HEADER_ROOM = SITE_TOKEN + 32 };
+enum { AGAIN_MAX = 5, HEADER_ROOM = SITE_TOKEN + 32 };
 enum { URL_ROOM = 4096, TOLD_MS = 5000 };
 
 bool site_pins_add(struct site_pins *pins, const char *text)
@@ -300,8 +300,8 @@ int site_call(struct site_link *link, const char *method, const char *path, cons
     struct http_client_reply reply = {0};
     struct err why = {0};
     char age[64];
-    struct http_client_request request = {
-        .method = method, .stall_timeout_ms = link->site->stall_ms, .timeout_ms = CALL_MS};
+    struct http_client_request request = {.method = method,
+                                          .stall_timeout_ms = link->site->stall_ms};
     int status = site_send_json(link, path, &request, body, &reply, &why);
     if (status < 0) {
         (void)err_set(err, status, "%s%s: %s", link->site->name,

@@ -1,5 +1,5 @@
-/* What real and simulated networks share: dispatch through the ops, the table of services, replies,
- * names in certificates, and counters. */
+/* What real and simulated networks share: dispatch through the ops, the rule for timeouts, the
+ * table of services, replies, names in certificates, and counters. */
 #include "tessera/peer.h"
 
 #include <inttypes.h>
@@ -10,6 +10,11 @@
 #include "peer/frame.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
+
+enum {
+    TIMEOUT_DEFAULT_MS = 10000,
+    OVERTAKE_MS = 1000, /* by so much a peer's disk may change the order of its replies */
+};
 
 void peer_counters(struct peer_counters *out)
 {
@@ -22,7 +27,32 @@ void peer_counters(struct peer_counters *out)
 void peer_call_start(struct peer_net *net, struct peer_call *call)
 {
     tsr_assert(call->cb && call->type > 0 && call->type < PEER_CALL_MAX);
+    call->began_ms = call->moved_ms = call->turn_ms = loop_now_ms(net->loop);
     net->ops->call(net, call);
+}
+
+/* Over a thin link a call may wait for minutes behind earlier ones, and their traffic shows that
+ * its turn will come. The peer works on several calls at once, so a few later ones may overtake it
+ * as well. But the traffic of still later calls does not count, or a call that is stuck on one of
+ * the peer's disks would never time out while the connection is busy. */
+void peer_call_note_traffic(struct peer_call *call, uint64_t began_ms, uint64_t now_ms)
+{
+#ifdef TSR_BREAK_TOTAL_DEADLINE
+    return;
+#endif
+    if (began_ms <= call->began_ms) {
+        call->turn_ms = now_ms;
+    }
+    if (began_ms <= call->turn_ms + OVERTAKE_MS) {
+        call->moved_ms = now_ms;
+    }
+}
+
+uint64_t peer_call_time_left(const struct peer_call *call, uint64_t now_ms)
+{
+    uint64_t timeout_ms = call->timeout_ms != 0 ? call->timeout_ms : TIMEOUT_DEFAULT_MS;
+    uint64_t silent_ms = now_ms - call->moved_ms;
+    return silent_ms < timeout_ms ? timeout_ms - silent_ms : 0;
 }
 
 void peer_call_cancel(struct peer_net *net, struct peer_call *call)

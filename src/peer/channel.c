@@ -3,9 +3,11 @@
  * channel_add queues an entry, and the channel connects (TLS, name check). On a connection for
  * large bodies, HELLO tells whether they may be packed. `pump` passes frames to the connection in
  * order, and only some MiB ahead. The number in the reply leads to the slot, and then the callback
- * runs. Small and packed frames are copied when their write begins, so their calls can end at any
- * time. Other large frames are written from the caller's memory, so their calls end only after the
- * write.
+ * runs. Small and packed frames are copied when their write begins. Other large frames are written
+ * from the caller's memory, and their rest is copied if the call ends early.
+ *
+ * A call times out only when nothing has moved for it (peer_call_note_traffic). Replies show their
+ * progress as they arrive. For large requests, a timer looks how much the other side has got.
  *
  * Failures:
  *
@@ -14,10 +16,9 @@
  * - An open connection breaks. Calls that were sent get TSR_ECONNECT, and waiting ones use the
  *   next connection.
  * - A call times out or is canceled. A waiting call ends at once. A sent call leaves its slot
- *   behind, and its reply is skipped. A call whose large body is being written waits for the
- *   write. If the write does not move for 300 ms, or takes 2 s in total, the connection is
- *   closed.
- * - Calls time out and nothing has arrived for 5 s. The connection is closed, too.
+ *   behind, and its reply is skipped. If the rest of its request does not move for 2 s, the
+ *   connection is closed.
+ * - Calls time out and nothing has moved for 5 s. The connection is closed, too.
  *
  * Closing calls conn_close, and then (closed_cb) every slot ends. A channel has at most one
  * connection. */
@@ -36,9 +37,8 @@ enum {
     CONNECT_TIMEOUT_MS = 3000,
     AHEAD_BYTES = 1024 * 1024,
     SILENT_MS = 5000,
-    WATCH_EVERY_MS = 100,
-    WATCH_STILL_MS = 300,
-    WATCH_MAX_MS = 2000,
+    WATCH_EVERY_MS = 250,
+    ABANDONED_STILL_MS = 2000,
     STABLE_MS = 1000,
     CACHE_REPLY_MAX = 4 * 1024 * 1024 + 4096, /* a chunk; a cache is not trusted with more memory */
 };
@@ -91,16 +91,25 @@ static void entry_finish_task(struct task *task)
 
 static bool entry_pins_caller(const struct call_entry *e)
 {
-    return e->writing && !e->copy;
+    return e->writing && e->borrows;
 }
 
-static void watch_start(struct channel *ch)
+/* A frame cannot be withdrawn once it has begun, and closing the connection would fail all other
+ * calls on it. So the rest is sent from a copy. False: the write will be canceled soon instead. */
+static bool entry_release_caller(struct call_entry *e)
 {
-    if (ch->state == CHANNEL_OPEN && !timer_running(&ch->timer)) {
-        ch->watch_since_ms = ch->watch_moved_ms = loop_now_ms(ch->client->net.loop);
-        ch->watch_pending = conn_pending(ch->conn);
-        timer_start(&ch->timer, WATCH_EVERY_MS);
+    struct channel *ch = e->channel;
+    void *copy = NULL;
+    if (ch->state != CHANNEL_OPEN || ch->client->closing) {
+        return false;
     }
+    if (conn_write_detach(ch->conn, &e->write, &copy) != 0) {
+        channel_break(ch);
+        return false;
+    }
+    e->copy = copy;
+    e->borrows = false;
+    return true;
 }
 
 void call_entry_complete(struct call_entry *e, int status)
@@ -112,9 +121,8 @@ void call_entry_complete(struct call_entry *e, int status)
     e->status = status;
     timer_stop(&e->timer);
     list_remove(&e->node);
-    if (entry_pins_caller(e)) {
-        watch_start(e->channel); /* written_cb continues */
-        return;
+    if (entry_pins_caller(e) && !entry_release_caller(e)) {
+        return; /* written_cb continues */
     }
     e->task.run = entry_finish_task;
     loop_post(e->client->net.loop, &e->task);
@@ -185,6 +193,7 @@ static void closed_cb(struct conn *conn, void *arg)
     /* The incoming reply belongs to an entry of the slots that were just emptied. */
     frame_stream_init(&ch->stream);
     ch->unwritten = 0;
+    ch->handed = ch->delivered = ch->large_end = 0;
     settle(ch, !stable);
 }
 
@@ -201,6 +210,53 @@ void channel_break(struct channel *ch)
     }
     ch->state = CHANNEL_CLOSING;
     conn_close(ch->conn, closed_cb, ch);
+}
+
+/* --- progress ------------------------------------------------------------------------------- */
+
+/* Bytes of the call that began at @began_ms have moved. Tells the calls that still wait for the
+ * connection, and those sent whose request ends after position @after. */
+static void note_traffic(struct channel *ch, uint64_t began_ms, uint64_t after)
+{
+    uint64_t now = loop_now_ms(ch->client->net.loop);
+    for (unsigned i = 0; i < CHANNEL_SLOTS; i++) {
+        struct call_entry *e = ch->slots[i];
+        if (e != NULL && !e->done && e->end > after) {
+            peer_call_note_traffic(e->call, began_ms, now);
+        }
+    }
+    list_each(node, &ch->waiting)
+    {
+        peer_call_note_traffic(container_of(node, struct call_entry, node)->call, began_ms, now);
+    }
+}
+
+static bool writes_abandoned_request(const struct channel *ch)
+{
+    for (unsigned i = 0; i < CHANNEL_SLOTS; i++) {
+        if (ch->slots[i] != NULL && ch->slots[i]->done && ch->slots[i]->writing) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void watch_requests(struct channel *ch)
+{
+    uint64_t now = loop_now_ms(ch->client->net.loop), left = conn_unacknowledged(ch->conn);
+    if (ch->handed > ch->delivered + left) {
+        /* Requests leave in order, so this is earlier traffic for all that had not arrived yet. */
+        note_traffic(ch, 0, ch->delivered);
+        ch->delivered = ch->handed - left;
+        ch->moved_ms = now;
+    } else if (now - ch->moved_ms >= ABANDONED_STILL_MS && writes_abandoned_request(ch)) {
+        metric_add(METRIC_peer_stalled_total, 1);
+        channel_break(ch);
+        return;
+    }
+    if (ch->delivered < ch->large_end) {
+        timer_start(&ch->timer, WATCH_EVERY_MS);
+    }
 }
 
 /* --- replies -------------------------------------------------------------------------------- */
@@ -236,9 +292,19 @@ static int reply_begin(struct channel *ch)
 
 static void reply_progress(struct channel *ch, size_t bytes)
 {
-    struct call_entry *e = slot_of(ch, ch->stream.frame.call);
-    if (e && !e->done) {
+    const struct frame *f = &ch->stream.frame;
+    struct call_entry *e = slot_of(ch, f->call);
+    if (e == NULL) {
+        return;
+    }
+    if (!e->done) {
         e->call->received += bytes;
+    }
+    /* Small replies between small calls hold nobody up. Once in a millisecond is often enough. */
+    bool bulk = ch->bulk || f->head_size + f->body_size > CHANNEL_COPY_MAX;
+    if (bulk && ch->noted_ms != ch->moved_ms) {
+        ch->noted_ms = ch->moved_ms;
+        note_traffic(ch, e->began_ms, 0);
     }
 }
 
@@ -278,7 +344,7 @@ static void read_cb(struct conn *conn, void *arg, int status, const void *data, 
         channel_break(ch);
         return;
     }
-    ch->received_ms = loop_now_ms(ch->client->net.loop);
+    ch->moved_ms = loop_now_ms(ch->client->net.loop);
     metric_add(METRIC_peer_bytes_in_total, (int64_t)size);
     while (ch->state == CHANNEL_OPEN) { /* a callback may have closed the client */
         size_t before = size;
@@ -308,10 +374,9 @@ static void written_cb(struct conn_write *write, int status)
     e->writing = false;
     ch->unwritten -= e->size;
     metric_add(METRIC_peer_bytes_out_total, status == 0 ? (int64_t)e->size : 0);
-    bool pinned = !e->copy;
     free(e->copy);
     e->copy = NULL;
-    if (e->done && e->call && pinned) {
+    if (e->done && e->call && e->borrows) {
         e->task.run = entry_finish_task; /* call_entry_complete left this to us */
         loop_post(e->client->net.loop, &e->task);
     } else {
@@ -382,6 +447,7 @@ static int frame_prepare(struct call_entry *e)
     if (e->size <= CHANNEL_COPY_MAX || frame.packed_size > 0) {
         return frame_copy(e, &frame);
     }
+    e->borrows = true;
     frame_encode(&frame, e->header);
     w->iov[w->iov_count++] = (struct iovec){e->header, FRAME_HEADER};
     const struct peer_bytes parts[2] = {call->head, call->body};
@@ -413,6 +479,7 @@ static void pump(struct channel *ch)
     struct call_entry *e;
     while (ch->state == CHANNEL_OPEN && ch->slot_count < CHANNEL_SLOTS &&
            ch->unwritten < AHEAD_BYTES && (e = next_waiting(ch)) != NULL) {
+        bool large = e->size > CHANNEL_COPY_MAX; /* before it is packed */
         list_remove(&e->node);
         slot_take(ch, e);
         if (frame_prepare(e) != 0) {
@@ -424,6 +491,11 @@ static void pump(struct channel *ch)
         }
         e->writing = true;
         ch->unwritten += e->size;
+        e->end = ch->handed += e->size;
+        ch->large_end = large ? e->end : ch->large_end;
+        if (large && !timer_running(&ch->timer)) {
+            timer_start(&ch->timer, WATCH_EVERY_MS);
+        }
         conn_write(ch->conn, &e->write);
     }
 }
@@ -478,7 +550,7 @@ static void connected_cb(struct conn *conn, void *arg, int status)
     }
     ch->state = CHANNEL_OPEN;
     ch->proven = false;
-    ch->opened_ms = ch->received_ms = loop_now_ms(ch->client->net.loop);
+    ch->opened_ms = ch->moved_ms = loop_now_ms(ch->client->net.loop);
     frame_stream_init(&ch->stream);
     conn_read_start(conn, read_cb, ch);
     greet(ch);
@@ -505,44 +577,27 @@ static void connect_start(struct channel *ch)
     }
 }
 
-/* The pause is over. Or an ended call waits for a write, and we check whether it moves. */
 static void channel_timer_cb(struct timer *timer)
 {
     struct channel *ch = container_of(timer, struct channel, timer);
     if (ch->state == CHANNEL_BACKOFF) {
         settle(ch, false);
-        return;
+    } else if (ch->state == CHANNEL_OPEN) {
+        watch_requests(ch);
     }
-    if (ch->state != CHANNEL_OPEN) {
-        return;
-    }
-    bool pinned = false;
-    for (unsigned i = 0; i < CHANNEL_SLOTS && !pinned; i++) {
-        pinned = ch->slots[i] && ch->slots[i]->done && entry_pins_caller(ch->slots[i]);
-    }
-    if (!pinned) {
-        return;
-    }
-    uint64_t now = loop_now_ms(ch->client->net.loop);
-    size_t pending = conn_pending(ch->conn);
-    if (pending != ch->watch_pending) {
-        ch->watch_pending = pending;
-        ch->watch_moved_ms = now;
-    }
-    if (now - ch->watch_moved_ms >= WATCH_STILL_MS || now - ch->watch_since_ms >= WATCH_MAX_MS) {
-        metric_add(METRIC_peer_stalled_total, 1);
-        channel_break(ch);
-        return;
-    }
-    timer_start(&ch->timer, WATCH_EVERY_MS);
 }
 
 static void call_timeout_cb(struct timer *timer)
 {
     struct call_entry *e = container_of(timer, struct call_entry, timer);
     struct channel *ch = e->channel;
-    bool silent = ch->state == CHANNEL_OPEN && ch->slot_count > 0 &&
-                  loop_now_ms(ch->client->net.loop) - ch->received_ms >= SILENT_MS;
+    uint64_t now = loop_now_ms(ch->client->net.loop), left_ms = peer_call_time_left(e->call, now);
+    if (left_ms > 0) {
+        timer_start(timer, left_ms);
+        return;
+    }
+    bool silent =
+        ch->state == CHANNEL_OPEN && ch->slot_count > 0 && now - ch->moved_ms >= SILENT_MS;
     call_entry_complete(e, TSR_ETIMEOUT);
     if (silent) {
         metric_add(METRIC_peer_stalled_total, 1);
@@ -567,12 +622,12 @@ struct channel *channel_new(struct peer_client *client, uint64_t host_id, bool b
 
 void channel_add(struct channel *ch, struct call_entry *e)
 {
-    enum { TIMEOUT_DEFAULT_MS = 10000 };
     e->channel = ch;
     ch->entries++;
     e->size = FRAME_HEADER + e->call->head.size + e->call->body.size;
     timer_init(&e->timer, ch->client->net.loop, call_timeout_cb);
-    timer_start(&e->timer, e->call->timeout_ms ? e->call->timeout_ms : TIMEOUT_DEFAULT_MS);
+    e->began_ms = e->call->began_ms;
+    timer_start(&e->timer, peer_call_time_left(e->call, e->began_ms));
     if (e->call == &ch->hello) {
         list_insert_before(ch->waiting.next, &e->node);
     } else {

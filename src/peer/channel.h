@@ -39,12 +39,15 @@ struct call_entry {
     int status;
     bool done;    /* the result is decided */
     bool writing; /* the connection uses `write` */
+    bool borrows; /* `write` points into the caller's memory */
     bool in_slot; /* sent, and the reply has not arrived */
     uint32_t number;
-    size_t size; /* of the whole frame */
+    uint64_t began_ms;
+    size_t size;  /* of the whole frame */
+    uint64_t end; /* the channel's `handed` after this frame */
     struct conn_write write;
     uint8_t header[FRAME_HEADER_PACKED];
-    /* small and packed frames: a copy, so that the caller's memory is free once the write begins */
+    /* small and packed frames, and the rest of a large one whose call has ended */
     uint8_t *copy;
     uint8_t *reply_head, *reply_body;
     /* sizes of the memory; the caller sees it when it is complete */
@@ -68,14 +71,16 @@ struct channel {
     size_t entries; /* that point to it */
     enum channel_state state;
     struct conn *conn;
-    bool proven;          /* a complete frame has arrived on this connection */
-    uint64_t opened_ms;   /* when it opened */
-    uint64_t received_ms; /* when the last bytes arrived */
+    bool proven;        /* a complete frame has arrived on this connection */
+    uint64_t opened_ms; /* when it opened */
+    uint64_t moved_ms;  /* when bytes last arrived, or those of a large request left */
+    uint64_t noted_ms;  /* when the calls last learned of a reply's progress */
     uint64_t backoff_ms;
-    /* for the pause before the next attempt; or, while open, watches an abandoned write */
+    /* for the pause before the next attempt; or, while open, watches large requests leave */
     struct timer timer;
-    uint64_t watch_since_ms, watch_moved_ms;
-    size_t watch_pending;
+    /* Positions in the outgoing bytes: their end, how far the other side was seen to have them, and
+     * the end of the last large request. */
+    uint64_t handed, delivered, large_end;
     struct list waiting; /* calls that the connection has not got yet */
     size_t unwritten;    /* bytes that the connection has got and not confirmed */
     struct frame_stream stream;

@@ -310,7 +310,7 @@ static void out_timer_cb(struct timer *timer)
     if (pending == 0) {
         return; /* the next write starts the watch again */
     }
-    uint64_t now = loop_now_ms(o->links->loop), moved = o->handed - pending;
+    uint64_t now = loop_now_ms(o->links->loop), moved = o->handed - conn_unacknowledged(o->conn);
     if (moved != o->moved) {
         o->moved = moved;
         o->moved_ms = now;

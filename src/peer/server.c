@@ -553,9 +553,8 @@ static void resume_task(struct task *task)
 static void stall_timer_cb(struct timer *timer)
 {
     struct link *l = container_of(timer, struct link, stall_timer);
-    size_t pending = conn_pending(l->conn);
-    bool expects = pending > 0 || (frame_stream_inside(&l->stream) && !l->paused);
-    uint64_t mark = l->bytes_in + l->bytes_handed - pending;
+    bool expects = conn_pending(l->conn) > 0 || (frame_stream_inside(&l->stream) && !l->paused);
+    uint64_t mark = l->bytes_in + l->bytes_handed - conn_unacknowledged(l->conn);
     l->stall_ticks = expects && mark == l->stall_mark ? l->stall_ticks + 1 : 0;
     l->stall_mark = mark;
     if (l->stall_ticks >= STALL_TICKS) {

@@ -8,7 +8,15 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/list.h"
 
-enum { HOSTS_MAX = 64, TIMEOUT_DEFAULT_MS = 10000 };
+enum { HOSTS_MAX = 64, SLICE_MS = 250 };
+
+/* One direction between two hosts. With a bandwidth, image data passes one message after the
+ * other, as on the connection for large bodies. */
+struct link {
+    struct list queue;
+    struct timer timer; /* on the receiver's loop: the present slice has passed */
+    size_t size_max;    /* larger messages are lost; 0: none are */
+};
 
 struct host {
     struct peer_net net;
@@ -18,8 +26,9 @@ struct host {
     uint64_t life; /* counts restarts; messages for an earlier life are dropped */
     bool there, down;
     const struct peer_service *service;
-    struct list calls;  /* open calls made by this host; its loop's */
-    struct list ending; /* those whose callback is posted */
+    struct list calls;           /* open calls made by this host; its loop's */
+    struct list ending;          /* those whose callback is posted */
+    struct link from[HOSTS_MAX]; /* by the sender's slot */
 };
 
 /* `all` has everything that is allocated, because a crashed host's loop may drop tasks without
@@ -36,6 +45,7 @@ struct sim_peers {
     unsigned host_count;
     uint64_t delay_min_ms, delay_max_ms;
     unsigned loss_per_mille;
+    uint64_t bytes_per_second; /* 0: no limit */
     bool cut[HOSTS_MAX][HOSTS_MAX];
     struct list all;
     uint64_t number;
@@ -65,6 +75,9 @@ struct message {
     enum peer_call_type type;
     int code;
     size_t head_size, body_size;
+    uint64_t began_ms; /* of its call */
+    struct list node;  /* in a link's queue */
+    size_t unsent;
     struct task task;
     struct timer timer;
 };
@@ -74,7 +87,7 @@ struct sim_request {
     struct peer_request req;
     struct host *from, *to;
     uint64_t from_life, to_life;
-    uint64_t number;
+    uint64_t number, began_ms;
 };
 
 enum fate { ARRIVES, IS_LOST, IS_REFUSED };
@@ -134,17 +147,19 @@ static struct host *host_find(struct sim_peers *peers, uint64_t id)
 }
 
 /* What happens to a message that @from sends now, and how long it takes. On the loop of @from. */
-static enum fate fate_of(struct host *from, struct host *to, uint64_t *delay_ms)
+static enum fate fate_of(struct host *from, struct host *to, size_t size, uint64_t *delay_ms)
 {
     struct sim_peers *peers = from->peers;
     uint64_t chance[2];
     loop_random(from->net.loop, chance, sizeof(chance));
     pthread_mutex_lock(&peers->mutex);
     enum fate fate = ARRIVES;
+    size_t size_max = to->from[from->slot].size_max;
     if (from->down || !to->there || to->down) {
         fate = IS_REFUSED;
         peers->stats.refused++;
-    } else if (peers->cut[from->slot][to->slot] || chance[0] % 1000 < peers->loss_per_mille) {
+    } else if (peers->cut[from->slot][to->slot] || chance[0] % 1000 < peers->loss_per_mille ||
+               (size_max != 0 && size > size_max)) {
         fate = IS_LOST;
         peers->stats.lost++;
     }
@@ -213,7 +228,34 @@ static void call_complete(struct sim_call *c, int status)
 
 static void call_timeout_cb(struct timer *timer)
 {
-    call_complete(container_of(timer, struct sim_call, timer), TSR_ETIMEOUT);
+    struct sim_call *c = container_of(timer, struct sim_call, timer);
+    uint64_t left_ms = peer_call_time_left(c->call, loop_now_ms(c->host->net.loop));
+    if (left_ms > 0) {
+        timer_start(timer, left_ms);
+    } else {
+        call_complete(c, TSR_ETIMEOUT);
+    }
+}
+
+/* The real client goes by the size of a body, but simulated chunks are small. */
+static bool is_bulk(enum peer_call_type type)
+{
+    return type == PEER_CHUNK_PUT || type == PEER_CHUNK_GET || type == PEER_MANIFEST_GET ||
+           type == PEER_CACHE_CHUNK;
+}
+
+/* Bytes of @m have moved. A request is only ahead of the calls that were made after it. */
+static void note_traffic(const struct message *m)
+{
+    bool request = m->kind == REQUEST;
+    struct host *caller = request ? m->from : m->to, *server = request ? m->to : m->from;
+    list_each(node, &caller->calls)
+    {
+        struct sim_call *c = container_of(node, struct sim_call, node);
+        if (c->to == server->id && is_bulk(c->call->type) && (!request || c->number >= m->number)) {
+            peer_call_note_traffic(c->call, m->began_ms, loop_now_ms(caller->net.loop));
+        }
+    }
 }
 
 static void message_send(struct message *m, uint64_t delay_ms);
@@ -235,13 +277,14 @@ static void sim_call_start(struct peer_net *net, struct peer_call *call)
     call->state[0] = c;
     list_push(&host->calls, &c->node);
     timer_init(&c->timer, net->loop, call_timeout_cb);
-    timer_start(&c->timer, call->timeout_ms ? call->timeout_ms : TIMEOUT_DEFAULT_MS);
+    timer_start(&c->timer, peer_call_time_left(call, call->began_ms));
     if (call->head.size > PEER_HEAD_MAX || call->body.size > PEER_BODY_MAX) {
         call_complete(c, TSR_ETOOBIG);
         return;
     }
     uint64_t delay_ms = 0;
-    enum fate fate = to ? fate_of(host, to, &delay_ms) : IS_REFUSED;
+    enum fate fate =
+        to ? fate_of(host, to, call->head.size + call->body.size, &delay_ms) : IS_REFUSED;
     if (fate == IS_REFUSED) {
         call_complete(c, TSR_ECONNECT);
     }
@@ -256,6 +299,7 @@ static void sim_call_start(struct peer_net *net, struct peer_call *call)
     m->to_life = life_of(to);
     m->number = c->number;
     m->type = call->type;
+    m->began_ms = call->began_ms;
     m->item.head = copy_of(call->head);
     m->item.body = copy_of(call->body);
     m->head_size = call->head.size;
@@ -276,20 +320,24 @@ static const struct peer_net_ops sim_ops = {.call = sim_call_start, .cancel = si
 
 /* --- the server's side ---------------------------------------------------------------------- */
 
-static void reply_send(struct host *from, uint64_t from_life, struct host *to, uint64_t to_life,
-                       uint64_t number, int code, struct peer_bytes head, struct peer_bytes body)
+static void reply_send(const struct sim_request *r, int code, struct peer_bytes head,
+                       struct peer_bytes body)
 {
+    struct host *from = r->to, *to = r->from;
     uint64_t delay_ms = 0;
-    if (!life_is(from, from_life) || fate_of(from, to, &delay_ms) != ARRIVES) {
+    if (!life_is(from, r->to_life) ||
+        fate_of(from, to, head.size + body.size, &delay_ms) != ARRIVES) {
         return; /* the host is down, and the caller learns that by itself */
     }
     struct message *m = item_new(from->peers, sizeof(*m));
     m->kind = REPLY;
     m->from = from;
     m->to = to;
-    m->from_life = from_life;
-    m->to_life = to_life;
-    m->number = number;
+    m->from_life = r->to_life;
+    m->to_life = r->from_life;
+    m->number = r->number;
+    m->type = r->req.type;
+    m->began_ms = r->began_ms;
     m->code = code;
     m->item.head = copy_of(head);
     m->item.body = copy_of(body);
@@ -303,7 +351,7 @@ static void sim_reply(struct peer_request *req, int code, struct peer_bytes head
                       struct peer_bytes body)
 {
     struct sim_request *r = container_of(req, struct sim_request, req);
-    reply_send(r->to, r->to_life, r->from, r->from_life, r->number, code, head, body);
+    reply_send(r, code, head, body);
     item_free(&r->item);
 }
 
@@ -317,6 +365,7 @@ static void request_arrives(struct message *m)
     r->from_life = m->from_life;
     r->to_life = m->to_life;
     r->number = m->number;
+    r->began_ms = m->began_ms;
     r->item.head = m->item.head;
     r->item.body = m->item.body;
     m->item.head = m->item.body = NULL;
@@ -339,6 +388,9 @@ static void request_arrives(struct message *m)
 
 static void reply_arrives(struct message *m)
 {
+    if (is_bulk(m->type)) {
+        note_traffic(m);
+    }
     list_each(node, &m->to->calls)
     {
         struct sim_call *c = container_of(node, struct sim_call, node);
@@ -404,11 +456,65 @@ static void message_task(struct task *task)
     timer_start(&m->timer, m->delay_ms);
 }
 
+static void message_post(struct message *m)
+{
+    m->task.run = message_task;
+    loop_post(m->to->net.loop, &m->task);
+}
+
+static void link_send_slice(struct link *link)
+{
+    struct message *m = container_of(link->queue.next, struct message, node);
+    uint64_t rate = m->item.peers->bytes_per_second;
+    size_t most = rate != 0 ? (size_t)(1 + rate * SLICE_MS / 1000) : m->unsent;
+    size_t size = m->unsent < most ? m->unsent : most;
+    m->unsent -= size;
+    m->item.peers->stats.limited_bytes += size;
+    timer_start(&link->timer, rate != 0 ? size * 1000 / rate : 0);
+}
+
+static void link_clear(struct link *link)
+{
+    struct list *node;
+    while ((node = list_pop(&link->queue))) {
+        timer_stop(&link->timer);
+        item_free(&container_of(node, struct message, node)->item);
+    }
+}
+
+static void link_slice_passed(struct timer *timer)
+{
+    struct link *link = container_of(timer, struct link, timer);
+    struct message *m = container_of(link->queue.next, struct message, node);
+    if (m->item.peers->cut[m->from->slot][m->to->slot]) {
+        link_clear(link);
+        return;
+    }
+    note_traffic(m);
+    if (m->unsent == 0) {
+        list_remove(&m->node);
+        message_post(m);
+    }
+    if (!list_empty(&link->queue)) {
+        link_send_slice(link);
+    }
+}
+
 static void message_send(struct message *m, uint64_t delay_ms)
 {
     m->delay_ms = delay_ms;
-    m->task.run = message_task;
-    loop_post(m->to->net.loop, &m->task);
+    if (m->item.peers->bytes_per_second == 0 || !is_bulk(m->type) || m->body_size == 0) {
+        message_post(m);
+        return;
+    }
+    struct link *link = &m->to->from[m->from->slot];
+    bool idle = list_empty(&link->queue);
+    m->unsent = m->head_size + m->body_size;
+    list_push(&link->queue, &m->node);
+    if (idle) {
+        timer_init(&link->timer, m->to->net.loop, link_slice_passed);
+        link_send_slice(link);
+    }
 }
 
 /* Ends everybody's calls to @host, and with @own also its own calls to everybody. */
@@ -471,6 +577,9 @@ struct peer_net *sim_peers_add(struct sim_peers *peers, uint64_t host_id, struct
         host->net.ops = &sim_ops;
         list_init(&host->calls);
         list_init(&host->ending);
+        for (unsigned i = 0; i < HOSTS_MAX; i++) {
+            list_init(&host->from[i].queue);
+        }
         peers->hosts[peers->host_count++] = host;
     }
     tsr_assert(!host->there);
@@ -504,6 +613,20 @@ void sim_peers_loss(struct sim_peers *peers, unsigned per_mille)
 {
     pthread_mutex_lock(&peers->mutex);
     peers->loss_per_mille = per_mille;
+    pthread_mutex_unlock(&peers->mutex);
+}
+
+void sim_peers_bandwidth(struct sim_peers *peers, uint64_t bytes_per_second)
+{
+    peers->bytes_per_second = bytes_per_second;
+}
+
+void sim_peers_lose_large(struct sim_peers *peers, uint64_t from, uint64_t to, size_t size_max)
+{
+    pthread_mutex_lock(&peers->mutex);
+    struct host *a = host_find(peers, from), *b = host_find(peers, to);
+    tsr_assert(a && b);
+    b->from[a->slot].size_max = size_max;
     pthread_mutex_unlock(&peers->mutex);
 }
 
@@ -559,6 +682,10 @@ void sim_peers_crash(struct sim_peers *peers, uint64_t host_id)
         timer_stop(&c->timer);
         c->call = NULL;
         item_free(&c->item);
+    }
+    for (unsigned i = 0; i < peers->host_count; i++) {
+        link_clear(&host->from[i]);
+        link_clear(&peers->hosts[i]->from[host->slot]);
     }
     tell_broken(peers, host, false);
 }

@@ -30,6 +30,11 @@ struct peer_net *sim_peers_net(struct sim_peers *peers, uint64_t host_id);
 void sim_peers_delay(struct sim_peers *peers, uint64_t min_ms, uint64_t max_ms);
 /* How many of 1000 messages (requests and replies) are lost. */
 void sim_peers_loss(struct sim_peers *peers, unsigned per_mille);
+/* Image data passes each direction between two hosts at this rate, one message after the other.
+ * 0: no limit. All hosts must run in one thread. */
+void sim_peers_bandwidth(struct sim_peers *peers, uint64_t bytes_per_second);
+/* Messages from @from to @to are lost if they have more than @size_max bytes. 0 ends that. */
+void sim_peers_lose_large(struct sim_peers *peers, uint64_t from, uint64_t to, size_t size_max);
 /* The host answers nobody, but keeps running. */
 void sim_peers_down(struct sim_peers *peers, uint64_t host_id, bool down);
 /* Messages from @from to @to are lost, in this direction only. */
@@ -42,6 +47,7 @@ void sim_peers_crash(struct sim_peers *peers, uint64_t host_id);
 
 struct sim_peers_stats {
     uint64_t calls, delivered, replied, lost, refused;
+    uint64_t limited_bytes; /* that have passed a link with a bandwidth */
 };
 void sim_peers_stats(struct sim_peers *peers, struct sim_peers_stats *out);
 

@@ -73,6 +73,8 @@ void swarm_have(struct swarm_fetch *fetch, uint32_t number);
 /* Why the fetch may be waiting: 0, or the last error if every image host has failed since the last
  * chunk arrived. TSR_EFORBIDDEN and TSR_ENOENT call for a new grant. */
 int swarm_fetch_trouble(const struct swarm_fetch *fetch);
+/* Whether a chunk is on its way from a source that is sending. */
+bool swarm_fetch_moves(const struct swarm_fetch *fetch);
 
 /* --- giving chunks -------------------------------------------------------------------------- */
 

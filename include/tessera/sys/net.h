@@ -92,8 +92,14 @@ void conn_write(struct conn *c, struct conn_write *req);
  * sent. The few before them are copied to *copy_out, to be freed after the callback (NULL: none, or
  * it is a file). TSR_ENOMEM: nothing changed. */
 int conn_write_shorten(struct conn *c, struct conn_write *req, void **copy_out, size_t *cut_out);
+/* The same, but all the rest is copied and sent. */
+int conn_write_detach(struct conn *c, struct conn_write *req, void **copy_out);
 /* Bytes queued and not yet handed to the kernel. */
 size_t conn_pending(const struct conn *c);
+/* These and the bytes that the kernel holds until the other side has acknowledged them, which
+ * include the overhead of TLS. The kernel may hold megabytes, so only this number shows whether a
+ * slow connection moves. */
+size_t conn_unacknowledged(const struct conn *c);
 /* Makes TCP send a lost packet again after 50 ms instead of 200 ms, and wait a second at most. The
  * connection must be open. This has no effect on Linux before 6.15. */
 void conn_resend_soon(struct conn *c);

@@ -151,7 +151,7 @@ static bool waits_in_vain(const struct cache_transfer *t)
         return true;
     }
     if (!t->begun && t->o.offline) {
-        return waited >= HOPELESS_MS;
+        return waited >= HOPELESS_MS && (copy->fetch == NULL || !swarm_fetch_moves(copy->fetch));
     }
     return supply_trouble(copy) != 0 &&
            (t->begun ? renew_refused(copy) && waited >= HOPELESS_MS : waited >= OTHER_WAY_MS);

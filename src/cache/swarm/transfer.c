@@ -128,6 +128,18 @@ void swarm_watch(struct swarm *swarm, uint64_t now_ms, uint64_t late_ms)
     }
 }
 
+/* swarm_watch gives up a transfer that has fallen silent. */
+bool swarm_fetch_moves(const struct swarm_fetch *fetch)
+{
+    const struct transfer *all = fetch->swarm->transfers;
+    for (const struct transfer *t = all; t < all + SWARM_CHUNKS_MAX; t++) {
+        if (t->fetch == fetch && t->calling && t->call.moved_ms > t->call.began_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static uint64_t rest_after(const struct transfer *t, const struct source *source, int status,
                            uint64_t now_ms)
 {

@@ -5,8 +5,10 @@
 #include "sys/net/conn.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
 
@@ -71,9 +73,9 @@ static unsigned iov_left(const struct conn_write *req, struct iovec out[4])
     return count;
 }
 
-/* OpenSSL may already have seen the next record of what is left, and must see the same bytes
- * again. */
-int conn_write_shorten(struct conn *c, struct conn_write *req, void **copy_out, size_t *cut_out)
+/* Replaces the unsent part of @req with a copy of its first @limit bytes. */
+static int copy_rest(struct conn *c, struct conn_write *req, size_t limit, void **copy_out,
+                     size_t *cut_out)
 {
     struct iovec left[4];
     unsigned count = iov_left(req, left);
@@ -83,12 +85,12 @@ int conn_write_shorten(struct conn *c, struct conn_write *req, void **copy_out, 
     if (count == 0) {
         return 0;
     }
-    char *copy = malloc(TLS_RECORD_BYTES);
+    char *copy = malloc(limit);
     if (copy == NULL) {
         return TSR_ENOMEM;
     }
     for (unsigned i = 0; i < count; i++) {
-        size_t room = TLS_RECORD_BYTES - size;
+        size_t room = limit - size;
         size_t n = left[i].iov_len < room ? left[i].iov_len : room;
         memcpy(copy + size, left[i].iov_base, n);
         size += n;
@@ -101,6 +103,28 @@ int conn_write_shorten(struct conn *c, struct conn_write *req, void **copy_out, 
     c->pending -= *cut_out;
     *copy_out = copy;
     return 0;
+}
+
+/* OpenSSL may already have seen the next record of what is left, and must see the same bytes
+ * again. */
+int conn_write_shorten(struct conn *c, struct conn_write *req, void **copy_out, size_t *cut_out)
+{
+    return copy_rest(c, req, TLS_RECORD_BYTES, copy_out, cut_out);
+}
+
+int conn_write_detach(struct conn *c, struct conn_write *req, void **copy_out)
+{
+    size_t cut;
+    return copy_rest(c, req, conn_write_size(req) - req->done, copy_out, &cut);
+}
+
+size_t conn_unacknowledged(const struct conn *c)
+{
+    int held = 0;
+    if (c->poll == NULL || ioctl(c->poll->fd, SIOCOUTQ, &held) != 0) {
+        return c->pending;
+    }
+    return c->pending + (size_t)held;
 }
 
 static long plain_write(struct conn *c, const struct conn_write *req)

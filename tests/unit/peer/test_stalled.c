@@ -90,6 +90,86 @@ static void a_server_that_is_silent_for_5_s_is_left_when_a_call_times_out(void *
     world_free(w);
 }
 
-TEST_MAIN(cmocka_unit_test(half_a_request_is_waited_for_for_half_a_minute),
+static void put_start(struct world *w, struct probe *p)
+{
+    probe_start(p, w->net, 2, PEER_CHUNK_PUT, text("x"), (struct peer_bytes){w->chunk, CHUNK},
+                TICK_MS);
+}
+
+/* The server takes one chunk at a time, and needs six seconds for each. */
+static void a_call_waits_for_as_long_as_the_calls_ahead_of_it_move(void **state)
+{
+    (void)state;
+    struct world *w = world_new(1);
+    struct probe p[6];
+    for (size_t i = 0; i < array_len(p); i++) {
+        put_start(w, &p[i]);
+    }
+    for (size_t i = 0; i < array_len(p); i++) {
+        run_until_held(w, 1);
+        pass(w->loop, 6000);
+        answer_one(w);
+        test_run_until(w->loop, &p[i].done, 5000);
+        check_ok(p[i].status);
+    }
+    world_free(w);
+}
+
+static void a_stuck_call_times_out_although_later_calls_move(void **state)
+{
+    (void)state;
+    struct world *w = world_new(64 << 20);
+    struct probe stuck, later;
+    put_start(w, &stuck);
+    run_until_held(w, 1);
+    run_for(w->loop, 600); /* the client sees that its request has arrived */
+    for (unsigned i = 0; i < 4 && !stuck.done; i++) {
+        pass(w->loop, 3000);
+        probe_start(&later, w->net, 2, PEER_CHUNK_GET, text("x"), nothing(), TICK_MS);
+        test_run_until(w->loop, &later.done, 5000);
+        check_ok(later.status);
+    }
+    check(stuck.done);
+    check_code(stuck.status, TSR_ETIMEOUT);
+    world_free(w);
+}
+
+/* The second chunk is larger than the sockets' buffers, so it is canceled while it is written. */
+static void a_canceled_upload_does_not_end_the_others(void **state)
+{
+    (void)state;
+    struct world *w = world_new(1);
+    struct probe first, canceled, last;
+    char *body = malloc(PEER_BODY_MAX);
+    assert_non_null(body);
+    memset(body, 'b', PEER_BODY_MAX);
+    put_start(w, &first);
+    probe_start(&canceled, w->net, 2, PEER_CHUNK_PUT, text("x"),
+                (struct peer_bytes){body, PEER_BODY_MAX}, 0);
+    put_start(w, &last);
+    run_until_held(w, 1);
+    peer_call_cancel(w->net, &canceled.call);
+    test_run_until(w->loop, &canceled.done, 5000);
+    check_code(canceled.status, TSR_ECANCELED);
+    memset(body, 0, PEER_BODY_MAX);
+
+    answer_one(w);
+    run_until_held(w, 1);
+    check_int(w->held[0]->body.size, PEER_BODY_MAX);
+    check_int(((const char *)w->held[0]->body.data)[PEER_BODY_MAX - 1], 'b');
+    answer_one(w);
+    run_until_held(w, 1);
+    answer_one(w);
+    test_run_until(w->loop, &last.done, 5000);
+    check_ok(first.status);
+    check_ok(last.status);
+    free(body);
+    world_free(w);
+}
+
+TEST_MAIN(cmocka_unit_test(a_call_waits_for_as_long_as_the_calls_ahead_of_it_move),
+          cmocka_unit_test(a_stuck_call_times_out_although_later_calls_move),
+          cmocka_unit_test(a_canceled_upload_does_not_end_the_others),
+          cmocka_unit_test(half_a_request_is_waited_for_for_half_a_minute),
           cmocka_unit_test(a_reader_that_takes_no_answer_is_left),
           cmocka_unit_test(a_server_that_is_silent_for_5_s_is_left_when_a_call_times_out))

@@ -149,6 +149,8 @@ int replica_spread_start(struct replica_ctx *ctx, const uint8_t session[SESSION_
 void replica_spread_cancel(struct replica_spread *s);
 /* When the other host last received a chunk (loop_now_ms); 0: it has received none. */
 uint64_t replica_spread_sent_ms(const struct replica_spread *s);
+/* When a chunk on its way there, or that host's seal, last made progress; 0: none has. */
+uint64_t replica_spread_progress_ms(const struct replica_spread *s);
 
 /* --- reading: a download -------------------------------------------------------------------- */
 

@@ -32,7 +32,7 @@ struct index_turn {
     struct chunks *chunks;
 };
 
-enum { CHUNK_HELD = 4096 };
+enum { CHUNK_HELD = 4096, SEAL_COUNTERS = 1024 };
 
 struct chunks {
     struct chunks_options options;
@@ -61,6 +61,10 @@ struct chunks {
     /* Downloads under way, counted by a byte and a half of the manifest's id. Two manifests that
      * share a counter only wait for each other. */
     atomic_uint held[CHUNK_HELD];
+
+    /* The steps of seals, counted by the end of the session's id. A seal that is stuck seems to
+     * work while another one with the same counter does. */
+    atomic_uint seal_steps[SEAL_COUNTERS];
 
     /* Manifests that were sealed since chunks_sealed_take. The index thread adds them, and any
      * thread can take them all. */

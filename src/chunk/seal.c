@@ -4,9 +4,27 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tessera/chunk/seal_steps.h"
+
 enum { SEAL_ROUNDS = 4 };
 
 REQ_TYPE(seal)
+
+static atomic_uint *steps_of(struct chunks *c, const uint8_t *session)
+{
+    unsigned end = (unsigned)session[SESSION_ID_SIZE - 2] << 8 | session[SESSION_ID_SIZE - 1];
+    return &c->seal_steps[end % SEAL_COUNTERS];
+}
+
+uint32_t chunk_seal_steps(struct chunks *c, const uint8_t session[SESSION_ID_SIZE])
+{
+    return atomic_load(steps_of(c, session));
+}
+
+static void count_step(struct chunk_req *req)
+{
+    atomic_fetch_add(steps_of(req->chunks, seal_of(req)->session), 1);
+}
 
 static void seal_end(struct chunk_req *req, int status)
 {
@@ -152,6 +170,7 @@ static int find_missing(struct chunk_req *req, bool *lost_out)
             continue;
         }
         int rv = chunk_count_copy(req->chunks, &m->chunks[i], lost_out);
+        count_step(req);
         if (rv == 0) {
             continue;
         }
@@ -169,6 +188,37 @@ static int find_missing(struct chunk_req *req, bool *lost_out)
     return seal->missing_count > 0 ? TSR_ENOENT : 0;
 }
 
+static int compare_first_bytes(const void *a, const void *b)
+{
+    return ((const struct chunk_id *)a)->bytes[0] - ((const struct chunk_id *)b)->bytes[0];
+}
+
+/* The first byte of its id names a chunk's directory. Each directory is one step. */
+static int sync_chunks(struct chunk_req *req)
+{
+    const struct manifest *m = &seal_of(req)->manifest;
+    struct chunk_store *store = req->chunks->store;
+    if (m->count == 0) {
+        return store->ops->sync(store, CHUNK_DATA, m->chunks, 0);
+    }
+    struct chunk_id *ids = malloc(m->count * sizeof *ids);
+    if (ids == NULL) {
+        return TSR_ENOMEM;
+    }
+    memcpy(ids, m->chunks, m->count * sizeof *ids);
+    qsort(ids, m->count, sizeof *ids, compare_first_bytes);
+    int rv = 0;
+    for (size_t first = 0, end = 0; rv == 0 && first < m->count; first = end) {
+        while (end < m->count && ids[end].bytes[0] == ids[first].bytes[0]) {
+            end++;
+        }
+        rv = store->ops->sync(store, CHUNK_DATA, ids + first, end - first);
+        count_step(req);
+    }
+    free(ids);
+    return rv;
+}
+
 /* The file of the manifest may be there already, because an image has the same data. The store does
  * not write it again, so a damaged one must be quarantined first. */
 static int make_durable(struct chunk_req *req)
@@ -178,7 +228,7 @@ static int make_durable(struct chunk_req *req)
     struct manifest old = {0};
     (void)manifest_look(req->chunks, &seal->id, &old);
     manifest_free(&old);
-    int rv = store->ops->sync(store, CHUNK_DATA, seal->manifest.chunks, seal->manifest.count);
+    int rv = sync_chunks(req);
     if (rv != 0) {
         return rv;
     }

@@ -114,3 +114,8 @@ uint64_t replica_spread_sent_ms(const struct replica_spread *s)
 {
     return s->sealing != NULL ? sealing_sent_ms(s->sealing) : 0;
 }
+
+uint64_t replica_spread_progress_ms(const struct replica_spread *s)
+{
+    return s->sealing != NULL ? sealing_progress_ms(s->sealing) : 0;
+}

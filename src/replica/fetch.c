@@ -2,7 +2,7 @@
  * verifies the bytes and, if wanted, repairs the copy here.
  *
  * If the copy here was bad, chunk_get has moved it to the quarantine. Bytes from a peer are hashed
- * on the cpu pool before anybody sees them. If a peer fails, takes more than 10 s, or sends other
+ * on the cpu pool before anybody sees them. If a peer fails, is silent for 10 s, or sends other
  * bytes, we count a failure and ask the next one. After all were asked, there is a second round a
  * second later. With FETCH_HEAL, good bytes are stored here before the caller gets them. After a
  * cancel the present step ends by itself and frees the fetch. */
@@ -281,6 +281,11 @@ struct fetch *fetch_start(const struct fetch_options *options)
         timer_start(&f->timer, 0);
     }
     return f;
+}
+
+uint64_t fetch_progress_ms(const struct fetch *f)
+{
+    return f->calling && f->call.moved_ms > f->call.began_ms ? f->call.moved_ms : 0;
 }
 
 void fetch_cancel(struct fetch *f)

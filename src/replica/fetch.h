@@ -68,6 +68,8 @@ struct fetch_options {
 };
 /* NULL: out of memory. The buffer then stays the caller's, and there is no callback. */
 struct fetch *fetch_start(const struct fetch_options *options);
+/* When the answer of the peer that is being asked last came closer; 0: it has not. */
+uint64_t fetch_progress_ms(const struct fetch *f);
 /* The callback does not run any more. The buffer returns to its pool when it is free. */
 void fetch_cancel(struct fetch *f);
 

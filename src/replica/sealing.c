@@ -6,6 +6,9 @@
  * that is sent uses a buffer of the uploads' class, and nothing else is held while it waits for
  * one. So memory is limited, however many uploads end while a host comes back.
  *
+ * A seal may take minutes, and its call is silent meanwhile. So we ask once a second how many steps
+ * it has made, and count a new number as progress.
+ *
  * This host becomes a holder in the same way, with requests to its own store instead of calls. */
 #include "replica/sealing.h"
 
@@ -13,15 +16,26 @@
 
 #include "replica/wire.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/buf.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/chunk/seal_steps.h"
 #include "tessera/replica.h"
 
 enum {
     SEAL_TIMEOUT_MS = 120 * 1000,
     ROUNDS_MAX = 3,
-    /* A peer that has restarted hashes its chunks before it seals, at least at this rate. */
+    STEPS_EVERY_MS = 1000,
+    /* A peer before 0.6.0 does not tell its steps. If it has restarted, it hashes its chunks before
+     * it seals, at least at this rate. */
     VERIFY_BYTES_PER_MS = 50 * 1000,
+};
+
+/* A question about the steps of a seal. It may outlive the sealing, which does not wait for it. */
+struct steps_call {
+    struct peer_call call;
+    struct sealing *sealing; /* NULL: it has ended */
+    uint8_t session[SESSION_ID_SIZE];
 };
 
 struct sealing {
@@ -39,7 +53,10 @@ struct sealing {
     bool calling, waiting, canceled;
     uint8_t head[WIRE_SESSION_ID];
     unsigned rounds;
-    uint64_t moved_ms, sent_ms;
+    uint64_t moved_ms, sent_ms, progress_ms;
+    struct timer steps_timer; /* runs while the host seals */
+    struct steps_call *steps_call;
+    int64_t steps; /* the last answer; -1: there was none */
     struct chunk_id *missing;
     size_t missing_count, missing_at;
     void *buffer;
@@ -76,6 +93,10 @@ static void finish(struct sealing *s, int status)
     if (s->buffer != NULL) {
         bufpool_put(o.ctx->upload_buffers, s->buffer);
     }
+    if (s->steps_call != NULL) {
+        s->steps_call->sealing = NULL;
+        peer_call_cancel(o.ctx->peers, &s->steps_call->call);
+    }
     free(s->missing);
     free(s);
     o.cb(o.arg, status);
@@ -98,6 +119,56 @@ static void call_host(struct sealing *s, enum peer_call_type type, const struct 
     s->calling = true;
     s->moved_ms = loop_now_ms(s->o.ctx->loop);
     peer_call_start(s->o.ctx->peers, &s->call);
+}
+
+/* --- the steps of the seal ------------------------------------------------------------------ */
+
+static void note_steps(struct sealing *s, uint32_t steps)
+{
+    if (s->steps >= 0 && s->steps != steps && timer_running(&s->steps_timer)) {
+        s->progress_ms = s->call.moved_ms = loop_now_ms(s->o.ctx->loop);
+    }
+    s->steps = steps;
+}
+
+static void steps_cb(struct peer_call *call, int status, struct peer_bytes head,
+                     struct peer_bytes body)
+{
+    struct steps_call *question = call->arg;
+    struct sealing *s = question->sealing;
+    struct reader r = reader_of(head.data, head.size);
+    (void)body;
+    if (s != NULL) {
+        s->steps_call = NULL;
+    }
+    if (s != NULL && status == 0 && head.size == sizeof(uint32_t)) {
+        note_steps(s, read_u32(&r));
+    }
+    free(question);
+}
+
+static void ask_steps(struct timer *timer)
+{
+    struct sealing *s = container_of(timer, struct sealing, steps_timer);
+    timer_start(timer, STEPS_EVERY_MS);
+    if (is_here(s)) {
+        note_steps(s, chunk_seal_steps(s->o.ctx->chunks, s->o.session));
+        return;
+    }
+    struct steps_call *question = s->steps_call == NULL ? malloc(sizeof *question) : NULL;
+    if (question == NULL) {
+        return;
+    }
+    *question = (struct steps_call){.call = {.host_id = s->o.host,
+                                             .type = PEER_SEAL_STEPS,
+                                             .head = {question->session, SESSION_ID_SIZE},
+                                             .timeout_ms = SEAL_TIMEOUT_MS,
+                                             .cb = steps_cb,
+                                             .arg = question},
+                                    .sealing = s};
+    memcpy(question->session, s->o.session, SESSION_ID_SIZE);
+    s->steps_call = question;
+    peer_call_start(s->o.ctx->peers, &question->call);
 }
 
 /* --- asking --------------------------------------------------------------------------------- */
@@ -124,6 +195,7 @@ static int take_missing(struct sealing *s, struct peer_bytes list)
 static void sealed(struct sealing *s, int status, struct peer_bytes body)
 {
     s->calling = false;
+    timer_stop(&s->steps_timer);
     if (status != TSR_ENOENT || body.size == 0) {
         finish(s, status);
         return;
@@ -157,6 +229,7 @@ static void sealed_here_cb(struct chunk_seal *req, int status)
 static void ask(struct sealing *s)
 {
     s->rounds++;
+    timer_start(&s->steps_timer, STEPS_EVERY_MS);
     if (!is_here(s)) {
         call_host(s, PEER_SEAL, s->o.id, s->o.encoded, sealed_cb);
         return;
@@ -187,7 +260,7 @@ static void sent(struct sealing *s, int status)
         finish(s, status != 0 ? status : TSR_ECANCELED);
         return;
     }
-    s->sent_ms = loop_now_ms(s->o.ctx->loop);
+    s->sent_ms = s->progress_ms = loop_now_ms(s->o.ctx->loop);
     s->missing_at++;
     send_missing(s);
 }
@@ -221,6 +294,7 @@ static void fetched_cb(void *arg, int status, size_t size)
 {
     struct sealing *s = arg;
     s->fetch = NULL;
+    s->progress_ms = loop_now_ms(s->o.ctx->loop);
     if (status != 0) {
         finish(s, TSR_EUNAVAILABLE);
     } else if (is_here(s)) {
@@ -302,6 +376,8 @@ struct sealing *sealing_start(const struct sealing_options *options)
     sources_init(&s->sources, options->ctx->self, options->from, options->from_count);
     s->waiter.cb = waiter_cb;
     list_init(&s->waiter.node);
+    timer_init(&s->steps_timer, options->ctx->loop, ask_steps);
+    s->steps = -1;
     ask(s);
     return s;
 }
@@ -340,4 +416,13 @@ uint64_t sealing_moved_ms(const struct sealing *s)
 uint64_t sealing_sent_ms(const struct sealing *s)
 {
     return s->sent_ms;
+}
+
+uint64_t sealing_progress_ms(const struct sealing *s)
+{
+    uint64_t ms = s->fetch != NULL ? fetch_progress_ms(s->fetch) : 0;
+    if (s->calling && s->call.moved_ms > s->call.began_ms) {
+        ms = s->call.moved_ms;
+    }
+    return ms > s->progress_ms ? ms : s->progress_ms;
 }

@@ -27,6 +27,8 @@ void sealing_cancel(struct sealing *s);
 uint64_t sealing_moved_ms(const struct sealing *s);
 /* When a chunk that was sent again last arrived there; 0: none has. */
 uint64_t sealing_sent_ms(const struct sealing *s);
+/* When a chunk on its way there, or the seal itself, last made progress; 0: none has. */
+uint64_t sealing_progress_ms(const struct sealing *s);
 /* A host that has no room because the disks for its chunks have failed is not full. Returns the
  * @status of a put into @chunks, or TSR_EIO in that case. */
 int sealing_put_status(struct chunks *chunks, int status);

@@ -7,6 +7,7 @@
  * about each other. Thread: each call stays on its loop, and loops share only the counter. */
 #include "tessera/replica.h"
 
+#include <endian.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -19,6 +20,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/chunk/seal_steps.h"
 #include "tessera/replica/verify.h"
 
 enum { GETS_MAX = 32, GET_AGAIN_MS = 5 };
@@ -342,6 +344,17 @@ static void serve_seal(void *arg, struct peer_request *req)
     chunk_seal(s->serve->chunks, &s->seal);
 }
 
+static void serve_seal_steps(void *arg, struct peer_request *req)
+{
+    struct serve *serve = arg;
+    if (req->head.size != SESSION_ID_SIZE) {
+        refuse(req, TSR_EPROTO);
+        return;
+    }
+    uint32_t steps = htole32(chunk_seal_steps(serve->chunks, req->head.data));
+    peer_reply(req, 0, (struct peer_bytes){&steps, sizeof steps}, (struct peer_bytes){0});
+}
+
 static void session_end_cb(struct chunk_session_end *req, int status)
 {
     answer_code(req->arg, status);
@@ -370,6 +383,7 @@ void replica_serve(struct peer_service *service, struct chunks *chunks, struct p
     peer_serve(service, PEER_CHUNK_GET, serve_get, serve);
     peer_serve(service, PEER_MANIFEST_GET, serve_manifest, serve);
     peer_serve(service, PEER_SEAL, serve_seal, serve);
+    peer_serve(service, PEER_SEAL_STEPS, serve_seal_steps, serve);
     peer_serve(service, PEER_SESSION_END, serve_session_end, serve);
     peer_serve(service, PEER_TRACE, trace_serve, serve);
     peer_serve(service, PEER_CHECK, serve_check, serve);
@@ -378,9 +392,9 @@ void replica_serve(struct peer_service *service, struct chunks *chunks, struct p
 
 void replica_serve_end(struct peer_service *service)
 {
-    static const enum peer_call_type types[] = {PEER_CHUNK_HAVE,   PEER_CHUNK_PUT, PEER_CHUNK_GET,
-                                                PEER_MANIFEST_GET, PEER_SEAL,      PEER_SESSION_END,
-                                                PEER_TRACE,        PEER_CHECK,     PEER_NEED};
+    static const enum peer_call_type types[] = {
+        PEER_CHUNK_HAVE,  PEER_CHUNK_PUT, PEER_CHUNK_GET, PEER_MANIFEST_GET, PEER_SEAL,
+        PEER_SESSION_END, PEER_TRACE,     PEER_CHECK,     PEER_NEED,         PEER_SEAL_STEPS};
     free(service->handlers[PEER_CHUNK_HAVE].arg);
     for (size_t i = 0; i < array_len(types); i++) {
         service->handlers[types[i]].fn = NULL;

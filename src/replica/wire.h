@@ -6,6 +6,7 @@
  *   CHUNK_GET     id 32                              -> body: data
  *   MANIFEST_GET  id 32                              -> body: encoded manifest
  *   SEAL          session 16, id 32; body: manifest  -> 0, or TSR_ENOENT with body: missing ids
+ *   SEAL_STEPS    session 16                         -> head: steps u32
  *   SESSION_END   session 16
  *   CHECK         id 32, next u32: the chunk to begin with
  *                 -> head: count u32, next u32, bytes u64, hurt 32; or TSR_ENOENT

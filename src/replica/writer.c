@@ -25,8 +25,6 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/sparse.h"
 
-enum { PUT_TIMEOUT_MS = 60 * 1000 };
-
 /* --- failing --------------------------------------------------------------------------------- */
 
 static void report_failure(struct task *task)
@@ -98,7 +96,7 @@ static void send_failed(struct writer_send *send, int status)
 static void stored_on(struct writer_slot *slot, struct writer_host *host)
 {
     slot->holders |= writer_host_bit(host);
-    host->moved_ms = loop_now_ms(slot->w->ctx->loop);
+    host->moved_ms = host->reminded_ms = loop_now_ms(slot->w->ctx->loop);
     host->retried = false;
 }
 
@@ -130,7 +128,7 @@ void writer_send_put(struct writer_send *send)
         .type = PEER_CHUNK_PUT,
         .head = {send->head, WIRE_SESSION_ID},
         .body = {slot->data, slot->size},
-        .timeout_ms = PUT_TIMEOUT_MS,
+        .timeout_ms = WRITER_CALL_MS,
         .cb = put_sent_cb,
         .arg = send,
     };
@@ -173,7 +171,7 @@ static void send_ask(struct writer_send *send)
         .host_id = send->host->id,
         .type = PEER_CHUNK_HAVE,
         .head = {send->head, WIRE_HAVE_ONE},
-        .timeout_ms = PUT_TIMEOUT_MS,
+        .timeout_ms = WRITER_CALL_MS,
         .cb = asked_cb,
         .arg = send,
     };
@@ -231,9 +229,8 @@ static void offer(struct writer_slot *slot)
         if (gets || !writer_host_takes(host) || (slot->holders & writer_host_bit(host)) != 0) {
             continue;
         }
-        w->sent_ms = loop_now_ms(w->ctx->loop);
-        host->moved_ms = writer_host_busy(host) ? host->moved_ms : w->sent_ms;
-        *send = (struct writer_send){.slot = slot, .host = host, .began_ms = w->sent_ms};
+        host->moved_ms = writer_host_busy(host) ? host->moved_ms : loop_now_ms(w->ctx->loop);
+        *send = (struct writer_send){.slot = slot, .host = host};
         slot->uses++;
         w->busy++;
         if (host->self) {
@@ -339,6 +336,7 @@ static void tick(struct timer *timer)
 {
     struct replica_writer *w = container_of(timer, struct replica_writer, timer);
     timer_start(&w->timer, WRITER_TICK_MS);
+    writer_keep_alive(w);
     if (w->phase == WRITER_SEALING) {
         writer_seal_drop_stalled(w);
     } else {
@@ -405,8 +403,11 @@ int replica_writer_open(struct replica_ctx *ctx, const struct replica_writer_opt
     w->options.image = w->options.request = NULL;
     w->host_count = options->host_count;
     for (size_t i = 0; i < w->host_count; i++) {
-        w->hosts[i] = (struct writer_host){
-            .w = w, .id = options->hosts[i], .self = options->hosts[i] == ctx->self, .ask = true};
+        w->hosts[i] = (struct writer_host){.w = w,
+                                           .id = options->hosts[i],
+                                           .self = options->hosts[i] == ctx->self,
+                                           .ask = true,
+                                           .reminded_ms = loop_now_ms(ctx->loop)};
         if (w->hosts[i].self && ctx->chunks == NULL) {
             free(w);
             return TSR_EINVAL;

@@ -13,6 +13,7 @@
 
 enum {
     WRITER_TICK_MS = 1000,
+    WRITER_CALL_MS = 60 * 1000,  /* how long it waits for a silent host that it cannot do without */
     WRITER_STALL_MS = 15 * 1000, /* how long the others wait for a host that makes no progress */
     WRITER_LAG_MS = 2000,        /* how long they wait for one that write_replicas does not need */
     WRITER_SILENT_MS =
@@ -32,6 +33,9 @@ struct writer_host {
     bool spare;        /* it has rested from the beginning, and knows nothing of the upload */
     bool retried;      /* it got another chance after a failure, and has stored nothing since */
     uint64_t moved_ms; /* when it last finished a call, or got one after it had none */
+
+    uint64_t reminded_ms;          /* when it last stored a chunk, or was sent a keep-alive */
+    struct keep_alive *keep_alive; /* that has no answer yet */
 
     /* writer_pace.c */
     bool awaited;    /* the upload is waiting for nothing but such hosts */
@@ -56,8 +60,7 @@ struct writer_send {
     struct peer_call call;
     bool active;
     bool withdrawn; /* it was canceled, which says nothing about the host */
-    uint64_t began_ms;
-    bool waits; /* for room: writer_full.c */
+    bool waits;     /* for room: writer_full.c */
     uint8_t head[WIRE_HAVE_ONE > WIRE_SESSION_ID ? WIRE_HAVE_ONE : WIRE_SESSION_ID];
 };
 
@@ -142,7 +145,6 @@ struct replica_writer {
     bool digests_ended;
     struct manifest manifest; /* grows with each chunk */
     uint64_t stored;          /* of all chunks whose id is known */
-    uint64_t sent_ms;         /* when the hosts last heard of this upload */
     uint64_t paced_ms;        /* when the lag of the hosts was last updated */
     size_t id_capacity;
     unsigned busy; /* operations that will still call back */
@@ -188,6 +190,9 @@ void writer_cancel_probes(struct replica_writer *w);
 /* Called once a second while data arrives. Drops hosts that make no progress, and checks who is
  * back. */
 void writer_hosts_tick(struct replica_writer *w);
+/* Called once a second until the writer ends. Keeps the session alive on all peers. */
+void writer_keep_alive(struct replica_writer *w);
+void writer_keep_alive_end(struct replica_writer *w);
 /* How many hosts must have the data before the others may be left behind. */
 size_t writer_quorum(const struct replica_writer *w);
 /* Called after every completion. Stops waiting for hosts that slow the upload down. */

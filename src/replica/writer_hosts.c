@@ -9,14 +9,18 @@
  * then gets the missing chunks, which are few after a restart. Otherwise its replicator fetches
  * them.
  *
- * A client on a slow line needs more than half a minute for a chunk. Hosts end sessions that are
- * idle for 15 s (repair/sessions.c), so they hear of this one every 5 s. */
+ * Hosts end sessions that are idle for 15 s (repair/sessions.c). An upload that is alive may bring
+ * them nothing for much longer: its client is slow, it hashes a long run of zeros, its chunk waits
+ * on a thin link, or another host is still sealing. So each peer that has stored nothing for 5 s
+ * gets a keep-alive. */
 #include "replica/writer.h"
+
+#include <stdlib.h>
 
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 
-enum { IDLE_MS = 5000 };
+enum { KEEP_ALIVE_MS = 5000 };
 
 bool writer_host_whole(const struct writer_host *host)
 {
@@ -128,7 +132,7 @@ static void drop_stalled(struct replica_writer *w)
     }
     for (size_t i = 0; stored && i < w->host_count; i++) {
         const struct writer_send *send = &slot->sends[i];
-        if (send->active && !send->withdrawn && now - send->began_ms >= WRITER_STALL_MS &&
+        if (send->active && !send->withdrawn && now - send->call.moved_ms >= WRITER_STALL_MS &&
             hosts_left(w, true) > writer_seals_least(w)) {
             writer_host_fail(&w->hosts[i], TSR_ETIMEOUT);
         }
@@ -194,24 +198,13 @@ void writer_cancel_probes(struct replica_writer *w)
     }
 }
 
-/* Whether the hosts have heard nothing of this upload for a while. */
-static bool is_idle(struct replica_writer *w)
-{
-    uint64_t now = loop_now_ms(w->ctx->loop);
-    bool idle = list_empty(&w->slots) && now - w->sent_ms >= IDLE_MS;
-    w->sent_ms = idle ? now : w->sent_ms;
-    return idle;
-}
-
-/* Asks those that were lost, and while nothing is sent also the others. */
 static void look_for_hosts(struct replica_writer *w)
 {
     const struct chunk_id *id = NULL;
-    bool idle = is_idle(w);
     for (size_t i = 0; i < w->host_count; i++) {
         struct writer_host *host = &w->hosts[i];
-        bool ask = host->failed == 0 ? idle : err_may_retry(host->failed);
-        if (!ask || host->self || host->spare || host->probing) {
+        if (host->failed == 0 || !err_may_retry(host->failed) || host->self || host->spare ||
+            host->probing) {
             continue;
         }
         id = id != NULL ? id : newest_chunk(w);
@@ -226,5 +219,74 @@ void writer_hosts_tick(struct replica_writer *w)
     drop_stalled(w);
     if (w->phase == WRITER_OPEN && w->status == 0 && !w->aborted) {
         look_for_hosts(w);
+    }
+}
+
+/* --- keep-alives ---------------------------------------------------------------------------- */
+
+/* Nothing waits for the answer, so it may outlive the writer. */
+struct keep_alive {
+    struct peer_call call;
+    struct writer_host *host; /* NULL: the writer has ended */
+    uint8_t head[WIRE_HAVE_ONE];
+};
+
+static void keep_alive_cb(struct peer_call *call, int status, struct peer_bytes head,
+                          struct peer_bytes body)
+{
+    struct keep_alive *k = call->arg;
+    (void)status; /* the next chunk or the seal shows whether the host is still there */
+    (void)head;
+    (void)body;
+    if (k->host != NULL) {
+        k->host->keep_alive = NULL;
+    }
+    free(k);
+}
+
+/* Any question under the session will do. Before the first chunk, no host knows the session. */
+static void send_keep_alive(struct writer_host *host)
+{
+    struct replica_writer *w = host->w;
+    const struct chunk_id *id = newest_chunk(w);
+    struct keep_alive *k = id != NULL ? malloc(sizeof *k) : NULL;
+    if (k == NULL) {
+        return;
+    }
+    wire_have_one(k->head, w->options.session, id);
+    k->call = (struct peer_call){
+        .host_id = host->id,
+        .type = PEER_CHUNK_HAVE,
+        .head = {k->head, WIRE_HAVE_ONE},
+        .timeout_ms = WRITER_CALL_MS,
+        .cb = keep_alive_cb,
+        .arg = k,
+    };
+    k->host = host;
+    host->keep_alive = k;
+    host->reminded_ms = loop_now_ms(w->ctx->loop);
+    peer_call_start(w->ctx->peers, &k->call);
+}
+
+void writer_keep_alive(struct replica_writer *w)
+{
+    uint64_t now = loop_now_ms(w->ctx->loop);
+    for (size_t i = 0; w->status == 0 && !w->aborted && i < w->host_count; i++) {
+        struct writer_host *host = &w->hosts[i];
+        if (host->failed == 0 && !host->self && !host->spare && host->keep_alive == NULL &&
+            now - host->reminded_ms >= KEEP_ALIVE_MS) {
+            send_keep_alive(host);
+        }
+    }
+}
+
+void writer_keep_alive_end(struct replica_writer *w)
+{
+    for (size_t i = 0; i < w->host_count; i++) {
+        struct keep_alive *k = w->hosts[i].keep_alive;
+        if (k != NULL) {
+            k->host = NULL;
+            peer_call_cancel(w->ctx->peers, &k->call);
+        }
     }
 }

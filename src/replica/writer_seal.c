@@ -147,18 +147,20 @@ void writer_seal_drop_stalled(struct replica_writer *w)
 {
     uint64_t now = loop_now_ms(w->ctx->loop);
     size_t have = sealed_count(w);
-    uint64_t limit_ms = have >= writer_quorum(w) ? WRITER_LAG_MS : WRITER_STALL_MS;
     for (size_t i = 0; have > 0 && i < w->host_count; i++) {
         struct writer_host *host = &w->hosts[i];
         if (host->sealing == NULL || host->failed != 0 || host->self) {
             continue;
         }
         uint64_t moved_ms = sealing_moved_ms(host->sealing);
-        uint64_t silent_ms = now - (moved_ms > w->over_ms ? moved_ms : w->over_ms);
-        if (silent_ms >= limit_ms && have >= writer_seals_least(w)) {
+        uint64_t awaited_ms = now - (moved_ms > w->over_ms ? moved_ms : w->over_ms);
+        bool stalled = awaited_ms >= WRITER_STALL_MS &&
+                       now - sealing_progress_ms(host->sealing) >= WRITER_STALL_MS;
+        bool dispensable = awaited_ms >= WRITER_LAG_MS && have >= writer_quorum(w);
+        if ((stalled || dispensable) && have >= writer_seals_least(w)) {
             leave_out(host, TSR_ETIMEOUT);
             sealing_cancel(host->sealing);
-        } else if (silent_ms >= OVERDUE_MS && !host->overdue) {
+        } else if (awaited_ms >= OVERDUE_MS && !host->overdue) {
             host->overdue = true;
             seal_more(w, true, NULL);
         }
@@ -211,6 +213,7 @@ void writer_end(struct replica_writer *w)
     tsr_assert(list_empty(&w->slots));
     w->phase = WRITER_ENDING;
     timer_stop(&w->timer);
+    writer_keep_alive_end(w);
     writer_drop_buffer(w);
     struct replica_result result;
     int status = w->aborted ? TSR_ECANCELED : fill_result(w, &result);

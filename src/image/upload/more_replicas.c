@@ -6,7 +6,7 @@
  * code waits for both at once. If the host stays away, it is soon recorded as down, and then fewer
  * replicas are enough. If it is back, or if other hosts are up, one of them gets the missing data;
  * at least one host has all of it. Only one host gets data at a time. If it fails or hangs, the
- * next one is used. The attempt goes on while chunks arrive.
+ * next one is used. The attempt goes on while chunks travel, or the host works on its seal.
  *
  * A host that cannot store stays up, and `apply` does not know that it cannot take the data. So
  * the command asks for fewer replicas if this upload has tried such a host, and it has said so.
@@ -28,6 +28,8 @@ enum {
     HANGS_MS = 60 * 1000,
     REPORTED_MS = 2000, /* for a host that has reported to the leader that its disk has failed */
     DEADLINE_MS = 30 * 1000,
+    WORKING_MS =
+        5000, /* a host that has made progress so recently is not given up at the deadline */
 };
 
 /* The hosts that store images, have no replica of this one, and have not said that their disk
@@ -194,12 +196,19 @@ static void next_host(void *arg)
     }
 }
 
+/* For how long the present attempt has made no progress. */
+static uint64_t silence_ms(const struct pipeline *p)
+{
+    uint64_t progress_ms = replica_spread_progress_ms(p->more.spread);
+    return loop_now_ms(p->ctx->loop) - (progress_ms != 0 ? progress_ms : p->more.began_ms);
+}
+
 /* A host that has reported its disk as failed does not answer now, because that disk hangs. */
 static bool disk_hangs(const struct pipeline *p)
 {
     const struct more_replicas *m = &p->more;
     return reports_unable(p, m->host) && replica_spread_sent_ms(m->spread) == 0 &&
-           loop_now_ms(p->ctx->loop) - m->began_ms >= REPORTED_MS;
+           silence_ms(p) >= REPORTED_MS;
 }
 
 /* A host that cannot be reached says nothing for long. */
@@ -208,8 +217,7 @@ static bool hangs(const struct pipeline *p)
     const struct more_replicas *m = &p->more;
     uint64_t sent = replica_spread_sent_ms(m->spread), ids[REPLICA_HOSTS_MAX];
     bool replaceable = sent == 0 && (m->probe != NULL || candidates(p, ids) > 1);
-    uint64_t silent_ms = loop_now_ms(p->ctx->loop) - (sent != 0 ? sent : m->began_ms);
-    return silent_ms >= (replaceable ? BEGINS_MS : HANGS_MS);
+    return silence_ms(p) >= (replaceable ? BEGINS_MS : HANGS_MS);
 }
 
 static void tick(struct timer *timer)
@@ -284,7 +292,9 @@ bool more_replicas_wanted(struct pipeline *p)
     if (m->spread == NULL && all_full && !room_wait_more(&p->room_wait, p->ctx, p->id)) {
         return false;
     }
-    if (now - m->moved_ms >= DEADLINE_MS && (sent == 0 || now - sent >= HANGS_MS)) {
+    bool works = m->spread != NULL && replica_spread_progress_ms(m->spread) != 0 &&
+                 silence_ms(p) < WORKING_MS;
+    if (now - m->moved_ms >= DEADLINE_MS && !works && (sent == 0 || now - sent >= HANGS_MS)) {
         return false;
     }
     if (!m->grown && m->probe == NULL && !timer_running(&m->timer)) {

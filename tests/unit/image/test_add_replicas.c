@@ -9,7 +9,7 @@
 struct replica_spread {
     replica_spread_cb cb;
     void *arg;
-    uint64_t host, sent_ms;
+    uint64_t host, sent_ms, progress_ms;
 };
 
 static struct replica_spread now; /* host 0: none */
@@ -39,6 +39,11 @@ void replica_spread_cancel(struct replica_spread *s)
 uint64_t replica_spread_sent_ms(const struct replica_spread *s)
 {
     return s->sent_ms;
+}
+
+uint64_t replica_spread_progress_ms(const struct replica_spread *s)
+{
+    return s->progress_ms > s->sent_ms ? s->progress_ms : s->sent_ms;
 }
 
 static void spread_ends(int status)
@@ -178,6 +183,23 @@ static void a_slow_host_is_waited_for_while_data_arrives(void **state)
     upload_close(&u);
 }
 
+/* Its first chunk crosses a thin link, or its seal syncs on a slow disk. */
+static void a_host_that_makes_progress_has_no_deadline(void **state)
+{
+    (void)state;
+    struct sealed_upload u;
+    upload_sealed(&u);
+    check(more_replicas_wanted(&u.p));
+    uint64_t host = now.host;
+    for (unsigned seconds = 0; seconds < 200; seconds += 2) {
+        now.progress_ms = loop_now_ms(&u.w.c.v.loop);
+        check_int(hopes(&u, 2), 2);
+        check_int(now.host, host);
+    }
+    check(hopes(&u, 100) < 5);
+    upload_close(&u);
+}
+
 static void it_gives_up_when_nobody_takes_the_data(void **state)
 {
     (void)state;
@@ -198,6 +220,7 @@ static void it_gives_up_when_nobody_takes_the_data(void **state)
 
 TEST_MAIN(cmocka_unit_test(one_host_after_the_other_gets_the_data),
           cmocka_unit_test(a_host_that_hangs_leaves_time_for_the_others),
+          cmocka_unit_test(a_host_that_makes_progress_has_no_deadline),
           cmocka_unit_test(the_only_other_host_may_take_its_time),
           cmocka_unit_test(a_slow_host_is_waited_for_while_data_arrives),
           cmocka_unit_test(it_gives_up_when_nobody_takes_the_data))

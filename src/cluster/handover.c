@@ -7,6 +7,11 @@
  * A host whose disk is full keeps leading while no majority of others has room. A new leader could
  * not even begin, and this one still tells all hosts why changes are refused.
  *
+ * A host whose disk is slow keeps leading in the same case, as when it is one of two. Each change
+ * would still wait for its disk, and so would the election. A disk that is frozen for a backup
+ * would then leave the cluster without a leader, and get its host fenced. That is right only for a
+ * disk that is stuck.
+ *
  * So the leader is either watching, handing over, or pausing after an attempt.
  *
  * Invariant: at most one handover runs at a time, and none begins during a change of the
@@ -30,6 +35,7 @@ enum {
     HANDOVER_PAUSE_MS = 5000,       /* after an attempt */
     HANDOVER_SLOW_PAUSE_MS = 30000, /* after an attempt because of a slow disk */
     SLOW_FOR_MS = 1000,             /* a disk that was slow only once does not count as slow */
+    STUCK_MS = 60000,
     /* how much slower it must be than the disk of the host that takes over */
     SLOWER_TIMES = 4,
 };
@@ -135,7 +141,8 @@ void handover_duty(struct cluster *c, const struct consensus_status *st,
     } else if (self->role != HOST_IMAGE) {
         why = "this host is a witness";
     } else if (handover->slow_since_ms != 0 && now - handover->slow_since_ms >= SLOW_FOR_MS) {
-        why = "the disk of this host's log is slow";
+        bool helps = majority_has_room(c, members, count) || own_ms >= STUCK_MS;
+        why = helps ? "the disk of this host's log is slow" : NULL;
         slow = true;
     }
     uint64_t to = why != NULL ? successor(c, st, members, count, slow ? own_ms : 0) : 0;

@@ -27,6 +27,7 @@ void consensus_pair(const struct consensus *c, struct consensus_pair *out)
         .current = !c->fatal && c->applied >= core_known_commit(c->core),
         .full = disk_full_now(c),
         .heard_ms = core_contact_ms(c->core),
+        .voting_ms = core_voting_ms(c->core),
         .stopped = c->fatal != 0,
         .leader = c->fatal ? 0 : core_leader(c->core),
         .term = core_term(c->core),

@@ -12,7 +12,8 @@ struct consensus_pair {
     bool current;  /* this host works, and has applied all that it knows to be committed */
     bool full;     /* what it has no room for is not acknowledged, so it can still be current */
     bool stopped;
-    uint64_t heard_ms; /* the last contact with a leader, also while the disk is full */
+    uint64_t heard_ms;  /* the last contact with a leader, also while the disk is full */
+    uint64_t voting_ms; /* when an election last made progress; 0: none has */
     uint64_t leader, term;
     uint64_t membership; /* the index of the newest one */
     uint64_t durable;    /* this host's log is on its disk up to here */

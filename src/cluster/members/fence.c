@@ -2,7 +2,8 @@
  *
  * Both hosts may be alive behind a broken link. So they take turns, counted from when they lost
  * their leader, and the one with the lower id begins. A turn is longer than the deadline of either
- * hook, so that the calls of the two hosts do not overlap.
+ * hook, so that the calls of the two hosts do not overlap. An election takes many seconds on slow
+ * disks, so the count begins again with each vote.
  *
  * A host that has lost a link may be the one at fault, and could not serve. It lets its first turn
  * pass if the other host's comes later. It still takes the next one, because a direct cable also
@@ -51,6 +52,11 @@ static uint64_t due_ms(const struct pair *p)
 {
     uint64_t turns = p->other.fences ? 2 * p->fencing.turn + !is_first(p) : p->fencing.turn;
     return FIRST_MS + turns * turn_ms(p);
+}
+
+static uint64_t silence_ms(const struct pair *p)
+{
+    return cluster_now(p->c) - (p->led_ms > p->now.voting_ms ? p->led_ms : p->now.voting_ms);
 }
 
 /* A full host could accept no changes after its takeover. */
@@ -301,11 +307,13 @@ void fence_tick(struct cluster *c)
     struct pair *p = c->pair;
     struct fencing *f = &p->fencing;
     if (p->now.leader != 0) {
-        f->turn = 0;
         f->failed = false;
         f->link = f->worst_link = LINK_LOST_NONE;
         f->link_back_ms = 0;
         f->unanswered = 0;
+    }
+    if (silence_ms(p) < FIRST_MS) {
+        f->turn = 0;
     }
     try_hook(p);
     if (p->o.fence != NULL && may_fence(c)) {
@@ -319,7 +327,7 @@ void fence_tick(struct cluster *c)
         conclude(p);
         return;
     }
-    uint64_t silent_ms = cluster_now(c) - p->led_ms;
+    uint64_t silent_ms = silence_ms(p);
     if (p->o.fence == NULL || silent_ms < due_ms(p) || !may_fence(c)) {
         return;
     }

@@ -163,6 +163,8 @@ static void push_append(struct core *core, uint64_t from, const struct message *
 
 int core_receive(struct core *core, uint64_t now_ms, uint64_t from, const struct message *m)
 {
+    core_clock(core, now_ms);
+    election_note_message(core, m);
     if (m->kind == MESSAGE_APPEND) {
         push_append(core, from, m);
     } else {
@@ -234,16 +236,18 @@ int core_timeout(struct core *core, uint64_t now_ms)
 int core_vote_done(struct core *core, uint64_t now_ms)
 {
     core->vote_wanted = false;
+    core_clock(core, now_ms);
     if (core->vote_solo) {
         core->vote_solo = false;
         core->raft.current_term = core->vote_term;
         core->raft.voted_for = core->voted_for;
         struct raft_event re = {.type = RAFT_TIMEOUT};
         struct core_step step = {0};
-        core_clock(core, now_ms);
         if (core_step(core, &re, &step) != 0) {
             core_fail(core, TSR_EINTERNAL, "time-out step");
         }
+    } else {
+        election_vote_written(core);
     }
     if (core->failed == 0) {
         core_release_held(core);

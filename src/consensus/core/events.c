@@ -186,6 +186,9 @@ static void give_message(struct core *core, struct core_event *ev)
 
 static void give_timeout(struct core *core)
 {
+    if (core->now_ms < core->election.due_ms) {
+        return;
+    }
     if (guard_solo_election(&core->raft, core->now_ms)) { /* R2 */
         core->vote_wanted = core->vote_solo = true;
         core->vote_term = raft_current_term(&core->raft) + 1;

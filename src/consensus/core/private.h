@@ -30,6 +30,14 @@ struct flow {
     uint64_t denied_ms;
 };
 
+/* The elections since this host last knew a leader (election.c). */
+struct election {
+    unsigned rounds;                   /* in which it has voted */
+    uint64_t write_began_ms, voted_ms; /* when its last vote was decided, and when it was durable */
+    uint64_t due_ms;                   /* it begins no new round before this */
+    uint64_t progress_ms;
+};
+
 struct core {
     struct core_options options;
     struct raft raft;
@@ -56,6 +64,7 @@ struct core {
     /* The vote that must be durable before anything else happens. */
     bool vote_wanted, vote_solo;
     uint64_t vote_term, voted_for;
+    struct election election;
 
     struct list events; /* events that wait for the vote */
     struct list held;   /* messages that wait for the vote */
@@ -114,6 +123,11 @@ void core_settle_commit(struct core *core);
 /* core/events.c */
 void core_give(struct core *core, struct core_event *ev);
 int core_submit_entry(struct core *core, enum raft_entry_type type, struct payload *payload);
+
+/* core/election.c */
+void election_vote_written(struct core *core);
+void election_note_message(struct core *core, const struct message *m);
+void election_settle(struct core *core); /* after each step */
 
 /* core/flow.c */
 void core_emit(struct core *core, uint64_t to, const struct message *m);

@@ -110,7 +110,13 @@ uint64_t core_bytes(const struct core *core, uint64_t from, uint64_t to)
 
 uint64_t core_timeout_due(const struct core *core)
 {
-    return raft_timeout(&core->raft);
+    uint64_t due_ms = raft_timeout(&core->raft);
+    return due_ms > core->election.due_ms ? due_ms : core->election.due_ms;
+}
+
+uint64_t core_voting_ms(const struct core *core)
+{
+    return core->vote_wanted ? core->now_ms : core->election.progress_ms;
 }
 
 uint64_t core_match(const struct core *core, uint64_t id)

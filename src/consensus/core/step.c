@@ -20,6 +20,7 @@ int core_fail(struct core *core, int code, const char *what)
 static void take_vote(struct core *core)
 {
     core->vote_wanted = true;
+    core->election.write_began_ms = core->now_ms;
     core->vote_term = raft_current_term(&core->raft);
     core->voted_for = raft_voted_for(&core->raft);
 }
@@ -283,6 +284,7 @@ int core_step(struct core *core, struct raft_event *ev, struct core_step *step)
         }
     }
     settle_state(core, led);
+    election_settle(core);
     core_settle_commit(core);
     return 0;
 }

@@ -156,6 +156,18 @@ static void a_leader_with_a_slow_disk_hands_over_to_a_much_faster_one(void **sta
     service_close();
 }
 
+static void one_of_two_hands_over_only_if_its_disk_is_stuck(void **state)
+{
+    (void)state;
+    service_open(2, 2);
+    told(2, "sync_ms", 1);
+    w.group.sync_ms = 59000;
+    check_int(handed_to(3000), 0);
+    w.group.sync_ms = 60000;
+    check_int(handed_to(1000), 2);
+    service_close();
+}
+
 /* How often it tried to hand over to anybody within that time. */
 static unsigned tries(uint64_t ms)
 {
@@ -244,6 +256,7 @@ TEST_MAIN(cmocka_unit_test(hosts_get_votes_until_there_are_enough),
           cmocka_unit_test(a_leader_with_a_full_disk_hands_over_to_one_with_room),
           cmocka_unit_test(a_leader_that_is_a_witness_or_was_removed_hands_over),
           cmocka_unit_test(a_leader_with_a_slow_disk_hands_over_to_a_much_faster_one),
+          cmocka_unit_test(one_of_two_hands_over_only_if_its_disk_is_stuck),
           cmocka_unit_test(a_leader_whose_state_differs_from_most_hands_over),
           cmocka_unit_test(records_follow_what_hosts_tell_of_themselves),
           cmocka_unit_test(a_host_takes_another_name_that_fits))

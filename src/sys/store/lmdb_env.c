@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -61,9 +62,12 @@ static void on_assert(MDB_env *env, const char *text)
     const char *path = "";
     char reason[160];
     (void)mdb_env_get_path(env, &path);
-    const char *name = strrchr(path, '/');
-    (void)snprintf(reason, sizeof(reason), "the store in %s/ is damaged (%.80s)",
-                   name != NULL ? name + 1 : path, text);
+    const char *file = strstr(path, "/data.mdb"); /* the path names the file or its folder */
+    const char *end = file != NULL ? file : path + strlen(path);
+    const char *slash = memrchr(path, '/', (size_t)(end - path));
+    const char *name = slash != NULL ? slash + 1 : path;
+    (void)snprintf(reason, sizeof(reason), "the store in %.*s/ is damaged (%.80s)",
+                   (int)(end - name), name, text);
     if (damage_fn != NULL) {
         damage_fn(reason);
     }
@@ -205,6 +209,32 @@ static int make_store(const char *path, uint64_t map_bytes, const struct lmdb_na
     return rv == 0 && mode != KV_SYNC_NONE ? lmdb_sync_names(path) : rv;
 }
 
+/* --- the lock table --------------------------------------------------------------------------- */
+
+/* LMDB keeps its readers in a mapped file, so even a read transaction writes to that file. While a
+ * file system is frozen for a backup, such a write waits, and would stop every loop of the host.
+ * Only this process opens the store, so the table can be in memory. LMDB takes no descriptor, but
+ * it follows a symbolic link, which is needed only while it opens the store. */
+static int open_with_lock_in_memory(const char *path, uint64_t map_bytes, unsigned flags,
+                                    MDB_env **env_out)
+{
+    char data[LMDB_PATH_BYTES], lock[LMDB_PATH_BYTES], target[32];
+    if (lmdb_path(data, path, "data.mdb") != 0 || lmdb_path(lock, path, "data.mdb-lock") != 0) {
+        return TSR_EINVAL;
+    }
+    int fd = memfd_create("lmdb-lock", MFD_CLOEXEC);
+    if (fd < 0) {
+        return err_from_errno(errno);
+    }
+    (void)snprintf(target, sizeof(target), "/proc/self/fd/%d", fd);
+    (void)unlink(lock); /* of a start that was interrupted */
+    int rv = symlink(target, lock) == 0 ? open_env(data, map_bytes, flags | MDB_NOSUBDIR, env_out)
+                                        : err_from_errno(errno);
+    (void)unlink(lock);
+    close(fd);
+    return rv;
+}
+
 /* LMDB writes to this file through a map. If the disk were full, that would cause a fault, which
  * looks like a damaged store. So the space is allocated first. */
 static int allocate_lock(const char *path)
@@ -224,6 +254,26 @@ static int allocate_lock(const char *path)
     close(fd);
     return rv == 0 || used || rv == EOPNOTSUPP || rv == EINVAL ? 0 : err_from_errno(rv);
 }
+
+/* A disk without a free inode has no room for the link. The host must start anyway, so each store
+ * keeps a lock file for that case. */
+static int open_store(const char *path, uint64_t map_bytes, unsigned flags, MDB_env **env_out)
+{
+    int rv = allocate_lock(path);
+    if (rv != 0 || (rv = open_with_lock_in_memory(path, map_bytes, flags, env_out)) == 0) {
+        return rv;
+    }
+    const char *cause = err_text(rv);
+    rv = open_env(path, map_bytes, flags, env_out);
+    if (rv == 0) {
+        log_warn("kv",
+                 "the store in %s uses its lock file, so reading it may wait for the disk: %s",
+                 path, cause);
+    }
+    return rv;
+}
+
+/* --- a store that may be new or damaged ------------------------------------------------------- */
 
 /* An empty file counts as no store, because LMDB would fill it. */
 static int has_store(const char *path, bool *out)
@@ -265,10 +315,7 @@ int lmdb_env_open(const char *path, uint64_t map_bytes, const struct lmdb_names 
         }
     }
     if (rv == 0) {
-        rv = allocate_lock(path);
-    }
-    if (rv == 0) {
-        rv = open_env(path, map_bytes, flags, env_out);
+        rv = open_store(path, map_bytes, flags, env_out);
     }
     if (rv != 0) {
         lmdb_synced_close(synced_out);

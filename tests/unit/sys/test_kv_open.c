@@ -474,6 +474,36 @@ static void a_path_that_cannot_be_is_refused(void **state)
     }
 }
 
+static bool is_mapped(const char *name)
+{
+    char line[PATH_MAX + 128];
+    bool found = false;
+    FILE *maps = fopen("/proc/self/maps", "r");
+    assert_non_null(maps);
+    while (fgets(line, sizeof(line), maps) != NULL) {
+        found = found || strstr(line, name) != NULL;
+    }
+    (void)fclose(maps);
+    return found;
+}
+
+/* A reader writes to that table, and would wait while the file system is frozen. */
+static void the_table_of_readers_is_in_memory_unless_no_link_can_be_made(void **state)
+{
+    (void)state;
+    struct stat st;
+    const char *path = new_path();
+    struct kv *kv = open_mode(path, KV_SYNC_LATE);
+    check(!is_mapped("/lock.mdb"));
+    check(lstat(test_path(path, "data.mdb-lock"), &st) != 0);
+    kv_close(kv);
+
+    check(mkdir(test_path(path, "data.mdb-lock"), 0700) == 0);
+    kv = open_mode(path, KV_SYNC_LATE);
+    check(is_mapped("/lock.mdb"));
+    kv_close(kv);
+}
+
 /* LMDB's table of readers is written through a map: a hole in it would be a fault on a full disk.
  */
 static void the_table_of_readers_has_its_room(void **state)
@@ -778,6 +808,7 @@ TEST_MAIN(cmocka_unit_test(pages_that_were_never_written_are_no_damage),
           cmocka_unit_test(a_damaged_or_unknown_head_is_refused_and_left_as_it_is),
           cmocka_unit_test(a_new_store_needs_the_old_files_gone),
           cmocka_unit_test(a_path_that_cannot_be_is_refused),
+          cmocka_unit_test(the_table_of_readers_is_in_memory_unless_no_link_can_be_made),
           cmocka_unit_test(the_table_of_readers_has_its_room),
           cmocka_unit_test(the_walk_finds_every_page_that_is_not_what_it_was),
           cmocka_unit_test(damage_is_found_when_it_is_looked_for),

@@ -155,6 +155,19 @@ static bool has_bytes(struct file_store *fs, const char *path, const void *data,
     return same;
 }
 
+/* The log stops when the inodes run out, and then no image can be deleted to free some. So image
+ * data leaves the last ones to the log, as it does with bytes. */
+static bool has_inode_to_spare(struct file_store *fs)
+{
+    struct fs_space space = {0};
+    return fs_space(fs->fs, fs->dir, &space) != 0 || !space.few_inodes;
+}
+
+int64_t file_store_available(const struct fs_space *space, int64_t trash_bytes)
+{
+    return space->few_inodes && trash_bytes == 0 ? 0 : space->available + trash_bytes;
+}
+
 static int store_put(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
                      const void *data, size_t size)
 {
@@ -167,6 +180,9 @@ static int store_put(struct chunk_store *s, enum chunk_kind kind, const struct c
     /* The file system may need more than the bytes, or have a quota that its figures hide. */
     int64_t bytes = (int64_t)size;
     trash_store_make_room(&s, 1, bytes);
+    if (!has_inode_to_spare(fs)) {
+        return TSR_ENOSPC;
+    }
     int rv = write_object(fs, kind, id, data, size);
     while (rv == TSR_ENOSPC && trash_store_evict(&s, 1, bytes)) {
         rv = write_object(fs, kind, id, data, size);
@@ -422,7 +438,7 @@ static int store_stats(struct chunk_store *s, struct chunk_store_stats *out)
         return rv;
     }
     out->total_bytes = space.total;
-    out->available_bytes = space.available + trash_store_bytes(s);
+    out->available_bytes = file_store_available(&space, trash_store_bytes(s));
     out->disk = space.read_only || !takes_writes(of(s)) ? CHUNK_DISK_READONLY : CHUNK_DISK_FINE;
     return 0;
 }

@@ -17,6 +17,8 @@ int file_store_write_identity(struct chunk_store *s, const char *cluster_id, uin
 int file_store_prepare(struct chunk_store *s);
 /* Makes directories again that somebody has deleted. True: objects may have gone with them. */
 bool file_store_tend(struct chunk_store *s);
+/* How many bytes of image data a file system has room for, with @trash_bytes in the trash. */
+int64_t file_store_available(const struct fs_space *space, int64_t trash_bytes);
 /* Writes, syncs and removes a small file. */
 int file_store_probe(struct chunk_store *s);
 /* Removes the directories and the identity of a store without objects. Bad copies and trash prevent

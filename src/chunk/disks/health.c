@@ -152,7 +152,7 @@ static struct finding identify(struct disks *set, struct disk *disk, uint64_t fo
         return (struct finding){DISK_MISSING, "it was mounted again or replaced by a copy"};
     }
     disk->total = space.total;
-    disk->available = space.available + disk_trash_bytes(set, disk, space.device);
+    disk->available = file_store_available(&space, disk_trash_bytes(set, disk, space.device));
     disk->device = space.device;
     disk->inode = dir.inode;
     return space.read_only ? (struct finding){DISK_READ_ONLY, "its file system is read-only"}

@@ -161,8 +161,9 @@ static enum disk_obstacle look_at_room(struct disk *disk)
         disk->available = 0;
         return OBSTACLE_QUOTA;
     }
-    return fs_space(disk->fs, disk->path, &space) == 0 && space.no_inodes ? OBSTACLE_INODES
-                                                                          : OBSTACLE_NONE;
+    bool lacks_inodes = fs_space(disk->fs, disk->path, &space) == 0 &&
+                        (space.no_inodes || (space.few_inodes && disk->available == 0));
+    return lacks_inodes ? OBSTACLE_INODES : OBSTACLE_NONE;
 }
 
 void obstacles_look(struct disks *set, struct disk *disk)

@@ -8,7 +8,7 @@
 
 enum { TASK_DELAY_US = 20 }; /* a posted task runs within this */
 
-enum sim_event_kind { SIM_CALL, SIM_TASKS, SIM_WORK };
+enum sim_event_kind { SIM_CALL, SIM_TASKS, SIM_WORK, SIM_WORK_END };
 
 struct sim_loop;
 struct sim_pool;
@@ -42,6 +42,9 @@ struct sim_pool {
     unsigned group, threads, running;
     uint64_t min_us, max_us, tail_us;
     unsigned tail_percent;
+    uint64_t frozen_until_ns;
+    uint64_t (*take_us)(void *arg);
+    void *take_arg;
     struct work *first, *last;
     size_t depth;
 };
@@ -342,23 +345,53 @@ void sim_pool_tail(struct pool *pool, unsigned percent, uint64_t max_us)
     pool_of(pool)->tail_us = max_us;
 }
 
+void sim_pool_freeze(struct pool *pool, uint64_t until_ms)
+{
+    pool_of(pool)->frozen_until_ns = until_ms * 1000000;
+}
+
+void sim_pool_charge(struct pool *pool, uint64_t (*take_us)(void *arg), void *arg)
+{
+    pool_of(pool)->take_us = take_us;
+    pool_of(pool)->take_arg = arg;
+}
+
 static void work_task(struct task *task)
 {
     struct work *work = container_of(task, struct work, task);
     work->done(work);
 }
 
-static void pool_finish(struct sim_pool *p, struct work *work)
+/* @work NULL: it has no `done`, and may have freed itself. */
+static void pool_end_work(struct sim_pool *p, struct work *work)
 {
-    struct loop *loop = work->loop;
     p->running--;
     p->depth--;
-    work->run(work);
-    if (loop) {
+    if (work) {
         work->task.run = work_task;
-        loop_post(loop, &work->task);
+        loop_post(work->loop, &work->task);
     }
     pool_start(p);
+}
+
+static uint64_t pool_take_us(struct sim_pool *p)
+{
+    return p->take_us ? p->take_us(p->take_arg) : 0;
+}
+
+static void pool_run_work(struct sim_pool *p, struct work *work)
+{
+    struct work *with_done = work->loop ? work : NULL;
+    (void)pool_take_us(p); /* that time was used outside of the pools */
+    work->run(work);
+    uint64_t us = pool_take_us(p);
+    if (us == 0) {
+        pool_end_work(p, with_done);
+        return;
+    }
+    struct sim_event *ev = event_new(p->sim, SIM_WORK_END, p->group, us * 1000, p);
+    ev->work = with_done;
+    heap_push(p->sim, ev);
 }
 
 /* --- the world -------------------------------------------------------------------------------- */
@@ -454,6 +487,7 @@ void sim_crash(struct sim *sim, unsigned group)
             p->first = p->last = NULL;
             p->running = 0;
             p->depth = 0;
+            p->frozen_until_ns = 0;
         }
     }
 }
@@ -514,7 +548,10 @@ static void event_run(struct sim_event *ev)
         loop_tasks(ev->arg);
         break;
     case SIM_WORK:
-        pool_finish(ev->arg, ev->work);
+        pool_run_work(ev->arg, ev->work);
+        break;
+    case SIM_WORK_END:
+        pool_end_work(ev->arg, ev->work);
         break;
     }
     free(ev);
@@ -543,6 +580,9 @@ static bool step_until(struct sim *sim, uint64_t limit_ns)
     sim->now_ns = ev->at_ns > sim->now_ns ? ev->at_ns : sim->now_ns;
     heap_pop(sim);
     uint64_t until = ev->group ? paused_until(sim, ev->group) : 0;
+    if (ev->kind == SIM_WORK && until < pool_of(ev->arg)->frozen_until_ns) {
+        until = pool_of(ev->arg)->frozen_until_ns;
+    }
     if (until > sim->now_ns && ev->kind != SIM_CALL) {
         ev->at_ns = until; /* same order again: seq stays */
         heap_push(sim, ev);

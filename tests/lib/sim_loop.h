@@ -41,6 +41,11 @@ struct pool *sim_pool_new(struct sim *sim, unsigned group, unsigned threads, uin
 void sim_pool_delay(struct pool *pool, uint64_t min_us, uint64_t max_us);
 /* From now on, @percent of 100 works take up to @max_us. */
 void sim_pool_tail(struct pool *pool, unsigned percent, uint64_t max_us);
+/* No work of the pool ends before @until_ms, unless its host crashes. */
+void sim_pool_freeze(struct pool *pool, uint64_t until_ms);
+/* @take_us returns how much time simulated disks have used since its last call. What they use
+ * during a work delays its `done`, and keeps its thread busy. */
+void sim_pool_charge(struct pool *pool, uint64_t (*take_us)(void *arg), void *arg);
 /* How far this loop's wall clock is off the world's. */
 void sim_loop_wall(struct loop *loop, int64_t offset_us);
 /* loop_wall_us returns a time @us ahead of the loop's clock, like the cluster's time on a host. */

@@ -368,10 +368,18 @@ static bool inflict(struct world *w, enum sim_fault fault)
         return fault_lose(w);
     case FAULT_slow_links:
         return fault_slow_links(w);
+    case FAULT_thin_links:
+        return fault_thin_links(w);
+    case FAULT_large_loss:
+        return fault_large_loss(h);
     case FAULT_flap:
         return fault_flap(w);
     case FAULT_slow_disk:
         return fault_slow_disk(h);
+    case FAULT_slow_syncs:
+        return fault_slow_syncs(w);
+    case FAULT_frozen_disk:
+        return fault_frozen_disk(h);
     case FAULT_log_error:
         return fault_log_error(h);
     case FAULT_log_full:
@@ -512,7 +520,8 @@ static const fault_set themes[] = {
         KIND(scrub) | KIND(own_replicas) | KIND(may_stop) | KIND(retire) | KIND(drain) |
         KIND(fewer),
     KIND(isolate) | KIND(split) | KIND(one_way) | KIND(loss) | KIND(slow_links) | KIND(flap) |
-        KIND(kill),
+        KIND(large_loss) | KIND(kill),
+    KIND(thin_links) | KIND(slow_syncs) | KIND(frozen_disk) | KIND(transfer) | KIND(kill),
 };
 
 static const fault_set crashes = KIND(kill) | KIND(power_drop) | KIND(power_keep) |
@@ -562,9 +571,11 @@ void faults_heal(struct world *w)
     fault_copies_heal(w);
     net_heal(w);
     net_loss(w, 0);
+    net_bandwidth(w, 0);
     net_speed(w, 100, 2000);
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
+        net_lose_large(w, n, 0);
         if (h->gone) {
             continue;
         }

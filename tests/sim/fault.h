@@ -22,6 +22,8 @@ bool fault_split(struct world *w);
 bool fault_one_way(struct world *w, unsigned a);
 bool fault_lose(struct world *w);
 bool fault_slow_links(struct world *w);
+bool fault_thin_links(struct world *w);
+bool fault_large_loss(struct sim_host *h);
 bool fault_flap(struct world *w);
 void fault_speed_back(void *arg); /* @arg: the world */
 
@@ -85,6 +87,10 @@ bool fault_may_hurt(struct sim_host *h);
 /* No other host is hurt until the cluster has come to rest again. */
 void fault_hurt(struct sim_host *h);
 bool fault_slow_disk(struct sim_host *h);
+bool fault_slow_syncs(struct world *w);
+bool fault_frozen_disk(struct sim_host *h);
+void fault_sync_takes(struct sim_host *h, uint64_t ms); /* on all of its disks, from now on */
+void fault_freeze(struct sim_host *h, uint64_t ms);
 bool fault_log_error(struct sim_host *h);
 bool fault_log_full(struct sim_host *h);
 bool fault_blob_error(struct sim_host *h);

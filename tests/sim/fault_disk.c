@@ -28,6 +28,65 @@ bool fault_slow_disk(struct sim_host *h)
     return true;
 }
 
+static uint64_t disks_take_time(void *arg)
+{
+    struct sim_host *h = arg;
+    uint64_t us = sim_fs_take_time(h->raft_fs);
+    each_disk(d, h)
+    {
+        us += sim_fs_take_time(d->fs);
+    }
+    return us;
+}
+
+void fault_sync_takes(struct sim_host *h, uint64_t ms)
+{
+    sim_pool_charge(h->log_pool, ms != 0 ? disks_take_time : NULL, h);
+    sim_pool_charge(h->disk_pool, ms != 0 ? disks_take_time : NULL, h);
+    sim_fs_latency(h->raft_fs, SIM_FS_SYNC | SIM_FS_SYNC_DIR, ms * 1000);
+    each_disk(d, h)
+    {
+        sim_fs_latency(d->fs, SIM_FS_SYNC | SIM_FS_SYNC_DIR, ms * 1000);
+    }
+}
+
+static void syncs_back(void *arg)
+{
+    fault_sync_takes(arg, 0);
+}
+
+bool fault_slow_syncs(struct world *w)
+{
+    uint64_t ms = fault_between(w, 100, 1000), lasts_ms = fault_between(w, 1000, 8000);
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        if (!w->hosts[n].gone && world_below(w, 4) > 0) {
+            world_note(w, "each sync of host %u takes %llu ms", n, (unsigned long long)ms);
+            fault_sync_takes(&w->hosts[n], ms);
+            fault_later(w, lasts_ms, lasts_ms, syncs_back, &w->hosts[n]);
+        }
+    }
+    return true;
+}
+
+void fault_freeze(struct sim_host *h, uint64_t ms)
+{
+    struct pool *pools[] = {h->log_pool, h->apply_pool, h->index_pool, h->disk_pool};
+    for (size_t i = 0; i < array_len(pools); i++) {
+        sim_pool_freeze(pools[i], world_ms(h->w) + ms);
+    }
+}
+
+bool fault_frozen_disk(struct sim_host *h)
+{
+    if (!h->up) {
+        return false;
+    }
+    uint64_t ms = fault_between(h->w, 500, 8000);
+    world_note(h->w, "the disks of host %u stand still for %llu ms", h->n, (unsigned long long)ms);
+    fault_freeze(h, ms);
+    return true;
+}
+
 struct hit {
     struct sim_host *h;
     enum sim_fault fault;
@@ -530,6 +589,7 @@ void fault_disks_heal(struct sim_host *h)
     show_bad_write(h);
     fault_unseen_heal(h);
     disk_back(h);
+    syncs_back(h);
     room_again(h);
     each_disk(d, h)
     {

@@ -76,6 +76,35 @@ bool fault_slow_links(struct world *w)
     return true;
 }
 
+static void bandwidth_back(void *arg)
+{
+    net_bandwidth(arg, 0);
+}
+
+bool fault_thin_links(struct world *w)
+{
+    uint64_t ms = fault_between(w, 20, world_below(w, 2) == 0 ? 3000 : 300);
+    world_note(w, "a chunk takes %llu ms on each link", (unsigned long long)ms);
+    net_bandwidth(w, ms);
+    fault_later(w, 1000, 12000, bandwidth_back, w);
+    return true;
+}
+
+static void large_loss_ends(void *arg)
+{
+    struct sim_host *h = arg;
+    net_lose_large(h->w, h->n, 0);
+}
+
+bool fault_large_loss(struct sim_host *h)
+{
+    size_t size_max = (size_t)fault_between(h->w, 300, 1500);
+    world_note(h->w, "the links of host %u lose messages above %zu bytes", h->n, size_max);
+    net_lose_large(h->w, h->n, size_max);
+    fault_later(h->w, 500, 6000, large_loss_ends, h);
+    return true;
+}
+
 struct flapping {
     struct world *w;
     unsigned left;

@@ -100,6 +100,13 @@ void net_break(struct world *w, unsigned from, unsigned to)
     sim_after(w->sim, 0, world_below(w, 400000), packet_arrive, packet_free, p);
 }
 
+/* The largest message that passes between two hosts; 0: any. */
+static size_t size_max_of(const struct world *w, unsigned a, unsigned b)
+{
+    size_t first = w->size_max[a], second = w->size_max[b];
+    return first == 0 || (second != 0 && second < first) ? second : first;
+}
+
 static void net_send(struct consensus_net *net, uint64_t to_id, const char *address,
                      const void *data, size_t size)
 {
@@ -109,6 +116,9 @@ static void net_send(struct consensus_net *net, uint64_t to_id, const char *addr
     (void)address;
     if (to < 1 || to > w->host_count || w->hosts[to].raft_id != to_id || !w->hosts[to].up ||
         w->cut[from->n][to] || pair_apart(w, from->n, to)) {
+        return;
+    }
+    if (size_max_of(w, from->n, to) != 0 && size > size_max_of(w, from->n, to)) {
         return;
     }
     if (w->loss_per_mille > 0 && world_below(w, 1000) < w->loss_per_mille) {
@@ -156,6 +166,8 @@ void net_started(struct world *w, unsigned n)
         if (i != n && w->hosts[i].life > 0) {
             sim_peers_cut(w->peers, n, i, w->cut[n][i] || pair_apart(w, n, i));
             sim_peers_cut(w->peers, i, n, w->cut[i][n] || pair_apart(w, n, i));
+            sim_peers_lose_large(w->peers, n, i, size_max_of(w, n, i));
+            sim_peers_lose_large(w->peers, i, n, size_max_of(w, n, i));
         }
     }
 }
@@ -180,4 +192,21 @@ void net_loss(struct world *w, unsigned per_mille)
 {
     w->loss_per_mille = per_mille;
     sim_peers_loss(w->peers, per_mille);
+}
+
+void net_lose_large(struct world *w, unsigned n, size_t size_max)
+{
+    w->size_max[n] = size_max;
+    for (unsigned i = 1; i <= w->host_count; i++) {
+        if (i != n && sim_peers_net(w->peers, i) != NULL && sim_peers_net(w->peers, n) != NULL) {
+            sim_peers_lose_large(w->peers, n, i, size_max_of(w, n, i));
+            sim_peers_lose_large(w->peers, i, n, size_max_of(w, n, i));
+        }
+    }
+}
+
+/* A simulated chunk stands for one of 4 MiB, beside which the other messages weigh nothing. */
+void net_bandwidth(struct world *w, uint64_t chunk_ms)
+{
+    sim_peers_bandwidth(w->peers, chunk_ms != 0 ? SIM_CHUNK_BYTES * 1000 / chunk_ms : 0);
 }

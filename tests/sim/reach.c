@@ -17,8 +17,9 @@ void reach_note(struct world *w)
         bool runs = host_runs(h) && !h->leaving && h->paused_until_ms <= w->last_check_ms;
         bool heard = runs && w->delay_max_us < SLOW_US;
         for (unsigned b = 1; b <= w->host_count; b++) {
-            if (a != b && (w->cut[a][b] || w->cut[b][a] || w->loss_per_mille > 0 ||
-                           w->ports_blocked || pair_apart(w, a, b))) {
+            if (a != b &&
+                (w->cut[a][b] || w->cut[b][a] || w->loss_per_mille > 0 || w->size_max[a] != 0 ||
+                 w->size_max[b] != 0 || w->ports_blocked || pair_apart(w, a, b))) {
                 w->cut_ms[a][b] = now;
                 heard = false;
             }

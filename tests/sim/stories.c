@@ -97,6 +97,14 @@ static const struct story stories[] = {
     STORY(switch_off_a_removed_voter, .hosts = 2),
     STORY(removed_host_keeps_its_replicas, .hosts = 4),
     STORY(rest_after_a_restart, .hosts = 3),
+    {.name = "thin_link", .tell = story_thin_link, .hosts = 2},
+    {.name = "sparse_disk", .tell = story_sparse_disk, .hosts = 2},
+    {.name = "slow_seal", .tell = story_slow_seal, .hosts = 2},
+    {.name = "slow_election_of_two", .tell = story_slow_election, .hosts = 2, .fencing = true},
+    {.name = "slow_election_of_three", .tell = story_slow_election, .hosts = 3},
+    {.name = "slow_election_of_five", .tell = story_slow_election, .hosts = 5},
+    {.name = "frozen_disk_of_two", .tell = story_frozen_disk, .hosts = 2, .fencing = true},
+    {.name = "frozen_disk_of_three", .tell = story_frozen_disk, .hosts = 3},
 };
 
 const struct story *story_find(const char *name, uint64_t seed)

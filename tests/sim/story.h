@@ -14,12 +14,20 @@ struct story {
     const char *name;
     unsigned hosts;
     bool virtual_ip;
+    bool fencing;                  /* two hosts, with the fence devices of pair.c */
     void (*tell)(struct world *w); /* begins when the cluster has formed */
 };
 
 /* stories.c. The story of that name, or for "all" the one whose turn @seed is. NULL: there is none.
  */
 const struct story *story_find(const char *name, uint64_t seed);
+
+/* stories_slow.c */
+void story_thin_link(struct world *w);
+void story_sparse_disk(struct world *w);
+void story_slow_seal(struct world *w);
+void story_slow_election(struct world *w);
+void story_frozen_disk(struct world *w);
 
 #define story_expect(w, condition) \
     ((condition) ? (void)0 : world_fail(w, "%s:%d: %s", __FILE__, __LINE__, #condition))

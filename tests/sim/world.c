@@ -310,6 +310,7 @@ void world_tell(struct world *w, const struct story *story)
     w->story = story;
     w->kind = RUN_ORDINARY;
     w->host_count = story->hosts;
+    w->pair = story->fencing;
     world_note(w, "story %s", story->name);
     form(w);
     story_settle(w);

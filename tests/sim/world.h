@@ -79,8 +79,12 @@ struct world;
     X(one_way, 6)       /* a hears b, b does not hear a */                              \
     X(loss, 5)          /* messages and connections are lost */                         \
     X(slow_links, 5)    /* every message takes long */                                  \
+    X(thin_links, 5)    /* image data gets little bandwidth */                          \
+    X(large_loss, 5)    /* the links of one host lose only large messages */            \
     X(flap, 5)          /* connections break and come back, again and again */          \
     X(slow_disk, 5)     /* syncs of the log take long */                                \
+    X(slow_syncs, 4)    /* each sync takes up to a second, on several hosts */          \
+    X(frozen_disk, 5)   /* the disks of a host stand still, while its process runs */   \
     X(log_error, 6)     /* a call on the log's files fails */                           \
     X(log_full, 5)      /* no space for the log */                                      \
     X(blob_error, 5)    /* a call on the blobs' files fails */                          \
@@ -402,6 +406,7 @@ struct world {
     unsigned lost[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     uint64_t arrives_us[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     uint64_t cut_ms[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1]; /* when messages could last get lost */
+    size_t size_max[SIM_HOSTS_MAX + 1]; /* larger messages from or to that host are lost; 0: none */
     unsigned loss_per_mille;
     bool ports_blocked; /* pair.c */
     uint64_t delay_min_us, delay_max_us;
@@ -480,6 +485,10 @@ void net_started(struct world *w, unsigned n); /* it has a process: cuts count f
 void net_heal(struct world *w);
 void net_speed(struct world *w, uint64_t min_us, uint64_t max_us);
 void net_loss(struct world *w, unsigned per_mille);
+/* As with a wrong MTU, the links of host @n lose messages above @size_max bytes. 0 ends that. */
+void net_lose_large(struct world *w, unsigned n, size_t size_max);
+/* Image data passes each link at one chunk in @ms. 0: at once. */
+void net_bandwidth(struct world *w, uint64_t chunk_ms);
 
 /* host.c */
 void host_make(struct world *w, unsigned n);

@@ -46,7 +46,7 @@
       "Add a host or a witness in a third zone, or start the one that is there.")                  \
     X(FSYNC_SLOW, WARNING,                                                                         \
       "A host needs 250 ms or more to write to its log. If it leads, it hands leadership "         \
-      "over to a host with a faster disk.",                                                        \
+      "over to a host with a faster disk, provided that the other voters are a majority.",         \
       "Check that host's disk.")                                                                   \
     X(HOST_SLOW, WARNING,                                                                          \
       "A host reports, but has not applied what was committed three seconds ago.",                 \

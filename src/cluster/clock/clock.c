@@ -294,10 +294,13 @@ void clock_tick(struct cluster *c)
 
 static json_t *times_json(const struct cluster_clock *k)
 {
+    json_t *times = tsr_need(json_object());
     int64_t running = running_us(k);
-    return json_pack("{s:I,s:I,s:I,s:b}", "now_us", (json_int_t)(k->time_base_us + running),
-                     "agreed_us", (json_int_t)(k->agreed_base_us + running), "proven_us",
-                     (json_int_t)(k->proven_base_us + running), "disputed", k->disputed);
+    json_set_int(times, "now_us", k->time_base_us + running);
+    json_set_int(times, "agreed_us", k->agreed_base_us + running);
+    json_set_int(times, "proven_us", k->proven_base_us + running);
+    json_set_bool(times, "disputed", k->disputed);
+    return times;
 }
 
 /* The base of the time @name in a message; @absent_us if it has none that could be a date. */

@@ -15,6 +15,7 @@
 
 #include "cluster/caches/caches.h"
 #include "cluster/caches/private.h"
+#include "cluster/clock/clock.h"
 #include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/join.h"
@@ -139,6 +140,10 @@ static int use_token(const struct cluster_op *op, json_t *commands, struct err *
         return rv;
     }
     int64_t uses = json_int(token, "uses", 0), version = json_int(token, "version", 0);
+    if (clock_token_is_misdated(op->c, json_int(token, "expires_at", 0))) {
+        return err_set(err, TSR_EFORBIDDEN, "the join token was made while a clock was wrong: %s",
+                       remedy);
+    }
     if (json_int(token, "expires_at", 0) < loop_wall_us(op->c->o.loop)) {
         return err_set(err, TSR_EFORBIDDEN, "the join token has expired: %s", remedy);
     }

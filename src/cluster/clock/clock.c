@@ -16,6 +16,7 @@
 #include "cluster/leading.h"
 #include "cluster/members/hosts.h"
 #include "cluster/report.h"
+#include "tessera/base/config.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/sys/expiry.h"
@@ -402,6 +403,12 @@ int64_t clock_skew_ms(struct cluster *c, int64_t wall_us)
     bool all_wrong = k->unanimous && wall_us < c->o.built_us && -skew_us > EXPIRY_MARGIN_US;
     int64_t skew_ms = (skew_us + (skew_us < 0 ? -500 : 500)) / 1000;
     return k->compared && !all_wrong && llabs(skew_ms) > CLOCK_SKEW_MS ? skew_ms : 0;
+}
+
+bool clock_token_is_misdated(struct cluster *c, int64_t expires_us)
+{
+    int64_t longest_us = config_find("join_token_life_ms")->max * 1000;
+    return expiry_is_future(expires_us - longest_us, loop_wall_us(c->o.loop));
 }
 
 static int64_t time_at(const struct cluster_clock *k, uint64_t monotonic_ms)

@@ -22,6 +22,8 @@ void clock_answered(struct cluster *c, const json_t *answer);             /* the
 bool clock_is_compared(const struct cluster *c);
 /* Leader: how far a clock that shows @wall_us is ahead of the others; 0 if it is close enough. */
 int64_t clock_skew_ms(struct cluster *c, int64_t wall_us);
+/* Whether a join token ends later than any that is made now could. */
+bool clock_token_is_misdated(struct cluster *c, int64_t expires_us);
 /* The cluster's time when this process last saw it step forward, so that earlier dates may be too
  * early; 0: it has not. */
 int64_t clock_corrected_at_us(struct cluster *c);

@@ -14,6 +14,7 @@
 
 #include "cluster/abilities.h"
 #include "cluster/caches/caches.h"
+#include "cluster/clock/clock.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
 #include "cluster/members/join.h"
@@ -423,6 +424,12 @@ static bool token_good(struct cluster_op *op, const json_t *token)
         op_fail(op, TSR_EFORBIDDEN,
                 "the join token was used already, or is for another cluster: a token works once, "
                 "make a new one with `tessera cluster token create`");
+        return false;
+    }
+    if (clock_token_is_misdated(op->c, expires_us)) {
+        op_fail(op, TSR_EFORBIDDEN,
+                "the join token was made while a clock was wrong: make a new one with "
+                "`tessera cluster token create`");
         return false;
     }
     if (expires_us < loop_wall_us(op->c->o.loop)) {

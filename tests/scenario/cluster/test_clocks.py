@@ -115,12 +115,14 @@ def single_host_in_2040(site, results):
     one.stop()
     set_clock(one, IN_2040)
     start(one)
-    future = login(one)
+    future, join_token = login(one), one.must("cluster", "token", "create")
     lib.wait_for(lambda: "new token key" in one.log(), 30)  # so the housekeeping has run
     one.must("image", "delete", one.upload(3)[0])
     set_clock(one, 0)
     results.check("both deleted images have their week", lib.wait_until(lambda: days_until_purge(one) == [7, 7], 30), str(days_until_purge(one)))
     results.equal("the token from 2040 is refused", status_with(one, future), 401)
+    said = site.machine().start().command("cluster", "join", join_token)[1]
+    results.check("and so is the join token", "while a clock was wrong" in said, said)
     results.equal("the link has lasted", ask(one, "GET", link).status, 200)
     results.check("the key from 2040 is replaced", lib.wait_until(lambda: one.log().count("new token key") == 2, 30))
     results.equal("a new login works", status_with(one, login(one)), 200)

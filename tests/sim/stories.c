@@ -87,6 +87,25 @@ static void rest_after_a_restart(struct world *w)
     story_settle(w);
 }
 
+/* The images of a host that was away for long got another replica meanwhile. */
+static void rest_after_a_long_absence(struct world *w)
+{
+    struct sim_host *absent = story_follower(w);
+    story_upload(absent, 4);
+    story_settle(w);
+    host_crash(absent, SIM_FS_KILL);
+    world_for(w, w->repair_after_ms + 2 * SIM_DOWN_MS);
+    host_start(absent);
+    story_settle(w);
+
+    json_auto_t *images = records_images(host_leader(w));
+    story_expect(w, json_array_size(images) == 4);
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        const json_t *placement = json_arr(json_array_get(images, i), "placement");
+        story_expect(w, json_array_size(placement) == (size_t)w->limits.replicas);
+    }
+}
+
 #define STORY(function, ...)                             \
     {                                                    \
         .name = #function, .tell = function, __VA_ARGS__ \
@@ -105,6 +124,7 @@ static const struct story stories[] = {
     {.name = "slow_election_of_five", .tell = story_slow_election, .hosts = 5},
     {.name = "frozen_disk_of_two", .tell = story_frozen_disk, .hosts = 2, .fencing = true},
     {.name = "frozen_disk_of_three", .tell = story_frozen_disk, .hosts = 3},
+    STORY(rest_after_a_long_absence, .hosts = 4),
 };
 
 const struct story *story_find(const char *name, uint64_t seed)

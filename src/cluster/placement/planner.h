@@ -27,9 +27,10 @@ unsigned planner_replicas(struct cluster *c);
 /* How many hosts must be left after a drain. */
 unsigned planner_least(struct cluster *c);
 
-/* Whether the leader has to walk over the placements, or its last walk found replicas on their way.
- */
-bool planner_is_busy(const struct cluster *c);
+/* Most changes start no walk, so the planner may notice what they mean only half a minute later.
+ * This asks for a walk unless the last one saw the latest change. Returns true until such a walk
+ * has ended and found nothing to do. */
+bool planner_catch_up(struct cluster *c);
 
 /* An operator's order to rebalance, from the store: {state, plan, version, at, begun_at?, by?,
  * bytes?}; NULL: there was none. */

@@ -95,8 +95,8 @@ static void own_answer_finish(struct replicator_backlog *backlog)
     cluster_health(c, &health);
     json_t *work = json_array();
     add_work(work, !health.ready, "quorum");
-    add_work(work, c->leader && (membership_is_changing(c)), "members");
-    add_work(work, c->leader && planner_is_busy(c), "placement");
+    add_work(work, c->leader && membership_is_changing(c), "members");
+    add_work(work, c->leader && planner_catch_up(c), "placement");
     if (backlog->disk_failed) {
         add_work(work, true, "disk");
     } else {

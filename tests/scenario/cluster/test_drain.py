@@ -25,8 +25,10 @@ def held_by(cluster, asked, host):
                for row in cluster.tessera(asked, "replica", "list") or [])
 
 
-def settled(cluster, name, images, replicas, seconds=60):
-    return lib.wait_until(lambda: all(len(holders(cluster, name, i)) == replicas for i in images), seconds, 0.5)
+def replicas_at_rest(cluster, name, images):
+    """The numbers of replicas that the images have once the hosts have nothing left to do."""
+    cluster.settle()
+    return {len(holders(cluster, name, i)) for i in images}
 
 
 def refusals(cluster, results):
@@ -103,8 +105,7 @@ def too_few(cluster, results):
 
 
 def maintenance(cluster, results, images):
-    results.check("drains that were called off leave each image with its replicas", lib.wait_until(
-        lambda: all(len(holders(cluster, "host1", i)) == 3 for i in images), 60))
+    results.equal("drains that were called off leave each image with its replicas", replicas_at_rest(cluster, "host1", images), {3})
     holder = cluster.status("host1")["admin_endpoint"]["host"]
     results.equal("maintenance begins", tessera(cluster, "host1", "host", "maintenance", holder, "on")[0], 0)
     results.check("the admin endpoint leaves the host", lib.wait_until(
@@ -133,16 +134,17 @@ def surplus(cluster, results, images):
     results.check("what a lost host had is made elsewhere", lib.wait_until(
         lambda: all(len(holders(cluster, other, i) - {lost}) >= 3 for i in images), 60, 0.5))
     cluster.start(lost)
-    results.check("when it is back, the surplus goes", settled(cluster, other, images, 3))
+    results.equal("when it is back, the surplus goes", replicas_at_rest(cluster, other, images), {3})
     results.equal("two replicas are enough now", tessera(cluster, other, "config", "set", "replicas", "2")[0], 0)
-    results.check("the third ones go", settled(cluster, other, images, 2))
+    results.equal("the third ones go", replicas_at_rest(cluster, other, images), {2})
     results.check("and all images are whole", whole(cluster, other, images))
 
 
 def evens(cluster, results):
     """An empty host, as after one was added."""
     results.equal("host4 is drained", tessera(cluster, "host1", "drain", "host4", "--yes")[0], 0)
-    results.check("its own replicas go when others have them", lib.wait_until(lambda: held_by(cluster, "host1", "host4") == 0, 20))
+    cluster.settle()
+    results.equal("its own replicas go when others have them", held_by(cluster, "host1", "host4"), 0)
     results.equal("it stays", tessera(cluster, "host1", "drain", "host4", "--cancel")[0], 0)
     total = sum(held_by(cluster, "host1", n) for n in cluster.names())
     plan = cluster.tessera("host1", "rebalance", "--dry-run")
@@ -151,9 +153,9 @@ def evens(cluster, results):
                   {"host1": True, "host2": True, "host3": True, "host4": False})
     code, out, error = tessera(cluster, "host1", "rebalance", "--yes", timeout=180)
     results.check("hosts are evened out", code == 0, f"{code} {out} {error}")
-    # The surplus replicas go after the others have been read.
-    lib.wait_for(lambda: sum(held_by(cluster, "host1", n) for n in cluster.names()) == total, 60, 0.2)
+    cluster.settle()
     counts = [held_by(cluster, "host1", n) for n in cluster.names()]
+    results.equal("no surplus replica is left", sum(counts), total)
     results.check("each has about its share", max(counts) - min(counts) <= 2, str(counts))
     code, _, error = tessera(cluster, "host1", "rebalance", "--plan", plan["version"], "--yes")
     results.check("the same plan is not run twice", code == 3 and "look at the plan again" in error, f"{code} {error}")
@@ -161,6 +163,7 @@ def evens(cluster, results):
 
 def body(cluster, results):
     images = fill(cluster, "host1")
+    cluster.settle()
     refusals(cluster, results)
     drains(cluster, results, images)
     too_few(cluster, results)

@@ -260,7 +260,11 @@ static int allocate_lock(const char *path)
 static int open_store(const char *path, uint64_t map_bytes, unsigned flags, MDB_env **env_out)
 {
     int rv = allocate_lock(path);
-    if (rv != 0 || (rv = open_with_lock_in_memory(path, map_bytes, flags, env_out)) == 0) {
+    if (rv != 0) {
+        return rv;
+    }
+    rv = open_with_lock_in_memory(path, map_bytes, flags, env_out);
+    if (rv == 0 || rv == TSR_ENOMEM) {
         return rv;
     }
     const char *cause = err_text(rv);

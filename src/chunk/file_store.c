@@ -156,11 +156,20 @@ static bool has_bytes(struct file_store *fs, const char *path, const void *data,
 }
 
 /* The log stops when the inodes run out, and then no image can be deleted to free some. So image
- * data leaves the last ones to the log, as it does with bytes. */
+ * data leaves the last ones to the log, as it does with bytes. Small uploads can use
+ * hundreds between two looks at the free space, so puts check as well. */
 static bool has_inode_to_spare(struct file_store *fs)
 {
+    enum { UNCHECKED_PUTS_MAX = 32 };
     struct fs_space space = {0};
-    return fs_space(fs->fs, fs->dir, &space) != 0 || !space.few_inodes;
+    if (atomic_fetch_add(&fs->unchecked_puts, 1) < UNCHECKED_PUTS_MAX) {
+        return true;
+    }
+    if (fs_space(fs->fs, fs->dir, &space) == 0 && space.few_inodes) {
+        return false;
+    }
+    atomic_store(&fs->unchecked_puts, 0);
+    return true;
 }
 
 int64_t file_store_available(const struct fs_space *space, int64_t trash_bytes)

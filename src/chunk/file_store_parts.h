@@ -24,6 +24,7 @@ struct file_store {
     bool never_sync;
     atomic_ullong tmp_next;
     atomic_bool refused;            /* the last write failed, and not because there is no room */
+    atomic_uint unchecked_puts;     /* since the free inodes were last found to suffice */
     struct dir_state dirs[2][DIRS]; /* by kind */
     atomic_ullong layout;           /* a sum over the stamps of chunks/ and manifests/ */
     struct trash_store trash;

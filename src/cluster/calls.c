@@ -186,7 +186,8 @@ struct waiting {
     uint64_t since_ms;
 };
 
-/* Ends soon, because a host that is silent for long does not count. */
+/* Whether a host that is recorded as up has yet to report to this leader. That cannot last long,
+ * because a host that stays silent is no longer awaited. */
 static bool awaits_reports(struct cluster *c, const struct hosts *hosts)
 {
     hosts_each(host, hosts) {
@@ -209,7 +210,7 @@ static void run(struct cluster_op *op, const struct method *m)
 
 static void run_on_leader(struct cluster_op *op, const struct method *m, uint64_t since_ms);
 
-static void waited(struct timer *timer)
+static void retry_on_leader(struct timer *timer)
 {
     struct waiting *w = container_of(timer, struct waiting, timer);
     if (w->op->c->leader) {
@@ -220,6 +221,10 @@ static void waited(struct timer *timer)
     free(w);
 }
 
+/* Runs the method, which arrived at @since_ms, as soon as this leader knows enough. A new leader
+ * has no reports yet, and would take healthy hosts for silent ones, so a HEARD method waits for
+ * them. A MOVE also waits, for at most MOVE_WAIT_MS, while its target says that it cannot take the
+ * virtual IP, because the target's link may just have come back. */
 static void run_on_leader(struct cluster_op *op, const struct method *m, uint64_t since_ms)
 {
     hosts_auto_t *hosts = NULL;
@@ -237,7 +242,7 @@ static void run_on_leader(struct cluster_op *op, const struct method *m, uint64_
     w->op = op;
     w->method = m;
     w->since_ms = since_ms;
-    timer_init(&w->timer, op->c->o.loop, waited);
+    timer_init(&w->timer, op->c->o.loop, retry_on_leader);
     timer_start(&w->timer, HEARD_PAUSE_MS);
 }
 

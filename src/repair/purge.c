@@ -241,6 +241,8 @@ static void lost_manifest_found(void *arg, int status, struct manifest *manifest
         end_coverage(p, COVERAGE_NOT_ALL);
         return;
     }
+    /* One fetch asks only some of the hosts. When the manifest is found, or all hosts have been
+     * asked, it is taken off the end of the list. Otherwise the next fetch asks further hosts. */
     if (status == 0 || lost->hosts_asked == p->host_count) {
         lost->manifests.size -= sizeof(struct chunk_id);
         lost->hosts_asked = 0;

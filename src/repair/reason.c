@@ -66,6 +66,9 @@ static int add_session(const json_t *record, struct map *sessions)
     return size > 0 ? map_put(sessions, image.session, size, sessions) : 0;
 }
 
+/* While an upload or import runs, the log has no ending for its session, just as for a session that
+ * the log has never heard of. The difference is that an image names the running one. Callers need
+ * that to tell pending data from an orphan, and to end the sessions of dead hosts (sessions.c). */
 int reason_open_sessions(struct meta_view *view, struct map *out)
 {
     static const enum image_status statuses[] = {IMAGE_SAVING, IMAGE_UPLOADING, IMAGE_IMPORTING};

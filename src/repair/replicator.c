@@ -309,7 +309,10 @@ bool replicator_waits(struct replicator *r, const struct backoff *b)
            (now < b->room_ms && b->lacking > (uint64_t)chunks_room(r->ctx->chunks));
 }
 
-static bool in_backoff(struct replicator *r, const struct chunk_id *id)
+/* A repair that has failed is not repeated at once. Returns whether that of @id must still wait. If
+ * so, this also makes sure that it is not forgotten: r->retry_ms is the earliest time at which
+ * replicator_check_failed looks at the failed repairs again. */
+static bool postpone_after_failure(struct replicator *r, const struct chunk_id *id)
 {
     const struct backoff *b = map_get(&r->backoffs, id->bytes, 32);
     if (b == NULL || !replicator_waits(r, b)) {
@@ -324,7 +327,7 @@ static bool in_backoff(struct replicator *r, const struct chunk_id *id)
 static void add_job(struct replicator *r, const struct chunk_id *id, const struct image_data *image,
                     uint64_t index, bool recorded, bool pinned)
 {
-    if (map_get(&r->jobs, id->bytes, 32) != NULL || in_backoff(r, id)) {
+    if (map_get(&r->jobs, id->bytes, 32) != NULL || postpone_after_failure(r, id)) {
         return;
     }
     struct job *job = calloc(1, sizeof *job);

@@ -1,11 +1,13 @@
 /* Admits caches, and signs their certificates.
  *
- * Tokens for caches are a kind of their own in the directory, so no release can take one for a
- * host's token and give the cluster's key away. A cache chooses nothing in its certificate but the
- * public key.
+ * A host that joins gets the cluster's key, which a cache must never have. So the directory stores
+ * tokens for caches under a kind of their own, where no release looks for a host's token. A cache
+ * chooses nothing in its certificate but the public key.
  *
- * Each admission counts the token's uses down, from the version that it has read. Hundreds may come
- * at once, so each host runs one at a time, and repeats it if another host was faster.
+ * One token can admit many caches, and hundreds may come at once. Each admission lowers the token's
+ * number of uses, with a command that fails if the token has changed since it was read. To keep
+ * such conflicts rare, each host runs one admission at a time, and repeats it if another host was
+ * faster.
  *
  * Invariant: only the first admission in the list runs. The others wait for it. */
 #include <inttypes.h>
@@ -41,7 +43,7 @@ struct admission {
 
 /* --- what a cache is told ------------------------------------------------------------------- */
 
-/* NULL: they are unknown. */
+/* The image hosts, as a cache needs to know them. NULL: their records cannot be read. */
 static json_t *image_hosts(struct cluster *c)
 {
     hosts_auto_t *hosts = NULL;
@@ -85,9 +87,10 @@ json_t *caches_describe_cluster(struct cluster *c)
     return out;
 }
 
-/* Describes the cluster, with a certificate for the request in @args. */
-static int certify(struct cluster *c, uint64_t id, const json_t *args, json_t **out,
-                   struct err *err)
+/* Makes the reply for a cache that joins or renews its certificate: the description of the cluster,
+ * and a certificate for the request in @args. */
+static int reply_with_certificate(struct cluster *c, uint64_t id, const json_t *args, json_t **out,
+                                  struct err *err)
 {
     static const char *const names[] = {"IP:127.0.0.1", "IP:::1", "DNS:localhost"};
     const char *csr = json_str_or(args, "csr", "");
@@ -118,12 +121,15 @@ void caches_op_renew(struct cluster_op *op)
 {
     struct err err = {0};
     json_t *reply = NULL;
-    int rv = certify(op->c, (uint64_t)json_int(op->args, "id", 0), op->args, &reply, &err);
+    int rv = reply_with_certificate(op->c, (uint64_t)json_int(op->args, "id", 0), op->args, &reply,
+                                    &err);
     op_done(op, rv, reply, &err);
 }
 
 /* --- admission ------------------------------------------------------------------------------ */
 
+/* Checks the cache's token, and appends the command that takes one of its uses. That command fails
+ * with TSR_EVERSION if another admission has changed the token meanwhile. */
 static int use_token(const struct cluster_op *op, json_t *commands, struct err *err)
 {
     static const char remedy[] = "make a new one with the role cache";
@@ -159,8 +165,9 @@ static int use_token(const struct cluster_op *op, json_t *commands, struct err *
     return 0;
 }
 
-/* A hypervisor that was installed again replaces its old record. */
-static int free_name(struct cluster *c, const char *name, json_t *commands, struct err *err)
+/* A hypervisor that was installed again joins under the name of its old record. Appends the
+ * commands that remove that record, unless its cache is up, in which case the name is refused. */
+static int release_name(struct cluster *c, const char *name, json_t *commands, struct err *err)
 {
     json_auto_t *old = NULL;
     int rv = caches_named(c, name, &old);
@@ -178,6 +185,8 @@ static int free_name(struct cluster *c, const char *name, json_t *commands, stru
     return 0;
 }
 
+/* Gives the cache a random id, prepares the reply, and appends the commands that record the cache.
+ * They also mark for good that a cache has had a certificate (caches_certified). */
 static int add_record(struct admission *a, json_t *commands, struct err *err)
 {
     struct cluster *c = a->op->c;
@@ -187,7 +196,7 @@ static int add_record(struct admission *a, json_t *commands, struct err *err)
     loop_random(c->o.loop, &id, sizeof(id));
     id = PEER_CACHE_BIT | (id & (PEER_CACHE_BIT - 1));
     (void)snprintf(text, sizeof(text), "%" PRIu64, id);
-    int rv = certify(c, id, args, &a->reply, err);
+    int rv = reply_with_certificate(c, id, args, &a->reply, err);
     if (rv != 0) {
         return rv;
     }
@@ -226,6 +235,8 @@ static void admitted(struct cluster *c, void *arg, int status, json_t *result,
         json_decref(a->reply);
         a->reply = NULL;
     }
+    /* After TSR_EVERSION another host has used the token first. The admission then stays at the
+     * head of the list, and so runs again. */
     if (status != TSR_EVERSION) {
         finish(a, status, err);
     }
@@ -235,7 +246,9 @@ static void admitted(struct cluster *c, void *arg, int status, json_t *result,
 static int submit(struct admission *a, struct err *err)
 {
     struct cluster *c = a->op->c;
-    if (cluster_now(c) - a->arrived_ms > QUEUED_MAX_MS) { /* it would not wait for the answer */
+    /* After so long in the queue, the cache might stop waiting before the answer comes, and a use
+     * of the token would be wasted. */
+    if (cluster_now(c) - a->arrived_ms > QUEUED_MAX_MS) {
         return err_set(err, TSR_EBUSY, "other caches are still being admitted: try again");
     }
     json_auto_t *commands = json_array();
@@ -243,7 +256,7 @@ static int submit(struct admission *a, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    rv = free_name(c, json_str(a->op->args, "name"), commands, err);
+    rv = release_name(c, json_str(a->op->args, "name"), commands, err);
     if (rv != 0) {
         return rv;
     }
@@ -255,9 +268,12 @@ static int submit(struct admission *a, struct err *err)
     return 0;
 }
 
+/* Submits the first admission in the list that passes its checks, and refuses those before it. */
 static void admit_next(struct cluster *c)
 {
-    cluster_pend(c); /* the last answer may otherwise end the service */
+    /* While the service closes, answering its last request may free it. This keeps it until the
+     * loop has ended. */
+    cluster_pend(c);
     list_each(node, &c->caches->admissions)
     {
         struct admission *a = container_of(node, struct admission, node);

@@ -18,7 +18,7 @@
 
 enum {
     TROUBLES_MAX = 8,
-    EVERY_MAX_MS = 10 * 60 * 1000,
+    EVERY_MAX_MS = 10 * 60 * 1000, /* the longest time between reports that a cache may announce */
     RENEW_BEFORE_S = CACHE_CERT_DAYS * 86400 * 2 / 3,
 };
 
@@ -34,31 +34,32 @@ static json_t *printable(const json_t *object, const char *key)
     return json_string(text);
 }
 
-static json_int_t at_most(const json_t *object, const char *key, int64_t max)
+static json_int_t bounded_int(const json_t *object, const char *key, int64_t max)
 {
     int64_t value = json_int(object, key, 0);
     return value < 0 ? 0 : value > max ? max : value;
 }
 
 /* How far the cache is with the images in @warm. */
-static json_t *progress(const json_t *images, const json_t *warm)
+static json_t *warm_progress(const json_t *images, const json_t *warm)
 {
     json_t *out = json_object();
     for (size_t i = 0; i < json_array_size(images); i++) {
-        const json_t *held = json_array_get(images, i);
-        const char *id = json_str_or(held, "id", "");
+        const json_t *reported = json_array_get(images, i);
+        const char *id = json_str_or(reported, "id", "");
         const json_t *wanted = json_obj(warm, id);
         if (wanted != NULL) {
-            (void)json_object_set_new(out, id,
-                                      json_pack("{s:o,s:I,s:o}", "state", printable(held, "state"),
-                                                "bytes",
-                                                at_most(held, "bytes", json_int(wanted, "size", 0)),
-                                                "error", printable(held, "error")));
+            (void)json_object_set_new(
+                out, id,
+                json_pack("{s:o,s:I,s:o}", "state", printable(reported, "state"), "bytes",
+                          bounded_int(reported, "bytes", json_int(wanted, "size", 0)), "error",
+                          printable(reported, "error")));
         }
     }
     return out;
 }
 
+/* What the hosts keep of a report. judge_image and judge_certificate add to it later. */
 static json_t *summarize(const json_t *cache, const json_t *report, const json_t *warm)
 {
     const json_t *given = json_arr(report, "troubles"), *images = json_arr(report, "images");
@@ -69,16 +70,17 @@ static json_t *summarize(const json_t *cache, const json_t *report, const json_t
         (void)json_array_append_new(troubles, json_pack("{s:o,s:o}", "code", printable(t, "code"),
                                                         "message", printable(t, "message")));
     }
-    return json_pack(
-        "{s:s,s:o,s:s*,s:I,s:I,s:I,s:I,s:o,s:o,s:{}}", "id", json_str_or(cache, "id", ""),
-        "version", printable(report, "version"), "address",
-        caches_word_ok(address) ? address : NULL, "bytes", at_most(report, "bytes", INT64_MAX),
-        "limit_bytes", at_most(report, "limit_bytes", INT64_MAX), "every_ms",
-        at_most(report, "every_ms", EVERY_MAX_MS), "images", (json_int_t)json_array_size(images),
-        "troubles", troubles, "warm", progress(images, warm), "complete");
+    return json_pack("{s:s,s:o,s:s*,s:I,s:I,s:I,s:I,s:o,s:o,s:{}}", "id",
+                     json_str_or(cache, "id", ""), "version", printable(report, "version"),
+                     "address", caches_word_ok(address) ? address : NULL, "bytes",
+                     bounded_int(report, "bytes", INT64_MAX), "limit_bytes",
+                     bounded_int(report, "limit_bytes", INT64_MAX), "every_ms",
+                     bounded_int(report, "every_ms", EVERY_MAX_MS), "images",
+                     (json_int_t)json_array_size(images), "troubles", troubles, "warm",
+                     warm_progress(images, warm), "complete");
 }
 
-static bool has(const json_t *object, const char *key, const char *value)
+static bool member_equals(const json_t *object, const char *key, const char *value)
 {
     return strcmp(json_str_or(object, key, ""), value) == 0;
 }
@@ -103,21 +105,26 @@ int caches_rights(struct meta_view *view, const json_t *record, char out[CACHES_
     return 0;
 }
 
-/* Whether those who were granted @image (NULL: there is none) would still get it. */
-static bool grants_hold(struct meta_view *view, const json_t *image, const json_t *held)
+/* A cache remembers which tokens were allowed to read an image, and reports the digest of the
+ * rights under which that was decided. Returns whether those decisions still hold: the image is
+ * active, and its rights are the same. @image is NULL if there is no such image. */
+static bool grants_hold(struct meta_view *view, const json_t *image, const json_t *reported)
 {
     char rights[CACHES_RIGHTS_TEXT];
-    return has(image, "status", "active") &&
-           (json_str(held, "rights") == NULL ||
-            (caches_rights(view, image, rights) == 0 && has(held, "rights", rights)));
+    return member_equals(image, "status", "active") &&
+           (json_str(reported, "rights") == NULL ||
+            (caches_rights(view, image, rights) == 0 && member_equals(reported, "rights", rights)));
 }
 
-/* Notes in @complete if the cache has all of it. */
-static int judge_image(struct meta_view *view, bool current, const json_t *held, json_t *answer,
+/* Compares one image of the report with its record, and adds it to the lists `gone`, `closed` and
+ * `revoked` of the @answer, which cache/protocol.h explains. A host that is behind may not know a
+ * new image yet, so an image is only gone if the view is @current. If the cache has all of the
+ * image's data, this notes its id in @complete. */
+static int judge_image(struct meta_view *view, bool current, const json_t *reported, json_t *answer,
                        json_t *complete)
 {
     static const char *const keys[] = {"id", "manifest", "owner", "status", "visibility", NULL};
-    const char *id = json_str_or(held, "id", "");
+    const char *id = json_str_or(reported, "id", "");
     struct meta_text text;
     if (!uuid_valid(id)) {
         return 0;
@@ -127,23 +134,26 @@ static int judge_image(struct meta_view *view, bool current, const json_t *held,
     if (image == NULL && rv != TSR_ENOENT) {
         return rv != 0 ? rv : TSR_ECORRUPT;
     }
-    /* An ordered image has no manifest there while it waits, or if it has failed. */
-    const char *manifest = json_str_or(held, "manifest", "");
-    bool replaced = manifest[0] != '\0' && !has(image, "manifest", manifest);
+    /* A cache reports an ordered image without a manifest until it begins to fetch it, and after a
+     * failure. That does not mean that the image has other data now. */
+    const char *manifest = json_str_or(reported, "manifest", "");
+    bool replaced = manifest[0] != '\0' && !member_equals(image, "manifest", manifest);
     if (current && (image == NULL || replaced)) {
         (void)json_array_append_new(json_arr(answer, "gone"), json_string(id));
-    } else if (!image_status_in(image, IMAGE_ACTIVE) || !has(image, "visibility", "public")) {
+    } else if (!image_status_in(image, IMAGE_ACTIVE) ||
+               !member_equals(image, "visibility", "public")) {
         (void)json_array_append_new(json_arr(answer, "closed"), json_string(id));
     }
-    if (!grants_hold(view, image, held)) {
+    if (!grants_hold(view, image, reported)) {
         (void)json_array_append_new(json_arr(answer, "revoked"), json_string(id));
     }
-    if (image != NULL && !replaced && has(held, "state", "done")) {
+    if (image != NULL && !replaced && member_equals(reported, "state", "done")) {
         json_set_bool(complete, id, true);
     }
     return 0;
 }
 
+/* Appends the ids of the removed caches whose grants may still be valid. */
 static int add_removed(struct meta_view *view, json_t *ids)
 {
     json_auto_t *notes = NULL;
@@ -155,13 +165,19 @@ static int add_removed(struct meta_view *view, json_t *ids)
     return rv;
 }
 
-/* A host whose clock was far ahead may have issued a certificate that has not begun yet. But while
- * this host's clock is certainly behind, every certificate looks like that. */
+/* Whether the certificate is valid now, and not yet due for renewal. A host whose clock was far
+ * ahead may have issued one that has not begun, and that must be renewed too. But if this host's
+ * clock shows a time before the program was built, every certificate looks like that, so the
+ * beginning is not checked. */
 static bool dates_are_good(const char *cert, int64_t now_s)
 {
     return cert_serves(cert, NULL, 0, now_s >= built_s() ? now_s : 0, now_s + RENEW_BEFORE_S);
 }
 
+/* Tells the cache to renew its certificate if the present authority has not signed it, or if its
+ * dates are bad. If the cache has such a certificate and knows the present record of the authority,
+ * the summary gets that record's version as `followed`. A rotation of the CA waits for this
+ * (caches_behind). */
 static int judge_certificate(struct meta_view *view, int64_t now_us, const json_t *report,
                              json_t *answer, json_t *summary)
 {
@@ -170,14 +186,14 @@ static int judge_certificate(struct meta_view *view, int64_t now_us, const json_
     int64_t until_s = 0;
     int rv = meta_dir_get(view, DIR_SECRET, "ca", &authority);
     int64_t version = json_int(authority, "version", 0);
-    bool ours = rv == 0 && cert_issued_by(cert, json_str_or(authority, "cert", ""));
+    bool by_present_ca = rv == 0 && cert_issued_by(cert, json_str_or(authority, "cert", ""));
     if (cert_not_after(cert, &until_s) == 0) {
         json_set_int(summary, "cert_until_s", until_s);
     }
-    if (ours && json_int(report, "authority", -1) == version) {
+    if (by_present_ca && json_int(report, "authority", -1) == version) {
         json_set_int(summary, "followed", version);
     }
-    json_set_bool(answer, "renew", !ours || !dates_are_good(cert, now_us / 1000000));
+    json_set_bool(answer, "renew", !by_present_ca || !dates_are_good(cert, now_us / 1000000));
     return rv;
 }
 

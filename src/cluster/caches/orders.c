@@ -22,6 +22,7 @@ enum { ORDERS_MAX = 256, TAGGED_MAX = 1000, ORDER_ID_BYTES = 8 };
 
 /* --- what an order covers ------------------------------------------------------------------- */
 
+/* Whether @order applies to @cache: by its name, by its zone, or because it is for all caches. */
 static bool covers(const json_t *order, const json_t *cache)
 {
     const json_t *names = json_arr(order, "on");
@@ -46,7 +47,8 @@ static void add_image(json_t *images, const json_t *record)
     }
 }
 
-/* Adds the images of @owner with the tag, or the public ones if that is NULL. */
+/* Adds at most TAGGED_MAX images with the tag: those of @owner, or the public ones if that is
+ * NULL. */
 static int add_tagged(struct meta_view *view, const char *tag, const char *owner, json_t *images)
 {
     const struct meta_filter filters[] = {
@@ -99,6 +101,8 @@ struct progress {
     json_int_t bytes;
 };
 
+/* How far @cache is with the @images of an order, according to its last report. The order counts as
+ * running while any image is still to come, even if another one has failed. */
 static struct progress progress_of(struct cluster *c, const json_t *cache, json_t *images)
 {
     const json_t *reported = json_obj(caches_summary(c, cache), "warm");
@@ -132,7 +136,8 @@ static json_t *row_of(struct cluster *c, const json_t *cache, const struct progr
                      summary != NULL ? json_integer(caches_age_ms(c, summary)) : NULL);
 }
 
-/* Turns the record into what the API shows. @rows gets one for each of its caches, unless NULL. */
+/* Turns the record @order into what the API shows: its images, and how many of its caches are done,
+ * running or have failed. Unless @rows is NULL, it gets a row for each of these caches. */
 static int render(struct cluster *c, struct meta_view *view, const json_t *caches, json_t *order,
                   json_t *rows)
 {
@@ -141,7 +146,7 @@ static int render(struct cluster *c, struct meta_view *view, const json_t *cache
     char time[TIME_TEXT];
     const char *id;
     int rv = add_images(view, order, images);
-    bool lacks = json_str(order, "image") != NULL && json_object_size(images) == 0;
+    bool image_inactive = json_str(order, "image") != NULL && json_object_size(images) == 0;
     time_format_seconds(json_int(order, "created_at", 0), time);
     (void)json_object_update_new(order, json_pack("{s:s,s:[],s:i,s:i,s:i}", "created_at", time,
                                                   "images", "done", 0, "running", 0, "failed", 0));
@@ -156,8 +161,9 @@ static int render(struct cluster *c, struct meta_view *view, const json_t *cache
         if (!covers(order, cache)) {
             continue;
         }
-        struct progress p = lacks ? (struct progress){"failed", "the image is not active", 0}
-                                  : progress_of(c, cache, images);
+        struct progress p = image_inactive
+                                ? (struct progress){"failed", "the image is not active", 0}
+                                : progress_of(c, cache, images);
         json_set_int(order, p.state, json_int(order, p.state, 0) + 1);
         if (rows != NULL) {
             (void)json_array_append_new(rows, row_of(c, cache, &p));
@@ -192,7 +198,7 @@ void caches_op_order_list(struct cluster_op *op)
     op_done(op, rv, json_pack("{s:o*}", "orders", orders), NULL);
 }
 
-/* NULL: the refusal was answered. */
+/* The record of the order that @op names. If it cannot be read, this fails @op and returns NULL. */
 static json_t *order_of(struct cluster_op *op)
 {
     json_t *order = NULL;
@@ -227,7 +233,8 @@ void caches_op_order_show(struct cluster_op *op)
 
 /* --- changes -------------------------------------------------------------------------------- */
 
-/* A misspelt name or zone must not look like success. */
+/* An order for a misspelt name or zone would cover no cache, and so look as if it were done.
+ * Therefore each name, and the zone, must match a cache. */
 static int check_targets(struct cluster *c, const json_t *order, struct err *err)
 {
     const json_t *names = json_arr(order, "on");
@@ -248,7 +255,7 @@ static int check_targets(struct cluster *c, const json_t *order, struct err *err
     return found ? 0 : err_set(err, TSR_ENOENT, "there is no cache in zone %.100s", zone);
 }
 
-static int check_room(struct cluster *c, struct err *err)
+static int check_order_count(struct cluster *c, struct err *err)
 {
     json_auto_t *orders = caches_entries(c, DIR_CACHE_ORDER);
     size_t count = json_array_size(orders);
@@ -266,7 +273,8 @@ static void order_id(const json_t *order, char out[2 * ORDER_ID_BYTES + 1])
     hex_encode(digest, ORDER_ID_BYTES, out);
 }
 
-static void ordered(struct cluster *c, void *op, int status, json_t *result, const struct err *err)
+static void order_stored(struct cluster *c, void *op, int status, json_t *result,
+                         const struct err *err)
 {
     if (status == 0) {
         caches_op_order_show(op);
@@ -284,7 +292,9 @@ void caches_op_order(struct cluster_op *op)
     struct err err = {0};
     order_id(order, id);
     json_set_str(op->args, "id", id);
-    (void)json_object_del(op->args, "key"); /* repeating it is harmless, and shows the progress */
+    /* The Idempotency-Key is not needed: a repeated request finds the same order, and should show
+     * the present progress instead of a stored reply. */
+    (void)json_object_del(op->args, "key");
     int rv = check_targets(op->c, order, &err);
     if (rv != 0) {
         op_done(op, rv, NULL, &err);
@@ -294,7 +304,7 @@ void caches_op_order(struct cluster_op *op)
         caches_op_order_show(op);
         return;
     }
-    rv = check_room(op->c, &err);
+    rv = check_order_count(op->c, &err);
     if (rv != 0) {
         op_done(op, rv, NULL, &err);
         return;
@@ -303,7 +313,7 @@ void caches_op_order(struct cluster_op *op)
     cluster_submit_for(op,
                        json_pack("{s:s,s:s,s:s,s:O}", "op", "dir.put", "kind",
                                  dir_kind_name(DIR_CACHE_ORDER), "id", id, "value", order),
-                       ordered, op);
+                       order_stored, op);
 }
 
 void caches_op_order_delete(struct cluster_op *op)

@@ -1,5 +1,7 @@
-/* The records of caches, and their removal. A removed cache leaves a note for as long as one of its
- * grants could last, so that the other caches learn to refuse it. */
+/* The records of caches, and their removal. A cache that is removed may still have valid grants,
+ * with which it could fetch chunks from other caches. So its record is replaced by a note, which
+ * lasts as long as any grant can. The answers to the other caches' reports name the caches that
+ * have such a note, and the others then refuse them. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -22,7 +24,9 @@ int caches_find(struct meta_view *view, uint64_t id, json_t **out)
     json_auto_t *note = NULL;
     (void)snprintf(text, sizeof(text), "%" PRIu64, id);
     if (pending_deletes(view, DIR_CACHE, text)) {
-        return TSR_EUNAVAILABLE; /* TSR_EGONE would make it give up for good */
+        /* A pending entry removes the cache, so this host must not serve it. But the entry may
+         * never be committed, and after TSR_EGONE the cache would give up for good. */
+        return TSR_EUNAVAILABLE;
     }
     int rv = meta_dir_get(view, DIR_CACHE, text, out);
     if (rv == TSR_ENOENT && meta_dir_get(view, DIR_CACHE_REMOVED, text, &note) == 0) {
@@ -70,7 +74,7 @@ int caches_certified(struct cluster *c)
     return caches_entry(c, DIR_CACHE_MARK, "certified", &mark);
 }
 
-static json_t *deletion(enum dir_kind kind, const json_t *entry)
+static json_t *delete_command(enum dir_kind kind, const json_t *entry)
 {
     return json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", dir_kind_name(kind), "id",
                      json_str_or(entry, "id", ""));
@@ -79,7 +83,7 @@ static json_t *deletion(enum dir_kind kind, const json_t *entry)
 void caches_removal(struct cluster *c, const json_t *cache, json_t *commands)
 {
     json_int_t expires = loop_wall_us(c->o.loop) + CACHE_GRANT_EXTEND_S * INT64_C(1000000);
-    (void)json_array_append_new(commands, deletion(DIR_CACHE, cache));
+    (void)json_array_append_new(commands, delete_command(DIR_CACHE, cache));
     (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:{s:o,s:I}}", "op", "dir.put",
                                                     "kind", dir_kind_name(DIR_CACHE_REMOVED), "id",
                                                     json_str_or(cache, "id", ""), "value", "was",
@@ -115,20 +119,22 @@ void caches_sweep(struct cluster *c)
     if (meta_view_open(c->o.meta, &view) != 0) {
         return;
     }
-    int64_t life_us = config_find("join_token_life_ms")->max * 1000; /* no entry lasts longer */
+    /* No entry is made to last longer than the longest life that a join token can have. */
+    int64_t life_us = config_find("join_token_life_ms")->max * 1000;
     json_auto_t *commands = json_array();
     for (enum dir_kind kind = 0; kind < DIR_UNKNOWN; kind++) {
         if (dir_kind_row(kind)->expiry != DIR_EXPIRES_BY_CACHES) {
             continue;
         }
         json_auto_t *all = NULL;
-        (void)meta_dir_list(view, kind, "", "", SIZE_MAX, &all); /* or in a minute */
+        /* If the entries cannot be read, the next sweep tries again in a minute. */
+        (void)meta_dir_list(view, kind, "", "", SIZE_MAX, &all);
         for (size_t i = 0; i < json_array_size(all) && json_array_size(commands) < SWEEP_MAX; i++) {
             const json_t *entry = json_array_get(all, i);
             const char *image = json_str(entry, "image");
             if (expiry_is_over(c->o.loop, json_int(entry, "expires_at", INT64_MAX), life_us) ||
                 (image != NULL && meta_image_deleted(view, image))) {
-                (void)json_array_append_new(commands, deletion(kind, entry));
+                (void)json_array_append_new(commands, delete_command(kind, entry));
             }
         }
     }

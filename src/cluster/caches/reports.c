@@ -15,10 +15,11 @@
 #include "tessera/meta.h"
 
 enum {
-    MISSED_MAX = 3, /* reports in a row */
+    /* A cache is down when it has missed so many reports in a row, and LATE_MS more have passed. */
+    MISSED_MAX = 3,
     LATE_MS = 5000,
     FIRST_REPORT_MS = 100000,
-    MOVE_EVERY_MS = 60000, /* a cache cannot fill the log with new addresses */
+    MOVE_EVERY_MS = 60000, /* the least time between two changes of a cache's recorded address */
     PASS_ON_MS = 2000,
 };
 
@@ -52,14 +53,19 @@ enum cache_presence caches_presence(struct cluster *c, const json_t *cache)
         int64_t allowed_ms = MISSED_MAX * json_int(summary, "every_ms", 0) + LATE_MS;
         return caches_age_ms(c, summary) <= allowed_ms ? CACHE_UP : CACHE_DOWN;
     }
-    int64_t joined_ms = (loop_wall_us(c->o.loop) - json_int(cache, "joined_at", 0)) / 1000;
-    bool early = joined_ms < FIRST_REPORT_MS || cluster_now(c) - c->started_ms < FIRST_REPORT_MS;
+    /* Summaries are only in memory. If the cache has just joined, or this host has just started,
+     * the lack of one does not show that the cache is down. */
+    int64_t since_join_ms = (loop_wall_us(c->o.loop) - json_int(cache, "joined_at", 0)) / 1000;
+    bool early =
+        since_join_ms < FIRST_REPORT_MS || cluster_now(c) - c->started_ms < FIRST_REPORT_MS;
     return early ? CACHE_UNHEARD : CACHE_DOWN;
 }
 
 /* --- reports -------------------------------------------------------------------------------- */
 
-static void remember(struct cluster *c, json_t *summary)
+/* Keeps @summary as the cache's latest, with the time of its arrival. It inherits `move_ms`, the
+ * time before which follow_address records no other address. */
+static void keep_summary(struct cluster *c, json_t *summary)
 {
     struct caches *caches = c->caches;
     if (caches->summaries == NULL) {
@@ -70,6 +76,8 @@ static void remember(struct cluster *c, json_t *summary)
     (void)json_object_set(caches->summaries, json_str_or(summary, "id", ""), summary);
 }
 
+/* A cache reports another address than its record has, as after the hypervisor was renumbered. This
+ * updates the record, but only once in MOVE_EVERY_MS, so that a cache cannot fill the log. */
 static void follow_address(struct cluster *c, json_t *summary)
 {
     const char *id = json_str_or(summary, "id", ""), *address = json_str(summary, "address");
@@ -88,6 +96,8 @@ static void follow_address(struct cluster *c, json_t *summary)
     }
 }
 
+/* A cache has reported to this host, and the arguments are the summary. Passes that on to the other
+ * hosts, and answers with the description of the cluster. */
 void caches_op_report(struct cluster_op *op)
 {
     struct cluster *c = op->c;
@@ -102,15 +112,16 @@ void caches_op_report(struct cluster_op *op)
                          PASS_ON_MS, NULL, NULL);
         }
     }
-    remember(c, op->args);
+    keep_summary(c, op->args);
     follow_address(c, op->args);
     json_t *reply = caches_describe_cluster(c);
     op_done(op, reply != NULL ? 0 : TSR_EUNAVAILABLE, reply, NULL);
 }
 
+/* Another host passes on the summary of a report that it has received. */
 void caches_op_summary(struct cluster_op *op)
 {
-    remember(op->c, op->args);
+    keep_summary(op->c, op->args);
     op_done(op, 0, NULL, NULL);
 }
 
@@ -230,8 +241,9 @@ static bool holds_any(const json_t *summary, const json_t *images)
     return false;
 }
 
-/* Args: holding, the records of images of which a cache must have one. A cache hides a removed one
- * of the same name. */
+/* Lists the caches by name, including those that were removed recently, unless a new cache has
+ * taken the name. Args: holding (optional), records of images. With it, only the caches that have
+ * all data of one of these images are listed. */
 void caches_op_list(struct cluster_op *op)
 {
     struct cluster *c = op->c;
@@ -262,7 +274,8 @@ void caches_op_list(struct cluster_op *op)
     }
 }
 
-/* One line for all of them. Among many hypervisors some are always off, so that is no warning. */
+/* Adds one warning for all running caches that report trouble, and names the first of them. Among
+ * many hypervisors some are always off, so a silent cache causes no warning. */
 void caches_warnings(struct cluster *c, json_t *list)
 {
     char name[80] = "", text[COUNT_TEXT];

@@ -25,12 +25,16 @@ int hook_run(const char *program, struct process_options p, struct err *err)
     return process_run(&p, err);
 }
 
+/* The program normally has HOOK_MS. But if the daemon begins to stop meanwhile, it cannot wait that
+ * long, and hook_close sets end_ms to CLOSING_MS from then. */
 static bool is_late(void *arg)
 {
     struct hook *h = arg;
     return loop_now_ms(h->o->loop) >= atomic_load(&h->end_ms);
 }
 
+/* Runs endpoint_hook with the variables that describe_call has prepared. call_done takes the result
+ * on the control loop. */
 static void call_run(struct work *work)
 {
     struct hook *h = container_of(work, struct hook, work);

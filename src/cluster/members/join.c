@@ -44,16 +44,17 @@ enum {
     OTHERS_COUNT_MAX = 7, /* and their number, because each may cost a time-out */
 };
 
-/* A token that came by mail or chat may have line breaks, spaces and quotes. */
+/* A token that came by mail or chat may have gained line breaks, spaces and quotes. Copies it
+ * without them, and returns the size of the copy, or 0 if it is too long. */
 static size_t token_clean(const char *text, char out[TOKEN_MAX])
 {
     size_t size = 0;
     for (const char *p = text; *p != 0; p++) {
-        bool passed_over = (unsigned char)*p >= 0x80 || strchr(" \t\r\n\"'`", *p) != NULL;
-        if (!passed_over && size == TOKEN_MAX) {
+        bool ignored = (unsigned char)*p >= 0x80 || strchr(" \t\r\n\"'`", *p) != NULL;
+        if (!ignored && size == TOKEN_MAX) {
             return 0;
         }
-        if (!passed_over) {
+        if (!ignored) {
             out[size++] = *p;
         }
     }
@@ -61,7 +62,7 @@ static size_t token_clean(const char *text, char out[TOKEN_MAX])
 }
 
 /* The JSON in a token, or NULL. */
-static json_t *token_open(const char *text)
+static json_t *token_decode(const char *text)
 {
     char clean[TOKEN_MAX], json[TOKEN_MAX];
     size_t size = token_clean(text, clean);
@@ -71,7 +72,7 @@ static json_t *token_open(const char *text)
 
 json_t *join_token_addresses(const char *text)
 {
-    json_auto_t *t = token_open(text);
+    json_auto_t *t = token_decode(text);
     json_t *out = NULL, *v;
     const char *address = json_str(t, "address");
     size_t i;
@@ -87,10 +88,12 @@ json_t *join_token_addresses(const char *text)
     return out;
 }
 
+/* A token has its secret under the name `secret` or, in a cluster that has had caches, under
+ * `pass`. token_json explains why. */
 int join_token_parse(const char *text, struct join_token *out)
 {
     memset(out, 0, sizeof(*out));
-    json_auto_t *t = token_open(text);
+    json_auto_t *t = token_decode(text);
     const char *address = json_str(t, "address"), *ca = json_str(t, "ca"),
                *next = json_str_or(t, "next", ""),
                *secret = json_str_or(t, "secret", json_str(t, "pass"));
@@ -114,8 +117,9 @@ void token_secret_id(const char *secret, char out[65])
     hex_encode(hash, 32, out);
 }
 
-/* Random. Under an Idempotency-Key it is derived from that and the cluster's key, so that every
- * host makes the same one again, and none is stored. */
+/* A secret is normally random. But a client that repeats its request with an Idempotency-Key must
+ * get the same token from any host, although the store has only the secret's hash. So that secret
+ * is derived from the Idempotency-Key and the cluster's key. */
 static void secret_make(const struct cluster_op *op, char out[SECRET_BYTES * 2 + 1])
 {
     struct cluster *c = op->c;
@@ -124,7 +128,9 @@ static void secret_make(const struct cluster_op *op, char out[SECRET_BYTES * 2 +
     if (op_keyed(op)) {
         const char *key = json_str_or(json_obj(op->args, "key"), "id", "");
         hmac_sha256(c->o.cluster_key, 32, key, strlen(key), bytes);
-        if (json_object_get(op->args, "uses") != NULL) { /* never the secret of a host's token */
+        /* Only tokens for caches have `uses`. Their secret must differ from that of a host's token
+         * with the same Idempotency-Key, or a cache could join as a host. */
+        if (json_object_get(op->args, "uses") != NULL) {
             digest_of(DIGEST_SHA256, bytes, sizeof(bytes), bytes);
         }
     } else {
@@ -135,16 +141,16 @@ static void secret_make(const struct cluster_op *op, char out[SECRET_BYTES * 2 +
 
 /* While the cluster's authority is being replaced, the hosts may soon show the next one. Adds its
  * fingerprint, unless the API shows a certificate of the operator's own. */
-static void put_next(const struct cluster *c, json_t *token)
+static void put_next_authority(const struct cluster *c, json_t *token)
 {
     json_auto_t *record = authority_stored(c->o.meta);
     const char *cert = json_str(record, "cert"), *next = json_str(json_obj(record, "next"), "cert");
-    uint8_t print[32];
+    uint8_t fingerprint[32];
     char text[65];
-    if (cert != NULL && next != NULL && cert_fingerprint(cert, print) == 0 &&
-        memcmp(print, c->o.ca_fingerprint, sizeof(print)) == 0 &&
-        cert_fingerprint(next, print) == 0) {
-        hex_encode(print, sizeof(print), text);
+    if (cert != NULL && next != NULL && cert_fingerprint(cert, fingerprint) == 0 &&
+        memcmp(fingerprint, c->o.ca_fingerprint, sizeof(fingerprint)) == 0 &&
+        cert_fingerprint(next, fingerprint) == 0) {
+        hex_encode(fingerprint, sizeof(fingerprint), text);
         json_set_str(token, "next", text);
     }
 }
@@ -163,7 +169,7 @@ static json_t *token_json(struct cluster *c, const char *secret, const json_t *m
     if (json_array_size(json_arr(made, "others")) > 0) {
         json_object_set(inner, "others", json_arr(made, "others"));
     }
-    put_next(c, inner);
+    put_next_authority(c, inner);
     char_auto_t *text = tsr_need(inner != NULL ? json_text(inner, &size) : NULL);
     char_auto_t *encoded = tsr_need(malloc(4 * ((size + 2) / 3) + 1));
     base64url_encode(text, size, encoded);
@@ -174,8 +180,8 @@ static json_t *token_json(struct cluster *c, const char *secret, const json_t *m
     return token;
 }
 
-/* The answer is what the store recorded. Of two requests under one key, this is the first one's
- * token. */
+/* Builds the token from the answer that the store has recorded. If the request was repeated with
+ * the same Idempotency-Key, that is the first request's answer, so both get one token. */
 static void token_stored(struct cluster *c, void *arg, int status, json_t *result,
                          const struct err *err)
 {
@@ -204,7 +210,9 @@ static json_t *other_addresses(struct cluster *c, const struct hosts *hosts)
     return out;
 }
 
-/* Takes the reference to @value. */
+/* Makes a secret, and stores @value under its hash. The command also carries what the token will
+ * say, except for the secret, so that a repeated request finds it. Takes the reference to
+ * @value. */
 static void token_store(struct cluster_op *op, enum dir_kind kind, json_t *value)
 {
     struct cluster *c = op->c;
@@ -243,7 +251,8 @@ void token_op_create(struct cluster_op *op)
         json_pack("{s:s,s:b}", "role", role, "role_chosen", json_str(op->args, "role") != NULL));
 }
 
-/* Args: uses. */
+/* Args: uses, the number of caches that may join with the token. Before the first cache joins, all
+ * hosts must run a release that serves caches. */
 void token_op_create_cache(struct cluster_op *op)
 {
     if (caches_certified(op->c) == 0 ||
@@ -256,8 +265,10 @@ void token_op_create_cache(struct cluster_op *op)
 
 /* --- host.admit ----------------------------------------------------------------------------- */
 
-static int sign(struct cluster *c, json_t *args, uint64_t host_id, char **cert_out, char **ca_out,
-                struct err *err)
+/* Signs the certificate request of the joining host. *ca_out: the authorities that it must
+ * trust. */
+static int sign_host_certificate(struct cluster *c, json_t *args, uint64_t host_id, char **cert_out,
+                                 char **ca_out, struct err *err)
 {
     const char *names[ALT_NAMES_MAX];
     char common_name[128];
@@ -282,8 +293,9 @@ static int sign(struct cluster *c, json_t *args, uint64_t host_id, char **cert_o
     return rv;
 }
 
-/* Whom the new host can ask before it has a store: host_contact of each other host. The token is
- * used up by now, so without the records the host joins all the same, and waits to be called. */
+/* The new host has no store yet, so the reply tells it how to reach the other hosts. If their
+ * records cannot be read, the list is empty: the token is already used up, so it is better that the
+ * host joins and waits until the leader calls it. */
 static json_t *members_for_reply(struct cluster *c, uint64_t without)
 {
     json_t *out = tsr_need(json_array());
@@ -299,6 +311,8 @@ static json_t *members_for_reply(struct cluster *c, uint64_t without)
     return out;
 }
 
+/* The batch of admission_command has an outcome. If the host is recorded now, the reply gives it
+ * all that it needs to start: its ids, its certificate, the cluster's key and the settings. */
 static void admitted(struct cluster *c, void *arg, int status, json_t *result,
                      const struct err *err)
 {
@@ -312,13 +326,14 @@ static void admitted(struct cluster *c, void *arg, int status, json_t *result,
         op_done(op, status, NULL, err);
         return;
     }
+    /* host.add is the second command of the batch. */
     json_t *added = json_array_get(json_arr(result, "results"), 1);
     uint64_t id = (uint64_t)json_int(added, "id", 0),
              raft_id = (uint64_t)json_int(added, "raft_id", 0);
     char_auto_t *cert = NULL, *ca = NULL;
     char key[64];
     struct err why = {0};
-    int rv = sign(c, op->args, id, &cert, &ca, &why);
+    int rv = sign_host_certificate(c, op->args, id, &cert, &ca, &why);
     if (rv != 0) {
         op_done(op, rv, NULL, &why);
         return;
@@ -348,15 +363,16 @@ static void admitted(struct cluster *c, void *arg, int status, json_t *result,
     op_done(op, 0, reply, NULL);
 }
 
-/* The leader has room for so many hosts in its tables. It would never hear of another one, and so
- * plan no repairs any more. A host that joins again has its place. */
+/* The leader's tables have room for CLUSTER_HOSTS_MAX hosts. It would never hear from a further
+ * one, and would then plan no more repairs. The host @rejoin, which joins again, needs no new
+ * entry. */
 static bool is_full(const struct hosts *hosts, uint64_t rejoin)
 {
     return hosts_count(hosts) - (hosts_by_id(hosts, rejoin) != NULL) >= CLUSTER_HOSTS_MAX;
 }
 
-/* Another member of the group that has that address, or had it when it joined. The group would then
- * refuse the new host. 0: there is none. */
+/* The consensus group refuses a new member if another one has its address, or had it when it
+ * joined. Returns the host of that other member, or 0 if there is none. */
 static uint64_t address_taken(struct cluster *c, const char *address, uint64_t rejoin)
 {
     uint64_t other = 0;
@@ -372,8 +388,10 @@ static uint64_t address_taken(struct cluster *c, const char *address, uint64_t r
     return other;
 }
 
-/* False: the refusal was answered. */
-static bool has_place(struct cluster_op *op, const struct hosts *hosts, uint64_t rejoin)
+/* Whether the cluster has room for the host, and its Raft address is free. If not, this fails @op.
+ * @rejoin is the host's id if it joins again, and otherwise 0. */
+static bool check_room_and_address(struct cluster_op *op, const struct hosts *hosts,
+                                   uint64_t rejoin)
 {
     struct cluster *c = op->c;
     if (is_full(hosts, rejoin)) {
@@ -396,8 +414,8 @@ static bool has_place(struct cluster_op *op, const struct hosts *hosts, uint64_t
 
 /* The command that uses up the token @id and records the host, in the record @known unless that is
  * NULL. A host that joins is there to take images, so an earlier order to empty it ends. */
-static json_t *admission(const json_t *args, const char *id, enum host_role role,
-                         const struct host *known)
+static json_t *admission_command(const json_t *args, const char *id, enum host_role role,
+                                 const struct host *known)
 {
     json_t *add = json_pack(
         "{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s}", "op", "host.add", "name", json_str(args, "name"),
@@ -416,8 +434,9 @@ static json_t *admission(const json_t *args, const char *id, enum host_role role
     return json_pack("{s:s,s:o}", "op", "batch", "commands", commands);
 }
 
-/* False: the refusal was answered. */
-static bool token_good(struct cluster_op *op, const json_t *token)
+/* Whether the record of the token, which is NULL if there is none, still admits a host. If not,
+ * this fails @op. */
+static bool check_token(struct cluster_op *op, const json_t *token)
 {
     int64_t expires_us = json_int(token, "expires_at", 0);
     if (token == NULL || host_role_parse(json_str_or(token, "role", "image")) == HOST_NO_ROLE) {
@@ -443,14 +462,19 @@ static bool token_good(struct cluster_op *op, const json_t *token)
     return true;
 }
 
-/* False: the refusal was answered. */
-static bool may_join(struct cluster_op *op, const struct hosts *hosts, const struct host *known)
+/* Whether the joining host fits this cluster: its release understands what the cluster stores, the
+ * images on its disk are not another cluster's, and it would not replace a host that is up. If not,
+ * this fails @op. @known is its earlier record, or NULL. */
+static bool check_joining_host(struct cluster_op *op, const struct hosts *hosts,
+                               const struct host *known)
 {
     bool up = known != NULL && known->state == HOST_UP;
     const char *images_of =
         json_str_or(json_obj(op->args, "images_of"), "cluster_id", op->c->o.cluster_id);
     json_auto_t *settings = NULL;
-    (void)settings_read(op->c->o.meta, &settings); /* an older host would also stop at the log */
+    /* If the settings cannot be read, an older host is admitted, but stops when it finds them in
+     * the log. */
+    (void)settings_read(op->c->o.meta, &settings);
     if (json_object_size(settings) > 0 && !json_bool(op->args, "stored_settings", false)) {
         op_fail(op, TSR_ECONFLICT,
                 "this cluster stores settings that the version of the joining host would ignore: "
@@ -464,7 +488,8 @@ static bool may_join(struct cluster_op *op, const struct hosts *hosts, const str
                 "the images in blobs/ of the joining host belong to another cluster, %.40s: give "
                 "it another data_dir for this one",
                 images_of);
-    } else if (up && cluster_leader_host(op->c) == 0) { /* so nobody records that it is down */
+    } else if (up && cluster_leader_host(op->c) == 0) {
+        /* Without a leader nobody records that a host is down, so the record may be outdated. */
         op_fail(op, TSR_ENOQUORUM,
                 "no majority of voters can be reached, so no host can join: `tessera status` on a "
                 "host of the cluster says what to do");
@@ -474,12 +499,13 @@ static bool may_join(struct cluster_op *op, const struct hosts *hosts, const str
                 "is the same host, try again in a few seconds, when it is recorded as down",
                 known->name);
     } else {
-        return has_place(op, hosts, known != NULL ? known->id : 0);
+        return check_room_and_address(op, hosts, known != NULL ? known->id : 0);
     }
     return false;
 }
 
-/* A known host keeps its name, and its role unless the token names one. */
+/* Submits the admission. A host that the cluster already knows keeps its name, and also its role
+ * unless the token names one. The `notes` are for the operator, and go into the reply. */
 static void admit(struct cluster_op *op, const char *id, const json_t *token,
                   const struct host *known)
 {
@@ -493,9 +519,12 @@ static void admit(struct cluster_op *op, const char *id, const json_t *token,
         host_note_return(known, role, json_str_or(op->args, "zone", ""), notes);
         host_note_orders(known, false, notes);
     }
-    json_t *batch = admission(op->args, id, role, known);
-    const char *used_in = json_str(json_obj(op->args, "images_of"), "generation");
-    if (used_in != NULL && strcmp(used_in, lineage_id(cluster_lineage(op->c))) != 0) {
+    json_t *batch = admission_command(op->args, id, role, known);
+    /* If the host's disk was last used in another generation, it may have the only data of images
+     * that this one does not know. The hosts must then keep such data. */
+    const char *disk_generation = json_str(json_obj(op->args, "images_of"), "generation");
+    if (disk_generation != NULL &&
+        strcmp(disk_generation, lineage_id(cluster_lineage(op->c))) != 0) {
         (void)json_array_append_new(json_arr(batch, "commands"),
                                     generation_keep_data(loop_wall_us(op->c->o.loop)));
         (void)json_array_append_new(
@@ -511,7 +540,9 @@ void host_op_admit(struct cluster_op *op)
     struct cluster *c = op->c;
     static const char *const needed[] = {"secret",  "csr",          "name",
                                          "api_url", "peer_address", "raft_address"};
-    if (json_str(op->args, "forked_secret") != NULL) { /* daemon/forming/form.c says why */
+    /* A host with images of a later generation sends its secret under another name, so that a
+     * release before 0.3, which would not keep those images, cannot admit it. */
+    if (json_str(op->args, "forked_secret") != NULL) {
         (void)json_object_set(op->args, "secret", json_object_get(op->args, "forked_secret"));
     }
     for (size_t i = 0; i < array_len(needed); i++) {
@@ -524,12 +555,12 @@ void host_op_admit(struct cluster_op *op)
     char id[65];
     token_secret_id(json_str(op->args, "secret"), id);
     struct meta_view *view = NULL;
-    json_auto_t *token = NULL, *for_caches = NULL;
+    json_auto_t *token = NULL, *cache_token = NULL;
     hosts_auto_t *hosts = NULL;
     int rv = meta_view_open(c->o.meta, &view);
     if (rv == 0) {
         (void)meta_dir_get(view, DIR_JOIN_TOKEN, id, &token); /* otherwise it stays NULL */
-        (void)meta_dir_get(view, DIR_CACHE_TOKEN, id, &for_caches);
+        (void)meta_dir_get(view, DIR_CACHE_TOKEN, id, &cache_token);
         rv = hosts_load_in(view, &hosts);
         meta_view_close(view);
     }
@@ -540,11 +571,11 @@ void host_op_admit(struct cluster_op *op)
     const json_t *images = json_obj(op->args, "images_of");
     const struct host *known =
         host_returning(hosts, json_str(op->args, "name"), (uint64_t)json_int(images, "host_id", 0));
-    if (for_caches != NULL) {
+    if (cache_token != NULL) {
         op_fail(op, TSR_EFORBIDDEN,
                 "the join token is for caches: set role = cache on this machine, or make a token "
                 "for a host");
-    } else if (token_good(op, token) && may_join(op, hosts, known)) {
+    } else if (check_token(op, token) && check_joining_host(op, hosts, known)) {
         admit(op, id, token, known);
     }
 }

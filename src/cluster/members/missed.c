@@ -25,18 +25,19 @@ enum {
     ANSWER_ENTRIES_MAX = 1024,
     ANSWER_BYTES_MAX = 1024 * 1024, /* half of what the head of a peer's reply may have */
     KEPT_BYTES_MAX = 8 * 1024 * 1024,
-    /* Without a leader a host asks the others in turn, so the leader answers only now and then. */
-    REFUSAL_MS = 30000,
+    /* How long an unusable or partial answer counts. A host that knows no leader asks the others in
+     * turn, so the leader's next answer may take a while. */
+    INCOMPLETE_COUNTS_MS = 30000,
 };
 
 struct missed {
-    json_t *parts;       /* the leader's answers that have commands, oldest first */
-    size_t bytes;        /* of those commands */
-    uint64_t last;       /* the index up to which they are complete */
-    bool asked;          /* the last report has asked for more */
-    uint64_t refused_ms; /* when a leader last gave no usable answer; 0: the last one was usable */
-    bool changed;        /* since missed_update last said so */
-    bool denies;         /* the commands are pending */
+    json_t *parts;          /* the leader's answers that have commands, oldest first */
+    size_t bytes;           /* of those commands */
+    uint64_t last;          /* the index up to which they are complete */
+    bool asked;             /* the last report has asked for more */
+    uint64_t incomplete_ms; /* when an answer was last unusable or partial; 0: the last was whole */
+    bool changed;           /* since missed_update last said so */
+    bool denies;            /* the commands are pending */
 };
 
 struct missed *missed_new(void)
@@ -184,7 +185,7 @@ void missed_answered(struct cluster *c, const json_t *table)
         return;
     }
     bool all = keep_part(c, part) && json_bool(part, "all", false);
-    missed->refused_ms = all ? 0 : cluster_now(c);
+    missed->incomplete_ms = all ? 0 : cluster_now(c);
 }
 
 bool missed_update(struct cluster *c, bool unanswered)
@@ -219,12 +220,16 @@ void missed_deny(struct cluster *c, json_t *pending)
     }
 }
 
+/* Normally a read index shows how far the log has come, and this host compares that with what it
+ * knows. If its consensus has stopped, it gets no read index. It then has to assume unknown changes
+ * if the leader's last answer is recent, and was unusable or did not have them all. */
 bool missed_unknown(struct cluster *c)
 {
     struct missed *missed = c->members->missed;
     const struct consensus_pair *now = pair_facts(c);
     if (now->stopped) {
-        return missed->refused_ms != 0 && cluster_now(c) - missed->refused_ms < REFUSAL_MS;
+        return missed->incomplete_ms != 0 &&
+               cluster_now(c) - missed->incomplete_ms < INCOMPLETE_COUNTS_MS;
     }
     return now->leader != 0 && consensus_lacked(c->o.consensus) > known_index(c);
 }

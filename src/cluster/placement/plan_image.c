@@ -421,6 +421,10 @@ static bool note_awaited(const struct draft *d)
     return waits || (unsure && !fetched);
 }
 
+/* Before anything moves, the planner must know how full each host will be. So this adds the image
+ * to the load of each host that stays, and counts it for each leaving host that must still keep it,
+ * which is the progress of a drain. The second round has work if the image lacks hosts or zones, or
+ * if its placement has to change. */
 bool plan_count(struct plan *p, const struct plan_image *image)
 {
     struct draft d;

@@ -1,4 +1,9 @@
-/* One host asks all hosts at once about their settings. The answers contain secrets. */
+/* A setting's value can come from each host's own file, and whether a new value is valid can depend
+ * on that file. So the host that lists or changes settings asks all hosts at once: which values
+ * they use, and whether they would accept a change. After a change it asks again, to wait until
+ * they have applied it.
+ *
+ * The answers contain secrets, which list.c hides before a client sees them. */
 #include <stdlib.h>
 
 #include "cluster/endpoint/endpoint.h"
@@ -15,6 +20,8 @@ enum { ANSWER_MS = 2500, APPLY_MS = 2000, APPLY_PAUSE_MS = 10 };
 
 /* --- every host ----------------------------------------------------------------------------- */
 
+/* The settings that this host uses and, if it would not accept the `changes` in @question, its
+ * reason as `refusal`. */
 static json_t *own_answer(struct cluster *c, const json_t *question)
 {
     const struct settings_user *user = c->o.settings_user;
@@ -27,14 +34,16 @@ static json_t *own_answer(struct cluster *c, const json_t *question)
     json_object_set_new(answer, "settings", user->describe(c->o.arg));
     if (changes != NULL && user->check(c->o.arg, changes, &err) != 0) {
         text_end_whole(err.msg);
-        if (json_set_str(answer, "refusal", err.msg) != 0) { /* it quotes half a character */
+        /* The message may quote a part of the value that ends within a UTF-8 character, and JSON
+         * cannot hold such a text. */
+        if (json_set_str(answer, "refusal", err.msg) != 0) {
             json_set_str(answer, "refusal", "the value is not valid");
         }
     }
     return answer;
 }
 
-struct probing {
+struct address_probe {
     struct cluster *c;
     json_t *answer;
     cluster_peer_cb cb;
@@ -43,7 +52,7 @@ struct probing {
 
 static void probed(void *arg, int status, const struct err *err)
 {
-    struct probing *p = arg;
+    struct address_probe *p = arg;
     if (status == TSR_EEXIST) {
         json_set_str(p->answer, "address_taken", err->msg);
     }
@@ -53,7 +62,8 @@ static void probed(void *arg, int status, const struct err *err)
     free(p);
 }
 
-/* The neighbours are asked for a new virtual IP first. @cb may run inside this call. */
+/* Answers @question for this host. If it proposes a virtual IP, this host first probes whether
+ * another machine on its network already has that address. @cb may run inside this call. */
 static void answer_here(struct cluster *c, const json_t *question, cluster_peer_cb cb, void *arg)
 {
     json_auto_t *answer = own_answer(c, question);
@@ -62,8 +72,8 @@ static void answer_here(struct cluster *c, const json_t *question, cluster_peer_
         cb(c, arg, 0, answer);
         return;
     }
-    struct probing *p = tsr_need(malloc(sizeof(*p)));
-    *p = (struct probing){c, json_incref(answer), cb, arg};
+    struct address_probe *p = tsr_need(malloc(sizeof(*p)));
+    *p = (struct address_probe){c, json_incref(answer), cb, arg};
     struct config cfg;
     struct err err = {0};
     tsr_assert(config_init_defaults(&cfg) == 0);
@@ -84,6 +94,8 @@ struct catching_up {
     uint64_t until_ms;
 };
 
+/* After a change, the question has the `index` of the log that includes it. This host answers when
+ * it has applied the log up to there, and gives up after APPLY_MS. */
 static void answer_when_applied(struct timer *timer)
 {
     struct catching_up *w = container_of(timer, struct catching_up, timer);
@@ -123,7 +135,9 @@ struct asked {
     const char *host;
 };
 
-static void round_step(struct round *r)
+/* Counts one answer, and calls back after the last. settings_ask_hosts counts as one itself, so
+ * that an immediate answer cannot end the round before all hosts have been asked. */
+static void count_answer(struct round *r)
 {
     if (--r->awaited > 0) {
         return;
@@ -145,10 +159,12 @@ static void answered(struct cluster *c, void *arg, int status, json_t *result)
     if (status == 0 && json_is_object(result)) {
         json_object_set(asked->round->answers, asked->host, result);
     }
-    round_step(asked->round);
+    count_answer(asked->round);
     free(asked);
 }
 
+/* A host's answer is null until it arrives. A host that is not recorded as up and has not reported
+ * lately is not asked, because every request would then wait for the timeout. */
 static void ask(struct round *r, const struct host *host, json_t *question)
 {
     struct cluster *c = r->op->c;
@@ -183,5 +199,5 @@ void settings_ask_hosts(struct cluster_op *op, json_t *question, settings_answer
         ask(r, host, question);
     }
     json_decref(question);
-    round_step(r);
+    count_answer(r);
 }

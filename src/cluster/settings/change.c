@@ -18,13 +18,17 @@
 
 enum { VALUE_MAX = 16 * 1024 };
 
-static void in_use(struct cluster_op *op, json_t *answers)
+static void hosts_use_changes(struct cluster_op *op, json_t *answers)
 {
-    (void)answers; /* a silent host follows when it has caught up */
+    (void)answers; /* a host that did not answer uses the values once it has applied the log */
     op_done(op, 0, json_incref(json_obj(op->args, "reply")), NULL);
 }
 
-static void stored(struct cluster *c, void *arg, int status, json_t *result, const struct err *err)
+/* The log has stored the change, or has failed to. The third step waits until the hosts use the
+ * values. A change of one of the settings in numbers.c by settings_op_put has no `reply`, and skips
+ * that step. */
+static void changes_stored(struct cluster *c, void *arg, int status, json_t *result,
+                           const struct err *err)
 {
     struct cluster_op *op = arg;
     planner_want(c);
@@ -34,21 +38,25 @@ static void stored(struct cluster *c, void *arg, int status, json_t *result, con
         return;
     }
     json_int_t index = (json_int_t)consensus_applied(c->o.consensus);
-    settings_ask_hosts(op, json_pack("{s:I}", "index", index), in_use);
+    settings_ask_hosts(op, json_pack("{s:I}", "index", index), hosts_use_changes);
 }
 
 static json_t *command_for(const char *name, const char *text)
 {
     json_t *command = settings_command(name, text);
-    if (settings_is_number(name)) { /* `replicas`, from the files */
+    /* When the values of the files are adopted, `replicas` may be among them. It is stored as a
+     * number, in a record of its own (numbers.c). */
+    if (settings_is_number(name)) {
         json_set_str(command, "op", "setting.put");
         json_set_int(command, "value", strtoll(text, NULL, 10));
     }
     return command;
 }
 
-/* NULL unless all hosts that could ask have heard another machine. If one has not, it may be that
- * machine itself, as when only its file has the virtual IP. */
+/* The hosts have probed whether a machine already has the new virtual IP. One of the hosts may have
+ * it itself, as when only its file names the address. The others then hear that host, but it hears
+ * nobody. So the address counts as taken only if no host has found it free. Returns a host's
+ * message about that, or NULL. */
 static const char *address_taken(json_t *answers)
 {
     const char *host, *taken = NULL;
@@ -63,7 +71,8 @@ static const char *address_taken(json_t *answers)
     return taken;
 }
 
-static void checked(struct cluster_op *op, json_t *answers)
+/* The second step: stores the changes, unless a host refuses them or the virtual IP is taken. */
+static void hosts_checked(struct cluster_op *op, json_t *answers)
 {
     const char *host, *name;
     json_t *answer, *value;
@@ -84,20 +93,24 @@ static void checked(struct cluster_op *op, json_t *answers)
     {
         json_array_append_new(commands, command_for(name, json_string_value(value)));
     }
-    cluster_submit_for(op, json_pack("{s:s,s:o}", "op", "batch", "commands", commands), stored, op);
+    cluster_submit_for(op, json_pack("{s:s,s:o}", "op", "batch", "commands", commands),
+                       changes_stored, op);
 }
 
-/* False: @op was refused. */
-static bool hosts_are_able(struct cluster_op *op, const json_t *record)
+/* An older release would ignore stored settings, so the first one can be stored only when all hosts
+ * are upgraded. Once @record has any, no older release can be running. If the hosts are not ready,
+ * this fails @op. */
+static bool check_hosts_upgraded(struct cluster_op *op, const json_t *record)
 {
-    if (json_object_size(record) > 0) { /* no older release can be running */
+    if (json_object_size(record) > 0) {
         return true;
     }
     return abilities_check(op, ABILITY_SETTINGS, "would ignore this setting");
 }
 
-/* Takes the reference to @reply, and adds the names of the settings to it. */
-static void change(struct cluster_op *op, json_t *changes, json_t *reply)
+/* The first step: asks the hosts to check @changes. @reply is what the client gets in the end. This
+ * takes the reference to it, and adds the names of the settings as `stored`. */
+static void begin_change(struct cluster_op *op, json_t *changes, json_t *reply)
 {
     json_t *names = json_array(), *value;
     const char *name;
@@ -112,7 +125,7 @@ static void change(struct cluster_op *op, json_t *changes, json_t *reply)
     }
     json_object_set_new(op->args, "reply", reply);
     json_object_set(op->args, "changes", changes);
-    settings_ask_hosts(op, json_pack("{s:O}", "changes", changes), checked);
+    settings_ask_hosts(op, json_pack("{s:O}", "changes", changes), hosts_checked);
 }
 
 /* --- one setting ---------------------------------------------------------------------------- */
@@ -128,7 +141,7 @@ static bool fits_a_line(const char *text)
 }
 
 /* Reads @value with the parser of the file, and returns it in its usual form, or NULL. */
-static json_t *parse(const struct config_setting *s, const json_t *value, struct err *err)
+static json_t *parse_value(const struct config_setting *s, const json_t *value, struct err *err)
 {
     if (value == NULL || json_is_null(value)) {
         return json_null();
@@ -141,6 +154,8 @@ static json_t *parse(const struct config_setting *s, const json_t *value, struct
                 VALUE_MAX);
         return NULL;
     }
+    /* The list of settings shows stars in place of secrets. A value that was copied from there
+     * would replace the secret with stars. */
     if (strstr(text, "***") != NULL) {
         err_set(err, TSR_EINVAL, "%s: the stars stand for a secret, so give the whole value",
                 s->name);
@@ -148,12 +163,14 @@ static json_t *parse(const struct config_setting *s, const json_t *value, struct
     }
     struct config cfg;
     tsr_assert(config_init_defaults(&cfg) == 0);
-    char_auto_t *usual = config_set(&cfg, s->name, text, err) == 0 ? config_text(&cfg, s) : NULL;
+    char_auto_t *normalized =
+        config_set(&cfg, s->name, text, err) == 0 ? config_text(&cfg, s) : NULL;
     config_free(&cfg);
-    return json_string(usual);
+    return json_string(normalized);
 }
 
-/* False: @op was refused. */
+/* Whether the cluster can store the setting @name, and this caller may change it. If not, this
+ * fails @op. */
 static bool may_store(struct cluster_op *op, const char *name)
 {
     const struct config_setting *s = config_find(name);
@@ -185,7 +202,7 @@ bool settings_can_store(const char *name)
 static void put_text(struct cluster_op *op, const char *name, const json_t *value)
 {
     struct err err = {0};
-    json_t *text = parse(config_find(name), value, &err);
+    json_t *text = parse_value(config_find(name), value, &err);
     if (text == NULL) {
         op_done(op, TSR_EINVAL, NULL, &err);
         return;
@@ -198,8 +215,8 @@ static void put_text(struct cluster_op *op, const char *name, const json_t *valu
         return;
     }
     json_auto_t *record = settings_read_for(op);
-    if (record != NULL && hosts_are_able(op, record)) {
-        change(op, changes, json_object());
+    if (record != NULL && check_hosts_upgraded(op, record)) {
+        begin_change(op, changes, json_object());
     }
 }
 
@@ -211,7 +228,7 @@ void settings_op_put(struct cluster_op *op)
     if (settings_is_number(name)) {
         json_t *command = settings_number_command(op, name, value);
         if (command != NULL) {
-            cluster_submit_for(op, command, stored, op);
+            cluster_submit_for(op, command, changes_stored, op);
         }
     } else if (may_store(op, name)) {
         put_text(op, name, value);
@@ -220,7 +237,9 @@ void settings_op_put(struct cluster_op *op)
 
 /* --- the values of the files ---------------------------------------------------------------- */
 
-/* A default that no file names is not stored, so that a later release can improve it. */
+/* Adds the setting to @changes if all files name it with the same value, or to @differing if the
+ * hosts' values differ. If a file leaves it at its default, it is not stored, so that a later
+ * release can improve that default. */
 static void compare_files(json_t *answers, const char *name, json_t *changes, json_t *differing)
 {
     json_t *first = NULL, *answer;
@@ -262,19 +281,21 @@ static void adopt(struct cluster_op *op, json_t *answers)
             compare_files(answers, s->name, changes, differing);
         }
     }
-    change(op, changes, json_pack("{s:o}", "differing", differing));
+    begin_change(op, changes, json_pack("{s:o}", "differing", differing));
 }
 
 void settings_op_adopt(struct cluster_op *op)
 {
     json_auto_t *record = settings_read_for(op);
-    if (record != NULL && hosts_are_able(op, record)) {
+    if (record != NULL && check_hosts_upgraded(op, record)) {
         settings_ask_hosts(op, json_object(), adopt);
     }
 }
 
 /* --- after a restore ------------------------------------------------------------------------ */
 
+/* A restore holds back the stored settings that act outside the cluster, because the old cluster
+ * may still run. With this request the operator says that they may apply. */
 void settings_op_confirm(struct cluster_op *op)
 {
     if (cluster_lineage(op->c)->drill) {
@@ -283,6 +304,6 @@ void settings_op_confirm(struct cluster_op *op)
     }
     json_auto_t *record = settings_read_for(op);
     if (record != NULL) {
-        change(op, json_obj(record, "held"), json_object());
+        begin_change(op, json_obj(record, "held"), json_object());
     }
 }

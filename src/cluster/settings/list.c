@@ -20,7 +20,9 @@ json_t *settings_read_for(struct cluster_op *op)
     return record;
 }
 
-static void put_shown(json_t *object, const char *key, const char *name, const char *text)
+/* Sets @key to the value @text of the setting @name, with stars for its secrets. Does nothing if
+ * @text is NULL. */
+static void put_without_secrets(json_t *object, const char *key, const char *name, const char *text)
 {
     if (text != NULL) {
         char_auto_t *shown = tsr_need(config_hide_secrets(name, text));
@@ -39,6 +41,8 @@ static json_t *choices_of(const char *words)
     return choices;
 }
 
+/* How an operator can change the setting: only in the hosts' files, over the local socket, or also
+ * through the API. */
 static const char *where_set(const struct config_setting *s)
 {
     if (!config_is_storable(s)) {
@@ -47,6 +51,9 @@ static const char *where_set(const struct config_setting *s)
     return config_needs_socket(s) ? "socket" : "api";
 }
 
+/* The row of one setting. @record is what the cluster stores (meta/settings.h), @own describes this
+ * host's settings, and @local says that the caller uses the local socket. After a restore, `held`
+ * is a value that awaits confirmation, and `lost` one whose secret the backup left out. */
 static json_t *describe(const struct config_setting *s, const json_t *record, const json_t *own,
                         bool local)
 {
@@ -58,10 +65,10 @@ static json_t *describe(const struct config_setting *s, const json_t *record, co
     const char *in_file = json_str_or(json_obj(own, s->name), "file_value", s->fallback);
     json_t *row = json_object();
     json_set_str(row, "name", s->name);
-    put_shown(row, "value", s->name, stored != NULL ? stored : in_file);
-    put_shown(row, "file_value", s->name, in_file);
-    put_shown(row, "held", s->name, json_str(json_obj(record, "held"), s->name));
-    put_shown(row, "lost", s->name, json_str(json_obj(record, "hidden"), s->name));
+    put_without_secrets(row, "value", s->name, stored != NULL ? stored : in_file);
+    put_without_secrets(row, "file_value", s->name, in_file);
+    put_without_secrets(row, "held", s->name, json_str(json_obj(record, "held"), s->name));
+    put_without_secrets(row, "lost", s->name, json_str(json_obj(record, "hidden"), s->name));
     json_set_bool(row, "set", stored != NULL);
     json_set_str(row, "default", s->fallback);
     json_set_str(row, "help", s->help);
@@ -78,12 +85,13 @@ static json_t *describe(const struct config_setting *s, const json_t *record, co
 static json_t *difference(const char *host, const char *name, const json_t *use)
 {
     json_t *one = json_pack("{s:s,s:s*}", "host", host, "reason", json_str(use, "error"));
-    put_shown(one, "value", name, json_str(use, "value"));
+    put_without_secrets(one, "value", name, json_str(use, "value"));
     return one;
 }
 
-/* Adds where the value comes from, and which hosts do not use it. */
-static void add_use(json_t *row, const json_t *record, const json_t *own, json_t *answers)
+/* Adds to @row where its value comes from, which hosts need a restart to use it, and which use
+ * another value. If the cluster stores none, the hosts are compared with this host's file. */
+static void add_hosts_use(json_t *row, const json_t *record, const json_t *own, json_t *answers)
 {
     const char *name = json_str(row, "name"), *host;
     const char *wanted = json_str(json_obj(record, "values"), name), *source = "cluster";
@@ -137,7 +145,7 @@ static void list(struct cluster_op *op, json_t *answers)
         }
     }
     for (size_t i = 0; i < json_array_size(rows); i++) {
-        add_use(json_array_get(rows, i), record, own, answers);
+        add_hosts_use(json_array_get(rows, i), record, own, answers);
     }
     op_done(op, 0, json_pack("{s:o,s:o}", "settings", rows, "unanswered", unanswered(answers)),
             NULL);

@@ -1,5 +1,7 @@
-/* The five settings that older releases store too. Each has a record of its own, with a number or a
- * boolean, which its users read from the store. */
+/* Most stored settings are texts in one common record (change.c). Five are older than that record,
+ * and hosts of older releases still read and write them. So each of these keeps a record of its
+ * own, with a number or a boolean, which its users read from the store. The code calls all five
+ * "numbers". */
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,7 +24,7 @@ enum setting_type { SETTING_NUMBER, SETTING_SECONDS, SETTING_SWITCH };
 
 struct settings_in_use {
     uint64_t repair_rate;     /* bytes a second; 0: no limit */
-    unsigned replicas_logged; /* the number of replicas that the log has last mentioned */
+    unsigned replicas_logged; /* as last seen, so that a message is logged only after a change */
 };
 
 struct settings_in_use *settings_in_use_new(void)
@@ -35,7 +37,9 @@ static const struct cluster_setting {
     const char *name, *help;
     enum setting_type type;
     int64_t min, max, fallback;
-    /* If `lacking` is set, any value but 0 needs this ability of all hosts. */
+    /* Some settings turn on a feature that older releases do not have. Any value but 0 then needs
+     * `ability` on all hosts, and `lacking` is what the refusal says about a host without it. For
+     * the other settings, `lacking` is NULL. */
     enum ability ability;
     const char *lacking;
 } settings[] = {
@@ -90,13 +94,15 @@ static json_t *shown_form(json_t *stored)
 }
 
 /* What applies if the setting is not set. Only `replicas` is also in the hosts' files. */
-static json_t *own_value(struct cluster *c, const struct cluster_setting *setting)
+static json_t *value_if_unset(struct cluster *c, const struct cluster_setting *setting)
 {
     bool in_file = strcmp(setting->name, "replicas") == 0;
     return stored_form(setting, in_file ? c->o.replicas : setting->fallback);
 }
 
-static json_t *set_value(struct cluster *c, const char *name)
+/* The value that the cluster stores, as a new reference. NULL: there is none, or it cannot be
+ * read. */
+static json_t *stored_value(struct cluster *c, const char *name)
 {
     meta_view_auto_t *view = NULL;
     json_t *value = NULL;
@@ -127,7 +133,7 @@ void settings_follow(struct cluster *c)
                  c->o.replicas, replicas);
     }
     in_use->replicas_logged = replicas;
-    json_auto_t *rate = set_value(c, "repair_mib_per_second");
+    json_auto_t *rate = stored_value(c, "repair_mib_per_second");
     in_use->repair_rate = (uint64_t)(json_is_integer(rate) ? json_integer_value(rate) : 0) << 20;
     settings_use_rate(c);
     if (c->o.settings_user != NULL) {
@@ -139,7 +145,7 @@ static json_t *describe(struct cluster *c, const struct cluster_setting *setting
 {
     static const char *const types[] = {
         [SETTING_NUMBER] = "int", [SETTING_SECONDS] = "duration", [SETTING_SWITCH] = "bool"};
-    json_auto_t *own = own_value(c, setting), *set = set_value(c, setting->name);
+    json_auto_t *own = value_if_unset(c, setting), *set = stored_value(c, setting->name);
     json_auto_t *fallback = stored_form(setting, setting->fallback);
     json_t *row = json_object();
     json_set_str(row, "name", setting->name);
@@ -209,6 +215,8 @@ static void refuse_value(struct cluster_op *op, const struct cluster_setting *se
     }
 }
 
+/* An upload must store write_replicas copies, so `replicas` may not be lower than that. The
+ * exception is a number that already puts a replica on every image host. */
 static bool too_few_replicas(struct cluster *c, const struct hosts *hosts, const char *name,
                              int64_t number)
 {
@@ -216,7 +224,8 @@ static bool too_few_replicas(struct cluster *c, const struct hosts *hosts, const
            number < hosts_with_role(hosts, HOST_IMAGE);
 }
 
-/* False: @op was refused. */
+/* Whether @number is in the setting's range, and the cluster can work with it. If not, this fails
+ * @op. */
 static bool check_value(struct cluster_op *op, const struct hosts *hosts,
                         const struct cluster_setting *setting, int64_t number)
 {

@@ -1,3 +1,6 @@
+/* `tessera ceph sync` keeps copies of images in a Ceph pool, and reads Nova's direct snapshots back
+ * from there. It records each run, and the state of each image in an entry of the directory. This
+ * file makes the status and the warnings from those records, without asking Ceph. */
 #include "cluster/status/ceph.h"
 
 #include <string.h>
@@ -11,18 +14,19 @@
 
 enum { NAMED_MAX = 3 };
 
-/* The images that one warning is about. */
-struct troubled {
+/* The images that one warning is about. `parts` is the text that names the first NAMED_MAX of them,
+ * in the form that warning_add_parts takes. */
+struct warned_images {
     size_t count;
     json_t *parts;
 };
 
 struct troubles {
     const char *pool;
-    struct troubled missing, only_copy, failed;
+    struct warned_images missing, only_copy, failed;
 };
 
-static void note(struct troubled *t, const char *id, const struct meta_text *record)
+static void add_image(struct warned_images *t, const char *id, const struct meta_text *record)
 {
     char name[IMAGE_NAME_SHOWN];
     if (t->count == 0) {
@@ -35,8 +39,10 @@ static void note(struct troubled *t, const char *id, const struct meta_text *rec
     }
 }
 
-/* Takes t->parts. */
-static void warn(json_t *warnings, const char *code, const struct troubled *t, const char *what)
+/* If @t has any images, adds one warning for all of them: "@what 5 images: A, B, C and 2 more".
+ * Takes the reference to t->parts. */
+static void warn_of_images(json_t *warnings, const char *code, const struct warned_images *t,
+                           const char *what)
 {
     if (t->count == 0) {
         return;
@@ -49,6 +55,9 @@ static void warn(json_t *warnings, const char *code, const struct troubled *t, c
     warning_add_parts(warnings, (struct warning){.code = code}, t->parts);
 }
 
+/* Decides which warning an entry belongs to. If the image hosts have the image's data, only its
+ * copy in the pool can have failed. Otherwise the snapshot in Ceph is the only copy, and it matters
+ * whether that is missing or could not be read back. */
 static void note_entry(struct meta_view *view, const json_t *entry, struct troubles *t)
 {
     static const char *const status[] = {"status", NULL};
@@ -63,12 +72,12 @@ static void note_entry(struct meta_view *view, const json_t *entry, struct troub
     json_auto_t *image = json_parse_members(record.text, record.size, status);
     if (image_status_in(image, IMAGE_COMPLETE)) {
         if (is_here && has_error) {
-            note(&t->failed, id, &record);
+            add_image(&t->failed, id, &record);
         }
     } else if (!in_this_ceph || json_bool(entry, "missing", false)) {
-        note(&t->missing, id, &record);
+        add_image(&t->missing, id, &record);
     } else if (has_error) {
-        note(&t->only_copy, id, &record);
+        add_image(&t->only_copy, id, &record);
     }
 }
 
@@ -92,10 +101,10 @@ static void warn_of_entries(struct meta_view *view, const char *pool, json_t *wa
     struct troubles t = {.pool = pool};
     note_entries(view, "\"error\"", true, &t);
     note_entries(view, "\"posted\"", false, &t);
-    warn(warnings, "CEPH_SNAPSHOT_MISSING", &t.missing,
-         "the Ceph pool no longer has the snapshot that was the only copy of");
-    warn(warnings, "CEPH_ONLY_COPY", &t.only_copy, "only the Ceph pool has the data of");
-    warn(warnings, "CEPH_COPY_FAILED", &t.failed, "the Ceph pool has no usable copy of");
+    warn_of_images(warnings, "CEPH_SNAPSHOT_MISSING", &t.missing,
+                   "the Ceph pool no longer has the snapshot that was the only copy of");
+    warn_of_images(warnings, "CEPH_ONLY_COPY", &t.only_copy, "only the Ceph pool has the data of");
+    warn_of_images(warnings, "CEPH_COPY_FAILED", &t.failed, "the Ceph pool has no usable copy of");
 }
 
 /* The run of this pool that has ended last, or NULL. Their times sort as text. */

@@ -113,7 +113,12 @@ static void manifest_listed(struct chunk_manifest_get *req, int status)
         char hex[2 * sizeof(struct chunk_id) + 1];
         if (!chunk_id_is_zero(&m->chunks[at])) {
             hex_encode(m->chunks[at].bytes, sizeof(m->chunks[at].bytes), hex);
-            tsr_assert(json_array_append_new(ids, json_string(hex)) == 0);
+            if (json_array_append_new(ids, json_string(hex)) != 0) {
+                json_decref(ids);
+                manifest_free(&req->manifest);
+                finish(b, TSR_ENOMEM, NULL);
+                return;
+            }
             named++;
         }
     }
@@ -194,7 +199,10 @@ static int list_upload(struct cluster *c, const uint8_t *key, uint32_t from, jso
     for (size_t i = 0; i < count && json_array_size(page) < HOLDINGS_MAX; i++) {
         if (pieces[i].number >= from && pieces[i].size > 0) {
             hex_encode(pieces[i].manifest.bytes, sizeof(pieces[i].manifest.bytes), hex);
-            tsr_assert(json_array_append_new(page, json_string(hex)) == 0);
+            if (json_array_append_new(page, json_string(hex)) != 0) {
+                free(pieces);
+                return TSR_ENOMEM;
+            }
             next = (json_int_t)pieces[i].number + 1;
         }
     }
@@ -323,7 +331,9 @@ static void own_answered(struct cluster_call *call, int status, json_t *result,
 void holdings_ask(struct cluster *c, uint64_t host, const char *method, json_t *args,
                   uint64_t timeout_ms, cluster_peer_cb cb, void *arg)
 {
-    tsr_assert(json_set_int(args, "host", (int64_t)host) == 0);
+    if (json_set_int(args, "host", (int64_t)host) != 0) {
+        tsr_out_of_memory();
+    }
     if (host != c->o.self) {
         cluster_peer(c, host, PEER_CONTROL, json_pack("{s:s,s:o}", "method", method, "args", args),
                      timeout_ms, cb, arg);

@@ -192,7 +192,9 @@ static void batch_send(struct batch *b)
     bool quick = k->kind == GUARD_STOP;
     json_t *more = json_array();
     for (size_t i = b->done + 1; i < b->count && !b->singly; i++) {
-        tsr_assert(json_array_append_new(more, json_string(b->images[i]->manifest)) == 0);
+        if (json_array_append_new(more, json_string(b->images[i]->manifest)) != 0) {
+            tsr_out_of_memory();
+        }
     }
     holdings_ask(k->c, k->hosts[b->host].id, "replica.check",
                  json_pack("{s:s,s:I,s:b,s:o}", "manifest", b->images[b->done]->manifest, "from",

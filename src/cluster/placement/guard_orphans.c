@@ -36,7 +36,9 @@ void guard_orphans_skip(struct guard_check *k, const char *manifest)
 {
     struct guard_orphans *o = &k->orphans;
     o->listed = o->listed != NULL ? o->listed : json_object();
-    tsr_assert(json_object_set_new(o->listed, manifest, json_true()) == 0);
+    if (json_object_set_new(o->listed, manifest, json_true()) != 0) {
+        tsr_out_of_memory();
+    }
 }
 
 static void next_subject(struct guard_orphans *o)

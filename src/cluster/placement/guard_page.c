@@ -120,7 +120,9 @@ static void ask_index(struct guard_check *k, size_t *at)
         struct guard_image *image = &k->images[*at];
         if (image->if_indexed) {
             l->images[l->count++] = image;
-            tsr_assert(json_array_append_new(manifests, json_string(image->manifest)) == 0);
+            if (json_array_append_new(manifests, json_string(image->manifest)) != 0) {
+                tsr_out_of_memory();
+            }
         }
     }
     if (l->count == 0) {

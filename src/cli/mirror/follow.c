@@ -200,11 +200,32 @@ static int copy_members(struct worker *w, const char *id, struct outcome *o, str
     return copy_state(w, shared, shared, o, err);
 }
 
+/* Each change gives a copy this cluster's present time. The way back takes an original that is
+ * older than its promoted copy for one that was rolled back, and discards its changes. So a copy
+ * that gets only a part of the changes must get the original's time too. The rest of its mark stays
+ * as it is. @result is that of the change, so that a silent cluster is not waited for twice. */
+static void copy_time(struct worker *w, const char *id, const struct sides *s, int result)
+{
+    bool silent = result == TSR_ECONNECT || result == TSR_ETIMEOUT || result == TSR_EUNAVAILABLE;
+    if (silent || w->m->dry_run || json_str(s->mark, "gone") != NULL ||
+        s->facts.step == STEP_CLASH || !same_text(s->source, s->local, "created_at")) {
+        return;
+    }
+    (void)mirror_mark(mirror_of(w), &w->target, id,
+                      json_pack("{s:s?,s:s?,s:s?}", "generation", json_str(s->mark, "generation"),
+                                "created_at", json_str(s->source, "created_at"), "updated_at",
+                                json_str(s->source, "updated_at")),
+                      NULL);
+}
+
 /* The mark comes last, because it lets users download the image. */
 static int align(struct worker *w, const char *id, const struct sides *s, struct outcome *o,
                  struct err *err)
 {
     int rv = copy_state(w, s->source, s->local, o, err);
+    if (rv != 0) {
+        copy_time(w, id, s, rv);
+    }
     if (rv != 0 || w->m->dry_run) {
         return rv;
     }
@@ -393,14 +414,11 @@ static int read_wanted(struct worker *w, const struct sides *s, const json_t *ha
 }
 
 /* The former owner loses the copy even if the new one's quota has no room for it. */
-static int close_state(struct worker *w, const char *id, const json_t *have, const json_t *want,
-                       struct err *err)
+static int close_state(struct worker *w, const char *id, const json_t *have, const json_t *closed,
+                       const json_t *want, struct err *err)
 {
     struct mirror *mi = mirror_of(w);
-    json_auto_t *closed = merge_closed(have, want), *given = merge_state(closed, NULL);
-    if (json_equal(have, closed)) {
-        return 0;
-    }
+    json_auto_t *given = merge_state(closed, NULL);
     int rv = mi->m.dry_run ? 0 : state_change(&w->target, id, have, closed, err);
     if (rv != 0) {
         return rv;
@@ -429,5 +447,11 @@ int mirror_close(struct worker *w, const char *id, struct err *err)
         (rv = read_wanted(w, &s, have, &want, err)) != 0) {
         return rv;
     }
-    return close_state(w, id, have, want, err);
+    json_auto_t *closed = merge_closed(have, want);
+    if (json_equal(have, closed)) {
+        return 0;
+    }
+    rv = close_state(w, id, have, closed, want, err);
+    copy_time(w, id, &s, rv);
+    return rv;
 }

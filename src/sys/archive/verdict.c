@@ -15,6 +15,7 @@ struct outcome {
     const struct member *first;
     struct sums joined, unpacked;
     bool has_tables, cut_short; /* its own tables say where it ends; it ends before that */
+    struct err flaw;            /* why the inspection refuses data that shows its format */
 };
 
 static bool same_content(const struct member *a, const struct member *b)
@@ -389,6 +390,9 @@ static int check_raw_disk(const struct contents *c, const struct outcome *o, str
     if (c->described == NULL || o->has_tables || c->disk.inspect == NULL) {
         return 0;
     }
+    if (c->described->format != NULL && o->flaw.code != 0) {
+        return contents_refuse(err, "%s cannot be used. %s", m->name.shown, o->flaw.msg);
+    }
     if (c->described->format != NULL) {
         return contents_refuse(err, "%s is no %s, although its descriptor says so", m->name.shown,
                                c->described->format);
@@ -603,12 +607,18 @@ static struct outcome finish_disk(struct contents *c)
     struct outcome o = {.first = &c->members[d->first],
                         .joined = sums_end(&d->joining),
                         .unpacked = sums_end(&d->unpacking)};
-    struct err ignored = {0};
+    struct err why = {0};
     int64_t virtual_size;
-    if (d->inspect != NULL &&
-        inspect_finish(d->inspect, d->unpacked, &virtual_size, &ignored) == 0) {
-        o.has_tables = strcmp(inspect_disk_format(d->inspect), "raw") != 0;
+    if (d->inspect == NULL) {
+        return o;
+    }
+    int rv = inspect_finish(d->inspect, d->unpacked, &virtual_size, &why);
+    bool shows_format = strcmp(inspect_disk_format(d->inspect), "raw") != 0;
+    if (rv == 0) {
+        o.has_tables = shows_format;
         o.cut_short = inspect_verdict(d->inspect)->missing_bytes > 0;
+    } else if (shows_format) {
+        o.flaw = why;
     }
     return o;
 }

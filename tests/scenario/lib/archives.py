@@ -193,6 +193,7 @@ def described_disks(d):
             "a variable capacity": (raw, {}, in_gib.format("${size}"), d["raw"], None),
             "tables and room to grow": (vmdk, {}, f"{in_gib.format(8)} {stream}", d["vmdk"], None),
             "a lost VMDK header": (bytes(512) + vmdk[512:], {}, stream, None, "is no VMDK"),
+            "a lost VMDK footer": (vmdk[:56] + b"\xff" * 8 + vmdk[64:] + bytes(2048), {}, stream, None, "has no footer"),
             "no qcow2 header": (raw, {}, 'ovf:format="http://www.gnome.org/~markmc/qcow-image-format.html"', None, "is no qcow2")}
     return {f"a described disk with {name}": Case(tar(("vm.ovf", ovf(("d", file_has), disk_has=disk_has)), ("d", data)), disk, words, UEFI)
             for name, (data, file_has, disk_has, disk, words) in rows.items()}

@@ -1,3 +1,4 @@
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -165,6 +166,29 @@ static bool has_value(const struct cli_command *c, const char *word)
     return c != NULL && (option_words(c->args, word) == 1 || strcmp(word, "--file") == 0);
 }
 
+/* Whether a usage line has anything besides options in brackets. */
+static bool takes_words(const char *usage)
+{
+    while (strncmp(usage, "[--", 3) == 0) {
+        usage += strcspn(usage, "]");
+        usage += strspn(usage, "] ");
+    }
+    return *usage != '\0';
+}
+
+/* Other programs have options such as -f and -v. Here such a word has always been a name, and
+ * scripts may rely on that, but whoever meant an option must learn what has happened. */
+static void warn_if_like_option(const struct cli_command *c, const char *word)
+{
+    if (c != NULL && takes_words(c->args) && word[0] == '-' && isalpha((unsigned char)word[1]) &&
+        word[2] == '\0') {
+        (void)fprintf(stderr,
+                      "tessera: warning: %s is no option of this command, so it counts as a name. "
+                      "If you mean that, put -- before it\n",
+                      word);
+    }
+}
+
 void cli_take_globals(struct cli *cli)
 {
     for (const struct cli_global *g = cli_globals; g->name != NULL; g++) {
@@ -176,19 +200,10 @@ void cli_take_globals(struct cli *cli)
         const struct cli_command *c = cli_command_find(i, cli->argv, &words);
         expand_yes(cli, i);
         if (!take_later_global(cli, i)) {
+            warn_if_like_option(c, cli->argv[i]);
             i += has_value(c, cli->argv[i]) ? 2 : 1;
         }
     }
-}
-
-/* Whether a usage line has anything besides options in brackets. */
-static bool takes_words(const char *usage)
-{
-    while (strncmp(usage, "[--", 3) == 0) {
-        usage += strcspn(usage, "]");
-        usage += strspn(usage, "] ");
-    }
-    return *usage != '\0';
 }
 
 const char *cli_stray(const struct cli *cli, const struct cli_command *command)

@@ -53,6 +53,9 @@ def short_options(results, shell, commands):
     made = json.loads(shell("tessera project create --description -y --json -- -q"))
     results.equal("but not as a value, or after --", (made["name"], made["description"]), ("-q", "-y"))
     results.equal("they can be joined", shell("tessera project delete -qy -- -q"), "")
+    made = shell.run("tessera project create --description -v --json -f")
+    results.equal("another letter stays a name, with a warning", (json.loads(made.stdout)["name"], made.stderr.count("is no option")), ("-f", 1))
+    results.equal("there is none after --", shell.run("tessera project delete -qy -- -f").stderr, "")
 
 
 def with_json(cluster, results, shell, commands):

@@ -18,6 +18,8 @@ Since a853281d there is a sixth:
 
   copies    one host with an image that can be undeleted and one that it mirrors; beside it a backup directory with their data
 
+Since 735f0e06, `copies` also has settings that the cluster stores, and the mirror's pairs of projects.
+
 Each has `answers.json`: what every account got for every path, and the digest of every image's data. test_stored.py opens
 all archives with the present programs and asks again. To add the archive of a version, give its programs:
 
@@ -46,6 +48,7 @@ FILES = ("openrc", "openrc-demo", "ca.pem", "hosts.json", "cluster.json")
 ACCOUNTS = ("admin", "demo")
 SITUATIONS = ("stopped", "killed", "three")
 DELETED_BYTES = 12345
+STORED_SETTINGS = {"image_tag_quota": "77", "token_life_ms": "3h", "survivor_serves": "yes"}
 NAMESPACE = "/v2/metadefs/namespaces"
 V3 = "/identity/v3"
 
@@ -356,11 +359,21 @@ def several_disks(cluster):
             "disks": {name: disks_of(cluster, name) for name in cluster.names()}}
 
 
+def settings_and_pairs(cluster):
+    """The values of STORED_SETTINGS with their source, and the pairs of projects."""
+    with lib.Client(cluster, cluster.names()[0]) as client:
+        settings = client.call("GET", "/v1/settings").json()["settings"]
+        return {"settings": {s["name"]: [s["value"], s["source"]] for s in settings if s["name"] in STORED_SETTINGS},
+                "pairs": client.call("GET", "/v1/project-pairs").json()}
+
+
 def copies(cluster):
     """Leaves a deleted image, a mirrored one, and a backup directory in the cluster's folder."""
     name, credential = cluster.names()[0], fill(cluster)
     maker = Maker(cluster, name)
     lib.wait_for(lambda: command(cluster, "config", "set", "delete_delay", "7d")[0] == 0, 30)
+    for setting in STORED_SETTINGS.items():
+        must(cluster, name, "config", "set", *setting)
     deleted = maker.image("deleted for a while", pattern(DELETED_BYTES))
     maker.call("DELETE", f"/v2/images/{deleted}", account="demo")
     with lib.Cluster(hosts=1) as source:
@@ -370,7 +383,7 @@ def copies(cluster):
         raise lib.ClusterFailure(said)
     must(cluster, name, "backup", "create", "--data", "--init", "--with-secrets", f"{cluster.dir}/backups")
     return {"accounts": read_all(cluster, name), "credential": credential, "deleted": deleted, "mirrored": mirrored,
-            "clock": int(time.time()) - PAST_SECONDS}
+            "settings_and_pairs": settings_and_pairs(cluster), "clock": int(time.time()) - PAST_SECONDS}
 
 
 def make(version):

@@ -120,6 +120,9 @@ def files(results, archive):
 
 def has_copies(cluster, results, what, expected):
     finds_all(cluster, results, what, expected)
+    if "settings_and_pairs" in expected:
+        results.equal("its stored settings and pairs of projects are the same",
+                      stored.lost(expected["settings_and_pairs"], stored.settings_and_pairs(cluster)), [])
     with lib.Client(cluster, "host1", "demo") as client:
         results.equal("the mirrored image is still read-only", client.delete(expected["mirrored"]).status, 403)
         results.equal("the deleted image is hidden", client.show(expected["deleted"]).status, 404)

@@ -346,6 +346,13 @@ paths:
                   images_unchecked: {type: integer}
                   lacking_images: {type: array, items: {type: string}}
                   last_contact: {type: [string, 'null'], format: date-time}
+                  survivor:
+                    type: object
+                    description: When this host served as the survivor, if it has not answered the other host since.
+                    required: [since, until]
+                    properties:
+                      since: {type: string, format: date-time}
+                      until: {type: string, format: date-time}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}

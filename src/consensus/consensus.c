@@ -173,7 +173,7 @@ void host_pump(struct consensus *c)
         void (*const parts[])(struct consensus *) = {
             rollback_pump, writer_pump,   host_leadership,    applier_pump,
             install_pump,  snapshot_pump, snapshot_send_pump, member_pump,
-            submit_pump,   read_pump,     writer_pump,
+            submit_pump,   read_pump,     writer_pump,        apart_pump,
         };
         for (size_t i = 0; i < array_len(parts); i++) {
             if (c->fatal || c->closing) {
@@ -259,6 +259,7 @@ static void host_free(struct consensus *c)
     snapshot_free(c);
     snapshot_send_free(c);
     install_free(c);
+    apart_drop_held(c);
     core_free(c->core);
     marker_free(&c->marker);
     free(c->dir);
@@ -287,6 +288,7 @@ int consensus_open(const struct consensus_options *options, struct consensus **o
     submit_init(c);
     read_init(c);
     install_init(c);
+    list_init(&c->apart.held);
     timer_init(&c->raft_timer, options->loop, host_raft_timer);
     timer_init(&c->tick_timer, options->loop, host_tick);
     c->dir = strdup(options->dir);
@@ -305,6 +307,7 @@ int consensus_open(const struct consensus_options *options, struct consensus **o
         host_free(c);
         return rv;
     }
+    apart_load(c);
     *out = c;
     return 0;
 }
@@ -445,6 +448,10 @@ int consensus_receive(struct consensus *c, uint64_t from, const void *data, size
     if (from == 0 || from == c->options.self) {
         return TSR_EPROTO;
     }
+    if (apart_holds(c, from, data, size)) {
+        host_pump(c);
+        return 0;
+    }
     int rv = message_decode(data, size, &m);
     if (rv) {
         /* the message is dropped, as if the network had lost it */
@@ -461,6 +468,7 @@ void consensus_disconnected(struct consensus *c, uint64_t from)
     if (c->closing || c->fatal || !c->started) {
         return;
     }
+    apart_drop_held(c);
     core_disconnected(c->core, from);
     submit_disconnected(c, from);
     read_disconnected(c, from);

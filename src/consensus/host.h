@@ -12,6 +12,7 @@
  *   snapshot_install.c  receives the whole state from a leader
  *   disk_full.c         a full disk
  *   pair.c              one of two voters offers its vote
+ *   apart.c             a record that no other host was heard
  *   rollback.c          a host whose disk went back in time
  *
  * After every event host_pump() lets each part look at the core and do what is due. Parts never
@@ -30,6 +31,7 @@
 #include "tessera/base/list.h"
 #include "tessera/base/map.h"
 #include "tessera/consensus.h"
+#include "tessera/consensus/pair.h"
 #include "tessera/consensus/rollback.h"
 
 enum {
@@ -225,6 +227,20 @@ struct rollback {
     uint64_t called_ms;
 };
 
+/* apart.c */
+struct apart {
+    struct job job;
+    bool stands;  /* no message has arrived since it was stored */
+    bool on_disk; /* the file may exist */
+    bool created; /* this process has made the file, so it can be overwritten in place */
+    bool changed; /* the text is newer than the file */
+    bool failing; /* the last job has failed, and the log has said so */
+    char text[CONSENSUS_APART_TEXT], writing[CONSENSUS_APART_TEXT];
+    struct list held; /* messages that wait for the erasure */
+    size_t held_bytes;
+    uint64_t message_ms, retry_ms;
+};
+
 struct consensus {
     struct consensus_options options;
     char *dir, *address;
@@ -264,6 +280,7 @@ struct consensus {
     struct installs installs;
     struct space space;
     struct rollback rollback;
+    struct apart apart;
     uint64_t ticks;
     uint64_t leader_ms; /* when a leader was last known, or when this host opened */
 };
@@ -304,6 +321,12 @@ uint64_t pair_membership_index(const struct consensus *c); /* of the newest one 
 /* Whether this host must take the entries of @m although its disk is full. */
 bool pair_needs_append(const struct consensus *c, const struct message *m);
 bool pair_offer_stands(const struct consensus *c);
+
+void apart_load(struct consensus *c);
+void apart_pump(struct consensus *c);
+/* A message has arrived. True: it must wait, and goes to consensus_receive again later. */
+bool apart_holds(struct consensus *c, uint64_t from, const void *data, size_t size);
+void apart_drop_held(struct consensus *c);
 
 void rollback_pump(struct consensus *c);
 void rollback_tick(struct consensus *c);

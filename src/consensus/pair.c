@@ -34,6 +34,9 @@ void consensus_pair(const struct consensus *c, struct consensus_pair *out)
         .membership = pair_membership_index(c),
         .durable = core_durable(c->core),
         .offered = pair_offer_stands(c),
+        .apart = c->apart.stands,
+        .message_ms = c->apart.message_ms,
+        .sync_ms = writer_sync_ms(c, loop_now_ms(c->options.loop)),
     };
     if (self != NULL && conf->count == 2) {
         const struct consensus_member *other = &conf->members[self == &conf->members[0]];

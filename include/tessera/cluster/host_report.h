@@ -25,10 +25,11 @@ enum ability {
     ABILITY_SETTINGS, /* it follows all stored settings: settings/change.c */
     ABILITY_SOFT_DELETE,
     ABILITY_STREAMS,
-    ABILITY_SURVIVES,       /* it follows survivor_serves: members/survivor.c */
-    ABILITY_VERIFIED_DROPS, /* placement/plan_hosts.c */
-    ABILITY_OWNER_MESSAGES, /* of import.fail */
-    ABILITY_CLOSED_KEYS,    /* it honors signs_until of token keys: identity/future.c */
+    ABILITY_SURVIVES,        /* it follows survivor_serves: members/survivor.c */
+    ABILITY_VERIFIED_DROPS,  /* placement/plan_hosts.c */
+    ABILITY_OWNER_MESSAGES,  /* of import.fail */
+    ABILITY_CLOSED_KEYS,     /* it honors signs_until of token keys: identity/future.c */
+    ABILITY_SURVIVOR_RECORD, /* its takeover allows for one: members/survivor_record.c */
     ABILITY_COUNT,
 };
 

@@ -52,7 +52,12 @@ enum link_loss {
     LINK_LOST_CLIENTS, /* one that only clients use */
 };
 
+enum { PAIR_BOOT_TEXT = 40 };
+
 struct pair_options {
+    /* Differs after each boot of the machine. "": unknown, so the survivor does not outlast a
+     * restart. */
+    char boot[PAIR_BOOT_TEXT];
     void (*fence)(void *arg, struct fence_call *call); /* NULL: there is no fence_hook */
     uint64_t fence_timeout_ms;
     enum link_loss (*link_loss)(void *arg); /* NULL: unknown */

@@ -20,12 +20,24 @@ struct consensus_pair {
     bool offered;        /* the other host may have taken this one's vote, or may still do so */
     /* The offer, as soon as it is durable and may be sent; otherwise 0. */
     uint64_t offer_term, offer_membership;
+    bool apart;          /* the record of consensus_apart_store stands */
+    uint64_t message_ms; /* when a message of another host last arrived; 0: none has */
+    uint64_t sync_ms;    /* how long a durable write takes on this host lately */
 };
 void consensus_pair(const struct consensus *c, struct consensus_pair *out);
 
 /* Begins to record that the present leader may take this host's vote, in this term and under this
  * membership. It does nothing unless this host follows the only other voter. */
 void consensus_offer_vote(struct consensus *c);
+
+/* A record that stands only until another host is heard. It is erased durably before that host gets
+ * an answer, also if an earlier process has stored it. The first call stores it durably, and later
+ * ones only overwrite the text. A call does nothing while an erasure is under way. */
+enum { CONSENSUS_APART_TEXT = 512 };
+void consensus_apart_store(struct consensus *c, const char *text);
+void consensus_apart_erase(struct consensus *c);
+/* The newest text of the record that stands, or NULL. */
+const char *consensus_apart_text(const struct consensus *c);
 
 /* From now on this host sends, acknowledges and writes nothing, as after a fatal error. A write
  * that is on the log pool already still runs. */

@@ -53,9 +53,10 @@ const struct cli_command cli_cluster_commands[] = {
         .group = CLI_GROUP_CLUSTER,
         .help = "Continue alone when the other of two hosts is off",
         .details =
-            "Make sure first that the other host is switched off, and not merely unreachable.",
+            "Make sure first that the other host is not merely unreachable: its machine must be "
+            "off, or its service must stay stopped for a minute.",
         .options = CLI_OPTIONS(
-            {"--yes", "Confirm that the other host is off"},
+            {"--yes", "Confirm that the other host is off, or stays stopped for a minute"},
             {"--accept-loss", "Give up any changes that the other host accepted alone"}),
         .examples = CLI_EXAMPLES("tessera cluster takeover"),
         .run = two_hosts_takeover,

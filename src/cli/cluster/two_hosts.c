@@ -38,6 +38,19 @@ static void print_lacking(const json_t *plan)
     }
 }
 
+/* The host cannot know what happened while it did not run, but the operator may. */
+static void print_record(const json_t *plan)
+{
+    const json_t *record = json_obj(plan, "survivor");
+    if (record != NULL && !json_bool(plan, "in_step", false)) {
+        (void)printf("Its record says that it was the survivor from %s until %s, and had every "
+                     "acknowledged change then.\nSo --accept-loss loses nothing, unless host %s "
+                     "has taken over.\n",
+                     json_str_or(record, "since", "?"), json_str_or(record, "until", "?"),
+                     json_str_or(plan, "host", "?"));
+    }
+}
+
 static void print_plan(const json_t *plan)
 {
     (void)printf("Host %s does not answer. The last contact was: %s.\n",
@@ -46,20 +59,28 @@ static void print_plan(const json_t *plan)
                  json_bool(plan, "in_step", false)
                      ? "This host has every acknowledged change."
                      : "This host lacks any changes that the other one has accepted alone.");
+    print_record(plan);
     print_lacking(plan);
     (void)fflush(stdout);
 }
 
+/* If only the network has failed, the other host is a survivor too. It would go on serving by its
+ * old rights after a short stop of its service. */
 static bool confirmed(const json_t *plan)
 {
+    const char *host = json_str_or(plan, "host", "?");
     char line[16] = "";
     if (!isatty(STDIN_FILENO)) {
-        (void)fprintf(stderr, "tessera: make sure that host %s is off, and repeat with --yes\n",
-                      json_str_or(plan, "host", "?"));
+        (void)fprintf(stderr,
+                      "tessera: make sure that host %s is off, or that its service stays stopped "
+                      "for a minute, and repeat with --yes\n",
+                      host);
         return false;
     }
-    (void)fprintf(
-        stderr, "Is host %s switched off? Type yes to take over: ", json_str_or(plan, "host", "?"));
+    (void)fprintf(stderr,
+                  "Is host %s switched off, or will its service stay stopped for a minute? Type "
+                  "yes to take over: ",
+                  host);
     return fgets(line, sizeof(line), stdin) != NULL && strcmp(line, "yes\n") == 0;
 }
 

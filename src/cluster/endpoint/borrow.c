@@ -21,10 +21,10 @@ static uint64_t silent_ms(struct cluster *c)
 }
 
 /* The hosts have met. Yielding would cut the transfers, so the borrower waits for the role. It does
- * not ask pair_in_step, which says no for the moment in which an entry is applied. */
+ * not ask pair_knows_rights, which says no for the moment in which an entry is applied. */
 static bool lingers(struct cluster *c, const struct endpoint_record *r)
 {
-    return pair_stayed_in_step(c) && cluster_now(c) - r->survivor_ms < LINGER_MS &&
+    return pair_kept_rights(c) && cluster_now(c) - r->survivor_ms < LINGER_MS &&
            transfers_list(true, NULL, 0) > 0;
 }
 

@@ -26,6 +26,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_SOFT_DELETE] = "soft_delete",
     [ABILITY_STREAMS] = "streams",
     [ABILITY_SURVIVES] = "survives",
+    [ABILITY_SURVIVOR_RECORD] = "survivor_record",
     [ABILITY_VERIFIED_DROPS] = "verified_drops",
 };
 

@@ -12,6 +12,9 @@
  *   asking        both vote, and a read index is on its way to prove that this is still true
  *   in step       the read index has succeeded, and nothing has changed since it was asked for
  *
+ * A host that is in step also "knows the rights", which is all that it needs to serve. That lasts
+ * longer, because it outlasts a short gap that the survivor's record covers (survivor_record.c).
+ *
  * Invariant: this host counts as in step only while it knows both hosts as voters, under the
  * membership in which it asked. */
 #include "cluster/members/pair_private.h"
@@ -68,6 +71,7 @@ static void note_other(struct pair *p)
         int64_t timeout_ms = report->fence_timeout_ms;
         p->other.hands_over = report->able[ABILITY_HANDS_OVER];
         p->other.survives = report->able[ABILITY_SURVIVES];
+        p->other.knows_records = report->able[ABILITY_SURVIVOR_RECORD];
         p->other.fences = report->fences;
         p->other.fence_timeout_ms = timeout_ms > 0 ? (uint64_t)timeout_ms : 0;
     }
@@ -89,10 +93,12 @@ struct pair *pair_refresh(struct cluster *c)
     uint64_t now = cluster_now(c), membership = p->now.membership;
     consensus_pair(c->o.consensus, &p->now);
     note_other(p);
-    if (!may_be_in_step(p) || now - p->refreshed_ms >= BREAK_MS ||
-        p->now.membership != membership) {
+    bool unchanged = may_be_in_step(p) && p->now.membership == membership;
+    uint64_t gap_ms = now - p->refreshed_ms;
+    if (!unchanged || gap_ms >= BREAK_MS) {
         p->in_step_ms = 0;
         p->read_counts = false;
+        p->knows_rights = p->knows_rights && unchanged && p->now.apart && gap_ms <= SURVIVOR_GAP_MS;
     }
     tsr_assert(p->in_step_ms == 0 || both_vote(p));
     p->refreshed_ms = now;
@@ -111,10 +117,10 @@ const struct consensus_pair *pair_facts(struct cluster *c)
     return &pair_refresh(c)->now;
 }
 
-bool pair_stayed_in_step(struct cluster *c)
+bool pair_kept_rights(struct cluster *c)
 {
     const struct pair *p = pair_refresh(c);
-    return p->in_step_ms != 0 && !p->met_generation;
+    return p->knows_rights && !p->met_generation;
 }
 
 static bool both_recorded(struct pair *p)
@@ -133,6 +139,12 @@ bool pair_in_step(struct cluster *c)
     return p->in_step_ms != 0 && p->now.current && both_recorded(p);
 }
 
+bool pair_knows_rights(struct cluster *c)
+{
+    struct pair *p = pair_refresh(c);
+    return p->knows_rights && p->now.current && both_recorded(p);
+}
+
 static void on_read(struct consensus_read *read, int status)
 {
     struct pair *p = read->arg;
@@ -141,6 +153,7 @@ static void on_read(struct consensus_read *read, int status)
     p->reading = false;
     if (status == 0 && !c->closing && pair_refresh(c)->read_counts) {
         p->in_step_ms = cluster_now(c);
+        p->knows_rights = true;
         log_info("cluster", "this host is in step with the only other voter");
         lease_renew(c); /* the holder may stay only after another renewal */
     }
@@ -489,6 +502,7 @@ static void on_tick(struct timer *timer)
                health_cannot(c, c->o.self).commit) {
         decline_leadership(p);
     }
+    survivor_record_tick(c);
     fence_tick(c);
 }
 
@@ -510,11 +524,15 @@ void cluster_pair_setup(struct cluster *c, const struct pair_options *options)
 void pair_start(struct cluster *c)
 {
     c->pair->led_ms = cluster_now(c);
+    survivor_record_resume(c);
     timer_start(&c->pair->timer, TICK_MS);
 }
 
 void pair_close(struct cluster *c)
 {
     timer_stop(&c->pair->timer);
+    if (c->pair->knows_rights) {
+        survivor_record_tick(c); /* a stop may be over before the next tick */
+    }
     fence_close(c);
 }

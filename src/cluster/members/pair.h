@@ -1,11 +1,12 @@
 /* A cluster of exactly two members (docs/adr/0012-two-hosts.md). Private to cluster/.
  *
- *   pair.c        whether this host is in step; the vote at a planned stop; the address
- *   fence.c       when the other host is switched off
- *   fence_hook.c  the program that does it
- *   fence_agent.c what is known of the programs of ClusterLabs
- *   survivor.c    this host serves while the other one is silent
- *   takeover.c    this host goes on alone */
+ *   pair.c             whether this host is in step; the vote at a planned stop; the address
+ *   fence.c            when the other host is switched off
+ *   fence_hook.c       the program that does it
+ *   fence_agent.c      what is known of the programs of ClusterLabs
+ *   survivor.c         this host serves while the other one is silent
+ *   survivor_record.c  it goes on doing so after a short pause or a restart
+ *   takeover.c         this host goes on alone */
 #ifndef CLUSTER_MEMBERS_PAIR_H
 #define CLUSTER_MEMBERS_PAIR_H
 
@@ -20,11 +21,14 @@ void pair_start(struct cluster *c);
 void pair_close(struct cluster *c); /* cluster_unpend frees the memory */
 /* What consensus knows about the two hosts at this moment. */
 const struct consensus_pair *pair_facts(struct cluster *c);
-/* Whether this host has been in step without a break, and has met no other generation. Unlike
- * pair_in_step, this stays true in the moment in which an entry is being applied. */
-bool pair_stayed_in_step(struct cluster *c);
 /* Whether this host certainly has every acknowledged change. */
 bool pair_in_step(struct cluster *c);
+/* Whether it is in step, or has only had gaps since that the survivor's record covers. That is
+ * enough to serve, but not to fence or to take over. */
+bool pair_knows_rights(struct cluster *c);
+/* Whether that has been so without a break, and this host has met no other generation. Unlike
+ * pair_knows_rights, this stays true in the moment in which an entry is being applied. */
+bool pair_kept_rights(struct cluster *c);
 void pair_other_name(struct cluster *c, char out[64]);
 void pair_report(struct cluster *c, json_t *report);
 /* @hosts: their records. */
@@ -50,7 +54,7 @@ bool pair_goes_on_without(struct cluster_op *op);
 /* survivor.c */
 /* Whether this is one of two hosts, the setting is on, and the other host follows it too. */
 bool survivor_enabled(struct cluster *c);
-/* Whether this host also has no leader, is in step, and has met no other generation. */
+/* Whether this host also has no leader, knows the rights, and has met no other generation. */
 bool survivor_serves(struct cluster *c);
 void survivor_publish(struct cluster *c); /* brings the answer of survivor_health up to date */
 void survivor_health(struct cluster *c, struct cluster_health *out); /* its fields; any thread */
@@ -58,6 +62,18 @@ void survivor_health(struct cluster *c, struct cluster_health *out); /* its fiel
 void survivor_note(struct cluster *c, json_t *notes);
 void survivor_start(struct cluster *c);
 void survivor_close(struct cluster *c);
+
+/* survivor_record.c */
+enum {
+    SURVIVOR_RECORD_EVERY_MS = 500,
+    /* The longest gap is 15 seconds, but the last sign of life may be older than the gap. */
+    SURVIVOR_GAP_MS = 15000 + SURVIVOR_RECORD_EVERY_MS,
+};
+void survivor_record_resume(struct cluster *c); /* at the start: takes up an earlier process's */
+void survivor_record_tick(struct cluster *c);
+/* {since, until}: when this host was the survivor, if it has not answered the other one since.
+ * Otherwise NULL. */
+json_t *survivor_record_describe(struct cluster *c);
 
 /* fence.c */
 void fence_tick(struct cluster *c);

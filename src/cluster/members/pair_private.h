@@ -7,7 +7,7 @@
 /* What the other host reported last. It is kept while there is no leader to pass reports on. */
 struct pair_other {
     uint64_t raft_id;
-    bool hands_over, survives, fences;
+    bool hands_over, survives, knows_records, fences;
     uint64_t fence_timeout_ms;
 };
 
@@ -43,6 +43,11 @@ struct pair {
     uint64_t refreshed_ms;
     uint64_t led_ms;     /* when this host last knew a leader, or started */
     uint64_t in_step_ms; /* since when this host is in step; 0: it is not */
+    bool knows_rights;   /* it is in step, or has since only had gaps that its record covers */
+    /* the survivor's record */
+    uint64_t recorded_ms; /* when it was last stored */
+    bool recorded_stop;   /* it says that the process stops in order */
+    int64_t survivor_since_us;
     struct consensus_read read;
     bool reading, read_counts;
     bool met_generation;           /* another one, since this host last knew a leader */

@@ -6,8 +6,8 @@
  * The end of its log may have entries of which it does not know whether they were committed. These
  * are pending, and deny whatever they would revoke.
  *
- * Invariant: this host is published as the survivor only while it is in step, knows no leader, and
- * understands all pending entries. */
+ * Invariant: this host is published as the survivor only while it knows the rights, has no leader,
+ * and understands all pending entries. */
 #include "cluster/members/missed.h"
 #include "cluster/members/pair_private.h"
 #include "cluster/placement/orders.h"
@@ -36,7 +36,7 @@ bool survivor_serves(struct cluster *c)
 {
     struct pair *p = pair_refresh(c);
     return p->now.leader == 0 && !p->met_generation && !symptoms_removed(c) &&
-           survivor_enabled(c) && pair_in_step(c);
+           survivor_enabled(c) && pair_knows_rights(c);
 }
 
 static bool setting_is_missing(struct cluster *c)
@@ -148,5 +148,6 @@ void survivor_met_generation(struct cluster *c)
         log_warn("cluster", "another generation exists, so this host may lack changes");
     }
     c->pair->met_generation = true;
+    consensus_apart_erase(c->o.consensus);
     survivor_publish(c);
 }

@@ -93,6 +93,10 @@ static json_t *describe(const struct takeover_request *t, bool complete, bool be
                             "lacking_images", image_list_json(&t->images.lacking), "generation",
                             lineage_id(cluster_lineage(c)), "last_contact");
     json_set_int(out, "images_unchecked", (int64_t)t->images.unchecked);
+    json_t *survivor = survivor_record_describe(c);
+    if (survivor != NULL) {
+        json_object_set_new(out, "survivor", survivor);
+    }
     cluster_health(c, &health);
     if (health.stale_ms != UINT64_MAX) {
         time_format_seconds(loop_wall_us(c->o.loop) - (int64_t)health.stale_ms * 1000, when);

@@ -2,6 +2,7 @@
  * executes itself again, and fork.c does the rest. */
 #include "daemon/forming/takeover.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -96,6 +97,18 @@ static void fence(void *arg, struct fence_call *call)
     fence_hook_start(&t->hook, call);
 }
 
+static void read_boot(char out[PAIR_BOOT_TEXT])
+{
+    FILE *f = fopen("/proc/sys/kernel/random/boot_id", "re");
+    if (f == NULL || fgets(out, PAIR_BOOT_TEXT, f) == NULL) {
+        out[0] = '\0';
+    }
+    out[strspn(out, "0123456789abcdef-")] = '\0';
+    if (f != NULL) {
+        (void)fclose(f);
+    }
+}
+
 int takeover_open(struct daemon *d, struct err *err)
 {
     struct takeover *t = d->takeover = calloc(1, sizeof(*t));
@@ -119,6 +132,7 @@ int takeover_open(struct daemon *d, struct err *err)
                                    .link_loss = link_loss,
                                    .take_over = take_over,
                                    .arg = t};
+    read_boot(options.boot);
     cluster_pair_setup(d->cluster, &options);
     rollback_watch(d->consensus, pair_on_split, d->cluster);
     return 0;

@@ -100,7 +100,9 @@ def paused_borrower(lab, results, holder, other):
     results.check("the kernel drops the address of a hung borrower", has_none(other, 5))
     time.sleep(1)  # the pause has certainly lasted two seconds
     other.process.send_signal(signal.SIGCONT)
-    results.check("a host that is out of step does not borrow", not lib.wait_until(lambda: any(Watch.has(other)), 8))
+    results.check("it borrows the address again when it wakes up", lab.clients_get(503))
+    results.check("and serves there", lib.wait_until(lab.reads, 20))
+    results.check("but a takeover needs --accept-loss now", "--accept-loss" in lab.takeover(other))
     lab.start(holder.name)
 
 

@@ -163,14 +163,20 @@ def kill_under_load(cluster, results, role):
     return dead, survivor
 
 
+def pause_for(cluster, host, seconds):
+    lib.pause(cluster.host(host)["pid"])
+    time.sleep(seconds)
+    os.kill(cluster.host(host)["pid"], signal.SIGCONT)
+
+
 def without_evidence(cluster, results):
     in_step(cluster)
     user = User(cluster, "late")
     dead, survivor = kill_under_load(cluster, results, "follower")
-    lib.pause(cluster.host(survivor)["pid"])
-    time.sleep(2.5)
-    os.kill(cluster.host(survivor)["pid"], signal.SIGCONT)
-    results.equal("a host that was paused accepts no login", user.login(survivor).status, 503)
+    pause_for(cluster, survivor, 2.5)
+    results.equal("a survivor that was paused for a moment accepts logins", user.login(survivor).status, 201)
+    pause_for(cluster, survivor, 16)
+    results.equal("after more than 15 seconds it accepts none", user.login(survivor).status, 503)
     cluster.start(dead)
     in_step(cluster)
     results.equal("the setting is cleared, as in an upgraded cluster", remedy.on(cluster, survivor, "config", "set", "survivor_serves").returncode, 0)

@@ -17,6 +17,13 @@ const struct host_report *abilities_report(struct cluster *c, uint64_t host)
     return report->own ? report : NULL;
 }
 
+bool abilities_has(struct cluster *c, const struct host *host, enum ability ability)
+{
+    const struct host_report *report = abilities_report(c, host->id);
+    return report != NULL ? report->able[ability]
+                          : strcmp(json_str_or(host->json, "version", ""), c->o.version) == 0;
+}
+
 /* A host that has reported without the ability, or else one that may lack it, or NULL. *heard_out:
  * whether it has reported. */
 static const struct host *find_unaware(struct cluster *c, const struct hosts *hosts,

@@ -8,6 +8,10 @@
 /* The last report that @host itself has sent, or NULL. The leader's note about a host that rejoins
  * is no such report, and says nothing about its version. */
 const struct host_report *abilities_report(struct cluster *c, uint64_t host);
+/* Whether @host has reported @ability. A host that this process has never heard has it if its
+ * record names this very version. */
+struct host;
+bool abilities_has(struct cluster *c, const struct host *host, enum ability ability);
 /* Whether a host has answered that it does not know the method of a call. */
 bool abilities_method_unknown(int status, const json_t *result);
 

@@ -7,6 +7,7 @@
 
 /* What a host can do that those of some earlier release cannot. */
 enum ability {
+    ABILITY_ADDRESS_RANKS, /* it demands a borrowed virtual IP: endpoint/borrow.c */
     ABILITY_CACHES,
     ABILITY_CERTIFICATES, /* it says which it uses, and takes up a new authority */
     ABILITY_CONFIRMS,     /* only leaders of version 0.2 ask for it */

@@ -47,6 +47,22 @@ struct virtual_ip_client {
     char local[VIRTUAL_IP_SOCKET_TEXT], peer[VIRTUAL_IP_SOCKET_TEXT];
 };
 
+/* Who gets an address that two hosts want (docs/adr/0004-admin-endpoint-lease.md). The values are
+ * sent to other hosts. */
+enum virtual_ip_rank {
+    VIRTUAL_IP_ONLOOKER = 0, /* it only wants to know where the address is */
+    VIRTUAL_IP_LAST_RESORT = 1,
+    VIRTUAL_IP_SURVIVOR = 2,
+    VIRTUAL_IP_HOLDER = 3,
+};
+
+struct virtual_ip_question {
+    unsigned times; /* how often to ask; each time it waits 25 ms for an answer */
+    uint16_t port;  /* a host with the address accepts TCP connections there; 0: unknown */
+    enum virtual_ip_rank rank; /* of the host that asks */
+    bool demands;              /* a host that answers shall yield if its rank is lower */
+};
+
 struct virtual_ip_net;
 struct virtual_ip_ops {
     /* Finds the interface for @ip. That is the one named @interface, or with "" the one that has
@@ -56,10 +72,12 @@ struct virtual_ip_ops {
      * address is there without the mark and expires within seconds, as older versions set it. */
     int (*find)(struct virtual_ip_net *net, const struct network *ip, const char *interface,
                 struct virtual_ip_place *out, struct err *err);
-    /* Asks the neighbours @times whether one of them has @ip, and waits 25 ms for an answer each
-     * time. TSR_EEXIST: @err names it. */
+    /* Asks the neighbours whether one of them has @ip. An answer counts only if that machine
+     * confirms it. TSR_EEXIST: @err names it. TSR_ECANCELED: this machine has set @ip, and a higher
+     * rank has demanded it since the last call. */
     int (*probe)(struct virtual_ip_net *net, const struct network *ip,
-                 const struct virtual_ip_place *place, unsigned times, struct err *err);
+                 const struct virtual_ip_place *place, const struct virtual_ip_question *question,
+                 struct err *err);
     /* Sets @ip for @seconds from now, even if these calls have set it before. TSR_ECONFLICT and
      * TSR_EBUSY are as in find. */
     int (*set)(struct virtual_ip_net *net, const struct network *ip,

@@ -39,6 +39,7 @@ struct endpoint {
     struct endpoint_options o;      /* it changes only while no job runs and no address is set */
     struct endpoint_options wanted; /* the newest */
     uint64_t new_until_ms;
+    uint16_t port;         /* of the API */
     atomic_bool a_has_ips; /* of @wanted */
     struct holding h;
     struct timer timer;
@@ -60,10 +61,18 @@ struct endpoint {
     uint64_t until_ms, end_ms;
     uint64_t grace_ms; /* a drop waits for running requests until then */
     bool announce;
+    struct virtual_ip_question question;
+    bool unasked; /* an interface has no neighbours, so their silence means nothing */
     int status;
     struct err err;
     char trouble[ERR_MSG_SIZE + VIRTUAL_IP_TEXT]; /* from the last job that failed */
 };
+
+static uint16_t api_port(const struct endpoint_options *o)
+{
+    const char *colon = strrchr(o->url, ':');
+    return colon != NULL ? (uint16_t)strtoul(colon + 1, NULL, 10) : 0;
+}
 
 /* --- the pool's thread ---------------------------------------------------------------------- */
 
@@ -96,8 +105,9 @@ static int ip_job(struct endpoint *e, const struct network *ip, struct virtual_i
     if (rv != 0 || e->job == HOLDING_LOOK) {
         return rv;
     }
+    e->unasked = e->unasked || !at->ethernet;
     return e->job == HOLDING_SET ? ip_set(e, ip, at, err)
-                                 : net->ops->probe(net, ip, at, HOLDING_QUESTIONS, err);
+                                 : net->ops->probe(net, ip, at, &e->question, err);
 }
 
 static void await_requests(struct endpoint *e)
@@ -114,6 +124,7 @@ static void job_run(struct work *work)
     struct endpoint *e = container_of(work, struct endpoint, work);
     struct virtual_ip_place places[ENDPOINT_IPS];
     e->status = 0;
+    e->unasked = false;
     if (e->job == HOLDING_DROP) {
         await_requests(e);
         clients_read(&e->clients, e->o.net); /* before they are reset, which they may not hear */
@@ -161,8 +172,11 @@ static void note_loan(struct endpoint *e)
 {
     bool borrowed = e->h.on && e->h.loan;
     if (borrowed && !e->was_borrowed) {
-        log_warn("cluster", "this host borrows the virtual IP, because the other host is silent "
-                            "and no machine answers for the address");
+        log_warn(
+            "cluster",
+            "this host borrows the virtual IP, because %s and no machine answers for the address",
+            e->h.loan_rank == VIRTUAL_IP_LAST_RESORT ? "it has no quorum"
+                                                     : "the other host is silent");
     } else if (e->was_borrowed && !e->h.on) {
         bool forced = e->h.taken > 0 || e->h.trouble != 0;
         log_info("cluster", "this host gives the borrowed virtual IP up: %s",
@@ -191,6 +205,9 @@ static void job_done(struct work *work)
     int trouble = e->h.trouble;
     unsigned taken = e->h.taken;
     holding_done(&e->h, loop_now_ms(e->o.loop), e->status);
+    if (e->unasked) {
+        e->h.unanswered_ms = 0;
+    }
     clients_job_done(&e->clients, e->job == HOLDING_DROP, loop_now_ms(e->o.loop));
     if (e->status != 0 && e->status != TSR_ETIMEOUT) {
         (void)str_copy(e->trouble, sizeof(e->trouble), e->err.msg);
@@ -210,6 +227,8 @@ static void job_start(struct endpoint *e, enum holding_job job)
     e->end_ms = e->h.sent_ms + LEASE_VALID_MS;
     e->grace_ms = holding_grace_end(&e->h, loop_now_ms(e->o.loop));
     e->announce = job == HOLDING_SET && e->h.announces;
+    e->question = holding_question(&e->h);
+    e->question.port = e->port;
     if (job == HOLDING_SET) {
         clients_job_start(&e->clients, e->h.announced);
     }
@@ -302,6 +321,7 @@ int endpoint_new(const struct endpoint_options *options, struct endpoint **out)
         return TSR_ENOMEM;
     }
     e->o = e->wanted = *options;
+    e->port = api_port(options);
     atomic_store(&e->a_has_ips, options->ip_count > 0);
     e->finish.timeout_ms = options->drain_timeout_ms;
     timer_init(&e->timer, e->o.loop, on_timer);
@@ -330,6 +350,7 @@ void endpoint_reconfigure(struct endpoint *e, const struct endpoint_options *opt
         return;
     }
     take_addresses(&e->wanted, options);
+    e->port = api_port(options);
     atomic_store(&e->a_kept_ms, 0);
     atomic_store(&e->a_has_ips, options->ip_count > 0);
     e->h.outdated = true;
@@ -380,11 +401,16 @@ void endpoint_alone(struct endpoint *e, struct endpoint_alone alone)
     e->h.watching = alone.watches;
     e->h.stagger_ms = alone.stagger_ms;
     if (alone.borrows) {
-        holding_borrow(&e->h, loop_now_ms(e->o.loop));
+        holding_borrow(&e->h, loop_now_ms(e->o.loop), alone.rank);
     } else {
         holding_end_loan(&e->h);
     }
     endpoint_step(e);
+}
+
+uint64_t endpoint_unanswered_ms(const struct endpoint *e)
+{
+    return e != NULL ? holding_unanswered_ms(&e->h, loop_now_ms(e->o.loop)) : 0;
 }
 
 void endpoint_contested(struct endpoint *e)
@@ -425,6 +451,7 @@ void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg),
 struct probe {
     struct work work;
     struct endpoint_options o; /* a copy, because the settings may change meanwhile */
+    struct virtual_ip_question question;
     int status;
     struct err err;
     void (*cb)(void *arg, int status); /* one of these two is set */
@@ -442,7 +469,7 @@ static void probe_run(struct work *work)
         const struct network *ip = &p->o.ips[i];
         int rv = net->ops->find(net, ip, p->o.never ? "" : p->o.interface, &at, &err);
         if (rv == 0) {
-            rv = net->ops->probe(net, ip, &at, HOLDING_QUESTIONS, &err);
+            rv = net->ops->probe(net, ip, &at, &p->question, &err);
         }
         if (rv == 0 && !at.ethernet) {
             rv = err_set(&err, TSR_ENOTSUP, "its interface has no neighbours to ask");
@@ -469,8 +496,10 @@ static void probe_done(struct work *work)
 static struct probe *probe_create(const struct endpoint *e, void *arg)
 {
     struct probe *p = tsr_need(malloc(sizeof(*p)));
-    *p = (struct probe){
-        .work = {.loop = e->o.loop, .run = probe_run, .done = probe_done}, .o = e->o, .arg = arg};
+    *p = (struct probe){.work = {.loop = e->o.loop, .run = probe_run, .done = probe_done},
+                        .o = e->o,
+                        .question = {.times = HOLDING_QUESTIONS, .port = e->port},
+                        .arg = arg};
     return p;
 }
 

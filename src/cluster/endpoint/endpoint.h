@@ -31,7 +31,7 @@ enum address_state {
     ADDRESS_GONE,
 };
 
-/* borrow.c: renews or ends the survivor's loan. It runs before each renewal of the lease. */
+/* borrow.c: renews or ends this host's loan. It runs before each renewal of the lease. */
 void endpoint_borrow(struct cluster *c);
 /* Whether the other of two hosts may have borrowed the address lately. */
 bool endpoint_may_be_lent(struct cluster *c);
@@ -62,9 +62,12 @@ void endpoint_lost(struct endpoint *e); /* the lease; it may return */
 /* What a host does about the address without a quorum. A loan must be renewed like a lease. */
 struct endpoint_alone {
     bool watches, borrows;
+    enum virtual_ip_rank rank; /* of the loan */
     uint64_t stagger_ms; /* differs between the hosts, so that two borrowers do not meet again */
 };
 void endpoint_alone(struct endpoint *e, struct endpoint_alone alone);
+/* For how long this host has watched the address, and nobody has answered for it. */
+uint64_t endpoint_unanswered_ms(const struct endpoint *e);
 /* What this host's own interface and its last question to the neighbours show. */
 enum address_state endpoint_seen(const struct endpoint *e);
 /* Gives up @epoch for good. @cb runs when this host no longer has the address, which may be inside

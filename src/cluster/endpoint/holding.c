@@ -3,12 +3,16 @@
 #include "cluster/internal.h"
 #include "cluster/lease.h"
 #include "tessera/base/assert.h"
-#include "tessera/sys/virtual_ip.h"
 
 enum {
     TAKEN_QUICK = 5, /* so often in a row, the previous holder may still have it for a moment */
     TAKEN_QUICK_MS = 300,
     TAKEN_SLOW_MS = 2000,
+    /* The hosts may have just met. A borrower with transfers then keeps the address until it gets
+     * the role, and the quick probes give it the time to notice that. */
+    TAKEN_DEMAND = TAKEN_QUICK - 1,
+    YIELD_MS = 2 * TAKEN_SLOW_MS, /* the host that has demanded the address takes it meanwhile */
+    WATCH_BREAK_MS = 3 * HOLDING_LOOK_MS,
     DROP_AGAIN_MS = 100,
     /* the kernel checks for expired addresses once a second */
     GONE_MS = HOLDING_LIFE_S * 1000 + 1000,
@@ -28,11 +32,15 @@ void holding_renew(struct holding *h, uint64_t epoch, uint64_t sent_ms, bool han
     h->loan = false;
 }
 
-void holding_borrow(struct holding *h, uint64_t now_ms)
+/* After a pause, the kernel has dropped the address and another host may have it. So a loan that
+ * has run out is not renewed, but begins anew with a drop and a probe. */
+void holding_borrow(struct holding *h, uint64_t now_ms, enum virtual_ip_rank rank)
 {
-    if (!h->loan && (h->set || holding_held(h, now_ms))) {
+    bool held = holding_held(h, now_ms);
+    if (held ? !h->loan : h->set) {
         return;
     }
+    h->loan_rank = rank;
     h->sent_ms = now_ms;
     h->handed_over = false;
     h->loan = true;
@@ -55,6 +63,22 @@ void holding_start_over(struct holding *h)
         .set_epoch =
             h->epoch, /* no previous holder vouches for it, so neighbours are asked first */
     };
+}
+
+uint64_t holding_unanswered_ms(const struct holding *h, uint64_t now_ms)
+{
+    bool watched = h->unanswered_ms != 0 && now_ms - h->answer_ms < WATCH_BREAK_MS;
+    return watched ? h->answer_ms - h->unanswered_ms : 0;
+}
+
+struct virtual_ip_question holding_question(const struct holding *h)
+{
+    struct virtual_ip_question question = {.times = HOLDING_QUESTIONS};
+    if (h->job == HOLDING_PROBE) {
+        question.rank = h->loan ? h->loan_rank : VIRTUAL_IP_HOLDER;
+        question.demands = question.rank > VIRTUAL_IP_LAST_RESORT && h->taken >= TAKEN_DEMAND;
+    }
+    return question;
 }
 
 /* Only a host that gives the role, a loan or an outdated address back may wait, and not beyond the
@@ -143,8 +167,14 @@ enum holding_job holding_next(struct holding *h, uint64_t now_ms, uint64_t *wait
     return job;
 }
 
-static void note_answer(struct holding *h, int status)
+static void note_answer(struct holding *h, uint64_t now_ms, int status)
 {
+    if (status != 0) {
+        h->unanswered_ms = 0;
+    } else if (h->unanswered_ms == 0 || now_ms - h->answer_ms >= WATCH_BREAK_MS) {
+        h->unanswered_ms = now_ms;
+    }
+    h->answer_ms = now_ms;
     if (status == TSR_EEXIST) {
         h->answer = NEIGHBOURS_ANSWER;
         h->trouble = 0;
@@ -165,10 +195,12 @@ static uint64_t next_probe_ms(const struct holding *h, uint64_t now_ms)
 
 static void probe_done(struct holding *h, uint64_t now_ms, int status)
 {
+    bool outranked = status == TSR_ECANCELED;
+    status = outranked ? TSR_EEXIST : status;
     h->probed = status == 0;
     h->taken = status == TSR_EEXIST ? h->taken + 1 : 0;
-    h->probe_ms = next_probe_ms(h, now_ms);
-    note_answer(h, status);
+    h->probe_ms = next_probe_ms(h, now_ms) + (outranked ? YIELD_MS : 0);
+    note_answer(h, now_ms, status);
 }
 
 static void set_done(struct holding *h, uint64_t now_ms, int status)
@@ -204,8 +236,9 @@ void holding_done(struct holding *h, uint64_t now_ms, int status)
     if (job == HOLDING_LOOK) {
         h->trouble = status;
         h->answer = NEIGHBOURS_UNASKED;
+        h->unanswered_ms = 0;
     } else if (job == HOLDING_WATCH) {
-        note_answer(h, status);
+        note_answer(h, now_ms, status);
     } else if (job == HOLDING_PROBE) {
         probe_done(h, now_ms, status);
     } else if (job == HOLDING_SET) {

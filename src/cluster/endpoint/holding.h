@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "tessera/sys/virtual_ip.h"
+
 enum {
     /* the kernel removes the address after so many seconds, unless it is set again */
     HOLDING_LIFE_S = 2,
@@ -22,8 +24,9 @@ enum {
  *    │ └─ every second              │ taken    │ lease or link lost, given back
  *    └──────────────────────────────┴──────────┘ dropped
  *
- * A loan takes the place of the lease on the survivor of two hosts (borrow.c). Nothing keeps the
- * other host away then, so the borrower goes on asking while the address is set. */
+ * A loan takes the place of the lease on a host without a quorum (borrow.c). Nothing keeps the
+ * other host away then, so the borrower goes on asking while the address is set, and yields if
+ * another machine has it or a higher rank demands it. */
 enum holding_job {
     HOLDING_IDLE,
     HOLDING_LOOK,  /* can this host set the address? */
@@ -41,10 +44,13 @@ struct holding {
     uint64_t released;       /* this epoch was given back */
     bool handed_over;        /* the previous holder had the address, and has removed it */
     bool loan;               /* sent_ms is that of a loan, which has no epoch */
-    uint64_t stagger_ms;     /* a borrower adds it to its pause after a conflict */
+    enum virtual_ip_rank loan_rank;
+    uint64_t stagger_ms; /* a borrower adds it to its pause after a conflict */
     /* the neighbours */
     bool watching;                 /* no leader tells this host where the address is */
     enum neighbours_answer answer; /* to the last probe or watch */
+    uint64_t answer_ms;            /* when that ended */
+    uint64_t unanswered_ms;        /* since when nobody answers; 0: somebody may have */
     uint64_t contested_ms;         /* until then they may know the address at another host */
     uint64_t announce_ms;          /* the earliest time to tell them again */
     bool announces;                /* the job that runs now tells them */
@@ -67,19 +73,23 @@ struct holding {
 /* The lease was renewed by a call that was sent at @sent_ms. It replaces a loan. */
 void holding_renew(struct holding *h, uint64_t epoch, uint64_t sent_ms, bool handed_over);
 /* Begins or renews a loan, unless this host has the lease. */
-void holding_borrow(struct holding *h, uint64_t now_ms);
+void holding_borrow(struct holding *h, uint64_t now_ms, enum virtual_ip_rank rank);
 void holding_end_loan(struct holding *h);
 /* The settings name another address, of which nothing is known. The old one must be gone. */
 void holding_start_over(struct holding *h);
 /* Whether a lease or a loan is valid. */
 bool holding_held(const struct holding *h, uint64_t now_ms);
+/* For how long this host has been asking for the address, without a break and without an answer. */
+uint64_t holding_unanswered_ms(const struct holding *h, uint64_t now_ms);
+/* How the job that runs now asks the neighbours. The port is left to the caller. */
+struct virtual_ip_question holding_question(const struct holding *h);
 /* Until when a drop that begins now may wait for running requests; 0: not at all. */
 uint64_t holding_grace_end(const struct holding *h, uint64_t now_ms);
 /* Begins the next job. HOLDING_IDLE: there is nothing to do for *wait_out ms, or until something
  * happens (UINT64_MAX). */
 enum holding_job holding_next(struct holding *h, uint64_t now_ms, uint64_t *wait_out);
 /* The job has ended with @status. TSR_ETIMEOUT: it was too late to set the address. TSR_EEXIST:
- * another machine has it. */
+ * another machine has it. TSR_ECANCELED: a higher rank demands it. */
 void holding_done(struct holding *h, uint64_t now_ms, int status);
 
 #endif

@@ -5,6 +5,7 @@
 #include "tessera/base/assert.h"
 
 static const char *const ability_keys[ABILITY_COUNT] = {
+    [ABILITY_ADDRESS_RANKS] = "address_ranks",
     [ABILITY_CACHES] = "caches",
     [ABILITY_CERTIFICATES] = "certificates",
     [ABILITY_CONFIRMS] = "confirms",

@@ -56,6 +56,9 @@ bool pair_goes_on_without(struct cluster_op *op);
 bool survivor_enabled(struct cluster *c);
 /* Whether this host also has no leader, knows the rights, and has met no other generation. */
 bool survivor_serves(struct cluster *c);
+/* Whether this host shall not stand in for the other one at all: the operator has switched the
+ * setting off, or another generation exists. */
+bool survivor_forbidden(struct cluster *c);
 void survivor_publish(struct cluster *c); /* brings the answer of survivor_health up to date */
 void survivor_health(struct cluster *c, struct cluster_health *out); /* its fields; any thread */
 /* Advises the setting in an upgraded cluster, until the operator has chosen a value. */

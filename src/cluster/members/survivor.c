@@ -47,6 +47,11 @@ static bool setting_is_missing(struct cluster *c)
            meta_setting_get(view, SURVIVOR_SETTING, &value) == TSR_ENOENT;
 }
 
+bool survivor_forbidden(struct cluster *c)
+{
+    return c->pair->met_generation || !(setting_is_on(c) || setting_is_missing(c));
+}
+
 /* The command needs a quorum and both hosts, and a host that lacks changes may lack this one. */
 void survivor_note(struct cluster *c, json_t *notes)
 {
@@ -56,7 +61,7 @@ void survivor_note(struct cluster *c, json_t *notes)
         status_warn(
             notes, "SURVIVOR_OFF",
             "if one host crashes, the other one soon refuses logins and private images, and "
-            "does not borrow the virtual IP: run `tessera config set survivor_serves yes`");
+            "borrows the virtual IP late: run `tessera config set survivor_serves yes`");
     }
 }
 

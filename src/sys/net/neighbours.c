@@ -1,18 +1,7 @@
 #include "sys/net/neighbours.h"
 
-#include <arpa/inet.h>
-#include <errno.h>
-#include <ifaddrs.h>
-#include <linux/filter.h>
 #include <linux/if_ether.h>
-#include <linux/if_packet.h>
-#include <poll.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <time.h>
-#include <unistd.h>
-
-#include "tessera/base/assert.h"
 
 enum {
     V4_AT = 12, /* where an IPv4 address begins in struct network */
@@ -34,10 +23,12 @@ enum {
     ND_ABOUT = 8,
     ND_OVERRIDE = 0x20,
     ND_OPTION = 8,
-    ND_TARGET_MAC = 2, /* the kind of option */
-
-    WAIT_MS = 25, /* after each question; neighbours answer within a millisecond */
+    ND_SOURCE_MAC = 1, /* kinds of options */
+    ND_TARGET_MAC = 2,
 };
+
+/* RFC 3927 reserves 169.254.0.0/24, so no machine has such an address, and no switch knows one. */
+static const uint8_t ranks_network[V4_BYTES - 1] = {169, 254, 0};
 
 /* --- ARP ------------------------------------------------------------------------------------ */
 
@@ -94,7 +85,7 @@ static void nd_write(struct neighbours_packet *out, uint8_t type, const uint8_t 
     message[4] = type == ADVERTISEMENT ? ND_OVERRIDE : 0;
     memcpy(message + ND_ABOUT, about, NETWORK_ADDRESS);
     if (mac != NULL) {
-        message[ND_BYTES] = ND_TARGET_MAC;
+        message[ND_BYTES] = type == ADVERTISEMENT ? ND_TARGET_MAC : ND_SOURCE_MAC;
         message[ND_BYTES + 1] = 1;
         memcpy(message + ND_BYTES + 2, mac, MAC_BYTES);
     }
@@ -129,6 +120,80 @@ void neighbours_write_question(struct neighbours_packet *out, const struct netwo
     }
 }
 
+/* RFC 4291, appendix A */
+static void link_local_of(const uint8_t mac[MAC_BYTES], uint8_t out[NETWORK_ADDRESS])
+{
+    static const uint8_t pattern[NETWORK_ADDRESS] = {0xfe, 0x80, [11] = 0xff, [12] = 0xfe};
+    memcpy(out, pattern, NETWORK_ADDRESS);
+    memcpy(out + 8, mac, 3);
+    memcpy(out + 13, mac + 3, 3);
+    out[8] ^= 2;
+}
+
+void neighbours_write_check(struct neighbours_packet *out, const struct network *ip,
+                            const uint8_t mac[MAC_BYTES], const uint8_t to[MAC_BYTES])
+{
+    uint8_t source[NETWORK_ADDRESS];
+    if (virtual_ip_v4(ip)) {
+        neighbours_write_question(out, ip, mac);
+    } else { /* RFC 4861, 7.3.3; a switch may keep the answer to an anonymous question back */
+        link_local_of(mac, source);
+        nd_write(out, SOLICITATION, source, ip->bytes, ip->bytes, mac);
+    }
+    memcpy(out->to, to, MAC_BYTES);
+}
+
+/* ARP needs no IPv4 address, so this serves for IPv6 too. A request leaves the field for the
+ * target's hardware address unused. It gets the end of @ip, because a machine may run the hosts of
+ * several clusters. */
+void neighbours_write_demand(struct neighbours_packet *out, const struct network *ip,
+                             const uint8_t mac[MAC_BYTES], const uint8_t to[MAC_BYTES],
+                             enum virtual_ip_rank rank)
+{
+    static const uint8_t nobody[V4_BYTES];
+    uint8_t target[V4_BYTES] = {[V4_BYTES - 1] = (uint8_t)rank};
+    memcpy(target, ranks_network, sizeof(ranks_network));
+    arp_write(out, mac, nobody, target);
+    memcpy(out->bytes + ARP_TARGET_IP - V4_BYTES, ip->bytes + V4_AT, V4_BYTES);
+    memcpy(out->to, to, MAC_BYTES);
+}
+
+/* --- what is heard -------------------------------------------------------------------------- */
+
+enum virtual_ip_rank neighbours_read_demand(const uint8_t *packet, size_t size,
+                                            const struct network *ip)
+{
+    if (size < ARP_BYTES) {
+        return VIRTUAL_IP_ONLOOKER;
+    }
+    const uint8_t *target = packet + ARP_TARGET_IP;
+    uint8_t rank = target[V4_BYTES - 1];
+    if (memcmp(target, ranks_network, sizeof(ranks_network)) == 0 && rank <= VIRTUAL_IP_HOLDER &&
+        memcmp(target - V4_BYTES, ip->bytes + V4_AT, V4_BYTES) == 0) {
+        return (enum virtual_ip_rank)rank;
+    }
+    bool announces = virtual_ip_v4(ip) && neighbours_read_claim(packet, size, ip) &&
+                     memcmp(target, ip->bytes + V4_AT, V4_BYTES) == 0;
+    return announces ? VIRTUAL_IP_SURVIVOR : VIRTUAL_IP_ONLOOKER;
+}
+
+void neighbours_read_owner(const uint8_t *claim, size_t size, const struct network *ip,
+                           uint8_t mac[MAC_BYTES])
+{
+    if (virtual_ip_v4(ip)) {
+        memcpy(mac, claim + ARP_SENDER_MAC, MAC_BYTES);
+        return;
+    }
+    size_t at = V6_HEAD + ND_BYTES;
+    while (at + ND_OPTION <= size && claim[at + 1] != 0) {
+        if (claim[at] == ND_TARGET_MAC) {
+            memcpy(mac, claim + at + 2, MAC_BYTES);
+            return;
+        }
+        at += (size_t)claim[at + 1] * ND_OPTION;
+    }
+}
+
 bool neighbours_read_claim(const uint8_t *packet, size_t size, const struct network *ip)
 {
     if (virtual_ip_v4(ip)) {
@@ -137,140 +202,4 @@ bool neighbours_read_claim(const uint8_t *packet, size_t size, const struct netw
     }
     return size >= V6_HEAD + ND_BYTES && packet[6] == ICMP6 && packet[V6_HEAD] == ADVERTISEMENT &&
            memcmp(packet + V6_HEAD + ND_ABOUT, ip->bytes, NETWORK_ADDRESS) == 0;
-}
-
-/* --- the wire ------------------------------------------------------------------------------- */
-
-/* Lets only ARP or the advertisements of neighbour discovery through, because an image host
- * receives many other packets. */
-static bool filter_set(int fd, bool v4)
-{
-    struct sock_filter advertisements[] = {
-        BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 6),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ICMP6, 0, 3),
-        BPF_STMT(BPF_LD | BPF_B | BPF_ABS, V6_HEAD),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ADVERTISEMENT, 0, 1),
-        BPF_STMT(BPF_RET | BPF_K, UINT16_MAX),
-        BPF_STMT(BPF_RET | BPF_K, 0),
-    };
-    struct sock_fprog program = {.len = array_len(advertisements), .filter = advertisements};
-    return v4 || setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)) == 0;
-}
-
-/* Returns -1 and sets errno on failure. */
-static int wire_open(const struct network *ip, const struct virtual_ip_place *place)
-{
-    bool v4 = virtual_ip_v4(ip);
-    struct sockaddr_ll here = {.sll_family = AF_PACKET,
-                               .sll_protocol = htons(v4 ? ETH_P_ARP : ETH_P_IPV6),
-                               .sll_ifindex = place->index};
-    int fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd >= 0 && (!filter_set(fd, v4) || bind(fd, (const void *)&here, sizeof(here)) != 0)) {
-        int errnum = errno;
-        (void)close(fd);
-        errno = errnum;
-        return -1;
-    }
-    return fd;
-}
-
-static bool wire_send(int fd, const struct neighbours_packet *p,
-                      const struct virtual_ip_place *place)
-{
-    struct sockaddr_ll to = {.sll_family = AF_PACKET,
-                             .sll_protocol = htons(p->protocol),
-                             .sll_ifindex = place->index,
-                             .sll_halen = MAC_BYTES};
-    memcpy(to.sll_addr, p->to, MAC_BYTES);
-    return sendto(fd, p->bytes, p->size, 0, (const void *)&to, sizeof(to)) == (ssize_t)p->size;
-}
-
-static int wire_failed(const struct virtual_ip_place *place, struct err *err)
-{
-    int errnum = errno;
-    int rv = errnum == EPERM || errnum == EACCES ? TSR_EFORBIDDEN : TSR_EUNAVAILABLE;
-    return err_set(err, rv, "interface %s: %s", place->interface, strerror(errnum));
-}
-
-int neighbours_announce(const struct network *ip, const struct virtual_ip_place *place)
-{
-    /* The kernel takes up to 50 ms to close such a socket. The next address would have to wait. */
-    static _Thread_local int fd = -1;
-    struct neighbours_packet p;
-    fd = fd >= 0 ? fd : socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    neighbours_write_claim(&p, ip, place->mac);
-    return fd >= 0 && wire_send(fd, &p, place) ? 0 : TSR_EUNAVAILABLE;
-}
-
-static int64_t now_ms(void)
-{
-    struct timespec t;
-    (void)clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
-/* Linux answers ARP for an address on all its interfaces. So a machine with two of them in one
- * network answers its own question. */
-static bool is_own_mac(const uint8_t mac[MAC_BYTES])
-{
-    struct ifaddrs *all = NULL;
-    bool own = false;
-    if (getifaddrs(&all) != 0) {
-        return false;
-    }
-    for (const struct ifaddrs *a = all; a != NULL && !own; a = a->ifa_next) {
-        const struct sockaddr_ll *link = (const void *)a->ifa_addr;
-        own = link != NULL && link->sll_family == AF_PACKET && link->sll_halen == MAC_BYTES &&
-              memcmp(link->sll_addr, mac, MAC_BYTES) == 0;
-    }
-    freeifaddrs(all);
-    return own;
-}
-
-/* Listens until @end_ms. It also hears what this machine sends. */
-static bool hears_claim(int fd, const struct network *ip, const struct virtual_ip_place *place,
-                        bool here, int64_t end_ms, uint8_t mac_out[MAC_BYTES])
-{
-    uint8_t packet[256];
-    struct pollfd p = {.fd = fd, .events = POLLIN};
-    for (int64_t left; (left = end_ms - now_ms()) > 0;) {
-        struct sockaddr_ll from = {0};
-        socklen_t from_size = sizeof(from);
-        if (poll(&p, 1, (int)left) != 1) {
-            continue;
-        }
-        ssize_t size = recvfrom(fd, packet, sizeof(packet), 0, (void *)&from, &from_size);
-        if (size > 0 && from.sll_pkttype != PACKET_OUTGOING &&
-            memcmp(from.sll_addr, place->mac, MAC_BYTES) != 0 &&
-            neighbours_read_claim(packet, (size_t)size, ip) &&
-            !(here && is_own_mac(from.sll_addr))) {
-            memcpy(mac_out, from.sll_addr, MAC_BYTES);
-            return true;
-        }
-    }
-    return false;
-}
-
-int neighbours_probe(const struct network *ip, const struct virtual_ip_place *place, unsigned times,
-                     bool here, struct err *err)
-{
-    struct neighbours_packet p;
-    uint8_t mac[MAC_BYTES];
-    int fd = wire_open(ip, place);
-    if (fd < 0) {
-        return wire_failed(place, err);
-    }
-    neighbours_write_question(&p, ip, place->mac);
-    bool sent = true, taken = false;
-    for (unsigned i = 0; i < times && sent && !taken; i++) {
-        sent = wire_send(fd, &p, place);
-        taken = sent && hears_claim(fd, ip, place, here, now_ms() + WAIT_MS, mac);
-    }
-    int rv = sent ? 0 : wire_failed(place, err);
-    (void)close(fd);
-    return !taken ? rv
-                  : err_set(err, TSR_EEXIST,
-                            "another machine has that address: %02x:%02x:%02x:%02x:%02x:%02x, on "
-                            "the network of %s",
-                            mac[0], mac[1], mac[2], mac[3], mac[4], mac[5], place->interface);
 }

@@ -12,8 +12,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "sys/net/ethernet.h"
 #include "sys/net/moving.h"
-#include "sys/net/neighbours.h"
 #include "sys/net/rtnetlink.h"
 #include "tessera/base/str.h"
 
@@ -220,7 +220,8 @@ static int system_find(struct virtual_ip_net *net, const struct network *ip, con
 /* --- the others ----------------------------------------------------------------------------- */
 
 static int system_probe(struct virtual_ip_net *net, const struct network *ip,
-                        const struct virtual_ip_place *place, unsigned times, struct err *err)
+                        const struct virtual_ip_place *place,
+                        const struct virtual_ip_question *question, struct err *err)
 {
     struct scan s;
     (void)net;
@@ -229,7 +230,7 @@ static int system_probe(struct virtual_ip_net *net, const struct network *ip,
     }
     bool here =
         scan_all(ip, 0, &s, NULL) == 0 && s.ours.index != 0 && s.ours.index == place->carrier;
-    return neighbours_probe(ip, place, times, here, err);
+    return ethernet_probe(ip, place, question, here, err);
 }
 
 /* With the network's prefix, the address could become the primary one of that network, and the
@@ -257,7 +258,7 @@ static void system_announce(struct virtual_ip_net *net, const struct network *ip
 {
     (void)net;
     if (place->ethernet) { /* a neighbour that does not hear it asks within a minute */
-        (void)neighbours_announce(ip, place);
+        (void)ethernet_announce(ip, place);
     }
 }
 

@@ -19,6 +19,8 @@ static struct kernel {
     int find_status, probe_status, set_status, drop_status;
     unsigned fails_for; /* the ip that the statuses are for; IPS: for all */
     uint64_t late_ms;   /* the process stands still for so long while it sets the address */
+    struct virtual_ip_question question; /* of the last probe */
+    bool tunnel;                         /* the interface has no neighbours */
 } kernel;
 
 static struct program {
@@ -73,18 +75,19 @@ static inline int kernel_find(struct virtual_ip_net *net, const struct network *
     check(net == &kernel.net);
     check_str(interface, "eth7");
     kernel.finds++;
-    *out = (struct virtual_ip_place){.index = 7};
+    *out = (struct virtual_ip_place){.index = 7, .ethernet = !kernel.tunnel};
     return answers(ip, kernel.find_status, err);
 }
 
 static inline int kernel_probe(struct virtual_ip_net *net, const struct network *ip,
-                               const struct virtual_ip_place *place, unsigned times,
-                               struct err *err)
+                               const struct virtual_ip_place *place,
+                               const struct virtual_ip_question *question, struct err *err)
 {
     (void)net;
     check_int(place->index, 7);
     kernel.probes++;
-    kernel.questions = times;
+    kernel.questions = question->times;
+    kernel.question = *question;
     return answers(ip, kernel.probe_status, err);
 }
 

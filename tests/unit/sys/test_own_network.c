@@ -20,6 +20,8 @@
 
 enum { NOBODY = 65534, PATIENCE_S = 60 };
 
+#define ASK(n) (&(struct virtual_ip_question){.times = (n)})
+
 static bool ready;
 
 /* The words of ip(8). */
@@ -268,7 +270,7 @@ static void an_interface_without_an_address_keeps_its_routes(void **state)
         write_setting("/proc/sys/net/ipv4/conf/" LONG_NAME "/arp_ignore",
                       (char[]){(char)('0' + level), 0});
         take("10.6.0.50/24", LONG_NAME);
-        check_code(net->ops->probe(net, &address, &far, 100, &err), TSR_EEXIST);
+        check_code(net->ops->probe(net, &address, &far, ASK(100), &err), TSR_EEXIST);
         give_up("10.6.0.50/24");
     }
     ip("link del dev " LONG_NAME);
@@ -362,8 +364,8 @@ static void an_address_of_a_neighbour_is_not_taken(void **state)
         struct virtual_ip_place place;
         struct err err = {0};
         check_ok(net->ops->find(net, &other, "a", &place, &err));
-        check_ok(net->ops->probe(net, &other, &place, 2, &err));
-        check_code(net->ops->probe(net, &address, &place, 100, &err), TSR_EEXIST);
+        check_ok(net->ops->probe(net, &other, &place, ASK(2), &err));
+        check_code(net->ops->probe(net, &address, &place, ASK(100), &err), TSR_EEXIST);
         check_str(err.msg,
                   "another machine has that address: 02:00:00:00:00:0b, on the network of a");
         check_code(net->ops->find(net, &address, "", &place, &err), TSR_ECONFLICT);
@@ -385,7 +387,7 @@ static void the_own_address_is_no_conflict(void **state)
         struct err err = {0};
         take(lent_networks[i], "a");
         check_ok(net->ops->find(net, &address, "a", &place, &err));
-        check_ok(net->ops->probe(net, &address, &place, 3, &err));
+        check_ok(net->ops->probe(net, &address, &place, ASK(3), &err));
         give_up(lent_networks[i]);
     }
 }
@@ -457,7 +459,7 @@ static void a_host_without_the_right_or_the_cable_is_told_so(void **state)
     check_int(seteuid(NOBODY), 0);
     int found = net->ops->find(net, &address, "a", &none, &err[0]);
     int set = net->ops->set(net, &address, &place, 5, &err[1]);
-    int probed = net->ops->probe(net, &address, &place, 1, &err[2]);
+    int probed = net->ops->probe(net, &address, &place, ASK(1), &err[2]);
     check_int(seteuid(0), 0);
     check_code(found, TSR_EFORBIDDEN);
     check_code(set, TSR_EFORBIDDEN);

@@ -1,6 +1,7 @@
 /* How a host of a cluster stops. Its parts are closed one after the other, in reverse order, each
  * on its own loop. The control loop ends last. Before that, the transfers at the virtual IP may
- * finish. They and the requests at the host's own addresses share drain_timeout_ms. */
+ * finish, and other hosts may fetch the images that only this one has. These waits and the requests
+ * at the host's own addresses share drain_timeout_ms. */
 #include <stdlib.h>
 #include <unistd.h>
 

@@ -36,8 +36,8 @@ const struct cli_command cli_host_commands[] = {
         .help = "Begin or end a short planned stop of a host",
         .details = "The cluster does not rebuild the replicas of a host in maintenance elsewhere.",
         .options = CLI_OPTIONS({"--wait", "Let the transfers at the virtual IP finish first"}),
-        .examples =
-            CLI_EXAMPLES("tessera host maintenance host2 on", "tessera host maintenance host2 off"),
+        .examples = CLI_EXAMPLES("tessera host maintenance host2 on --wait",
+                                 "tessera host maintenance host2 off"),
         .run = cmd_host_maintenance,
     },
     {

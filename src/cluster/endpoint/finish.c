@@ -4,6 +4,9 @@
  * A transfer could begin between the last look and the move. So the holder then stops accepting
  * connections, and looks for a moment longer. If a transfer appears, it accepts them again.
  *
+ * A stop also waits for hosts that fetch this one's only copies (only_copies.c). The address stays
+ * open meanwhile, and both waits have the same limit.
+ *
  * An operator's wait consists of short calls. It ends by itself when they stop coming. */
 #include "cluster/endpoint/finish.h"
 
@@ -14,6 +17,7 @@
 #include "cluster/health.h"
 #include "cluster/internal.h"
 #include "cluster/lease.h"
+#include "cluster/only_copies.h"
 #include "cluster/report.h"
 #include "cluster/send.h"
 #include "cluster/status/reach.h"
@@ -105,6 +109,9 @@ static bool is_over(struct finish *f, uint64_t now)
         finish_log_cut(true);
         return true;
     }
+    if (f->awaits_copies) {
+        return false;
+    }
     if (running == 0) {
         transfers_shut_out(true);
         f->shut_ms = f->shut_ms != 0 ? f->shut_ms : now;
@@ -187,13 +194,27 @@ static void wait_until(struct cluster *c, struct finish *f, uint64_t until_ms,
     timer_start(&f->timer, 0);
 }
 
+static void copies_fetched(void *finish)
+{
+    struct finish *f = finish;
+    f->awaits_copies = false;
+}
+
 void finish_before_stop(struct cluster *c, void (*cb)(void *arg), void *arg)
 {
-    struct finish *f = finish_of(c);
-    if (f == NULL) {
+    const int64_t *limit_ms =
+        c->o.endpoint != NULL ? endpoint_finish(c->o.endpoint)->timeout_ms : NULL;
+    if (limit_ms == NULL) {
         cb(arg);
         return;
     }
+    struct finish *f = finish_of(c);
+    if (f == NULL) {
+        only_copies_wait(c, (uint64_t)*limit_ms, cb, arg);
+        return;
+    }
+    f->awaits_copies = true;
+    only_copies_wait(c, (uint64_t)*limit_ms, copies_fetched, f);
     c->stops_soon = true;
     f->waiting = false; /* a stop gets the full time, also after an operator's wait */
     wait_until(c, f, UINT64_MAX, cb, arg);

@@ -15,9 +15,10 @@ struct finish {
     const int64_t *timeout_ms; /* NULL: it waits for nothing */
     struct list waiters;
     bool waiting, told, redirects;
-    uint64_t since_ms; /* when the wait began */
-    uint64_t asked_ms; /* when somebody last waited */
-    uint64_t shut_ms;  /* since when new connections get no answer; 0: they do */
+    bool awaits_copies; /* a stop still waits for other hosts */
+    uint64_t since_ms;  /* when the wait began */
+    uint64_t asked_ms;  /* when somebody last waited */
+    uint64_t shut_ms;   /* since when new connections get no answer; 0: they do */
 };
 struct finish *endpoint_finish(struct endpoint *e);
 

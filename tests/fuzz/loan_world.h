@@ -12,7 +12,8 @@ enum { STEP_MS = 50, SETTLED_MS = 7000, LIFE_MS = HOLDING_LIFE_S * 1000 };
 
 struct loan_host {
     struct holding h;
-    bool holder, out_of_step, paused, unplugged;
+    enum virtual_ip_rank rank, demanded; /* its own; the highest that has asked it to yield */
+    bool out_of_step, paused, unplugged;
     bool heard_nobody;              /* at its last probe */
     uint64_t entitled_ms, until_ms; /* its last lease or loan; the end of its kernel's address */
 };
@@ -42,7 +43,17 @@ static int run_job(struct loan_world *w, struct loan_host *host)
         return TSR_EUNAVAILABLE;
     }
     if (h->job == HOLDING_PROBE) {
-        host->heard_nobody = w->parted || !answers(w, &w->hosts[host == w->hosts]);
+        struct loan_host *other = &w->hosts[host == w->hosts];
+        struct virtual_ip_question question = holding_question(h);
+        bool outranked = answers(w, host) && host->demanded > question.rank;
+        host->demanded = VIRTUAL_IP_ONLOOKER;
+        if (outranked) {
+            return TSR_ECANCELED;
+        }
+        host->heard_nobody = w->parted || !answers(w, other);
+        if (!host->heard_nobody && question.demands) {
+            other->demanded = question.rank;
+        }
         w->conflicts += !host->heard_nobody && answers(w, host);
         return host->heard_nobody ? 0 : TSR_EEXIST;
     }
@@ -70,22 +81,30 @@ static void step_host(struct loan_world *w, struct loan_host *host)
     } else if (w->now_ms - host->entitled_ms >= LEASE_RENEW_MS) {
         host->entitled_ms = w->now_ms;
         h->contested_ms = w->now_ms + LIFE_MS;
-        if (host->holder) {
+        if (host->rank == VIRTUAL_IP_HOLDER) {
             holding_renew(h, 1, w->now_ms, false);
         }
-        holding_borrow(h, w->now_ms);
-        tsr_assert(h->loan == !host->holder);
+        holding_borrow(h, w->now_ms, host->rank);
+        tsr_assert(h->loan == (host->rank != VIRTUAL_IP_HOLDER));
     }
     (void)holding_next(h, w->now_ms, &wait_ms);
     tsr_assert(host->until_ms <= host->entitled_ms + HOLDING_FRESH_MS + LIFE_MS);
 }
 
-/* If any host can serve, exactly one has the address, and the client knows which. */
+static bool can_serve(const struct loan_host *host)
+{
+    return !host->out_of_step && !host->paused && !host->unplugged;
+}
+
+/* If any host can serve, exactly one has the address, and the client knows which. It is the one
+ * with the higher rank. */
 static void check_settled(const struct loan_world *w)
 {
     unsigned able = 0, having = 0;
     for (const struct loan_host *host = w->hosts; host < w->hosts + 2; host++) {
-        able += !host->out_of_step && !host->paused && !host->unplugged;
+        const struct loan_host *other = &w->hosts[host == w->hosts];
+        tsr_assert(!can_serve(host) || host->rank <= other->rank || answers(w, host));
+        able += can_serve(host);
         having += answers(w, host);
         tsr_assert(w->parted || !answers(w, host) || w->announcer == host);
     }
@@ -96,7 +115,8 @@ static void check_settled(const struct loan_world *w)
 static unsigned loan_world_run(const uint8_t *data, size_t size)
 {
     struct loan_world w = {.now_ms = 100000};
-    w.hosts[0].holder = size % 2 == 0;
+    w.hosts[0].rank = size % 2 == 0 ? VIRTUAL_IP_HOLDER : VIRTUAL_IP_SURVIVOR;
+    w.hosts[1].rank = size % 4 < 2 ? VIRTUAL_IP_SURVIVOR : VIRTUAL_IP_LAST_RESORT;
     w.hosts[1].h.stagger_ms = 1000;
     for (size_t i = 0; i < size; i++) {
         struct loan_host *host = &w.hosts[data[i] & 1];

@@ -91,6 +91,7 @@ void endpoint_borrow(struct cluster *c)
         alone.rank = VIRTUAL_IP_LAST_RESORT;
         alone.stagger_ms = stagger_ms(c, partner->id);
         alone.borrows = borrowed || endpoint_unanswered_ms(e) >= LAST_RESORT_MS + alone.stagger_ms;
+        endpoint_contested(e);
     } else if (!alone.watches && partner != NULL && partner->state == HOST_DOWN) {
         /* It may only be cut off, and lead clients to itself where it does not hear this host. */
         endpoint_contested(e);

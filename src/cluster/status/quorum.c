@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
 #include "cluster/members/pair.h"
 #include "cluster/status/notices.h"
@@ -91,6 +92,13 @@ static void warn_lost(struct cluster *c, json_t *list)
     struct warning w = {.code = "NO_QUORUM"};
     char other[64];
     pair_other_name(c, other);
+    if (pair->other == 0 && endpoint_seen(c->o.endpoint) == ADDRESS_BORROWED) {
+        json_set_str(warning_add(list, w, "%s", text), "remedy",
+                     "Start the other image host or a witness. If they are lost for good, switch "
+                     "them off, stop the service here, and run `tesserad --config FILE --recover`, "
+                     "which says how this host goes on alone (docs/recovery.md).");
+        return;
+    }
     if (pair->other == 0 || !pair->other_votes || notices_runs_separately(c, other)) {
         warning_add(list, w, "%s", text);
         return;

@@ -12,13 +12,14 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import threading
 import time
 
 import lib
-from lib import caches, debian, loop_disk, netlab, pair_lab, small_disks
+from lib import caches, debian, loop_disk, netlab, pair_lab, remedy, small_disks
 from lib.vip_watch import IP4, Watch
 
 SLOW = True
@@ -184,7 +185,7 @@ def promised(layout, fault):
     """{column: the longest wait in seconds, or None if it does not work}, as the manual says."""
     lines = pathlib.Path(lib.ROOT, "docs", "endpoint.md").read_text(encoding="utf-8").splitlines()
     rows = {cells[0]: cells for cells in (line.strip("| ").split(" | ") for line in lines if line.count("|") == len(LAYOUTS) + 2)}
-    cell = rows[FAULTS[fault]][rows["one host"].index(LAYOUTS[layout])]
+    cell = rows[{**FAULTS, **SECOND_FAULTS}[fault]][rows["one host"].index(LAYOUTS[layout])]
     reading, changing = (None if word == "takeover" else int(word) for word in cell.split(" / "))
     return {login: reading, download: reading, put: changing, snapshot: changing}
 
@@ -223,12 +224,7 @@ def check_status(lab, results, expected):
         results.check(f"the status says {' or '.join(expected[action])} for {action}", one["answer"] in expected[action], str(one))
 
 
-def fault_row(lab, results, fault):
-    limits = promised(lab.layout, fault)
-    if lab.layout == "hook" and fault in (hang, cut_from_hosts):
-        lab.expected_down.add(lab.victim if fault is hang else "host2")
-    fault(lab)
-    waits = longest_waits(lab, limits)
+def check_cells(lab, results, limits, waits):
     print("cells:", *(f"{'no' if wait is None else f'{wait:.0f} s':>9}" for wait in waits.values()))
     for column, wait in waits.items():
         if limits[column]:
@@ -236,19 +232,104 @@ def fault_row(lab, results, fault):
             results.timely(f"the next {column.__name__} works at the first try", works(column, lab), right=wait)
         else:
             results.equal(f"no {column.__name__} is accepted", wait, None)
+
+
+def fault_row(lab, results, fault):
+    limits = promised(lab.layout, fault)
+    if lab.layout == "hook" and fault in (hang, cut_from_hosts):
+        lab.expected_down.add(lab.victim if fault is hang else "host2")
+    fault(lab)
+    waits = longest_waits(lab, limits)
+    check_cells(lab, results, limits, waits)
     check_status(lab, results, {"address": ["yes"], **{COLUMNS[column]: ["yes" if wait else "no"] for column, wait in waits.items()}})
     results.equal("each acknowledged upload can be read", [image for image, digest in list(lab.images) if not reads(lab, image, digest)], [])
 
 
-def restarted_survivor(lab, results):
+# ---- a second fault after a crash --------------------------------------------------------------------
+
+def paused_survivor(_lab, survivor):
+    lib.pause(survivor.process.pid)
+    time.sleep(5)
+    survivor.process.send_signal(signal.SIGCONT)
+
+
+def restarted_survivor(_lab, survivor):
+    survivor.process.terminate()
+    survivor.process.wait()
+    survivor.start()
+
+
+def rebooted_survivor(lab, survivor):
+    """The new process sees another boot_id."""
+    lab.kill(survivor.name)
+    boot_id = pathlib.Path(lab.dir, "boot_id")
+    boot_id.write_text(lib.new_id() + "\n", encoding="ascii")
+    survivor.start("unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"', str(boot_id))
+    lab.expected_down.discard(survivor.name)
+
+
+SECOND_FAULTS = {paused_survivor: "crashes, and then the other one is paused", restarted_survivor: "crashes, and then the other one's service restarts",
+                 rebooted_survivor: "crashes, and then the other one reboots"}
+
+
+def store_public(lab):
+    body = lib.Body(lib.new_id(), 20_000)
+    with lab.client() as client:
+        image = client.create("public", visibility="public").json()["id"]
+        client.upload(image, body)
+    lab.settle()
+    return image, body.sha256
+
+
+def second_fault_row(lab, results, fault):
+    """The cells count from the end of the second fault."""
+    survivor, limits = lab.member("host2" if lab.victim == "host1" else "host1"), promised(lab.layout, fault)
+    public = store_public(lab)
     crash(lab)
-    lib.wait_for(lambda: Watch.has(lab.member("host2"))[0], 30)
+    lib.wait_for(lambda: lab.status(survivor.name)["stale_seconds"] > 10 and works(login, lab), 60, 0.5)
+    fault(lab, survivor)
+    waits = longest_waits(lab, limits)
+    check_cells(lab, results, limits, waits)
+    results.check("a public image is served at the virtual IP", lib.wait_until(lambda: reads(lab, *public), 30, 0.5))
+    check_status(lab, results, {"address": ["yes"], "login": ["yes" if waits[login] else "no"], "download": ["yes" if waits[download] else "partly"],
+                                "upload": ["no"]})
+    refused = lab.run_tessera(survivor.name, "cluster", "takeover", "--yes", timeout=60)
+    results.check("the takeover needs --accept-loss", refused.returncode != 0 and "--accept-loss" in refused.stderr, refused.stderr)
+    results.check("it tells what the survivor's record says", lab.must(survivor.name, "cluster", "takeover", "--yes", "--accept-loss").get("survivor"))
+    results.check("uploads work after it", lib.wait_until(lambda: works(put, lab), 60, 0.5))
+
+
+def check_last_resort(lab, results, public):
+    """host2 is left without a quorum, and is no survivor."""
+    began = time.monotonic()
+    served = lib.wait_until(lambda: reads(lab, *public), 60, 0.5)
+    took = time.monotonic() - began
+    results.timely("a public image is served at the virtual IP within 30 s", served and took <= 30, f"{took:.0f} s", right=served)
+    print("cells:", *(f"{'public' if column is download else 'no':>9}" for column in COLUMNS))
+    results.equal("no login and no change is accepted", [column.__name__ for column in (login, put) if works(column, lab)], [])
+    check_status(lab, results, {"address": ["yes"], "login": ["no"], "download": ["partly"], "upload": ["no"]})
+
+
+def crash_in_maintenance(lab, results):
+    public = store_public(lab)
+    lab.must("host1", "host", "maintenance", "host2", "on", "--wait")
+    lib.wait_for(lambda: "ONE_VOTER" in str(lab.status("host2")["warnings"]), 30, 0.2)
+    crash(lab)
+    check_last_resort(lab, results, public)
+    results.check("the status names the takeover", "tessera cluster takeover --accept-loss" in remedy.of(lab, "host2", "NO_QUORUM"))
+
+
+def witness_dies_too(lab, results):
+    public = store_public(lab)
+    lab.kill("host3")
+    crash(lab)
+    check_last_resort(lab, results, public)
+    advice, config = remedy.of(lab, "host2", "NO_QUORUM"), os.path.join(lab.member("host2").folder, "tesserad.conf")
     lab.kill("host2")
+    done = remedy.follow(lab, results, "which says how this host goes on alone", advice, "host2", FILE=config)
+    remedy.run("tesserad", "--config", config, "--recover", re.search(r"--recover (\d+)", done.stdout + done.stderr)[1])
     lab.start("host2")
-    waits = longest_waits(lab, dict.fromkeys(COLUMNS))
-    print("cells:", *(f"{'yes' if wait else 'no':>9}" for wait in waits.values()))
-    results.equal("nothing works", [column.__name__ for column, wait in waits.items() if wait], [])
-    check_status(lab, results, {"address": ["no"], "login": ["no", "partly"], "download": ["no", "partly"], "upload": ["no"]})
+    results.check("uploads work after the recovery", lib.wait_until(lambda: works(put, lab), 90, 0.5))
 
 
 def only_replica(lab, results):
@@ -266,7 +347,8 @@ def only_replica(lab, results):
 
 
 ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("holder", "other")),
-        ("two", "restarted_survivor", "holder"), ("witness", "only_replica", "other")]
+        *itertools.product(["two"], (fault.__name__ for fault in SECOND_FAULTS), ("holder", "other")),
+        ("two", "crash_in_maintenance", "holder"), ("witness", "witness_dies_too", "holder"), ("witness", "only_replica", "other")]
 USUAL_ROWS = [("two", "crash", "holder"), ("witness", "cut_from_clients", "holder")]
 
 
@@ -276,9 +358,11 @@ def run_row(lab, results):
         lab.must("host1", "admin-endpoint", "move", "host1")
     lib.wait_for(lambda: all(works(column, lab) for column in (login, put, download, snapshot)) and lab.is_settled(), 60, 0.5)
     results.check("host1 is the holder", Watch.has(lab.members[0])[0])
-    case = next(case for case in (*FAULTS, restarted_survivor, only_replica) if case.__name__ == lab.fault)
+    case = next(case for case in (*FAULTS, *SECOND_FAULTS, crash_in_maintenance, witness_dies_too, only_replica) if case.__name__ == lab.fault)
     if case in FAULTS:
         fault_row(lab, results, case)
+    elif case in SECOND_FAULTS:
+        second_fault_row(lab, results, case)
     else:
         case(lab, results)
 

@@ -3,10 +3,13 @@
 usage: tests/scenario/run borrowing -- [CASE...]; by default the first two, and all with LONG=1"""
 import contextlib
 import http.client
+import json
 import os
 import pathlib
 import signal
+import socket
 import sys
+import threading
 import time
 
 import lib
@@ -138,8 +141,79 @@ def setting_off(lab, results, holder, other):
     lab.start(holder.name)
 
 
+def switch_with_a_table(lab, results, holder, other):
+    """The bridge answers for the holder's addresses, also when the holder no longer has them."""
+    port = f"c{holder.number}"
+    netlab.run("bridge", "link", "set", "dev", port, "neigh_suppress", "on")
+    lab.cut(holder.name, other.name)
+    results.check("a holder behind such a switch is heard", not lib.wait_until(lambda: any(Watch.has(other)), 6))
+    lab.kill(holder.name)
+    results.check("a dead one is not, so both addresses are borrowed", lib.wait_until(lambda: all(Watch.has(other)), 30))
+    netlab.run("bridge", "link", "set", "dev", port, "neigh_suppress", "off")
+    lab.heal()
+    lab.start(holder.name)
+
+
+class EagerSwitch(threading.Thread):
+    """Answers each ARP request and neighbour solicitation for the virtual IP in the name of `owner`, whomever it is addressed to."""
+
+    def __init__(self, port, owner):
+        super().__init__(daemon=True)
+        self.owner, self.answered, self.ending = owner, set(), threading.Event()
+        self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3))
+        self.socket.bind((port, 3))
+        self.socket.settimeout(0.2)
+        self.start()
+
+    def answer(self, frame):
+        ip4, ip6, head = socket.inet_aton(IP4), socket.inet_pton(socket.AF_INET6, IP6), frame[6:12] + self.owner + frame[12:14]
+        if frame[12:14] == b"\x08\x06" and frame[21] == 1 and frame[28:32] != ip4 and frame[38:42] == ip4:
+            return head + frame[14:21] + b"\x02" + self.owner + ip4 + frame[22:32]
+        if frame[12:14] == b"\x86\xdd" and frame[54:55] == b"\x87" and frame[62:78] == ip6:
+            return head + bytes([0x60, 0, 0, 0, 0, 32, 58, 255]) + ip6 + frame[22:38] + bytes([136, 0, 0, 0, 0x60, 0, 0, 0]) + ip6 + b"\x02\x01" + self.owner
+        return None
+
+    def run(self):
+        with self.socket:
+            while not self.ending.is_set():
+                with contextlib.suppress(TimeoutError):
+                    frame, where = self.socket.recvfrom(2000)
+                    if where[2] != socket.PACKET_OUTGOING and (answer := self.answer(frame)):
+                        self.socket.send(answer)
+                        self.answered.add(frame[12:14])
+
+
+def switch_that_answers_all(lab, results, holder, other):
+    owner = bytes.fromhex(json.loads(holder.inside("ip", "-j", "link", "show", "clients"))[0]["address"].replace(":", ""))
+    switch = EagerSwitch(f"c{other.number}", owner)
+    lab.cut(holder.name, other.name)
+    results.check("a living holder is recognized by a connection", not lib.wait_until(lambda: any(Watch.has(other)), 8))
+    lab.kill(holder.name)
+    results.check("the address of a dead one is taken", lib.wait_until(lambda: any(Watch.has(other)), 30))
+    switch.ending.set()
+    results.equal("the switch has answered for IPv4 and IPv6", len(switch.answered), 2)
+    lab.heal()
+    lab.start(holder.name)
+
+
+def last_resort(lab, results, holder, other):
+    """The hosts cannot talk, so the holder can only demand the address on the clients' network."""
+    lab.kill(other.name)
+    lab.cut(holder.name, other.name)
+    lab.client_port(holder.name, False)
+    lab.start(other.name)
+    results.check("a host that has started alone does not borrow at once", not lib.wait_until(lambda: any(Watch.has(other)), 10))
+    results.check("but when nobody has answered for 15 seconds", lab.clients_get(503, 40))
+    results.check("it accepts no login there", not lab.works())
+    lab.client_port(holder.name, True)
+    results.check("it yields to the holder", has_none(other))
+    results.check("clients reach the holder", lab.clients_get(200))
+    lab.heal()
+
+
 CASES = {case.__name__: case for case in (
-    hung_holder, partition, returning_holder, paused_borrower, takeover_by_borrower, wrong_takeover, setting_off)}
+    hung_holder, partition, returning_holder, paused_borrower, takeover_by_borrower, wrong_takeover, switch_with_a_table, switch_that_answers_all,
+    last_resort, setting_off)}
 
 
 def run_cases(lab, results):

@@ -623,7 +623,8 @@ static void a_program_that_hangs_is_ended(void **state)
 static void borrows(uint64_t ms)
 {
     for (uint64_t at = 0; at < ms; at += LEASE_RENEW_MS) {
-        endpoint_alone(e, (struct endpoint_alone){.watches = true, .borrows = true});
+        endpoint_alone(e, (struct endpoint_alone){
+                              .watches = true, .borrows = true, .rank = VIRTUAL_IP_SURVIVOR});
         sim_run_for(sim, LEASE_RENEW_MS);
     }
 }
@@ -679,7 +680,47 @@ static void a_host_that_may_not_borrow_still_sees_where_the_address_is(void **st
     end();
 }
 
-TEST_MAIN(cmocka_unit_test(a_loan_gives_the_addresses_and_not_the_role),
+static void a_borrower_asks_again_after_a_pause(void **state)
+{
+    (void)state;
+    begin("");
+    start();
+    borrows(5000);
+    sim_group_pause(sim, 1, sim_now_ms(sim) + 4000);
+    sim_run_for(sim, 3999);
+    kernel.probe_status = TSR_EEXIST;
+    unsigned sets = (unsigned)kernel.sets;
+    borrows(5000);
+    check_int(kernel.sets, sets);
+    end();
+}
+
+static void only_unbroken_silence_of_real_neighbours_counts(void **state)
+{
+    (void)state;
+    begin("");
+    start();
+    endpoint_alone(e, (struct endpoint_alone){.watches = true});
+    sim_run_for(sim, 10000);
+    check(endpoint_unanswered_ms(e) >= 7000 && endpoint_unanswered_ms(e) <= 10000);
+    check_int(kernel.question.rank, VIRTUAL_IP_ONLOOKER);
+    kernel.probe_status = TSR_EEXIST;
+    sim_run_for(sim, 1500);
+    check_int(endpoint_unanswered_ms(e), 0);
+    kernel.probe_status = 0;
+    sim_run_for(sim, 5000);
+    sim_group_pause(sim, 1, sim_now_ms(sim) + 20000);
+    sim_run_for(sim, 21500);
+    check(endpoint_unanswered_ms(e) <= 1500);
+    kernel.tunnel = true;
+    sim_run_for(sim, 5000);
+    check_int(endpoint_unanswered_ms(e), 0);
+    end();
+}
+
+TEST_MAIN(cmocka_unit_test(a_borrower_asks_again_after_a_pause),
+          cmocka_unit_test(only_unbroken_silence_of_real_neighbours_counts),
+          cmocka_unit_test(a_loan_gives_the_addresses_and_not_the_role),
           cmocka_unit_test(a_conflict_about_one_address_ends_the_loan_of_both),
           cmocka_unit_test(a_host_that_may_not_borrow_still_sees_where_the_address_is),
           cmocka_unit_test(the_addresses_are_there_while_the_lease_is),

@@ -142,6 +142,46 @@ static void neighbour_discovery_says_and_asks(void **state)
     check(!neighbours_read_claim(p.bytes, p.size, &ip));
 }
 
+static void one_machine_is_asked_and_an_answer_names_its_owner(void **state)
+{
+    (void)state;
+    static const uint8_t to[MAC_BYTES] = {2, 0, 0, 0, 0, 9};
+    struct network ips[] = {ip_of("10.0.0.10/24"), ip_of("2001:db8::12:3456/64")};
+    struct neighbours_packet p;
+    for (size_t i = 0; i < array_len(ips); i++) {
+        uint8_t owner[MAC_BYTES] = {0};
+        neighbours_write_claim(&p, &ips[i], mac);
+        neighbours_read_owner(p.bytes, p.size, &ips[i], owner);
+        check_mem(owner, mac, MAC_BYTES);
+        neighbours_write_check(&p, &ips[i], mac, to);
+        check_mem(p.to, to, MAC_BYTES);
+        check(!neighbours_read_claim(p.bytes, p.size, &ips[i]));
+    }
+    check_mem(p.bytes + 8, "\xfe\x80\0\0\0\0\0\0\0\x11\x22\xff\xfe\x33\x44\x55", 16);
+    check_mem(p.bytes + 24, ips[1].bytes, 16);
+    check_mem(p.bytes + 64, "\1\1", 2); /* the Ethernet address of the source: 8 bytes */
+    check_sum(&p);
+}
+
+static void a_demand_has_its_rank_and_claims_nothing(void **state)
+{
+    (void)state;
+    struct network ips[] = {ip_of("10.0.0.10/24"), ip_of("2001:db8::12:3456/64")};
+    struct neighbours_packet p;
+    for (size_t i = 0; i < array_len(ips); i++) {
+        neighbours_write_demand(&p, &ips[i], mac, mac, VIRTUAL_IP_HOLDER);
+        check_int(p.protocol, 0x0806);
+        check_mem(p.bytes + 14, "\0\0\0\0", 4);
+        check_int(neighbours_read_demand(p.bytes, p.size, &ips[i]), VIRTUAL_IP_HOLDER);
+        check_int(neighbours_read_demand(p.bytes, p.size, &ips[1 - i]), VIRTUAL_IP_ONLOOKER);
+        check_int(neighbours_read_demand(p.bytes, p.size - 1, &ips[i]), VIRTUAL_IP_ONLOOKER);
+    }
+    neighbours_write_question(&p, &ips[0], mac);
+    check_int(neighbours_read_demand(p.bytes, p.size, &ips[0]), VIRTUAL_IP_ONLOOKER);
+    neighbours_write_claim(&p, &ips[0], mac);
+    check(neighbours_read_demand(p.bytes, p.size, &ips[0]) > VIRTUAL_IP_LAST_RESORT);
+}
+
 static void this_machine_says_what_it_cannot_do(void **state)
 {
     (void)state;
@@ -162,4 +202,6 @@ TEST_MAIN(cmocka_unit_test(an_ipv4_address_is_set_for_two_seconds),
           cmocka_unit_test(an_ipv6_address_is_never_preferred),
           cmocka_unit_test(what_was_written_can_be_read), cmocka_unit_test(arp_says_and_asks),
           cmocka_unit_test(neighbour_discovery_says_and_asks),
+          cmocka_unit_test(one_machine_is_asked_and_an_answer_names_its_owner),
+          cmocka_unit_test(a_demand_has_its_rank_and_claims_nothing),
           cmocka_unit_test(this_machine_says_what_it_cannot_do))

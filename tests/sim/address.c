@@ -3,7 +3,10 @@
  * whoever asks for the address hears of it. */
 #include "story.h"
 
-enum { LATE_MS = 1000 };
+enum {
+    LATE_MS = 1000,
+    YIELD_MS = 2000 + LATE_MS + 500, /* also for a borrower that hangs, whose address expires */
+};
 
 static struct sim_host *host_of(struct virtual_ip_net *net)
 {
@@ -15,20 +18,31 @@ static int address_find(struct virtual_ip_net *net, const struct network *ip, co
 {
     (void)ip;
     (void)interface;
-    *out = (struct virtual_ip_place){.index = 1};
+    *out = (struct virtual_ip_place){.index = 1, .ethernet = true};
     return host_of(net)->link_down ? err_set(err, TSR_EUNAVAILABLE, "the interface has no link")
                                    : 0;
 }
 
 static int address_probe(struct virtual_ip_net *net, const struct network *ip,
-                         const struct virtual_ip_place *place, unsigned times, struct err *err)
+                         const struct virtual_ip_place *place,
+                         const struct virtual_ip_question *question, struct err *err)
 {
     struct sim_host *h = host_of(net);
     (void)ip;
     (void)place;
-    (void)times;
+    bool outranked =
+        address_here(h) && question->rank != VIRTUAL_IP_ONLOOKER && h->ip_demand > question->rank;
+    if (question->rank != VIRTUAL_IP_ONLOOKER) {
+        h->ip_rank = question->rank;
+        h->ip_demand = VIRTUAL_IP_ONLOOKER;
+    }
+    if (outranked) {
+        return err_set(err, TSR_ECANCELED, "a higher rank demands it");
+    }
     for (unsigned n = 1; n <= h->w->host_count; n++) {
-        if (n != h->n && address_here(&h->w->hosts[n])) {
+        struct sim_host *other = &h->w->hosts[n];
+        if (n != h->n && address_here(other)) {
+            other->ip_demand = question->demands ? question->rank : other->ip_demand;
             return err_set(err, TSR_EEXIST, "host %u has it", n);
         }
     }
@@ -109,16 +123,23 @@ void address_open(struct sim_host *h)
     }
 }
 
+/* The last resort does not know when the others are about to set the address. So both may ask at
+ * the same moment and hear nobody, but then it must yield. */
 void check_address(struct world *w)
 {
-    unsigned here = 0;
+    struct sim_host *first = NULL;
     for (unsigned n = 1; n <= w->host_count; n++) {
-        if (!address_here(&w->hosts[n])) {
+        struct sim_host *h = &w->hosts[n];
+        if (!address_here(h) || first == NULL) {
+            first = address_here(h) ? h : first;
+            h->ip_shared_ms = 0;
             continue;
         }
-        if (here != 0) {
-            world_fail(w, "hosts %u and %u both have the virtual IP", here, n);
+        h->ip_shared_ms = h->ip_shared_ms != 0 ? h->ip_shared_ms : world_ms(w);
+        bool yields =
+            h->ip_rank == VIRTUAL_IP_LAST_RESORT || first->ip_rank == VIRTUAL_IP_LAST_RESORT;
+        if (!yields || world_ms(w) - h->ip_shared_ms > YIELD_MS) {
+            world_fail(w, "hosts %u and %u both have the virtual IP", first->n, n);
         }
-        here = n;
     }
 }

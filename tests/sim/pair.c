@@ -1,6 +1,7 @@
 /* Runs with two hosts (sim --pair): orderly stops, long outages, fence devices, an operator who
  * takes over, and the generations that follow from that. The device and the operator tell the
  * truth, so all checks of the other runs must hold too. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,9 +9,16 @@
 #include "consensus/host.h"
 #include "fault.h"
 #include "revocations.h"
+#include "story.h"
 #include "tessera/base/str.h"
 
-enum { FENCE_TIMEOUT_MS = 2000, FENCE_WORKS_MS = 1500, MEET_MS = 300, OPERATOR_MS = 13000 };
+enum {
+    FENCE_TIMEOUT_MS = 2000,
+    FENCE_WORKS_MS = 1500,
+    MEET_MS = 300,
+    OPERATOR_MS = 13000, /* an operator's takeover has ended by then */
+    STOPPED_MS = 16000,  /* the manual asks for a minute, but this must be enough */
+};
 
 const char *const sim_pair_names[PAIR_COUNT] = {
 #define X(name) #name,
@@ -25,6 +33,9 @@ static struct sim_host *other_of(const struct sim_host *h)
 
 static bool has_hook(const struct sim_host *h)
 {
+    if (h->w->story != NULL && h->w->story->survivor) {
+        return false;
+    }
     return h->w->seed % 5 != 0 && (h->w->seed % 5 != 1 || h->n == 2);
 }
 
@@ -46,13 +57,18 @@ static void start_soon(struct sim_host *h)
     }
 }
 
-static void power_off(void *arg)
+static void switch_off(struct sim_host *h)
 {
-    struct sim_host *h = arg;
     world_note(h->w, "host %u is switched off", h->n);
     host_crash(h, SIM_FS_RANDOM);
+    h->boots++; /* also if only its process was gone */
     h->ip_until_ms = 0;
-    start_soon(h);
+}
+
+static void power_off(void *arg)
+{
+    switch_off(arg);
+    start_soon(arg);
 }
 
 static void fence_answers(void *arg)
@@ -154,10 +170,29 @@ static void meet(struct sim_host *h)
     }
 }
 
+/* Revocations are only samples, so this checks what all of them depend on. */
+static void check_survivor(struct sim_host *h)
+{
+    struct consensus_pair p;
+    struct fs_stat stat;
+    if (!host_runs(h)) {
+        return;
+    }
+    if (other_of(h)->lineage.count > h->lineage.count && survivor_serves(h->cluster)) {
+        world_fail(h->w, "host %u serves as the survivor, though the other one has taken over",
+                   h->n);
+    }
+    consensus_pair(h->consensus, &p);
+    if (p.leader != 0 && p.other_votes && fs_stat(h->raft_fs, "raft/survivor", &stat) == 0) {
+        world_fail(h->w, "host %u has answered the other one, and still has its record", h->n);
+    }
+}
+
 static void meet_often(void *arg)
 {
     struct world *w = arg;
     for (unsigned n = 1; n <= 2; n++) {
+        check_survivor(&w->hosts[n]);
         if (pair_apart(w, 1, 2) && fault_all_run(w) && !w->cut[1][2] && !w->cut[2][1]) {
             meet(&w->hosts[n]);
         }
@@ -177,6 +212,8 @@ void pair_open(struct sim_host *h)
                                    .fence_timeout_ms = FENCE_TIMEOUT_MS,
                                    .take_over = take_over,
                                    .arg = h};
+    h->boots += h->last_crash != SIM_FS_KILL;
+    (void)snprintf(options.boot, sizeof(options.boot), "%u", h->boots);
     cluster_pair_setup(h->cluster, &options);
     rollback_watch(h->consensus, on_split, h);
 }
@@ -202,7 +239,7 @@ static void stepped_down(void *arg)
     fault_later(h->w, 1, 200, process_ends, h);
 }
 
-static void stop(struct sim_host *h)
+void pair_stop(struct sim_host *h)
 {
     if (host_runs(h) && !h->leaving) {
         world_note(h->w, "host %u stops in order", h->n);
@@ -274,14 +311,68 @@ static void hold_off(struct sim_host *h, uint64_t ms)
     host_restart_after(h, ms);
 }
 
-/* The operator asks only while the other host is off, and never accepts a loss. */
+/* The operator asks only while the other host is off, or its service stays stopped. A loss is only
+ * accepted from a survivor, whose record promises that there is none. */
 static void operator_takes_over(struct sim_host *h)
 {
     struct world *w = h->w;
-    if (!other_of(h)->up && host_runs(h)) {
-        hold_off(other_of(h), OPERATOR_MS);
-        w->pair_events[PAIR_operator] += fault_order(h, "takeover", json_object());
+    if (other_of(h)->up || !host_runs(h)) {
+        return;
     }
+    bool off = world_below(w, 2) == 0;
+    if (off) {
+        switch_off(other_of(h));
+    }
+    hold_off(other_of(h), off ? OPERATOR_MS : STOPPED_MS);
+    bool by_record = survivor_serves(h->cluster) && !pair_in_step(h->cluster);
+    w->pair_events[PAIR_operator] +=
+        fault_order(h, "takeover", json_pack("{s:b}", "accept_loss", by_record));
+}
+
+/* If the link is still broken when the silenced host is back, nothing tells it of the takeover. */
+static void silence_for_takeover(struct sim_host *h)
+{
+    struct world *w = h->w;
+    w->pair_events[PAIR_two_survivors]++;
+    host_crash(h, SIM_FS_KILL);
+    hold_off(h, OPERATOR_MS);
+    operator_takes_over(other_of(h));
+}
+
+static void interrupt_survivor(struct sim_host *h)
+{
+    struct world *w = h->w;
+    uint64_t ms = fault_between(w, 100, world_below(w, 4) == 0 ? 17000 : 5000);
+    unsigned way = (unsigned)world_below(w, 4);
+    world_note(w, "host %u is the survivor, and is interrupted for %llu ms", h->n,
+               (unsigned long long)ms);
+    w->pair_events[PAIR_survivor_gap]++;
+    if (way <= 1) {
+        host_pause(h, ms);
+    } else if (way == 2) {
+        pair_stop(h);
+    } else {
+        host_crash(h, SIM_FS_KILL);
+        host_restart_after(h, ms);
+    }
+}
+
+/* A second fault hits a host that has been the survivor for long enough to store that. */
+static void second_fault(void *arg)
+{
+    struct world *w = arg;
+    struct sim_host *h = &w->hosts[1 + world_below(w, 2)], *other = other_of(h);
+    if (w->calm) {
+        return;
+    }
+    if (host_runs(h) && survivor_serves(h->cluster) && pair_facts(h->cluster)->apart) {
+        if (host_runs(other) && survivor_serves(other->cluster) && world_below(w, 2) == 0) {
+            silence_for_takeover(h);
+        } else {
+            interrupt_survivor(h);
+        }
+    }
+    fault_later(w, 500, 3000, second_fault, w);
 }
 
 static void next_fault(void *arg)
@@ -297,7 +388,7 @@ static void next_fault(void *arg)
         return;
     }
     if (way <= 1) {
-        stop(h);
+        pair_stop(h);
     } else if (way == 2) {
         cut_link(w);
     } else if (way == 3) {
@@ -329,6 +420,7 @@ void pair_faults_start(struct world *w)
     }
     revocations_start(w);
     meet_often(w);
+    fault_later(w, 500, 3000, second_fault, w);
     fault_later(w, 500, 3000, next_fault, w);
 }
 
@@ -396,10 +488,10 @@ static void promise_after_crash(struct world *w, struct sim_host *dead)
 
 void pair_promises(struct world *w)
 {
-    world_for(w, OPERATOR_MS); /* faults that were ordered earlier end */
+    world_for(w, STOPPED_MS); /* faults that were ordered earlier end */
     come_to_rest(w);
     w->promising = true;
-    stop(&w->hosts[1 + world_below(w, 2)]);
+    pair_stop(&w->hosts[1 + world_below(w, 2)]);
     if (!world_wait(w, one_serves_alone, 50, 2000)) {
         world_fail(w, "the other host does not serve alone 2 s after an orderly stop");
     }

@@ -49,7 +49,7 @@ static void barrier_ended(struct meta_barrier *barrier, int status)
     struct revocation *r = barrier->arg;
     struct cluster *cluster = r->asked->cluster;
     meta_view_auto_t *view = NULL;
-    if ((status == 0 || (survivor_enabled(cluster) && pair_in_step(cluster))) &&
+    if ((status == 0 || (survivor_enabled(cluster) && pair_knows_rights(cluster))) &&
         meta_view_open(r->asked->meta, &view) == 0) {
         r->check(r, view);
     }
@@ -119,7 +119,8 @@ static void check_image(const struct revocation *r, struct meta_view *view)
         if (r->denied[project] &&
             image_find(view, &caller, r->image, ACT_DOWNLOAD, &image, NULL) == 0) {
             world_fail(h->w,
-                       "host %u is in step, and gives image %s to %s, which lost it by index %llu",
+                       "host %u relies on its rights, and gives image %s to %s, which lost it by "
+                       "index %llu",
                        h->n, r->image, caller.project_id, (unsigned long long)r->index);
         }
         h->w->pair_events[PAIR_denial] +=
@@ -156,7 +157,8 @@ static void check_account(const struct revocation *r, struct meta_view *view)
 {
     unsigned kept = account_rights(r->identity, view, r->account) & r->loss->rights;
     if (kept != 0) {
-        world_fail(r->w, "host %u is in step, and ignores %s: account %u keeps the rights %#x",
+        world_fail(r->w,
+                   "host %u relies on its rights, and ignores %s: account %u keeps the rights %#x",
                    r->asked->n, r->loss->name, r->account, kept);
     }
     r->w->pair_events[PAIR_lost_right] += r->had_right && meta_view_index(view) < r->index;

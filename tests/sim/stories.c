@@ -112,6 +112,17 @@ static void rest_after_a_long_absence(struct world *w)
     }
 
 static const struct story stories[] = {
+    {.name = "survivor_gaps",
+     .tell = story_survivor_gaps,
+     .hosts = 2,
+     .virtual_ip = true,
+     .survivor = true},
+    {.name = "address_ranks",
+     .tell = story_address_ranks,
+     .hosts = 2,
+     .virtual_ip = true,
+     .survivor = true},
+    {.name = "only_copy", .tell = story_only_copy, .hosts = 2, .survivor = true},
     STORY(move_to_a_link_that_has_returned, .hosts = 3, .virtual_ip = true),
     STORY(switch_off_a_removed_voter, .hosts = 2),
     STORY(removed_host_keeps_its_replicas, .hosts = 4),

@@ -15,6 +15,7 @@ struct story {
     unsigned hosts;
     bool virtual_ip;
     bool fencing;                  /* two hosts, with the fence devices of pair.c */
+    bool survivor;                 /* two hosts without fence devices */
     void (*tell)(struct world *w); /* begins when the cluster has formed */
 };
 
@@ -31,6 +32,11 @@ void story_frozen_disk(struct world *w);
 
 #define story_expect(w, condition) \
     ((condition) ? (void)0 : world_fail(w, "%s:%d: %s", __FILE__, __LINE__, #condition))
+
+/* stories_survivor.c */
+void story_survivor_gaps(struct world *w);
+void story_address_ranks(struct world *w);
+void story_only_copy(struct world *w);
 
 /* Asks the cluster service of @via, as an operator's command does, and returns the status of its
  * answer in the very moment in which that arrives. Takes the reference to @args. */

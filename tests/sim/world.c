@@ -310,8 +310,8 @@ void world_tell(struct world *w, const struct story *story)
     w->story = story;
     w->kind = RUN_ORDINARY;
     w->host_count = story->hosts;
-    w->pair = story->fencing;
     w->repair_after_ms = SIM_DOWN_MS;
+    w->pair = story->fencing || story->survivor;
     world_note(w, "story %s", story->name);
     form(w);
     story_settle(w);

@@ -164,19 +164,21 @@ enum sim_run {
 };
 
 /* What happens in runs with two hosts, besides the faults above. */
-#define SIM_PAIR_EVENTS(X)                                             \
-    X(vote_given)   /* at an orderly stop */                           \
-    X(cut_at_offer) /* the link breaks when the leader takes a vote */ \
-    X(long_cut)     /* for longer than fencing waits */                \
-    X(blocked)      /* the peer ports, while consensus goes on */      \
-    X(denial)       /* by a revocation that is only pending */         \
-    X(lost_right)   /* the same, of an account in the directory */     \
-    X(hook_works)   /* and confirms it */                              \
-    X(hook_fails)   /* before or after it has cut the power */         \
-    X(hook_hangs)   /* until its deadline */                           \
-    X(operator)     /* asks for a takeover */                          \
-    X(takeover)     /* by the hook or the operator */                  \
-    X(rejoin)       /* of the other host */
+#define SIM_PAIR_EVENTS(X)                                              \
+    X(vote_given)    /* at an orderly stop */                           \
+    X(cut_at_offer)  /* the link breaks when the leader takes a vote */ \
+    X(long_cut)      /* for longer than fencing waits */                \
+    X(blocked)       /* the peer ports, while consensus goes on */      \
+    X(denial)        /* by a revocation that is only pending */         \
+    X(lost_right)    /* the same, of an account in the directory */     \
+    X(survivor_gap)  /* a survivor is paused or restarted */            \
+    X(two_survivors) /* one of them is silenced for a takeover */       \
+    X(hook_works)    /* and confirms it */                              \
+    X(hook_fails)    /* before or after it has cut the power */         \
+    X(hook_hangs)    /* until its deadline */                           \
+    X(operator)      /* asks for a takeover */                          \
+    X(takeover)      /* by the hook or the operator */                  \
+    X(rejoin)        /* of the other host */
 enum sim_pair_event {
 #define X(name) PAIR_##name,
     SIM_PAIR_EVENTS(X)
@@ -236,15 +238,17 @@ struct sim_host {
     struct kv *meta_kv, *index_kv;
     struct virtual_ip_net ip_net;
     struct pool *ip_pool;
-    uint64_t ip_until_ms; /* the kernel has the virtual IP until then */
-    bool link_down;       /* its interface to the clients has no link */
-    bool formed;          /* it has an id and may be started */
-    bool up;              /* the process runs */
-    bool fatal;           /* it said that it cannot go on */
-    bool failing;         /* a disk call was ordered to fail: refusing to start may be right */
-    bool stopping;        /* its disk was ordered to stop with the machine */
-    bool io_error;        /* calls on its blobs or their index failed since it started */
-    bool rotten;          /* its log was damaged: it may refuse to start */
+    uint64_t ip_until_ms;                    /* the kernel has the virtual IP until then */
+    enum virtual_ip_rank ip_rank, ip_demand; /* of its last probe; of another host's since */
+    uint64_t ip_shared_ms; /* since when another host has the address too; 0: none has */
+    bool link_down;        /* its interface to the clients has no link */
+    bool formed;           /* it has an id and may be started */
+    bool up;               /* the process runs */
+    bool fatal;            /* it said that it cannot go on */
+    bool failing;          /* a disk call was ordered to fail: refusing to start may be right */
+    bool stopping;         /* its disk was ordered to stop with the machine */
+    bool io_error;         /* calls on its blobs or their index failed since it started */
+    bool rotten;           /* its log was damaged: it may refuse to start */
     bool rejoining, wants_join;
     bool gone;             /* removed for good */
     bool may_keep_orphans; /* it has run without a disk, or may have lost a manifest */
@@ -273,6 +277,7 @@ struct sim_host {
     struct lineage lineage;
     struct generation fork; /* of its last takeover, which it began in fork_life */
     unsigned fork_life;
+    unsigned boots; /* of its machine */
     bool forking, leaving;
     uint64_t off_until_ms, watched_until_ms;
 
@@ -562,6 +567,7 @@ void blind_spots_end(struct world *w); /* in place of the checks at the end */
 /* pair.c */
 bool pair_apart(const struct world *w, unsigned a, unsigned b); /* their generations differ */
 void pair_open(struct sim_host *h);                             /* with its process */
+void pair_stop(struct sim_host *h); /* in order; the process ends a little later */
 void pair_fork(struct sim_host *h); /* completes a takeover, and closes consensus again */
 void pair_faults_start(struct world *w);
 void pair_promises(struct world *w); /* on a cluster that has come to rest */

@@ -16,10 +16,17 @@ static bool both_in_step(struct world *w)
     return pair_in_step(w->hosts[1].cluster) && pair_in_step(w->hosts[2].cluster);
 }
 
+/* The virtual clock only advances towards an event, and both hosts may be off. */
+static void keep_time(void *w)
+{
+    fault_later(w, LOOK_MS, LOOK_MS, keep_time, w);
+}
+
 /* Returns either host. From now on, only the story starts hosts. */
 static struct sim_host *begin(struct world *w)
 {
     w->hosts[1].off_until_ms = w->hosts[2].off_until_ms = UINT64_MAX;
+    keep_time(w);
     story_order(&w->hosts[1], "setting.put",
                 json_pack("{s:s,s:s}", "name", SURVIVOR_SETTING, "value", "yes"));
     story_expect(w, world_wait(w, both_in_step, LOOK_MS, STEP_MS));
@@ -97,7 +104,7 @@ void story_address_ranks(struct world *w)
     world_for(w, LAST_RESORT_MS + 6000);
     story_expect(w, address_here(lower));
     higher->link_down = false;
-    world_for(w, 6500);
+    world_for(w, 7000);
     story_expect(w, address_here(higher) && !address_here(lower));
 }
 

@@ -9,9 +9,9 @@ enum {
     TAKEN_QUICK_MS = 300,
     TAKEN_SLOW_MS = 2000,
     /* The hosts may have just met. A borrower with transfers then keeps the address until it gets
-     * the role, and the quick probes give it the time to notice that. */
+     * the role. The holder's quick probes give it the time to notice that, and demand nothing. */
     TAKEN_DEMAND = TAKEN_QUICK - 1,
-    YIELD_MS = 2 * TAKEN_SLOW_MS, /* the host that has demanded the address takes it meanwhile */
+    YIELD_MS = TAKEN_SLOW_MS + 1000, /* whoever has demanded the address takes it meanwhile */
     WATCH_BREAK_MS = 3 * HOLDING_LOOK_MS,
     DROP_AGAIN_MS = 100,
     /* the kernel checks for expired addresses once a second */
@@ -76,7 +76,8 @@ struct virtual_ip_question holding_question(const struct holding *h)
     struct virtual_ip_question question = {.times = HOLDING_QUESTIONS};
     if (h->job == HOLDING_PROBE) {
         question.rank = h->loan ? h->loan_rank : VIRTUAL_IP_HOLDER;
-        question.demands = question.rank > VIRTUAL_IP_LAST_RESORT && h->taken >= TAKEN_DEMAND;
+        question.demands =
+            h->loan ? question.rank == VIRTUAL_IP_SURVIVOR : h->taken >= TAKEN_DEMAND;
     }
     return question;
 }

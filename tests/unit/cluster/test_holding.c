@@ -213,7 +213,7 @@ static void after_any_faults_exactly_one_of_two_hosts_has_the_address(void **sta
         for (size_t i = 0; i < sizeof(faults); i++) {
             faults[i] = (uint8_t)(rand_r(&source) >> 8);
         }
-        conflicts += loan_world_run(faults, sizeof(faults) - seed % 2);
+        conflicts += loan_world_run(faults, sizeof(faults) - seed % 4);
     }
     check(conflicts > 100);
 }

@@ -26,6 +26,23 @@ void consensus_offer_vote(struct consensus *consensus)
     tsr_assert(false);
 }
 
+void consensus_apart_store(struct consensus *consensus, const char *text)
+{
+    (void)consensus, (void)text;
+    tsr_assert(false);
+}
+
+void consensus_apart_erase(struct consensus *consensus)
+{
+    (void)consensus;
+}
+
+const char *consensus_apart_text(const struct consensus *consensus)
+{
+    (void)consensus;
+    return NULL;
+}
+
 void consensus_halt(struct consensus *consensus)
 {
     (void)consensus;

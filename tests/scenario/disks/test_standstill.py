@@ -69,6 +69,10 @@ def frozen_for_a_backup(site, results):
         results.check("and serves", host.serves(image))
 
 
+def lack_of_room(host):
+    return " ".join(warning["text"] for warning in host.status()["warnings"] if warning["code"] == "DISK_NEARFULL")
+
+
 def out_of_inodes(site, results):
     host, = site.cluster(1)
     with on_own_disk(site, host.stop()) as disk:
@@ -81,9 +85,9 @@ def out_of_inodes(site, results):
             while len(stored) < INODES_FREE:
                 stored.append(host.upload(len(stored)))
         results.check("uploads end before the inodes do", stored and os.statvfs(disk).f_favail > 256, f"{len(stored)} images")
-        results.check("the status names the cause", "inodes" in host.warns("DISK_NEARFULL"), str(host.warnings()))
+        results.check("the status names the cause", lib.wait_until(lambda: "inodes" in lack_of_room(host), 60, 0.2), lack_of_room(host))
         results.equal("the images can be deleted", {host.call("DELETE", f"/v2/images/{image}").status for image, _ in stored}, {204})
-        lib.wait_for(lambda: "inodes" not in host.warnings().get("DISK_NEARFULL", ""), 60, 0.2)
+        lib.wait_for(lambda: not lack_of_room(host), 60, 0.2)
         host.settle()
         results.check("and then there is room again", host.serves(host.upload(INODES_FREE)))
 

@@ -279,6 +279,7 @@ bool daemon_leads(void *daemon);
 int keystone_open(struct daemon *d, struct err *err);
 void keystone_reconfigure(struct daemon *d, const struct config *cfg, const char *virtual_url);
 /* Warnings for the cluster's status. Control loop. */
+void keystone_look(struct daemon *d); /* every few seconds: probes Keystone if that is due */
 void keystone_warn(void *daemon, json_t *warnings);
 /* virtual_ip.c: by what clients find the host that is the admin endpoint. */
 void virtual_ip_clear(const struct config *cfg); /* what an earlier process left */
@@ -310,6 +311,8 @@ bool arrive_unheard(const struct daemon *d); /* nobody has connected for some ti
 void notices_warn(void *daemon, json_t *warnings);
 void notices_log(struct daemon *d); /* those that are new */
 /* reload.c: SIGHUP. Takes the file's live settings, all or none. */
+/* packet_probe.c: a packet_probe_fn. */
+void probe_packets(void *arg, struct cluster *cluster, uint64_t host, const char *address);
 /* probe.c: cluster_options.probe. */
 void probe_api(void *arg, struct cluster *cluster, uint64_t host, const char *api_url);
 

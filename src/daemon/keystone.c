@@ -68,6 +68,13 @@ void keystone_reconfigure(struct daemon *d, const struct config *cfg, const char
     }
 }
 
+void keystone_look(struct daemon *d)
+{
+    if (d->keystone != NULL && d->chunks != NULL) { /* no client comes to a witness */
+        keystone_probe(d->keystone);
+    }
+}
+
 void keystone_warn(void *daemon, json_t *warnings)
 {
     struct daemon *d = daemon;

@@ -63,6 +63,12 @@ int keystone_check(struct keystone *k, struct keystone_check *check);
 /* Whether Keystone works. False after a failed call, until the next successful one. @text has the
  * reason. */
 bool keystone_works(struct keystone *k, char *text, size_t size);
+/* Keeps that answer current while no client sends a new token. Call it every few seconds, and not
+ * after keystone_stop. It asks Keystone only if nothing else has lately, and never repeats a login
+ * that Keystone has refused. */
+void keystone_probe(struct keystone *k);
+/* An operator wants the next keystone_probe to ask, even after a refusal. */
+void keystone_probe_again(struct keystone *k);
 
 /* --- its catalog ---------------------------------------------------------------------------- */
 

@@ -245,6 +245,7 @@ static void look(struct timer *timer)
     cert_tell(d);
     if (d->certificate_looks++ % OTHERS_EVERY == 0) {
         name_look(d);
+        keystone_look(d);
         notices_log(d);
     }
     timer_start(&d->certificate_timer, LOOK_MS);

@@ -204,6 +204,9 @@ void reload_run(struct daemon *d)
     struct tls *tls = NULL;
     struct cluster_options cluster = {0};
     struct cert_uses certs;
+    if (d->keystone != NULL) {
+        keystone_probe_again(d->keystone);
+    }
     struct config_use *use = tsr_need(calloc(1, sizeof(*use)));
     int rv = read_new(d, use, &certs, &tls, cluster.ca_fingerprint, &err);
     settings_log(rv == 0 ? &use->cfg : reload_current(d));

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "identity/keystone/internal.h"
+#include "tessera/base/digest.h"
 #include "tessera/base/log.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -35,6 +36,8 @@ void keystone_note(struct keystone *k, bool works, const char *text)
     pthread_mutex_lock(&k->lock);
     bool tell = works ? !k->works : k->works || now - k->reported_ms > TELL_AGAIN_MS;
     k->works = works;
+    k->refused = k->refused && !works;
+    k->noted_ms = now;
     (void)str_copy(k->trouble, sizeof(k->trouble), works ? "" : text);
     k->reported_ms = tell ? now : k->reported_ms;
     pthread_mutex_unlock(&k->lock);
@@ -43,6 +46,29 @@ void keystone_note(struct keystone *k, bool works, const char *text)
     } else if (tell) {
         log_warn("keystone", "%s", text);
     }
+}
+
+void keystone_note_refusal(struct keystone *k, const char *text)
+{
+    keystone_note(k, false, text);
+    pthread_mutex_lock(&k->lock);
+    k->refused = true;
+    pthread_mutex_unlock(&k->lock);
+}
+
+int keystone_note_failed_check(struct keystone *k, int status)
+{
+    char text[ERR_MSG_SIZE];
+    if (status == 403) {
+        keystone_note_refusal(k, "Keystone lets the service user check no tokens (HTTP 403): it "
+                                 "needs the role service or admin");
+    } else {
+        (void)snprintf(text, sizeof(text),
+                       "Keystone's answer to the check of a token is not understood (HTTP %d)",
+                       status);
+        keystone_note(k, false, text);
+    }
+    return TSR_EUNAVAILABLE;
 }
 
 bool keystone_works(struct keystone *k, char *text, size_t size)
@@ -60,6 +86,12 @@ static int unavailable(struct keystone *k, struct err *err, const char *text)
     if (!atomic_load(&k->stopping)) {
         keystone_note(k, false, text);
     }
+    return err_set(err, TSR_EUNAVAILABLE, "%s", text);
+}
+
+static int refused(struct keystone *k, struct err *err, const char *text)
+{
+    keystone_note_refusal(k, text);
     return err_set(err, TSR_EUNAVAILABLE, "%s", text);
 }
 
@@ -111,8 +143,9 @@ static int exchange(struct keystone *k, const struct keystone_request *q, const 
         (void)snprintf(auth, sizeof(auth), "X-Auth-Token: %s", token);
         headers[count++] = auth;
     }
-    if (q->subject != NULL) {
-        (void)snprintf(subject, sizeof(subject), "X-Subject-Token: %s", q->subject);
+    if (q->subject != NULL || q->own_subject) {
+        (void)snprintf(subject, sizeof(subject), "X-Subject-Token: %s",
+                       q->own_subject ? token : q->subject);
         headers[count++] = subject;
     }
     char_auto_t *body = q->body != NULL ? json_text(q->body, &size) : NULL;
@@ -141,6 +174,16 @@ static int exchange(struct keystone *k, const struct keystone_request *q, const 
 }
 
 /* --- the service user ----------------------------------------------------------------------- */
+
+const char *keystone_secret_file(const struct keystone *k)
+{
+    return k->o.appcred_id[0] != '\0' ? k->o.appcred_secret_file : k->o.password_file;
+}
+
+void keystone_secret_digest(const char *secret, uint8_t out[32])
+{
+    digest_of(DIGEST_SHA256, secret, strlen(secret), out);
+}
 
 int keystone_secret_readable(const char *path, struct err *err)
 {
@@ -208,12 +251,12 @@ static char *login_answer(struct keystone *k, const struct http_client_reply *re
         pthread_mutex_unlock(&k->lock);
         return strdup(token);
     }
-    bool refused = reply->status == 401 || reply->status == 403;
+    bool denied = reply->status == 401 || reply->status == 403;
     (void)snprintf(text, sizeof(text),
-                   refused ? "Keystone refuses the service user's login (HTTP %d)"
-                           : "Keystone's answer to the service user's login has no token (HTTP %d)",
+                   denied ? "Keystone refuses the service user's login (HTTP %d)"
+                          : "Keystone's answer to the service user's login has no token (HTTP %d)",
                    reply->status);
-    (void)unavailable(k, err, text);
+    (void)(denied ? refused(k, err, text) : unavailable(k, err, text));
     return NULL;
 }
 
@@ -221,9 +264,8 @@ static char *login(struct keystone *k, uint64_t deadline_ms, int64_t *renew_us, 
 {
     char secret[SECRET_MAX];
     struct http_client_reply reply;
-    const char *file = k->o.appcred_id[0] != '\0' ? k->o.appcred_secret_file : k->o.password_file;
     struct err why = {0};
-    if (keystone_read_secret(file, secret, &why) != 0) {
+    if (keystone_read_secret(keystone_secret_file(k), secret, &why) != 0) {
         (void)unavailable(k, err, why.msg);
         return NULL;
     }
@@ -231,6 +273,10 @@ static char *login(struct keystone *k, uint64_t deadline_ms, int64_t *renew_us, 
                                  .path = "/auth/tokens?nocatalog",
                                  .body = login_body(&k->o, secret),
                                  .deadline_ms = deadline_ms};
+    pthread_mutex_lock(&k->lock);
+    keystone_secret_digest(secret, k->login_digest);
+    k->refused = false; /* until Keystone has judged this secret */
+    pthread_mutex_unlock(&k->lock);
     explicit_bzero(secret, sizeof(secret));
     int rv = exchange(k, &q, NULL, &reply, &why);
     json_decref(q.body);
@@ -347,6 +393,22 @@ int keystone_call(struct keystone *k, const struct keystone_request *request,
         http_client_reply_free(reply); /* our token is stale, so try once more with a new one */
     }
     return unavailable(k, err, "Keystone refuses the service user's new token");
+}
+
+int keystone_check_own_token(struct keystone *k, uint64_t deadline_ms)
+{
+    struct http_client_reply reply;
+    struct keystone_request q = {.method = "GET",
+                                 .path = "/auth/tokens?nocatalog",
+                                 .own_subject = true,
+                                 .deadline_ms = deadline_ms};
+    int rv = keystone_call(k, &q, &reply, NULL);
+    if (rv != 0) {
+        return rv;
+    }
+    int status = reply.status;
+    http_client_reply_free(&reply);
+    return status == 200 || status == 404 ? 0 : keystone_note_failed_check(k, status);
 }
 
 void keystone_client_free(struct keystone *k)

@@ -69,6 +69,8 @@ struct keystone {
     atomic_bool stopping;
     atomic_uint_fast64_t allow_expired_ms; /* replaces that of @o */
     atomic_int relays;                     /* how many are under way (relay.c) */
+    atomic_bool probing;                   /* `probe` is with the pool (probe.c) */
+    struct work probe;
 
     /* Known tokens and look-ups under way, which all workers and the pool share. The lock is held
      * for memory accesses only, as in struct identity. */
@@ -81,6 +83,9 @@ struct keystone {
     bool works;
     char trouble[ERR_MSG_SIZE];
     uint64_t reported_ms;
+    uint64_t noted_ms; /* when a call last showed whether Keystone works; 0: a probe is due */
+    bool refused;      /* it has refused the service user since it last worked */
+    uint8_t login_digest[32]; /* of the secret of the last login */
     char *service_token;
     char service_project[IDENTITY_ID_MAX + 1]; /* its scope */
     int64_t service_renew_us;                  /* after this time it is renewed */
@@ -95,6 +100,7 @@ struct keystone_request {
     const char *method, *path; /* path: after "/v3" */
     const char *subject;       /* X-Subject-Token, or NULL */
     const char *token;         /* use this token; "": none; NULL: the service user's */
+    bool own_subject;          /* the token of the call is its subject too */
     json_t *body;              /* borrowed; NULL = none */
     bool large;                /* the reply grows with the cloud */
     uint64_t deadline_ms;
@@ -107,6 +113,16 @@ int keystone_call(struct keystone *k, const struct keystone_request *request,
                   struct http_client_reply *reply, struct err *err);
 uint64_t keystone_deadline(struct keystone *k);
 void keystone_note(struct keystone *k, bool works, const char *text);
+/* Notes a failure that a probe must not repeat: the service user's secret or rights are wrong. */
+void keystone_note_refusal(struct keystone *k, const char *text);
+/* Has Keystone check the service user's own token. 0: it does check tokens. Otherwise the failure
+ * has been noted. */
+int keystone_check_own_token(struct keystone *k, uint64_t deadline_ms);
+/* Notes that Keystone has answered the check of a token with a @status that says nothing about that
+ * token. Returns TSR_EUNAVAILABLE. */
+int keystone_note_failed_check(struct keystone *k, int status);
+const char *keystone_secret_file(const struct keystone *k);
+void keystone_secret_digest(const char *secret, uint8_t out[32]);
 int keystone_secret_readable(const char *path, struct err *err);
 enum { KEYSTONE_SECRET_MAX = 4096 };
 /* The first line of the file. */

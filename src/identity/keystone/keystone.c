@@ -59,8 +59,6 @@ static int set_base(struct keystone *k, struct err *err)
 
 int keystone_new(const struct keystone_options *options, struct keystone **out, struct err *err)
 {
-    const char *secret =
-        options->appcred_id[0] != '\0' ? options->appcred_secret_file : options->password_file;
     struct keystone *k = calloc(1, sizeof(*k));
     if (k == NULL) {
         return err_set(err, TSR_ENOMEM, "out of memory");
@@ -71,7 +69,7 @@ int keystone_new(const struct keystone_options *options, struct keystone **out, 
     atomic_init(&k->stopping, false);
     int rv = set_base(k, err);
     if (rv == 0) {
-        rv = keystone_secret_readable(secret, err);
+        rv = keystone_secret_readable(keystone_secret_file(k), err);
     }
     if (rv != 0) {
         free(k);
@@ -245,12 +243,30 @@ static void take_verdict(const struct flight *f, bool valid, struct known_token 
     keystone_note(k, true, "");
 }
 
+/* Keystone answers 403 if the service user may not check tokens, but also for the token of a trust
+ * whose trustor is disabled or has lost its roles. Every valid token may check itself. So the token
+ * is at fault if it cannot do that, while the service user's own token can. */
+static bool is_dead_token(const struct flight *f)
+{
+    struct http_client_reply reply;
+    struct keystone_request q = {.method = "GET",
+                                 .path = "/auth/tokens?nocatalog",
+                                 .token = f->token,
+                                 .own_subject = true,
+                                 .deadline_ms = f->deadline_ms};
+    if (keystone_call(f->k, &q, &reply, NULL) != 0) {
+        return false;
+    }
+    bool refused = reply.status == 401 || reply.status == 403 || reply.status == 404;
+    http_client_reply_free(&reply);
+    return refused && keystone_check_own_token(f->k, f->deadline_ms) == 0;
+}
+
 /* Turns Keystone's answer into a token to remember. 0 or TSR_EUNAVAILABLE. */
 static int read_answer(struct keystone *k, const struct flight *f,
                        const struct http_client_reply *reply, struct known_token *out)
 {
     struct err err = {0};
-    char text[ERR_MSG_SIZE];
     if (reply->status == 200) {
         int rv = keystone_token_parse(reply->body.data, reply->body.size, &out->caller,
                                       &out->other_roles, &out->rules, &err);
@@ -259,16 +275,12 @@ static int read_answer(struct keystone *k, const struct flight *f,
             return TSR_EUNAVAILABLE;
         }
     }
+    if (reply->status == 403 && is_dead_token(f)) {
+        take_verdict(f, false, out);
+        return 0;
+    }
     if (reply->status != 200 && reply->status != 404) {
-        (void)snprintf(
-            text, sizeof(text),
-            reply->status == 403
-                ? "Keystone lets the service user check no tokens (HTTP %d): it needs "
-                  "the role service or admin"
-                : "Keystone's answer to the check of a token is not understood (HTTP %d)",
-            reply->status);
-        keystone_note(k, false, text);
-        return TSR_EUNAVAILABLE;
+        return keystone_note_failed_check(k, reply->status);
     }
     take_verdict(f, reply->status == 200, out);
     return 0;

@@ -22,6 +22,8 @@ static struct {
     bool once;        /* and all after it */
     int login_status; /* the same of logins */
     bool forgetful;   /* it knows no service token, however new */
+    /* Checks of this token get 403. If it is among `tokens`, it may still check itself. */
+    const char *forbidden;
     unsigned logins, looked_up, changes;
     char secret[64];        /* of the last login */
     int64_t service_life_s; /* 0: SERVICE_LIFE_S */
@@ -314,6 +316,9 @@ int http_client_call(const struct http_client_request *q, struct http_client_rep
         reply->status = ks.status;
         ks.status = ks.once ? 0 : ks.status;
         check_ok(buf_append_str(&reply->body, ks.body != NULL ? ks.body : ""));
+    } else if (ks.forbidden != NULL && strcmp(header_of(q, "X-Subject-Token"), ks.forbidden) == 0) {
+        bool itself = strcmp(header_of(q, "X-Auth-Token"), ks.forbidden) == 0;
+        says(reply, itself && json_object_get(ks.tokens, ks.forbidden) != NULL ? 200 : 403, NULL);
     } else if (ks.forgetful || (strcmp(header_of(q, "X-Auth-Token"), own) != 0 &&
                                 strcmp(header_of(q, "X-Auth-Token"), "operator") != 0)) {
         says(reply, 401, NULL);

@@ -365,6 +365,78 @@ static void each_trouble_has_its_sentence(void **state)
     check(strstr(text, "holds a secret and is open to everybody: chmod o-rwx ") != NULL);
 }
 
+static bool works(void)
+{
+    char text[ERR_MSG_SIZE];
+    return keystone_works(k, text, sizeof(text));
+}
+
+static void probes_for(unsigned seconds)
+{
+    for (unsigned s = 0; s < seconds; s += 5) {
+        keystone_probe(k);
+        sim_run_for(sim, 5000);
+    }
+}
+
+static void only_an_idle_host_probes(void **state)
+{
+    (void)state;
+    probes_for(600);
+    check_int(ks.logins, 1);
+    assert_in_range(ks.looked_up, 9, 10);
+    ks.looked_up = 0;
+    for (unsigned i = 0; i < 20; i++) {
+        check_code(answer("unknown", NULL), TSR_EUNAUTHORIZED);
+        probes_for(30);
+    }
+    check_int(ks.looked_up, 20);
+}
+
+static void a_probe_notices_an_outage_and_its_end(void **state)
+{
+    (void)state;
+    probes_for(5);
+    ks.fails = TSR_ECONNECT;
+    probes_for(70);
+    check(!works());
+    ks.fails = 0;
+    probes_for(20);
+    check(works());
+}
+
+static void a_refused_probe_waits_for_a_new_password_or_an_operator(void **state)
+{
+    (void)state;
+    ks.login_status = 401;
+    probes_for(3600);
+    check(!works());
+    check_int(ks.logins, 1);
+    keystone_probe_again(k);
+    probes_for(3600);
+    check_int(ks.logins, 2);
+    write_secret("also wrong", 0600);
+    probes_for(3600);
+    check_int(ks.logins, 3);
+    ks.login_status = 0;
+    write_secret("right", 0600);
+    probes_for(15);
+    check(works());
+}
+
+static void a_dead_trust_is_no_outage_but_a_missing_role_is(void **state)
+{
+    (void)state;
+    ks.forbidden = "dead";
+    check_code(answer("dead", NULL), TSR_EUNAUTHORIZED);
+    check(works());
+    issue("valid", "member", 3600);
+    ks.forbidden = "valid";
+    check_code(answer("valid", NULL), TSR_EUNAVAILABLE);
+    probes_for(600); /* the service user may check its own token, which proves nothing here */
+    check(!works());
+}
+
 static unsigned warnings, notices;
 
 static void count_lines(void *arg, enum log_level level, const char *line)
@@ -506,6 +578,9 @@ TEST_MAIN(with(a_token_is_asked_about_once), with(a_token_of_any_length_is_asked
           with(a_service_token_is_looked_up_only_if_it_matters),
           with(a_service_token_that_is_refused_is_renewed_once),
           with(the_service_token_is_renewed_before_its_end), with(each_trouble_has_its_sentence),
+          with(only_an_idle_host_probes), with(a_probe_notices_an_outage_and_its_end),
+          with(a_refused_probe_waits_for_a_new_password_or_an_operator),
+          with(a_dead_trust_is_no_outage_but_a_missing_role_is),
           with(trouble_is_logged_when_it_begins_and_once_a_minute),
           with(connections_are_kept_for_the_next_call), with(an_application_credential_logs_in_too),
           with(what_cannot_work_is_refused_at_the_start),

@@ -50,6 +50,7 @@
 #include "cluster/settings/settings.h"
 #include "cluster/state.h"
 #include "cluster/status/census.h"
+#include "cluster/status/data_path.h"
 #include "cluster/status/history.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/parts.h"
@@ -159,6 +160,7 @@ static void on_report_timer(struct timer *t)
     clock_tick(c);
     state_publish(c);
     reach_probe(c);
+    data_path_probe(c);
     duplicate_process_watch(c);
     report_send(c);
     upload_sessions_end_own(c);

@@ -11,13 +11,15 @@
  *   lost      silent for repair_after_ms: other hosts make new replicas of its images
  *
  * One report makes it fresh again, and the leader then records it as up. Silence counts only while
- * this host runs and leads (leading.h).
+ * this host runs and leads (leading.h). A leader that is itself cut off records nobody as down, and
+ * leaves that to its successor (handover.c).
  *
  * Invariant: the table has at most one entry for each host, and each entry has a slot of its own,
  * under which other parts keep their notes about that host (host_notes.h). */
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/handover.h"
 #include "cluster/health.h"
 #include "cluster/health_private.h"
 #include "cluster/members/addresses.h"
@@ -263,7 +265,7 @@ static bool assess(struct cluster *c, const struct host *host)
     bool silent = id != c->o.self && leading_silence_ms(c, s) > c->o.down_ms;
     bool up = host->state == HOST_UP;
     bool leaves = pair_host_leaves(c, id);
-    if (up && (silent || leaves)) {
+    if (up && (leaves || (silent && !handover_is_cut_off(c)))) {
         set_state(c, s, host, "down");
     } else if (!up && !leaves && health_fresh(c, id)) {
         set_state(c, s, host, "up");

@@ -35,6 +35,8 @@
 #include "cluster/scrub.h"
 #include "cluster/send.h"
 #include "cluster/state.h"
+#include "cluster/status/data_path.h"
+#include "cluster/status/evidence.h"
 #include "cluster/status/lost_data.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/notices.h"
@@ -97,6 +99,8 @@ static json_t *make_report(struct cluster *c)
     directions_ask(c, r);
     addresses_report(c, r);
     notices_report(c, r);
+    data_path_report(c, r);
+    evidence_report(r);
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
     consensus_status(c->o.consensus, st);
     metadata_space_report(c, st, r);
@@ -400,6 +404,9 @@ void report_received(struct cluster_op *op)
         missed_answer(c, op->args, reported);
         op_done(op, 0, reported, NULL);
         return;
+    }
+    if (cluster_leader_host(c) == 0 && host_report_decode(op->args).stopped) {
+        keep_report(c, op->from, op->args); /* its failed disk may be why there is no leader */
     }
     json_t *addresses = c->leader ? NULL : directions_answer(c, op->from, op->args);
     if (addresses != NULL) {

@@ -241,6 +241,12 @@ struct apart {
     uint64_t message_ms, retry_ms;
 };
 
+/* When a member was last heard (contact.c). */
+struct contact {
+    uint64_t member, heard_ms;
+};
+void contact_note(struct consensus *c, uint64_t from);
+
 struct consensus {
     struct consensus_options options;
     char *dir, *address;
@@ -283,6 +289,7 @@ struct consensus {
     struct apart apart;
     uint64_t ticks;
     uint64_t leader_ms; /* when a leader was last known, or when this host opened */
+    struct contact contacts[MEMBERS_MAX];
 };
 
 /* open.c: TSR_ECORRUPT with the reason if this host cannot trust its log or vote. */

@@ -26,6 +26,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
+#include "tessera/cluster/probes.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/clock.h"
@@ -313,6 +314,7 @@ static int start_all(struct daemon *d, struct err *err)
     if (rv != 0) {
         return err_set(err, rv, "cannot start consensus");
     }
+    cluster_set_packet_probe(d->cluster, probe_packets);
     cluster_start(d->cluster);
     rejoin_keep_hosts(d);
     data_dir_remember(d);

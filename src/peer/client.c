@@ -21,9 +21,10 @@ static struct peer_client *client_of(struct peer_net *net)
 
 static bool is_bulk(const struct peer_call *call)
 {
+    bool tests_bulk = call->type == PEER_PING && call->body.size > 0;
     return call->body.size > BULK_FROM || call->type == PEER_CHUNK_GET ||
            call->type == PEER_CACHE_CHUNK || call->type == PEER_MANIFEST_GET ||
-           call->type == PEER_HELLO;
+           call->type == PEER_HELLO || tests_bulk;
 }
 
 /* There may be thousands of caches, so only the @keep idle channels that were used last stay. A

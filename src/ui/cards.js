@@ -38,6 +38,7 @@ const table = {
   LEADER_FLAPPING: ['Look for an overloaded host or a lossy network', 'tessera event list --about cluster --since 1h'],
   API_UNREACHABLE: [(h) => `Check the network of ${h}`, doctor],
   PORT_BLOCKED: [(h) => `Open the port of ${h} in the firewall`, doctor],
+  LINK_FAILS: [(h) => `Check the network and the MTU of ${h}`, doctor],
   VIRTUAL_IP_FAILS: [(h) => `Let ${h} take the virtual IP`, 'ip address show'],
   ENDPOINT_HOOK_FAILS: [(h) => `Correct the endpoint_hook of ${h}`, log],
   CERT_EXPIRES: ['Renew a certificate in time', renew],

@@ -106,6 +106,36 @@ static void rest_after_a_long_absence(struct world *w)
     }
 }
 
+static bool is_down(struct sim_host *asked, struct sim_host *h)
+{
+    json_auto_t *hosts = records_hosts(asked);
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i);
+        if (json_int(host, "id", 0) == h->n) {
+            return strcmp(json_str_or(host, "state", ""), "down") == 0;
+        }
+    }
+    return false;
+}
+
+/* Heartbeats pass a link with a wrong MTU, and reports do not. The leader behind it must not take
+ * the healthy hosts for dead, but leave its place to one of them. */
+static void leader_loses_large_messages(struct world *w)
+{
+    struct sim_host *broken = host_leader(w);
+    story_settle(w);
+    net_lose_large(w, broken->n, 500);
+    for (uint64_t ms = 0; ms < 4 * (uint64_t)SIM_DOWN_MS; ms += 100) {
+        world_for(w, 100);
+        for (unsigned n = 1; n <= w->host_count; n++) {
+            story_expect(w, n == broken->n || !is_down(broken, &w->hosts[n]));
+        }
+    }
+    story_expect(w, has_leader(w) && host_leader(w) != broken);
+    story_expect(w, is_down(host_leader(w), broken));
+    net_lose_large(w, broken->n, 0);
+}
+
 #define STORY(function, ...)                             \
     {                                                    \
         .name = #function, .tell = function, __VA_ARGS__ \
@@ -127,6 +157,7 @@ static const struct story stories[] = {
     STORY(switch_off_a_removed_voter, .hosts = 2),
     STORY(removed_host_keeps_its_replicas, .hosts = 4),
     STORY(rest_after_a_restart, .hosts = 3),
+    STORY(leader_loses_large_messages, .hosts = 3),
     {.name = "thin_link", .tell = story_thin_link, .hosts = 2},
     {.name = "sparse_disk", .tell = story_sparse_disk, .hosts = 2},
     {.name = "slow_seal", .tell = story_slow_seal, .hosts = 2},

@@ -28,6 +28,8 @@ void transfers_begin(struct conn *c, bool upload, const char *image);
 size_t transfers_list(bool virtual_ip_only, struct transfer *out, size_t room);
 /* Whether image data has just moved between the virtual IP and a client on another machine. */
 bool transfers_progress(void);
+/* Whether such a client has got a reply to any request there within the last @ms. */
+bool transfers_answered_within(uint64_t ms);
 
 /* The virtual IP will move: its replies end their connections, and new downloads should go to one
  * of these hosts, of which there may be none. */

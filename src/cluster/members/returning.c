@@ -90,6 +90,7 @@ void host_note_orders(const struct host *record, bool ends_maintenance, json_t *
 
 json_t *host_contact(const struct host *record)
 {
-    return json_pack("{s:I,s:s,s:s,s:s}", "id", (json_int_t)record->id, "name", record->name,
-                     "peer_address", record->peer_address, "api_url", record->api_url);
+    return json_pack("{s:I,s:s,s:s,s:s,s:s}", "id", (json_int_t)record->id, "name", record->name,
+                     "peer_address", record->peer_address, "raft_address", record->raft_address,
+                     "api_url", record->api_url);
 }

@@ -32,6 +32,17 @@ bool notices_runs_separately(struct cluster *c, const char *name)
     return found;
 }
 
+bool notices_disk_failed(const struct host_report *report)
+{
+    for (size_t i = 0; report->stopped && i < json_array_size(report->notices); i++) {
+        const json_t *notice = json_array_get(report->notices, i);
+        if (strcmp(json_str_or(notice, "code", ""), "DISK_ERRORS") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void notices_report(struct cluster *c, json_t *report)
 {
     json_auto_t *list = own_notices(c);

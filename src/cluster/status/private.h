@@ -7,6 +7,7 @@
 
 struct status_parts {
     struct reach *reach;
+    struct data_paths *data_paths;
     struct symptoms *symptoms;
     struct history *history;
     struct service_watch *service_watch;

@@ -6,6 +6,7 @@
 #include "cluster/health.h"
 #include "cluster/members/pair.h"
 #include "cluster/status/notices.h"
+#include "cluster/status/reach.h"
 #include "cluster/status/symptoms.h"
 #include "cluster/status/warnings.h"
 #include "tessera/base/raft_id.h"
@@ -14,6 +15,16 @@
 /* A host that was started needs this many time-outs to find its leader. The others need time to
  * connect, and a leader that died together with this host is missed after one at the earliest. */
 enum { LOOK_ELECTIONS = 6 };
+
+/* The hosts that run, but will not vote again before their disk is repaired. */
+static uint64_t with_failed_disk(struct cluster *c, const struct tolerance *t)
+{
+    uint64_t set = 0;
+    for (size_t i = 0; i < t->count; i++) {
+        set |= notices_disk_failed(health_report(c, t->hosts[i].id)) ? host_set_of(i) : 0;
+    }
+    return set;
+}
 
 enum quorum quorum_assess(struct cluster *c, const struct consensus_status *st,
                           const struct tolerance *t)
@@ -28,13 +39,16 @@ enum quorum quorum_assess(struct cluster *c, const struct consensus_status *st,
     if (!health.ready && (t->count == 0 || (early && !health.met))) {
         return QUORUM_AWAITED;
     }
-    uint64_t voters = t->voters;
+    if (st->stopped && full) {
+        return QUORUM_LEFT; /* a disk that takes no writes only looks full */
+    }
+    uint64_t voters = t->voters, up = t->up & ~with_failed_disk(c, t);
     if (full && st->ready && pair_facts(c)->offered) {
         voters &= ~tolerance_host(t, c->o.self); /* it has no room for the entry that says so */
     }
     unsigned half = host_set_size(voters) / 2;
-    bool majority = host_set_size(voters & t->up) > half;
-    bool with_room = host_set_size(voters & t->up & t->writable) > half;
+    bool majority = host_set_size(voters & up) > half;
+    bool with_room = host_set_size(voters & up & t->writable) > half;
     /* A leader without room for its first entry is not ready. So a full voter that knows no other
      * leader assumes that all are full. */
     bool votes = (voters & tolerance_host(t, c->o.self)) != 0;
@@ -85,6 +99,52 @@ static json_t *advise_takeover(const char *other, bool damaged, bool in_step, bo
                         other);
 }
 
+/* A host gives its vote away by storing an offer, so one whose only disk has failed keeps it. */
+static json_t *advise_failed_disk(const char *failed, bool in_step)
+{
+    return json_sprintf("Repair the disk of host %s. To accept changes before that, stop tesserad "
+                        "there and keep it stopped. Then run `tessera cluster takeover%s` here.",
+                        failed, in_step ? "" : " --accept-loss");
+}
+
+/* What the survivor does, as the API decides it. */
+static const char *describe_survivor(struct cluster *c)
+{
+    struct cluster_health health;
+    cluster_health(c, &health);
+    if (!survivor_serves(c)) {
+        return "";
+    }
+    if (!health.survivor) {
+        return "; the last change in this host's log may restrict access, so it refuses logins "
+               "until the takeover";
+    }
+    return cluster_stale_access(&health, &c->o.stale).logins
+               ? "; this host serves by the rights that it knows, and revoking access needs the "
+                 "takeover"
+               : "";
+}
+
+/* The status of the host with the failed disk. Only the other one knows whether it is in step. */
+static void warn_own_disk(struct cluster *c, json_t *list)
+{
+    const struct consensus_pair *pair = pair_facts(c);
+    if (pair->other == 0 || !pair->votes || !pair->other_votes ||
+        !notices_disk_failed(health_report(c, c->o.self))) {
+        return;
+    }
+    char other[64];
+    pair_other_name(c, other);
+    json_t *warning = warning_add(
+        list, (struct warning){.code = "NO_QUORUM", .reason = "failed_disk"},
+        "this host's disk has failed, so it can neither vote nor hand its vote over: changes are "
+        "refused");
+    json_object_set_new(warning, "remedy",
+                        json_sprintf("Repair the disk. To accept changes before that, follow the "
+                                     "status of host %s, which advises the takeover.",
+                                     other));
+}
+
 static void warn_lost(struct cluster *c, json_t *list)
 {
     static const char text[] = "no majority of voters can be reached: changes are refused";
@@ -106,18 +166,22 @@ static void warn_lost(struct cluster *c, json_t *list)
     bool damaged = quorum_lacks_damaged(health_report(c, raft_id_host(pair->other)));
     bool in_step = pair_in_step(c);
     w.reason = in_step ? "in_step" : "not_in_step";
+    uint64_t other_id = raft_id_host(pair->other);
+    bool failed_disk = notices_disk_failed(health_report(c, other_id)) && !pair->full &&
+                       !reach_missed(c, other_id);
     const char *cause = "";
-    if (damaged) {
+    if (failed_disk) {
+        cause = ", because the other host's disk has failed, and it cannot hand its vote over";
+    } else if (damaged) {
         cause = ", because the other host's log or metadata is damaged";
     } else if (in_step && !pair->full) {
         cause =
             "; if the other host is off and cannot be started, run `tessera cluster takeover` here";
     }
-    const char *rights = survivor_serves(c) ? "; this host serves by the rights that it knows, and "
-                                              "revoking access needs the takeover"
-                                            : "";
-    json_t *warning = warning_add(list, w, "%s%s%s", text, cause, rights);
-    json_object_set_new(warning, "remedy", advise_takeover(other, damaged, in_step, pair->full));
+    json_t *warning = warning_add(list, w, "%s%s%s", text, cause, describe_survivor(c));
+    json_object_set_new(warning, "remedy",
+                        failed_disk ? advise_failed_disk(other, in_step)
+                                    : advise_takeover(other, damaged, in_step, pair->full));
 }
 
 void quorum_warnings(struct cluster *c, enum quorum quorum, const struct tolerance *t, json_t *list)
@@ -130,6 +194,8 @@ void quorum_warnings(struct cluster *c, enum quorum quorum, const struct toleran
                     quorum_describe(quorum));
     } else if (quorum == QUORUM_LOST) {
         warn_lost(c, list);
+    } else if (quorum == QUORUM_LEFT) {
+        warn_own_disk(c, list);
     } else if (quorum == QUORUM_HELD && voters >= 3 && up <= voters / 2 + 1 && up < voters) {
         status_warn(list, "QUORUM_AT_RISK", "the cluster loses quorum if one more voter fails");
     }

@@ -9,7 +9,8 @@
  * that the probes fail, and moving the virtual IP would cut every one of them.
  *
  * The ports that only hosts use are tried less often. A firewall may block one of them, and then
- * the host looks healthy to some hosts and dead to others.
+ * the host looks healthy to some hosts and dead to others. That is most likely at a first join, so
+ * a new host tries these ports even before it has the records of the others.
  *
  * A port is either untried, answering, or missed after PROBE_MISSES failures in a row. One success
  * makes it answering again.
@@ -33,6 +34,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
+#include "tessera/cluster/probes.h"
 #include "tessera/sys/transfers.h"
 
 enum {
@@ -48,6 +50,22 @@ struct reach *reach_new(void)
 {
     struct reach *reach = tsr_need(calloc(1, sizeof(*reach)));
     return reach;
+}
+
+void reach_free(struct reach *reach)
+{
+    hosts_free(reach->contacts);
+    free(reach);
+}
+
+void cluster_set_contacts(struct cluster *c, const json_t *contacts)
+{
+    json_auto_t *copy = tsr_need(json_deep_copy(contacts));
+    for (size_t i = 0; i < json_array_size(copy); i++) {
+        json_set_str(json_array_get(copy, i), "state", "up");
+    }
+    hosts_free(c->status->reach->contacts);
+    c->status->reach->contacts = hosts_decode(copy);
 }
 
 static const char *const port_names[REACH_PORTS] = {"api", "data", "consensus"};
@@ -124,7 +142,12 @@ void reach_probe(struct cluster *c)
     if (hosts_read(c, &hosts) != 0) {
         return;
     }
-    hosts_each(h, hosts) {
+    if (hosts->record_count > 0) {
+        hosts_free(reach->contacts);
+        reach->contacts = NULL;
+    }
+    const struct hosts *others = reach->contacts != NULL ? reach->contacts : hosts;
+    hosts_each(h, others) {
         if (h->id == c->o.self) {
             continue;
         }
@@ -268,12 +291,16 @@ bool reach_port_missed(struct cluster *c, uint64_t host, enum reach_port port)
     return r != NULL && r->misses >= PROBE_MISSES;
 }
 
-/* Whether @from cannot reach that port. This host's own knowledge is newer than its report, which
+/* This host's own knowledge is newer than its report, which
  * may not even arrive. */
-static bool misses(struct cluster *c, const struct host *from, uint64_t host, enum reach_port port)
+bool reach_missed_by(struct cluster *c, const struct host *from, uint64_t host,
+                     enum reach_port port)
 {
     if (from->id == c->o.self) {
         return reach_port_missed(c, host, port);
+    }
+    if (port == REACH_API) {
+        return from->state == HOST_UP && has(from->report.unreached, host);
     }
     const json_t *list = from->report.unreached_ports;
     for (size_t i = 0; from->state == HOST_UP && i < json_array_size(list); i++) {
@@ -288,8 +315,13 @@ static bool misses(struct cluster *c, const struct host *from, uint64_t host, en
 
 bool reach_blocked(struct cluster *c, const struct hosts *hosts, uint64_t host)
 {
-    hosts_each(from, hosts) {
-        if (from->id != host && misses(c, from, host, REACH_CONSENSUS)) {
+    const struct host *own = hosts_by_id(hosts, host);
+    hosts_each(other, hosts) {
+        if (other == own || own == NULL) {
+            continue;
+        }
+        if (reach_missed_by(c, other, host, REACH_CONSENSUS) ||
+            (other->leader && reach_missed_by(c, own, other->id, REACH_CONSENSUS))) {
             return true;
         }
     }
@@ -304,7 +336,7 @@ static void warn_port(struct cluster *c, json_t *list, const struct hosts *hosts
     char by[128] = "";
     size_t used = 0;
     hosts_each(from, hosts) {
-        if (from->id != id && used < sizeof(by) && misses(c, from, id, port)) {
+        if (from->id != id && used < sizeof(by) && reach_missed_by(c, from, id, port)) {
             int n =
                 snprintf(by + used, sizeof(by) - used, "%s%s", used > 0 ? ", " : "", from->name);
             used += n > 0 ? (size_t)n : 0;
@@ -319,8 +351,25 @@ static void warn_port(struct cluster *c, json_t *list, const struct hosts *hosts
     }
 }
 
+static void warn_contact(struct cluster *c, json_t *list, const struct host *host,
+                         enum reach_port port)
+{
+    if (reach_port_missed(c, host->id, port)) {
+        warning_add(list, (struct warning){.code = "PORT_BLOCKED", .host = host->name},
+                    "this host has joined, but cannot connect to host %s at %s", host->name,
+                    port == REACH_DATA ? host->peer_address : host->raft_address);
+    }
+}
+
 void reach_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
+    const struct hosts *contacts = c->status->reach->contacts;
+    if (contacts != NULL) {
+        hosts_each(host, contacts) {
+            warn_contact(c, list, host, REACH_DATA);
+            warn_contact(c, list, host, REACH_CONSENSUS);
+        }
+    }
     hosts_each(host, hosts) {
         if (host->state == HOST_UP) {
             warn_port(c, list, hosts, host, REACH_DATA);

@@ -7,7 +7,8 @@
 
 enum reach_port { REACH_API, REACH_DATA, REACH_CONSENSUS, REACH_PORTS };
 
-struct reach *reach_new(void);                        /* release it with free() */
+struct reach *reach_new(void);
+void reach_free(struct reach *reach);
 void reach_probe(struct cluster *c);                  /* every host */
 void reach_report(struct cluster *c, json_t *report); /* every host */
 /* this host failed to reach it several times in a row */
@@ -16,7 +17,10 @@ bool reach_missed(struct cluster *c, uint64_t host);
 void reach_duty(struct cluster *c);
 bool reach_cut(struct cluster *c, uint64_t host); /* according to the leader */
 bool reach_port_missed(struct cluster *c, uint64_t host, enum reach_port port); /* by this host */
-/* Whether some host cannot connect to @host for consensus, so that it misses changes. */
+/* The same for any host of a status, by its report. */
+bool reach_missed_by(struct cluster *c, const struct host *from, uint64_t host,
+                     enum reach_port port);
+/* Whether @host and some other host cannot connect for consensus, so that it misses changes. */
 bool reach_blocked(struct cluster *c, const struct hosts *hosts, uint64_t host);
 /* ports between the hosts that are blocked */
 void reach_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);

@@ -1,4 +1,6 @@
-/* Each answer looks for the causes of a no first, and then for those of a partly. */
+/* An answer is never better than what recent successes have proven. A known cause can make it
+ * worse, and gives the more useful reason. Each explain_ function looks for the causes of a no
+ * first, and then for those of a partly. */
 #include "cluster/status/service.h"
 
 static const char keystone_fails[] = "new tokens cannot be checked with Keystone";
@@ -19,16 +21,11 @@ static struct service_answer no(const char *reason)
     return (struct service_answer){SERVICE_NO, reason};
 }
 
-static struct service_answer assess_login(const struct service_facts *f)
+static struct service_answer explain_login(const struct service_facts *f)
 {
     bool alone = f->quorum != QUORUM_HELD;
     if (alone && !f->stale.logins) {
         return no(f->stale.why);
-    }
-    if (f->hosts_without_keystone > 0) {
-        return f->hosts_without_keystone >= f->hosts
-                   ? no(keystone_fails)
-                   : partly("some hosts cannot check new tokens with Keystone");
     }
     if (!alone && f->full_host_in_use && !f->keystone) {
         return partly("a host with a full or failed system disk may refuse logins, but the others "
@@ -37,7 +34,7 @@ static struct service_answer assess_login(const struct service_facts *f)
     return yes(alone ? "logins are accepted without a quorum" : "logins are accepted");
 }
 
-static struct service_answer assess_download(const struct service_facts *f)
+static struct service_answer explain_download(const struct service_facts *f)
 {
     bool alone = f->quorum != QUORUM_HELD;
     if (alone && !f->stale.public_images) {
@@ -67,7 +64,7 @@ static struct service_answer assess_download(const struct service_facts *f)
         return partly("a host with a full or failed system disk may refuse new and private images, "
                       "but the others serve them");
     }
-    if (assess_login(f).level != SERVICE_YES) {
+    if (f->proven[SERVICE_LOGIN] != SERVICE_YES || explain_login(f).level != SERVICE_YES) {
         return partly("clients may need a token that they already have");
     }
     if (f->images_unknown) {
@@ -76,7 +73,7 @@ static struct service_answer assess_download(const struct service_facts *f)
     return yes("every image is served");
 }
 
-static struct service_answer assess_upload(const struct service_facts *f)
+static struct service_answer explain_upload(const struct service_facts *f)
 {
     if (f->quorum != QUORUM_HELD) {
         return no(quorum_describe(f->quorum));
@@ -97,13 +94,13 @@ static struct service_answer assess_upload(const struct service_facts *f)
         return partly(
             "a host with a full or failed system disk refuses changes, but the others accept them");
     }
-    if (f->hosts_without_keystone > 0) {
+    if (f->proven[SERVICE_LOGIN] != SERVICE_YES) {
         return partly(keystone_fails);
     }
     return yes("there is a quorum, and room for images");
 }
 
-static struct service_answer assess_address(const struct service_facts *f)
+static struct service_answer explain_address(const struct service_facts *f)
 {
     switch (f->address) {
     case ADDRESS_HELD:
@@ -129,14 +126,33 @@ static struct service_answer assess_address(const struct service_facts *f)
     return yes("clients can use the address of any host that is up");
 }
 
+/* The reasons for an action that nothing has proven, or that is proven only in part. */
+static const char *const unproven[SERVICE_ACTIONS][SERVICE_YES] = {
+    [SERVICE_LOGIN] = {keystone_fails, "some hosts cannot check new tokens with Keystone"},
+    [SERVICE_DOWNLOAD] = {"image data does not get to the hosts that clients use",
+                          "some images are only on hosts that others cannot exchange data with"},
+    [SERVICE_UPLOAD] = {"image data does not get to enough hosts",
+                        "from some hosts, image data does not get to enough others"},
+    [SERVICE_ADDRESS] = {"nobody reaches the clients' address",
+                         "neither a client nor another host has lately reached the host with the "
+                         "virtual IP"},
+};
+
 struct service service_assess(const struct service_facts *facts)
 {
-    return (struct service){{
-        [SERVICE_LOGIN] = assess_login(facts),
-        [SERVICE_DOWNLOAD] = assess_download(facts),
-        [SERVICE_UPLOAD] = assess_upload(facts),
-        [SERVICE_ADDRESS] = assess_address(facts),
+    struct service service = {{
+        [SERVICE_LOGIN] = explain_login(facts),
+        [SERVICE_DOWNLOAD] = explain_download(facts),
+        [SERVICE_UPLOAD] = explain_upload(facts),
+        [SERVICE_ADDRESS] = explain_address(facts),
     }};
+    for (size_t i = 0; i < SERVICE_ACTIONS; i++) {
+        enum service_level proven = facts->proven[i];
+        if (proven < SERVICE_YES && proven < service.answers[i].level) {
+            service.answers[i] = (struct service_answer){proven, unproven[i][proven]};
+        }
+    }
+    return service;
 }
 
 enum service_level service_worst(const struct service *service)

@@ -29,16 +29,20 @@ struct service {
 
 enum service_room { ROOM_ENOUGH, ROOM_LITTLE, ROOM_NONE, ROOM_FEW_HOSTS };
 
-/* As this host sees them. Zeros mean that nothing is wrong. */
+/* As this host sees them. */
 struct service_facts {
+    /* How far recent successes show that each action works (evidence.c). No answer is better. */
+    enum service_level proven[SERVICE_ACTIONS];
+
+    /* The known causes of trouble. Zeros mean that none is known. */
     enum quorum quorum;
     struct stale_access stale; /* what this host allows; it counts only without a quorum */
     enum address_state address;
     enum service_room room;
     bool metadata_full;
     bool keystone; /* users log in elsewhere */
-    /* the image hosts that are up, and those of them with a certain fault */
-    unsigned hosts, hosts_unreachable, hosts_without_keystone;
+    /* the image hosts that are up, and those of them that clients cannot reach */
+    unsigned hosts, hosts_unreachable;
     bool full_host_in_use; /* clients get to a host that cannot commit */
     uint64_t images, images_unavailable;
     bool images_unknown; /* some may be unavailable, but they are not counted yet */

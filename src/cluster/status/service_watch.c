@@ -10,6 +10,7 @@
 #include "cluster/health.h"
 #include "cluster/internal.h"
 #include "cluster/state.h"
+#include "cluster/status/evidence.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/private.h"
 #include "cluster/status/roll_call.h"
@@ -107,9 +108,11 @@ static void read_images(struct cluster *c, const struct live_tolerance *live,
 }
 
 static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
-                                       const struct live_tolerance *live, const json_t *warnings)
+                                       const struct live_tolerance *live, const struct hosts *hosts,
+                                       const json_t *warnings)
 {
     const struct tolerance *t = &live->t;
+    struct upload_room room = service_watch_room(c);
     struct cluster_health health;
     cluster_health(c, &health);
     struct service_facts facts = {
@@ -117,11 +120,10 @@ static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
         .stale = cluster_stale_access(&health, &c->o.stale),
         .keystone = c->o.stale.keystone,
         .address = endpoint_address(c),
-        .room = service_watch_room(c).state,
+        .room = room.state,
         .metadata_full = metadata_space_refuses(c),
         .hosts = host_set_size(t->image_hosts & t->up),
         .hosts_unreachable = count_warnings(warnings, "API_UNREACHABLE"),
-        .hosts_without_keystone = count_warnings(warnings, "KEYSTONE_UNREACHABLE"),
         .data_lost = count_warnings(warnings, "DATA_LOST") > 0,
     };
     if (facts.address == ADDRESS_NONE) {
@@ -130,6 +132,7 @@ static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
         facts.full_host_in_use = health_cannot(c, c->o.self).commit;
     }
     read_images(c, live, &facts);
+    evidence_read(c, hosts, t, warnings, room.needed, &facts);
     return facts;
 }
 
@@ -163,10 +166,11 @@ static void log_answer(struct service_watch *watch, enum service_action action)
 }
 
 struct service service_watch_update(struct cluster *c, enum quorum quorum,
-                                    const struct live_tolerance *live, const json_t *warnings)
+                                    const struct live_tolerance *live, const struct hosts *hosts,
+                                    const json_t *warnings)
 {
     struct service_watch *watch = c->status->service_watch;
-    struct service_facts facts = read_facts(c, quorum, live, warnings);
+    struct service_facts facts = read_facts(c, quorum, live, hosts, warnings);
     watch->now = service_assess(&facts);
     watch->quorum = quorum;
     watch->updated_ms = cluster_now(c);

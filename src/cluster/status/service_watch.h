@@ -9,9 +9,11 @@
 struct service_watch *service_watch_new(void); /* release it with free() */
 /* Keeps the answers current while nobody asks for a status. */
 void service_watch_tick(struct cluster *c);
-/* Returns the answers of now, and logs what has changed. @warnings: those of the same moment. */
+/* Returns the answers of now, and logs what has changed. @hosts and @warnings are those of the same
+ * moment. */
 struct service service_watch_update(struct cluster *c, enum quorum quorum,
-                                    const struct live_tolerance *live, const json_t *warnings);
+                                    const struct live_tolerance *live, const struct hosts *hosts,
+                                    const json_t *warnings);
 /* Answers with the result of the last update, so it costs next to nothing. */
 void service_watch_op(struct cluster_op *op);
 

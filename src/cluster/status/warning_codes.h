@@ -74,13 +74,19 @@
       "Look for an overloaded host or a lossy network.")                                           \
     X(API_UNREACHABLE, WARNING,                                                                    \
       "Most other hosts cannot connect to a host's API, although that host still reports. "        \
-      "Its `/health/ready` fails, and the admin endpoint moves away.",                             \
+      "Its `/health/ready` fails, and the admin endpoint moves away. With the reason "             \
+      "`holder`, only one host could try, so the fault may be its own, and nothing moves.",        \
       "Check that host's network to its clients.")                                                 \
     X(PORT_BLOCKED, WARNING,                                                                       \
       "A host is running, but other hosts cannot connect to one of its internal ports. The text "  \
       "names the hosts and the address.",                                                          \
       "Open that port in the firewalls between the hosts. If the settings of a host have a "       \
       "new address or port, put the old one back, and change one host at a time.")                 \
+    X(LINK_FAILS, WARNING,                                                                         \
+      "Other hosts can connect to a host, but the data that they send gets no answer. If only "    \
+      "large packets are lost, the text names their size.",                                        \
+      "If the text names a packet size, give the hosts and all switch ports between them the "     \
+      "same MTU. Otherwise check the network between them, and that host's load.")                 \
     X(VIRTUAL_IP_FAILS, WARNING,                                                                   \
       "A host cannot take the virtual IP, or another machine has it. The text says why. The "      \
       "admin endpoint moves to a host that can take it, if there is one.",                         \
@@ -204,7 +210,8 @@
     X(KEYSTONE_UNREACHABLE, WARNING,                                                               \
       "Keystone does not answer, refuses the service user, or its admin endpoint cannot be "       \
       "changed. The text says which.",                                                             \
-      "Check Keystone and the `keystone_` settings: see docs/keystone.md.")                        \
+      "Check Keystone and the `keystone_` settings: see docs/keystone.md. After a refusal, an "    \
+      "idle host tries again only when its password changes, or its settings are reloaded.")       \
     X(WEBHOOK_FAILS, WARNING,                                                                      \
       "The receiver at `webhook_url` has accepted no message for a minute or longer. The text "    \
       "says why, and how many messages are queued. Messages older than `webhook_keep_ms` are "     \

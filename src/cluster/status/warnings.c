@@ -14,6 +14,8 @@
 #include "cluster/origins.h"
 #include "cluster/state.h"
 #include "cluster/status/ceph.h"
+#include "cluster/status/data_path.h"
+#include "cluster/status/evidence.h"
 #include "cluster/status/lost_data.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/notices.h"
@@ -85,6 +87,9 @@ static void warn_disk(json_t *list, const struct host *host)
                     "host %s: its image directory is read-only, or its disk fails: it stores "
                     "nothing",
                     host->name);
+    }
+    if (notices_disk_failed(report)) {
+        return; /* it has no room either, but freeing some would not help */
     }
     if (full != NULL && report->no_inodes) {
         warning_add(list,
@@ -287,6 +292,8 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
         live_tolerance_warnings(c, o, known, list);
     }
     symptoms_warnings(c, list, hosts);
+    data_path_warnings(c, list, hosts);
+    evidence_warnings(c, list, hosts);
     if (c->o.warn != NULL) {
         c->o.warn(c->o.arg, list);
     }
@@ -297,7 +304,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
     if (quorum == QUORUM_LOST || quorum == QUORUM_NO_ROOM) {
         warning_codes_defer(list);
     }
-    struct service service = service_watch_update(c, quorum, o, list);
+    struct service service = service_watch_update(c, quorum, o, hosts, list);
     json_set_str(out, "health", health_name(warning_explain(list), &service, quorum));
     json_object_set_new(out, "service", service_render(&service));
     json_object_set_new(out, "warnings", list);

@@ -13,6 +13,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/probes.h"
 
 enum {
     TELL_EVERY_MS = 1000,
@@ -109,6 +110,7 @@ void arrive_prepare(struct daemon *d)
 void arrive_start(struct daemon *d)
 {
     if (d->arrive != NULL) {
+        cluster_set_contacts(d->cluster, d->arrive->hosts);
         timer_start(&d->arrive->timer, TELL_EVERY_MS);
     }
 }

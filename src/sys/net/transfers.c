@@ -19,7 +19,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
-enum { CLOSED_MAX = 1024, PROGRESS_MS = 2000, LOOPBACK_MTU = 65535 };
+enum { CLOSED_MAX = 1024, PROGRESS_MS = 2000, NOTE_EVERY_MS = 1000, LOOPBACK_MTU = 65535 };
 
 enum phase { PHASE_RUNS, PHASE_REPLIED, PHASE_CLOSED, PHASE_RESET };
 
@@ -36,6 +36,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct list entries = {&entries, &entries};
 static size_t closed_count;
 static atomic_bool a_diverting;
+static atomic_uint_fast64_t a_answered_ms; /* see transfers_answered_within; 0: never */
 static uint64_t targets[TRANSFERS_TARGETS_MAX];
 static size_t target_count, target_turn;
 
@@ -155,8 +156,26 @@ void transfers_forget(struct moving_socket *s)
     }
 }
 
+/* False if the other end is on this machine, and so proves nothing about the network. */
+static bool read_remote_info(int fd, struct tcp_info *out)
+{
+    socklen_t size = sizeof(*out);
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, out, &size) == 0 && out->tcpi_pmtu < LOOPBACK_MTU;
+}
+
+bool transfers_answered_within(uint64_t ms)
+{
+    uint64_t answered_ms = atomic_load(&a_answered_ms);
+    return answered_ms != 0 && moving_now_ms() - answered_ms < ms;
+}
+
 void transfers_replied(struct moving_socket *s)
 {
+    struct tcp_info info = {0};
+    if (s->address != NULL && !transfers_answered_within(NOTE_EVERY_MS) &&
+        read_remote_info(s->fd, &info)) {
+        atomic_store(&a_answered_ms, moving_now_ms());
+    }
     if (s->transfer == NULL || s->address == NULL) {
         transfers_forget(s);
         return;
@@ -230,9 +249,7 @@ size_t transfers_list(bool virtual_ip_only, struct transfer *out, size_t room)
 static bool socket_progresses(int fd, bool upload)
 {
     struct tcp_info info = {0};
-    socklen_t size = sizeof(info);
-    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
-        info.tcpi_pmtu >= LOOPBACK_MTU) {
+    if (!read_remote_info(fd, &info)) {
         return false;
     }
     if (upload) {

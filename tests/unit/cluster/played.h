@@ -14,6 +14,7 @@
 #include "tessera/chunk/orphans.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/chunk/pieces.h"
+#include "tessera/consensus/contact.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/repair.h"
 #include "tessera/repair/backlog.h"
@@ -37,6 +38,8 @@ static const uint8_t service_key[32] = {7, 7, 7};
 struct played_host {
     bool silent;       /* nothing comes from it, and nothing arrives there */
     bool unheard;      /* nothing comes from it but answers */
+    bool still_votes;  /* consensus hears it, whatever becomes of its reports */
+    bool loses_data;   /* only calls with a body get no answer from it */
     json_t *told;      /* members that its reports have besides the usual ones, or instead */
     uint64_t reported; /* how many reports it sent */
     int refused;       /* what the last one was answered with */
@@ -122,6 +125,12 @@ void consensus_status(struct consensus *consensus, struct consensus_status *out)
         w.group.match[i] = h->stays_at != 0 ? h->stays_at : w.s.index;
     }
     *out = w.group;
+}
+
+bool consensus_hears(struct consensus *consensus, uint64_t member, uint64_t within_ms)
+{
+    (void)consensus, (void)within_ms;
+    return w.hosts[member >> 16].still_votes;
 }
 
 uint64_t consensus_applied(const struct consensus *consensus)
@@ -629,7 +638,8 @@ static inline void played_call(struct peer_net *net, struct peer_call *call)
     struct answer *a = calloc(1, sizeof(*a));
     assert_non_null(a);
     a->call = call;
-    if (w.hosts[call->host_id].silent) {
+    const struct played_host *host = &w.hosts[call->host_id];
+    if (host->silent || (host->loses_data && call->body.size > 0)) {
         a->code = TSR_ETIMEOUT;
     } else if (call->type == PEER_CONTROL) {
         if (played_inventory(a) || played_check(a)) {

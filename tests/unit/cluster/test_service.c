@@ -6,18 +6,28 @@
 #include "tessera/base/assert.h"
 
 /* The first letters of the answers: login, download, upload, address. */
-static const char *letters(struct service_facts facts)
+static const char *letters_proven(struct service_facts facts, const char *proven)
 {
     static char text[SERVICE_ACTIONS + 1];
     facts.hosts = 2;
     facts.images = 5;
     facts.stale.why = "why";
+    for (size_t i = 0; i < SERVICE_ACTIONS; i++) {
+        facts.proven[i] = proven[i] == 'y'   ? SERVICE_YES
+                          : proven[i] == 'p' ? SERVICE_PARTLY
+                                             : SERVICE_NO;
+    }
     struct service service = service_assess(&facts);
     for (size_t i = 0; i < SERVICE_ACTIONS; i++) {
         check(service.answers[i].reason != NULL);
         text[i] = service_level_name(service.answers[i].level)[0];
     }
     return text;
+}
+
+static const char *letters(struct service_facts facts)
+{
+    return letters_proven(facts, "yyyy");
 }
 #define ANSWERS(...) letters((struct service_facts){__VA_ARGS__})
 
@@ -35,12 +45,24 @@ static void each_fault_changes_its_own_answers(void **state)
     check_str(ANSWERS(.images_unavailable = 5), "ynyy");
     check_str(ANSWERS(.images_unknown = true), "ypyy");
     check_str(ANSWERS(.data_lost = true), "ypyy");
-    check_str(ANSWERS(.hosts_without_keystone = 1), "pppy");
-    check_str(ANSWERS(.hosts_without_keystone = 2), "nppy");
     check_str(ANSWERS(.hosts_unreachable = 1), "yyyp");
     check_str(ANSWERS(.hosts_unreachable = 1, .address = ADDRESS_HELD), "yyyy");
     check_str(ANSWERS(.address = ADDRESS_UNKNOWN), "yyyp");
     check_str(ANSWERS(.address = ADDRESS_GONE), "yyyn");
+}
+
+static void no_answer_is_better_than_its_evidence(void **state)
+{
+    (void)state;
+    struct service_facts no_cause = {.quorum = QUORUM_HELD};
+    check_str(letters_proven(no_cause, "nnnn"), "nnnn");
+    check_str(letters_proven(no_cause, "pyyy"), "pppy"); /* each request needs a token */
+    check_str(letters_proven(no_cause, "nyyy"), "nppy");
+    check_str(letters_proven(no_cause, "ypyy"), "ypyy");
+    check_str(letters_proven(no_cause, "yyny"), "yyny");
+    check_str(letters_proven(no_cause, "yyyp"), "yyyp");
+    check_str(letters_proven((struct service_facts){.room = ROOM_LITTLE}, "yyny"), "yyny");
+    check_str(letters_proven((struct service_facts){.room = ROOM_NONE}, "yypy"), "yyny");
 }
 
 static void without_a_quorum_the_answers_follow_the_rights(void **state)
@@ -60,7 +82,7 @@ static void without_a_quorum_the_answers_follow_the_rights(void **state)
     check_str(letters(facts), "nnny");
 }
 
-enum { FAULT_BITS = 12 };
+enum { FAULT_BITS = 14 };
 
 static struct service with_faults(unsigned set)
 {
@@ -78,7 +100,10 @@ static struct service with_faults(unsigned set)
     facts.images_unavailable = (unsigned)(has[7] + has[8]);
     facts.metadata_full = has[9];
     facts.data_lost = has[10];
-    facts.hosts_without_keystone = has[11];
+    facts.proven[SERVICE_LOGIN] = has[11] ? SERVICE_PARTLY : SERVICE_YES;
+    facts.proven[SERVICE_DOWNLOAD] = has[12] ? SERVICE_PARTLY : SERVICE_YES;
+    facts.proven[SERVICE_UPLOAD] = has[13] ? SERVICE_NO : SERVICE_YES;
+    facts.proven[SERVICE_ADDRESS] = SERVICE_YES;
     return service_assess(&facts);
 }
 
@@ -132,6 +157,7 @@ static void the_capacity_is_what_can_be_stored(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(each_fault_changes_its_own_answers),
+          cmocka_unit_test(no_answer_is_better_than_its_evidence),
           cmocka_unit_test(without_a_quorum_the_answers_follow_the_rights),
           cmocka_unit_test(a_further_fault_never_improves_an_answer),
           cmocka_unit_test(the_capacity_is_what_can_be_stored))

@@ -1,0 +1,17 @@
+/* Whether image data gets from one host to another (data_path.c). Private to cluster/; control
+ * loop. */
+#ifndef CLUSTER_STATUS_DATA_PATH_H
+#define CLUSTER_STATUS_DATA_PATH_H
+
+#include "cluster/internal.h"
+
+struct data_paths *data_paths_new(void); /* release it with free() */
+void data_path_probe(struct cluster *c); /* every host */
+void data_path_report(struct cluster *c, json_t *report);
+/* Whether this host's own probes of @to fail. */
+bool data_path_fails(struct cluster *c, uint64_t to);
+/* The same for any host of a status, by its report. A blocked port counts too. */
+bool data_path_works(struct cluster *c, const struct host *from, uint64_t to);
+void data_path_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
+
+#endif

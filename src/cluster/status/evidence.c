@@ -1,0 +1,189 @@
+/* A yes of the status needs a recent success on the path that a client's request takes
+ * (docs/adr/0024-a-yes-needs-a-success.md). The hosts collect these successes, each for the steps
+ * that begin at itself: data_path.c, reach.c, and the checks of tokens with Keystone. This file
+ * puts the steps together.
+ *
+ * A request begins at an entry host. That is the holder of the virtual IP, or without one any image
+ * host that is up. An action is proven if it works from all entry hosts, and partly proven if it
+ * works from some. */
+#include "cluster/status/evidence.h"
+
+#include <string.h>
+
+#include "cluster/lease.h"
+#include "cluster/state.h"
+#include "cluster/status/data_path.h"
+#include "cluster/status/reach.h"
+#include "tessera/base/warning.h"
+#include "tessera/cluster/tolerance.h"
+#include "tessera/sys/transfers.h"
+
+enum { CLIENT_COUNTS_MS = 15000 }; /* for so long, a reply to a client proves the address */
+
+static bool serves_clients(void)
+{
+    return transfers_answered_within(CLIENT_COUNTS_MS) || transfers_progress();
+}
+
+void evidence_report(json_t *report)
+{
+    if (serves_clients()) {
+        json_set_bool(report, "clients_served", true);
+    }
+}
+
+/* --- the address ---------------------------------------------------------------------------- */
+
+/* NULL: there is no virtual IP, or no host is known to have it. */
+static const struct host *holder_of(struct cluster *c, const struct hosts *hosts,
+                                    enum address_state address)
+{
+    if (address == ADDRESS_HELD || address == ADDRESS_BORROWED) {
+        return hosts_by_id(hosts, c->o.self);
+    }
+    return address == ADDRESS_ELSEWHERE ? hosts_by_id(hosts, lease_holder(c)) : NULL;
+}
+
+/* A witness need not be on the clients' network, and a host that cannot take the virtual IP knows
+ * that it is not. */
+static bool can_probe_address(const struct host *host)
+{
+    return host->role == HOST_IMAGE && host->state == HOST_UP && !host->report.endpoint_unfit;
+}
+
+/* Whether other hosts have tried to reach the holder on the clients' network, and neither they nor
+ * a client have succeeded lately. Without a quorum their reports are old, and say nothing. */
+static bool is_unreached(struct cluster *c, const struct hosts *hosts, const struct host *holder)
+{
+    bool served = holder->id == c->o.self ? serves_clients()
+                                          : json_bool(holder->report.json, "clients_served", false);
+    if (served || !state_ready(c)) {
+        return false;
+    }
+    bool tried = false;
+    hosts_each(other, hosts) {
+        if (other == holder || !can_probe_address(other)) {
+            continue;
+        }
+        if (!reach_missed_by(c, other, holder->id, REACH_API)) {
+            return false;
+        }
+        tried = true;
+    }
+    return tried;
+}
+
+void evidence_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
+{
+    const struct host *holder = hosts_by_id(hosts, lease_holder(c));
+    if (endpoint_seen(c->o.endpoint) == ADDRESS_NONE || holder == NULL ||
+        holder->state != HOST_UP || holder->report.endpoint_unfit ||
+        holder->report.verdicts[VERDICT_UNREACHABLE] || !is_unreached(c, hosts, holder)) {
+        return;
+    }
+    json_t *warning = warning_add(
+        list, (struct warning){.code = "API_UNREACHABLE", .host = holder->name, .reason = "holder"},
+        "host %s has the virtual IP, but no other host can connect to its API, and no client has "
+        "lately",
+        holder->name);
+    json_set_str(warning, "remedy",
+                 "Check the clients' network at each host, because the fault may be at either "
+                 "end. If it is at this one, run `tessera admin-endpoint move`.");
+}
+
+/* --- from one entry host -------------------------------------------------------------------- */
+
+/* A warning with a `reason` is about something that clients do not wait for. */
+static bool checks_tokens(const struct host *entry, const json_t *warnings)
+{
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const json_t *warning = json_array_get(warnings, i);
+        if (strcmp(json_str_or(warning, "code", ""), "KEYSTONE_UNREACHABLE") == 0 &&
+            strcmp(json_str_or(warning, "host", entry->name), entry->name) == 0 &&
+            json_str(warning, "reason") == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The hosts with which @entry exchanges image data, as a set of @t. It is one of them. */
+static uint64_t reached_from(struct cluster *c, const struct host *entry, const struct tolerance *t)
+{
+    uint64_t reached = 0;
+    for (size_t i = 0; i < t->count; i++) {
+        if (t->hosts[i].id == entry->id || data_path_works(c, entry, t->hosts[i].id)) {
+            reached |= host_set_of(i);
+        }
+    }
+    return reached;
+}
+
+/* Images that no host serves are a known cause, and are not counted here. */
+static bool reaches_all_images(const struct tolerance *t, uint64_t reached)
+{
+    for (size_t i = 0; i < t->group_count; i++) {
+        uint64_t holders = t->groups[i].whole & t->serving;
+        if (t->groups[i].count > 0 && holders != 0 && (holders & reached) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The same holds for hosts that are down or full: only those count that would take an upload. */
+static bool reaches_enough_hosts(struct cluster *c, const struct tolerance *t, uint64_t reached,
+                                 size_t needed)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t count = cluster_load_get(c->o.load, hosts), able = 0, missed = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct placement_host *h = &hosts[i];
+        uint64_t member = tolerance_host(t, h->id);
+        if (member != 0 && h->up && h->image_role && h->weight > 0 && placement_has_room(h, 1)) {
+            able++;
+            missed += (reached & member) == 0;
+        }
+    }
+    return missed == 0 || able - missed >= needed;
+}
+
+/* --- from all of them ----------------------------------------------------------------------- */
+
+static enum service_level level_of(unsigned failing, unsigned entries)
+{
+    return failing == 0 ? SERVICE_YES : failing < entries ? SERVICE_PARTLY : SERVICE_NO;
+}
+
+/* This host answers the question, so it is up even if the others have recorded it as down. */
+static bool is_entry(struct cluster *c, const struct host *host, const struct host *holder)
+{
+    if (holder != NULL) {
+        return host == holder;
+    }
+    return host->role == HOST_IMAGE && (host->state == HOST_UP || host->id == c->o.self);
+}
+
+void evidence_read(struct cluster *c, const struct hosts *hosts, const struct tolerance *t,
+                   const json_t *warnings, size_t needed, struct service_facts *facts)
+{
+    const struct host *holder = holder_of(c, hosts, facts->address);
+    unsigned entries = 0, no_logins = 0, no_uploads = 0;
+    bool all_images = true;
+    hosts_each(host, hosts) {
+        if (!is_entry(c, host, holder)) {
+            continue;
+        }
+        uint64_t reached = reached_from(c, host, t);
+        entries++;
+        no_logins += !checks_tokens(host, warnings);
+        no_uploads += !reaches_enough_hosts(c, t, reached, needed);
+        all_images = all_images && reaches_all_images(t, reached);
+    }
+    facts->proven[SERVICE_LOGIN] = level_of(no_logins, entries);
+    facts->proven[SERVICE_DOWNLOAD] = all_images ? SERVICE_YES : SERVICE_PARTLY;
+    facts->proven[SERVICE_UPLOAD] = level_of(no_uploads, entries);
+    /* The hosts that have tried may be the ones that are cut off, so this is no certain no. */
+    facts->proven[SERVICE_ADDRESS] =
+        holder != NULL && is_unreached(c, hosts, holder) ? SERVICE_PARTLY : SERVICE_YES;
+}

@@ -19,7 +19,8 @@ import threading
 import time
 
 import lib
-from lib import caches, debian, loop_disk, netlab, pair_lab, remedy, small_disks
+from lib import blame, caches, debian, loop_disk, netlab, pair_lab, remedy, small_disks
+from lib.fake_keystone import FakeKeystone, token_body
 from lib.vip_watch import IP4, Watch
 
 SLOW = True
@@ -37,7 +38,7 @@ class Lab(pair_lab.Lab):
         self.layout, self.fault, self.victim = layout, fault, "host1" if victim == "holder" else "host2"
         self.witnesses = ["host3"] if layout == "witness" else []
         self.started, self.images = contextlib.ExitStack(), []
-        self.system_disk = self.image_disk = self.cache = None
+        self.system_disk = self.image_disk = self.cache = self.keystone = None
 
     def form(self):
         self.agent, self.settings = os.path.join(self.dir, "agent"), {"virtual_ip": f"{IP4}/24"}
@@ -47,6 +48,10 @@ class Lab(pair_lab.Lab):
             self.settings["fence_hook"] = self.agent
         if self.fault.endswith("_disk"):
             self.mount_disks(self.host(self.victim)["data_dir"])
+        if self.fault == "large_packets_lost":
+            self.use_jumbo_frames()
+        if self.fault in ("outdated_password", "disabled_trustor"):
+            self.use_keystone()
         netlab.NetCluster.form(self)
         for member in self.members:
             self.write(f".{member.name}", str(member.process.pid))
@@ -57,10 +62,38 @@ class Lab(pair_lab.Lab):
         os.rmdir(data_dir)
         self.system_disk = self.started.enter_context(loop_disk.LoopDisk(data_dir, DISK_MIB))
         os.chmod(data_dir, 0o700)
+        if self.fault == "failed_only_disk":
+            return
         self.image_disk = kind(data_dir + "-images", DISK_MIB)
         self.image_disk.path = os.path.join(data_dir, "blobs")
         os.mkdir(self.image_disk.path)
         self.started.enter_context(self.image_disk)
+
+    def use_jumbo_frames(self):
+        for member in self.members:
+            netlab.run("ip", "link", "set", f"p{member.number}", "mtu", "9000")
+            member.inside("ip", "link", "set", "peers", "mtu", "9000")
+
+    def use_keystone(self):
+        """Each host has a password file of its own."""
+        self.keystone = self.started.enter_context(FakeKeystone("10.77.2.254"))
+        self.keystone.password = "right"
+        self.settings.update(identity="keystone", keystone_url=self.keystone.url, keystone_username="tessera")
+        for member in self.members:
+            member.settings["keystone_password_file"] = os.path.join(member.folder, "password")
+            self.set_password(member.name, "right")
+
+    def set_password(self, name, password):
+        path = pathlib.Path(self.member(name).settings["keystone_password_file"])
+        path.touch(0o600)
+        path.write_text(password + "\n", encoding="ascii")
+
+    def authenticate(self, name, account="admin", timeout=30):
+        if not self.keystone:
+            return super().authenticate(name, account, timeout)
+        token = lib.new_id()
+        self.keystone.tokens[token] = token_body(roles=("admin", "member", "reader"))
+        return token, self.keystone.tokens[token]
 
     def close(self):
         for member in self.members:
@@ -137,6 +170,42 @@ FAULTS = {crash: "crashes", hang: "hangs", cut_from_hosts: "is cut off from the 
           full_system_disk: "has a full system disk", full_image_disk: "has a full image disk", failed_image_disk: "has a failed image disk"}
 
 
+# ---- faults that leave the host running and its links up ---------------------------------------------
+
+def drop_from_hosts(lab, name, sources, *match):
+    for source in sources:
+        lab.member(name).inside("iptables", "-w", "-A", "INPUT", "-s", lab.member(source).peer_ip, *match, "-j", "DROP")
+
+
+def others_of(lab):
+    return [name for name in lab.names() if name != lab.victim]
+
+
+def data_port_dropped(lab):
+    drop_from_hosts(lab, lab.victim, others_of(lab), "-p", "tcp", "--dport", "9293")
+
+
+def large_packets_lost(lab):
+    """The hosts use jumbo frames, and the victim's switch port no longer does."""
+    large = ("-m", "length", "--length", "1501:")
+    drop_from_hosts(lab, lab.victim, others_of(lab), *large)
+    for name in others_of(lab):
+        drop_from_hosts(lab, name, [lab.victim], *large)
+
+
+def client_vlan_lost(lab):
+    netlab.run("ip", "link", "set", f"c{lab.member(lab.victim).number}", "no" + netlab.BRIDGE)
+
+
+def failed_only_disk(lab):
+    """As ext4 does after an error."""
+    netlab.run("mount", "-o", "remount,abort", lab.system_disk.path)
+
+
+HIDDEN_FAULTS = {data_port_dropped: "has its data port dropped by a firewall", large_packets_lost: "loses large packets to and from the other hosts",
+                 client_vlan_lost: "loses the clients' VLAN, and keeps its link", failed_only_disk: "has only one disk, which fails"}
+
+
 # ---- columns -----------------------------------------------------------------------------------------
 
 def login(lab):
@@ -185,8 +254,8 @@ def promised(layout, fault):
     """{column: the longest wait in seconds, or None if it does not work}, as the manual says."""
     lines = pathlib.Path(lib.ROOT, "docs", "endpoint.md").read_text(encoding="utf-8").splitlines()
     rows = {cells[0]: cells for cells in (line.strip("| ").split(" | ") for line in lines if line.count("|") == len(LAYOUTS) + 2)}
-    cell = rows[{**FAULTS, **SECOND_FAULTS}[fault]][rows["one host"].index(LAYOUTS[layout])]
-    reading, changing = (None if word == "takeover" else int(word) for word in cell.split(" / "))
+    cell = rows[{**FAULTS, **HIDDEN_FAULTS, **SECOND_FAULTS}[fault]][rows["one host"].index(LAYOUTS[layout])]
+    reading, changing = (None if word in ("takeover", "repair") else int(word) for word in cell.split(" / "))
     return {login: reading, download: reading, put: changing, snapshot: changing}
 
 
@@ -346,9 +415,118 @@ def only_replica(lab, results):
     check_status(lab, results, {"address": ["yes"], "login": ["yes"], "download": ["partly"], "upload": ["yes"]})
 
 
+# ---- rows in which the status must find the cause by itself ------------------------------------------
+
+def warning_of(lab, name, code):
+    """The first such warning of that host, as soon as there is one; or {}."""
+    return lib.wait_until(lambda: next((w for w in lab.status(name)["warnings"] if w["code"] == code), None), 30, 0.5) or {}
+
+
+def check_status_agrees(lab, results):
+    """The status promises exactly what a client gets now. A host that clients do not reach can only say that."""
+    got = {column: works(column, lab) for column in COLUMNS}
+    if lab.fault == "client_vlan_lost" and not got[login]:  # a cache also knows the other hosts, so snapshots may work
+        check_status(lab, results, {"address": ["partly", "no"]})
+    else:
+        check_status(lab, results, {"address": ["yes"], **{COLUMNS[column]: ["yes" if ok else "no"] for column, ok in got.items()}})
+
+
+def check_cause_is_named(lab, results, fault):
+    good = others_of(lab)[0]
+    if fault is data_port_dropped:
+        results.check("the status names the port", ":9293" in warning_of(lab, good, "PORT_BLOCKED").get("text", ""))
+    elif fault is large_packets_lost:
+        text = warning_of(lab, good, "LINK_FAILS").get("text", "")
+        results.check("the status names the packet size", "1500 bytes works" in text, text)
+        if lab.count > 2:
+            status = lab.status(good)
+            results.check("that host does not lead", status["leader"] not in (None, lab.victim))
+            results.equal("no other host is down", [h["name"] for h in status["hosts"] if h["state"] != "up" and h["name"] != lab.victim], [])
+        if lab.layout == "three":
+            away = "that host's reports or replicas do not get through"
+            blame.only(lab, results, "large packets get lost", [good], "LINK_FAILS",
+                       besides=dict.fromkeys(("HOST_DOWN", "QUORUM_AT_RISK", "REPLICAS_LOW", "HOST_SLOW", "LEADER_FLAPPING"), away))
+    elif fault is client_vlan_lost and lab.victim == "host1":
+        results.equal("the status names the holder", warning_of(lab, "host1", "API_UNREACHABLE").get("host"), "host1")
+    elif fault is failed_only_disk:
+        results.equal("the good host names the disk", warning_of(lab, good, "DISK_ERRORS").get("host"), lab.victim)
+        codes = {code for name in lab.names() for code in blame.codes_of(lab.status(name))}
+        results.equal("no host advises freeing space", codes & {"NO_ROOM", "DISK_FULL"}, set())
+        if lab.count == 2:
+            results.check("the good host advises the takeover", "`tessera cluster takeover`" in warning_of(lab, good, "NO_QUORUM").get("remedy", ""))
+            lab.kill(lab.victim)
+            results.check("which works", lib.wait_until(lambda: lab.run_tessera(good, "cluster", "takeover", "--yes").returncode == 0, 30, 1))
+            results.check("and brings uploads back", lib.wait_until(lambda: works(put, lab), 60, 0.5))
+
+
+def check_promised(results, limits, waits):
+    """Where the manual gives no time, the service may work or not, depending on which host has the fault."""
+    print("cells:", *(f"{'no' if wait is None else f'{wait:.0f} s':>9}" for wait in waits.values()))
+    for column, wait in waits.items():
+        if limits[column]:
+            results.timely(f"a {column.__name__} works within {limits[column]} s", wait and wait <= limits[column], str(wait), right=wait)
+
+
+def hidden_fault_row(lab, results, fault):
+    limits = promised(lab.layout, fault)
+    if lab.status("host1")["leader"] != "host1":
+        lab.must("host1", "leader", "transfer", "host1")
+    fault(lab)
+    check_promised(results, limits, longest_waits(lab, limits))
+    check_status_agrees(lab, results)
+    check_cause_is_named(lab, results, fault)
+
+
+def check_row_as_it_is(lab, results):
+    waits = longest_waits(lab, dict.fromkeys(COLUMNS))
+    print("cells:", *(f"{'yes' if wait else 'no':>9}" for wait in waits.values()))
+    return waits
+
+
+def crash_after_config_set(lab, results):
+    """host2 gets the entry, which is the first large packet. It gets nothing after that, so it never hears of the commit."""
+    lab.settle()
+    rule = ("iptables", "-w", "-A", "INPUT", "-p", "tcp", "--dport", "9294")
+    lab.member("host2").inside(*rule, "-m", "recent", "--name", "told", "--rcheck", "-j", "DROP")
+    lab.member("host2").inside(*rule, "-m", "length", "--length", "231:", "-m", "recent", "--name", "told", "--set")
+    lab.must("host1", "config", "set", "token_life_ms", "8h")
+    crash(lab)
+    lib.wait_for(lambda: lab.status("host2")["stale_seconds"] > 11, 60, 0.5)
+    waits = check_row_as_it_is(lab, results)
+    results.equal("no login is accepted", waits[login], None)
+    check_status(lab, results, {"login": ["no"], "upload": ["no"]})
+    text = warning_of(lab, "host2", "NO_QUORUM").get("text", "")
+    results.check("NO_QUORUM says so, and does not say that the host serves", "refuses logins" in text and "serves" not in text, text)
+
+
+def outdated_password(lab, results):
+    lab.set_password(lab.victim, "former")
+    lab.kill(lab.victim)
+    lab.start(lab.victim)
+    results.equal("the holder's status names the standby", warning_of(lab, "host1", "KEYSTONE_UNREACHABLE").get("host"), lab.victim)
+    results.check("clients notice nothing", all(check_row_as_it_is(lab, results).values()))
+    check_status_agrees(lab, results)
+    results.equal("the refused password is tried once", sum(b'"former"' in body for body in lab.keystone.logins), 1)
+    lab.set_password(lab.victim, "right")
+    results.check("the right one ends the warning", lib.wait_until(lambda: "KEYSTONE_UNREACHABLE" not in blame.codes_of(lab.status("host1")), 60, 0.5))
+
+
+def disabled_trustor(lab, results):
+    lab.keystone.validate = lambda request: (403, {}, b"{}") if request.headers["X-Subject-Token"] == "dead-trust" else None
+    with lab.client() as client:
+        results.equal("the trust's token is refused", client.call("GET", "/v2/images", token="dead-trust").status, 401)
+    results.check("the status reports no outage", "KEYSTONE_UNREACHABLE" not in blame.codes_of(lab.status("host1")))
+    results.check("other clients notice nothing", all(check_row_as_it_is(lab, results).values()))
+    check_status_agrees(lab, results)
+
+
+# ---- the table ---------------------------------------------------------------------------------------
+
 ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("holder", "other")),
+        *itertools.product(LAYOUTS, (fault.__name__ for fault in HIDDEN_FAULTS), ("holder", "other")),
         *itertools.product(["two"], (fault.__name__ for fault in SECOND_FAULTS), ("holder", "other")),
-        ("two", "crash_in_maintenance", "holder"), ("witness", "witness_dies_too", "holder"), ("witness", "only_replica", "other")]
+        ("two", "crash_in_maintenance", "holder"), ("witness", "witness_dies_too", "holder"), ("witness", "only_replica", "other"),
+        ("two", "crash_after_config_set", "holder"), ("three", "outdated_password", "other"), ("three", "disabled_trustor", "holder")]
 USUAL_ROWS = [("two", "crash", "holder"), ("witness", "cut_from_clients", "holder")]
 
 
@@ -358,11 +536,14 @@ def run_row(lab, results):
         lab.must("host1", "admin-endpoint", "move", "host1")
     lib.wait_for(lambda: all(works(column, lab) for column in (login, put, download, snapshot)) and lab.is_settled(), 60, 0.5)
     results.check("host1 is the holder", Watch.has(lab.members[0])[0])
-    case = next(case for case in (*FAULTS, *SECOND_FAULTS, crash_in_maintenance, witness_dies_too, only_replica) if case.__name__ == lab.fault)
+    stories = (crash_in_maintenance, witness_dies_too, only_replica, crash_after_config_set, outdated_password, disabled_trustor)
+    case = next(case for case in (*FAULTS, *HIDDEN_FAULTS, *SECOND_FAULTS, *stories) if case.__name__ == lab.fault)
     if case in FAULTS:
         fault_row(lab, results, case)
     elif case in SECOND_FAULTS:
         second_fault_row(lab, results, case)
+    elif case in HIDDEN_FAULTS:
+        hidden_fault_row(lab, results, case)
     else:
         case(lab, results)
 
@@ -374,12 +555,12 @@ def run_table(rows):
                               stderr=subprocess.STDOUT, text=True, check=False)
 
     results = lib.Results("outages")
-    print(" " * 40, *(f"{column.__name__:>9}" for column in COLUMNS))
+    print(" " * 44, *(f"{column.__name__:>9}" for column in COLUMNS))
     with concurrent.futures.ThreadPoolExecutor(ROWS_AT_ONCE) as pool:
         for row, done in zip(rows, pool.map(in_process, rows)):
             cells = "".join(re.findall(r"^cells:(.*)", done.stdout, re.M))
             right = cells and not re.search(r"^(FAIL (?!\(late\))|Traceback|SKIP)", done.stdout, re.M)
-            if not results.timely(f"{row[0]:9}{row[1]:20}{row[2]:6}{cells}", done.returncode == 0, right=right):
+            if not results.timely(f"{row[0]:9}{row[1]:24}{row[2]:6}{cells}", done.returncode == 0, right=right):
                 print(*(f"     {line}" for line in done.stdout.splitlines() if not line.startswith(("ok", "outages:"))), sep="\n")
     return results.close()
 

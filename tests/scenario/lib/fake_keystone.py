@@ -57,8 +57,9 @@ class Catalog:
 class FakeKeystone:
     """Use it as a context."""
 
-    def __init__(self):
+    def __init__(self, address="127.0.0.1"):
         self.lock = threading.Lock()
+        self.password = None  # the only one that it accepts; None: any
         self.tokens = {}
         self.service_tokens = []
         self.logins = []       # bodies
@@ -115,8 +116,8 @@ class FakeKeystone:
             def handle_error(self, *_):
                 pass  # the client has gone
 
-        self.server = Server(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server.server_port}"
+        self.server = Server((address, 0), Handler)
+        self.url = f"http://{address}:{self.server.server_port}"
         self.thread = threading.Thread(target=self.server.serve_forever, daemon=True)
 
     def __enter__(self):
@@ -134,6 +135,8 @@ class FakeKeystone:
         special = self.login(request) if self.login else None
         if special:
             return special
+        if self.password and json.dumps(self.password).encode() not in body:
+            return 401, {}, b'{"error": {"code": 401}}'
         token = f"service-token-{number}"
         with self.lock:
             self.service_tokens.append(token)

@@ -127,6 +127,7 @@ class NetHost:
         self.socket = os.path.join(self.folder, "admin.sock")
         self.log_file = os.path.join(self.folder, "tesserad.log")
         self.process = None
+        self.settings = {}  # those of this host alone
         os.makedirs(os.path.join(self.folder, "data"), mode=0o700)
         self.holder = subprocess.Popen(  # pylint: disable=consider-using-with,subprocess-popen-preexec-fn
             ["sleep", "infinity"], preexec_fn=lambda: (end_with_parent(), unshare_network()))
@@ -146,7 +147,7 @@ class NetHost:
         values = {"data_dir": os.path.join(self.folder, "data"), "host_name": self.name,
                   "api_listen": f"{self.client_ip}:9292", "peer_listen": f"{self.peer_ip}:9293",
                   "raft_listen": f"{self.peer_ip}:9294", "log_file": self.log_file, "admin_socket": self.socket,
-                  **self.lab.settings}
+                  **self.lab.settings, **self.settings}
         config = os.path.join(self.folder, "tesserad.conf")
         with open(config, "w", encoding="utf-8") as f:
             f.writelines(f"{key} = {value}\n" for key, value in values.items())

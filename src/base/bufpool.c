@@ -80,9 +80,9 @@ static void nudge(struct bufpool *p)
     }
 }
 
-static void budget_return(struct bufpool *from, size_t bytes)
+/* @from may be NULL. */
+static void budget_return(struct buf_budget *budget, const struct bufpool *from, size_t bytes)
 {
-    struct buf_budget *budget = from->options.budget;
     if (budget == NULL) {
         return;
     }
@@ -178,6 +178,34 @@ static void *map(size_t bytes)
     return p + before;
 }
 
+/* A fork during direct I/O can leave the data in the child's pages: see open(2). */
+static void *map_for_io(size_t bytes)
+{
+    void *memory = map(bytes);
+    if (memory != NULL) {
+        (void)madvise(memory, bytes, MADV_DONTFORK);
+    }
+    return memory;
+}
+
+void *buf_budget_map(struct buf_budget *budget, size_t bytes)
+{
+    if ((budget != NULL && atomic_load(&budget->starved) > 0) || !budget_take(budget, bytes)) {
+        return NULL;
+    }
+    void *memory = map_for_io(bytes);
+    if (memory == NULL) {
+        budget_return(budget, NULL, bytes);
+    }
+    return memory;
+}
+
+void buf_budget_unmap(struct buf_budget *budget, void *memory, size_t bytes)
+{
+    tsr_assert(munmap(memory, bytes) == 0);
+    budget_return(budget, NULL, bytes);
+}
+
 /* *no_memory: the system had none, and buffers that other pools return do not change that. */
 static void *take(struct bufpool *p, bool *no_memory)
 {
@@ -191,14 +219,12 @@ static void *take(struct bufpool *p, bool *no_memory)
         buffer = p->cache[--p->cached];
         p->idle = p->idle < p->cached ? p->idle : p->cached;
     } else {
-        buffer = map(p->options.buffer_bytes);
+        buffer = map_for_io(p->options.buffer_bytes);
         if (buffer == NULL) {
-            budget_return(p, p->options.buffer_bytes);
+            budget_return(p->options.budget, p, p->options.buffer_bytes);
             *no_memory = true;
             return NULL;
         }
-        /* A fork during direct I/O can leave the data in the child's pages: see open(2). */
-        (void)madvise(buffer, p->options.buffer_bytes, MADV_DONTFORK);
     }
     p->in_use++;
     return buffer;
@@ -213,7 +239,7 @@ static void give_back(struct bufpool *p, void *buffer)
     } else {
         tsr_assert(munmap(buffer, p->options.buffer_bytes) == 0);
     }
-    budget_return(p, p->options.buffer_bytes);
+    budget_return(p->options.budget, p, p->options.buffer_bytes);
 }
 
 static bool held_by_budget(const struct bufpool *p)

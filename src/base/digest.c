@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/digest_private.h"
 #include "base/sha256_pair.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/fips.h"
@@ -193,4 +194,9 @@ void hmac_sha256(const void *key, size_t key_size, const void *data, size_t size
 int digest_compare(const void *a, const void *b, size_t size)
 {
     return CRYPTO_memcmp(a, b, size);
+}
+
+const char *digest_cpu_settings(void)
+{
+    return OPENSSL_info(OPENSSL_INFO_CPU_SETTINGS);
 }

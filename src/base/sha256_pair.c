@@ -5,12 +5,12 @@
 
 #include <string.h>
 
+#include "base/processor.h"
 #include "tessera/base/assert.h"
 
 enum { BLOCK = SHA256_PAIR_BLOCK, LENGTH_BYTES = 8 };
 
 #if defined(__x86_64__)
-#include <cpuid.h>
 #include <immintrin.h>
 
 #define WITH_SHA __attribute__((target("sha,sse4.1")))
@@ -24,21 +24,6 @@ static const uint32_t round_constants[64] = {
     0xa2bfe8a1, 0xa81a664b, 0xc24b8b70, 0xc76c51a3, 0xd192e819, 0xd6990624, 0xf40e3585, 0x106aa070,
     0x19a4c116, 0x1e376c08, 0x2748774c, 0x34b0bcb5, 0x391c0cb3, 0x4ed8aa4a, 0x5b9cca4f, 0x682e6ff3,
     0x748f82ee, 0x78a5636f, 0x84c87814, 0x8cc70208, 0x90befffa, 0xa4506ceb, 0xbef9a3f7, 0xc67178f2};
-
-static bool has_sha;
-
-/* Before main, because a virtual machine takes long to answer. */
-__attribute__((constructor)) static void ask_processor(void)
-{
-    unsigned a, b, c, d;
-    has_sha = __get_cpuid(1, &a, &b, &c, &d) != 0 && (c & bit_SSE4_1) != 0 &&
-              __get_cpuid_count(7, 0, &a, &b, &c, &d) != 0 && (b & bit_SHA) != 0;
-}
-
-bool sha256_pair_possible(void)
-{
-    return has_sha;
-}
 
 /* The eight words of a state, in the order that the instructions want. */
 struct lane {
@@ -106,11 +91,6 @@ WITH_SHA static void add_blocks(uint32_t first[8], uint32_t second[8], const uin
     lane_store(b, second);
 }
 #else
-bool sha256_pair_possible(void)
-{
-    return false;
-}
-
 static void add_blocks(uint32_t first[8], uint32_t second[8], const uint8_t *block, size_t count)
 {
     (void)first;
@@ -120,6 +100,11 @@ static void add_blocks(uint32_t first[8], uint32_t second[8], const uint8_t *blo
     tsr_assert(sha256_pair_possible());
 }
 #endif
+
+bool sha256_pair_possible(void)
+{
+    return processor_has(PROCESSOR_SHA);
+}
 
 void sha256_pair_init(struct sha256_pair *s)
 {

@@ -7,15 +7,16 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
-#include "tessera/base/digest.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/err.h"
 #include "tessera/base/list.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/digest_pool.h"
 #include "tessera/sys/loop.h"
 #include "tessera/sys/scheduling.h"
 
-enum { THREAD_NAME = 16, HOST_NAME = 64, LANES = 64 };
+enum { THREAD_NAME = 16, HOST_NAME = 64, LANES = 64, DIGEST_BATCHES_MAX = 4 };
 
 struct lane {
     struct pool base;
@@ -27,6 +28,7 @@ struct lane {
 struct thread_pool {
     struct lane lanes[LANES]; /* the first one is the pool itself */
     void (*prioritize)(void); /* each thread calls it first; may be NULL */
+    struct pool *digests;     /* see digest_pool.h; may be NULL */
     pthread_mutex_t lock;     /* guards all below but the names */
     pthread_cond_t some;      /* the queue is not empty, or stopping */
     struct list busy;
@@ -190,12 +192,24 @@ struct pool *thread_pool_lane(struct pool *pool, const char *name)
     return &self(pool)->lanes[crc32c(0, name, strlen(name)) % LANES].base;
 }
 
-void thread_pool_free(struct pool *pool)
+int thread_pool_add_digest_threads(struct pool *pool)
 {
-    if (pool == NULL) {
-        return;
-    }
     struct thread_pool *p = self(pool);
+    unsigned batches = p->count < DIGEST_BATCHES_MAX ? p->count : DIGEST_BATCHES_MAX;
+    if (!digest_batch_is_on()) {
+        return 0;
+    }
+    return pool_new("sha256", batches * DIGEST_BATCH_WIDEST, p->prioritize, &p->digests);
+}
+
+struct pool *pool_for_chunk_digests(struct pool *pool)
+{
+    bool has_threads = pool->ops == &thread_pool_ops && self(pool)->digests != NULL;
+    return has_threads ? self(pool)->digests : pool;
+}
+
+static void stop_and_free(struct thread_pool *p)
+{
     pthread_mutex_lock(&p->lock);
     p->stopping = true;
     pthread_cond_broadcast(&p->some);
@@ -208,4 +222,15 @@ void thread_pool_free(struct pool *pool)
     pthread_mutex_destroy(&p->lock);
     free(p->threads);
     free(p);
+}
+
+void thread_pool_free(struct pool *pool)
+{
+    if (pool == NULL) {
+        return;
+    }
+    if (self(pool)->digests != NULL) {
+        stop_and_free(self(self(pool)->digests));
+    }
+    stop_and_free(self(pool));
 }

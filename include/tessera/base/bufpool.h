@@ -33,6 +33,10 @@ struct buf_budget {
 };
 void buf_budget_init(struct buf_budget *budget, size_t limit_bytes);
 size_t buf_budget_used(struct buf_budget *budget);
+/* Page-aligned memory for a thread that has no pool, and can do without. NULL if the budget or the
+ * system has no room, or if a pool waits for room. @budget NULL: there is no limit. */
+void *buf_budget_map(struct buf_budget *budget, size_t bytes);
+void buf_budget_unmap(struct buf_budget *budget, void *memory, size_t bytes);
 
 struct bufpool_options {
     size_t buffer_bytes;       /* rounded up to whole pages */

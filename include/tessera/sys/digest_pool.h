@@ -1,0 +1,17 @@
+/* The threads for works that call digest_batch_of (tessera/base/digest_batch.h).
+ *
+ * Each chunk of a batch occupies a thread, although only one of them computes. So a pool with one
+ * thread for each core would never fill a batch. Such works get threads of their own, which leaves
+ * the limit of the cpu pool for all other works as it is. */
+#ifndef TESSERA_SYS_DIGEST_POOL_H
+#define TESSERA_SYS_DIGEST_POOL_H
+
+#include "tessera/sys/loop.h"
+
+/* Gives a real pool those threads if batches are on. They are freed with the pool. Call it before
+ * the pool is used. Returns 0 or TSR_ENOMEM. */
+int thread_pool_add_digest_threads(struct pool *pool);
+/* The pool of those threads, or @pool itself if it has none. Thread: any. */
+struct pool *pool_for_chunk_digests(struct pool *pool);
+
+#endif

@@ -2732,7 +2732,9 @@ paths:
               schema:
                 type: object
                 required: [uploads]
-                properties: {uploads: {type: array, items: {$ref: '#/components/schemas/Upload'}}}
+                properties:
+                  uploads: {type: array, items: {$ref: '#/components/schemas/Upload'}}
+                  digest_chunk_bytes: {type: integer, description: What a new upload with chunk_digests would get.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         default: {$ref: '#/components/responses/Failure'}
     post:
@@ -2750,6 +2752,10 @@ paths:
         in: query
         description: 64 hexadecimal digits that mark the upload as yours.
         schema: {type: string}
+      - name: chunk_digests
+        in: query
+        description: With true, the host may give the pieces digests by chunks.
+        schema: {type: boolean}
       requestBody:
         required: true
         content:
@@ -2895,6 +2901,7 @@ paths:
       parameters:
       - {name: X-Tessera-Grant, in: header, required: true, schema: {type: string}}
       - {name: length, in: query, description: The Content-Length of the PUT., schema: {type: integer}}
+      - {name: chunk_digests, in: query, description: As for an upload., schema: {type: boolean}}
       - {name: X-OpenStack-Image-Size, in: header, schema: {type: integer}}
       - {name: X-Image-Meta-Store, in: header, schema: {type: string}}
       responses:
@@ -4069,6 +4076,7 @@ components:
         error_reason: {type: [string, 'null']}
         fingerprint: {type: [string, 'null']}
         digest: {type: [string, 'null']}
+        digest_chunk_bytes: {type: integer, description: The digest of a piece is made of those of its chunks of this size.}
         error_status: {type: [integer, 'null']}
         created_at: {type: string, format: date-time}
         expires_at: {type: string, format: date-time}

@@ -31,6 +31,7 @@ enum { SESSION_ID_SIZE = 16 };
 
 /* --- the service ---------------------------------------------------------------------------- */
 struct chunks;
+struct buf_budget;
 struct chunks_options {
     struct chunk_store *store; /* taken over by the service */
     /* taken over; opened with chunk_index_databases, and it must sync every commit */
@@ -46,7 +47,8 @@ struct chunks_options {
     uint64_t reservation_ms;
     int64_t reserve_bytes;  /* free space that puts leave alone; below it they get TSR_ENOSPC */
     uint64_t trash_keep_ms; /* how long discarded data stays in the trash; may be 0 */
-    void (*sleep_ms)(unsigned ms); /* for pauses between attempts to read; NULL: no pauses */
+    struct buf_budget *check_budget; /* for chunks that are checked in batches; NULL: no limit */
+    void (*sleep_ms)(unsigned ms);   /* for pauses between attempts to read; NULL: no pauses */
 };
 extern const char *const chunk_index_databases[];
 extern const unsigned chunk_index_database_count;

@@ -126,6 +126,8 @@ bool replica_disk_failed(int status);
 /* For a piece of an upload, the writer computes one SHA-256 instead of the two digests that an
  * image has. Call it right after opening the writer. */
 int replica_writer_one_digest(struct replica_writer *w);
+/* The same, but the SHA-256 is that of the names of the chunks, which needs no pass of its own. */
+void replica_writer_digest_by_chunks(struct replica_writer *w);
 /* The digest of everything that was written. Call it once, in the callback of a finish with status
  * 0. */
 void replica_writer_digest(struct replica_writer *w, uint8_t out[32]);

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "chunk/file_store.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 #include "tessera/sys/file_cache.h"
@@ -258,7 +259,7 @@ static int get_chunk(struct chunks *c, struct chunk_get *req)
     rv = read_whole(c, &place, req->buffer, c->options.chunk_bytes);
     if (rv == 0 && (req->verify || !verified_is(c, &req->id, &place))) {
         struct chunk_id is;
-        digest_of(DIGEST_SHA256, req->buffer, place.size, is.bytes);
+        digest_batch_of_few(req->buffer, place.size, is.bytes);
         rv = verified_or_not(c, &req->id, &place, chunk_id_equal(&is, &req->id) ? 0 : TSR_ECORRUPT);
     } else if (rv != 0) {
         stamps_forget(&c->verified, &req->id, place.stamp);

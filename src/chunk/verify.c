@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "chunk/chunks.h"
+#include "chunk/verify_batch.h"
 #include "tessera/sys/file_cache.h"
 
 /* --- one object ----------------------------------------------------------------------------- */
@@ -89,11 +90,42 @@ static void check_run(struct work *work)
     check_end(req, check_data(req));
 }
 
+/* A check that has ended belongs to its caller again, so the list is read before any ends. */
+static void batch_run(struct work *work)
+{
+    struct chunk_check *checks[DIGEST_BATCH];
+    struct chunk_id ids[DIGEST_BATCH];
+    size_t sizes[DIGEST_BATCH] = {0}, count = 0;
+    for (struct chunk_check *check = check_of(req_of(work)); check != NULL; check = check->with) {
+        tsr_assert(count < DIGEST_BATCH && check->verify);
+        checks[count] = check;
+        ids[count++] = check->id;
+    }
+    (void)verify_batch(req_of(work)->chunks, ids, count, sizes);
+    for (size_t i = 0; i < count; i++) {
+        checks[i]->size_out = sizes[i];
+        if (sizes[i] > 0) {
+            req_finish(&checks[i]->base, 0);
+        } else {
+            disk_step(&checks[i]->base, check_run);
+        }
+    }
+}
+
 void chunk_check(struct chunks *c, struct chunk_check *req)
 {
-    if (check_begin(c, req)) {
+    struct chunk_check *begun = NULL;
+    while (req != NULL) { /* the service may begin to close between two of them */
+        struct chunk_check *next = req->with;
         req->size_out = 0;
-        disk_step(&req->base, check_run);
+        if (check_begin(c, req)) {
+            req->with = begun;
+            begun = req;
+        }
+        req = next;
+    }
+    if (begun != NULL) {
+        disk_step(&begun->base, begun->with != NULL ? batch_run : check_run);
     }
 }
 
@@ -160,6 +192,41 @@ static int order_of(const struct next *data, const struct next *manifest)
     return memcmp(&data->found, &manifest->found, sizeof(data->found));
 }
 
+/* Lists @first and the chunks that follow it before the next @manifest. Returns how many. */
+static size_t list_run(struct chunks *c, const struct next *first, const struct next *manifest,
+                       struct chunk_id ids[DIGEST_BATCH])
+{
+    struct next data = *first;
+    size_t count = 0;
+    while (count < DIGEST_BATCH && order_of(&data, manifest) < 0) {
+        ids[count++] = data.found;
+        data = (struct next){.after = data.found};
+        (void)find_next(c, DB_CHUNK, &data); /* an error only ends the list */
+    }
+    return count;
+}
+
+/* Checks a run of chunks as one batch, and moves on to the last one before which all are good.
+ * False: the first chunk must be checked alone. */
+static bool check_run_of_chunks(struct chunk_req *req, const struct next *first,
+                                const struct next *manifest)
+{
+    struct chunk_check *check = check_of(req);
+    struct chunk_id ids[DIGEST_BATCH];
+    size_t sizes[DIGEST_BATCH], good = 0;
+    size_t count = digest_batch_is_on() ? list_run(req->chunks, first, manifest, ids) : 0;
+    if (count < DIGEST_BATCH_MIN || !verify_batch(req->chunks, ids, count, sizes)) {
+        return false;
+    }
+    for (; good < count && sizes[good] > 0; good++) {
+        chunks_note_scrubbed(req->chunks, &ids[good], sizes[good]);
+        check->id = ids[good];
+        check->size_out += sizes[good];
+        check->passed_out = (unsigned)good;
+    }
+    return good > 0;
+}
+
 /* A chunk may have the same bytes as a manifest, and so the same name. Then both are checked. */
 static void next_run(struct work *work)
 {
@@ -174,6 +241,10 @@ static void next_run(struct work *work)
     rv = find_next(req->chunks, DB_MANIFEST, &manifest);
     if (rv != 0 || (!data.any && !manifest.any)) {
         req_finish(req, rv != 0 ? rv : TSR_EEOF);
+        return;
+    }
+    if (check_run_of_chunks(req, &data, &manifest)) {
+        req_finish(req, 0);
         return;
     }
     int order = order_of(&data, &manifest);
@@ -195,6 +266,7 @@ void chunk_check_next(struct chunks *c, struct chunk_check *req)
 {
     if (check_begin(c, req)) {
         req->size_out = 0;
+        req->passed_out = 0;
         req->verify = true;
         if (chunk_id_is_zero(&req->id)) {
             chunks_scrub_begins(c);

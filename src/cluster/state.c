@@ -97,8 +97,8 @@ void state_publish(struct cluster *c)
     cluster_load_divides_set(c->o.load, abilities_known(c, ABILITY_METADEF_ENTRIES));
     cluster_load_streams_set(c->o.load, abilities_known(c, ABILITY_STREAMS));
     cluster_ledger_known_set(c->o.load, abilities_known(c, ABILITY_LEDGER) == HOSTS_KNOW);
-    static const enum ability fields[] = {ABILITY_ID_CHOSEN, ABILITY_OWNER_MESSAGES,
-                                          ABILITY_CLOSED_KEYS};
+    static const enum ability fields[] = {ABILITY_CHUNK_DIGESTS, ABILITY_ID_CHOSEN,
+                                          ABILITY_OWNER_MESSAGES, ABILITY_CLOSED_KEYS};
     for (size_t i = 0; i < array_len(fields); i++) {
         cluster_all_know_set(c->o.load, fields[i], abilities_known(c, fields[i]) == HOSTS_KNOW);
     }

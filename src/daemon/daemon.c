@@ -23,6 +23,7 @@
 #include "daemon/storage/image_store.h"
 #include "daemon/storage/scrub.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
@@ -30,6 +31,7 @@
 #include "tessera/consensus/rollback.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/clock.h"
+#include "tessera/sys/digest_pool.h"
 #include "tessera/sys/scheduling.h"
 #include "tessera/sys/signal.h"
 #include "tessera/repair.h"
@@ -64,6 +66,7 @@ static int open_threads(struct daemon *d, struct err *err)
         (rv = thread_pool_new("index", 1, &d->index_pool)) != 0 ||
         (rv = thread_pool_new("disk", (unsigned)d->cfg.disk_threads, &d->disk_pool)) != 0 ||
         (rv = thread_pool_new_batch("cpu", cores_or(d->cfg.cpu_threads), &d->cpu_pool)) != 0 ||
+        (rv = thread_pool_add_digest_threads(d->cpu_pool)) != 0 ||
         (rv = thread_pool_new("auth", 1, &d->auth_pool)) != 0 ||
         (rv = thread_pool_new("fetch", (unsigned)d->cfg.import_threads, &d->fetch_pool)) != 0 ||
         (rv = thread_pool_new("convert", (unsigned)d->cfg.import_convert_threads,
@@ -216,6 +219,7 @@ static int open_services(struct daemon *d, struct err *err)
     }
     replica_serve(&d->service, d->chunks, d->cpu_pool);
     d->pieces.piece_bytes = IMAGE_PIECE_BYTES;
+    d->pieces.offers_chunk_digests = !digest_parts_are_cheap();
     d->pieces.life_ms = d->cfg.stage_life_ms;
     image_pieces_serve(&d->service, d->chunks, &d->pieces);
     if ((rv = settings_rules(&d->cfg, &d->rules, err)) != 0) {

@@ -13,6 +13,7 @@
 #include "daemon/storage/image_store.h"
 #include "daemon/config/unit.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/fips.h"
 #include "tessera/base/log.h"
 #include "tessera/base/version.h"
@@ -110,6 +111,13 @@ static void tell_fips_mode(const struct config *cfg)
     }
 }
 
+static void choose_digests(void)
+{
+    char method[DIGEST_METHOD_TEXT];
+    digest_batch_setup();
+    log_info("daemon", "%s", digest_batch_describe(method));
+}
+
 /* Reads the settings only, and opens or creates nothing. */
 static int read_config(struct daemon *d, const char *path)
 {
@@ -183,6 +191,7 @@ static int load_config(struct daemon *d, const char *path)
     bound_connections(d);
     tell_file_limit();
     tell_fips_mode(&d->cfg);
+    choose_digests();
     return 0;
 }
 

@@ -11,6 +11,7 @@
 #include "daemon/storage/reset.h"
 #include "daemon/memory.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
@@ -115,7 +116,8 @@ static int open_pool(struct worker *w, struct buf_budget *budget, struct bufpool
     struct bufpool_options options = {
         .buffer_bytes = chunk,
         .count_max = budget->limit / chunk,
-        .cached_max = 12, /* three pieces, or one and the check; idle ones are returned */
+        /* three pieces, or one and the check; idle ones are returned */
+        .cached_max = digest_batch_is_on() ? 3 * DIGEST_BATCH : 12,
         .budget = budget,
         .nudge = nudge,
         .nudge_arg = w,

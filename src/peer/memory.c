@@ -3,14 +3,17 @@
 #include <stdlib.h>
 
 #include "tessera/base/bufpool.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/peer.h"
 
 enum { POOLED_FROM = 1024 * 1024, CACHED_MAX = 8, COUNT_MAX = 1 << 16 };
 
 int payload_memory_init(struct payload_memory *m)
 {
-    const struct bufpool_options options = {
-        .buffer_bytes = PEER_BODY_MAX, .count_max = COUNT_MAX, .cached_max = CACHED_MAX};
+    const struct bufpool_options options = {.buffer_bytes = PEER_BODY_MAX,
+                                            .count_max = COUNT_MAX,
+                                            .cached_max = digest_batch_is_on() ? 2 * DIGEST_BATCH
+                                                                               : CACHED_MAX};
     return bufpool_new(&options, &m->pool);
 }
 

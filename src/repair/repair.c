@@ -21,6 +21,7 @@
 
 #include "repair/wanted.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/hosts.h"
 #include "tessera/base/log.h"
 #include "tessera/base/map.h"
@@ -29,8 +30,9 @@
 #include "tessera/chunk/trash.h"
 
 enum {
-    LANES = 4,
-    HAVE_SLICE = 128, /* they may have to be hashed, and a cancel waits for that */
+    LANES = 4,                        /* chunks under way at a time */
+    LANES_MAX = DIGEST_BATCH * 3 / 2, /* to fill a batch while others are fetched or stored */
+    HAVE_SLICE = 128,                 /* they may have to be hashed, and a cancel waits for that */
     SEAL_ROUNDS = 3,
     UNREACHABLE_MAX = 2 * LANES, /* so many chunks in a row mean that no source answers */
 };
@@ -70,7 +72,7 @@ struct repair {
     uint32_t *missing;
     uint32_t missing_count, next_missing;
     unsigned lanes_busy, rounds;
-    struct lane lanes[LANES];
+    struct lane lanes[LANES_MAX];
     uint64_t claim;   /* this repair's part of *o.claimed */
     uint64_t partial; /* this repair's part of stats->partial_bytes */
     bool fetches, fetched_any;
@@ -365,6 +367,7 @@ static void lane_fetch(struct lane *lane)
         .sources = &r->sources,
         .id = r->manifest.chunks[lane->n],
         .size = manifest_chunk_size(&r->manifest, lane->n),
+        .flags = FETCH_MANY,
         .buffer = lane->buffer,
         .cb = fetched_cb,
         .arg = lane,
@@ -432,15 +435,16 @@ static void start_lanes(struct repair *r)
     uint64_t missing = (uint64_t)r->missing_count * r->o.ctx->chunk_bytes;
     claim(r, missing);
     note_partial(r, r->manifest.size > missing ? r->manifest.size - missing : 0);
-    r->lanes_busy = LANES;
-    for (unsigned i = 0; i < LANES; i++) {
+    unsigned count = digest_batch_is_on() ? LANES_MAX : LANES;
+    r->lanes_busy = count;
+    for (unsigned i = 0; i < count; i++) {
         struct lane *lane = &r->lanes[i];
         lane->r = r;
         lane->busy = true;
         lane->waiter.cb = lane_buffer_cb;
         timer_init(&lane->timer, r->o.ctx->loop, lane_timer);
     }
-    for (unsigned i = 0; i < LANES; i++) {
+    for (unsigned i = 0; i < count; i++) {
         struct lane *lane = &r->lanes[i]; /* the last one may end the whole repair */
         lane->buffer = bufpool_get(r->o.ctx->repair_buffers);
         if (lane->buffer != NULL) {
@@ -629,7 +633,7 @@ void repair_cancel(struct repair *r)
         end(r, TSR_ECANCELED);
         return;
     }
-    for (unsigned i = 0; i < LANES && r->lanes_busy > 0; i++) {
+    for (unsigned i = 0; i < LANES_MAX && r->lanes_busy > 0; i++) {
         struct lane *lane = &r->lanes[i];
         bool last = r->lanes_busy == 1;
         if (!lane->busy) {

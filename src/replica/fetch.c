@@ -12,9 +12,10 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
-#include "tessera/base/digest.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/sys/digest_pool.h"
 
 enum { CHUNK_TIMEOUT_MS = 10 * 1000, ROUNDS = 2, ROUND_PAUSE_MS = 1000 };
 
@@ -152,7 +153,11 @@ static void verify_run(struct work *work)
 {
     struct fetch *f = container_of(work, struct fetch, work);
     struct chunk_id is;
-    digest_of(DIGEST_SHA256, f->o.buffer, f->o.size, is.bytes);
+    if ((f->o.flags & FETCH_MANY) != 0) {
+        digest_batch_of(f->o.buffer, f->o.size, is.bytes);
+    } else {
+        digest_batch_of_few(f->o.buffer, f->o.size, is.bytes);
+    }
     f->verified = chunk_id_equal(&is, &f->o.id);
 #ifdef TSR_BREAK_FETCH_VERIFY
     f->verified = true;
@@ -197,7 +202,7 @@ static void call_cb(struct peer_call *call, int status, struct peer_bytes head,
     }
     memcpy(f->o.buffer, body.data, body.size);
     f->work = (struct work){.loop = f->o.ctx->loop, .run = verify_run, .done = verify_done};
-    pool_submit(f->o.ctx->cpu_pool, &f->work);
+    pool_submit(pool_for_chunk_digests(f->o.ctx->cpu_pool), &f->work);
 }
 
 static void next_round(struct timer *timer)

@@ -47,6 +47,7 @@ enum fetch_flags {
     FETCH_HEAL = 2,
     FETCH_VERIFY = 4,  /* hash the copy here even if it was verified before */
     FETCH_BLOCKED = 8, /* the caller has tried the copy here, and search_is_blocked */
+    FETCH_MANY = 16,   /* the caller has enough chunks under way to fill a batch of digests */
 };
 
 struct fetch;

@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/list.h"
 #include "tessera/replica.h"
 
@@ -186,7 +187,8 @@ static void fetch_slot(struct read_slot *slot, void *buffer)
         .id = r->manifest.chunks[slot->n],
         .size = manifest_chunk_size(&r->manifest, slot->n),
         .flags = (local ? FETCH_LOCAL : 0u) | (r->here ? FETCH_HEAL : 0u) |
-                 (r->no_files ? FETCH_VERIFY : 0u) | (slot->blocked ? FETCH_BLOCKED : 0u),
+                 (r->no_files ? FETCH_VERIFY | FETCH_MANY : 0u) |
+                 (slot->blocked ? FETCH_BLOCKED : 0u),
         .buffer = buffer,
         .cb = fetched_cb,
         .arg = slot,
@@ -325,7 +327,8 @@ static void slot_start(struct read_slot *slot)
 
 static void fill(struct replica_reader *r)
 {
-    while (r->slot_count < WINDOW && r->next_n < r->end_n) {
+    unsigned window = r->no_files && digest_batch_is_on() ? DIGEST_BATCH : WINDOW;
+    while (r->slot_count < window && r->next_n < r->end_n) {
         struct read_slot *slot = calloc(1, sizeof *slot);
         if (slot == NULL) {
             /* read fewer chunks ahead; if there are none at all, the next piece reports it */

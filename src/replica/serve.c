@@ -17,11 +17,12 @@
 #include "replica/wire.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
-#include "tessera/base/digest.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/need.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/seal_steps.h"
 #include "tessera/replica/verify.h"
+#include "tessera/sys/digest_pool.h"
 
 enum { GETS_MAX = 32, GET_AGAIN_MS = 5 };
 
@@ -154,7 +155,7 @@ static void put_check(struct work *work)
 {
     struct served *s = container_of(work, struct served, work);
     struct chunk_id is;
-    digest_of(DIGEST_SHA256, s->req->body.data, s->req->body.size, is.bytes);
+    digest_batch_of(s->req->body.data, s->req->body.size, is.bytes);
     s->status = chunk_id_equal(&is, &s->put.id) ? 0 : TSR_ECORRUPT;
 }
 
@@ -183,7 +184,7 @@ static void serve_put(void *arg, struct peer_request *req)
         return;
     }
     s->work = (struct work){.loop = req->loop, .run = put_check, .done = put_checked};
-    pool_submit(s->serve->cpu_pool, &s->work);
+    pool_submit(pool_for_chunk_digests(s->serve->cpu_pool), &s->work);
 }
 
 /* --- get ------------------------------------------------------------------------------------ */

@@ -2,7 +2,7 @@
 
 #include "tessera/base/assert.h"
 
-enum { SLICE_MS = 1000 };
+enum { SLICE_MS = 1000, BATCH_MAX_MS = 4000, STRICT_AT_ONCE = 2 };
 
 static void verify_end(struct replica_verify *v, int status)
 {
@@ -62,7 +62,7 @@ static bool has_more(struct replica_verify *v)
     return !v->stopped && v->ahead < m->count && loop_now_ms(v->loop) < v->until_ms;
 }
 
-static void begin_check(struct replica_verify *v)
+static struct chunk_check *next_check(struct replica_verify *v)
 {
     struct replica_verify_slot *slot = &v->slots[v->begun++ % REPLICA_VERIFY_SLOTS];
     *slot = (struct replica_verify_slot){.at = v->ahead++};
@@ -72,15 +72,51 @@ static void begin_check(struct replica_verify *v)
                                      .id = v->image.chunks[slot->at],
                                      .verify = !v->quick};
     slot->req.size = manifest_chunk_size(&v->image, slot->at);
-    chunk_check(v->chunks, &slot->req);
+    return &slot->req;
+}
+
+/* A batch cannot be interrupted, and the caller waits for the slice to end. So a slice begins with
+ * single chunks, and goes on with batches only if the disk has shown that it reads one in time. */
+static bool wants_batch(const struct replica_verify *v)
+{
+    uint64_t elapsed_ms = loop_now_ms(v->loop) + SLICE_MS - v->until_ms;
+    return digest_batch_is_on() && !v->quick && v->taken > 0 &&
+           v->image.count - v->ahead >= DIGEST_BATCH_MIN &&
+           elapsed_ms * DIGEST_BATCH <= (uint64_t)v->taken * BATCH_MAX_MS;
+}
+
+/* Begins the next batch when all earlier checks have ended. */
+static void begin_batch(struct replica_verify *v)
+{
+    struct chunk_check *batch = NULL;
+    if (v->taken < v->begun) {
+        return;
+    }
+    while (has_more(v) && v->begun - v->taken < DIGEST_BATCH) {
+        struct chunk_check *check = next_check(v);
+        check->with = batch;
+        batch = check;
+    }
+    if (batch != NULL) {
+        chunk_check(v->chunks, batch);
+    }
 }
 
 /* A deletion waits for a strict check, so the disk reads one chunk while another is hashed. */
+static void begin_singles(struct replica_verify *v)
+{
+    uint32_t at_once = v->strict ? STRICT_AT_ONCE : 1;
+    while (has_more(v) && v->begun - v->taken < at_once) {
+        chunk_check(v->chunks, next_check(v));
+    }
+}
+
 static void verify_more(struct replica_verify *v)
 {
-    uint32_t at_once = v->strict ? REPLICA_VERIFY_SLOTS : 1;
-    while (has_more(v) && v->begun - v->taken < at_once) {
-        begin_check(v);
+    if (wants_batch(v)) {
+        begin_batch(v);
+    } else {
+        begin_singles(v);
     }
     if (v->taken < v->begun) {
         return;

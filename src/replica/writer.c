@@ -23,7 +23,9 @@
 
 #include "replica/trace.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/sparse.h"
+#include "tessera/sys/digest_pool.h"
 
 /* --- failing --------------------------------------------------------------------------------- */
 
@@ -67,8 +69,9 @@ static void slot_unuse(struct writer_slot *slot)
         writer_note_holders(w, slot->holders);
     }
     list_remove(&slot->node);
-    free(slot);
     w->held--;
+    writer_feed_chunk_left(w, slot->began_ms);
+    free(slot);
     bufpool_put(w->ctx->upload_buffers, data); /* may wake our own waiter */
 }
 
@@ -257,7 +260,12 @@ static void name_run(struct work *work)
 {
     struct writer_slot *slot = container_of(work, struct writer_slot, work);
     slot->stored = slot->zero ? 0 : sparse_bytes(slot->data, slot->size);
-    if (slot->stored > 0 && !slot->known) {
+    if (slot->stored == 0 || slot->known) {
+        return;
+    }
+    if (slot->w->cpu_pool == slot->w->ctx->cpu_pool) {
+        digest_batch_of(slot->data, slot->size, slot->id.bytes);
+    } else { /* a thread of low priority must not hash chunks that others wait for */
         digest_of(DIGEST_SHA256, slot->data, slot->size, slot->id.bytes);
     }
 }
@@ -309,6 +317,7 @@ void writer_dispatch(struct replica_writer *w)
         return;
     }
     slot->w = w;
+    slot->began_ms = loop_now_ms(w->ctx->loop);
     slot->n = w->manifest.count - 1;
     slot->data = w->cutter.buffer;
     slot->size = w->cutter.fill;
@@ -325,7 +334,7 @@ void writer_dispatch(struct replica_writer *w)
     list_push(&w->slots, &slot->node);
     if (!writer_digests_name(w)) {
         slot->work = (struct work){.loop = w->ctx->loop, .run = name_run, .done = name_done};
-        pool_submit(w->cpu_pool, &slot->work);
+        pool_submit(pool_for_chunk_digests(w->cpu_pool), &slot->work);
     }
     writer_digests_more(w);
 }

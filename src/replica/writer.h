@@ -69,6 +69,7 @@ struct writer_slot {
     struct list node; /* in order */
     struct replica_writer *w;
     uint32_t n;
+    uint64_t began_ms;
     uint8_t *data;
     size_t size;
     struct chunk_id id;
@@ -128,7 +129,9 @@ struct replica_writer {
     struct bufpool_waiter waiter;
     bool waiting;
     unsigned held; /* number of buffers in use */
-    bool known;    /* the next chunk has the id `next`, which needs no digest */
+    bool bursts;   /* it reads whole batches of chunks */
+    bool between_bursts;
+    bool known; /* the next chunk has the id `next`, which needs no digest */
     struct chunk_id next;
 
     /* writer_spares.c */
@@ -139,9 +142,9 @@ struct replica_writer {
     uint64_t away_ms; /* for how long no host of one of these sets has answered */
 
     struct list slots;
-    struct writer_chain chains[2]; /* MD5 and SHA-512, or SHA-256 alone for a piece */
+    struct writer_chain chains[2]; /* MD5 and SHA-512; for a piece, SHA-256 or none */
     unsigned chain_count;
-    uint8_t one_digest[32]; /* the result of SHA-256 alone */
+    uint8_t one_digest[32]; /* of a piece */
     bool digests_ended;
     struct manifest manifest; /* grows with each chunk */
     uint64_t stored;          /* of all chunks whose id is known */
@@ -216,6 +219,8 @@ void writer_spares_tick(struct replica_writer *w);
 void writer_feed_init(struct replica_writer *w);
 /* Takes as much data as there is memory for, and then lets the source continue. */
 void writer_feed_more(struct replica_writer *w);
+/* A chunk that was complete at @began_ms has left the memory. */
+void writer_feed_chunk_left(struct replica_writer *w, uint64_t began_ms);
 /* Whether the cutter's buffer has all the data that is left. */
 bool writer_feed_empty(const struct replica_writer *w);
 /* Called once a second while data arrives. Slow sources give their buffers to others. */

@@ -1,7 +1,9 @@
 /* The digests of all data of an upload: MD5 and SHA-512, or one SHA-256 for a piece. Each needs the
  * chunks in order, so each is a chain of works on the cpu pool.
  *
- * The chain of a piece also names its chunks, because both digests come from one pass.
+ * The chain of a piece also names its chunks, because both digests come from one pass. That
+ * needs SHA instructions. Without them, a client can agree to a digest that is made of the chunks'
+ * names, and such a piece has no chain.
  *
  * Most pieces of a sparse disk are nothing but zeros, and have the same digest. So the chain of a
  * piece only counts leading zeros until data follows. If none does, the loop's context may know the
@@ -115,6 +117,11 @@ bool writer_digests_end(struct replica_writer *w)
         return false;
     }
     w->digests_ended = true;
+    if (w->chain_count == 0) {
+        digest_of(DIGEST_SHA256, w->manifest.chunks, w->manifest.count * sizeof(struct chunk_id),
+                  w->one_digest);
+        return false;
+    }
     if (chain->zeros == 0) {
         digest_final(chain->digest, w->one_digest);
         return false;
@@ -168,6 +175,13 @@ int replica_writer_one_digest(struct replica_writer *w)
     w->chain_count = 1;
     w->chains[0].digest = one;
     return 0;
+}
+
+void replica_writer_digest_by_chunks(struct replica_writer *w)
+{
+    tsr_assert(w->received == 0);
+    writer_digests_free(w);
+    w->chain_count = 0;
 }
 
 void replica_writer_digest(struct replica_writer *w, uint8_t out[32])

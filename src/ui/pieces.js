@@ -16,6 +16,7 @@ const sizeOf = (job, n) => Math.min(job.piece, job.file.size - n * job.piece);
 function take(job, upload) {
   job.upload = upload.id;
   job.piece = upload.piece_bytes;
+  job.chunk = upload.digest_chunk_bytes;
   job.routes ??= new Routes();
   job.at = new Array(upload.piece_count);
   Object.entries(upload.pieces).forEach(([name, ranges], n) => {
@@ -177,7 +178,23 @@ async function sha256(data) {
   return hex(sum);
 }
 
-const sumOf = async (job, file, n) => sha256(await read(file.slice(n * job.piece, (n + 1) * job.piece)));
+/** The digest of a piece, by chunks if the upload says so. */
+async function pieceSum({ chunk }, data) {
+  if (!chunk) {
+    return sha256(data);
+  }
+  const names = new Uint8Array(32 * Math.ceil(data.byteLength / chunk));
+  for (let n = 0; n < names.length / 32; n++) {
+    const part = new Uint8Array(data).subarray(n * chunk, (n + 1) * chunk);
+    if (part.some(Boolean)) {
+      names.set(new Uint8Array(await crypto.subtle.digest('SHA-256', part)), 32 * n);
+    }
+  }
+  free(data);
+  return sha256(names.buffer);
+}
+
+const sumOf = async (job, file, n) => pieceSum(job, await read(file.slice(n * job.piece, (n + 1) * job.piece)));
 
 /** Reads the whole file after it was sent, as a browser only notices a change by the file's time. Returns the digest for the seal. */
 async function compare(job) {
@@ -202,7 +219,7 @@ async function readBack(job) {
     const from = (job.checked = n * job.piece);
     update();
     const { data } = await patiently(job, 'GET', `/v2/images/${job.image}/file`, { headers: { Range: `bytes=${from}-${from + sizeOf(job, n) - 1}` }, raw: true, ms: GONE });
-    if (!data || (await sha256(data)) !== job.sums[n]) {
+    if (!data || (await pieceSum(job, data)) !== job.sums[n]) {
       return false;
     }
   }
@@ -213,7 +230,7 @@ async function readBack(job) {
 export async function send(job) {
   const path = () => `/v1/uploads/${job.upload}`;
   const foreign = () => Object.assign(spoilt('Another client wrote other data to this upload.'), { foreign: true });
-  const begin = `/v1/uploads?keep_image=false&fingerprint=${hex(crypto.getRandomValues(new Uint8Array(32)))}`; // no command takes it for its own
+  const begin = `/v1/uploads?keep_image=false&chunk_digests=true&fingerprint=${hex(crypto.getRandomValues(new Uint8Array(32)))}`; // no command takes it for its own
   let digest;
   job.sums = (job.upload && job.sums) || []; // the SHA-256 of each piece, as far as it is known
   let now = job.upload ? await patiently(job, 'GET', path()) : await call('POST', begin, { body: { image: job.image, size: job.file.size } });

@@ -67,7 +67,7 @@ export async function findBroken() {
     } else if (uploads && !u && user === session?.user.id) {
       remember(id, undefined); // ended or given up elsewhere
     } else if (u?.state === 'uploading' && idle(id)) {
-      jobs.push({ fields: { name }, image: u.image, upload: id, size: u.size, piece: u.piece_bytes, state: 'broken', sent: 0 });
+      jobs.push({ fields: { name }, image: u.image, upload: id, size: u.size, piece: u.piece_bytes, chunk: u.digest_chunk_bytes, state: 'broken', sent: 0 });
     }
   }
   update();

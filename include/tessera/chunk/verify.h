@@ -13,13 +13,18 @@ struct chunk_check {
     struct chunk_id id;
     bool verify; /* hash it; otherwise only check that it is there, and its size */
     size_t size; /* what it should have; 0: unknown */
+    /* Another check that begins with this one, and may name a further one in turn. They are hashed
+     * as one batch, so all must have `verify`, and be at most DIGEST_BATCH. */
+    struct chunk_check *with;
     /* out */
-    size_t size_out; /* the bytes that were read */
+    size_t size_out;     /* the bytes that were read */
+    unsigned passed_out; /* chunk_check_next: how many chunks before `id` it has found good, too */
 };
 void chunk_check(struct chunks *c, struct chunk_check *req);
 /* Finds the next chunk or manifest after `id` that replicas here need, sets `id` to it, and hashes
  * it. An all-zero id starts at the first one. TSR_EEOF: there are no more. Chunks that are known to
- * be lost are skipped, and one that was collected meanwhile counts as good. */
+ * be lost are skipped, and one that was collected meanwhile counts as good. If batches
+ * are on (tessera/base/digest_batch.h), one call may cover several chunks, and `id` is the last. */
 void chunk_check_next(struct chunks *c, struct chunk_check *req);
 
 /* The size of the image whose manifest is here, or -1 if it is not here. Any thread that may read

@@ -9,11 +9,12 @@
 enum ability {
     ABILITY_ADDRESS_RANKS, /* it demands a borrowed virtual IP: endpoint/borrow.c */
     ABILITY_CACHES,
-    ABILITY_CERTIFICATES, /* it says which it uses, and takes up a new authority */
-    ABILITY_CONFIRMS,     /* only leaders of version 0.2 ask for it */
-    ABILITY_FORMATS,      /* of active images: formats.c */
-    ABILITY_HANDS_OVER,   /* its vote: members/pair.c */
-    ABILITY_ID_CHOSEN,    /* of image.create */
+    ABILITY_CERTIFICATES,  /* it says which it uses, and takes up a new authority */
+    ABILITY_CHUNK_DIGESTS, /* of pieces: image/pieces/record.c */
+    ABILITY_CONFIRMS,      /* only leaders of version 0.2 ask for it */
+    ABILITY_FORMATS,       /* of active images: formats.c */
+    ABILITY_HANDS_OVER,    /* its vote: members/pair.c */
+    ABILITY_ID_CHOSEN,     /* of image.create */
     ABILITY_IMAGE_REPLICAS,
     ABILITY_LEDGER, /* quota.check and image.stored */
     ABILITY_LINKS,

@@ -33,22 +33,30 @@ struct piece_delay {
 
 /* What all loops of a host share. */
 struct pieces_host {
-    uint32_t piece_bytes;    /* the size of pieces in new uploads: IMAGE_PIECE_BYTES */
-    _Atomic int64_t life_ms; /* an upload expires this long after its last piece; 0 = never */
-    struct chunks *chunks;   /* set by image_pieces_serve */
+    uint32_t piece_bytes;      /* the size of pieces in new uploads: IMAGE_PIECE_BYTES */
+    _Atomic int64_t life_ms;   /* an upload expires this long after its last piece; 0 = never */
+    struct chunks *chunks;     /* set by image_pieces_serve */
+    bool offers_chunk_digests; /* the SHA-256 of a piece would cost this host a second pass */
     struct check_slot slots[IMAGE_CHECKS_MAX];
     struct piece_delay delays[CLUSTER_HOSTS_MAX]; /* by host id, modulo their number */
 };
 
 /* --- calls of clients ----------------------------------------------------------------------- */
 
+enum {
+    PIECES_KEEP_IMAGE = 1,    /* without it, the image is deleted if the upload expires */
+    PIECES_CHUNK_DIGESTS = 2, /* the client accepts digests by chunks (docs/uploads.md) */
+};
+/* The size of the chunks if this host would give a new upload digests by chunks, and otherwise 0.
+ */
+uint32_t image_pieces_digest_chunk_bytes(const struct image_ctx *ctx);
+
 /* Begins an upload of @size bytes into image @image_id. Result: the upload, as image_pieces_show
  * returns it. It is refused for the same reasons as an ordinary upload (rights, state, formats,
  * size, quota, room), and with TSR_ECONFLICT while another upload in pieces uses the image.
- * @keep_image false: if the upload expires, the image is deleted as well. @fingerprint: 64
- * hexadecimal digits by which the client recognizes the upload later, or NULL. */
+ * @fingerprint: 64 hexadecimal digits by which the client recognizes the upload later, or NULL. */
 void image_pieces_start(struct image_ctx *ctx, const struct caller *caller, const char *image_id,
-                        int64_t size, bool keep_image, const char *fingerprint, image_cb cb,
+                        int64_t size, unsigned flags, const char *fingerprint, image_cb cb,
                         void *arg);
 /* The upload with its pieces by host, as far as the hosts answer. With @digests: {"pieces":
  * [{"piece", "sha256"}]}. TSR_ENOENT also if the caller may not read its image, or upload to it. */

@@ -18,6 +18,7 @@ struct image_stream {
     const char *image;
     uint8_t digest[32];     /* of the grant and the image's id */
     char id[UUID_TEXT + 1]; /* of the upload, which is made of the digest */
+    bool chunk_digests;     /* for image_stream_begin: as PIECES_CHUNK_DIGESTS */
 };
 /* Borrows @image. TSR_EINVAL: @grant is NULL, or does not have 64 hexadecimal digits. */
 int image_stream_init(struct image_stream *s, const char *image, const char *grant,

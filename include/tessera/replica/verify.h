@@ -5,9 +5,10 @@
 #ifndef TESSERA_REPLICA_VERIFY_H
 #define TESSERA_REPLICA_VERIFY_H
 
+#include "tessera/base/digest_batch.h"
 #include "tessera/chunk/verify.h"
 
-enum { REPLICA_VERIFY_SLOTS = 2 };
+enum { REPLICA_VERIFY_SLOTS = DIGEST_BATCH };
 struct replica_verify_slot { /* private */
     struct chunk_check req;
     uint32_t at;

@@ -52,6 +52,12 @@ static void sealed_cb(void *arg, int status, json_t *result, const struct err *e
     answer(arg, 202, status, result, err);
 }
 
+static bool accepts_chunk_digests(struct api_req *r)
+{
+    const char *value = api_param(r, "chunk_digests");
+    return value != NULL && strcmp(value, "true") == 0;
+}
+
 static void start(struct api_req *r)
 {
     const char *image = json_str(r->body, "image");
@@ -65,10 +71,11 @@ static void start(struct api_req *r)
         api_errorf(r, TSR_EINVAL, "keep_image must be true or false.");
         return;
     }
+    unsigned flags = keep == NULL || strcmp(keep, "true") == 0 ? PIECES_KEEP_IMAGE : 0;
+    flags |= accepts_chunk_digests(r) ? PIECES_CHUNK_DIGESTS : 0;
     api_hold(r);
-    image_pieces_start(r->o->image, &r->caller, image, json_integer_value(size),
-                       keep == NULL || strcmp(keep, "true") == 0, api_param(r, "fingerprint"),
-                       started_cb, r);
+    image_pieces_start(r->o->image, &r->caller, image, json_integer_value(size), flags,
+                       api_param(r, "fingerprint"), started_cb, r);
 }
 
 static void list(struct api_req *r)
@@ -80,6 +87,10 @@ static void list(struct api_req *r)
     }
     int rv = image_pieces_list(view, &r->caller, &out);
     meta_view_close(view);
+    uint32_t chunk_bytes = image_pieces_digest_chunk_bytes(r->o->image);
+    if (rv == 0 && chunk_bytes > 0) { /* it is only advice, so it may be left out */
+        (void)json_set_int(out, "digest_chunk_bytes", chunk_bytes);
+    }
     if (rv != 0) {
         api_error(r, rv, NULL);
     } else {
@@ -280,6 +291,7 @@ static void stream_begin(struct api_req *r)
         api_errorf(r, TSR_EINVAL,
                    "The store named by X-Image-Meta-Store does not exist, or is read-only.");
     } else if (stream_of(r, &s)) {
+        s.chunk_digests = accepts_chunk_digests(r);
         api_hold(r);
         image_stream_begin(r->o->image, &s, &put, started_cb, r);
     }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 
 enum { HASHED_TRUST_MS = 24 * 3600 * 1000 };
@@ -27,7 +28,7 @@ static int verify(struct disk_read *r, const struct chunk_place *place)
     if (r->begun_ms < v->until_ms && memcmp(v->stamp, place->stamp, sizeof v->stamp) == 0) {
         return 0;
     }
-    digest_of(DIGEST_SHA256, r->buffer, r->blob.size, actual.bytes);
+    digest_batch_of_few(r->buffer, r->blob.size, actual.bytes);
     memcpy(v->stamp, place->stamp, sizeof v->stamp);
     v->until_ms = r->begun_ms + HASHED_TRUST_MS;
     return chunk_id_equal(&actual, &r->blob.id) ? 0 : TSR_ECORRUPT;

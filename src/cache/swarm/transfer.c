@@ -9,8 +9,10 @@
 #include "cache/swarm/state.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/backoff.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
+#include "tessera/sys/digest_pool.h"
 
 enum {
     CALL_TIMEOUT_MS = 10 * 60 * 1000,
@@ -224,7 +226,7 @@ static void verify_run(struct work *work)
 {
     struct transfer *t = container_of(work, struct transfer, work);
     struct chunk_id is;
-    digest_of(DIGEST_SHA256, t->chunk.data, t->chunk.size, is.bytes);
+    digest_batch_of(t->chunk.data, t->chunk.size, is.bytes);
     t->verified = chunk_id_equal(&is, &t->id);
 }
 
@@ -288,7 +290,7 @@ static void replied(struct peer_call *call, int status, struct peer_bytes head,
     t->heard_ms = now;
     memcpy(t->chunk.data, body.data, body.size);
     t->work = (struct work){.loop = swarm->loop, .run = verify_run, .done = verify_done};
-    pool_submit(swarm->o.cpu_pool, &t->work);
+    pool_submit(pool_for_chunk_digests(swarm->o.cpu_pool), &t->work);
     swarm_wake(swarm);
 }
 

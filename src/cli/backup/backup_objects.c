@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "tessera/base/assert.h"
-#include "tessera/base/digest.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/scoped.h"
 #include "tessera/sys/compress.h"
 #include "tessera/sys/fs.h"
@@ -73,7 +73,7 @@ static int explain(int rv, enum backup_kind kind, const struct chunk_id *id, str
 static bool has_digest(const struct chunk_id *id, const void *data, size_t size)
 {
     struct chunk_id is;
-    digest_of(DIGEST_SHA256, data, size, is.bytes);
+    digest_batch_of_few(data, size, is.bytes);
     return chunk_id_equal(&is, id);
 }
 

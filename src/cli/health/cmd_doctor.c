@@ -12,6 +12,7 @@
 #include "cli/health/commands.h"
 #include "cli/health/doctor.h"
 #include "cli/volume/commands.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
@@ -139,10 +140,13 @@ static void tell(const struct doctor *d, const json_t *status)
 {
     json_t *f;
     size_t i;
+    char text[DIGEST_METHOD_TEXT];
+    bool here = status != NULL && d->cli->url == NULL; /* the host runs, on this machine */
+    const char *hashing = here ? digest_batch_describe(text) : NULL;
     if (d->cli->json) {
-        json_auto_t *out =
-            json_pack("{s:b,s:O,s:O*,s:O*}", "running", d->runs, "findings", d->findings, "notes",
-                      json_arr(status, "notes"), "setup", json_arr(status, "setup"));
+        json_auto_t *out = json_pack("{s:b,s:O,s:O*,s:O*,s:s*}", "running", d->runs, "findings",
+                                     d->findings, "notes", json_arr(status, "notes"), "setup",
+                                     json_arr(status, "setup"), "hashing", hashing);
         print_json(out);
         return;
     }
@@ -164,6 +168,9 @@ static void tell(const struct doctor *d, const json_t *status)
     json_array_foreach(json_arr(status, "notes"), i, f)
     {
         (void)printf("Note: %s.\n", json_str_or(f, "text", ""));
+    }
+    if (hashing != NULL) {
+        (void)printf("On this machine, %s.\n", hashing);
     }
     checklist_print(status);
 }

@@ -160,7 +160,8 @@ static int upload_whole(struct pieces *p, const json_t *body, struct source *s, 
 /* A new image and its upload: both, or neither. */
 static int begin_pieces(struct pieces *p, const json_t *body)
 {
-    int rv = pieces_hash(p, PIECES_USUAL); /* this takes long, so there is no image yet */
+    int rv = pieces_hash(p, PIECES_USUAL,
+                         p->offered_chunk_bytes); /* this takes long, so there is no image yet */
     if (rv != CLI_OK) {
         return rv;
     }

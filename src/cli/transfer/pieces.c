@@ -219,7 +219,7 @@ static int take_upload(struct pieces *p, json_t *upload)
         (void)fprintf(stderr, "tessera: the service's answer cannot be used\n");
         return CLI_FAILED;
     }
-    return pieces_hash(p, bytes);
+    return pieces_hash(p, bytes, json_int(upload, "digest_chunk_bytes", 0));
 }
 
 /* What the service has by now. CLI_OK: go on. *moved_out becomes false if no host can tell. */
@@ -350,9 +350,10 @@ int pieces_begin(struct pieces *p)
     json_t *body = json_pack("{s:s, s:I}", "image", p->image, "size", (json_int_t)p->size);
     json_t *answer = NULL;
     char path[160];
-    int rv = pieces_hash(p, PIECES_USUAL), status = 0;
-    (void)snprintf(path, sizeof(path), "/v1/uploads?%sfingerprint=%s",
-                   p->keeps ? "" : "keep_image=false&", p->sums.digest);
+    int rv = pieces_hash(p, PIECES_USUAL, p->offered_chunk_bytes), status = 0;
+    (void)snprintf(path, sizeof(path), "/v1/uploads?%s%sfingerprint=%s",
+                   p->keeps ? "" : "keep_image=false&",
+                   p->offered_chunk_bytes > 0 ? "chunk_digests=true&" : "", p->sums.digest);
     p->resumed = p->anonymous = p->foreign = p->sealed = false;
     p->confirmed = 0;
     json_decref(p->upload);

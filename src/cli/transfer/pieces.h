@@ -29,9 +29,11 @@ struct pieces {
     struct stat was; /* the file, when this run began */
     struct stall stall;
     struct piece_sums sums;
-    int64_t confirmed; /* bytes of pieces whose digest a host has confirmed to this run */
-    bool resumed;      /* another run began the upload */
-    bool anonymous;    /* that run did not say for which file */
+    int64_t
+        offered_chunk_bytes; /* with which the service offers digests by chunks; 0: it does not */
+    int64_t confirmed;       /* bytes of pieces whose digest a host has confirmed to this run */
+    bool resumed;            /* another run began the upload */
+    bool anonymous;          /* that run did not say for which file */
     bool hash_failed;
     bool read_twice; /* the file was compared with its sums */
     bool changed;    /* the file did */
@@ -44,8 +46,9 @@ enum pieces_found { PIECES_FOUND, PIECES_NONE, PIECES_NOT_TAKEN, PIECES_NO_ANSWE
  * PIECES_NOT_TAKEN: the service does not accept pieces; PIECES_NO_ANSWER: nobody can tell, and the
  * reason is printed. */
 enum pieces_found pieces_find(struct pieces *p, const json_t *image);
-/* Makes p->sums those of pieces of this size. Prints the reason for a failure, once. */
-int pieces_hash(struct pieces *p, int64_t piece_bytes);
+/* Makes p->sums those of pieces of this size, by chunks unless @chunk_bytes is 0. Prints the reason
+ * for a failure, once. */
+int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes);
 /* A new one, into p->image. */
 int pieces_begin(struct pieces *p);
 /* Sends what is missing, and waits until the image is active. CLI_OK: the image has exactly the

@@ -37,20 +37,22 @@ int pieces_unreadable(struct pieces *p, int code)
     return CLI_FAILED;
 }
 
-static int read_sums(struct pieces *p, int64_t piece_bytes, struct piece_sums *out)
+static int read_sums(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes,
+                     struct piece_sums *out)
 {
     struct meter meter;
     meter_start(&meter, "read", 0, p->cli->quiet);
-    int rv = piece_sums_read(p->fd, p->size, piece_bytes, &meter, out);
+    int rv = piece_sums_read(p->fd, p->size, piece_bytes, chunk_bytes, &meter, out);
     meter_end(&meter);
     return rv == 0 ? CLI_OK : pieces_unreadable(p, rv);
 }
 
-int pieces_hash(struct pieces *p, int64_t piece_bytes)
+int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes)
 {
-    if (!p->hash_failed && p->sums.piece_bytes != piece_bytes) {
+    if (!p->hash_failed &&
+        (p->sums.piece_bytes != piece_bytes || p->sums.chunk_bytes != chunk_bytes)) {
         piece_sums_free(&p->sums);
-        p->hash_failed = read_sums(p, piece_bytes, &p->sums) != CLI_OK;
+        p->hash_failed = read_sums(p, piece_bytes, chunk_bytes, &p->sums) != CLI_OK;
     }
     return p->hash_failed ? CLI_FAILED : CLI_OK;
 }
@@ -67,7 +69,7 @@ int pieces_compare_file(struct pieces *p)
     if (S_ISREG(now.st_mode) ? same_time(now.st_ctim, p->was.st_ctim) : p->read_twice) {
         return CLI_OK;
     }
-    int rv = read_sums(p, p->sums.piece_bytes, &again);
+    int rv = read_sums(p, p->sums.piece_bytes, p->sums.chunk_bytes, &again);
     if (rv == CLI_OK && strcmp(again.digest, p->sums.digest) != 0) {
         rv = pieces_changed(p);
     }

@@ -54,20 +54,21 @@ static bool image_fits(struct pieces *p, const char *id, const json_t *image)
 static bool upload_fits(struct pieces *p, const json_t *upload)
 {
     const char *fingerprint = json_str(upload, "fingerprint");
+    int64_t chunk_bytes = json_int(upload, "digest_chunk_bytes", 0);
     char path[128];
     json_t *answer = NULL;
-    if (fingerprint != NULL &&
-        (pieces_hash(p, PIECES_USUAL) != CLI_OK || strcmp(fingerprint, p->sums.digest) != 0)) {
+    if (fingerprint != NULL && (pieces_hash(p, PIECES_USUAL, chunk_bytes) != CLI_OK ||
+                                strcmp(fingerprint, p->sums.digest) != 0)) {
         return false;
     }
     (void)snprintf(path, sizeof(path), "/v1/uploads/%.64s/pieces", json_str_or(upload, "id", ""));
     int status = cli_try(p->cli, "GET", path, NULL, &answer);
     const json_t *pieces = json_arr(answer, "pieces");
     int64_t bytes = json_int(upload, "piece_bytes", 0);
-    bool fits =
-        json_array_size(pieces) == 0 /* they are compared again before the seal */
-            ? fingerprint != NULL && status != 404
-            : bytes > 0 && pieces_hash(p, bytes) == CLI_OK && piece_sums_match(&p->sums, pieces);
+    bool fits = json_array_size(pieces) == 0 /* they are compared again before the seal */
+                    ? fingerprint != NULL && status != 404
+                    : bytes > 0 && pieces_hash(p, bytes, chunk_bytes) == CLI_OK &&
+                          piece_sums_match(&p->sums, pieces);
     json_decref(answer);
     return fits;
 }
@@ -117,6 +118,7 @@ enum pieces_found pieces_find(struct pieces *p, const json_t *image)
     const json_t *uploads = json_arr(answer, "uploads");
     enum pieces_found found = PIECES_NOT_TAKEN;
     if (status == 200 && uploads != NULL) {
+        p->offered_chunk_bytes = json_int(answer, "digest_chunk_bytes", 0);
         found = find_among(p, uploads, image) ? PIECES_FOUND : PIECES_NONE;
     } else if (status < 0) { /* one large request would fare no better */
         (void)fprintf(stderr, "tessera: %s\n", cli_trouble(p->cli, status, answer));

@@ -140,7 +140,7 @@ static void find_change(struct sender *s, unsigned host, json_t *answer)
 {
     struct round *r = s->round;
     char now[DIGEST_TEXT];
-    int rv = range_digest(r->p->fd, s->from, s->end, DIGEST_SHA256, NULL, now);
+    int rv = piece_sums_read_one(&r->p->sums, r->p->fd, s->from, s->end, now);
     if (rv != 0) {
         atomic_store(&r->unreadable, rv);
     } else if (strcmp(now, s->sha256) != 0) {

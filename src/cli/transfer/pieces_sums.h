@@ -14,6 +14,7 @@ enum { SUM_BYTES = 32, SUM_TEXT = 2 * SUM_BYTES + 1, DIGEST_TEXT = 2 * DIGEST_MA
 /* A zeroed one has no sums. */
 struct piece_sums {
     int64_t piece_bytes;
+    int64_t chunk_bytes; /* of digests by chunks; 0: a piece has the SHA-256 of its bytes */
     size_t count;
     uint8_t (*sha256)[SUM_BYTES];
     char digest[SUM_TEXT];
@@ -26,8 +27,11 @@ int range_digest(int fd, int64_t from, int64_t to, enum digest_kind kind, struct
                  char out[DIGEST_TEXT]);
 /* Reads the first @size bytes of a file on several threads, and skips pieces that are holes.
  * Returns as range_digest. After 0, free @out with piece_sums_free. */
-int piece_sums_read(int fd, int64_t size, int64_t piece_bytes, struct meter *meter,
-                    struct piece_sums *out);
+int piece_sums_read(int fd, int64_t size, int64_t piece_bytes, int64_t chunk_bytes,
+                    struct meter *meter, struct piece_sums *out);
+/* Reads the piece from @from to before @to again, and writes its sum as @sums would have it. */
+int piece_sums_read_one(const struct piece_sums *sums, int fd, int64_t from, int64_t to,
+                        char out[DIGEST_TEXT]);
 void piece_sums_free(struct piece_sums *sums);
 void piece_sums_text(const struct piece_sums *sums, size_t number, char out[SUM_TEXT]);
 /* Whether each of @pieces, [{"piece", "sha256"}], is that piece of the file. */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
-#include "tessera/base/digest.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/sparse.h"
 #include "tessera/client/retry.h"
@@ -84,7 +84,7 @@ bool by_manifest_is_chunk(const struct manifest *m, uint32_t n, const void *data
     if (chunk_id_is_zero(&m->chunks[n])) {
         return sparse_is_zero(data, size);
     }
-    digest_of(DIGEST_SHA256, data, size, is.bytes);
+    digest_batch_of_few(data, size, is.bytes);
     return chunk_id_equal(&is, &m->chunks[n]);
 }
 

@@ -8,6 +8,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_ADDRESS_RANKS] = "address_ranks",
     [ABILITY_CACHES] = "caches",
     [ABILITY_CERTIFICATES] = "certificates",
+    [ABILITY_CHUNK_DIGESTS] = "chunk_digests",
     [ABILITY_CONFIRMS] = "confirms",
     [ABILITY_FORMATS] = "formats",
     [ABILITY_HANDS_OVER] = "hands_over",

@@ -521,7 +521,7 @@ static struct upload *upload_new(struct cache_role *r, const char *grant, const 
 bool upload_take(struct cache_role *r, struct http_req *req)
 {
     uint8_t secret[UPLOAD_GRANT_BYTES];
-    char image[UUID_TEXT + 1], grant[UPLOAD_GRANT_TEXT + 1], length[48] = "";
+    char image[UUID_TEXT + 1], grant[UPLOAD_GRANT_TEXT + 1], query[64] = "?chunk_digests=true";
     if (r->reporter.removed || !is_plain_put(req, image)) {
         return false;
     }
@@ -541,9 +541,10 @@ bool upload_take(struct cache_role *r, struct http_req *req)
     http_on_abort(req, on_abort);
     http_body_hear_out(req);
     if (http_content_length(req) > 0) {
-        (void)snprintf(length, sizeof(length), "?length=%lld", (long long)http_content_length(req));
+        (void)snprintf(query, sizeof(query), "?chunk_digests=true&length=%lld",
+                       (long long)http_content_length(req));
     }
-    call(u, "POST", length, u->first_fields.data,
+    call(u, "POST", query, u->first_fields.data,
          (struct http_call){.wait_ms = (uint64_t)r->cfg->cache_wait_ms, .cb = on_begun});
     return true;
 }

@@ -217,6 +217,7 @@ int image_store_open(struct daemon *d, struct err *err)
         .disk_pool = d->disk_pool,
         .index_pool = d->index_pool,
         .cpu_pool = d->cpu_pool,
+        .check_budget = &d->repair_budget,
         .loop = d->control,
         .chunk_bytes = d->files.me.chunk_bytes,
         .verify_always = strcmp(d->cfg.verify_reads, "always") == 0,

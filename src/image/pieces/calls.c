@@ -300,7 +300,7 @@ static int check_start(struct call *c, const char *image_id, const json_t *image
 }
 
 void image_pieces_start(struct image_ctx *ctx, const struct caller *caller, const char *image_id,
-                        int64_t size, bool keep_image, const char *fingerprint, image_cb cb,
+                        int64_t size, unsigned flags, const char *fingerprint, image_cb cb,
                         void *arg)
 {
     struct call *c = call_new(ctx, caller, cb, arg);
@@ -310,8 +310,12 @@ void image_pieces_start(struct image_ctx *ctx, const struct caller *caller, cons
     if ((rv = parse_digest("fingerprint", fingerprint, lower, &c->err)) == 0 &&
         (rv = change_find(ctx, caller, image_id, ACT_UPLOAD, &image, &c->err)) == 0 &&
         (rv = check_start(c, image_id, image, size)) == 0) {
-        rv = pieces_new(ctx, caller, image_id, json_str_or(image, "owner", ""), size, keep_image,
-                        fingerprint != NULL ? lower : NULL, &c->upload);
+        rv = pieces_new(ctx, caller, image_id, json_str_or(image, "owner", ""), size,
+                        (flags & PIECES_KEEP_IMAGE) != 0, fingerprint != NULL ? lower : NULL,
+                        &c->upload);
+    }
+    if (rv == 0 && (flags & PIECES_CHUNK_DIGESTS) != 0) {
+        rv = pieces_offer_chunk_digests(ctx, &c->upload);
     }
     json_decref(image);
     call_continue(c, rv, create);

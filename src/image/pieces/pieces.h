@@ -37,6 +37,7 @@ struct pieces_upload {
     int64_t version, size, created_at, expires_at; /* expires_at 0: never */
     int64_t dropped_at; /* when it gave its room to others; 0: it has not */
     uint32_t piece_bytes, count;
+    bool chunk_digests; /* the digest of a piece is made of those of its chunks */
     uint64_t host;      /* the host that checks */
     bool keep_image;    /* the image stays when the upload expires */
     bool expired;       /* it only waits until its image is deleted */
@@ -55,6 +56,8 @@ void pieces_release(struct pieces_upload *u);
 int pieces_new(struct image_ctx *ctx, const struct caller *caller, const char *image_id,
                const char *project, int64_t size, bool keep_image, const char *fingerprint,
                struct pieces_upload *out);
+/* Gives an upload that is not stored yet digests by chunks, if this host offers them. */
+int pieces_offer_chunk_digests(const struct image_ctx *ctx, struct pieces_upload *u);
 /* Turns an upload that is not stored yet into a stream. */
 int pieces_make_stream(struct image_ctx *ctx, struct pieces_upload *u, const char *id,
                        int64_t length, bool open);

@@ -455,6 +455,7 @@ void image_piece_start(struct image_ctx *ctx, const struct image_piece_options *
     timer_init(&p->timer, ctx->loop, on_timer);
     int rv = admit(p);
     const struct pipeline_options o = {.data = PIPELINE_PIECE,
+                                       .chunk_digests = p->upload.chunk_digests,
                                        .image_id = rv == 0 ? p->upload.image : "",
                                        .request = options->caller->request_id,
                                        .on_drain = resume,

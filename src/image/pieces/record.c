@@ -8,6 +8,7 @@
  *   seal_digest  the digest that the pieces must have, from the last seal
  *   digest       the digest of the pieces that became the image, from the check that read them
  *   unreadable   {number: at_us} of pieces that hosts list and cannot deliver
+ *   digest_chunk_bytes  the digest of a piece is made of those of its chunks, of this size
  *   stream       see stream.c
  *   expired      the version with which the upload expired. The mark ends with any later change,
  *                which only an older version makes. */
@@ -71,6 +72,7 @@ struct pieces_upload pieces_parse(json_t *record)
                               .keep_image = json_bool(record, "keep_image", true),
                               .expired = json_int(record, "expired", -1) == version,
                               .fingerprint = json_str(record, "fingerprint"),
+                              .chunk_digests = json_int(record, "digest_chunk_bytes", 0) > 0,
                               .streamed = stream != NULL,
                               .open = json_bool(stream, "open", false),
                               .length = json_int(stream, "length", -1),
@@ -124,6 +126,21 @@ int pieces_new(struct image_ctx *ctx, const struct caller *caller, const char *i
     asker_sign(caller, record);
     *out = pieces_parse(record);
     return record == NULL ? TSR_ENOMEM : out->state == PIECES_DAMAGED ? TSR_ECORRUPT : 0;
+}
+
+/* Any host may get a piece, and one of an older release would compute the other digest. */
+uint32_t image_pieces_digest_chunk_bytes(const struct image_ctx *ctx)
+{
+    bool offered =
+        ctx->pieces->offers_chunk_digests && cluster_all_know(ctx->load, ABILITY_CHUNK_DIGESTS);
+    return offered ? ctx->replica->chunk_bytes : 0;
+}
+
+int pieces_offer_chunk_digests(const struct image_ctx *ctx, struct pieces_upload *u)
+{
+    uint32_t bytes = image_pieces_digest_chunk_bytes(ctx);
+    u->chunk_digests = bytes > 0;
+    return bytes > 0 ? json_set_int(u->record, "digest_chunk_bytes", bytes) : 0;
 }
 
 /* Its pieces are smaller, because their sender keeps them in memory. */
@@ -200,14 +217,15 @@ json_t *pieces_render(const struct pieces_upload *u)
     if (u->state >= PIECES_UNKNOWN) {
         return NULL;
     }
-    return json_pack("{s:s, s:s, s:I, s:I, s:I, s:s, s:s?, s:O?, s:s?, s:o, s:o, s:s?, s:s?}", "id",
-                     u->id, "image", u->image, "size", (json_int_t)u->size, "piece_bytes",
+    return json_pack("{s:s, s:s, s:I, s:I, s:I, s:s, s:s?, s:O?, s:s?, s:o, s:o, s:s?, s:s?, s:O*}",
+                     "id", u->id, "image", u->image, "size", (json_int_t)u->size, "piece_bytes",
                      (json_int_t)u->piece_bytes, "piece_count", (json_int_t)u->count, "state",
                      names[u->state], "error", u->error, "error_status",
                      json_object_get(u->record, "error_status"), "error_reason",
                      json_str(u->record, "error_reason"), "created_at", time_json(u->created_at),
                      "expires_at", time_json(u->expires_at), "fingerprint", u->fingerprint,
-                     "digest", json_str(u->record, "digest"));
+                     "digest", json_str(u->record, "digest"), "digest_chunk_bytes",
+                     json_object_get(u->record, "digest_chunk_bytes"));
 }
 
 /* --- lookups --------------------------------------------------------------------------------- */

@@ -26,7 +26,7 @@ int image_stream_init(struct image_stream *s, const char *image, const char *gra
     if (grant == NULL || hex_decode(grant, strlen(grant), secret, sizeof(secret)) != 0) {
         return err_set(err, TSR_EINVAL, "X-Tessera-Grant must have 64 hexadecimal digits.");
     }
-    s->image = image;
+    *s = (struct image_stream){.image = image};
     hmac_sha256(secret, sizeof(secret), image, strlen(image), s->digest);
     uuid_format(s->digest, s->id);
     return 0;
@@ -152,7 +152,7 @@ static int prepare(struct image_ctx *ctx, const struct image_stream *s, const js
     }
     hex_encode(s->digest, sizeof(s->digest), fingerprint);
     rv = pieces_new(ctx, put->caller, s->image, owner, size > 0 ? size : 1, true, fingerprint, out);
-    if (rv != 0) {
+    if (rv != 0 || (s->chunk_digests && (rv = pieces_offer_chunk_digests(ctx, out)) != 0)) {
         return rv;
     }
     return pieces_make_stream(ctx, out, s->id, put->content_length, size < 0);

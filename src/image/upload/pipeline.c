@@ -438,6 +438,10 @@ static int writer_open(struct pipeline *p)
         return 0;
     }
     replica_writer_may_settle(p->writer);
+    if (p->o.chunk_digests) {
+        replica_writer_digest_by_chunks(p->writer);
+        return 0;
+    }
     return replica_writer_one_digest(p->writer);
 }
 

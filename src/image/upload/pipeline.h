@@ -50,7 +50,8 @@ enum pipeline_data {
 struct pipeline;
 struct pipeline_options {
     enum pipeline_data data;
-    bool admitted; /* the image had this data before, so image_size_cap does not apply */
+    bool chunk_digests; /* the SHA-256 of a piece is that of the names of its chunks */
+    bool admitted;      /* the image had this data before, so image_size_cap does not apply */
     const char *image_id, *request; /* @request is for logs, and may be NULL */
     const uint8_t *session;         /* NULL: a new one */
     /* The upload's session owns the image, whose formats cannot change any more. @image is NULL for

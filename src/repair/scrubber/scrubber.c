@@ -222,7 +222,7 @@ static void scrub_note(struct scrubber *s, const struct chunk_check *req, int st
     struct scrub_pass *now = &s->memo.now;
     s->refused = 0;
     s->memo.at = req->id;
-    now->objects++;
+    now->objects += 1 + req->passed_out;
     now->bytes += req->size_out;
     now->bad += status == TSR_ECORRUPT;
     now->gone += status == TSR_ENOENT;

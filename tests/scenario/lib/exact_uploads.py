@@ -56,7 +56,7 @@ class Relayed(http.server.BaseHTTPRequestHandler):
         headers = {k: v for k, v in self.headers.items() if k.startswith(("X-", "Content-Type"))}
         status, answer = s.site.raw(self.command, path, body, headers)
         if s.old:
-            answer = re.sub(rb'"(digest|fingerprint)":', rb'"unknown_\1":', answer)
+            answer = re.sub(rb'"(digest|fingerprint|digest_chunk_bytes)":', rb'"unknown_\1":', answer)
         self.send_response(status)
         self.send_header("Content-Length", str(len(answer)))
         self.end_headers()

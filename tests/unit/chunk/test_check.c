@@ -1,5 +1,6 @@
 /* Checks of stored objects: what they say of each kind of damage, and what they leave behind. */
 #include "one_host.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/chunk/verify.h"
 
 static const unsigned three[3] = {1, 2, 3};
@@ -233,7 +234,45 @@ static void how_much_was_read_is_told_however_quick_it_was(void **state)
     v.fast = false;
 }
 
-TEST_MAIN(CASE(how_much_was_read_is_told_however_quick_it_was),
+/* Each round damages another chunk, so the damage is at every position of a batch in turn. */
+static void a_scrub_in_batches_passes_over_nothing(void **state)
+{
+    enum { COUNT = 20 };
+    unsigned contents[COUNT];
+    (void)state;
+    if (!digest_batch_force(true)) {
+        skip();
+    }
+    for (unsigned i = 0; i < COUNT; i++) {
+        contents[i] = i + 1;
+        check_ok(env_put(&e, 1, contents[i]));
+    }
+    check_ok(env_seal(&e, 1, contents, COUNT, NULL));
+    uint64_t before = digest_batch_bytes();
+    for (unsigned n = 1; n <= COUNT; n++) {
+        struct chunk_check req = {0};
+        struct chunk_id damaged = content_id(n);
+        unsigned objects = 0, bad = 0;
+        char path[128];
+        int rv;
+        chunk_path(n, path);
+        check(sim_fs_flip(e.fs, path, 9, 1));
+        while ((rv = wait_call(&e, chunk_check_next, &req)) != TSR_EEOF) {
+            check_code(rv, chunk_id_equal(&req.id, &damaged) ? TSR_ECORRUPT : 0);
+            objects += 1 + req.passed_out;
+            bad += rv != 0;
+            req = (struct chunk_check){.id = req.id};
+        }
+        check_int(objects, COUNT + 1);
+        check_int(bad, 1);
+        check_ok(env_put(&e, 1, n));
+    }
+    check(digest_batch_bytes() > before);
+    (void)digest_batch_force(false);
+}
+
+TEST_MAIN(CASE(a_scrub_in_batches_passes_over_nothing),
+          CASE(how_much_was_read_is_told_however_quick_it_was),
           CASE(each_kind_of_damage_is_told_and_noted), CASE(what_no_replica_needs_is_no_loss),
           CASE(a_disk_that_is_away_says_nothing), CASE(all_that_is_needed_comes_once_and_in_order),
           CASE(what_is_known_to_be_lost_is_passed_over), CASE(a_manifest_has_the_size_of_its_image),

@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include "cli/transfer/pieces.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/id.h"
+#include "tessera/base/sparse.h"
 
 enum { PIECE = 2 * 65536, SIZE = 9 * PIECE + 17 };
 
@@ -70,7 +72,7 @@ static void the_sums_are_those_of_the_bytes_however_they_are_stored(void **state
                       sums[count++]);
         }
         hex_digest(DIGEST_SHA256, sums, count * SUM_BYTES, want);
-        check_ok(piece_sums_read(p.fd, (int64_t)size, PIECE, NULL, &got));
+        check_ok(piece_sums_read(p.fd, (int64_t)size, PIECE, 0, NULL, &got));
         check_int(got.count, count);
         check_mem(got.sha256, sums, count * SUM_BYTES);
         check_str(got.digest, want);
@@ -79,15 +81,58 @@ static void the_sums_are_those_of_the_bytes_however_they_are_stored(void **state
     }
 }
 
+enum { CHUNK = PIECE / 16 };
+
+static void sum_by_chunks(const uint8_t *piece, size_t size, uint8_t out[SUM_BYTES])
+{
+    uint8_t names[PIECE / CHUNK][SUM_BYTES] = {0};
+    size_t count = 0;
+    for (size_t at = 0; at < size; at += CHUNK, count++) {
+        size_t bytes = size - at < CHUNK ? size - at : CHUNK;
+        if (!sparse_is_zero(piece + at, bytes)) {
+            digest_of(DIGEST_SHA256, piece + at, bytes, names[count]);
+        }
+    }
+    digest_of(DIGEST_SHA256, names, count * SUM_BYTES, out);
+}
+
+static void sums_by_chunks_are_the_same_with_and_without_batches(void **state)
+{
+    (void)state;
+    for (unsigned round = 0; round < 20; round++) {
+        struct piece_sums got;
+        size_t size = SIZE - draw(SIZE);
+        (void)digest_batch_force(round % 2 == 0);
+        check_ok(piece_sums_read(p.fd, (int64_t)size, PIECE, CHUNK, NULL, &got));
+        for (size_t at = 0; at < size; at += PIECE) {
+            size_t end = size - at < PIECE ? size : at + PIECE;
+            uint8_t want[SUM_BYTES];
+            char text[SUM_TEXT], again[DIGEST_TEXT];
+            sum_by_chunks(data + at, end - at, want);
+            check_mem(got.sha256[at / PIECE], want, SUM_BYTES);
+            piece_sums_text(&got, at / PIECE, text);
+            check_ok(piece_sums_read_one(&got, p.fd, (int64_t)at, (int64_t)end, again));
+            check_str(again, text);
+        }
+        piece_sums_free(&got);
+        for (unsigned i = 0; i < 10; i++) {
+            poke(draw(SIZE), (uint8_t)draw(4));
+        }
+    }
+}
+
 static void a_file_that_is_too_short_or_unreadable_has_no_sums(void **state)
 {
     (void)state;
     struct piece_sums got = {0};
-    check_code(piece_sums_read(p.fd, SIZE + 1, PIECE, NULL, &got), TSR_EEOF); /* ends in a hole */
+    check_code(piece_sums_read(p.fd, SIZE + 1, PIECE, 0, NULL, &got),
+               TSR_EEOF); /* ends in a hole */
+    check_code(piece_sums_read(p.fd, SIZE + 1, PIECE, CHUNK, NULL, &got), TSR_EEOF);
     poke(SIZE - 1, 1);
-    check_code(piece_sums_read(p.fd, SIZE + 1, PIECE, NULL, &got), TSR_EEOF);
-    check_code(piece_sums_read(p.fd, SIZE, 0, NULL, &got), TSR_EINVAL);
-    check(piece_sums_read(-1, SIZE, PIECE, NULL, &got) < 0);
+    check_code(piece_sums_read(p.fd, SIZE + 1, PIECE, CHUNK, NULL, &got), TSR_EEOF);
+    check_code(piece_sums_read(p.fd, SIZE + 1, PIECE, 0, NULL, &got), TSR_EEOF);
+    check_code(piece_sums_read(p.fd, SIZE, 0, 0, NULL, &got), TSR_EINVAL);
+    check(piece_sums_read(-1, SIZE, PIECE, 0, NULL, &got) < 0);
     check(got.sha256 == NULL);
 }
 
@@ -95,7 +140,7 @@ static void one_other_byte_in_any_piece_that_has_arrived_is_found(void **state)
 {
     (void)state;
     json_t *arrived = json_array();
-    check_int(pieces_hash(&p, PIECE), CLI_OK);
+    check_int(pieces_hash(&p, PIECE, 0), CLI_OK);
     for (size_t n = 0; n < p.sums.count; n++) {
         char text[SUM_TEXT];
         piece_sums_text(&p.sums, n, text);
@@ -106,7 +151,7 @@ static void one_other_byte_in_any_piece_that_has_arrived_is_found(void **state)
     for (size_t n = 0; n < p.sums.count; n++) {
         struct piece_sums nearly;
         poke(n * PIECE + 16, 1);
-        check_ok(piece_sums_read(p.fd, SIZE, PIECE, NULL, &nearly));
+        check_ok(piece_sums_read(p.fd, SIZE, PIECE, 0, NULL, &nearly));
         check(!piece_sums_match(&nearly, arrived));
         piece_sums_free(&nearly);
         poke(n * PIECE + 16, 0);
@@ -121,7 +166,7 @@ static void one_other_byte_in_any_piece_that_has_arrived_is_found(void **state)
 static void the_data_decides_whether_a_file_has_changed(void **state)
 {
     (void)state;
-    check_int(pieces_hash(&p, PIECE), CLI_OK);
+    check_int(pieces_hash(&p, PIECE, 0), CLI_OK);
     poke(5 * PIECE, 0);
     check_int(pieces_compare_file(&p), CLI_OK);
     poke(5 * PIECE, 1);
@@ -136,7 +181,7 @@ static void a_disk_is_read_again_although_its_times_are_the_same(void **state)
     check_ok(close(p.fd));
     p.fd = open("/dev/urandom", O_RDONLY); /* a device whose data is never the same */
     check_ok(fstat(p.fd, &p.was));
-    check_int(pieces_hash(&p, PIECE), CLI_OK);
+    check_int(pieces_hash(&p, PIECE, 0), CLI_OK);
     check_int(pieces_compare_file(&p), CLI_FAILED);
     check(p.changed);
 }
@@ -154,7 +199,7 @@ static void only_an_image_with_the_bytes_of_the_file_is_a_success(void **state)
     (void)state;
     char sha512[DIGEST_TEXT], other[DIGEST_TEXT];
     poke(PIECE, 1);
-    check_int(pieces_hash(&p, PIECE), CLI_OK);
+    check_int(pieces_hash(&p, PIECE, 0), CLI_OK);
     hex_digest(DIGEST_SHA512, data, SIZE, sha512);
     check_int(pieces_compare_digest(&p, p.sums.digest), CLI_OK);
     check_int(compare_image("sha512", sha512), CLI_OK);
@@ -174,6 +219,7 @@ static void only_an_image_with_the_bytes_of_the_file_is_a_success(void **state)
 #define CASE(f) cmocka_unit_test_setup_teardown(f, file_open, file_close)
 
 TEST_MAIN(CASE(the_sums_are_those_of_the_bytes_however_they_are_stored),
+          CASE(sums_by_chunks_are_the_same_with_and_without_batches),
           CASE(a_file_that_is_too_short_or_unreadable_has_no_sums),
           CASE(one_other_byte_in_any_piece_that_has_arrived_is_found),
           CASE(the_data_decides_whether_a_file_has_changed),

@@ -85,7 +85,8 @@ struct upload_ids {
 static inline int start_as(const struct caller *caller, struct upload_ids *u, struct err *err)
 {
     struct answer a = {0};
-    image_pieces_start(&s.ctx[1], caller, u->image, u->size, !u->image_too, NULL, answer_cb, &a);
+    image_pieces_start(&s.ctx[1], caller, u->image, u->size, u->image_too ? 0 : PIECES_KEEP_IMAGE,
+                       NULL, answer_cb, &a);
     int rv = world_wait(&s.w, &a);
     (void)snprintf(u->id, sizeof(u->id), "%s", json_str_or(a.result, "id", ""));
     json_decref(a.result);

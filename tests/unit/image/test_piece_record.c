@@ -217,7 +217,7 @@ static void an_upload_belongs_to_the_project_of_its_image(void **state)
     w.owner = world_caller(longest, ROLE_MEMBER | ROLE_READER);
     world_create(&w, "{\"disk_format\":\"raw\",\"container_format\":\"bare\"}", image);
     host.piece_bytes = TEST_CHUNK;
-    image_pieces_start(&w.ctx, &w.owner, image, 100, true, NULL, answer_cb, &a);
+    image_pieces_start(&w.ctx, &w.owner, image, 100, PIECES_KEEP_IMAGE, NULL, answer_cb, &a);
     check_ok(world_wait(&w, &a));
     check_ok(meta_view_open(w.meta, &view));
     check_ok(image_pieces_list(view, &w.owner, &list));
@@ -259,7 +259,7 @@ static int start_in(const char *project, struct err *err)
     w.owner = world_caller(project, ROLE_MEMBER | ROLE_READER);
     world_create(&w, "{\"disk_format\":\"raw\",\"container_format\":\"bare\"}", image);
     host.piece_bytes = TEST_CHUNK;
-    image_pieces_start(&w.ctx, &w.owner, image, 100, true, NULL, answer_cb, &a);
+    image_pieces_start(&w.ctx, &w.owner, image, 100, PIECES_KEEP_IMAGE, NULL, answer_cb, &a);
     int rv = world_wait(&w, &a);
     w.owner = usual;
     json_decref(a.result);

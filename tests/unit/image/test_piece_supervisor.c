@@ -257,7 +257,8 @@ static void of_two_uploads_that_begin_at_once_one_gets_the_image(void **state)
     char image[40];
     world_create(&s.w, raw_body, image);
     for (int i = 0; i < 2; i++) {
-        image_pieces_start(&s.ctx[1 + i], &s.w.owner, image, PIECE, true, NULL, answer_cb, &a[i]);
+        image_pieces_start(&s.ctx[1 + i], &s.w.owner, image, PIECE, PIECES_KEEP_IMAGE, NULL,
+                           answer_cb, &a[i]);
     }
     int first = world_wait(&s.w, &a[0]);
     virtual_until(&s.w.c.v, &a[1].done);

@@ -334,7 +334,7 @@ static int upload(const char *id)
 static int start_pieces(const char *id)
 {
     struct answer a = {0}, end = {0};
-    image_pieces_start(&w.ctx, &w.owner, id, 100000, true, NULL, answer_cb, &a);
+    image_pieces_start(&w.ctx, &w.owner, id, 100000, PIECES_KEEP_IMAGE, NULL, answer_cb, &a);
     int rv = world_wait(&w, &a);
     if (rv == 0) {
         unsigned left = kv_mem_fail_after(fake.kv, 0);
@@ -440,7 +440,7 @@ static int open_all(void **state)
     world_create(&w, raw, shared);
     share_first(shared);
     world_create(&w, raw, own);
-    image_pieces_start(&w.ctx, &w.owner, own, 100000, true, NULL, answer_cb, &a);
+    image_pieces_start(&w.ctx, &w.owner, own, 100000, PIECES_KEEP_IMAGE, NULL, answer_cb, &a);
     check_ok(change(&a));
     world_create(&w, raw, imported);
     (void)snprintf(text, sizeof(text),

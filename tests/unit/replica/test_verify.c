@@ -20,6 +20,7 @@ static int teardown(void **state)
 {
     (void)state;
     c.v.around = NULL;
+    (void)digest_batch_force(false);
     cluster_end(&c);
     return 0;
 }
@@ -225,8 +226,45 @@ static void a_slice_ends_after_a_second(void **state)
     }
 }
 
+/* --- with batches --------------------------------------------------------------------------- */
+
+static void need_batches(void)
+{
+    if (!digest_batch_force(true)) {
+        skip();
+    }
+}
+
+static void batches_count_each_chunk_once(void **state)
+{
+    need_batches();
+    uint64_t before = digest_batch_bytes();
+    each_chunk_is_counted_once(state);
+    check(digest_batch_bytes() > before);
+}
+
+static void batches_find_each_bad_chunk(void **state)
+{
+    need_batches();
+    what_is_damaged_is_counted_or_ends_the_check(state);
+    a_strict_check_ends_at_the_first_of_two_bad_chunks(state);
+    a_disk_that_reads_nothing_says_nothing(state);
+}
+
+static void a_slow_disk_gets_no_batch(void **state)
+{
+    (void)state;
+    need_batches();
+    next_image();
+    c.v.around = work_takes_time;
+    work_ms = 600;
+    check_int(checks(0, false, false).next, 2);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-TEST_MAIN(CASE(each_chunk_is_counted_once), CASE(what_is_damaged_is_counted_or_ends_the_check),
+TEST_MAIN(CASE(batches_count_each_chunk_once), CASE(batches_find_each_bad_chunk),
+          CASE(a_slow_disk_gets_no_batch), CASE(each_chunk_is_counted_once),
+          CASE(what_is_damaged_is_counted_or_ends_the_check),
           CASE(a_strict_check_ends_at_the_first_of_two_bad_chunks),
           CASE(without_a_manifest_one_object_is_damaged),
           CASE(a_disk_that_reads_nothing_says_nothing), CASE(a_slice_ends_after_a_second))

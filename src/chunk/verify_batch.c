@@ -1,0 +1,73 @@
+/* Reads several chunks and hashes them as one batch, for the checks of verify.c.
+ *
+ * This only ever finds chunks good. Whatever goes wrong with one, from a missing file to another
+ * digest, it is left to the check of a single chunk, which repeats reads and judges the cause. So
+ * are all chunks if the budget has no memory for them. */
+#include "chunk/verify_batch.h"
+
+#include "tessera/base/bufpool.h"
+#include "tessera/sys/file_cache.h"
+
+struct member {
+    struct chunk_place place;
+    struct chunk_id actual; /* the digest of what was read */
+    bool is_open, was_read;
+};
+
+static void member_read(struct chunks *c, const struct chunk_id *id, struct member *m, void *buffer)
+{
+    const struct chunk_store_ops *ops = c->store->ops;
+    *m = (struct member){0};
+    m->is_open = ops->open(c->store, CHUNK_DATA, id, &m->place) == 0;
+    if (!m->is_open || m->place.doubtful || m->place.size > c->options.chunk_bytes) {
+        return;
+    }
+    if (m->place.fd >= 0) {
+        file_cache_forget(m->place.fd); /* the bytes must come from the disk */
+    }
+    m->place.uncached = true;
+    m->was_read = ops->read(c->store, &m->place, buffer, m->place.size, 0) == (long)m->place.size;
+}
+
+/* Returns the size of a good chunk, and otherwise 0. */
+static size_t member_close(struct chunks *c, const struct chunk_id *id, struct member *m)
+{
+    if (!m->is_open) {
+        return 0;
+    }
+    size_t size = m->was_read && chunk_id_equal(&m->actual, id) ? m->place.size : 0;
+    if (size > 0) {
+        verified_note(c, id, &m->place);
+    }
+    if (m->place.fd >= 0 && !warm_is(c, id, &m->place)) {
+        file_cache_forget(m->place.fd); /* not all file systems have direct I/O */
+    }
+    c->store->ops->close(c->store, &m->place);
+    return size;
+}
+
+bool verify_batch(struct chunks *c, const struct chunk_id *ids, size_t count, size_t *sizes_out)
+{
+    struct member members[DIGEST_BATCH];
+    struct digest_input inputs[DIGEST_BATCH];
+    size_t chunk_bytes = c->options.chunk_bytes, input_count = 0;
+    tsr_assert(count > 0 && count <= DIGEST_BATCH);
+    uint8_t *memory = buf_budget_map(c->options.check_budget, count * chunk_bytes);
+    if (memory == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct member *m = &members[i];
+        uint8_t *buffer = memory + i * chunk_bytes;
+        member_read(c, &ids[i], m, buffer);
+        if (m->was_read) {
+            inputs[input_count++] = (struct digest_input){buffer, m->place.size, m->actual.bytes};
+        }
+    }
+    digest_batch_of_all(inputs, input_count);
+    buf_budget_unmap(c->options.check_budget, memory, count * chunk_bytes);
+    for (size_t i = 0; i < count; i++) {
+        sizes_out[i] = member_close(c, &ids[i], &members[i]);
+    }
+    return true;
+}

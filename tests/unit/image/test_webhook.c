@@ -12,6 +12,7 @@
 #include "tessera/http.h"
 #include "tessera/image/webhook.h"
 #include "tessera/meta/directory.h"
+#include "tessera/sys/digest_pool.h"
 #include "tessera/sys/loop.h"
 
 /* --- the receiver ----------------------------------------------------------------------------- */
@@ -86,6 +87,11 @@ int thread_pool_new_background(const char *name, unsigned threads, struct pool *
 struct pool *thread_pool_lane(struct pool *pool, const char *name)
 {
     (void)name;
+    return pool;
+}
+
+struct pool *pool_for_chunk_digests(struct pool *pool)
+{
     return pool;
 }
 

@@ -71,7 +71,7 @@ static int option_words(const char *usage, const char *word)
 {
     size_t len = strcspn(word, "=");
     for (const char *at = strstr(usage, "--"); at != NULL; at = strstr(at + 2, "--")) {
-        if (strncmp(at, word, len) == 0 && strchr(" ]", at[len]) != NULL) { /* or the end */
+        if (strncmp(at, word, len) == 0 && strchr(" ]|", at[len]) != NULL) { /* or the end */
             return at[len] == ' ' && strchr("[|", at[len + 1]) == NULL && word[len] == '\0';
         }
     }

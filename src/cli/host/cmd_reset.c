@@ -2,8 +2,6 @@
  * and keeps its images (sys/reset.h). Whoever holds the lock of data_dir moves the files: tesserad
  * if it runs, and otherwise this command. */
 #include <errno.h>
-#include <grp.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +16,7 @@
 #include "cli/user_file.h"
 #include "cli/host/commands.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/owner.h"
 #include "tessera/sys/reset.h"
 
 enum { POLL_MS = 100, CALL_MS = 15000, START_S = 10, RESTART_S = 60, HOSTS_FILE_MAX = 1 << 20 };
@@ -148,26 +147,6 @@ static int reset_running(struct reset *r, const json_t *state)
 
 /* --- tesserad does not run ------------------------------------------------------------------ */
 
-/* Root becomes the service's user, so that new files belong to that user, and so that no link in
- * data_dir leads to files that this user may not change. */
-static bool become_owner(const char *data_dir, const char *lock)
-{
-    struct stat st;
-    if (geteuid() != 0 || stat(data_dir, &st) != 0 ||
-        (st.st_uid == 0 && (lstat(lock, &st) != 0 || st.st_uid == 0))) {
-        return true;
-    }
-    const struct passwd *user = getpwuid(st.st_uid);
-    gid_t group = user != NULL ? user->pw_gid : st.st_gid;
-    if ((user != NULL ? initgroups(user->pw_name, group) : setgroups(0, NULL)) != 0 ||
-        setgid(group) != 0 || setuid(st.st_uid) != 0) {
-        (void)fprintf(stderr, "tessera: cannot act as user %u, who owns %s: %s\n",
-                      (unsigned)st.st_uid, data_dir, strerror(errno));
-        return false;
-    }
-    return true;
-}
-
 /* *held_out: another process holds the lock, and nothing was done. */
 static int reset_stopped(struct reset *r, bool *held_out)
 {
@@ -175,7 +154,8 @@ static int reset_stopped(struct reset *r, bool *held_out)
     struct err err = {0};
     bool needed = false;
     (void)snprintf(lock, sizeof(lock), "%s/lock", r->data_dir);
-    if (!become_owner(r->data_dir, lock)) {
+    if (owner_become(r->data_dir, &err) != 0) {
+        (void)fprintf(stderr, "tessera: %s\n", err.msg);
         return CLI_FAILED;
     }
     int rv = reset_check(fs_real(), r->data_dir, &needed, &err);

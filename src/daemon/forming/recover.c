@@ -19,6 +19,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/sys/owner.h"
 
 static int refuse(int code, const char *reason)
 {
@@ -70,6 +71,9 @@ static int decide(struct daemon *d, const struct consensus_status *st, const cha
 int recover_run(struct daemon *d, const char *index)
 {
     struct err err = {0};
+    if (owner_become(d->cfg.data_dir, &err) != 0) {
+        return refuse(EXIT_CONFIG, err.msg);
+    }
     int rv = data_dir_hold(d);
     if (rv != 0) {
         return refuse(rv, "nothing was changed; if this host runs, stop it first");

@@ -78,7 +78,7 @@ static int check_store(struct chunks *c, struct index *ix, struct err *err)
         return err_set(
             err, TSR_ECORRUPT,
             "blobs/ in data_dir is not this host's image directory: mount its disk there, and "
-            "start again. If that disk is lost for good, delete index/ in data_dir first: the host "
+            "start again. If that disk is lost for good, rename index/ in data_dir first: the host "
             "then fetches its images from the others");
     }
     return rv == TSR_ENOENT ? 0 : rv;

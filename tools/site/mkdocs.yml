@@ -17,6 +17,7 @@ markdown_extensions:
 nav:
   - Start:
       - Overview: index.md
+      - How a cluster works: concepts.md
       - Install: install.md
       - The routine work: operations.md
       - A tenant's first hour: tenants.md
@@ -61,6 +62,11 @@ nav:
   - Reference:
       - Commands: reference/commands.md
       - Settings: reference/settings.md
+      - Guarantees: guarantees.md
+      - Packages, files and the log: reference/installation.md
+      - Rules for hosts: reference/hosts.md
+      - Rules for disks: reference/disks.md
+      - Rules for backups and restores: reference/backups.md
       - Clients and Glance: compatibility.md
       - Events: events.md
       - Webhooks: webhooks.md

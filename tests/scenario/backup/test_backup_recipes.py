@@ -21,7 +21,8 @@ class Operator:
         self.host, = site.cluster(1)
         self.folder = self.home / "images"
         self.exports = [f"DIRECTORY={self.folder}"]
-        self.values = {"/srv/backups": self.folder, "IMAGE": self.host.upload(1)[0], "s3:https://s3.example.org": self.home,
+        image = self.host.upload(1)[0]
+        self.values = {"/srv/backups": self.folder, "IMAGE": image, "debian-12": image, "s3:https://s3.example.org": self.home,
                        "bucket s3": "bucket local", "/usr/share/tessera": f"{lib.ROOT}/conf", "/etc/tessera": self.home}
         self.folder.mkdir()
         self.succeeds("tessera backup create /srv/backups --data --init", "cp /usr/share/tessera/backup.conf /etc/tessera")
@@ -74,7 +75,8 @@ def unit_command(name):
 
 def backups(site, results):
     operator = Operator(site, results)
-    lines = [*code("backup.md", "With cron", "Retention", "Verifying", "Getting one image back", "What is in a backup"),
+    examples = [*manual.examples("backup.md", "Retention"), *manual.examples("backup.md", "Verifying"), *manual.examples("restore.md", "From a backup")]
+    lines = [*code("backup.md", "With cron"), *(step.command for step in examples), *code("reference/backups.md", "What is in a backup"),
              unit_command("tessera-backup"), unit_command("tessera-backup-verify")]
     operator.succeeds(*lines)
     results.equal("the status knows both schedules", {run["kind"]: run["every_seconds"] for run in operator.host.status()["runs"]}, {"backup": 86400, "verify": 7 * 86400})
@@ -246,17 +248,17 @@ def after_a_fire(site, results):
     operator.succeeds(*code("offsite.md", "Back from restic"))
     two, three, newest = site.machine().start(), site.machine().start(), max(folder.glob("*.backup"))
 
-    follow_section(site, results, "Testing a backup with a drill", [three, None, three, three], FILE=newest)  # a drill refuses the second one
+    follow_section(site, results, "Testing a backup with a drill", [three, three], FILE=newest)
     shutil.rmtree(three.kill().data)
     three.data.mkdir()
     follow_section(site, results, "Onto empty hosts", [one, two, two], DIRECTORY=folder)
     results.check("both ways bring the image back", one.serves(image) and two.serves(image))
     follow_section(site, results, "Bringing back lost image data", [one], DIRECTORY=folder)
     one.upload(3)  # it becomes an orphan
-    # No host is missing, so none is removed. The table only quotes the restore.
-    follow_section(site, results, "The steps", [one, one, one, one, three.start(), one, None, one, one, None, one], FILE=newest, USER="admin")
+    # The table only quotes the restore. No host is missing, so none is removed.
+    follow_section(site, results, "Onto hosts that still have their images", [one, one, one, three.start(), None], FILE=newest)
+    follow_section(site, results, "After a restore", [None, one, one], USER="admin")
     follow_section(site, results, "Orphans after a restore", [one, one, one])
-    follow_section(site, results, "Generations", [one])
     only_there = two.upload(4)
     follow_section(site, results, "Two clusters", [two, one, two, two], IMAGE=only_there[0], DIRECTORY=f"{site.dir}/export",
                    TOKEN=one.must("cluster", "token", "create"))

@@ -47,17 +47,18 @@ def install(results, hosts, packages):
     return Host(system, results)
 
 
-def readme_blocks():
-    """The blocks of commands whose comments say where to type them."""
+def readme_steps():
+    """The commands that form the cluster. Their comments say where to type them."""
     text = pathlib.Path(lib.ROOT, "README.md").read_text(encoding="utf-8").split("## Install it")[1].split("\n## ")[0]
-    return [manual.steps(block.splitlines()) for block in text.split("\n\n") if block.startswith("    ") and "# on " in block]
+    block, = (block for block in text.split("\n\n") if block.startswith("    tessera cluster init"))
+    return [step for step in manual.steps(block.splitlines()) if step.command != "tessera doctor"]  # it is run below, once the hosts agree
 
 
 def readme(results, machines):
-    pair, witness = readme_blocks()
-    results.check("two hosts take at most eight commands, and the witness two", len(pair) <= 8 and len(witness) <= 2)
+    steps = readme_steps()
+    results.check("two hosts and a witness take at most ten commands", len(steps) <= 10)
     values = {"10.0.0.10/24": f"{ADDRESS}/24"}
-    for step in pair + witness:
+    for step in steps:
         machine = machines[re.match(r"on (?:the )?(\w+)", step.remark)[1]]
         values["TOKEN"] = machine.system.run(*step.words(values)).stdout.strip()
         if "init" in step.command:

@@ -1,14 +1,15 @@
 """The commands of the manual (docs/*.md), as an operator reads them: section by section, in the order of the page.
 
-A section begins with a heading (`## Upgrades`) or with a numbered line in bold type (`**3. Stop a host for a while**`). Its steps are
-the lines of its code blocks, and every `tessera ...` within its sentences. A line that is only a comment is a step, too: it says what the
-operator does by hand."""
+A section begins with a heading. Its steps are the lines of its indented code blocks, and every `tessera ...` within its sentences. A line
+that is only a comment is a step, too: it says what the operator does by hand. The examples with prompts and output (transcripts.py) are
+no steps of their section, because they often repeat its sentences. examples() has their commands."""
 import os
 import re
 import shlex
 from typing import NamedTuple
 
 import lib
+from lib import transcripts
 
 PLACEHOLDER = re.compile(r"\[?([A-Z]{2,})\]?(\.\.\.)?$")  # HOST, [HOST], IMAGE...
 
@@ -32,12 +33,12 @@ class Step(NamedTuple):
 
 
 def sections(page):
-    """{heading: lines} of a page; a bold line's number and the rest of its line belong to the heading's text."""
+    """{heading: lines} of a page, without its examples."""
     found, heading = {}, ""
     with open(os.path.join(lib.ROOT, "docs", page), encoding="utf-8") as f:
-        for line in f.read().splitlines():
-            match = re.match(r"#+ (.*)|\*\*(\d+\. .*?)\*\*", line)
-            heading = (match.group(1) or match.group(2)) if match else heading
+        for line in transcripts.without_examples(f.read()).splitlines():
+            match = re.match(r"#+ (.*)", line)
+            heading = match.group(1) if match else heading
             found.setdefault(heading, []).append(line)
     return found
 
@@ -69,9 +70,16 @@ def section(page, heading):
     return steps(lines)
 
 
+def examples(page, heading):
+    """The commands of a section's examples. The remark of each is the machine of its prompt."""
+    return [Step(typed.line, typed.machine) for example in transcripts.Page(page).examples[heading] for typed in example]
+
+
 def command(page, beginning):
     """The one step of a page whose command begins so."""
-    found = {step.command: step for lines in sections(page).values() for step in steps(lines) if step.command.startswith(beginning)}
+    every = [step for lines in sections(page).values() for step in steps(lines)]
+    every += [step for heading in transcripts.Page(page).examples for step in examples(page, heading)]
+    found = {step.command: step for step in every if step.command.startswith(beginning)}
     if not found:
         raise lib.ClusterFailure(f"docs/{page} has no command {beginning}")
     return min(found.values(), key=lambda step: len(step.command))

@@ -11,7 +11,6 @@ import lib
 from lib import manual
 from lib.membership import Extra
 
-OPERATIONS = "operations.md"
 BEGIN_BIN = os.environ.get("TESSERA_FIRST_BIN", lib.BIN)
 
 
@@ -62,7 +61,7 @@ class Site(lib.Cluster):
 
     def __init__(self, results):
         super().__init__()
-        self.results, self.machines, self.password, self.followed, self.typed = results, {}, "", set(), []
+        self.results, self.machines, self.password = results, {}, ""
 
     def __enter__(self):
         self.dir = tempfile.mkdtemp(prefix="tessera-day-", dir=os.environ.get("TESSERA_SCENARIO_DIR"))
@@ -97,25 +96,19 @@ class Site(lib.Cluster):
     def type(self, name, step, values=None):
         """Runs a command on a host; it has to succeed. Returns what it prints."""
         words = step.words(values)
-        self.typed.append(step.command)
         done = self.machines[name].run(*words)
         self.results.check(f"{name}: {' '.join(w[:40] for w in words)}", done.returncode == 0, done.stdout.strip()[-700:] if done.returncode else "")
         return done.stdout.strip()
 
-    def follow(self, heading, name, values=None, hands=None, elsewhere=None, leave=()):
-        """Does on host @name what a section of operations.md says. @hands: by comment, what is done by hand. @elsewhere: by comment, the
-        host where it is done. @leave: commands that the section leaves to the operator, and that are not wanted now."""
+    def follow(self, steps, name, values=None, hands=None, elsewhere=None, leave=()):
+        """Types these steps of the manual on host @name. @hands: by command, what the test does in its place. @elsewhere: by the machine of
+        an example's prompt, the host where it is typed. @leave: words of commands that are not wanted now."""
         values = dict(values or {})
-        for step in manual.section(OPERATIONS, heading):
-            if any(word in step.command for word in leave):
-                continue
-            if step.command:
+        for step in steps:
+            if step.command in (hands or {}):
+                hands[step.command]()
+            elif not any(word in step.command for word in leave):
                 values["TOKEN"] = self.type((elsewhere or {}).get(step.remark, name), step, values)  # the next command may take it
-            elif step.remark in (hands or {}):
-                hands[step.remark]()
-            else:
-                self.results.check(f"{heading}: the test knows how to \"{step.remark}\"", False)
-            self.followed.add(step)
 
     def healthy(self, name, seconds=60):
         """Waits as the manual says: until `tessera status --check` prints OK."""
@@ -130,8 +123,3 @@ class Site(lib.Cluster):
         began = time.monotonic()
         self.results.check(f"{name}: the cluster is healthy", lib.wait_until(good, seconds, 0.3),
                            f"{time.monotonic() - began:.1f} s, {said[0]}")
-
-    def unread(self):
-        """Commands of operations.md that nobody ran. A command may be named without its arguments."""
-        return [step for lines in manual.sections(OPERATIONS).values() for step in manual.steps(lines)
-                if step not in self.followed and not any(f"{typed} ".startswith(f"{step.command} ") for typed in self.typed)]

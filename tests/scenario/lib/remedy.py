@@ -9,7 +9,7 @@ import re
 import subprocess
 
 import lib
-from lib import manual
+from lib import manual, transcripts
 
 PAGES = ("docs/debugging.md", "docs/recovery.md", "docs/restore.md")
 PROGRAMS = r"(?:tesserad?|openstack|systemctl|journalctl|chmod|chown)"
@@ -48,8 +48,8 @@ def commands(text):
 
 
 def passages(page):
-    """The paragraphs, items of lists, rows of tables and lines of code of a page, each as one line."""
-    text = pathlib.Path(lib.ROOT, page).read_text(encoding="utf-8")
+    """The paragraphs, items of lists, rows of tables and lines of code of a page, each as one line. test_manual.py types its examples."""
+    text = transcripts.without_examples(pathlib.Path(lib.ROOT, page).read_text(encoding="utf-8"))
     return [re.sub(r"\n +|\n", " ", part.strip("\n")) for part in re.split(r"\n\n|\n(?=\||\d+\. |[-*] )", text)]
 
 

@@ -53,7 +53,7 @@ def back_up(site, results):
     folder = pathlib.Path(site.dir, "backups")
     refused = remedy.on(site, "host1", "backup", "create", folder / "deeper", "--keep", "1")
     results.check("a missing parent is not created", refused.returncode == 1 and not folder.exists(), refused.stderr.strip())
-    site.type("host1", manual.command("operations.md", "tessera backup create"), {"/srv/backups": str(folder)})
+    site.type("host1", manual.command("backup.md", "tessera backup create /srv/backups"), {"/srv/backups": str(folder)})
     (backup,) = folder.glob("*.backup")
     results.equal("the new directory is private", folder.stat().st_mode & 0o777, 0o700)
     results.equal("the backup has both images", site.tessera("host1", "backup", "show", str(backup))["images"], 2)

@@ -10,9 +10,8 @@ from lib import remedy
 from lib.product_texts import LOOKING, messages, texts
 
 # Words of texts that name a command without advising it.
-MENTIONS = ("It does not change Keystone's catalog", "which `openstack --debug` shows", "prepares a host to join again, whether",
-            "print a line for each of these", "has no effect, because", "Probably its disk is older", "this was not written by",
-            "usage: tessera COMMAND", "| `tessera restore` says", "| a host's name and weight", "an external Keystone manages the users")
+MENTIONS = ("which `openstack --debug` shows", "has no effect, because", "Probably its disk is older", "this was not written by",
+            "usage: tessera COMMAND", "| `tessera restore` says", "an external Keystone manages the users")
 # Words of remedies that no test types, because a user of systemd sees or types them.
 NEED_SYSTEMD = ("3. Read the log", "Correct what follows, then `", "Correct what follows, then start it", "In no cluster yet: tessera",
                 "renews this file", "(PrivateTmp)", "become root, and run", "tesserad may not set addresses",

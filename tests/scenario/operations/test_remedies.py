@@ -13,7 +13,7 @@ from lib.product_texts import LOOKING, messages, texts
 MENTIONS = ("which `openstack --debug` shows", "has no effect, because", "Probably its disk is older", "this was not written by",
             "usage: tessera COMMAND", "| `tessera restore` says", "an external Keystone manages the users")
 # Words of remedies that no test types, because a user of systemd sees or types them.
-NEED_SYSTEMD = ("3. Read the log", "Correct what follows, then `", "Correct what follows, then start it", "In no cluster yet: tessera",
+NEED_SYSTEMD = ("3. Read the log", "shows the exit code, and the last lines", "Correct what follows, then `", "Correct what follows, then start it", "In no cluster yet: tessera",
                 "renews this file", "(PrivateTmp)", "become root, and run", "tesserad may not set addresses",
                 "but it has no virtual IP")
 

@@ -52,6 +52,7 @@ nav:
           - Hosts: hosts.md
           - Disks: disks.md
           - Replicas: replicas.md
+          - Clocks: clocks.md
       - Protect and recover:
           - Undelete: undelete.md
           - Back up: backup.md

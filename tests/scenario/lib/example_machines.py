@@ -81,7 +81,7 @@ class Machine:
 
     @property
     def socket(self):
-        return f"/proc/{self.system.init}/root/var/lib/tessera/admin.sock"
+        return self.system.path("/var/lib/tessera/admin.sock")
 
     def status(self):
         with contextlib.closing(lib.LocalConnection(self.socket, 30)) as connection:

@@ -58,7 +58,7 @@ static bool is_last_resort(struct cluster *c, const struct host *partner)
 {
     struct cluster_health health;
     cluster_health(c, &health);
-    return partner != NULL && abilities_has(c, partner, ABILITY_ADDRESS_RANKS) && !health.removed &&
+    return abilities_has(c, partner, ABILITY_ADDRESS_RANKS) && !health.removed &&
            !survivor_forbidden(c) && cluster_stale_access(&health, &c->o.stale).public_images;
 }
 
@@ -87,7 +87,7 @@ void endpoint_borrow(struct cluster *c)
     } else if (borrowed && lingers(c, r)) {
         alone.rank = VIRTUAL_IP_HOLDER;
         alone.borrows = true;
-    } else if (alone.watches && is_last_resort(c, partner)) {
+    } else if (alone.watches && partner != NULL && is_last_resort(c, partner)) {
         alone.rank = VIRTUAL_IP_LAST_RESORT;
         alone.stagger_ms = stagger_ms(c, partner->id);
         alone.borrows = borrowed || endpoint_unanswered_ms(e) >= LAST_RESORT_MS + alone.stagger_ms;

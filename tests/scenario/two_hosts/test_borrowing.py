@@ -200,6 +200,7 @@ def last_resort(lab, results, holder, other):
     """The hosts cannot talk, so the holder can only demand the address on the clients' network."""
     lab.kill(other.name)
     lab.cut(holder.name, other.name)
+    lib.wait_for(lambda: lab.status(holder.name)["stale_seconds"] > 2, 30, 0.2)  # a leader would give the role away with its link
     lab.client_port(holder.name, False)
     lab.start(other.name)
     results.check("a host that has started alone does not borrow at once", not lib.wait_until(lambda: any(Watch.has(other)), 10))

@@ -5,8 +5,8 @@
  * fill. Batches form because chunks gather while the ones before them are hashed.
  *
  * For that, few callers may hash at the same time. But a small image is done sooner if each of its
- * chunks has a core. So up to four callers hash until the first batch has formed, and one from then
- * on, for as long as batches keep forming. A full batch always begins at once.
+ * chunks has a core. So after a pause, the first four chunks may be hashed side by side. From then
+ * on only one caller hashes, except that a full batch always begins at once.
  *
  * While chunks are waiting, some caller is hashing or has been woken. */
 #include <pthread.h>
@@ -21,7 +21,7 @@
 enum {
     SMALL_BYTES = 256 * 1024, /* such data is hashed sooner than a batch ends */
     FEW = 4,                  /* chunks of a small image, or of a download's window */
-    BUSY_MS = 500,            /* how long after a batch another one is expected */
+    PAUSE_MS = 100, /* without a chunk; a transfer with such gaps forms no batches anyway */
 };
 
 /* It lives on the stack of its caller. */
@@ -36,8 +36,9 @@ static struct {
     pthread_mutex_t lock;
     struct list waiting; /* oldest first */
     size_t waiting_count;
-    size_t hashing; /* how many callers do */
-    uint64_t busy_until_ms;
+    size_t hashing;   /* how many callers do */
+    size_t streak;    /* how many chunks have come since the last pause */
+    uint64_t done_ms; /* when a chunk was last finished */
 } queue = {.lock = PTHREAD_MUTEX_INITIALIZER, .waiting = {&queue.waiting, &queue.waiting}};
 
 static size_t core_count;
@@ -64,7 +65,7 @@ static uint64_t now_ms(void)
 
 static bool may_hash(void)
 {
-    size_t most = now_ms() < queue.busy_until_ms ? 1 : cores() < FEW ? cores() : FEW;
+    size_t most = queue.streak > FEW ? 1 : cores() < FEW ? cores() : FEW;
     return queue.hashing < most || queue.waiting_count >= multi_buffer_width();
 }
 
@@ -78,6 +79,14 @@ static void wake_next(void)
     if (queue.waiting_count > 0 && may_hash()) {
         pthread_cond_signal(&oldest()->wake);
     }
+}
+
+static void add(struct job *job)
+{
+    bool idle = queue.hashing == 0 && queue.waiting_count == 0;
+    queue.streak = idle && now_ms() - queue.done_ms >= PAUSE_MS ? 1 : queue.streak + 1;
+    list_push(&queue.waiting, &job->node);
+    queue.waiting_count++;
 }
 
 static struct job *take(struct job *job)
@@ -100,14 +109,12 @@ static void hash_waiting(struct job *own)
         inputs[count] = jobs[count]->input;
     }
     queue.hashing++;
-    if (count > 1) {
-        queue.busy_until_ms = now_ms() + BUSY_MS;
-    }
     wake_next();
     pthread_mutex_unlock(&queue.lock);
     digest_batch_of_all(inputs, count);
     pthread_mutex_lock(&queue.lock);
     queue.hashing--;
+    queue.done_ms = now_ms();
     for (size_t i = 0; i < count; i++) {
         jobs[i]->state = JOB_DONE;
         pthread_cond_signal(&jobs[i]->wake);
@@ -124,8 +131,7 @@ void digest_batch_of(const void *data, size_t size, uint8_t out[32])
     struct job job = {.input = {data, size, out}, .state = JOB_WAITING};
     (void)pthread_cond_init(&job.wake, NULL);
     pthread_mutex_lock(&queue.lock);
-    list_push(&queue.waiting, &job.node);
-    queue.waiting_count++;
+    add(&job);
     while (job.state != JOB_DONE) {
         if (job.state == JOB_WAITING && may_hash()) {
             hash_waiting(&job);

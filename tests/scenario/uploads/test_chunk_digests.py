@@ -60,7 +60,7 @@ def put(host, upload, number, data, digest):
 def uploads(results, what, host, path, data, programs=lib.BIN):
     """Runs the command, and returns the id of its image."""
     done = run(host, "image", "upload", str(path), "--name", path.stem, "--disk-format", "raw", programs=programs)
-    results.check(f"{what}: the command succeeds", done.returncode == 0, done.stderr)
+    results.check(f"{what}: the command succeeds", done.returncode == 0, done.stderr if done.returncode else "")
     image = done.stdout.strip()
     results.equal(f"{what}: the image has the file", host.call("GET", f"/v2/images/{image}").json().get("os_hash_value"),
                   hashlib.sha512(data).hexdigest())

@@ -39,8 +39,7 @@ struct planner {
     uint64_t work_ns;       /* how much of the loop's time it has taken */
     size_t in_flight;       /* commands that have no outcome yet */
     bool saw_moves;         /* the last walk moved replicas, or found some on their way */
-    uint64_t began_index;   /* what this host had applied when the present walk began */
-    uint64_t walked_index;  /* the same for the last walk that handled all images */
+    uint64_t asked_index;   /* the applied index at the last planner_catch_up */
     uint64_t next_ms;       /* when a walk begins although nobody wants one */
 };
 
@@ -58,7 +57,9 @@ void planner_want(struct cluster *c)
 bool planner_catch_up(struct cluster *c)
 {
     struct planner *planner = c->placement->planner;
-    if (!planner->walking && planner->walked_index < consensus_applied(c->o.consensus)) {
+    uint64_t applied = consensus_applied(c->o.consensus);
+    if (planner->asked_index < applied) {
+        planner->asked_index = applied;
         planner->wanted = true;
     }
     return planner->wanted || planner->walking || planner->in_flight > 0 || planner->saw_moves;
@@ -180,7 +181,6 @@ static bool begin(struct cluster *c, const struct plan_host *hosts, size_t count
     plan_walk_begin(planner->walk, hosts, count, planner_replicas(c), planner_least(c),
                     planner_is_running(order));
     planner->changes = 0;
-    planner->began_index = consensus_applied(c->o.consensus);
     planner->walking = true;
     return true;
 }
@@ -195,7 +195,6 @@ static void finish(struct cluster *c)
         end_order(c);
     }
     planner->saw_moves = moving;
-    planner->walked_index = planner->began_index;
     planner_end(c);
 }
 

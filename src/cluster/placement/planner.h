@@ -28,7 +28,7 @@ unsigned planner_replicas(struct cluster *c);
 unsigned planner_least(struct cluster *c);
 
 /* Most changes start no walk, so the planner may notice what they mean only half a minute later.
- * This asks for a walk unless the last one saw the latest change. Returns true until such a walk
+ * This asks for a walk if the log has grown since the last call. Returns true until such a walk
  * has ended and found nothing to do. */
 bool planner_catch_up(struct cluster *c);
 

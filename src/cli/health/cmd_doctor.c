@@ -141,7 +141,7 @@ static void tell(const struct doctor *d, const json_t *status)
     json_t *f;
     size_t i;
     char text[DIGEST_METHOD_TEXT];
-    bool here = status != NULL && d->cli->url == NULL; /* the host runs, on this machine */
+    bool here = d->runs && d->cli->url == NULL; /* the host runs, on this machine */
     const char *hashing = here ? digest_batch_describe(text) : NULL;
     if (d->cli->json) {
         json_auto_t *out = json_pack("{s:b,s:O,s:O*,s:O*,s:s*}", "running", d->runs, "findings",

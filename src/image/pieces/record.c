@@ -131,8 +131,8 @@ int pieces_new(struct image_ctx *ctx, const struct caller *caller, const char *i
 /* Any host may get a piece, and one of an older release would compute the other digest. */
 uint32_t image_pieces_digest_chunk_bytes(const struct image_ctx *ctx)
 {
-    bool offered =
-        ctx->pieces->offers_chunk_digests && cluster_all_know(ctx->load, ABILITY_CHUNK_DIGESTS);
+    bool offered = ctx->pieces != NULL && ctx->pieces->offers_chunk_digests &&
+                   cluster_all_know(ctx->load, ABILITY_CHUNK_DIGESTS);
     return offered ? ctx->replica->chunk_bytes : 0;
 }
 

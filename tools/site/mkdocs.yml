@@ -66,6 +66,8 @@ nav:
       - Guarantees: guarantees.md
       - Packages, files and the log: reference/installation.md
       - Rules for hosts: reference/hosts.md
+      - Rules for two hosts: reference/two-hosts.md
+      - Rules for the virtual IP: reference/endpoint.md
       - Rules for disks: reference/disks.md
       - Rules for backups and restores: reference/backups.md
       - Clients and Glance: compatibility.md

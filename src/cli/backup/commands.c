@@ -17,7 +17,7 @@ const struct cli_command cli_backup_commands[] = {
         .args = "FILE|DIRECTORY [--data [--init]] [--with-secrets] " KEEP_ARGS " [--every TIME]",
         .group = CLI_GROUP_BACKUP,
         .help = "Back up the cluster's metadata, or its images too",
-        .details = "A backup is a snapshot of image records, projects, users and quotas. With "
+        .details = "A backup is a copy of image records, projects, users and quotas. With "
                    "--data it also has the image "
                    "data, of which each run reads only what the directory lacks. In a directory, "
                    "the file is named after the current time. A missing directory "

@@ -4,7 +4,7 @@ usage: tests/scenario/run outages -- [WORD...]
 
 It runs the rows that have all these words, such as `witness hang`; without words two rows, or all with LONG=1. Each row has a cluster and a
 process of its own. Every second, a new client tries each column. A cell is the longest time without a success, and its limit comes from the
-table in docs/endpoint.md. The holder has formed the cluster and is the first to fence, so its loss is the slowest case."""
+table in docs/guarantees.md. The holder has formed the cluster and is the first to fence, so its loss is the slowest case."""
 import concurrent.futures
 import contextlib
 import itertools
@@ -252,7 +252,7 @@ def works(column, lab):
 
 def promised(layout, fault):
     """{column: the longest wait in seconds, or None if it does not work}, as the manual says."""
-    lines = pathlib.Path(lib.ROOT, "docs", "endpoint.md").read_text(encoding="utf-8").splitlines()
+    lines = pathlib.Path(lib.ROOT, "docs", "guarantees.md").read_text(encoding="utf-8").splitlines()
     rows = {cells[0]: cells for cells in (line.strip("| ").split(" | ") for line in lines if line.count("|") == len(LAYOUTS) + 2)}
     cell = rows[{**FAULTS, **HIDDEN_FAULTS, **SECOND_FAULTS}[fault]][rows["one host"].index(LAYOUTS[layout])]
     reading, changing = (None if word in ("takeover", "repair") else int(word) for word in cell.split(" / "))

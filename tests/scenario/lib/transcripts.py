@@ -30,7 +30,7 @@ VARYING = [(re.compile(pattern, re.M), word) for pattern, word in (
     (r"\b\d+(\.\d+)? ?([KMGT]i?B|B|bytes)\b|\b\d+(\.\d+)? ?%", "SIZE"),
     (r"^(host\d +[a-z-]+) +(SIZE|-) .* (/\S+)$", r"\1 SIZES \3"),  # a row of `disk list`
     (r"\d+ replicas? \(SIZE\) (is|are)", "SIZE"),  # what a drain moves
-    (r"\b(index|term|epoch|applied|--recover|pid)( |=)\d+", r"\1 NUMBER"),
+    (r"\b(index|term|epoch|applied|recover|line) \d+", r"\1 NUMBER"),
     (r"(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)", "VERSION"),
 )]
 

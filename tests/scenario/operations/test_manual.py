@@ -16,7 +16,7 @@ SLOW = True
 REWRITE = os.environ.get("REWRITE", "") not in ("", "0")
 PAGES = ("install.md", "operations.md", "hosts.md", "two-hosts.md", "endpoint.md", "disks.md", "backup.md", "restore.md", "recovery.md", "debugging.md")
 # These commands only look, so they are repeated until the hosts have noticed what the step before has done.
-LOOKING = re.compile(r"tessera (status|doctor|ok-to-stop|orphans$|\S+ (list|show|status))")
+LOOKING = re.compile(r"curl |tessera (status|doctor|ok-to-stop|orphans$|\S+ (list|show|status|verify))")
 LOOK_SECONDS = 12 if REWRITE else 120
 
 
@@ -46,7 +46,13 @@ class Reader:
             code, said = self.room[command.machine].type(self.login.get(command.machine, "") + line)
             return code == expected_code and transcripts.agree(command.output, transcripts.as_shown(said))
 
-        same = lib.wait_until(as_on_the_page, LOOK_SECONDS, 1) if LOOKING.match(line) else as_on_the_page()
+        def looks_right():
+            if as_on_the_page():
+                return True
+            host1_leads(self.room)
+            return False
+
+        same = lib.wait_until(looks_right, LOOK_SECONDS, 1) if LOOKING.match(line) else as_on_the_page()
         what, printed = f"{page.name}:{command.at + 1}: {command.machine}# {command.line[:70]}", transcripts.as_shown(said)
         if code != expected_code:
             raise lib.ClusterFailure(f"{what}: exit code {code}: {said}")
@@ -68,18 +74,27 @@ class Reader:
             self.login[command.machine] = f"{self.login.get(command.machine, '')}{command.line}; "
 
 
-def settle(room):
-    """The examples show a cluster at rest, in which host1 leads and has the virtual IP."""
-    def in_place():
-        if room["host1"].status().get("leader") != "host1":
-            room["host1"].type("tessera leader transfer host1")
-        elif room["host1"].must("tessera admin-endpoint show").startswith("host1,"):
-            return True
-        else:
-            room["host1"].type("tessera admin-endpoint move host1")
+def host1_leads(room):
+    """The examples show host1 as the leader and with the virtual IP. On a busy machine these roles may wander, so this asks for them back."""
+    status = room["host1"].status()
+    if not status.get("leader"):
         return False
+    if status["leader"] != "host1":
+        room["host1"].type("tessera leader transfer host1")
+    elif room["host1"].type("tessera admin-endpoint show")[1].startswith("host1,"):
+        return True
+    else:
+        room["host1"].type("tessera admin-endpoint move host1")
+    return False
+
+
+def settle(room):
+    """Until the cluster is at rest, and all hosts that can have a vote have it."""
+    def all_vote():
+        hosts = room["host1"].status()["hosts"]
+        return sum(host["raft_role"] == "voter" for host in hosts) == min(len(hosts), 3)
+    lib.wait_for(lambda: all_vote() and host1_leads(room), 120, 0.5)
     lib.settle(room["host1"].socket)
-    lib.wait_for(in_place, 60, 0.5)
 
 
 def await_warning(machine, code):
@@ -140,6 +155,14 @@ def maintain(reader, room):
     reader.follows("hosts.md", "Stopping a host", 4)
 
 
+def troubleshoot(reader, room):
+    four = room["host4"]
+    four.must("systemctl stop tesserad; echo 'log_levl = debug' >>/etc/tessera/tesserad.conf; ! systemctl start tesserad")
+    reader.follows("debugging.md", "Where to begin", code=1)
+    four.must("sed -i /log_levl/d /etc/tessera/tesserad.conf; systemctl start tesserad")
+    reader.follows("debugging.md", "A host does not respond")
+
+
 def change_disks(reader, room):
     two, three = room["host2"], room["host3"]
     two.plug_in(room.disk(), "/dev/sdb")
@@ -178,7 +201,9 @@ def change_hosts(reader, room):
     room["host1"].must("tessera rebalance --yes")
     reader.follows("hosts.md", "Retiring a host")
     reader.follows("operations.md", "Jobs")
-    reader.follows("hosts.md", "Retiring a host", 2)
+    reader.follows("hosts.md", "Retiring a host")
+    await_down(room["host1"], "host4")
+    reader.follows("hosts.md", "Retiring a host")
 
     room["host1"].must("tessera backup schedule --without-secrets")  # this also makes the backup that is restored later
     settle(room)
@@ -187,6 +212,7 @@ def change_hosts(reader, room):
     reader.follows("hosts.md", "When the answer is no", code=1)
     room.new("host3")
     reader.follows("hosts.md", "Replacing a dead host")
+    settle(room)
     reader.follows("recovery.md", "Resetting a host")
     await_down(room["host1"], "host3")
     reader.follows("recovery.md", "Resetting a host")
@@ -198,7 +224,10 @@ def lose_quorum(reader, room):
     settle(room)
     room["host2"].crash()
     room["host3"].crash()
-    reader.follows("recovery.md", "Most voters are lost for good", 4)
+    reader.follows("recovery.md", "Most voters are lost for good", 3)
+    await_down(one, "host2")
+    await_down(one, "host3")
+    reader.follows("recovery.md", "Most voters are lost for good")
 
     one.must("tessera backup create older.backup")
     upload(one, "newer")
@@ -221,16 +250,31 @@ def lose_everything(reader, room, backup_disk):
     reader.follows("restore.md", "After a restore")
 
 
+def live_with_two_hosts(reader, room):
+    reader.follows("two-hosts.md", "Setting it up")
+    room["host1"].must("tessera config unset virtual_ip")
+    settle(room)
+    reader.follows("endpoint.md", "Setting it up")
+    reader.follows("endpoint.md", "Moving it")
+    lib.settle(room["host1"].socket)
+    room["host2"].crash()
+    reader.follows("two-hosts.md", "Taking over by hand", 3)
+    room["host2"].must("ip link set eth0 up")
+    reader.follows("two-hosts.md", "Taking over by hand")
+
+
 def story(reader, room):
     backup_disk = room.disk()
     install(reader, room, backup_disk)
     back_up(reader, room)
     maintain(reader, room)
+    troubleshoot(reader, room)
     change_disks(reader, room)
     lose_images(reader, room)
     change_hosts(reader, room)
     lose_quorum(reader, room)
     lose_everything(reader, room, backup_disk)
+    live_with_two_hosts(reader, room)
     reader.results.equal("every example was typed", [(page.name, heading) for page in reader.pages.values()
                                                      for heading, left in page.examples.items() if left], [])
 

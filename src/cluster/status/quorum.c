@@ -103,8 +103,8 @@ static json_t *advise_takeover(const char *other, bool damaged, bool in_step, bo
 static json_t *advise_failed_disk(const char *failed, bool in_step)
 {
     return json_sprintf("Repair the disk of host %s. To accept changes before that, stop tesserad "
-                        "there and keep it stopped. Then run `tessera cluster takeover%s` here.",
-                        failed, in_step ? "" : " --accept-loss");
+                        "there and keep it stopped. Then run `tessera cluster takeover` here%s.",
+                        failed, in_step ? "" : ", with the option --accept-loss");
 }
 
 /* What the survivor does, as the API decides it. */

@@ -7,7 +7,7 @@ import pathlib
 import time
 
 import lib
-from lib import machines
+from lib import machines, remedy
 from lib.bent import DAY_S, preloaded
 
 IN_1970, IN_2040 = DAY_S - int(time.time()), calendar.timegm((2040, 1, 1, 0, 0, 0)) - int(time.time())
@@ -123,6 +123,7 @@ def single_host_in_2040(site, results):
     results.equal("the token from 2040 is refused", status_with(one, future), 401)
     said = site.machine().start().command("cluster", "join", join_token)[1]
     results.check("and so is the join token", "while a clock was wrong" in said, said)
+    remedy.follow(site, results, "while a clock was wrong", said, "host1")
     results.equal("the link has lasted", ask(one, "GET", link).status, 200)
     results.check("the key from 2040 is replaced", lib.wait_until(lambda: one.log().count("new token key") == 2, 30))
     results.equal("a new login works", status_with(one, login(one)), 200)

@@ -448,15 +448,18 @@ def check_cause_is_named(lab, results, fault):
                        besides=dict.fromkeys(("HOST_DOWN", "QUORUM_AT_RISK", "REPLICAS_LOW", "HOST_SLOW", "LEADER_FLAPPING"), away))
     elif fault is client_vlan_lost and lab.victim == "host1":
         results.equal("the status names the holder", warning_of(lab, "host1", "API_UNREACHABLE").get("host"), "host1")
+        remedy.follow(lab, results, "the fault may be at either end", warning_of(lab, "host1", "API_UNREACHABLE").get("remedy", ""), "host1")
+        results.check("the remedy brings logins back", lib.wait_until(lambda: works(login, lab), 60, 0.5))
     elif fault is failed_only_disk:
         results.equal("the good host names the disk", warning_of(lab, good, "DISK_ERRORS").get("host"), lab.victim)
         codes = {code for name in lab.names() for code in blame.codes_of(lab.status(name))}
         results.equal("no host advises freeing space", codes & {"NO_ROOM", "DISK_FULL"}, set())
         if lab.count == 2:
-            results.check("the good host advises the takeover", "`tessera cluster takeover`" in warning_of(lab, good, "NO_QUORUM").get("remedy", ""))
+            advice = warning_of(lab, good, "NO_QUORUM").get("remedy", "")
             lab.kill(lab.victim)
-            results.check("which works", lib.wait_until(lambda: lab.run_tessera(good, "cluster", "takeover", "--yes").returncode == 0, 30, 1))
-            results.check("and brings uploads back", lib.wait_until(lambda: works(put, lab), 60, 0.5))
+            lib.wait_for(lambda: not Watch.has(lab.member(lab.victim))[0], 30)  # its kernel keeps the address for a moment
+            remedy.follow(lab, results, "Repair the disk of host", advice, good)
+            results.check("the takeover brings uploads back", lib.wait_until(lambda: works(put, lab), 60, 0.5))
 
 
 def check_promised(results, limits, waits):

@@ -60,7 +60,11 @@ def of(cluster, name, code):
 
 
 def type_command(cluster, name, command, values):
-    """A test's host is not at the default paths, so the program also gets the host's socket or its settings file."""
+    """A test's host is not at the default paths, so the program also gets the host's socket or its settings file.
+
+    A test whose commands need more than that passes an object with a method type_remedy in place of the cluster."""
+    if hasattr(cluster, "type_remedy"):
+        return cluster.type_remedy(command)
     host = cluster.host(name)
     program, *words = manual.Step(command, "").words(values)
     if program == "tesserad":

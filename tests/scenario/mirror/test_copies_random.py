@@ -238,6 +238,8 @@ def deletions(a, b, results):
     results.equal("--delete succeeds", code, 0)
     results.equal("it spares what has changed here", {image for image in images if b.show(image).status == 200}, changed)
     results.equal("and names that", {image["id"] for image in json.loads(out)["deleted_but_kept"]}, changed)
+    remedy.follow(b.cluster, results, "was deleted in Glance, but stays", migrate(b.cluster, config, "--delete", "--yes")[1], "host1")
+    results.equal("the operator can delete them", {image for image in images if b.show(image).status == 200}, set())
 
 
 def pairs_change_meanwhile(a, b, what, copy, results, tags):

@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 import lib
-from lib import machines, manual
+from lib import machines, manual, remedy
 
 PAGE = pathlib.Path(lib.ROOT, "docs", "mirror.md").read_text(encoding="utf-8")
 UNIT = pathlib.Path(lib.ROOT, "deploy", "systemd", "tessera-mirror.service.in").read_text(encoding="utf-8")
@@ -69,6 +69,10 @@ class Operator:
                 said += self.run(words)
         return said
 
+    def type_remedy(self, command):
+        """For remedy.follow."""
+        return subprocess.CompletedProcess(command, 0, self.run(shlex.split(command)), "")
+
     def get_credential(self, source):
         """Steps 1 and 2 of the setup."""
         (source.host.dir / "rules.json").write_text(block("json"), encoding="utf-8")
@@ -112,6 +116,8 @@ def story(site, results):
     first.host.kill()
     said = second.type(commands(way, 1))
     results.check("the promotion names the image that its owner had deleted", f"{deleted[0]} was deleted at the source" in said)
+    remedy.follow(second, results, "now stays here for good", said, "host2")
+    results.equal("the operator can delete it", second.status_of(deleted), None)
     results.equal("no copies are left", second.copies(), set())
     second.type([str(manual.command("mirror.md", "tessera run forget").command)], ID=second.host.status()["runs"][0]["id"])
     made = second.host.upload(6)
@@ -123,6 +129,7 @@ def story(site, results):
     results.check("the first site serves the new image", first.host.serves(made))
     results.equal("it has no copies left", first.copies(), set())
     results.equal("and no mirror in its status", first.host.status()["runs"], [])
+    remedy.follow(second, results, "Point clients at this site", said, "host2")
     second.type(commands(way, 5))
     results.equal("the second site follows again", second.copies(), {kept[0], made[0]})
     results.equal("its own image has stayed there", first.status_of(own), None)

@@ -19,6 +19,7 @@ enum { FILES_MAX = 12, STATES_MAX = 16, NAME_BYTES = 32, PATH_SIZE = 300, PAGE =
 struct name {
     char text[NAME_BYTES];
     ino_t inode;
+    bool is_link; /* to LMDB's lock table in the memory of the process that made it */
 };
 
 /* The names of the folder at one time. */
@@ -71,11 +72,12 @@ static void list_names(struct names *out)
     out->count = 0;
     for (struct dirent *e = dir != NULL ? readdir(dir) : NULL; e != NULL; e = readdir(dir)) {
         path_of(path, disk.folder, e->d_name);
-        if (e->d_name[0] != '.' && stat(path, &st) == 0) {
+        if (e->d_name[0] != '.' && lstat(path, &st) == 0) {
             tsr_assert(out->count < FILES_MAX && strlen(e->d_name) < NAME_BYTES);
             struct name *n = &out->list[out->count++];
             (void)snprintf(n->text, sizeof(n->text), "%.31s", e->d_name);
             n->inode = st.st_ino;
+            n->is_link = S_ISLNK(st.st_mode);
         }
     }
     if (dir != NULL) {
@@ -178,6 +180,11 @@ static void copy_file(const struct name *name, const struct names *now)
     const char *current = name_of(now, name->inode);
     const struct durable *d = durable_of(disk.files, name->inode, false);
     size_t size = 0, old = d != NULL ? d->size : 0;
+    path_of(to, disk.target, name->text);
+    if (name->is_link) { /* in the next process it leads nowhere */
+        tsr_assert(symlink("/proc/self/fd/9999", to) == 0);
+        return;
+    }
     if (current != NULL) {
         path_of(from, disk.folder, current);
         data = read_file(from, &size);
@@ -194,7 +201,6 @@ static void copy_file(const struct name *name, const struct names *now)
         tsr_assert(before != NULL);
         memcpy(before, d->data, old);
     }
-    path_of(to, disk.target, name->text);
     ino_t inode = write_file(to, data, size);
     if (disk.how == DISK_CUT) {
         keep(disk.next, inode, data, size);
@@ -379,7 +385,7 @@ void disk_watch(const char *folder)
     (void)snprintf(disk.folder, sizeof(disk.folder), "%s", folder);
     list_names(&now);
     for (unsigned i = 0; i < now.count; i++) {
-        if (durable_of(disk.files, now.list[i].inode, false) == NULL) {
+        if (!now.list[i].is_link && durable_of(disk.files, now.list[i].inode, false) == NULL) {
             size_t size;
             path_of(path, folder, now.list[i].text);
             char *data = read_file(path, &size);

@@ -470,14 +470,27 @@ def check_promised(results, limits, waits):
             results.timely(f"a {column.__name__} works within {limits[column]} s", wait and wait <= limits[column], str(wait), right=wait)
 
 
+def check_fencing(lab, results):
+    """The hosts lose their quorum with a failed disk, or at the first large change. So one of them is switched off."""
+    lab.expected_down.update(lab.names())
+    with contextlib.suppress(*lib.NETWORK_ERRORS), lab.client() as client:
+        client.create("large", timeout=2, text=os.urandom(2000).hex())
+    results.check("a host is fenced", lib.wait_until(lambda: any(m.process.poll() is not None for m in lab.members), 60, 0.5))
+    results.check("uploads work after that", lib.wait_until(lambda: works(put, lab), 60, 0.5))
+    check_status_agrees(lab, results)
+
+
 def hidden_fault_row(lab, results, fault):
     limits = promised(lab.layout, fault)
     if lab.status("host1")["leader"] != "host1":
         lab.must("host1", "leader", "transfer", "host1")
     fault(lab)
     check_promised(results, limits, longest_waits(lab, limits))
-    check_status_agrees(lab, results)
-    check_cause_is_named(lab, results, fault)
+    if lab.layout == "hook" and fault in (large_packets_lost, failed_only_disk):
+        check_fencing(lab, results)
+    else:
+        check_status_agrees(lab, results)
+        check_cause_is_named(lab, results, fault)
 
 
 def check_row_as_it_is(lab, results):
@@ -497,7 +510,7 @@ def crash_after_config_set(lab, results):
     lib.wait_for(lambda: lab.status("host2")["stale_seconds"] > 11, 60, 0.5)
     waits = check_row_as_it_is(lab, results)
     results.equal("no login is accepted", waits[login], None)
-    check_status(lab, results, {"login": ["no"], "upload": ["no"]})
+    check_status(lab, results, {"login": ["no"], "download": ["partly" if waits[download] else "no"], "upload": ["no"]})
     text = warning_of(lab, "host2", "NO_QUORUM").get("text", "")
     results.check("NO_QUORUM says so, and does not say that the host serves", "refuses logins" in text and "serves" not in text, text)
 

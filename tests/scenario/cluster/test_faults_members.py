@@ -3,6 +3,7 @@ hosts and a witness, of which each dies; a voter that is lost and replaced; a di
 import contextlib
 import json
 import os
+import pathlib
 import shutil
 import signal
 import subprocess
@@ -175,6 +176,8 @@ def alone_from_the_start(cluster, results):
         kept = cluster.token("host2")
     cluster.kill("host1")
     cluster.stop("host2")  # after a kill it would not be sure of the newest changes
+    # If it has had the time to become the survivor, it would go on serving after so short a stop. A reboot voids that record.
+    pathlib.Path(cluster.host("host2")["data_dir"], "raft", "survivor").unlink(missing_ok=True)
     path = os.path.join(cluster.host("host2")["data_dir"], "hosts.json")
     with open(path, encoding="utf-8") as f:
         noted = f.read()

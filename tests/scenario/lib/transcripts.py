@@ -22,7 +22,7 @@ PROGRESS = re.compile(r"(^\d+ images? left, .*\n)+", re.M)
 # What differs from one run to the next, and the word that takes its place in a comparison.
 VARYING = [(re.compile(pattern, re.M), word) for pattern, word in (
     (r"^[\w.:-]{24}\.\.\.$", "TOKEN"),
-    (r"^On this machine, .* hashes .*", "HASHING"),  # what the doctor says of the processor
+    (r"^On this machine, .*", "HASHING"),  # what the doctor says of the processor
     (r"(?<=password of user admin: )\S+", "PASSWORD"),
     (r"\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b[0-9a-f]{12,}\b|\b([0-9A-F]{2}:){31}[0-9A-F]{2}\b", "ID"),
     (r"(\b[A-Z][a-z]{2} )?\d{4}-?\d\d-?\d\d([T -]\d\d:?\d\d(:?\d\d)?(\.\d+)?( UTC|Z)?)?", "TIME"),

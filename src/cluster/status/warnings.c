@@ -170,6 +170,10 @@ static void advise_down(struct cluster *c, const struct host *host, json_t *warn
         json_set_str(warning, "reason", "damaged");
         json_set_str(warning, "remedy",
                      "Leave it running. It rebuilds itself when there is a quorum without it.");
+    } else if (host->id == c->o.self) {
+        json_set_str(warning, "remedy",
+                     "This host runs, but its reports do not reach the leader. Check the network "
+                     "and the firewalls between them.");
     } else if (!state_ready(c)) {
         json_set_str(warning, "remedy",
                      "Start it. If it runs, check the network to the other hosts.");

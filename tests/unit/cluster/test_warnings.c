@@ -21,6 +21,21 @@ static const char *warned(void)
     return text;
 }
 
+/* The remedy of that warning in the last status. */
+static const char *remedy_for(const char *code, const char *host)
+{
+    size_t i;
+    json_t *one;
+    json_array_foreach(json_arr(last.result, "warnings"), i, one)
+    {
+        if (strcmp(json_str_or(one, "code", ""), code) == 0 &&
+            strcmp(json_str_or(one, "host", ""), host) == 0) {
+            return json_str_or(one, "remedy", "");
+        }
+    }
+    return "";
+}
+
 static void told(uint64_t id, const char *members)
 {
     char *text = quoted("{%s}", members);
@@ -501,6 +516,8 @@ static void a_host_that_starts_does_not_judge_the_others_or_itself(void **state)
                         "QUORUM_AT_RISK: the cluster loses quorum if one more voter fails");
     passes(3 * DOWN_MS); /* and never does */
     check(strstr(warned(), "HOST_DOWN: host host1 is down\n") != NULL);
+    check(strstr(remedy_for("HOST_DOWN", "host1"), "This host runs") != NULL);
+    check(strstr(remedy_for("HOST_DOWN", "host3"), "Start ") != NULL);
     service_close();
 }
 

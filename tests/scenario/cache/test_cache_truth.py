@@ -98,7 +98,8 @@ def restored(cluster, results, cache):
     results.check("a restore without secrets says that it cuts off the caches", "caches on hypervisors are cut off" in said, said)
     results.check("as it does", lib.wait_until(lambda: cache.codes() == ["cache_hosts_unknown"], 60), str(cache.codes()))
     both = types.SimpleNamespace(host=lambda name: {"admin_socket": cache.socket} if name == cache.name else cluster.host(name))
-    remedy.follow(both, results, "The backup has no secrets, so all caches", said.split("Next:")[0], cache.name, "host1")
+    about_caches = said[said.index("The backup has no secrets, so all caches"):].split("Next:")[0]
+    remedy.follow(both, results, "The backup has no secrets, so all caches", about_caches, cache.name, "host1")
     results.check("and joining again helps", lib.wait_until(lambda: listed(cluster) == {cache.name} and not cache.codes(), 60))
 
 

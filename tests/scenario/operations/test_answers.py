@@ -52,8 +52,10 @@ def one_of_two_crashes(site, results):
     two.start()
     results.check("the log has the return", lib.wait_until(lambda: "has a quorum again" in one.log(), 30))
     two.kill()
-    one.kill().start()
-    says(results, "a survivor that has restarted accepts no logins", one.status, login="no", download="partly", upload="no")
+    one.kill()
+    (one.data / "raft" / "survivor").unlink(missing_ok=True)  # a reboot voids this record, with which it outlasts a restart of its service
+    one.start()
+    says(results, "a survivor that has rebooted accepts no logins", one.status, login="no", download="partly", upload="no")
     remedy.follow(site, results, "give those changes up", remedy.of(site, "host1", "NO_QUORUM"), "host1")
     says(results, "the takeover ends that", one.status)
 

@@ -114,12 +114,13 @@ static struct validity validity_for(int days)
 }
 
 /* Clients limit the whole span of a server's certificate, including the part that is in the past.
- * So it begins later if the program is old, or the clock far off. */
-static struct validity leaf_validity_for(int days)
+ * So it begins later if the program is old, or the clock far off, but not after @since_s. */
+static struct validity leaf_validity_for(int64_t since_s, int days)
 {
     struct validity v = validity_for(days);
     time_t earliest = v.until - (time_t)CERT_SPAN_MAX_DAYS * DAY_S;
     v.from = v.from > earliest ? v.from : earliest;
+    v.from = v.from < since_s ? v.from : since_s;
     return v;
 }
 
@@ -289,10 +290,11 @@ static int alt_names_add(X509 *cert, const char *const *alt_names, size_t alt_co
     return status;
 }
 
-static bool leaf_fill(X509 *cert, const char *common_name, int days, EVP_PKEY *public_key, X509 *ca)
+static bool leaf_fill(X509 *cert, const char *common_name, int64_t since_s, int days,
+                      EVP_PKEY *public_key, X509 *ca)
 {
     return days < CERT_SPAN_MAX_DAYS &&
-           cert_fill(cert, common_name, leaf_validity_for(days), public_key) &&
+           cert_fill(cert, common_name, leaf_validity_for(since_s, days), public_key) &&
            X509_set_issuer_name(cert, X509_get_subject_name(ca)) == 1 &&
            extension_add(cert, ca, NID_basic_constraints, "critical,CA:FALSE") &&
            extension_add(cert, ca, NID_key_usage, "critical,digitalSignature,keyAgreement") &&
@@ -304,6 +306,14 @@ static bool leaf_fill(X509 *cert, const char *common_name, int days, EVP_PKEY *p
 int cert_sign(const char *csr_pem, const char *common_name, const char *const *alt_names,
               size_t alt_count, int days, const char *ca_cert_pem, const char *ca_key_pem,
               char **cert_pem_out, struct err *err)
+{
+    return cert_sign_since(csr_pem, common_name, alt_names, alt_count, INT64_MAX, days, ca_cert_pem,
+                           ca_key_pem, cert_pem_out, err);
+}
+
+int cert_sign_since(const char *csr_pem, const char *common_name, const char *const *alt_names,
+                    size_t alt_count, int64_t since_s, int days, const char *ca_cert_pem,
+                    const char *ca_key_pem, char **cert_pem_out, struct err *err)
 {
     int status;
     char *text = NULL;
@@ -321,7 +331,7 @@ int cert_sign(const char *csr_pem, const char *common_name, const char *const *a
         status = err_set(err, TSR_EINVAL, "the certificate request is damaged");
         goto out;
     }
-    if (cert == NULL || !leaf_fill(cert, common_name, days, public_key, ca)) {
+    if (cert == NULL || !leaf_fill(cert, common_name, since_s, days, public_key, ca)) {
         status = err_set(err, TSR_EINVAL, "the certificate's name or lifetime is invalid");
         goto out;
     }
@@ -395,17 +405,27 @@ static bool span_is_accepted(const X509 *cert)
            days <= CERT_SPAN_MAX_DAYS;
 }
 
-bool cert_serves(const char *cert_pem, const char *const *alt_names, size_t alt_count,
+bool cert_covers(const char *cert_pem, const char *const *alt_names, size_t alt_count,
                  int64_t from_s, int64_t until_s)
 {
     X509 *cert = cert_parse(cert_pem);
     time_t from = from_s, until = until_s;
     bool ok = cert != NULL && (from == 0 || X509_cmp_time(X509_get0_notBefore(cert), &from) < 0) &&
-              X509_cmp_time(X509_get0_notAfter(cert), &until) > 0 && span_is_accepted(cert);
+              X509_cmp_time(X509_get0_notAfter(cert), &until) > 0;
     for (size_t i = 0; ok && i < alt_count; i++) {
         ok = cert_names(cert, alt_names[i]);
     }
     X509_free(cert);
     ERR_clear_error();
     return ok;
+}
+
+bool cert_serves(const char *cert_pem, const char *const *alt_names, size_t alt_count,
+                 int64_t from_s, int64_t until_s)
+{
+    X509 *cert = cert_parse(cert_pem);
+    bool accepted = cert != NULL && span_is_accepted(cert);
+    X509_free(cert);
+    ERR_clear_error();
+    return accepted && cert_covers(cert_pem, alt_names, alt_count, from_s, until_s);
 }

@@ -17,7 +17,7 @@ int caches_rights(struct meta_view *view, const json_t *record, char out[CACHES_
 /* Answers the @report of @cache, except for the part CLUSTER. Without @current, which says that the
  * view is behind a read barrier, nothing is concluded from what the view lacks. *summary_out is for
  * the method "cache.report"; it is small, and its texts are safe to print. */
-int caches_answer(struct meta_view *view, bool current, int64_t now_us, const json_t *cache,
+int caches_answer(struct meta_view *view, bool current, struct loop *loop, const json_t *cache,
                   const json_t *report, json_t **answer_out, json_t **summary_out);
 
 #endif

@@ -37,13 +37,20 @@ int cert_request_new(const char *key_pem, const char *common_name, char **csr_pe
 int cert_sign(const char *csr_pem, const char *common_name, const char *const *alt_names,
               size_t alt_count, int days, const char *ca_cert_pem, const char *ca_key_pem,
               char **cert_pem_out, struct err *err);
+/* The same, but the certificate begins no later than @since_s (seconds since the epoch), even if it
+ * then spans more than CERT_SPAN_MAX_DAYS. That is for a clock that may be years ahead. */
+int cert_sign_since(const char *csr_pem, const char *common_name, const char *const *alt_names,
+                    size_t alt_count, int64_t since_s, int days, const char *ca_cert_pem,
+                    const char *ca_key_pem, char **cert_pem_out, struct err *err);
 /* SHA-256 over the DER form. */
 int cert_fingerprint(const char *cert_pem, uint8_t out[32]);
 /* Seconds since the epoch at which it ends. */
 int cert_not_after(const char *cert_pem, int64_t *seconds_out);
 /* Whether the certificate is valid from @from_s (0: whenever it begins) until @until_s, in seconds
- * since the epoch, and for all these names (as for cert_sign), and spans at most
- * CERT_SPAN_MAX_DAYS. */
+ * since the epoch, and for all these names (as for cert_sign). */
+bool cert_covers(const char *cert_pem, const char *const *alt_names, size_t alt_count,
+                 int64_t from_s, int64_t until_s);
+/* The same, and whether it spans at most CERT_SPAN_MAX_DAYS. */
 bool cert_serves(const char *cert_pem, const char *const *alt_names, size_t alt_count,
                  int64_t from_s, int64_t until_s);
 /* AES-256-GCM with a random nonce in front; @key has 32 bytes. Output freed by the caller. */

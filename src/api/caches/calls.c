@@ -84,8 +84,8 @@ static void report(struct cache_call *call)
     json_t *summary = NULL;
     int rv = meta_view_open(call->api->o.meta, &view);
     if (rv == 0) {
-        rv = caches_answer(view, call->current, loop_wall_us(call->req->loop), call->cache,
-                           call->head, &call->answer, &summary);
+        rv = caches_answer(view, call->current, call->req->loop, call->cache, call->head,
+                           &call->answer, &summary);
         meta_view_close(view);
     }
     if (rv != 0) {

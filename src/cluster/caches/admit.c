@@ -31,6 +31,7 @@
 #include "tessera/cluster/generation.h"
 #include "tessera/meta.h"
 #include "tessera/sys/cert.h"
+#include "tessera/sys/expiry.h"
 
 enum { CSR_MAX = 4096, QUEUED_MAX_MS = 10000 };
 
@@ -87,6 +88,13 @@ json_t *caches_describe_cluster(struct cluster *c)
     return out;
 }
 
+/* The clients of a cache check its certificate by their own clocks. So while the time is in doubt,
+ * the certificate also covers the last time that has certainly come. */
+static int64_t latest_start_s(struct cluster *c)
+{
+    return expiry_in_doubt(c->o.loop) ? expiry_trust(c->o.loop).proven_us / 1000000 : INT64_MAX;
+}
+
 /* Makes the reply for a cache that joins or renews its certificate: the description of the cluster,
  * and a certificate for the request in @args. */
 static int reply_with_certificate(struct cluster *c, uint64_t id, const json_t *args, json_t **out,
@@ -106,8 +114,8 @@ static int reply_with_certificate(struct cluster *c, uint64_t id, const json_t *
         return err_set(err, TSR_EUNAVAILABLE, "the cluster's keys cannot be used on this host");
     }
     peer_cert_name(id, c->o.cluster_id, common_name);
-    int rv = cert_sign(csr, common_name, names, array_len(names), CACHE_CERT_DAYS, a.cert, a.key,
-                       &cert, err);
+    int rv = cert_sign_since(csr, common_name, names, array_len(names), latest_start_s(c),
+                             CACHE_CERT_DAYS, a.cert, a.key, &cert, err);
     if (rv == 0) {
         json_set_str(reply, "cert", cert);
         *out = json_incref(reply);

@@ -13,6 +13,7 @@
 #include "tessera/sys/built.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
+#include "tessera/sys/expiry.h"
 #include "tessera/meta/directory.h"
 #include "tessera/base/image_status.h"
 
@@ -168,17 +169,20 @@ static int add_removed(struct meta_view *view, json_t *ids)
 /* Whether the certificate is valid now, and not yet due for renewal. A host whose clock was far
  * ahead may have issued one that has not begun, and that must be renewed too. But if this host's
  * clock shows a time before the program was built, every certificate looks like that, so the
- * beginning is not checked. */
-static bool dates_are_good(const char *cert, int64_t now_s)
+ * beginning is not checked. One that spans years is good only while the time is in doubt. */
+static bool dates_are_good(const char *cert, struct loop *loop)
 {
-    return cert_serves(cert, NULL, 0, now_s >= built_s() ? now_s : 0, now_s + RENEW_BEFORE_S);
+    int64_t now_s = loop_wall_us(loop) / 1000000;
+    int64_t from_s = now_s >= built_s() ? now_s : 0, until_s = now_s + RENEW_BEFORE_S;
+    return expiry_in_doubt(loop) ? cert_covers(cert, NULL, 0, from_s, until_s)
+                                 : cert_serves(cert, NULL, 0, from_s, until_s);
 }
 
 /* Tells the cache to renew its certificate if the present authority has not signed it, or if its
  * dates are bad. If the cache has such a certificate and knows the present record of the authority,
  * the summary gets that record's version as `followed`. A rotation of the CA waits for this
  * (caches_behind). */
-static int judge_certificate(struct meta_view *view, int64_t now_us, const json_t *report,
+static int judge_certificate(struct meta_view *view, struct loop *loop, const json_t *report,
                              json_t *answer, json_t *summary)
 {
     const char *cert = json_str_or(report, "cert", "");
@@ -193,7 +197,7 @@ static int judge_certificate(struct meta_view *view, int64_t now_us, const json_
     if (by_present_ca && json_int(report, "authority", -1) == version) {
         json_set_int(summary, "followed", version);
     }
-    json_set_bool(answer, "renew", !by_present_ca || !dates_are_good(cert, now_us / 1000000));
+    json_set_bool(answer, "renew", !by_present_ca || !dates_are_good(cert, loop));
     return rv;
 }
 
@@ -210,7 +214,7 @@ static json_t *warm_list(json_t *warm)
     return out;
 }
 
-int caches_answer(struct meta_view *view, bool current, int64_t now_us, const json_t *cache,
+int caches_answer(struct meta_view *view, bool current, struct loop *loop, const json_t *cache,
                   const json_t *report, json_t **answer_out, json_t **summary_out)
 {
     const json_t *images = json_arr(report, "images");
@@ -233,7 +237,7 @@ int caches_answer(struct meta_view *view, bool current, int64_t now_us, const js
     if (rv != 0) {
         return rv;
     }
-    rv = judge_certificate(view, now_us, report, answer, summary);
+    rv = judge_certificate(view, loop, report, answer, summary);
     if (rv != 0) {
         return rv;
     }

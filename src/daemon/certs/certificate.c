@@ -8,6 +8,10 @@
  * authority is replaced (tessera/cluster/authority.h), the host does what the present step asks
  * for: it trusts other authorities, or gets a new key and a certificate of the new authority.
  *
+ * A clock that has leapt past the certificate's end may be wrong, or the host may really have been
+ * off for years. So while the time is in doubt, the new certificate covers both times. It may then
+ * last too long, and is replaced for that only when the doubt has ended.
+ *
  * It checks all this when it starts, reloads its settings, or learns the time, and every second
  * from then on, so that no restart is needed. While the clock is certainly wrong, it replaces
  * nothing because of a date, because a valid certificate would look invalid. If a renewal fails,
@@ -24,6 +28,7 @@
 #include "tessera/sys/built.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
+#include "tessera/sys/expiry.h"
 
 enum {
     DAY_SECONDS = 86400,
@@ -42,6 +47,12 @@ enum {
 bool clock_plausible(const struct daemon *d, int64_t now_s)
 {
     return now_s >= built_s() && (d->clock_known || now_s >= d->contact_s - DAY_SECONDS);
+}
+
+/* At its start, a host renews its certificate before it has compared its clock with anything. */
+static bool time_in_doubt(const struct daemon *d)
+{
+    return !d->clock_known || expiry_in_doubt(d->control);
 }
 
 /* --- replacing ------------------------------------------------------------------------------ */
@@ -67,6 +78,18 @@ static struct names names_needed(struct daemon *d, const struct config *cfg)
     return names;
 }
 
+/* The latest start of the next certificate. An ordinary one reaches back for longer than it lasts,
+ * so it covers the day on which the present one was made, if that is ordinary and has not ended. */
+static int64_t latest_start_s(const struct daemon *d)
+{
+    int64_t now_s = loop_wall_us(d->control) / 1000000;
+    if (!time_in_doubt(d) || cert_serves(d->files.cert_pem, NULL, 0, 0, now_s)) {
+        return INT64_MAX;
+    }
+    json_auto_t *about = cert_about(d->files.cert_pem);
+    return json_int(about, "from_s", INT64_MAX);
+}
+
 /* A certificate for @key. */
 static int sign(struct daemon *d, const struct config *cfg, const struct authority *a,
                 const char *key, char **cert_out, struct err *err)
@@ -77,8 +100,8 @@ static int sign(struct daemon *d, const struct config *cfg, const struct authori
     peer_cert_name(d->files.me.host_id, d->files.me.cluster_id, name);
     int rv = cert_request_new(key, name, &csr);
     if (rv == 0) {
-        rv = cert_sign(csr, name, names.at, names.count, CERT_HOST_DAYS, a->cert, a->key, cert_out,
-                       err);
+        rv = cert_sign_since(csr, name, names.at, names.count, latest_start_s(d), CERT_HOST_DAYS,
+                             a->cert, a->key, cert_out, err);
     }
     if (rv == 0) {
         log_info("daemon", "this host's certificate was renewed, for its %zu names", names.count);
@@ -146,12 +169,18 @@ static int take(struct daemon *d, const struct config *cfg, const struct authori
     return 0;
 }
 
+static bool is_fit(const struct daemon *d, const char *const *names, size_t count, int64_t now_s)
+{
+    int64_t from_s = d->clock_known ? now_s : 0, until_s = now_s + RENEW_SECONDS;
+    return time_in_doubt(d) ? cert_covers(d->files.cert_pem, names, count, from_s, until_s)
+                            : cert_serves(d->files.cert_pem, names, count, from_s, until_s);
+}
+
 /* Whether the certificate ends soon, has not begun, lasts too long, or lacks a name. */
 static bool is_unfit(struct daemon *d, const struct config *cfg, int64_t now_s)
 {
     struct names names = names_needed(d, cfg);
-    bool good = cert_serves(d->files.cert_pem, names.at, names.count, d->clock_known ? now_s : 0,
-                            now_s + RENEW_SECONDS);
+    bool good = is_fit(d, names.at, names.count, now_s);
     json_decref(names.alt);
     return !good;
 }
@@ -229,6 +258,13 @@ static bool authority_changed(const struct daemon *d)
     return record != NULL && json_int(record, "version", 0) != d->trust.version;
 }
 
+/* When the clock has only just been set, it still gets the correction that it needed before. For a
+ * moment, the sum is neither this clock's time nor the cluster's. */
+static bool clock_has_jumped(const struct daemon *d, int64_t now_s)
+{
+    return llabs(now_s * 1000000 - expiry_trust(d->control).now_us) > EXPIRY_MARGIN_US;
+}
+
 static void look(struct timer *timer)
 {
     struct daemon *d = container_of(timer, struct daemon, certificate_timer);
@@ -236,9 +272,9 @@ static void look(struct timer *timer)
         return;
     }
     int64_t now = loop_wall_us(d->control) / 1000000;
-    bool good = !d->certificate_due && cert_serves(d->files.cert_pem, NULL, 0,
-                                                   d->clock_known ? now : 0, now + RENEW_SECONDS);
-    bool wanted = d->tls_due || authority_changed(d) || (!good && clock_plausible(d, now));
+    bool good = !d->certificate_due && is_fit(d, NULL, 0, now);
+    bool is_due = !good && clock_plausible(d, now) && !clock_has_jumped(d, now);
+    bool wanted = d->tls_due || authority_changed(d) || is_due;
     if (wanted && loop_now_ms(d->control) >= d->certificate_next_ms) {
         reload_certificate(d);
     }

@@ -131,11 +131,14 @@ def years_off(cluster, results):
         bend(cluster, name, "clock", 3640 * DAY_S)
     results.check("certificates that end are renewed without a restart, on each host", lib.wait_until(
         lambda: all(certificate(cluster, name) != old for name, old in zip(names, before)), 40))
-    results.check("they span no more than Apple's systems accept", all(span_days(certificate(cluster, name)) < APPLE_DAYS for name in names))
+    results.check("the leap is in doubt, so clients of our time still accept them", all(
+        served(cluster, name, os.path.join(cluster.dir, "ca.pem")) for name in names))
     for name in names:
         bend(cluster, name, "clock", 0)
     well(cluster, results, "back in our time")
-    results.check("certificates that have not begun are renewed, too", lib.wait_until(
+    results.check("without the doubt, they span no more than Apple's systems accept", lib.wait_until(
+        lambda: all(span_days(certificate(cluster, name)) < APPLE_DAYS for name in names), 40))
+    results.check("and clients accept them", lib.wait_until(
         lambda: all(served(cluster, name, os.path.join(cluster.dir, "ca.pem")) for name in names), 40))
 
 

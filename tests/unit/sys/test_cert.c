@@ -96,6 +96,14 @@ static void no_certificate_spans_more_than_apple_accepts(void **state)
         json_decref(about);
         free(cert);
     }
+    /* The exception is a certificate that must also cover an earlier time. */
+    clock_correct(5000 * day * 1000000);
+    int rv = cert_sign_since(csr, "host", NULL, 0, now - day, 30, ca, ca_key, &cert, NULL);
+    clock_correct(0);
+    assert_int_equal(rv, 0);
+    assert_true(cert_covers(cert, NULL, 0, now, now + 5029 * day));
+    assert_false(cert_serves(cert, NULL, 0, now, now));
+    free(cert);
     assert_false(cert_serves(ca, NULL, 0, now, now)); /* twenty years are too long for a server */
     assert_int_equal(cert_sign(csr, "host", NULL, 0, 3650, ca, ca_key, &cert, NULL), TSR_EINVAL);
     free(ca), free(ca_key), free(key), free(csr);

@@ -178,11 +178,17 @@ static int64_t stored_us(const json_t *file, const char *name)
     return seconds > 0 && seconds < INT64_MAX / 4000000 ? seconds * 1000000 : 0;
 }
 
+/* A host whose clock is impossible counts on from the agreed time. The stored one is rounded down,
+ * and what expired just before the restart must stay expired. So such a host begins at the latest
+ * time that it can have reached without storing a newer one. */
 void rejoin_times(const struct daemon *d, struct cluster_options *options)
 {
     json_auto_t *file = read_hosts(d);
     options->agreed_us = stored_us(file, "agreed_s");
     options->proven_us = stored_us(file, "proven_s");
+    if (options->agreed_us != 0 && loop_wall_us(d->control) < options->built_us) {
+        options->agreed_us += (int64_t)(CONTACT_EVERY_S + STORE_BEHIND_S) * 1000000;
+    }
 }
 
 bool rejoin_possible(const struct daemon *d)

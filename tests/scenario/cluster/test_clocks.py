@@ -4,11 +4,14 @@ import contextlib
 import http.client
 import json
 import pathlib
+import ssl
+import subprocess
 import time
 
 import lib
 from lib import machines, remedy
 from lib.bent import DAY_S, preloaded
+from lib.served_certificates import content
 
 IN_1970, IN_2040 = DAY_S - int(time.time()), calendar.timegm((2040, 1, 1, 0, 0, 0)) - int(time.time())
 TOKENS, PASSWORD = "/identity/v3/auth/tokens", "a password for a test"
@@ -71,13 +74,27 @@ def days_ahead(stamp):
     return round((calendar.timegm(time.strptime(stamp[:19], "%Y-%m-%dT%H:%M:%S")) - time.time()) / DAY_S)
 
 
+def new_date(host):
+    return host.call("GET", f"/v2/images/{host.create('dated')}").json()["created_at"]
+
+
 def days_off(host):
     """How far the date of a new image is from the true time."""
-    return days_ahead(host.call("GET", f"/v2/images/{host.create('dated')}").json()["created_at"])
+    return days_ahead(new_date(host))
 
 
 def days_until_purge(host):
     return [days_ahead(entry["purge_at"]) for entry in host.call("GET", "/v1/deleted-images").json()["deleted_images"]]
+
+
+def is_trusted(host):
+    """By a client whose clock is right."""
+    return content(host.ports[0], str(host.data / "certs" / "ca.pem"))
+
+
+def certificate_days_left(host):
+    end = subprocess.check_output(["openssl", "x509", "-noout", "-enddate", "-in", host.data / "certs" / "host.pem"], text=True)
+    return (ssl.cert_time_to_seconds(end.strip().split("=")[1]) - time.time()) / DAY_S
 
 
 def blamed(host):
@@ -118,7 +135,10 @@ def single_host_in_2040(site, results):
     future, join_token = login(one), one.must("cluster", "token", "create")
     lib.wait_for(lambda: "new token key" in one.log(), 30)  # so the housekeeping has run
     one.must("image", "delete", one.upload(3)[0])
+    results.check("the certificate is renewed for 2040", certificate_days_left(one) > IN_2040 / DAY_S)
+    results.check("and clients of today accept it", is_trusted(one))
     set_clock(one, 0)
+    results.check("a short one replaces it when the doubt ends", lib.wait_until(lambda: certificate_days_left(one) < 400, 30))
     results.check("both deleted images have their week", lib.wait_until(lambda: days_until_purge(one) == [7, 7], 30), str(days_until_purge(one)))
     results.equal("the token from 2040 is refused", status_with(one, future), 401)
     said = site.machine().start().command("cluster", "join", join_token)[1]
@@ -131,5 +151,20 @@ def single_host_in_2040(site, results):
     results.check("a step forward starts the delays again", lib.wait_until(lambda: days_until_purge(one) == [37, 37], 30), str(days_until_purge(one)))
 
 
+def single_host_in_1970(site, results):
+    one, = cluster(site, 1)
+    one.stop()
+    set_clock(one, IN_1970)
+    start(one)
+    login(one)
+    time.sleep(3)  # so the host is ahead of the time that it has stored
+    before = new_date(one)
+    one.kill()
+    start(one)
+    login(one)
+    after = new_date(one)
+    results.check("a restart does not go back in time", after >= before, f"{before}, then {after}")
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("clocks", dead_battery, single_host_in_2040))
+    raise SystemExit(machines.run("clocks", dead_battery, single_host_in_2040, single_host_in_1970))

@@ -164,6 +164,22 @@ static bool is_entry(struct cluster *c, const struct host *host, const struct ho
     return host->role == HOST_IMAGE && (host->state == HOST_UP || host->id == c->o.self);
 }
 
+/* Reports travel over the data port. A host that counts as down because it cannot connect to that
+ * port has only old reports of the others, and they prove nothing about uploads there. */
+static bool is_cut_off(struct cluster *c, const struct hosts *hosts)
+{
+    const struct host *self = hosts_by_id(hosts, c->o.self);
+    if (self == NULL || self->state != HOST_DOWN) {
+        return false;
+    }
+    hosts_each(host, hosts) {
+        if (host->state == HOST_UP && reach_port_missed(c, host->id, REACH_DATA)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void evidence_read(struct cluster *c, const struct hosts *hosts, const struct tolerance *t,
                    const json_t *warnings, size_t needed, struct service_facts *facts)
 {
@@ -183,6 +199,9 @@ void evidence_read(struct cluster *c, const struct hosts *hosts, const struct to
     facts->proven[SERVICE_LOGIN] = level_of(no_logins, entries);
     facts->proven[SERVICE_DOWNLOAD] = all_images ? SERVICE_YES : SERVICE_PARTLY;
     facts->proven[SERVICE_UPLOAD] = level_of(no_uploads, entries);
+    if (no_uploads == 0 && is_cut_off(c, hosts)) {
+        facts->proven[SERVICE_UPLOAD] = SERVICE_PARTLY;
+    }
     /* The hosts that have tried may be the ones that are cut off, so this is no certain no. */
     facts->proven[SERVICE_ADDRESS] =
         holder != NULL && is_unreached(c, hosts, holder) ? SERVICE_PARTLY : SERVICE_YES;

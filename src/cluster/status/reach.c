@@ -98,6 +98,7 @@ void cluster_probed(struct cluster *c, uint64_t host, bool reached)
     struct port_probe *r = probe_of(c, host);
     if (r != NULL) {
         r->pending = false;
+        r->answered = reached;
         r->misses = reached ? 0 : r->misses + 1;
     }
     cluster_unpend(c);
@@ -113,17 +114,31 @@ static void probe(struct cluster *c, uint64_t key, const char *url)
     }
 }
 
-/* A host that is down reaches nobody, which is no firewall's fault. Once it is up again, the misses
- * of that time do not count. */
+/* Hosts report over the data port. So one that counts as down may only be cut off from that port,
+ * and then it still answers at its port for consensus. */
+static bool only_seems_down(struct cluster *c, const struct host *host)
+{
+    if (host->state != HOST_DOWN || host->id == c->o.self) {
+        return false;
+    }
+    const struct port_probe *r = probe_of(c, key_of(host->id, REACH_CONSENSUS));
+    return r != NULL && r->answered;
+}
+
+/* That a host which is really down does not answer is no firewall's fault. Its port for consensus
+ * is still tried, for only_seems_down, but the misses of that time do not count. */
 static void probe_port(struct cluster *c, const struct host *host, enum reach_port port)
 {
     char url[300];
     uint64_t key = key_of(host->id, port);
     const char *address = port == REACH_DATA ? host->peer_address : host->raft_address;
-    if (host->state == HOST_UP && address[0] != '\0') {
+    bool counts = host->state == HOST_UP || (port == REACH_DATA && only_seems_down(c, host));
+    bool tried = counts || (port == REACH_CONSENSUS && host->state == HOST_DOWN);
+    if (tried && address[0] != '\0') {
         (void)snprintf(url, sizeof(url), "tls://%s", address);
         probe(c, key, url);
-    } else if (probe_of(c, key) != NULL) {
+    }
+    if ((!counts || address[0] == '\0') && probe_of(c, key) != NULL) {
         probe_of(c, key)->misses = 0;
     }
 }
@@ -374,6 +389,8 @@ void reach_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
         if (host->state == HOST_UP) {
             warn_port(c, list, hosts, host, REACH_DATA);
             warn_port(c, list, hosts, host, REACH_CONSENSUS);
+        } else if (only_seems_down(c, host)) {
+            warn_port(c, list, hosts, host, REACH_DATA);
         }
     }
 }

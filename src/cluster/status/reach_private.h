@@ -10,6 +10,7 @@ struct port_probe {
     uint64_t host;
     enum reach_port port;
     unsigned misses; /* failed attempts in a row */
+    bool answered;   /* the last attempt succeeded */
     bool pending;    /* an attempt is under way */
 };
 

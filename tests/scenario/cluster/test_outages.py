@@ -515,6 +515,21 @@ def crash_after_config_set(lab, results):
     results.check("NO_QUORUM says so, and does not say that the host serves", "refuses logins" in text and "serves" not in text, text)
 
 
+def data_port_both_ways(lab, results):
+    """The two image hosts cannot connect to each other's data port, so the reports of host2 do not reach the leader."""
+    if lab.status("host1")["leader"] != "host1":
+        lab.must("host1", "leader", "transfer", "host1")
+    lab.settle()
+    for name, source in (("host1", "host2"), ("host2", "host1")):
+        drop_from_hosts(lab, name, [source], "-p", "tcp", "--dport", "9293")
+    results.equal("host2 counts as down", warning_of(lab, "host1", "HOST_DOWN").get("host"), "host2")
+    check_row_as_it_is(lab, results)
+    text = warning_of(lab, "host1", "PORT_BLOCKED").get("text", "")
+    results.check("the leader names its port", "host host2 runs" in text and ":9293" in text, text)
+    results.equal("host2 does not promise uploads", lab.status("host2")["service"]["upload"]["answer"], "partly")
+    check_status_agrees(lab, results)
+
+
 def outdated_password(lab, results):
     lab.set_password(lab.victim, "former")
     lab.kill(lab.victim)
@@ -542,7 +557,8 @@ ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("hold
         *itertools.product(LAYOUTS, (fault.__name__ for fault in HIDDEN_FAULTS), ("holder", "other")),
         *itertools.product(["two"], (fault.__name__ for fault in SECOND_FAULTS), ("holder", "other")),
         ("two", "crash_in_maintenance", "holder"), ("witness", "witness_dies_too", "holder"), ("witness", "only_replica", "other"),
-        ("two", "crash_after_config_set", "holder"), ("three", "outdated_password", "other"), ("three", "disabled_trustor", "holder")]
+        ("two", "crash_after_config_set", "holder"), ("three", "outdated_password", "other"), ("three", "disabled_trustor", "holder"),
+        ("witness", "data_port_both_ways", "other")]
 USUAL_ROWS = [("two", "crash", "holder"), ("witness", "cut_from_clients", "holder")]
 
 
@@ -552,7 +568,7 @@ def run_row(lab, results):
         lab.must("host1", "admin-endpoint", "move", "host1")
     lib.wait_for(lambda: all(works(column, lab) for column in (login, put, download, snapshot)) and lab.is_settled(), 60, 0.5)
     results.check("host1 is the holder", Watch.has(lab.members[0])[0])
-    stories = (crash_in_maintenance, witness_dies_too, only_replica, crash_after_config_set, outdated_password, disabled_trustor)
+    stories = (crash_in_maintenance, witness_dies_too, only_replica, crash_after_config_set, data_port_both_ways, outdated_password, disabled_trustor)
     case = next(case for case in (*FAULTS, *HIDDEN_FAULTS, *SECOND_FAULTS, *stories) if case.__name__ == lab.fault)
     if case in FAULTS:
         fault_row(lab, results, case)

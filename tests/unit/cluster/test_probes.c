@@ -6,6 +6,7 @@ enum { PORTS = 3 };
 static unsigned tries[4][PORTS]; /* by host and port */
 static char urls[4][PORTS][64];
 static int answers; /* 1: reached; 0: not; -1: none comes */
+static bool data_port_dropped;
 
 static void tried(void *arg, struct cluster *c, uint64_t key, const char *url)
 {
@@ -15,7 +16,7 @@ static void tried(void *arg, struct cluster *c, uint64_t key, const char *url)
     tries[host][port]++;
     snprintf(urls[host][port], sizeof(urls[host][port]), "%s", url);
     if (answers >= 0) {
-        cluster_probed(c, key, answers != 0);
+        cluster_probed(c, key, answers != 0 && !(data_port_dropped && port == REACH_DATA));
     }
 }
 
@@ -27,6 +28,7 @@ static void with_own_probes(void)
 static void begin(void)
 {
     answers = 1;
+    data_port_dropped = false;
     service_prepare = with_own_probes;
     service_open(3, 3);
     memset(tries, 0, sizeof(tries));
@@ -116,6 +118,39 @@ static void the_ports_of_a_host_that_is_down_are_left_alone(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(each_port_has_its_turn), cmocka_unit_test(one_try_at_a_time),
+static bool port_is_blamed(const char *host)
+{
+    size_t i;
+    json_t *one;
+    ask("status", "{}");
+    check_ok(answered(2000));
+    json_array_foreach(json_arr(last.result, "warnings"), i, one)
+    {
+        if (strcmp(json_str_or(one, "code", ""), "PORT_BLOCKED") == 0 &&
+            strcmp(json_str_or(one, "host", ""), host) == 0) {
+            return strstr(json_str_or(one, "text", ""), ":9293") != NULL;
+        }
+    }
+    return false;
+}
+
+static void the_data_port_is_blamed_if_a_host_that_is_down_answers_for_consensus(void **state)
+{
+    (void)state;
+    begin();
+    w.hosts[2].silent = true;
+    passes(DOWN_MS + 10000);
+    check(!port_is_blamed("host2"));
+    data_port_dropped = true;
+    passes(10000);
+    check(port_is_blamed("host2"));
+    answers = 0;
+    passes(5000);
+    check(!port_is_blamed("host2"));
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(the_data_port_is_blamed_if_a_host_that_is_down_answers_for_consensus),
+          cmocka_unit_test(each_port_has_its_turn), cmocka_unit_test(one_try_at_a_time),
           cmocka_unit_test(the_third_failure_counts),
           cmocka_unit_test(the_ports_of_a_host_that_is_down_are_left_alone))

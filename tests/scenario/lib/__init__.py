@@ -609,10 +609,13 @@ class Reply:
 class Client:
     """One connection to one host; not for several threads. A broken connection raises NETWORK_ERRORS."""
 
+    # A host closes a connection that was idle for 75 s, and on a busy machine a test's other steps may take that long.
+    IDLE_SECONDS = 60
+
     def __init__(self, cluster, name, account="admin"):
         self.cluster, self.name, self.account = cluster, name, account
         self.address = urllib.parse.urlparse(cluster.host(name)["api_url"])
-        self.connection = None
+        self.connection, self.used = None, 0
         self.context = cluster.tls()
 
     def __enter__(self):
@@ -627,6 +630,9 @@ class Client:
             self.connection = None
 
     def connect(self, timeout):
+        if time.monotonic() - self.used > self.IDLE_SECONDS:
+            self.close()
+        self.used = time.monotonic()
         if not self.connection:
             self.connection = http.client.HTTPSConnection(self.address.hostname, self.address.port, timeout=timeout,
                                                           context=self.context, blocksize=256 * 1024)

@@ -11,6 +11,7 @@ import lib
 from lib import browser, caches, debian, remedy, ui_person
 from lib.bent import DAY_S, bend, preloaded
 from lib.hypervisors import HOST, upload
+from lib.served_certificates import content
 
 LONG_ONLY = True
 
@@ -66,6 +67,20 @@ def expired_certificate(cluster, results):
         cluster.start(HOST)
         cluster.await_ready()
         cache.recovers()
+
+
+def host_years_ahead(cluster, results):
+    """The only host believes its clock, and renews the cache's certificate for that time."""
+    with Watched(cluster, results, "ahead") as cache:
+        def renewals():
+            return pathlib.Path(cache.log_file).read_text(encoding="utf-8").count("the certificate was renewed")
+
+        port, before = int(cache.url.rpartition(":")[2]), renewals()
+        bend(cluster, HOST, "clock", 5000 * DAY_S)
+        cache.soon("it gets a new certificate", lambda: renewals() > before, cache.status)
+        results.check("ahead: clients of today accept it", content(port, cache.ca_file))
+        bend(cluster, HOST, "clock", 0)
+        cache.soon("it gets another one when the doubt has ended", lambda: renewals() > before + 1, cache.status)
 
 
 def wrong_clock(cluster, results):
@@ -144,7 +159,7 @@ def web_ui(cluster, results):
 
 
 def test(cluster, results):
-    for story in (web_ui, removed, unknown_hosts, full_disk, wrong_clock, expired_certificate):
+    for story in (web_ui, removed, unknown_hosts, full_disk, wrong_clock, expired_certificate, host_years_ahead):
         story(cluster, results)
 
 

@@ -516,7 +516,8 @@ def crash_after_config_set(lab, results):
 
 
 def data_port_both_ways(lab, results):
-    """The two image hosts cannot connect to each other's data port, so the reports of host2 do not reach the leader."""
+    """The two image hosts cannot connect to each other's data port, so the reports of host2 do not reach the leader. A snapshot is not
+    required to work, because the cache may send it to host2."""
     if lab.status("host1")["leader"] != "host1":
         lab.must("host1", "leader", "transfer", "host1")
     lab.settle()
@@ -527,7 +528,8 @@ def data_port_both_ways(lab, results):
     text = warning_of(lab, "host1", "PORT_BLOCKED").get("text", "")
     results.check("the leader names its port", "host host2 runs" in text and ":9293" in text, text)
     results.equal("host2 does not promise uploads", lab.status("host2")["service"]["upload"]["answer"], "partly")
-    check_status_agrees(lab, results)
+    results.check("the virtual IP serves", all(works(column, lab) for column in (login, download, put)))
+    check_status(lab, results, dict.fromkeys(("address", "login", "download", "upload"), ["yes"]))
 
 
 def outdated_password(lab, results):

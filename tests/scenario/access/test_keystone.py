@@ -190,11 +190,10 @@ def test_tokens(stage):
     results.equal("access rules bind an application credential: one image, but no list",
                   [stage.status(one, bound, "/v2/images/" + lib.new_id()), stage.status(one, bound)], [404, 401])
 
-    limit = CACHE_S + SLACK_S
-    took = lib.wait_until(lambda: all(stage.status(n, t) == 401 for n in (one, two, three) for t in (revoked, disabled))
-                          and time.monotonic() - when, limit + 5, 0.3)
-    results.check(f"a revoked token, and that of a disabled user, end within the cache's {CACHE_S} s everywhere",
-                  took is not None and took <= limit, f"after {took}")
+    # The steps above may have taken longer than the cache lasts, so only the first answers after that time can be judged.
+    time.sleep(max(0, when + CACHE_S + SLACK_S - time.monotonic()))
+    results.equal(f"a revoked token, and that of a disabled user, end within the cache's {CACHE_S} s everywhere",
+                  {stage.status(n, t) for n in (one, two, three) for t in (revoked, disabled)}, {401})
     keystone.call("PATCH", f"/v3/users/{stage.users['bob']}", {"user": {"enabled": True}})
 
 

@@ -13,14 +13,14 @@ VERSION = 76
 
 
 def rejoined(*hosts):
-    return machines.settle(*hosts) and len({host.generation().get("id") for host in hosts} - {None}) == 1
+    return machines.await_voters(*hosts) and len({host.generation().get("id") for host in hosts} - {None}) == 1
 
 
 def hosts_rejoin(site, results):
     """host2 misses no recovery, and host3 two."""
     one, two, three = site.cluster(3)
     image = one.upload(1)
-    machines.settle(one, two, three)
+    machines.await_voters(one, two, three)
     for host in (three, two, one):
         host.kill()
     one.recover().start().ready()
@@ -84,7 +84,7 @@ def older_release(site, results):
     programs = release("0.2.0")
     one, two, three = site.cluster(3, programs)
     three.stop().start()
-    results.check("a cluster that was never restored mixes releases", machines.settle(one, two, three))
+    results.check("a cluster that was never restored mixes releases", machines.await_voters(one, two, three))
     backup, term = three.backup("backup", "--with-secrets"), one.status()["term"]
     spare, joiner = site.machine().start(), site.machine().start(programs)
     spare.must("restore", backup)
@@ -94,7 +94,7 @@ def older_release(site, results):
     results.check("the older release cannot join the spare", code != 0 and "upgrade it first" in said, said)
     joiner.kill().start().join(spare)
     three.stop().start(programs)
-    results.check("a host of the first generation can go back", machines.settle(one, two, three))
+    results.check("a host of the first generation can go back", machines.await_voters(one, two, three))
     drilled = site.machine().start()
     drilled.must("restore", backup, "--drill")
     drilled.upload(1)
@@ -114,7 +114,7 @@ def older_release(site, results):
 def admitted_among_older_hosts(site, results):
     """host3 runs the new release and makes the tokens, while it leads and while an older host does."""
     one, _, three = hosts = site.cluster(3, release("0.2.0"), replicas=1, write_replicas=1)
-    machines.settle(*hosts[:2], three.stop().start())
+    machines.await_voters(*hosts[:2], three.stop().start())
     backup = three.backup("backup", "--with-secrets")
     for seed, leader in enumerate((three, one)):
         lib.wait_for(lambda: three.status()["leader"] == leader.name or three.command("leader", "transfer", leader.name)[0] == 0, 30, 0.2)

@@ -165,7 +165,7 @@ def choices_stay(site, results):
         results.check(f"the restore on {first.name} says what ends", "maintenance of host beta has ended" in said)
         second.join(first), third.join(first)
         results.equal("names, roles, zones, settings and replica counts are as before", chosen(first), before)
-    machines.settle(one, two, witness)
+    machines.await_voters(one, two, witness)
     witness.reset().configure(zone="d")
     lib.wait_for(lambda: one.hosts()["host3"]["state"] == "down", 30, 0.2)
     said = witness.start().join(one, "--role", "image")

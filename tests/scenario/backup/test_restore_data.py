@@ -141,7 +141,7 @@ def site_is_lost(site, results):
                   lib.wait_until(lambda: two.files() | three.files() >= everything and not one.call("GET", "/v1/replicas?missing=true").json()["images"] and
                                  not set(one.warnings()) - {"FSYNC_SLOW", "HOST_SLOW"}, 90, 0.3), str(one.warnings()))
     results.check("nothing is an orphan", not one.status()["notes"], str(one.status()["notes"]))
-    machines.settle(one, two, three)
+    machines.await_voters(one, two, three)
     one.kill()
     results.check("they serve everything without the first one", lib.wait_until(lambda: not wrong(two, images), 60, 0.3))
 
@@ -163,7 +163,7 @@ def hosts_first(site, results):
     age, since = one.status()["runs"][0]["age_seconds"], time.time() - facts["made_at_us"] / 1e6
     results.check("the status has the restored backup as the last one", subject == str(folder) and age <= since + 1, f"{subject} {age} {since}")
     two.join(one)
-    machines.settle(one, two)
+    machines.await_voters(one, two)
     done = remedy.follow_page(site, results, "If one host has no room for all images", two.name, only="tessera backup", DIRECTORY=folder)
     results.check("the fill says why it counts one more", "4 of 4" in done.stdout and "1 deleted image," in done.stdout, done.stdout)
     results.equal("both hosts have all data, also that of the deleted image", [len(host.files()) for host in (one, two)] + wrong(one, images), [8, 8])
@@ -204,7 +204,7 @@ def holder_dies(site, results):
     one.must("restore", folder, "--no-data")
     two.join(one)
     three.join(one)
-    machines.settle(*hosts)
+    machines.await_voters(*hosts)
     with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--socket", one.socket, "backup", "fill", folder, "--quiet"]) as command:
         lib.wait_for(lambda: len(two.files()) >= 4, 60, 0.001)
         lib.pause(command.pid)

@@ -36,7 +36,7 @@ def cluster(site, count):
     first.must("cluster", "init", "--admin-password-file", first.dir / "password")
     for host in others:
         host.join(first)
-    machines.settle(*hosts)
+    machines.await_voters(*hosts)
     first.must("config", "set", "delete_delay", "7d")
     return hosts
 
@@ -115,7 +115,7 @@ def dead_battery(site, results):
         lib.wait_for(lambda: one.status().get("leader") == one.name or one.command("leader", "transfer", one.name)[0] == 0, 60, 0.3)
         results.check(f"{year}: the status blames the leader", lib.wait_until(
             lambda: blamed(two) == {("CLOCK_SKEW", one.name), ("CLOCK_WRONG", one.name)}, 30), str(blamed(two)))
-        machines.settle(one, two)
+        machines.await_voters(one, two)
         results.equal(f"{year}: it gives true dates", days_off(one), 0)
         results.equal(f"{year}: it accepts a token from before", status_with(one, token), 200)
     set_clock(one, 0)

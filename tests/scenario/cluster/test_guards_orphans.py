@@ -20,7 +20,7 @@ def restored(site, count=2):
     one.must("restore", backup)
     for host in hosts[1:]:
         host.join(one)
-    machines.settle(*hosts)
+    machines.await_voters(*hosts)
     return hosts, known, sole
 
 
@@ -57,7 +57,7 @@ def on_a_witness(site, results):
     three.join(one, "--role", "witness")
     backup = one.backup("backup", "--with-secrets")
     one.must("host", "role", "host3", "image")
-    machines.settle(one, two, three)
+    machines.await_voters(one, two, three)
     sole = orphaned.put_on(three, bytes(lib.Body(3, 100_000)))
     for host in (one, two, three):
         host.reset().start()

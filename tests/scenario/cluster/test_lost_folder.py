@@ -24,7 +24,7 @@ def one_of_three(site, results):
         one.ready(), two.ready()
         image = one.upload(len(folder) + ord(folder[0]))
         three.stop().start()
-        results.check("after a restart the host votes and serves again", machines.settle(*hosts) and three.serves(image))
+        results.check("after a restart the host votes and serves again", machines.await_voters(*hosts) and three.serves(image))
 
 
 if __name__ == "__main__":

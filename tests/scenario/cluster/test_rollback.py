@@ -18,7 +18,7 @@ def names(host):
 
 
 def heals(results, hosts, *images):
-    if not results.check("the hosts become one cluster by themselves", machines.settle(*hosts), str(hosts[0].warnings())):
+    if not results.check("the hosts become one cluster by themselves", machines.await_voters(*hosts), str(hosts[0].warnings())):
         return
     results.check("all hosts serve all images", all(host.serves(image) for host in hosts for image in images))
     results.check("no log is called damaged", not any("LOG_DAMAGED" in host.log() for host in hosts))
@@ -36,7 +36,7 @@ def splits(site, results, keep, other, kept, lost):
     results.check("the status tells what each side has", all(f"{host.name} has {len(names(host))} image" in text for host in (keep, other)), text)
     files = other.files()
     remedy.mend(site, results, "GENERATION_SPLIT", other.name, keep.name, shown_by=keep.name)
-    results.check("afterwards the hosts are one cluster", machines.settle(keep, other) and other.serves(kept))
+    results.check("afterwards the hosts are one cluster", machines.await_voters(keep, other) and other.serves(kept))
     results.check("and the data of the other side is still there", files <= other.files())
 
 
@@ -159,13 +159,13 @@ def before_the_witness(site, results):
     good.stop(), back.stop(), snapshot(back)
     back.start(), good.start(), in_step(good, back)
     witness = site.machine().start()
-    witness.join(good, "--role", "witness"), machines.settle(good, back, witness)
+    witness.join(good, "--role", "witness"), machines.await_voters(good, back, witness)
     new = good.upload(1)
     good.kill(), witness.kill(), roll_back(back.kill())
     boot(back, 2)
     heals(results, (good.start(), back, witness.start()), new)
     results.equal("the majority stays in its generation", good.generation().get("id") or "", "")
-    back.stop(), snapshot(back), back.start(), machines.settle(good, back, witness)
+    back.stop(), snapshot(back), back.start(), machines.await_voters(good, back, witness)
     newer = good.upload(2)
     roll_back(back.kill()).start()
     heals(results, (good, back, witness), newer)
@@ -229,7 +229,7 @@ def survivor_moves(site, results):
 def recovered_host_moves(site, results):
     hosts = site.cluster(3)
     new = hosts[0].upload(1)
-    machines.settle(*hosts)
+    machines.await_voters(*hosts)
     for host in hosts:
         host.kill()
     move(hosts[0].recover(), "127.0.0.26").start().ready()
@@ -241,7 +241,7 @@ def both_move(site, results):
     move(survivor.stop(), "127.0.0.26").start().ready()
     move(away, "127.0.0.27").start()
     remedy.follow_page(site, results, "both have new addresses", away.name, survivor.name)
-    results.check("the hosts are one cluster", machines.settle(survivor, away) and away.serves(new), str(voters(survivor)))
+    results.check("the hosts are one cluster", machines.await_voters(survivor, away) and away.serves(new), str(voters(survivor)))
 
 
 SHORT = (unchanged, changed, good_host_runs, survivor_moves)

@@ -90,7 +90,7 @@ def works(site, results, **mode):
         results.equal("stored passwords count", (logs_in(first, password), logs_in(first, "wrong")), (201, 401))
         second = site.machine(**settings).start()
         second.join(first)
-        machines.settle(first, second)
+        machines.await_voters(first, second)
         results.check("an upload reaches the other host", second.serves(first.upload(2)))
         first.must("image", "upload", file, "--name", "mine")
         image = first.call("GET", "/v2/images?name=mine").json()["images"][0]

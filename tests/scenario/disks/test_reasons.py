@@ -209,7 +209,7 @@ def ordinary_life(site, results):
         assert lib.wait_until(lambda: on_disk(two.data, cut), 30)
         one.kill()
     one.start(), three.start()
-    machines.settle(*hosts)
+    machines.await_voters(*hosts)
     gone = [data for _, data in deleted] + [piece, cut]
     results.check("after deletions, aborted uploads and crashes all space comes back",
                   lib.wait_until(lambda: not any(on_disk(site.dir, data) for data in gone), 120, 0.5))

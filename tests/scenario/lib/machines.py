@@ -168,7 +168,7 @@ class Site:
         first.must("cluster", "init")
         for host in others:
             host.join(first)
-        settle(*hosts)
+        await_voters(*hosts)
         return hosts
 
     def named(self, name):
@@ -188,7 +188,7 @@ class Site:
         lib.port_locks.pop(self.base).close()
 
 
-def settle(*hosts):
+def await_voters(*hosts):
     """Waits until these hosts vote and have applied the same changes."""
     def settled():
         states = [host.status() for host in hosts]

@@ -17,7 +17,7 @@ OPTIONS = "ip=192.0.2.7\naction=reboot"
 
 
 def in_step(*hosts):
-    return lib.wait_until(lambda: machines.settle(*hosts) and
+    return lib.wait_until(lambda: machines.await_voters(*hosts) and
                           all(h["report"].get("in_step") for h in hosts[0].status()["hosts"]), 40, 0.1)
 
 

@@ -152,11 +152,11 @@ def upgraded(site, results):
     results.check("the old certificates are too long", min(span(old), span(first)) > APPLE_DAYS)
     first.stop().start()
     results.check("an upgraded host gets a shorter one", lib.wait_until(lambda: span(first) < APPLE_DAYS, 30))
-    machines.settle(old, first)
+    machines.await_voters(old, first)
     new = site.machine().start()
     new.join(old)
     results.check("so does a host that joins", lib.wait_until(lambda: span(new) < APPLE_DAYS, 30))
-    results.check("the hosts of both releases work together", machines.settle(old, first, new) and new.serves(image) and old.serves(new.upload(2)))
+    results.check("the hosts of both releases work together", machines.await_voters(old, first, new) and new.serves(image) and old.serves(new.upload(2)))
 
 
 def fast_clock(results, folder):

@@ -21,7 +21,7 @@ SLOW = True
 
 def well(results, what, hosts, *images):
     """These hosts are one cluster without errors, and each serves the images."""
-    results.check(f"{what}: the cluster works, with all images", machines.settle(*hosts) and
+    results.check(f"{what}: the cluster works, with all images", machines.await_voters(*hosts) and
                   lib.wait_until(lambda: all(host.status()["health"].lower() != "error" for host in hosts), 30, 0.2) and
                   all(host.serves(image) for host in hosts for image in images), str(hosts[-1].warnings() or ""))
 
@@ -311,7 +311,7 @@ def older_disks(site, results):
 
     def go_back(meanwhile, code):
         shutil.copytree(three.stop().data, snapshot)
-        machines.settle(*hosts[:2], three.start())
+        machines.await_voters(*hosts[:2], three.start())
         meanwhile()
         three.stop().data.rename(three.dir / code)
         snapshot.rename(three.data)
@@ -319,7 +319,7 @@ def older_disks(site, results):
 
     def rejoin():
         remedy.join_again(site, results, three.reset().start().name, "host1")
-        machines.settle(*hosts)
+        machines.await_voters(*hosts)
 
     def rotate():
         one.must("cert", "rotate-ca", "--yes"), one.must("cert", "rotate-ca", "--finish", "--yes")
@@ -336,7 +336,7 @@ def older_disks(site, results):
 
     clone = site.machine(host_name="host3")
     shutil.copytree(three.stop().data, clone.data, dirs_exist_ok=True)
-    machines.settle(*hosts[:2], three.start())
+    machines.await_voters(*hosts[:2], three.start())
     results.equal("a clone exits with 77", remedy.run("tesserad", "--config", clone.config).returncode, 77)
     remedy.follow_page(site, results, "on a cloned machine", clone.name)
     clone.configure(host_name=clone.name)
@@ -416,14 +416,14 @@ def two_clusters(site, results):
 def recovery_page(site, results):
     one, two, three = site.cluster(3)
     image = one.upload(1)
-    machines.settle(one, two, three)
+    machines.await_voters(one, two, three)
     for host in (one, two, three):
         host.kill()
     done = remedy.follow_page(site, results, "2. On each host that is left", "host1", FILE=str(one.config))
     index = done.stdout.split("--recover ")[1].split()[0]
     done = remedy.follow_page(site, results, "3. On that host only", "host1", only="tesserad", FILE=str(one.config), INDEX=index)
     one.start().ready(), two.start()
-    machines.settle(one, two)
+    machines.await_voters(one, two)
     remedy.follow_page(site, results, "5. Remove the hosts that do not come back", "host1", HOST="host3")
     remedy.follow_page(site, results, "6. Run `tessera orphans`", "host1")
     orphans_gone(results, one, image)
@@ -432,7 +432,7 @@ def recovery_page(site, results):
     words = ("tesserad", "--config", one.config, "--recover")
     done = remedy.run(*words, remedy.run(*words).stdout.split("--recover ")[1].split()[0])
     one.start().ready(), two.start()
-    machines.settle(one, two)
+    machines.await_voters(one, two)
     remedy.follow(site, results, "keep the data of images that this log lacks", done.stdout, "host1")
     orphans_gone(results, one, image)
 
@@ -466,7 +466,7 @@ def older_daemon(site, results):
 def needed_voter(site, results):
     """The older of two hosts cannot hand its vote over."""
     one, two = site.cluster(2, releases.release("0.2.0"), replicas=1, write_replicas=1)
-    machines.settle(one, two.stop().start())
+    machines.await_voters(one, two.stop().start())
     image = two.upload(1)
     lib.wait_for(lambda: two.status()["leader"] == "host2" or two.command("leader", "transfer", "host2")[0] == 0, 30, 0.2)
     remedy.follow(site, results, "Remove it while it runs", two.must("drain", "host1", "--yes"), "host2")
@@ -516,7 +516,7 @@ def interrupted_rebalance(site, results):
     images = [large_upload(one, seed) for seed in range(2)]
     two = site.machine(replicas=1, write_replicas=1).start()
     two.join(one)
-    machines.settle(one, two)
+    machines.await_voters(one, two)
     one.must("config", "set", "repair_mib_per_second", "4")
     with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--socket", one.socket, "rebalance", "--yes"], stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True) as rebalance:
@@ -530,7 +530,7 @@ def interrupted_rebalance(site, results):
 def interrupted_verify(site, results):
     one, _, three = hosts = site.cluster(3)
     images = [one.upload(seed) for seed in range(3)]
-    machines.settle(*hosts)
+    machines.await_voters(*hosts)
     first = one.call("GET", "/v2/images").json()["images"][0]["id"]
     lib.pause(three.process.pid)
     with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--socket", one.socket, "image", "verify", "--all", "--after", first],

@@ -271,7 +271,7 @@ def both_sides(site, results):
 def older_release(site, results):
     one, two = site.cluster(2, os.environ.get("TESSERA_OLD_BIN") or release("0.2.0"))
     one.stop().start()
-    machines.settle(one, two)
+    machines.await_voters(one, two)
     one.must("host", "maintenance", one.name, "on")
     time.sleep(2)
     results.equal("beside an older release both hosts keep their votes", voters(two), [one.name, two.name])

@@ -69,7 +69,7 @@ def two_hosts_and_a_witness(site, results):
     first.must("cluster", "init", "--admin-password-file", first.dir / "password")
     second.join(first)
     witness.join(first, "--role", "witness")
-    machines.settle(*hosts)
+    machines.await_voters(*hosts)
     first.must("project", "create", "web")
     image, _ = first.upload(1)
     with browser.Browser() as b:

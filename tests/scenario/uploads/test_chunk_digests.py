@@ -35,7 +35,7 @@ def form(site, *programs):
     first.must("cluster", "init")
     for host in others:
         host.join(first)
-    machines.settle(*hosts)
+    machines.await_voters(*hosts)
     return hosts
 
 
@@ -78,7 +78,7 @@ def both_digests(site, results):
     path, data = new_file(site, 1)
     upload = begin(one, path.stem, len(data), f"?chunk_digests=true&fingerprint={digest_of(data, by_chunks)}")
     results.equal("an upload that asks gets them", upload.get("digest_chunk_bytes"), CHUNK)
-    machines.settle(one, two)
+    machines.await_voters(one, two)
     results.equal("a piece with another digest is refused", put(two, upload, 1, data, by_chunks(b"other")), 400)
     results.equal("another host computes them, too", put(two, upload, 1, data, by_chunks(data[PIECE:])), 200)
     results.equal("the command continues that upload", uploads(results, "by chunks", one, path, data), upload["image"])

@@ -124,9 +124,12 @@ static void open_library(struct store *s, struct cluster *c, unsigned images)
     slices = submits = waiting_count = 0;
     hosts_known = 2;
     static struct placement_parts parts;
-    free(parts.planner);
-    parts.planner = planner_new();
     *c = (struct cluster){.o = {.loop = &loop, .meta = s->m, .replicas = 2}, .placement = &parts};
+    if (parts.planner != NULL) { /* the previous test may have ended during a walk */
+        planner_end(c);
+        free(parts.planner);
+    }
+    parts.planner = planner_new();
 }
 
 static void what_a_walk_waits_for_is_no_work(void **state)

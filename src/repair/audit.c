@@ -46,7 +46,7 @@ static void reported_cb(struct meta_submit *req, int status, json_t *result, con
     audit_end(r, status);
 }
 
-/* The chunk store has said whether the recorded replica is here. If it is not, the log is told. */
+/* The chunk store has answered. If the recorded replica is not here, this host reports that. */
 static void has_cb(struct chunk_manifest_has *req, int status)
 {
     struct replicator *r = req->arg;

@@ -5,7 +5,7 @@
  *   marking      the chunk store marks the manifest, unless an upload or a repair reserves it
  *   reading      a linearizable read brings the store up to date
  *   confirming   each host that keeps the data says that it has the manifest (confirm.c)
- *   telling      if the record names this replica, the log is told that it is missing
+ *   telling      if the record names this replica, this host reports it as missing
  *   deleting     the manifest goes into the trash, unless it was sealed or reserved since the mark
  *
  * replicator.c explains why this never deletes data that is needed.

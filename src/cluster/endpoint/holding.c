@@ -11,7 +11,7 @@ enum {
     /* The hosts may have just met. A borrower with transfers then keeps the address until it gets
      * the role. The holder's quick probes give it the time to notice that, and demand nothing. */
     TAKEN_DEMAND = TAKEN_QUICK - 1,
-    YIELD_MS = TAKEN_SLOW_MS + 1000, /* whoever has demanded the address takes it meanwhile */
+    YIELD_MS = TAKEN_SLOW_MS + 1000, /* the host that demanded it takes the address by then */
     WATCH_BREAK_MS = 3 * HOLDING_LOOK_MS,
     DROP_AGAIN_MS = 100,
     /* the kernel checks for expired addresses once a second */

@@ -168,6 +168,15 @@ struct settings_user {
     json_t *(*describe)(void *arg);
 };
 
+struct clock_anchor;
+
+/* An operator's order to renew this host's certificate. */
+struct cluster_renewal {
+    struct cluster_renewal *next; /* for whoever carries it out */
+    /* Call it once, on the control loop: with 0 when the new certificate is in use and durable. */
+    void (*done)(struct cluster_renewal *renewal, int status, const struct err *err);
+};
+
 struct cluster_options {
     struct loop *loop; /* control */
     struct meta *meta;
@@ -229,12 +238,12 @@ struct cluster_options {
      * damaged or differs from theirs. The host must stop serving and rebuild it. May not return.
      * May be NULL. */
     void (*on_rebuild)(void *arg, const char *code, const char *reason);
-    /* The time that all hosts use is known, or has changed. It is @ahead_us ahead of this host's
-     * own clock (0: the own clock is close enough). loop_wall_us must follow it. May be NULL. */
-    void (*on_clock)(void *arg, int64_t ahead_us);
-    /* Gives this host a new certificate at once. Returns 0, or a code with the reason in @err. May
-     * be NULL. */
-    int (*renew)(void *arg, struct err *err);
+    /* The time that all hosts use is known, or has changed. loop_wall_us must follow @anchor
+     * (sys/clock.h), and own_clock_us still shows this host's own clock. Both may be NULL. */
+    void (*on_clock)(void *arg, const struct clock_anchor *anchor);
+    int64_t (*own_clock_us)(void *arg);
+    /* Gives this host a new certificate at once. May be NULL. */
+    void (*renew)(void *arg, struct cluster_renewal *renewal);
     /* Another process with this host's identity is alive, and this one was refused. It must stop.
      * May be NULL. */
     void (*on_twice)(void *arg);

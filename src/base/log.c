@@ -16,6 +16,7 @@
 #include "base/log_queue.h"
 #include "tessera/base/err.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/log_reopen.h"
 #include "tessera/base/str.h"
 
 /* This needs no lock, because the descriptor's number never changes once a file is open. Opening a
@@ -87,6 +88,20 @@ void log_follow(const char *path)
 {
     if (!log_queue_follow(path)) {
         follow(path);
+    }
+}
+
+static void reopen(const char *path)
+{
+    if (log_open(path[0] != '\0' ? path : NULL) != 0) {
+        log_warn("daemon", "cannot open the log file %s", path);
+    }
+}
+
+void log_reopen(const char *path)
+{
+    if (!log_queue_reopen(path)) {
+        reopen(path);
     }
 }
 
@@ -279,7 +294,7 @@ static void tell_lost(unsigned lines)
 int log_start_thread(void)
 {
     static const struct log_queue_ops ops = {
-        .write = write_lines, .lost = tell_lost, .follow = follow};
+        .write = write_lines, .lost = tell_lost, .follow = follow, .reopen = reopen};
     return log_queue_start(&ops);
 }
 

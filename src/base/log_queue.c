@@ -17,8 +17,8 @@ struct batch {
     char lines[BUFFER_BYTES];
     size_t size;
     unsigned lost;
-    bool has_bulk, is_due;
-    char follow[PATH_MAX];
+    bool has_bulk, is_due, reopens;
+    char follow[PATH_MAX], reopen[PATH_MAX];
 };
 
 static struct batch batches[2];
@@ -43,7 +43,7 @@ static struct timespec now(void)
 
 static bool has_work(void)
 {
-    return queue.filling->size > 0 || queue.filling->follow[0] != '\0';
+    return queue.filling->size > 0 || queue.filling->follow[0] != '\0' || queue.filling->reopens;
 }
 
 static bool is_stuck(void)
@@ -91,6 +91,9 @@ static void *write_batches(void *arg)
     for (;;) {
         struct batch *batch = await_batch(after_bulk);
         after_bulk = batch->has_bulk;
+        if (batch->reopens) {
+            queue.ops->reopen(batch->reopen);
+        }
         if (batch->size > 0) {
             queue.ops->write(batch->lines, batch->size);
         }
@@ -102,7 +105,7 @@ static void *write_batches(void *arg)
         }
         batch->size = 0;
         batch->lost = 0;
-        batch->has_bulk = batch->is_due = false;
+        batch->has_bulk = batch->is_due = batch->reopens = false;
         batch->follow[0] = '\0';
     }
     return arg;
@@ -156,6 +159,20 @@ bool log_queue_follow(const char *path)
     pthread_mutex_lock(&queue.lock);
     (void)str_copy(queue.filling->follow, sizeof(queue.filling->follow), path);
     queue.filling->is_due = true;
+    pthread_mutex_unlock(&queue.lock);
+    pthread_cond_signal(&queue.work);
+    return true;
+}
+
+bool log_queue_reopen(const char *path)
+{
+    if (queue.ops == NULL) {
+        return false;
+    }
+    pthread_mutex_lock(&queue.lock);
+    (void)str_copy(queue.filling->reopen, sizeof(queue.filling->reopen), path);
+    queue.filling->follow[0] = '\0'; /* it may name the former file */
+    queue.filling->reopens = queue.filling->is_due = true;
     pthread_mutex_unlock(&queue.lock);
     pthread_cond_signal(&queue.work);
     return true;

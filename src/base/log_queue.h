@@ -10,6 +10,7 @@ struct log_queue_ops {
     void (*write)(const char *lines, size_t size);
     void (*lost)(unsigned lines);
     void (*follow)(const char *path);
+    void (*reopen)(const char *path);
 };
 
 enum log_queue_rank {
@@ -19,9 +20,10 @@ enum log_queue_rank {
 };
 
 int log_queue_start(const struct log_queue_ops *ops);
-/* These two return false without such a thread. A line that finds no room is counted as lost. */
+/* These three return false without such a thread. A line that finds no room is counted as lost. */
 bool log_queue_push(const char *line, size_t size, enum log_queue_rank rank);
 bool log_queue_follow(const char *path);
+bool log_queue_reopen(const char *path);
 /* Waits until all lines are written, but not for a log that is stuck. */
 void log_queue_flush(void);
 /* Whether the thread has waited for one call for several seconds. */

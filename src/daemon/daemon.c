@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "daemon/daemon.h"
+#include "daemon/certs/cert_store.h"
 #include "daemon/config/stored.h"
 #include "daemon/storage/data_dir.h"
 #include "daemon/storage/disk_wait.h"
@@ -64,6 +65,7 @@ static int open_threads(struct daemon *d, struct err *err)
     if ((rv = thread_pool_new("log", 1, &d->log_pool)) != 0 ||
         (rv = thread_pool_new("apply", 1, &d->apply_pool)) != 0 ||
         (rv = thread_pool_new("index", 1, &d->index_pool)) != 0 ||
+        (rv = thread_pool_new("files", 1, &d->files_pool)) != 0 ||
         (rv = thread_pool_new("disk", (unsigned)d->cfg.disk_threads, &d->disk_pool)) != 0 ||
         (rv = thread_pool_new_batch("cpu", cores_or(d->cfg.cpu_threads), &d->cpu_pool)) != 0 ||
         (rv = thread_pool_add_digest_threads(d->cpu_pool)) != 0 ||
@@ -106,11 +108,16 @@ static void on_twice(void *arg)
     daemon_twice();
 }
 
-static void on_clock(void *arg, int64_t ahead_us)
+static int64_t own_clock_us(void *arg)
+{
+    (void)arg;
+    return clock_system_us();
+}
+
+static void on_clock(void *arg, const struct clock_anchor *anchor)
 {
     struct daemon *d = arg;
-    clock_correct(ahead_us);
-    d->clock_ahead_us = ahead_us;
+    clock_set_anchor(anchor);
     d->clock_known = true;
     reload_certificate(d);
 }
@@ -172,6 +179,7 @@ static int open_cluster(struct daemon *d, struct err *err)
         .renew = certificate_order,
         .on_twice = on_twice,
         .on_clock = on_clock,
+        .own_clock_us = own_clock_us,
         .built_us = built_s() * 1000000,
         .settings_user = &stored_user,
         .warn = notices_warn,
@@ -297,6 +305,7 @@ static int open_all(struct daemon *d, struct err *err)
     int rv;
     d->contact_s = rejoin_contact(d);
     d->trust.version = -1;
+    cert_store_open(d);
     image_store_fence_log(d);
     if ((rv = open_threads(d, err)) != 0 ||
         (!d->files.certificate_lost && (rv = host_tls_open(d, err)) != 0) ||
@@ -368,6 +377,8 @@ static void free_all(struct daemon *d)
     thread_pool_free(d->log_pool);
     image_store_fence_log(d);
     thread_pool_free(d->apply_pool);
+    thread_pool_free(d->files_pool);
+    cert_store_close(d);
     thread_pool_free(d->disk_pool); /* before index, because a collection goes from disk to index */
     thread_pool_free(d->index_pool);
     thread_pool_free(d->cpu_pool);

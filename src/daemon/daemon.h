@@ -46,6 +46,8 @@ struct host_files {
 int host_files_load(const char *data_dir, struct host_files *out, struct err *err);
 /* host.json is written last, and makes the host a member of its cluster. */
 int host_files_store(const char *data_dir, const struct host_files *files);
+/* Stores only host.json, and does not read the certificates in @files. */
+int host_files_store_identity(const char *data_dir, const struct host_files *files);
 void host_files_free(struct host_files *files);
 /* Stores what @next has other than @now: the authorities, the certificate and its key. After a
  * crash at any point the files fit together. */
@@ -96,13 +98,13 @@ json_t *host_alt_names(const struct config *cfg, const struct host_addresses *a)
 json_t *host_endpoint_names(const struct config *cfg, const struct host_addresses *a);
 
 /* certificate.c: true if this host's certificate or the authorities that it trusts had to be
- * replaced for @cfg, and were. Control thread. */
+ * replaced for @cfg, and were. The caller has them stored (cert_store.h). Control thread. */
 enum { CERT_NAMES_MAX = 32 };
 bool certificate_renew(struct daemon *d, const struct config *cfg);
 /* At the start, with the store open: replaces what is missing or damaged in certs/. */
 int certificate_mend(struct daemon *d, struct err *err);
 /* cluster_options.renew: an operator wants a new one. */
-int certificate_order(void *daemon, struct err *err);
+void certificate_order(void *daemon, struct cluster_renewal *renewal);
 void cert_tell(struct daemon *d);        /* cert_report.c */
 void certificate_keep(struct daemon *d); /* renews it in time from now on */
 /* Whether a clock that shows @now_s can be right. */
@@ -189,6 +191,7 @@ struct daemon {
     uint8_t boot[4];
     struct loop *control;
     struct pool *log_pool, *apply_pool, *index_pool, *disk_pool, *cpu_pool, *auth_pool;
+    struct pool *files_pool; /* writes the small files in data_dir (storage/background.h) */
     struct tls *api_tls;
     struct link_tls link_tls;
     struct buf_budget upload_budget, relay_budget, repair_budget;
@@ -228,7 +231,8 @@ struct daemon {
     struct timer stop_timer, init_timer, certificate_timer, manager_timer;
     struct cert_uses certs; /* in use */
     struct host_trust trust;
-    bool tls_due; /* the certificates on disk are not in use yet */
+    struct cert_store *cert_store;
+    bool tls_due; /* the certificates in @files are not in use yet */
     bool telling; /* which they are */
     uint64_t tell_next_ms;
     unsigned certificate_looks;
@@ -244,8 +248,8 @@ struct daemon {
     struct takeover *takeover;
     struct meet *meet; /* NULL until another host refuses this one */
     struct timer hosts_timer;
-    char *hosts_text;       /* hosts.json as written */
-    int64_t clock_ahead_us; /* how far the cluster's time is ahead of this host's clock */
+    uint64_t hosts_since_ms; /* when that timer first ran */
+    char *hosts_text;        /* hosts.json as written */
     bool clock_known;
     /* when there was last proof of a quorum before this start, by this host's clock; 0 = unknown */
     int64_t contact_s;
@@ -322,7 +326,7 @@ int reload_read(const struct daemon *d, struct config *out, struct err *err);
 void reload_free(struct daemon *d);
 /* Replaces a certificate that does not fit, and takes it into use. */
 void reload_certificate(struct daemon *d);
-/* Takes the certificates on disk into use, for clients and other hosts. */
+/* Takes the present certificates into use, for clients and other hosts. */
 int reload_tls(struct daemon *d, struct err *err);
 const struct config *reload_current(const struct daemon *d); /* the newest settings */
 

@@ -5,6 +5,7 @@
 
 #include "daemon/daemon.h"
 #include "daemon/config/stored.h"
+#include "daemon/storage/background.h"
 #include "daemon/storage/disk_wait.h"
 #include "daemon/forming/fork.h"
 #include "daemon/forming/meet.h"
@@ -13,6 +14,7 @@
 #include "tessera/base/warning.h"
 #include "tessera/peer.h"
 #include "tessera/sys/built.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/expiry.h"
 
 enum { REBUILT_TOLD_MS = 70 * 1000, CLOCK_WRONG_S = 24 * 3600 };
@@ -27,7 +29,7 @@ static void add(const struct daemon *d, json_t *list, const char *code, const ch
 static void warn_clock(const struct daemon *d, json_t *list)
 {
     int64_t time_us = expiry_trust(d->control).now_us;
-    int64_t own_us = loop_wall_us(d->control) - d->clock_ahead_us;
+    int64_t own_us = clock_system_us();
     char own[TIME_TEXT], other[TIME_TEXT], text[ERR_MSG_SIZE];
     bool before_build = own_us / 1000000 < built_s();
     if (!before_build && llabs(own_us - time_us) / 1000000 <= CLOCK_WRONG_S) {
@@ -158,10 +160,7 @@ static void forget_rebuilt(struct daemon *d)
         return;
     }
     d->files.rebuilt_code[0] = d->files.rebuilt_reason[0] = '\0';
-    int rv = host_files_store(d->cfg.data_dir, &d->files);
-    if (rv != 0) {
-        log_warn("daemon", "host.json cannot be written: %s", err_text(rv));
-    }
+    background_remove_member(d, "host.json", "rebuilt");
 }
 
 void notices_log(struct daemon *d)

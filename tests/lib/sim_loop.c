@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/sys/clock.h"
 #include "tessera/base/list.h"
 
 enum { TASK_DELAY_US = 20 }; /* a posted task runs within this */
@@ -27,7 +28,8 @@ struct sim_loop {
     struct sim *sim;
     struct list link;
     unsigned group;
-    int64_t wall_us, drift_ppm, correction_us;
+    int64_t wall_us, drift_ppm;
+    struct clock_anchor anchor;
     uint64_t drift_from_ns;
     struct expiry_state *expiry;
     struct task *first, *last;
@@ -159,12 +161,17 @@ static uint64_t sim_loop_now(struct loop *loop)
     return loop_of(loop)->sim->now_ns;
 }
 
-static int64_t sim_loop_wall_us(struct loop *loop)
+int64_t sim_loop_own_clock_us(struct loop *loop)
 {
     struct sim_loop *l = loop_of(loop);
     int64_t drifted_us = (int64_t)((l->sim->now_ns - l->drift_from_ns) / 1000) * l->drift_ppm;
-    return SIM_START_US + (int64_t)(l->sim->now_ns / 1000) + l->wall_us + drifted_us / 1000000 +
-           l->correction_us;
+    return SIM_START_US + (int64_t)(l->sim->now_ns / 1000) + l->wall_us + drifted_us / 1000000;
+}
+
+static int64_t sim_loop_wall_us(struct loop *loop)
+{
+    return clock_anchored_us(&loop_of(loop)->anchor, sim_loop_own_clock_us(loop),
+                             (int64_t)(loop_now_ns(loop) / 1000));
 }
 
 static void loop_wake(struct sim_loop *l)
@@ -227,6 +234,7 @@ struct loop *sim_loop_new(struct sim *sim, unsigned group)
     struct sim_loop *l = calloc(1, sizeof *l);
     tsr_assert(l);
     l->loop.ops = &sim_loop_ops;
+    l->anchor = CLOCK_UNANCHORED;
     l->sim = sim;
     l->group = group;
     list_push(&sim->loops, &l->link);
@@ -238,9 +246,9 @@ void sim_loop_wall(struct loop *loop, int64_t offset_us)
     loop_of(loop)->wall_us = offset_us;
 }
 
-void sim_loop_correct(struct loop *loop, int64_t us)
+void sim_loop_anchor(struct loop *loop, const struct clock_anchor *anchor)
 {
-    loop_of(loop)->correction_us = us;
+    loop_of(loop)->anchor = *anchor;
 }
 
 void sim_loop_share_expiry(struct loop *loop, struct expiry_state *state)
@@ -251,10 +259,10 @@ void sim_loop_share_expiry(struct loop *loop, struct expiry_state *state)
 void sim_loop_drift(struct loop *loop, int64_t ppm)
 {
     struct sim_loop *l = loop_of(loop);
-    int64_t before = sim_loop_wall_us(loop);
+    int64_t before = sim_loop_own_clock_us(loop);
     l->drift_ppm = ppm;
     l->drift_from_ns = l->sim->now_ns;
-    l->wall_us += before - sim_loop_wall_us(loop); /* no jump */
+    l->wall_us += before - sim_loop_own_clock_us(loop); /* no jump */
 }
 
 static void loop_tasks(struct sim_loop *l)

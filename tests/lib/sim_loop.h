@@ -48,8 +48,11 @@ void sim_pool_freeze(struct pool *pool, uint64_t until_ms);
 void sim_pool_charge(struct pool *pool, uint64_t (*take_us)(void *arg), void *arg);
 /* How far this loop's wall clock is off the world's. */
 void sim_loop_wall(struct loop *loop, int64_t offset_us);
-/* loop_wall_us returns a time @us ahead of the loop's clock, like the cluster's time on a host. */
-void sim_loop_correct(struct loop *loop, int64_t us);
+/* From now on loop_wall_us follows @anchor, like the cluster's time on a host. */
+struct clock_anchor;
+void sim_loop_anchor(struct loop *loop, const struct clock_anchor *anchor);
+/* What the loop's wall clock would show without an anchor. */
+int64_t sim_loop_own_clock_us(struct loop *loop);
 /* The loops of one process share @state. Without one, a loop trusts its wall clock. */
 void sim_loop_share_expiry(struct loop *loop, struct expiry_state *state);
 /* From now on the loop's wall clock runs @ppm millionths too fast, or too slow if negative. */

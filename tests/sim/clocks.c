@@ -7,10 +7,12 @@
 #include <string.h>
 
 #include "accounts.h"
+#include "cluster/clock/clock.h"
 #include "fault.h"
 #include "identity/internal.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/soft_delete.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/expiry.h"
 
 enum { DAY_S = 86400, YEAR_S = 365 * DAY_S, LOOK_EVERY_MS = 250, NEAR_ENOUGH_S = 600 };
@@ -136,11 +138,17 @@ bool clocks_settled(struct world *w, char *why, size_t size)
 
 /* --- a host's process ----------------------------------------------------------------------- */
 
-static void on_clock(void *arg, int64_t ahead_us)
+static void on_clock(void *arg, const struct clock_anchor *anchor)
 {
     struct sim_host *h = arg;
-    sim_loop_correct(h->control, ahead_us);
-    sim_loop_correct(h->worker, ahead_us);
+    sim_loop_anchor(h->control, anchor);
+    sim_loop_anchor(h->worker, anchor);
+}
+
+static int64_t own_clock_us(void *arg)
+{
+    const struct sim_host *h = arg;
+    return sim_loop_own_clock_us(h->control);
 }
 
 void clocks_open(struct sim_host *h, struct cluster_options *options)
@@ -156,8 +164,9 @@ void clocks_open(struct sim_host *h, struct cluster_options *options)
     sim_loop_share_expiry(h->worker, state);
     options->built_us = SIM_START_US - 100 * day_us;
     options->on_clock = on_clock;
+    options->own_clock_us = own_clock_us;
     options->leader_minute = leader_minute;
-    on_clock(h, 0); /* a process that begins goes by its own clock */
+    on_clock(h, &CLOCK_UNANCHORED); /* a process that begins goes by its own clock */
 }
 
 /* --- faults --------------------------------------------------------------------------------- */
@@ -166,8 +175,15 @@ static void set_clock(struct sim_host *h, int64_t off_s)
 {
     world_note(h->w, "host %u: clock is off by %lld s", h->n, (long long)off_s);
     tampered[h->n] = true;
+    int64_t before_us = loop_wall_us(h->worker);
     sim_loop_wall(h->control, off_s * second_us);
     sim_loop_wall(h->worker, off_s * second_us);
+    int64_t step_ms = (loop_wall_us(h->worker) - before_us) / 1000;
+    if (host_runs(h) && h->w->host_count > 1 && clock_is_compared(h->cluster) &&
+        llabs(step_ms) > 2 * CLOCK_SKEW_MS) {
+        world_fail(h->w, "the time of host %u steps with its clock by %lld ms", h->n,
+                   (long long)step_ms);
+    }
 }
 
 static void set_right(void *arg)

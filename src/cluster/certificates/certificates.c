@@ -5,6 +5,7 @@
 #include "cluster/certificates/certificates.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/abilities.h"
@@ -14,6 +15,7 @@
 #include "cluster/send.h"
 #include "cluster/status/status.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/authority.h"
@@ -181,17 +183,36 @@ void certificates_op_report(struct cluster_op *op)
 
 /* --- renewal -------------------------------------------------------------------------------- */
 
+struct renewing {
+    struct cluster_renewal renewal;
+    struct cluster_op *op;
+};
+
+static void renewed_here(struct cluster_renewal *renewal, int status, const struct err *err)
+{
+    struct renewing *r = container_of(renewal, struct renewing, renewal);
+    struct cluster *c = r->op->c;
+    if (status == 0) {
+        op_done(r->op, 0, json_object(), NULL);
+    } else {
+        op_fail(r->op, status, "the certificate was not renewed: %.200s",
+                err->msg[0] != '\0' ? err->msg : err_text(status));
+    }
+    free(r);
+    cluster_unpend(c);
+}
+
 static void renew_here(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    struct err err = {0};
-    int rv = c->o.renew != NULL ? c->o.renew(c->o.arg, &err) : TSR_ENOTSUP;
-    if (rv != 0) {
-        op_fail(op, rv, "the certificate was not renewed: %.200s",
-                err.msg[0] != '\0' ? err.msg : err_text(rv));
-        return;
+    struct renewing *r = tsr_need(malloc(sizeof(*r)));
+    *r = (struct renewing){.renewal = {.done = renewed_here}, .op = op};
+    cluster_pend(c);
+    if (c->o.renew != NULL) {
+        c->o.renew(c->o.arg, &r->renewal);
+    } else {
+        renewed_here(&r->renewal, TSR_ENOTSUP, &(struct err){0});
     }
-    op_done(op, 0, json_object(), NULL);
 }
 
 static void renewed_there(struct cluster *c, void *arg, int status, json_t *result)

@@ -19,6 +19,7 @@
 #include "tessera/base/config.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/expiry.h"
 
 enum {
@@ -45,7 +46,12 @@ struct reading {
 
 struct cluster_clock {
     struct loop *loop;
-    int64_t correction_us; /* how far the cluster's time is ahead of this host's own clock */
+    int64_t (*own_clock_us)(void *arg);
+    void *arg;
+    /* As last told to the process: its anchor, and how far that was ahead of the own clock. */
+    struct clock_anchor anchor;
+    int64_t correction_us;
+    bool sole_host; /* so its own clock is a majority */
     int64_t time_base_us, agreed_base_us, proven_base_us;
     bool has_history; /* otherwise the agreed and the proven time are unknown, and count from 0 */
     bool compared;    /* as a leader, or by a leader */
@@ -72,7 +78,8 @@ static uint64_t ms_since(const struct cluster_clock *k, uint64_t then_ms)
 
 static int64_t own_base_us(const struct cluster_clock *k)
 {
-    return loop_wall_us(k->loop) - k->correction_us - running_us(k);
+    int64_t own_us = k->own_clock_us != NULL ? k->own_clock_us(k->arg) : loop_wall_us(k->loop);
+    return own_us - running_us(k);
 }
 
 static void publish(const struct cluster_clock *k)
@@ -91,7 +98,10 @@ struct cluster_clock *clock_new(const struct cluster_options *options)
 {
     struct cluster_clock *k = tsr_need(calloc(1, sizeof(*k)));
     k->loop = options->loop;
+    k->own_clock_us = options->own_clock_us;
+    k->arg = options->arg;
     k->time_base_us = own_base_us(k);
+    k->anchor = (struct clock_anchor){.base_us = k->time_base_us, .believed_from_us = INT64_MAX};
     k->agreed_base_us = options->agreed_us - running_us(k);
     k->proven_base_us = options->proven_us - running_us(k);
     k->has_history = options->proven_us > 0;
@@ -103,16 +113,23 @@ struct cluster_clock *clock_new(const struct cluster_options *options)
 
 /* --- taking a time -------------------------------------------------------------------------- */
 
-/* Makes loop_wall_us show the cluster's time, whatever has happened to this host's own clock. */
+/* Makes loop_wall_us show the cluster's time, whatever happens to this host's own clock until the
+ * next call. Only a single host follows a step at once, because it would choose that time anyway.
+ */
 static void correct(struct cluster *c)
 {
     struct cluster_clock *k = c->clock;
-    int64_t ahead_us = k->time_base_us - own_base_us(k);
+    int64_t own_us = own_base_us(k), ahead_us = k->time_base_us - own_us;
     bool was_off = k->correction_us != 0;
     bool off = llabs(ahead_us) > (was_off ? NEAR_US : FAR_US);
     int64_t wanted = off ? ahead_us : 0;
+    struct clock_anchor anchor = {.base_us = own_us + wanted,
+                                  .tolerance_us = off ? 0 : FAR_US,
+                                  .believed_from_us = k->sole_host ? c->o.built_us : INT64_MAX};
+    bool anchor_holds = llabs(anchor.base_us - k->anchor.base_us) < STEP_US &&
+                        anchor.believed_from_us == k->anchor.believed_from_us;
     publish(k);
-    if (k->announced == k->compared && off == was_off &&
+    if (k->announced == k->compared && off == was_off && anchor_holds &&
         llabs(wanted - k->correction_us) < STEP_US) {
         return;
     }
@@ -125,8 +142,9 @@ static void correct(struct cluster *c)
     }
     k->announced = k->compared;
     k->correction_us = wanted;
+    k->anchor = anchor;
     if (c->o.on_clock != NULL) {
-        c->o.on_clock(c->o.arg, wanted);
+        c->o.on_clock(c->o.arg, &anchor);
     }
 }
 
@@ -251,6 +269,7 @@ static void choose(struct cluster *c)
                                .agreed_us = k->agreed_base_us + running,
                                .used_us = k->time_base_us + running,
                                .used_is_founded = k->founded};
+    k->sole_host = c->leader && q.host_count == 1;
     if (c->leader && q.clock_count == 1 && q.host_count > 1 && awaits_reports(c)) {
         return;
     }
@@ -384,6 +403,7 @@ void clock_answered(struct cluster *c, const json_t *answer)
         prove(k);
     }
     k->compared = k->founded = true;
+    k->sole_host = false;
     k->told_ms = cluster_now(c);
     correct(c);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/certs/cert_store.h"
 #include "daemon/daemon.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
@@ -68,7 +69,7 @@ static void on_reported(struct cluster_call *call, int status, json_t *result,
 
 void cert_tell(struct daemon *d)
 {
-    if (d->telling || loop_now_ms(d->control) < d->tell_next_ms) {
+    if (d->telling || loop_now_ms(d->control) < d->tell_next_ms || !cert_store_is_current(d)) {
         return;
     }
     json_t *now = facts(d);

@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/certs/cert_store.h"
 #include "daemon/daemon.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -127,33 +128,19 @@ static void tell_cluster(struct daemon *d, const struct config *cfg)
     }
 }
 
-/* Does what @a says, with a new certificate if @renew. What needs no disk is done in any case, so
- * that other hosts accept this one and are accepted. On an error the rest is as before, except that
- * the disk may already have a part, which fits. */
+/* Does what @a says, with a new certificate if @renew. This host learns whom it accepts in any
+ * case. On an error the rest is as before. */
 static int take(struct daemon *d, const struct config *cfg, const struct authority *a, bool renew,
                 struct err *err)
 {
-    struct host_files next = d->files;
     char_auto_t *key = NULL, *cert = NULL;
     keep(&d->trust.link, strdup(a->link));
     keep(&d->trust.known, strdup(a->known));
     d->tls_due = true;
-    next.ca_pem = a->trusted;
-    if (renew && !cert_issued_by(d->files.cert_pem, a->cert)) {
-        int rv = cert_key_new(&key);
-        if (rv != 0) {
-            return rv;
-        }
-        next.key_pem = key;
+    int rv = renew && !cert_issued_by(d->files.cert_pem, a->cert) ? cert_key_new(&key) : 0;
+    if (rv == 0 && renew) {
+        rv = sign(d, cfg, a, key != NULL ? key : d->files.key_pem, &cert, err);
     }
-    if (renew) {
-        int rv = sign(d, cfg, a, next.key_pem, &cert, err);
-        if (rv != 0) {
-            return rv;
-        }
-        next.cert_pem = cert;
-    }
-    int rv = host_files_replace(d->cfg.data_dir, &d->files, &next);
     if (rv != 0) {
         return rv;
     }
@@ -211,7 +198,7 @@ bool certificate_renew(struct daemon *d, const struct config *cfg)
                  other    ? "this host cannot get a certificate of the new authority"
                  : is_due ? "this host's certificate expires soon, lasts too long, or lacks one of "
                             "its names, and cannot be renewed"
-                          : "this host cannot store its trusted authorities",
+                          : "this host cannot check its trusted authorities",
                  err.msg[0] != '\0' ? err.msg : err_text(rv));
     }
     authority_free(&a);
@@ -223,7 +210,7 @@ int certificate_mend(struct daemon *d, struct err *err)
     if (!d->files.certificate_lost) {
         return 0;
     }
-    if (!certificate_renew(d, &d->cfg)) {
+    if (!certificate_renew(d, &d->cfg) || cert_store_now(d) != 0) {
         return err_set(err, TSR_ECORRUPT,
                        "certs/ in data_dir is damaged, and its files cannot be regenerated: put "
                        "them back from a copy or, if the cluster has other hosts, run `tessera "
@@ -234,9 +221,8 @@ int certificate_mend(struct daemon *d, struct err *err)
     return 0;
 }
 
-int certificate_order(void *daemon, struct err *err)
+static int renew_at_once(struct daemon *d, struct err *err)
 {
-    struct daemon *d = daemon;
     struct authority a;
     if (!clock_plausible(d, loop_wall_us(d->control) / 1000000)) {
         return err_set(err, TSR_ECONFLICT, "this host's clock is wrong: set it first");
@@ -250,19 +236,23 @@ int certificate_order(void *daemon, struct err *err)
     return rv == 0 ? reload_tls(d, err) : rv;
 }
 
+void certificate_order(void *daemon, struct cluster_renewal *renewal)
+{
+    struct err err = {0};
+    int rv = renew_at_once(daemon, &err);
+    if (rv == 0) {
+        cert_store_for(daemon, renewal);
+    } else {
+        renewal->done(renewal, rv, &err);
+    }
+}
+
 /* --- from now on ---------------------------------------------------------------------------- */
 
 static bool authority_changed(const struct daemon *d)
 {
     json_auto_t *record = authority_stored(d->meta);
     return record != NULL && json_int(record, "version", 0) != d->trust.version;
-}
-
-/* When the clock has only just been set, it still gets the correction that it needed before. For a
- * moment, the sum is neither this clock's time nor the cluster's. */
-static bool clock_has_jumped(const struct daemon *d, int64_t now_s)
-{
-    return llabs(now_s * 1000000 - expiry_trust(d->control).now_us) > EXPIRY_MARGIN_US;
 }
 
 static void look(struct timer *timer)
@@ -273,11 +263,12 @@ static void look(struct timer *timer)
     }
     int64_t now = loop_wall_us(d->control) / 1000000;
     bool good = !d->certificate_due && is_fit(d, NULL, 0, now);
-    bool is_due = !good && clock_plausible(d, now) && !clock_has_jumped(d, now);
+    bool is_due = !good && clock_plausible(d, now);
     bool wanted = d->tls_due || authority_changed(d) || is_due;
     if (wanted && loop_now_ms(d->control) >= d->certificate_next_ms) {
         reload_certificate(d);
     }
+    cert_store_soon(d);
     cert_tell(d);
     if (d->certificate_looks++ % OTHERS_EVERY == 0) {
         name_look(d);

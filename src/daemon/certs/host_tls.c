@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/certs/cert_store.h"
 #include "daemon/daemon.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -90,6 +91,7 @@ int host_tls_renew(struct daemon *d, struct err *err)
     if (!certificate_renew(d, &d->cfg) && !d->tls_due) {
         return 0;
     }
+    (void)cert_store_now(d); /* after a failure it is tried again while the host runs */
     host_tls_close(d);
     d->tls_due = false;
     return host_tls_open(d, err);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
+#include "daemon/certs/cert_store.h"
 #include "daemon/config/stored.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -79,6 +80,7 @@ static int read_certificates(struct daemon *d, const struct config *cfg, struct 
                              struct tls **tls, uint8_t pin[32], struct err *err)
 {
     (void)certificate_renew(d, cfg); /* an endpoint may have a new name */
+    cert_store_soon(d);
     int rv = cert_uses_load(d, cfg, certs, tls, err);
     if (rv == 0 && ((rv = cert_uses_refuse(d, certs, err)) != 0 ||
                     (rv = settings_join_pin(d, cfg, pin, err)) != 0)) {
@@ -247,6 +249,7 @@ void reload_certificate(struct daemon *d)
     if (atomic_load(&d->stopping) || !(certificate_renew(d, reload_current(d)) || d->tls_due)) {
         return;
     }
+    cert_store_soon(d);
     if (reload_tls(d, &err) != 0) {
         log_warn("daemon", "the new certificate is not in use yet: %s", err.msg);
         d->certificate_next_ms = loop_now_ms(d->control) + AGAIN_MS;

@@ -7,6 +7,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
+#include "tessera/base/log_reopen.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/sys/cert.h"
@@ -201,9 +202,7 @@ void settings_log(const struct config *cfg)
 {
     http_set_access_log(access_log_of(cfg->access_log));
     log_set_level(level_of(cfg->log_level));
-    if (log_open(cfg->log_file[0] != '\0' ? cfg->log_file : NULL) != 0) {
-        log_warn("daemon", "cannot open the log file %s", cfg->log_file);
-    }
+    log_reopen(cfg->log_file);
 }
 
 static int read_text(const char *path, char **out, struct err *err)

@@ -7,6 +7,7 @@
 
 #include "daemon/forming/fork.h"
 #include "daemon/forming/form.h"
+#include "daemon/storage/background.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -160,48 +161,9 @@ void stored_free(struct daemon *d)
     d->stored = NULL;
 }
 
-static int save(const char *data_dir, const json_t *values)
-{
-    if (values != NULL) {
-        return form_write_json(data_dir, STORED_FILE, values);
-    }
-    char path[PATH_BYTES];
-    path_join(path, data_dir, STORED_FILE);
-    int rv = fs_unlink(fs_real(), path);
-    return rv == TSR_ENOENT ? 0 : rv;
-}
-
 int stored_save(const struct daemon *d, const json_t *values)
 {
-    return save(d->cfg.data_dir, values);
-}
-
-struct saving {
-    struct work work;
-    char data_dir[PATH_BYTES];
-    json_t *values; /* a copy; may be NULL */
-};
-
-static void saving_run(struct work *work)
-{
-    struct saving *s = container_of(work, struct saving, work);
-    int rv = save(s->data_dir, s->values);
-    if (rv != 0) { /* the next start corrects the values when its store is open */
-        log_warn("daemon", "%s cannot be written: %s", STORED_FILE, err_text(rv));
-    }
-    json_decref(s->values);
-    free(s);
-}
-
-/* On a slow disk, the syncs would hold up the control thread for long enough to cause an election.
- * The apply pool has one thread, so the newest values are written last. */
-static void save_later(const struct daemon *d, const json_t *values)
-{
-    struct saving *s = tsr_need(calloc(1, sizeof(*s)));
-    s->work.run = saving_run;
-    (void)str_copy(s->data_dir, sizeof(s->data_dir), d->cfg.data_dir);
-    s->values = values != NULL ? tsr_need(json_deep_copy(values)) : NULL;
-    pool_submit(d->apply_pool, &s->work);
+    return form_write_json(d->cfg.data_dir, STORED_FILE, values);
 }
 
 /* --- for the cluster ------------------------------------------------------------------------ */
@@ -224,7 +186,7 @@ static void follow(void *arg)
     }
     json_decref(st->values);
     st->values = json_incref(values);
-    save_later(d, values);
+    background_store(d, STORED_FILE, values); /* after a failure, the next start corrects them */
     update_wanted(d);
     struct config cfg;
     tsr_assert(stored_merge(d, &st->file, &cfg, NULL) == 0);

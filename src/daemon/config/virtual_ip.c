@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "daemon/daemon.h"
+#include "daemon/storage/background.h"
 #include "tessera/base/log.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -53,17 +54,8 @@ static const char clients_file[] = "clients.json";
 void virtual_ip_save_clients(const struct daemon *d)
 {
     const json_t *heard = endpoint_heard_clients(d->endpoint);
-    char path[PATH_BYTES];
-    size_t size = 0;
-    if (json_object_size(heard) == 0) {
-        return;
-    }
-    path_join(path, d->cfg.data_dir, clients_file);
-    char_auto_t *text = json_text(heard, &size);
-    int rv = text != NULL ? fs_write_file(fs_real(), path, text, size) : TSR_ENOMEM;
-    if (rv != 0) {
-        log_warn("daemon", "%s cannot be written, so clients of the other host may hang: %s", path,
-                 err_text(rv));
+    if (json_object_size(heard) > 0) {
+        background_store(d, clients_file, heard);
     }
 }
 

@@ -32,7 +32,7 @@ int fork_guard(const char *data_dir, const struct host_files *f)
     return f->lineage.count > 0 ? consensus_mark_forked(fs_real(), path) : 0;
 }
 
-int fork_begin(struct daemon *d, struct host_files *f, struct generation next)
+void fork_prepare(struct daemon *d, struct host_files *f, struct generation next)
 {
     uint8_t random[16];
     loop_random(d->control, random, sizeof(random));
@@ -40,6 +40,11 @@ int fork_begin(struct daemon *d, struct host_files *f, struct generation next)
     next.at_us = loop_wall_us(d->control);
     lineage_fork(&f->lineage, next, random);
     f->forking = true;
+}
+
+int fork_begin(struct daemon *d, struct host_files *f, struct generation next)
+{
+    fork_prepare(d, f, next);
     int rv = fork_guard(d->cfg.data_dir, f);
     return rv == 0 ? host_files_store(d->cfg.data_dir, f) : rv;
 }

@@ -7,6 +7,8 @@
 /* Begins a generation in @f, the files of this host, and stores them. @next has the fork and its
  * cause. When this returns 0, the next start calls fork_finish. */
 int fork_begin(struct daemon *d, struct host_files *f, struct generation next);
+/* The same in memory only, for a caller that may not wait for the disk. */
+void fork_prepare(struct daemon *d, struct host_files *f, struct generation next);
 /* At a start, before anything else is open. The program must start again afterwards. */
 int fork_finish(struct daemon *d, struct err *err);
 

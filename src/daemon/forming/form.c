@@ -178,12 +178,13 @@ int form_write_json(const char *dir, const char *name, const json_t *value)
 {
     char path[PATH_BYTES];
     size_t size = 0;
-    char_auto_t *text = json_text(value, &size);
-    if (text == NULL) {
-        return TSR_ENOMEM;
-    }
     path_join(path, dir, name);
-    return fs_write_file(fs_real(), path, text, size);
+    if (value == NULL) {
+        int rv = fs_unlink(fs_real(), path);
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    char_auto_t *text = json_text(value, &size);
+    return text != NULL ? fs_write_file(fs_real(), path, text, size) : TSR_ENOMEM;
 }
 
 json_t *form_read_json(const char *dir, const char *name)

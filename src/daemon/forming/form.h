@@ -7,6 +7,7 @@
 /* Makes a host certificate, and also the authority that signs it if there is none in @f and
  * *ca_key. */
 int form_certificates(struct daemon *d, struct host_files *f, char **ca_key, struct err *err);
+/* A @value of NULL removes the file. */
 int form_write_json(const char *dir, const char *name, const json_t *value);
 /* NULL if the file is missing or damaged. */
 json_t *form_read_json(const char *dir, const char *name);

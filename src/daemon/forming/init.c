@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
+#include "daemon/storage/background.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -21,12 +22,7 @@ struct init {
 
 static void remove_file(struct daemon *d)
 {
-    char path[PATH_BYTES];
-    path_join(path, d->cfg.data_dir, "init.json");
-    int rv = fs_unlink(fs_real(), path);
-    if (rv != 0 && rv != TSR_ENOENT) {
-        log_warn("init", "init.json cannot be removed: %s", err_text(rv));
-    }
+    background_store(d, "init.json", NULL);
     json_decref(d->init_batch);
     d->init_batch = NULL;
 }

@@ -29,6 +29,8 @@
 #include "tessera/cluster/returning.h"
 #include "tessera/sys/fs.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/sys/built.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/expiry.h"
 
 enum {
@@ -36,8 +38,10 @@ enum {
     NEXT_MS = 200,          /* to the next host */
     ROUND_MS = 2000,        /* after all hosts were asked without success */
     KEEP_EVERY_MS = 1000,
-    CONTACT_EVERY_S = 30, /* the noted time may be too early by this much */
-    STORE_BEHIND_S = 5,   /* the store of a killed process lacks less than this */
+    CONTACT_EVERY_S = 30,  /* the noted time may be too early by this much */
+    STORE_BEHIND_S = 5,    /* the store of a killed process lacks less than this */
+    EXACT_FOR_MS = 120000, /* after a start with an impossible clock */
+    EXACT_LAG_S = 2,       /* the rounding to seconds, and the time until the next write */
     /* after this time another process of this host is really alive, and not a late message */
     TWICE_MS = 6000,
 };
@@ -101,7 +105,7 @@ static int64_t contact_at(struct daemon *d)
     if (!health.met) {
         return d->contact_s;
     }
-    int64_t own_s = (loop_wall_us(d->control) - d->clock_ahead_us) / 1000000;
+    int64_t own_s = clock_system_us() / 1000000;
     int64_t at = own_s - (int64_t)(health.stale_ms / 1000) - STORE_BEHIND_S;
     return at - at % CONTACT_EVERY_S;
 }
@@ -110,6 +114,14 @@ static int64_t contact_at(struct daemon *d)
 static json_int_t rough_s(int64_t us)
 {
     return us / 1000000 - us / 1000000 % CONTACT_EVERY_S;
+}
+
+/* A host whose clock is impossible adds to the stored time what the rounding may have taken. If it
+ * restarted again and again, its time would run ahead. So at first it stores every second. */
+static bool needs_exact_time(const struct daemon *d)
+{
+    return clock_system_us() / 1000000 < built_s() &&
+           loop_now_ms(d->control) - d->hosts_since_ms < EXACT_FOR_MS;
 }
 
 /* The other hosts and the times, as text. NULL if the store knows no host, or cannot be read. */
@@ -129,6 +141,10 @@ static char *others(struct daemon *d, size_t *size_out)
     json_auto_t *file =
         json_pack("{s:o,s:I,s:I,s:I}", "hosts", out, "contact_s", (json_int_t)contact_at(d),
                   "agreed_s", rough_s(time.agreed_us), "proven_s", rough_s(time.proven_us));
+    if (needs_exact_time(d)) {
+        json_set_int(file, "agreed_s", time.agreed_us / 1000000);
+        json_set_bool(file, "exact", true);
+    }
     return json_text(file, size_out);
 }
 
@@ -151,11 +167,12 @@ static void on_keep(struct timer *timer)
                        .text = text,
                        .size = size};
     d->hosts_writing = true;
-    pool_submit(d->disk_pool, &k->work);
+    pool_submit(d->files_pool, &k->work);
 }
 
 void rejoin_keep_hosts(struct daemon *d)
 {
+    d->hosts_since_ms = loop_now_ms(d->control);
     timer_init(&d->hosts_timer, d->control, on_keep);
     timer_start(&d->hosts_timer, 1);
 }
@@ -187,7 +204,9 @@ void rejoin_times(const struct daemon *d, struct cluster_options *options)
     options->agreed_us = stored_us(file, "agreed_s");
     options->proven_us = stored_us(file, "proven_s");
     if (options->agreed_us != 0 && loop_wall_us(d->control) < options->built_us) {
-        options->agreed_us += (int64_t)(CONTACT_EVERY_S + STORE_BEHIND_S) * 1000000;
+        bool exact = json_bool(file, "exact", false);
+        int64_t lag_s = exact ? EXACT_LAG_S : CONTACT_EVERY_S + STORE_BEHIND_S;
+        options->agreed_us += lag_s * 1000000;
     }
 }
 

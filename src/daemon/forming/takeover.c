@@ -22,25 +22,46 @@ struct takeover {
     struct fence_hook hook;
     char peer_link[16], client_link[16]; /* interfaces; "": unknown */
     struct generation fork;
+    struct host_files files; /* with that fork; other threads read the original */
+    bool begun;
     struct work work;
     struct timer timer;
 };
 
-static void restart(struct timer *timer)
+static void record_run(struct work *work)
 {
-    struct takeover *t = container_of(timer, struct takeover, timer);
-    struct host_files files = t->d->files; /* other threads read the original */
-    int rv = fork_begin(t->d, &files, t->fork);
+    struct takeover *t = container_of(work, struct takeover, work);
+    int rv = fork_guard(t->d->cfg.data_dir, &t->files);
+    if (rv == 0) {
+        rv = host_files_store_identity(t->d->cfg.data_dir, &t->files);
+    }
     if (rv != 0) {
         log_error("daemon", "the takeover cannot be recorded: %s", err_text(rv));
     }
+}
+
+static void restart(struct work *work)
+{
+    struct takeover *t = container_of(work, struct takeover, work);
     if (atomic_load(&t->d->stopping)) {
         log_exit(0);
     }
-    virtual_ip_save_clients(t->d);
     exec_self(t->d->argv);
     log_error("daemon", "cannot restart for the takeover; start the service again");
     log_exit(EXIT_RESOURCES);
+}
+
+/* The pool keeps the order, so the clients are stored too when the process restarts. */
+static void record(struct timer *timer)
+{
+    struct takeover *t = container_of(timer, struct takeover, timer);
+    if (!atomic_load(&t->d->stopping)) {
+        virtual_ip_save_clients(t->d);
+    }
+    t->files = t->d->files;
+    fork_prepare(t->d, &t->files, t->fork);
+    t->work = (struct work){.loop = t->d->control, .run = record_run, .done = restart};
+    pool_submit(t->d->files_pool, &t->work);
 }
 
 /* The log pool has one thread, so all earlier writes have ended when this runs. */
@@ -57,6 +78,10 @@ static void writes_ended(struct work *work)
 static void take_over(void *arg, const struct generation *fork)
 {
     struct takeover *t = arg;
+    if (t->begun) {
+        return;
+    }
+    t->begun = true;
     t->fork = *fork;
     t->work = (struct work){.loop = t->d->control, .run = await_writes, .done = writes_ended};
     pool_submit(t->d->log_pool, &t->work);
@@ -126,7 +151,7 @@ int takeover_open(struct daemon *d, struct err *err)
                    fence_hook_check_time(&t->hook, &flaw) != 0)) {
         log_warn("daemon", "fence_hook: %s", flaw.msg);
     }
-    timer_init(&t->timer, d->control, restart);
+    timer_init(&t->timer, d->control, record);
     struct pair_options options = {.fence = fences ? fence : NULL,
                                    .fence_timeout_ms = (uint64_t)d->cfg.fence_timeout_ms,
                                    .link_loss = link_loss,

@@ -199,6 +199,11 @@ int host_files_store(const char *data_dir, const struct host_files *f)
         (rv = fs_sync_dir(fs_real(), data_dir)) != 0) {
         return rv;
     }
+    return host_files_store_identity(data_dir, f);
+}
+
+int host_files_store_identity(const char *data_dir, const struct host_files *f)
+{
     json_auto_t *j =
         json_pack("{s:s,s:s,s:I,s:I,s:I}", "cluster_id", f->me.cluster_id, "name", f->me.name,
                   "host_id", (json_int_t)f->me.host_id, "raft_id", (json_int_t)f->me.raft_id,

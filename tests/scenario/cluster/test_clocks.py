@@ -15,6 +15,7 @@ from lib.served_certificates import content
 
 IN_1970, IN_2040 = DAY_S - int(time.time()), calendar.timegm((2040, 1, 1, 0, 0, 0)) - int(time.time())
 TOKENS, PASSWORD = "/identity/v3/auth/tokens", "a password for a test"
+RESTARTS = 2
 
 
 def set_clock(host, seconds):
@@ -70,8 +71,12 @@ def lasting_link(host):
     return reply.json()["path"]
 
 
+def seconds_of(stamp):
+    return calendar.timegm(time.strptime(stamp[:19], "%Y-%m-%dT%H:%M:%S"))
+
+
 def days_ahead(stamp):
-    return round((calendar.timegm(time.strptime(stamp[:19], "%Y-%m-%dT%H:%M:%S")) - time.time()) / DAY_S)
+    return round((seconds_of(stamp) - time.time()) / DAY_S)
 
 
 def new_date(host):
@@ -151,6 +156,10 @@ def single_host_in_2040(site, results):
     results.check("a step forward starts the delays again", lib.wait_until(lambda: days_until_purge(one) == [37, 37], 30), str(days_until_purge(one)))
 
 
+def stored_time(host):
+    return json.loads((host.data / "hosts.json").read_text(encoding="utf-8"))["agreed_s"]
+
+
 def single_host_in_1970(site, results):
     one, = cluster(site, 1)
     one.stop()
@@ -164,6 +173,15 @@ def single_host_in_1970(site, results):
     login(one)
     after = new_date(one)
     results.check("a restart does not go back in time", after >= before, f"{before}, then {after}")
+    began, before = time.monotonic(), seconds_of(new_date(one))
+    for _ in range(RESTARTS):
+        lib.wait_for(lambda: stored_time(one) >= seconds_of(after), 30)
+        one.kill()
+        start(one)
+        one.ready()
+        after = new_date(one)
+    gained = seconds_of(after) - before - (time.monotonic() - began)
+    results.check("quick restarts gain only seconds", gained <= 2 * RESTARTS + 1, f"{gained:.0f} s")
 
 
 if __name__ == "__main__":

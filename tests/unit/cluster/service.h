@@ -138,12 +138,17 @@ static inline void played_rebuild(void *arg, const char *code, const char *reaso
     snprintf(w.rebuild, sizeof(w.rebuild), "%s", code);
 }
 
-static inline void played_clock(void *arg, int64_t ahead_us)
+static inline int64_t played_own_clock(void *arg)
 {
     (void)arg;
+    return sim_loop_own_clock_us(w.loop);
+}
+
+static inline void played_clock(void *arg, const struct clock_anchor *anchor)
+{
     w.clocks++;
-    w.clock_us = ahead_us;
-    sim_loop_correct(w.loop, ahead_us);
+    sim_loop_anchor(w.loop, anchor);
+    w.clock_us = loop_wall_us(w.loop) - played_own_clock(arg);
 }
 
 static inline void played_twice(void *arg)
@@ -238,6 +243,7 @@ static inline void service_open(unsigned hosts, unsigned voters)
                                    .leader_minute = played_minute,
                                    .on_rebuild = played_rebuild,
                                    .on_clock = played_clock,
+                                   .own_clock_us = played_own_clock,
                                    .on_twice = played_twice,
                                    .warn = played_warn};
     if (service_prepare != NULL) {

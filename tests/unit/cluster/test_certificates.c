@@ -5,15 +5,17 @@
 #include "tessera/cluster/authority.h"
 #include "tessera/cluster.h"
 #include "tessera/sys/cert.h"
+#include "tessera/sys/clock.h"
 
 static unsigned renewals;
 static int renewal_code;
 
-static int renew(void *arg, struct err *err)
+static void renew(void *arg, struct cluster_renewal *renewal)
 {
     (void)arg;
     renewals++;
-    return renewal_code == 0 ? 0 : err_set(err, renewal_code, "the disk is full");
+    renewal->done(renewal, renewal_code,
+                  &(struct err){.code = renewal_code, .msg = "the disk is full"});
 }
 
 /* Three hosts, an authority, and a certificate of host 1 for everybody. */
@@ -97,8 +99,9 @@ static void any_host_lists_all_certificates(void **state)
 /* The days that are left when the clock is @left_s seconds before the end of the certificate. */
 static int days_left(int64_t until_us, int64_t left_s)
 {
-    sim_loop_wall(w.loop, 0);
-    sim_loop_wall(w.loop, until_us - left_s * 1000000 - loop_wall_us(w.loop));
+    int64_t base_us = until_us - left_s * 1000000 - (int64_t)(loop_now_ns(w.loop) / 1000);
+    sim_loop_anchor(w.loop,
+                    &(struct clock_anchor){.base_us = base_us, .believed_from_us = INT64_MAX});
     ask("cert.list", "{}");
     check_ok(answered(1000));
     return (int)json_int(first_of("certificates"), "days_left", 999);

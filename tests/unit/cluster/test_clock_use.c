@@ -4,6 +4,7 @@
 #include "cluster/leading.h"
 #include "cluster/members/hosts.h"
 #include "tessera/base/log.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/expiry.h"
 
 enum { SELF = 1, FAR_US = CLOCK_SKEW_MS * 1000, NEAR_US = FAR_US / 2, STEP_US = FAR_US / 4 };
@@ -20,7 +21,7 @@ static struct expiry_state expiry;
 static uint64_t now_ms, elected_ms;
 static int64_t true_us;
 static int64_t off_us[4]; /* how far each host's clock is ahead of the true time, or SILENT */
-static int64_t ahead_us;  /* how far the cluster's time is ahead of this host's clock */
+static struct clock_anchor anchor;
 static unsigned told, warned;
 
 static uint64_t played_now(struct loop *loop)
@@ -29,10 +30,22 @@ static uint64_t played_now(struct loop *loop)
     return now_ms * 1000000;
 }
 
+static int64_t own_clock(void *arg)
+{
+    (void)arg;
+    return true_us + off_us[SELF];
+}
+
 static int64_t played_wall(struct loop *loop)
 {
     (void)loop;
-    return true_us + off_us[SELF] + ahead_us;
+    return clock_anchored_us(&anchor, own_clock(NULL), (int64_t)now_ms * 1000);
+}
+
+/* How far the cluster's time is ahead of this host's clock. */
+static int64_t ahead_us(void)
+{
+    return played_wall(NULL) - own_clock(NULL);
 }
 
 static struct expiry_state *played_expiry(struct loop *loop)
@@ -67,11 +80,11 @@ int hosts_read(struct cluster *cluster, struct hosts **out)
     return hosts_load(cluster->o.meta, out);
 }
 
-static void corrected(void *arg, int64_t us)
+static void corrected(void *arg, const struct clock_anchor *next)
 {
     check(arg == &told);
     told++;
-    ahead_us = us;
+    anchor = *next;
 }
 
 static void logged(void *arg, enum log_level level, const char *line)
@@ -87,7 +100,8 @@ static void boots(bool leader, int64_t outage_us, int64_t own_us)
     free(c.clock);
     true_us += outage_us;
     off_us[SELF] = own_us;
-    ahead_us = told = warned = 0;
+    anchor = CLOCK_UNANCHORED;
+    told = warned = 0;
     elected_ms = now_ms = 500000;
     c = (struct cluster){.o = {.loop = &loop,
                                .meta = s.m,
@@ -97,6 +111,7 @@ static void boots(bool leader, int64_t outage_us, int64_t own_us)
                                .agreed_us = stored.agreed_us,
                                .proven_us = stored.proven_us,
                                .on_clock = corrected,
+                               .own_clock_us = own_clock,
                                .arg = &told},
                          .leader = leader};
     c.clock = clock_new(&c.o);
@@ -111,7 +126,7 @@ static void begin(bool leader, int hosts)
     for (int id = 1; id <= 3; id++) {
         off_us[id] = id <= hosts ? 0 : SILENT;
     }
-    ahead_us = 0;
+    anchor = CLOCK_UNANCHORED;
     expiry.published = false;
     boots(leader, 0, 0);
 }
@@ -163,7 +178,7 @@ static int64_t hears(int64_t us)
     json_set_int(answer, "wall_us", true_us + off_us[SELF] + us);
     clock_answered(&c, answer);
     json_decref(answer);
-    return ahead_us;
+    return ahead_us();
 }
 
 static void a_clock_is_corrected_from_two_seconds_until_it_is_within_one(void **state)
@@ -223,11 +238,26 @@ static void a_survivor_keeps_the_time_whatever_happens_to_its_clock(void **state
     check_int(error_us(), 0);
     off_us[SELF] = 14 * YEAR;
     check(lag_us() >= -3000000); /* even before it has noticed */
+    check_int(error_us(), 0);
     runs(MINUTE);
     check_int(error_us(), 0);
     off_us[SELF] = 0;
+    check_int(error_us(), 0); /* the old correction is not added to the corrected clock */
     runs(MINUTE);
-    check_int(ahead_us, 0);
+    check_int(ahead_us(), 0);
+    off_us[SELF] = -YEAR / 2;
+    check_int(error_us(), 0);
+}
+
+static void a_single_host_follows_its_clock_at_once_unless_that_is_impossible(void **state)
+{
+    (void)state;
+    begin(true, 1);
+    runs(MINUTE);
+    off_us[SELF] = -BEGIN;
+    check_int(error_us(), 0);
+    off_us[SELF] = DAY;
+    check_int(error_us(), DAY);
 }
 
 /* --- the leader ------------------------------------------------------------------------------- */
@@ -260,7 +290,7 @@ static void a_leader_that_was_paused_keeps_its_correction(void **state)
     now_ms += 10000; /* their reports are old now, but they were not silent */
     true_us += 10000000;
     clock_tick(&c);
-    check_int(ahead_us, 9 * (int64_t)FAR_US);
+    check_int(ahead_us(), 9 * (int64_t)FAR_US);
 }
 
 static void a_leader_with_a_dead_battery_goes_by_the_other_clock(void **state)
@@ -352,6 +382,7 @@ TEST_MAIN(with(a_clock_is_corrected_from_two_seconds_until_it_is_within_one),
           with(a_survivor_keeps_the_time_whatever_happens_to_its_clock),
           with(a_new_leader_waits_for_the_others),
           with(a_leader_that_was_paused_keeps_its_correction),
+          with(a_single_host_follows_its_clock_at_once_unless_that_is_impossible),
           with(a_leader_with_a_dead_battery_goes_by_the_other_clock),
           with(in_doubt_ages_count_in_running_time),
           with(a_leap_at_a_start_is_believed_after_an_hour),

@@ -69,6 +69,12 @@ static void an_authority_signs_a_request(void **state)
     free(ca), free(ca_key), free(key), free(csr), free(cert), free(other), free(other_key);
 }
 
+static void clock_shows(int64_t time_s)
+{
+    clock_set_anchor(&(struct clock_anchor){.base_us = time_s * 1000000 - clock_running_us(),
+                                            .believed_from_us = INT64_MAX});
+}
+
 /* Whatever the clock shows, and however old the program is. */
 static void no_certificate_spans_more_than_apple_accepts(void **state)
 {
@@ -81,9 +87,9 @@ static void no_certificate_spans_more_than_apple_accepts(void **state)
     assert_int_equal(cert_request_new(key, "host", &csr), 0);
     for (size_t i = 0; i < sizeof(days_ahead) / sizeof(days_ahead[0]); i++) {
         int64_t shown = now + days_ahead[i] * day;
-        clock_correct(days_ahead[i] * day * 1000000);
+        clock_shows(shown);
         int rv = cert_sign(csr, "host", NULL, 0, CERT_HOST_DAYS, ca, ca_key, &cert, NULL);
-        clock_correct(0);
+        clock_set_anchor(&CLOCK_UNANCHORED);
         assert_int_equal(rv, 0);
         json_t *about = cert_about(cert);
         assert_true(json_int(about, "until_s", 0) - json_int(about, "from_s", 0) < 825 * day);
@@ -97,9 +103,9 @@ static void no_certificate_spans_more_than_apple_accepts(void **state)
         free(cert);
     }
     /* The exception is a certificate that must also cover an earlier time. */
-    clock_correct(5000 * day * 1000000);
+    clock_shows(now + 5000 * day);
     int rv = cert_sign_since(csr, "host", NULL, 0, now - day, 30, ca, ca_key, &cert, NULL);
-    clock_correct(0);
+    clock_set_anchor(&CLOCK_UNANCHORED);
     assert_int_equal(rv, 0);
     assert_true(cert_covers(cert, NULL, 0, now, now + 5029 * day));
     assert_false(cert_serves(cert, NULL, 0, now, now));

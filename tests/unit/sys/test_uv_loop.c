@@ -213,9 +213,10 @@ static void the_wall_clock_is_the_corrected_one(void **state)
     (void)state;
     int64_t system = time(NULL), now = loop_wall_us(loop) / 1000000;
     check(now >= system && now < system + HOUR);
-    clock_correct(INT64_C(-2000000) * HOUR);
+    int64_t base_us = (system - 2 * HOUR) * 1000000 - (int64_t)(loop_now_ns(loop) / 1000);
+    clock_set_anchor(&(struct clock_anchor){.base_us = base_us, .believed_from_us = INT64_MAX});
     int64_t behind = loop_wall_us(loop) / 1000000;
-    clock_correct(0);
+    clock_set_anchor(&CLOCK_UNANCHORED);
     check(behind >= system - 2 * HOUR && behind < system - HOUR);
     check(loop_wall_us(loop) / 1000000 >= system);
 }

@@ -199,6 +199,9 @@ static void begin_round(struct http_caller *c)
         (void)c->o.server(c->o.arg, i, c->addresses[i]);
     }
     send_hosts_init(&c->choice, (unsigned)count);
+    for (size_t i = c->o.working != NULL ? c->o.working(c->o.arg) : count; i < count; i++) {
+        send_hosts_avoid(&c->choice, (unsigned)i);
+    }
 }
 
 static void attempt(struct http_caller *c)

@@ -85,6 +85,13 @@ void send_hosts_end(struct send_hosts *h, const struct send_attempt *a, bool sto
     pthread_mutex_unlock(&h->lock);
 }
 
+void send_hosts_avoid(struct send_hosts *h, unsigned host)
+{
+    pthread_mutex_lock(&h->lock);
+    h->hosts[host].slow_until_ms = UINT64_MAX;
+    pthread_mutex_unlock(&h->lock);
+}
+
 void send_hosts_fail(struct send_hosts *h, unsigned host)
 {
     pthread_mutex_lock(&h->lock);

@@ -16,6 +16,9 @@ struct http_caller_options {
     size_t (*server)(void *arg, size_t n, char out[HTTP_PROXY_ADDRESS]);
     bool (*accepts)(void *arg, const struct conn *conn);
     struct tls *(*tls)(void *arg); /* for a new connection */
+    /* How many of the first servers are believed to work. The others are asked only after these
+     * have failed. NULL: all are. */
+    size_t (*working)(void *arg);
     void *arg;
 };
 

@@ -39,6 +39,8 @@ bool send_hosts_begin(struct send_hosts *h, uint64_t now_ms, struct send_attempt
 bool send_hosts_overdue(struct send_hosts *h, const struct send_attempt *a, uint64_t now_ms);
 void send_hosts_end(struct send_hosts *h, const struct send_attempt *a, bool stored,
                     uint64_t now_ms);
+/* The host gets pieces only if the others fail or are slow. */
+void send_hosts_avoid(struct send_hosts *h, unsigned host);
 /* The host gets no more pieces. */
 void send_hosts_fail(struct send_hosts *h, unsigned host);
 

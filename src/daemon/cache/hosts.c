@@ -40,6 +40,17 @@ size_t role_hosts(void *role, uint64_t *out, size_t max)
     return count;
 }
 
+size_t role_hosts_working(void *role)
+{
+    const struct cache_role *r = role;
+    const json_t *hosts = json_arr(r->identity, "hosts");
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        count += rank_of(r, json_array_get(hosts, i)) <= RANK_UP;
+    }
+    return count;
+}
+
 static const json_t *find_host(const struct cache_role *r, uint64_t id)
 {
     const json_t *hosts = json_arr(r->identity, "hosts");

@@ -95,6 +95,7 @@ void role_tls_close(struct cache_role *r);
 
 /* hosts.c. @role is a struct cache_role. */
 size_t role_hosts(void *role, uint64_t *out, size_t max);
+size_t role_hosts_working(void *role); /* how many of these have no known fault; they come first */
 bool role_peer_address(void *role, uint64_t id, char *out, size_t size);
 size_t role_api_address(void *role, size_t n, char out[HTTP_PROXY_ADDRESS]);
 /* The image hosts' time, or this machine's before the first report. */

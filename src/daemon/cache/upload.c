@@ -505,6 +505,7 @@ static struct upload *upload_new(struct cache_role *r, const char *grant, const 
                                                 .server = role_api_address,
                                                 .accepts = role_accepts,
                                                 .tls = tls_of,
+                                                .working = role_hosts_working,
                                                 .arg = r};
     struct upload *u = tsr_need(malloc(sizeof(*u)));
     *u = (struct upload){.role = r,

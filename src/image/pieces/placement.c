@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "image/pieces/pieces.h"
+#include "tessera/base/hosts.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
@@ -116,6 +117,31 @@ static int explain_full(const struct choice *c, struct err *err)
     return TSR_ENOSPC;
 }
 
+static bool is_recorded_down(struct meta_view *view, uint64_t id)
+{
+    json_auto_t *host = NULL;
+    return meta_host_get(view, id, &host) == 0 && hosts_down_or_left(host);
+}
+
+/* The other hosts look for pieces only on those that are up. So if they count this host as down, as
+ * when a firewall drops its reports, they would never find a piece that it stores alone. */
+static bool would_be_hidden(const struct choice *c)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t count = cluster_load_get(c->ctx->load, hosts);
+    meta_view_auto_t *view = NULL;
+    if (c->hosts.count != 1 || c->hosts.ids[0] != c->ctx->self ||
+        meta_view_open(c->ctx->meta, &view) != 0 || !is_recorded_down(view, c->ctx->self)) {
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (hosts[i].image_role && !is_recorded_down(view, hosts[i].id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void choose(struct choice *c);
 
 static void on_probed(void *arg, int status, struct piece_set *set)
@@ -133,6 +159,9 @@ static void on_probed(void *arg, int status, struct piece_set *set)
     }
     if (c->hosts.seals_min == 0) {
         status = err_set(&err, TSR_EUNAVAILABLE, "No host can take pieces at present.");
+    } else if (status == 0 && would_be_hidden(c)) {
+        status = err_set(&err, TSR_EUNAVAILABLE,
+                         "This host is cut off from the others. Send the piece to another one.");
     } else if (status == 0 && c->hosts.count < c->hosts.seals_min) {
         status = explain_full(c, &err);
     }

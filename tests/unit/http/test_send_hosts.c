@@ -111,6 +111,24 @@ static void a_slow_host_is_waited_for_when_the_others_have_failed(void **state)
     send_hosts_close(&h);
 }
 
-TEST_MAIN(cmocka_unit_test(the_fast_hosts_set_the_pace),
+static void a_host_that_is_avoided_comes_after_all_others(void **state)
+{
+    struct send_hosts h;
+    struct send_attempt a;
+    (void)state;
+    send_hosts_init(&h, 2);
+    send_hosts_avoid(&h, 1);
+    for (unsigned i = 0; i < 3; i++) {
+        check(send_hosts_begin(&h, NEVER, &a));
+        check_int(a.host, 0);
+    }
+    send_hosts_fail(&h, 0);
+    check(send_hosts_begin(&h, NEVER, &a));
+    check_int(a.host, 1);
+    send_hosts_close(&h);
+}
+
+TEST_MAIN(cmocka_unit_test(a_host_that_is_avoided_comes_after_all_others),
+          cmocka_unit_test(the_fast_hosts_set_the_pace),
           cmocka_unit_test(a_small_piece_is_no_measure_for_a_large_one),
           cmocka_unit_test(a_slow_host_is_waited_for_when_the_others_have_failed))

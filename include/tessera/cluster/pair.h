@@ -44,6 +44,9 @@ void fence_hook_start(const struct fence_hook *hook, struct fence_call *call);
  * time than the hook has. */
 int fence_hook_check_kind(const struct fence_hook *hook, struct err *err);
 int fence_hook_check_time(const struct fence_hook *hook, struct err *err);
+/* Blocking. Whether it is an agent that is known to switch the whole machine off. Any other hook
+ * may only end the process. */
+bool fence_hook_cuts_power(const struct fence_hook *hook);
 
 /* Which of its network links this host has lost, from the least to the most serious. */
 enum link_loss {
@@ -60,6 +63,7 @@ struct pair_options {
     char boot[PAIR_BOOT_TEXT];
     void (*fence)(void *arg, struct fence_call *call); /* NULL: there is no fence_hook */
     uint64_t fence_timeout_ms;
+    bool fence_cuts_power;                  /* see fence_hook_cuts_power */
     enum link_loss (*link_loss)(void *arg); /* NULL: unknown */
     /* Consensus has halted. The owner records @fork as the next generation, after the last write of
      * the log pool, and restarts the host. */

@@ -39,6 +39,23 @@ static const struct agent {
     {"fence_nutanix_ahv", NULL, 60},
     {"fence_openstack", NULL, 60},
     {"fence_sbd", NULL, 30},
+    {"fence_amt_ws", NULL, 0},
+    {"fence_apc", NULL, 0},
+    {"fence_apc_snmp", NULL, 0},
+    {"fence_cisco_ucs", NULL, 0},
+    {"fence_eaton_snmp", NULL, 0},
+    {"fence_ipmilan", NULL, 0},
+    {"fence_idrac", NULL, 0},
+    {"fence_ilo3", NULL, 0},
+    {"fence_ilo4", NULL, 0},
+    {"fence_ilo5", NULL, 0},
+    {"fence_imm", NULL, 0},
+    {"fence_pve", NULL, 0},
+    {"fence_redfish", NULL, 0},
+    {"fence_rhevm", NULL, 0},
+    {"fence_virsh", NULL, 0},
+    {"fence_vmware_rest", NULL, 0},
+    {"fence_vmware_soap", NULL, 0},
 };
 
 static const struct agent *agent_named(const char *path)
@@ -74,6 +91,12 @@ unsigned fence_agent_seconds(const char *program)
 {
     const struct agent *agent = agent_of(program);
     return agent != NULL ? agent->seconds : 0;
+}
+
+bool fence_hook_cuts_power(const struct fence_hook *hook)
+{
+    const struct agent *agent = agent_of(hook->program);
+    return agent != NULL && agent->does == NULL;
 }
 
 int fence_hook_check_kind(const struct fence_hook *hook, struct err *err)

@@ -8,6 +8,7 @@
 struct pair_other {
     uint64_t raft_id;
     bool hands_over, survives, knows_records, fences;
+    bool may_kill; /* its hook may end this process, and leave the machine running */
     uint64_t fence_timeout_ms;
 };
 

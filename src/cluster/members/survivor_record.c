@@ -47,6 +47,7 @@ static void store(struct pair *p)
     json_set_int(record, "membership", (int64_t)p->now.membership);
     json_set_int(record, "last_term", (int64_t)consensus_last_term(c->o.consensus));
     json_set_bool(record, "other_fences", p->other.fences);
+    json_set_bool(record, "other_may_kill", p->other.may_kill);
     json_set_bool(record, "stopped", p->recorded_stop);
     char_auto_t *text = tsr_need(json_text(record, NULL));
     consensus_apart_store(c->o.consensus, text);
@@ -92,7 +93,7 @@ static const char *why_lapsed(const struct pair *p, const json_t *record)
     if (ran_ms > now || now - ran_ms > SURVIVOR_GAP_MS) {
         return "it has not run for more than 15 seconds";
     }
-    if (json_bool(record, "other_fences", true) && !json_bool(record, "stopped", false)) {
+    if (json_bool(record, "other_may_kill", true) && !json_bool(record, "stopped", false)) {
         return "the other host's fence_hook may have ended its process";
     }
     return NULL;
@@ -115,6 +116,7 @@ void survivor_record_resume(struct cluster *c)
     /* Only a survivor stores a record, so the other host had reported all of this. */
     p->other.hands_over = p->other.survives = p->other.knows_records = true;
     p->other.fences = json_bool(record, "other_fences", true);
+    p->other.may_kill = json_bool(record, "other_may_kill", true);
     p->survivor_since_us = json_int(record, "since", 0);
     p->knows_rights = true;
     log_info("cluster", "this host was the survivor a moment ago, and goes on serving");

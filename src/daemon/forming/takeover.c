@@ -154,6 +154,7 @@ int takeover_open(struct daemon *d, struct err *err)
     timer_init(&t->timer, d->control, record);
     struct pair_options options = {.fence = fences ? fence : NULL,
                                    .fence_timeout_ms = (uint64_t)d->cfg.fence_timeout_ms,
+                                   .fence_cuts_power = fences && fence_hook_cuts_power(&t->hook),
                                    .link_loss = link_loss,
                                    .take_over = take_over,
                                    .arg = t};

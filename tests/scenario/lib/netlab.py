@@ -128,6 +128,7 @@ class NetHost:
         self.log_file = os.path.join(self.folder, "tesserad.log")
         self.process = None
         self.settings = {}  # those of this host alone
+        self.programs = lib.BIN
         os.makedirs(os.path.join(self.folder, "data"), mode=0o700)
         self.holder = subprocess.Popen(  # pylint: disable=consider-using-with,subprocess-popen-preexec-fn
             ["sleep", "infinity"], preexec_fn=lambda: (end_with_parent(), unshare_network()))
@@ -155,7 +156,7 @@ class NetHost:
             os.unlink(self.socket)
         with open(os.path.join(self.folder, "stderr.log"), "ab") as err:
             self.process = subprocess.Popen(  # pylint: disable=consider-using-with,subprocess-popen-preexec-fn
-                ["nsenter", "-t", str(self.holder.pid), "-n", *through, os.path.join(lib.BIN, "tesserad"), "--config", config],
+                ["nsenter", "-t", str(self.holder.pid), "-n", *through, os.path.join(self.programs, "tesserad"), "--config", config],
                 stdin=subprocess.DEVNULL, stdout=err, stderr=err, preexec_fn=end_with_parent)
         if not lib.wait_until(lambda: os.path.exists(self.socket), 20):
             raise lib.ClusterFailure(f"{self.name} did not start")

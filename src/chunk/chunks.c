@@ -164,6 +164,7 @@ static void on_timer(struct timer *timer)
     }
     chunks_follow_disks(c);
     disk_look(c);
+    disk_probe(c, LOOK_EVERY_MS);
 }
 
 static int session_seen(void *arg, struct kv_val key, struct kv_val val)

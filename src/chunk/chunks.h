@@ -17,6 +17,7 @@
 #include "tessera/base/map.h"
 #include "tessera/chunk.h"
 #include "tessera/chunk/trash.h"
+#include "tessera/chunk/write_probe.h"
 
 /* An index step returns this instead of 0 if a chunk that it needs is being deleted. It runs again
  * afterwards. */
@@ -107,6 +108,9 @@ struct chunks {
     atomic_uint holders;
     struct work space_work; /* counts as a holder while space_busy */
     atomic_bool space_busy;
+    struct write_probe probe; /* of a host's only disk; it holds like a turn while it runs */
+    struct work probe_work;
+    atomic_bool disk_hangs;
     struct recall recall;
 
     /* NULL: the store is no set of disks. A survey and a tidy pass each hold like a turn. */
@@ -190,6 +194,8 @@ bool disk_is_fine(const struct chunks *c);
 bool disk_reads(struct chunks *c);
 /* Asks the disk for its state soon. Thread: the loop's. */
 void disk_look(struct chunks *c);
+/* Probes a host's only disk with a write, if that is due. Thread: the loop's, every @passed_ms. */
+void disk_probe(struct chunks *c, uint64_t passed_ms);
 
 /* The owner or a collection no longer needs the service. */
 void chunks_release_holder(struct chunks *c);

@@ -4,8 +4,13 @@
  * disk may be mounted there, or an error may make it read-only. Until the disk is back we neither
  * store, collect nor fetch anything, and we do not conclude that chunks were deleted. We check the
  * disk every two seconds, and before puts at most once a second. With several disks, all this is
- * about their sum, which is in trouble only if none of them works. */
+ * about their sum, which is in trouble only if none of them works.
+ *
+ * Only a write shows that a disk takes writes. disks/health.c probes each of several disks, and
+ * this file a host's only one. Its calls have no deadline, so a hang is noticed from the loop. */
 #include "chunk/chunks.h"
+#include "chunk/disks/set.h"
+#include "chunk/file_store.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 
@@ -36,6 +41,11 @@ static void note_disk(struct chunks *c, enum chunk_disk disk, uint64_t now)
     if (before == CHUNK_DISK_FINE) {
         atomic_store(&c->disk_bad_ms, now);
     }
+    if (atomic_load(&c->disk_hangs)) {
+        log_error("chunk", "a write to the image directory has not returned within "
+                           "disk_timeout_ms: nothing is stored here until it does");
+        return;
+    }
     log_error("chunk", disk == CHUNK_DISK_GONE
                            ? "the image directory is gone, or another disk is in its place: "
                              "nothing is stored or repaired here until it is back"
@@ -57,7 +67,8 @@ int disk_take(struct chunks *c, size_t size)
             atomic_store(&c->space_at_ms, 0);
             return rv;
         }
-        note_disk(c, st.disk, now);
+        bool hangs = st.disk == CHUNK_DISK_FINE && atomic_load(&c->disk_hangs);
+        note_disk(c, hangs ? CHUNK_DISK_READONLY : st.disk, now);
         atomic_store(&c->total, st.total_bytes);
         atomic_store(&c->available, st.available_bytes);
     }
@@ -92,6 +103,36 @@ void disk_look(struct chunks *c)
         atomic_fetch_add(&c->holders, 1);
         c->space_work = (struct work){.run = look_run};
         pool_submit(c->options.disk_pool, &c->space_work);
+    }
+}
+
+static void probe_run(struct work *work)
+{
+    struct chunks *c = container_of(work, struct chunks, probe_work);
+    if (disk_is_fine(c) && !chunks_several(c) && !atomic_load(&c->closing)) {
+        file_store_test_writes(c->disks->blobs->store);
+    }
+    atomic_store(&c->disk_hangs, false);
+    atomic_store(&c->space_at_ms, 0);
+    (void)disk_take(c, 0);
+    write_probe_end(&c->probe);
+    chunks_release_turn(c);
+}
+
+void disk_probe(struct chunks *c, uint64_t passed_ms)
+{
+    if (c->disks == NULL || c->disks->options.threads == 0) {
+        return; /* without threads, no call has a time limit */
+    }
+    if (write_probe_tick(&c->probe, atomic_load(&c->written_bytes), passed_ms)) {
+        atomic_fetch_add(&c->holders, HOLD_TURN);
+        c->probe_work = (struct work){.run = probe_run};
+        pool_submit(c->options.disk_pool, &c->probe_work);
+    }
+    bool hangs = !chunks_several(c) && write_probe_hangs(&c->probe, c->disks->options.deadline_ms);
+    atomic_store(&c->disk_hangs, hangs);
+    if (hangs && disk_is_fine(c)) {
+        note_disk(c, CHUNK_DISK_READONLY, loop_now_ms(c->loop));
     }
 }
 

@@ -417,6 +417,13 @@ int file_store_probe(struct chunk_store *s)
     return rv;
 }
 
+void file_store_test_writes(struct chunk_store *s)
+{
+    if (file_store_check(of(s)) == 0 && file_store_probe(s) == TSR_EIO) {
+        atomic_store(&of(s)->refused, true);
+    }
+}
+
 /* After a disk error, a file system may refuse all writes although it is mounted writable. So after
  * a write that failed, tries another one. */
 static bool takes_writes(struct file_store *fs)

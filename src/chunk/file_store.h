@@ -21,6 +21,8 @@ bool file_store_tend(struct chunk_store *s);
 int64_t file_store_available(const struct fs_space *space, int64_t trash_bytes);
 /* Writes, syncs and removes a small file. */
 int file_store_probe(struct chunk_store *s);
+/* The same if the disk is ours. After a failure, `stats` says that the disk takes no writes. */
+void file_store_test_writes(struct chunk_store *s);
 /* Removes the directories and the identity of a store without objects. Bad copies and trash prevent
  * that. */
 int file_store_erase(struct chunk_store *s);

@@ -1,4 +1,4 @@
-/* The state of lease.c. */
+/* What lease.c, lease_choice.c and lease_move.c share. */
 #ifndef CLUSTER_LEASE_PRIVATE_H
 #define CLUSTER_LEASE_PRIVATE_H
 
@@ -21,5 +21,27 @@ struct lease {
     atomic_uint_fast64_t until_ms;                      /* when this host's lease ends */
     atomic_bool held;
 };
+
+/* lease.c */
+json_t *lease_record(struct cluster *c); /* as in the store; NULL: there is none to be read */
+/* The holder gives @epoch up for good. @cb runs when clients do not come here any more. */
+void lease_give_back(struct cluster *c, uint64_t epoch, void (*cb)(void *arg), void *arg);
+/* Submits the grant, and answers @op unless that is NULL. The caller has set `granting`, so no
+ * renewal is answered until the outcome is known. */
+void lease_grant(struct cluster *c, uint64_t host, uint64_t epoch, const char *reason,
+                 struct cluster_op *op);
+
+/* lease_choice.c */
+/* What speaks against a host as the holder, from the least to the worst. A disk that has failed is
+ * no flaw, because its host passes the data of others on. One that hangs keeps requests waiting. */
+enum flaw { FLAW_NONE, FLAW_MAINTENANCE, FLAW_HUNG_DISK, FLAW_NO_COMMIT, FLAW_NO_CLIENTS };
+enum flaw lease_flaw(struct cluster *c, uint64_t host);
+/* The best host other than @avoid that stores images, is up, and has reported lately; or 0. */
+uint64_t lease_pick(struct cluster *c, uint64_t avoid);
+/* Moves the role if @holder is alive, and there is a better host. */
+void lease_move_away(struct cluster *c, uint64_t holder);
+
+/* lease_move.c: begins a move that nobody waits for, unless one was tried a moment ago. */
+void lease_move_asking(struct cluster *c, enum move_cause cause);
 
 #endif

@@ -18,6 +18,7 @@
 #include "daemon/storage/data_dir.h"
 #include "daemon/storage/disk_wait.h"
 #include "daemon/storage/lost_folder.h"
+#include "daemon/storage/system_disk.h"
 #include "daemon/forming/fork.h"
 #include "daemon/forming/meet.h"
 #include "daemon/forming/takeover.h"
@@ -358,6 +359,7 @@ static void free_all(struct daemon *d)
     timer_stop(&d->certificate_timer);
     disk_wait_end();
     lost_folder_end();
+    system_disk_end();
     for (unsigned i = 0; i < d->worker_count; i++) {
         worker_join(&d->workers[i]); /* all of them first, because they post to each other */
     }
@@ -539,6 +541,9 @@ int daemon_run(struct daemon *d)
     }
     if (rv == 0) {
         rv = start_all(d, &err);
+    }
+    if (rv == 0) {
+        rv = system_disk_watch(d, &err);
     }
     if (rv != 0) {
         log_exit(daemon_start_failed(d, rv, &err));

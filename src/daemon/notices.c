@@ -7,6 +7,7 @@
 #include "daemon/config/stored.h"
 #include "daemon/storage/background.h"
 #include "daemon/storage/disk_wait.h"
+#include "daemon/storage/system_disk.h"
 #include "daemon/forming/fork.h"
 #include "daemon/forming/meet.h"
 #include "tessera/base/log.h"
@@ -72,6 +73,7 @@ static void warn_disk(const struct daemon *d, json_t *list)
     if (disk_wait_reason()[0] != '\0') {
         add(d, list, "DISK_ERRORS", disk_wait_reason());
     }
+    system_disk_warn(list);
 }
 
 static void warn_name(const struct daemon *d, json_t *list)

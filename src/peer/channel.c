@@ -30,6 +30,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/backoff.h"
 #include "tessera/base/metric.h"
+#include "tessera/peer/delivered.h"
 
 enum {
     BACKOFF_MIN_MS = 50,
@@ -79,6 +80,9 @@ static void entry_finish(struct call_entry *e)
     }
     if (e->status == TSR_ECONNECT || e->status == TSR_ETIMEOUT || e->status == TSR_EPROTO) {
         metric_add(METRIC_peer_calls_failed_total, 1);
+    }
+    if (e->status == 0 && e->size >= PEER_DELIVERED_BYTES && call->type != PEER_PING) {
+        peer_delivered_note(call->host_id, loop_now_ms(peer_client_net(e->client)->loop));
     }
     call->cb(call, e->status, head, body);
     entry_maybe_free(e);

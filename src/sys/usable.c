@@ -90,16 +90,22 @@ static int trouble(const struct search *s, const char *path, int errnum)
     }
 }
 
-/* After a disk error the kernel refuses to write, but the mount may still look writable. 0, or what
- * the kernel says. */
-static int try_to_write(const char *folder)
+/* After a disk error the kernel refuses to write, but the mount may still look writable. Only with
+ * @syncs does the device itself take part. 0, or what the kernel says. */
+static int try_to_write(const char *folder, bool syncs)
 {
     int fd = open(folder, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    if (fd < 0) {
-        return errno == EROFS || errno == EIO ? errno : 0;
+    bool works = fd >= 0 && (!syncs || (write(fd, "probe", 5) >= 0 && fdatasync(fd) == 0));
+    int errnum = works ? 0 : errno;
+    if (fd >= 0) {
+        (void)close(fd);
     }
-    (void)close(fd);
-    return 0;
+    return errnum == EROFS || errnum == EIO ? errnum : 0;
+}
+
+int usable_for_writes(const char *folder)
+{
+    return try_to_write(folder, true) == 0 ? 0 : TSR_EIO;
 }
 
 /* A file that goes away meanwhile, and a socket, are no trouble. */
@@ -117,7 +123,7 @@ static int look(const struct search *s, const char *path, unsigned depth)
     if (faccessat(AT_FDCWD, path, needed, AT_EACCESS) != 0) {
         return trouble(s, path, errno);
     }
-    int refused = folder ? try_to_write(path) : 0;
+    int refused = folder ? try_to_write(path, false) : 0;
     if (refused != 0) {
         return trouble(s, path, refused);
     }

@@ -1,7 +1,9 @@
 /* ARP and neighbour discovery from the clients' network: nothing is read beyond the packet, and a
- * demand has a rank that exists. Input: the packet. */
+ * demand has a rank that exists. The same bytes are also read as an entry of the kernel's table of
+ * neighbours. Input: the packet. */
 #include "fuzz.h"
 #include "sys/net/neighbours.h"
+#include "sys/net/rtnetlink.h"
 #include "tessera/base/assert.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -16,5 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             neighbours_read_owner(data, size, &ip, owner);
         }
     }
+    struct rtnl_neighbour neighbour;
+    (void)rtnl_read_neighbour(data, size, &neighbour);
     return 0;
 }

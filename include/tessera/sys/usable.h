@@ -16,5 +16,8 @@ enum { USABLE_WHY = 1024 };
 int usable(const char *top, const char *name, unsigned depth, bool written, char why[USABLE_WHY]);
 /* The same for all that a host keeps in its data_dir. */
 int usable_data_dir(const char *data_dir, char why[USABLE_WHY]);
+/* Writes and syncs a file without a name in @folder. TSR_EIO: the file system is read-only, or
+ * fails. Any other failure, such as a full disk, returns 0. */
+int usable_for_writes(const char *folder);
 
 #endif

@@ -104,6 +104,10 @@ struct virtual_ip_ops {
     /* @ip was dropped and is no virtual IP any more, so connections to it are ordinary ones from
      * now on. It does not block, and may be NULL. */
     void (*forget)(struct virtual_ip_net *net, const struct network *ip);
+    /* Lists up to @room machines that this one has talked to on the interface of @ip, and returns
+     * their number. Those that answered last time come first. It may be NULL. */
+    size_t (*neighbours)(struct virtual_ip_net *net, const struct network *ip,
+                         const struct virtual_ip_place *place, struct network *out, size_t room);
 };
 struct virtual_ip_net {
     const struct virtual_ip_ops *ops;

@@ -9,9 +9,8 @@
 #include "chunk/disks/set.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/chunk/write_probe.h"
 #include "tessera/sys/fs_guard.h"
-
-enum { WRITE_PROBE_EVERY_MS = 5000 };
 
 const char *disk_state_name(enum disk_state state)
 {

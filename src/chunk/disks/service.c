@@ -174,15 +174,21 @@ static void describe_only(struct chunks *c, struct disk_info *out)
     out->total_bytes = stats.total_bytes;
     out->free_bytes = stats.available_bytes;
     out->chunks = stats.chunk_count;
-    if (stats.disk != CHUNK_DISK_FINE) {
-        bool gone = stats.disk == CHUNK_DISK_GONE;
-        out->state = gone ? DISK_MISSING : DISK_READ_ONLY;
-        out->takes_chunks = false;
-        out->failed_ms = loop_now_ms(c->loop) - stats.disk_bad_ms;
-        (void)str_copy(out->cause, sizeof(out->cause),
-                       gone ? "it is not mounted, or another disk is in its place"
-                            : "it accepts no writes");
+    if (stats.disk == CHUNK_DISK_FINE) {
+        return;
     }
+    const char *cause = "it accepts no writes";
+    out->state = DISK_READ_ONLY;
+    if (stats.disk == CHUNK_DISK_GONE) {
+        cause = "it is not mounted, or another disk is in its place";
+        out->state = DISK_MISSING;
+    } else if (atomic_load(&c->disk_hangs)) {
+        cause = "a write has not returned within disk_timeout_ms";
+        out->state = DISK_HUNG;
+    }
+    out->takes_chunks = false;
+    out->failed_ms = loop_now_ms(c->loop) - stats.disk_bad_ms;
+    (void)str_copy(out->cause, sizeof(out->cause), cause);
 }
 
 size_t chunks_disks(struct chunks *c, struct disk_info out[DISKS_MAX])

@@ -363,6 +363,11 @@ bool endpoint_in_use(const struct endpoint *e)
     return e != NULL && (e->wanted.ip_count > 0 || e->o.hook[0] != '\0');
 }
 
+const struct endpoint_options *endpoint_network(const struct endpoint *e)
+{
+    return e != NULL && !e->closing && e->o.ip_count > 0 && !e->o.never ? &e->o : NULL;
+}
+
 bool endpoint_is_new(const struct endpoint *e)
 {
     return e != NULL && loop_now_ms(e->o.loop) < e->new_until_ms;

@@ -13,9 +13,10 @@ struct config_list;
 struct host;
 struct hosts;
 
-/* lease.c: the host that a move with the arguments of @op would choose. 0: @op has failed. */
+/* lease_move.c: the host that a move with the arguments of @op would choose. 0: @op has failed. */
 uint64_t lease_move_target(struct cluster_op *op, uint64_t holder);
-/* lease.c: whether an operator's move is to a host that last said it cannot take the virtual IP. */
+/* The same file: whether an operator's move is to a host that last said it cannot take the virtual
+ * IP. */
 bool lease_target_unfit(const struct cluster_op *op, const struct hosts *hosts);
 
 /* follow.c: from @c's first renewal on, the virtual IP follows the host's lease and its record. */
@@ -51,6 +52,9 @@ struct endpoint_record *endpoint_record(struct endpoint *e);
 
 /* Whether there is an address or a hook. */
 bool endpoint_in_use(const struct endpoint *e);
+/* The options that are in force, for other work on the network of the address. NULL without a
+ * virtual IP, or if this host does not have that network. */
+const struct endpoint_options *endpoint_network(const struct endpoint *e);
 /* The address has only just changed, so other hosts' reports may not know of it. */
 bool endpoint_is_new(const struct endpoint *e);
 /* From now on @changed is called whenever this host becomes able or unable to take the address. */

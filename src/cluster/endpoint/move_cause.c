@@ -16,6 +16,7 @@ static const struct {
     [MOVE_NO_RENEWAL] = {REASONS("moved because the holder did not renew its lease")},
     [MOVE_NO_COMMIT] = {REASONS("moved because the holder cannot write changes")},
     [MOVE_BORROWED] = {REASONS("moved to the host that has borrowed the address")},
+    [MOVE_HUNG_DISK] = {REASONS("moved because a disk of the holder hangs")},
 };
 
 const char *move_cause_reason(enum move_cause cause, bool handed_over)

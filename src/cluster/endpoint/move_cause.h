@@ -16,6 +16,7 @@ enum move_cause {
     MOVE_NO_RENEWAL,
     MOVE_NO_COMMIT,
     MOVE_BORROWED,
+    MOVE_HUNG_DISK,
     MOVE_CAUSE_COUNT
 };
 

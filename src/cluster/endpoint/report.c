@@ -47,7 +47,9 @@ static enum address_state reported_by_holder(struct cluster *c)
         reach_cut(c, holder)) {
         return ADDRESS_GONE;
     }
-    return reach_missed(c, holder) && !report->serving ? ADDRESS_UNKNOWN : ADDRESS_ELSEWHERE;
+    /* With current reports, status/evidence.c knows whether anybody else reaches the holder. */
+    bool unknown = !state_ready(c) && reach_missed(c, holder) && !report->serving;
+    return unknown ? ADDRESS_UNKNOWN : ADDRESS_ELSEWHERE;
 }
 
 enum address_state endpoint_address(struct cluster *c)

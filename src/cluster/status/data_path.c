@@ -1,6 +1,7 @@
 /* A host may report and vote, and still get no image data: a firewall drops its data port, or its
  * link loses all packets that are larger than a heartbeat. So each host sends each other one a ping
  * with a body, on the kind of connection that carries chunks. Hosts of all releases answer it.
+ * Real image data that the host has accepted counts as an answered ping, and saves the next one.
  *
  * A path is in one of these states:
  *
@@ -27,9 +28,10 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/warning.h"
 #include "tessera/cluster/probes.h"
+#include "tessera/peer/delivered.h"
 
 enum {
-    BODY_BYTES = 10 * 1024, /* it fills at least one packet, even a jumbo frame */
+    BODY_BYTES = PEER_DELIVERED_BYTES,
     PROBE_EVERY_MS = 5000,
     PER_HOST_MS = 500, /* in a large cluster, a host still sends only two probes a second */
     RETRY_MS = 1000,
@@ -42,6 +44,7 @@ enum {
 struct data_path {
     uint64_t serial; /* of the host's entry in health.c */
     uint64_t next_ms, measure_next_ms;
+    uint64_t delivered_ms; /* the last real delivery that was counted */
     bool pinging, measuring;
     bool answered;             /* the last ping was */
     unsigned failures;         /* in a row, while the host was expected to answer */
@@ -97,6 +100,25 @@ static struct data_path *path_to(struct cluster *c, uint64_t host)
 
 /* --- probing -------------------------------------------------------------------------------- */
 
+static void note_success(struct data_path *path, uint64_t next_ms)
+{
+    path->answered = true;
+    path->failing = false;
+    path->failures = 0;
+    path->loss = (struct packet_loss){0};
+    path->next_ms = next_ms;
+}
+
+static void note_failure(struct data_path *path, uint64_t sent_ms, uint64_t now)
+{
+    if (path->failures++ == 0) {
+        path->first_failure_ms = sent_ms;
+    }
+    path->answered = false;
+    path->failing = path->failures >= FAILURES_MIN && now - path->first_failure_ms >= FAILING_MS;
+    path->next_ms = now + RETRY_MS;
+}
+
 static void on_ping(struct peer_call *call, int status, struct peer_bytes head,
                     struct peer_bytes body)
 {
@@ -108,16 +130,11 @@ static void on_ping(struct peer_call *call, int status, struct peer_bytes head,
     if (path != NULL && path->serial == ping->serial) {
         tsr_assert(path->pinging);
         path->pinging = false;
-        path->answered = status == 0;
-        path->next_ms = now + (status == 0 ? ping->pause_ms : RETRY_MS);
         if (status == 0) {
-            path->failures = 0;
-            path->loss = (struct packet_loss){0};
-        } else if (path->failures++ == 0) {
-            path->first_failure_ms = ping->sent_ms;
+            note_success(path, now + ping->pause_ms);
+        } else {
+            note_failure(path, ping->sent_ms, now);
         }
-        path->failing =
-            path->failures >= FAILURES_MIN && now - path->first_failure_ms >= FAILING_MS;
     }
     free(ping);
     cluster_unpend(c);
@@ -180,6 +197,11 @@ void data_path_probe(struct cluster *c)
         struct data_path *path = path_to(c, host->id);
         if (host->id == c->o.self || path == NULL) {
             continue;
+        }
+        uint64_t delivered_ms = peer_delivered_ms(host->id);
+        if (delivered_ms != path->delivered_ms && cluster_now(c) < delivered_ms + pause_ms) {
+            path->delivered_ms = delivered_ms;
+            note_success(path, delivered_ms + pause_ms);
         }
         if (path->failures > 0) {
             measure(c, path, host);

@@ -1,7 +1,7 @@
 /* A yes of the status needs a recent success on the path that a client's request takes
  * (docs/adr/0024-a-yes-needs-a-success.md). The hosts collect these successes, each for the steps
- * that begin at itself: data_path.c, reach.c, and the checks of tokens with Keystone. This file
- * puts the steps together.
+ * that begin at itself: data_path.c, reach.c, the writes to its disks, and the checks of tokens
+ * with Keystone. This file puts the steps together.
  *
  * A request begins at an entry host. That is the holder of the virtual IP, or without one any image
  * host that is up. An action is proven if it works from all entry hosts, and partly proven if it
@@ -13,6 +13,7 @@
 #include "cluster/lease.h"
 #include "cluster/state.h"
 #include "cluster/status/data_path.h"
+#include "cluster/status/hung_disks.h"
 #include "cluster/status/reach.h"
 #include "tessera/base/warning.h"
 #include "tessera/cluster/tolerance.h"
@@ -44,11 +45,12 @@ static const struct host *holder_of(struct cluster *c, const struct hosts *hosts
     return address == ADDRESS_ELSEWHERE ? hosts_by_id(hosts, lease_holder(c)) : NULL;
 }
 
-/* A witness need not be on the clients' network, and a host that cannot take the virtual IP knows
- * that it is not. */
+/* Whether it means something if @host fails to reach the holder. A witness need not be on the
+ * clients' network, and other hosts may be known to have lost it. */
 static bool can_probe_address(const struct host *host)
 {
-    return host->role == HOST_IMAGE && host->state == HOST_UP && !host->report.endpoint_unfit;
+    return host->role == HOST_IMAGE && !host->report.endpoint_unfit &&
+           !host->report.verdicts[VERDICT_UNREACHABLE];
 }
 
 /* Whether other hosts have tried to reach the holder on the clients' network, and neither they nor
@@ -62,13 +64,13 @@ static bool is_unreached(struct cluster *c, const struct hosts *hosts, const str
     }
     bool tried = false;
     hosts_each(other, hosts) {
-        if (other == holder || !can_probe_address(other)) {
+        if (other == holder || other->state != HOST_UP) {
             continue;
         }
         if (!reach_missed_by(c, other, holder->id, REACH_API)) {
             return false;
         }
-        tried = true;
+        tried = tried || can_probe_address(other);
     }
     return tried;
 }
@@ -180,11 +182,22 @@ static bool is_cut_off(struct cluster *c, const struct hosts *hosts)
     return false;
 }
 
+/* The voters that are up may be a majority only with those that would never store an entry. */
+static bool majority_hangs(const struct hosts *hosts, const struct tolerance *t)
+{
+    uint64_t hung = 0;
+    hosts_each(host, hosts) {
+        hung |= hung_disks_system(&host->report) ? tolerance_host(t, host->id) : 0;
+    }
+    uint64_t up = t->voters & t->up;
+    return (up & hung) != 0 && host_set_size(up & ~hung) <= host_set_size(t->voters) / 2;
+}
+
 void evidence_read(struct cluster *c, const struct hosts *hosts, const struct tolerance *t,
                    const json_t *warnings, size_t needed, struct service_facts *facts)
 {
     const struct host *holder = holder_of(c, hosts, facts->address);
-    unsigned entries = 0, no_logins = 0, no_uploads = 0;
+    unsigned entries = 0, no_logins = 0, no_uploads = 0, no_commits = 0;
     bool all_images = true;
     hosts_each(host, hosts) {
         if (!is_entry(c, host, holder)) {
@@ -195,7 +208,10 @@ void evidence_read(struct cluster *c, const struct hosts *hosts, const struct to
         no_logins += !checks_tokens(host, warnings);
         no_uploads += !reaches_enough_hosts(c, t, reached, needed);
         all_images = all_images && reaches_all_images(t, reached);
+        no_commits += hung_disks_system(&host->report);
+        facts->hung_host_in_use = facts->hung_host_in_use || hung_disks_any(&host->report);
     }
+    facts->commits_hang = level_of(no_commits, entries) == SERVICE_NO || majority_hangs(hosts, t);
     facts->proven[SERVICE_LOGIN] = level_of(no_logins, entries);
     facts->proven[SERVICE_DOWNLOAD] = all_images ? SERVICE_YES : SERVICE_PARTLY;
     facts->proven[SERVICE_UPLOAD] = level_of(no_uploads, entries);

@@ -9,8 +9,9 @@
 struct tolerance;
 
 void evidence_report(json_t *report); /* every host */
-/* Fills facts->proven. It reads the quorum and the address from @facts. @hosts and @warnings are
- * those of the status, and @needed hosts must store an upload. */
+/* Fills facts->proven, and what the probes of disks have found. It reads the quorum and the address
+ * from @facts. @hosts and @warnings are those of the status, and @needed hosts must store an
+ * upload. */
 void evidence_read(struct cluster *c, const struct hosts *hosts, const struct tolerance *t,
                    const json_t *warnings, size_t needed, struct service_facts *facts);
 /* Warns if nothing shows that clients reach the holder of the virtual IP. */

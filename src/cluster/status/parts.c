@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/status/client_network.h"
 #include "cluster/status/data_path.h"
 #include "cluster/status/history.h"
 #include "cluster/status/lost_data.h"
@@ -19,6 +20,7 @@ struct status_parts *status_parts_new(void)
     struct status_parts *parts = tsr_need(calloc(1, sizeof(*parts)));
     parts->reach = reach_new();
     parts->data_paths = data_paths_new();
+    parts->client_network = client_network_new();
     parts->symptoms = symptoms_new();
     parts->history = history_new();
     parts->service_watch = service_watch_new();
@@ -33,6 +35,7 @@ void status_parts_free(struct status_parts *parts)
 {
     reach_free(parts->reach);
     free(parts->data_paths);
+    free(parts->client_network);
     free(parts->symptoms);
     free(parts->history);
     free(parts->service_watch);

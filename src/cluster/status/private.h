@@ -8,6 +8,7 @@
 struct status_parts {
     struct reach *reach;
     struct data_paths *data_paths;
+    struct client_network *client_network;
     struct symptoms *symptoms;
     struct history *history;
     struct service_watch *service_watch;

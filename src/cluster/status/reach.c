@@ -1,12 +1,16 @@
 /* Which ports of other hosts this host reaches.
  *
- * Whether clients can reach the hosts, if they use a network of their own (F31). Once a second,
+ * Whether clients can reach the hosts, if they use a network of their own. Once a second,
  * each host connects to the API of every other host, and reports those that it cannot reach. If at
  * least two hosts, and a majority of the reporters, cannot reach a host that still talks to the
  * leader, the leader believes them. Such a host tells load balancers so, and does not stay the
  * admin endpoint. If this would leave no host, the network between the hosts is at fault, and no
  * host is named. Neither is a host whose transfers make progress: a boot storm can fill its link so
  * that the probes fail, and moving the virtual IP would cut every one of them.
+ *
+ * Two image hosts have only each other's word, and the fault may be that of the one that complains.
+ * With a virtual IP the leader must still decide, so it looks for evidence that this one is well
+ * connected: its own API is reached, or it alone hears other machines (client_network.c).
  *
  * The ports that only hosts use are tried less often. A firewall may block one of them, and then
  * the host looks healthy to some hosts and dead to others. That is most likely at a first join, so
@@ -26,6 +30,8 @@
 #include "cluster/host_notes.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/state.h"
+#include "cluster/status/client_network.h"
 #include "cluster/status/private.h"
 #include "cluster/status/reach.h"
 #include "cluster/status/reach_private.h"
@@ -43,6 +49,8 @@ enum {
     PROBE_MISSES = 3,
     SERVING_COUNTS_MS = 3000, /* the probes need a while to succeed again */
     REPORTERS_MIN = 2,
+    /* After a fault that hits both directions, the other host's probes have failed too by then. */
+    ONE_WAY_MS = 5000,
     PORT_SHIFT = 56, /* probes get port and host in one number, as ids are small */
 };
 
@@ -143,10 +151,28 @@ static void probe_port(struct cluster *c, const struct host *host, enum reach_po
     }
 }
 
+/* The first miss is enough, so that the neighbours' answer is known when the miss is reported. */
+static bool misses_an_api(struct cluster *c)
+{
+    struct reach *reach = c->status->reach;
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t count = state_ready(c) ? cluster_load_get(c->o.load, hosts) : 0;
+    for (size_t i = 0; i < reach->count; i++) {
+        const struct port_probe *r = &reach->probes[i];
+        for (size_t k = 0; k < count && r->port == REACH_API && r->misses > 0; k++) {
+            if (hosts[k].id == r->host && hosts[k].up && hosts[k].image_role) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 void reach_probe(struct cluster *c)
 {
     struct reach *reach = c->status->reach;
     uint64_t now = cluster_now(c);
+    client_network_tick(c, misses_an_api(c));
     if (c->o.probe == NULL || now - reach->probed_ms < PROBE_EVERY_MS) {
         return;
     }
@@ -230,6 +256,7 @@ void reach_report(struct cluster *c, json_t *report)
     if (cluster_now(c) < reach->serving_until_ms) {
         json_object_set_new(report, "serving", json_true());
     }
+    client_network_report(c, report);
     endpoint_report(c, report);
 }
 
@@ -261,6 +288,38 @@ static bool believed(struct cluster *c, uint64_t host)
     return reporters >= REPORTERS_MIN && against * 2 > reporters;
 }
 
+/* The other image host that reports, if there is exactly one. */
+static const struct host_report *only_other(struct cluster *c, const struct hosts *hosts,
+                                            uint64_t host, uint64_t *id_out)
+{
+    unsigned count = 0;
+    hosts_each(h, hosts) {
+        if (h->id != host && h->role == HOST_IMAGE && health_fresh(c, h->id)) {
+            *id_out = h->id;
+            count++;
+        }
+    }
+    return count == 1 ? health_report(c, *id_out) : NULL;
+}
+
+/* Whether the only other image host cannot reach the API of @s, and is not at fault itself. */
+static bool blamed_by_other(struct cluster *c, const struct hosts *hosts, struct host_seen *s)
+{
+    uint64_t other_id = 0, now = cluster_now(c);
+    uint64_t *since_ms = host_note(&c->status->reach->blamed_ms, s);
+    const struct host_report *own = &s->report, *other = only_other(c, hosts, s->id, &other_id);
+    bool missed = endpoint_seen(c->o.endpoint) != ADDRESS_NONE && other != NULL &&
+                  !other->endpoint_unfit && has(other->unreached, s->id) && !own->serving;
+    bool one_way =
+        missed && !has(own->unreached, other_id) && !json_bool(own->json, "clients_served", false);
+    *since_ms = !one_way ? 0 : *since_ms != 0 ? *since_ms : now;
+    if (one_way) {
+        return now - *since_ms >= ONE_WAY_MS;
+    }
+    return missed && client_network_of(own) == CLIENT_NETWORK_SILENT &&
+           client_network_of(other) == CLIENT_NETWORK_ANSWERS;
+}
+
 /* The others failed to reach a host while it was off, and say so until they have tried again. */
 static bool just_back(struct cluster *c, const struct host_seen *s)
 {
@@ -287,7 +346,9 @@ void reach_duty(struct cluster *c)
         if (s == NULL || s->report.json == NULL) {
             continue;
         }
-        bool now = cut < image && health_fresh(c, h->id) && !just_back(c, s) && believed(c, h->id);
+        bool blamed = h->role == HOST_IMAGE && blamed_by_other(c, hosts, s);
+        bool now = (blamed || (cut < image && believed(c, h->id))) && health_fresh(c, h->id) &&
+                   !just_back(c, s);
         uint64_t *was_cut = host_note(&c->status->reach->cut, s);
         if (now != (*was_cut != 0)) {
             *was_cut = now;

@@ -4,6 +4,7 @@
 #include "cluster/status/service.h"
 
 static const char keystone_fails[] = "new tokens cannot be checked with Keystone";
+static const char disk_hangs[] = "requests may wait for a disk that hangs";
 static const char no_image_host[] = "no image host is up";
 
 static struct service_answer yes(const char *reason)
@@ -64,6 +65,9 @@ static struct service_answer explain_download(const struct service_facts *f)
         return partly("a host with a full or failed system disk may refuse new and private images, "
                       "but the others serve them");
     }
+    if (f->hung_host_in_use) {
+        return partly(disk_hangs);
+    }
     if (f->proven[SERVICE_LOGIN] != SERVICE_YES || explain_login(f).level != SERVICE_YES) {
         return partly("clients may need a token that they already have");
     }
@@ -77,6 +81,9 @@ static struct service_answer explain_upload(const struct service_facts *f)
 {
     if (f->quorum != QUORUM_HELD) {
         return no(quorum_describe(f->quorum));
+    }
+    if (f->commits_hang) {
+        return no("changes wait for a system disk that accepts no writes");
     }
     if (f->metadata_full) {
         return no("the metadata store has no room for new images");
@@ -93,6 +100,9 @@ static struct service_answer explain_upload(const struct service_facts *f)
     if (f->full_host_in_use) {
         return partly(
             "a host with a full or failed system disk refuses changes, but the others accept them");
+    }
+    if (f->hung_host_in_use) {
+        return partly(disk_hangs);
     }
     if (f->proven[SERVICE_LOGIN] != SERVICE_YES) {
         return partly(keystone_fails);
@@ -138,6 +148,20 @@ static const char *const unproven[SERVICE_ACTIONS][SERVICE_YES] = {
                          "virtual IP"},
 };
 
+/* The catalog names the virtual IP, so a stock client gets nothing unless it reaches that. Without
+ * a virtual IP, clients can turn to another host. */
+static void limit_by_address(struct service *service, const struct service_facts *facts)
+{
+    enum service_level level = service->answers[SERVICE_ADDRESS].level;
+    for (size_t i = 0; i < SERVICE_ADDRESS && facts->address != ADDRESS_NONE; i++) {
+        if (level < service->answers[i].level) {
+            service->answers[i] = level == SERVICE_NO
+                                      ? no("clients do not reach the virtual IP")
+                                      : partly("nothing shows that clients reach the virtual IP");
+        }
+    }
+}
+
 struct service service_assess(const struct service_facts *facts)
 {
     struct service service = {{
@@ -152,6 +176,7 @@ struct service service_assess(const struct service_facts *facts)
             service.answers[i] = (struct service_answer){proven, unproven[i][proven]};
         }
     }
+    limit_by_address(&service, facts);
     return service;
 }
 

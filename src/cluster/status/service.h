@@ -44,6 +44,8 @@ struct service_facts {
     /* the image hosts that are up, and those of them that clients cannot reach */
     unsigned hosts, hosts_unreachable;
     bool full_host_in_use; /* clients get to a host that cannot commit */
+    bool hung_host_in_use; /* clients get to a host whose disk hangs */
+    bool commits_hang;     /* the disks of too many voters do, or those of all such hosts */
     uint64_t images, images_unavailable;
     bool images_unknown; /* some may be unavailable, but they are not counted yet */
     bool data_lost;

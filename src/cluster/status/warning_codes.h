@@ -75,7 +75,7 @@
     X(API_UNREACHABLE, WARNING,                                                                    \
       "Most other hosts cannot connect to a host's API, although that host still reports. "        \
       "Its `/health/ready` fails, and the admin endpoint moves away. With the reason "             \
-      "`holder`, only one host could try, so the fault may be its own, and nothing moves.",        \
+      "`holder`, nothing shows which of two hosts is at fault, and nothing moves.",                \
       "Check that host's network to its clients.")                                                 \
     X(PORT_BLOCKED, WARNING,                                                                       \
       "A host is running, but other hosts cannot connect to one of its internal ports. The text "  \

@@ -1,8 +1,10 @@
-/* Builds and reads messages about addresses and routes, and exchanges them with the kernel. */
+/* Builds and reads messages about addresses, routes and neighbours, and exchanges them with the
+ * kernel. */
 #include "sys/net/rtnetlink.h"
 
 #include <errno.h>
 #include <linux/fib_rules.h>
+#include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
 #include <stdio.h>
 #include <string.h>
@@ -175,6 +177,36 @@ bool rtnl_read(const void *message, size_t size, struct rtnl_address *out)
     return !all.broken && found != IFA_UNSPEC;
 }
 
+bool rtnl_read_neighbour(const void *message, size_t size, struct rtnl_neighbour *out)
+{
+    struct nlmsghdr head;
+    struct ndmsg body;
+    size_t pos = NLMSG_LENGTH(sizeof(body));
+    if (size < pos) {
+        return false;
+    }
+    memcpy(&head, message, sizeof(head));
+    memcpy(&body, (const uint8_t *)message + NLMSG_HDRLEN, sizeof(body));
+    bool v4 = body.ndm_family == AF_INET, found = false;
+    if (head.nlmsg_type != RTM_NEWNEIGH || (!v4 && body.ndm_family != AF_INET6) ||
+        body.ndm_type != RTN_UNICAST) {
+        return false;
+    }
+    *out = (struct rtnl_neighbour){.index = body.ndm_ifindex, .ip.bits = NETWORK_ADDRESS * 8};
+    out->ip.bytes[10] = out->ip.bytes[11] = v4 ? 0xff : 0;
+    size_t skip = v4 ? V4_AT : 0;
+    struct attributes all = {
+        .message = message, .size = head.nlmsg_len < size ? head.nlmsg_len : size, .pos = pos};
+    while (attribute_next(&all)) {
+        if (all.type == NDA_DST && all.data_size == NETWORK_ADDRESS - skip) {
+            memcpy(out->ip.bytes + skip, all.data, all.data_size);
+            found = true;
+        }
+        out->resolved = out->resolved || all.type == NDA_LLADDR;
+    }
+    return !all.broken && found;
+}
+
 /* --- the exchange --------------------------------------------------------------------------- */
 
 static int failed(int errnum, const char *what, struct err *err)
@@ -315,6 +347,33 @@ int rtnl_list(rtnl_each_fn each, void *arg, struct err *err)
     struct rtnl_message m = {.head = head_of(sizeof(m.body), RTM_GETADDR, NLM_F_DUMP)};
     struct address_reader reader = {.each = each, .arg = arg};
     return list(&m, address_listed, &reader, "the machine's addresses cannot be listed", err);
+}
+
+/* --- neighbours ----------------------------------------------------------------------------- */
+
+struct neighbour_reader {
+    rtnl_neighbour_fn each;
+    void *arg;
+};
+
+static void neighbour_listed(void *arg, const uint8_t *message, size_t size)
+{
+    const struct neighbour_reader *reader = arg;
+    struct rtnl_neighbour n;
+    if (rtnl_read_neighbour(message, size, &n)) {
+        reader->each(reader->arg, &n);
+    }
+}
+
+int rtnl_list_neighbours(bool v4, rtnl_neighbour_fn each, void *arg, struct err *err)
+{
+    struct {
+        struct nlmsghdr head;
+        struct ndmsg body;
+    } m = {head_of(sizeof(m.body), RTM_GETNEIGH, NLM_F_DUMP),
+           {.ndm_family = v4 ? AF_INET : AF_INET6}};
+    struct neighbour_reader reader = {.each = each, .arg = arg};
+    return list(&m, neighbour_listed, &reader, "the machine's neighbours cannot be listed", err);
 }
 
 /* --- routes --------------------------------------------------------------------------------- */

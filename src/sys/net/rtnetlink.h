@@ -58,4 +58,15 @@ int rtnl_has_routes(int index, bool *out, struct err *err);
 typedef void (*rtnl_each_fn)(void *arg, const struct rtnl_address *a);
 int rtnl_list(rtnl_each_fn each, void *arg, struct err *err);
 
+/* Another machine on the network of an interface, which the kernel has talked to. */
+struct rtnl_neighbour {
+    int index; /* the interface */
+    struct network ip;
+    bool resolved; /* it has answered the kernel's last question */
+};
+/* As rtnl_read. It is also false for the address of a group. Pure. */
+bool rtnl_read_neighbour(const void *message, size_t size, struct rtnl_neighbour *out);
+typedef void (*rtnl_neighbour_fn)(void *arg, const struct rtnl_neighbour *n);
+int rtnl_list_neighbours(bool v4, rtnl_neighbour_fn each, void *arg, struct err *err);
+
 #endif

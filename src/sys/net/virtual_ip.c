@@ -309,6 +309,33 @@ static void system_forget(struct virtual_ip_net *net, const struct network *ip)
     moving_stays(ip);
 }
 
+struct neighbour_search {
+    int index;
+    bool resolved; /* the kind that this pass collects */
+    struct network *out;
+    size_t count, room;
+};
+
+static void take_neighbour(void *arg, const struct rtnl_neighbour *n)
+{
+    struct neighbour_search *s = arg;
+    if (n->index == s->index && n->resolved == s->resolved && s->count < s->room) {
+        s->out[s->count++] = n->ip;
+    }
+}
+
+static size_t system_neighbours(struct virtual_ip_net *net, const struct network *ip,
+                                const struct virtual_ip_place *place, struct network *out,
+                                size_t room)
+{
+    struct neighbour_search s = {.index = place->index, .resolved = true, .out = out, .room = room};
+    (void)net;
+    (void)rtnl_list_neighbours(virtual_ip_v4(ip), take_neighbour, &s, NULL); /* a part will do */
+    s.resolved = false;
+    (void)rtnl_list_neighbours(virtual_ip_v4(ip), take_neighbour, &s, NULL);
+    return s.count;
+}
+
 struct virtual_ip_net *virtual_ip_system(void)
 {
     static const struct virtual_ip_ops ops = {.find = system_find,
@@ -319,7 +346,8 @@ struct virtual_ip_net *virtual_ip_system(void)
                                               .finish = system_finish,
                                               .clients = system_clients,
                                               .remind = system_remind,
-                                              .forget = system_forget};
+                                              .forget = system_forget,
+                                              .neighbours = system_neighbours};
     static struct virtual_ip_net net = {.ops = &ops};
     return &net;
 }

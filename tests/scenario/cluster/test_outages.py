@@ -17,6 +17,7 @@ import subprocess
 import sys
 import threading
 import time
+import urllib.parse
 
 import lib
 from lib import blame, caches, debian, loop_disk, netlab, pair_lab, remedy, small_disks
@@ -50,7 +51,7 @@ class Lab(pair_lab.Lab):
             self.mount_disks(self.host(self.victim)["data_dir"])
         if self.fault == "large_packets_lost":
             self.use_jumbo_frames()
-        if self.fault in ("outdated_password", "disabled_trustor"):
+        if self.fault in ("outdated_password", "disabled_trustor", "keystone_route_lost"):
             self.use_keystone()
         netlab.NetCluster.form(self)
         for member in self.members:
@@ -58,11 +59,12 @@ class Lab(pair_lab.Lab):
         self.cache = self.started.enter_context(caches.Cache(self, "hv1", address="10.77.1.254"))
 
     def mount_disks(self, data_dir):
-        kind = loop_disk.FaultyDisk if self.fault == "failed_image_disk" else loop_disk.LoopDisk
+        faulty = self.fault.endswith(("failed_image_disk", "hung_image_disk", "hung_only_disk"))
+        kind, only = loop_disk.FaultyDisk if faulty else loop_disk.LoopDisk, self.fault.endswith("only_disk")
         os.rmdir(data_dir)
-        self.system_disk = self.started.enter_context(loop_disk.LoopDisk(data_dir, DISK_MIB))
+        self.system_disk = self.started.enter_context((kind if only else loop_disk.LoopDisk)(data_dir, DISK_MIB))
         os.chmod(data_dir, 0o700)
-        if self.fault == "failed_only_disk":
+        if only:
             return
         self.image_disk = kind(data_dir + "-images", DISK_MIB)
         self.image_disk.path = os.path.join(data_dir, "blobs")
@@ -96,6 +98,9 @@ class Lab(pair_lab.Lab):
         return token, self.keystone.tokens[token]
 
     def close(self):
+        for disk in (self.system_disk, self.image_disk):
+            if isinstance(disk, loop_disk.FaultyDisk):
+                disk.heal()  # a process that waits for a disk cannot be killed
         for member in self.members:
             member.close()
         self.started.close()
@@ -194,7 +199,22 @@ def large_packets_lost(lab):
 
 
 def client_vlan_lost(lab):
-    netlab.run("ip", "link", "set", f"c{lab.member(lab.victim).number}", "no" + netlab.BRIDGE)
+    """The port moves to a bridge of its own. This machine, which plays the clients, must not answer ARP there."""
+    netlab.run("ip", "link", "add", "name", "other", "arp", "off", "up", "type", "bridge")
+    netlab.run("ip", "link", "set", f"c{lab.member(lab.victim).number}", netlab.BRIDGE, "other")
+
+
+def api_port_dropped(lab):
+    lab.member(lab.victim).inside("iptables", "-w", "-A", "INPUT", "-p", "tcp", "--dport", "9292", "-j", "DROP")
+
+
+def hung_image_disk(lab):
+    lab.image_disk.drop_cache()
+    lab.image_disk.hang()
+
+
+def hung_only_disk(lab):
+    lab.system_disk.hang()
 
 
 def failed_only_disk(lab):
@@ -203,7 +223,9 @@ def failed_only_disk(lab):
 
 
 HIDDEN_FAULTS = {data_port_dropped: "has its data port dropped by a firewall", large_packets_lost: "loses large packets to and from the other hosts",
-                 client_vlan_lost: "loses the clients' VLAN, and keeps its link", failed_only_disk: "has only one disk, which fails"}
+                 client_vlan_lost: "loses the clients' VLAN, and keeps its link", failed_only_disk: "has only one disk, which fails",
+                 api_port_dropped: "has its API port dropped by a firewall", hung_image_disk: "has an image disk that hangs",
+                 hung_only_disk: "has only one disk, which hangs"}
 
 
 # ---- columns -----------------------------------------------------------------------------------------
@@ -423,12 +445,13 @@ def warning_of(lab, name, code):
 
 
 def check_status_agrees(lab, results):
-    """The status promises exactly what a client gets now. A host that clients do not reach can only say that."""
+    """The status promises exactly what a client gets now."""
     got = {column: works(column, lab) for column in COLUMNS}
-    if lab.fault == "client_vlan_lost" and not got[login]:  # a cache also knows the other hosts, so snapshots may work
-        check_status(lab, results, {"address": ["partly", "no"]})
-    else:
-        check_status(lab, results, {"address": ["yes"], **{COLUMNS[column]: ["yes" if ok else "no"] for column, ok in got.items()}})
+    results.equal("a snapshot works if a PUT does", got[snapshot], got[put])
+    expected = {"address": ["yes"], **{COLUMNS[column]: ["yes" if ok else "no"] for column, ok in got.items()}}
+    if lab.fault == "hung_only_disk" and lab.holder().name == lab.victim:
+        expected["download"] = ["partly"]  # the test's image is still in memory, but others would have to be read
+    check_status(lab, results, expected)
 
 
 def check_cause_is_named(lab, results, fault):
@@ -446,10 +469,10 @@ def check_cause_is_named(lab, results, fault):
             away = "that host's reports or replicas do not get through"
             blame.only(lab, results, "large packets get lost", [good], "LINK_FAILS",
                        besides=dict.fromkeys(("HOST_DOWN", "QUORUM_AT_RISK", "REPLICAS_LOW", "HOST_SLOW", "LEADER_FLAPPING"), away))
-    elif fault is client_vlan_lost and lab.victim == "host1":
-        results.equal("the status names the holder", warning_of(lab, "host1", "API_UNREACHABLE").get("host"), "host1")
-        remedy.follow(lab, results, "the fault may be at either end", warning_of(lab, "host1", "API_UNREACHABLE").get("remedy", ""), "host1")
-        results.check("the remedy brings logins back", lib.wait_until(lambda: works(login, lab), 60, 0.5))
+    elif fault in (client_vlan_lost, api_port_dropped):
+        results.equal("the status names that host", warning_of(lab, good, "API_UNREACHABLE").get("host"), lab.victim)
+    elif fault in (hung_image_disk, hung_only_disk):
+        results.equal("the good host names the disk", warning_of(lab, good, "DISK_ERRORS").get("host"), lab.victim)
     elif fault is failed_only_disk:
         results.equal("the good host names the disk", warning_of(lab, good, "DISK_ERRORS").get("host"), lab.victim)
         codes = {code for name in lab.names() for code in blame.codes_of(lab.status(name))}
@@ -516,20 +539,69 @@ def crash_after_config_set(lab, results):
 
 
 def data_port_both_ways(lab, results):
-    """The two image hosts cannot connect to each other's data port, so the reports of host2 do not reach the leader. A snapshot is not
-    required to work, because the cache may send it to host2."""
+    """The two image hosts cannot connect to each other's data port, so the reports of host2 do not reach the leader."""
     if lab.status("host1")["leader"] != "host1":
         lab.must("host1", "leader", "transfer", "host1")
     lab.settle()
     for name, source in (("host1", "host2"), ("host2", "host1")):
         drop_from_hosts(lab, name, [source], "-p", "tcp", "--dport", "9293")
     results.equal("host2 counts as down", warning_of(lab, "host1", "HOST_DOWN").get("host"), "host2")
-    check_row_as_it_is(lab, results)
+    limits = promised(lab.layout, crash)
+    check_cells(lab, results, limits, longest_waits(lab, limits))
     text = warning_of(lab, "host1", "PORT_BLOCKED").get("text", "")
     results.check("the leader names its port", "host host2 runs" in text and ":9293" in text, text)
     results.equal("host2 does not promise uploads", lab.status("host2")["service"]["upload"]["answer"], "partly")
-    results.check("the virtual IP serves", all(works(column, lab) for column in (login, download, put)))
-    check_status(lab, results, dict.fromkeys(("address", "login", "download", "upload"), ["yes"]))
+    with lib.Client(lab, "host2") as client:
+        upload = client.call("POST", "/v1/uploads", {"image": client.create("pieces").json()["id"], "size": 5}).json()["id"]
+        refused = client.call("PUT", f"/v1/uploads/{upload}/pieces", b"piece", headers={"X-Tessera-Piece": "0"})
+    results.equal("host2 takes no piece, because the others would not find it", refused.status, 503)
+    check_status_agrees(lab, results)
+
+
+def api_ports_both_ways(lab, results):
+    """Nobody reaches the holder's API, and the holder does not reach the other one's. Nothing shows which host is at fault."""
+    lab.member("host2").inside("iptables", "-w", "-A", "INPUT", "-s", lab.member("host1").client_ip, "-p", "tcp", "--dport", "9292", "-j", "DROP")
+    api_port_dropped(lab)
+    check_row_as_it_is(lab, results)
+    check_status(lab, results, dict.fromkeys(("address", "login", "download", "upload"), ["partly"]))
+    warning = warning_of(lab, "host1", "API_UNREACHABLE")
+    results.equal("the status names the holder", (warning.get("host"), warning.get("reason")), ("host1", "holder"))
+    remedy.follow(lab, results, "the fault may be at either end", warning.get("remedy", ""), "host1")
+    results.check("the remedy brings logins back", lib.wait_until(lambda: works(login, lab), 60, 0.5))
+    check_status_agrees(lab, results)
+
+
+def while_idle(lab, results, fault, upload):
+    """No client has tried anything since the fault, so only a probe can have found it."""
+    lab.settle()
+    fault(lab)
+    results.equal("the good host names the disk", warning_of(lab, others_of(lab)[0], "DISK_ERRORS").get("host"), lab.victim)
+    check_status(lab, results, {"upload": [upload]})
+    results.equal("a client gets the same", bool(check_row_as_it_is(lab, results)[put]), upload == "yes")
+
+
+def idle_failed_only_disk(lab, results):
+    while_idle(lab, results, failed_only_disk, "no")
+
+
+def idle_failed_image_disk(lab, results):
+    while_idle(lab, results, failed_image_disk, "yes")
+
+
+def idle_hung_only_disk(lab, results):
+    while_idle(lab, results, hung_only_disk, "no")
+    lab.system_disk.heal()
+    results.check("uploads work when the disk is back", lib.wait_until(lambda: works(put, lab), 60, 0.5))
+    check_status_agrees(lab, results)
+    results.check("the warning ends", lib.wait_until(lambda: "DISK_ERRORS" not in blame.codes_of(lab.status("host1")), 30, 0.5))
+
+
+def keystone_route_lost(lab, results):
+    """Each login is a new token, which the holder must check."""
+    lab.member(lab.victim).inside("iptables", "-w", "-A", "OUTPUT", "-p", "tcp", "--dport", str(urllib.parse.urlparse(lab.keystone.url).port), "-j", "DROP")
+    results.equal("no new token is accepted", check_row_as_it_is(lab, results)[login], None)
+    results.equal("the status names the host", warning_of(lab, "host2", "KEYSTONE_UNREACHABLE").get("host"), lab.victim)
+    check_status(lab, results, {"address": ["yes"], "login": ["no"], "download": ["partly"], "upload": ["partly"]})
 
 
 def outdated_password(lab, results):
@@ -560,7 +632,8 @@ ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("hold
         *itertools.product(["two"], (fault.__name__ for fault in SECOND_FAULTS), ("holder", "other")),
         ("two", "crash_in_maintenance", "holder"), ("witness", "witness_dies_too", "holder"), ("witness", "only_replica", "other"),
         ("two", "crash_after_config_set", "holder"), ("three", "outdated_password", "other"), ("three", "disabled_trustor", "holder"),
-        ("witness", "data_port_both_ways", "other")]
+        ("witness", "data_port_both_ways", "other"), ("two", "api_ports_both_ways", "holder"), ("three", "keystone_route_lost", "holder"),
+        ("two", "idle_failed_only_disk", "other"), ("two", "idle_failed_image_disk", "other"), ("two", "idle_hung_only_disk", "other")]
 USUAL_ROWS = [("two", "crash", "holder"), ("witness", "cut_from_clients", "holder")]
 
 
@@ -570,7 +643,8 @@ def run_row(lab, results):
         lab.must("host1", "admin-endpoint", "move", "host1")
     lib.wait_for(lambda: all(works(column, lab) for column in (login, put, download, snapshot)) and lab.is_settled(), 60, 0.5)
     results.check("host1 is the holder", Watch.has(lab.members[0])[0])
-    stories = (crash_in_maintenance, witness_dies_too, only_replica, crash_after_config_set, data_port_both_ways, outdated_password, disabled_trustor)
+    stories = (crash_in_maintenance, witness_dies_too, only_replica, crash_after_config_set, data_port_both_ways, outdated_password, disabled_trustor,
+               api_ports_both_ways, keystone_route_lost, idle_failed_only_disk, idle_failed_image_disk, idle_hung_only_disk)
     case = next(case for case in (*FAULTS, *HIDDEN_FAULTS, *SECOND_FAULTS, *stories) if case.__name__ == lab.fault)
     if case in FAULTS:
         fault_row(lab, results, case)

@@ -2,6 +2,7 @@
  * over. */
 #include "service.h"
 #include "tessera/cluster/probes.h"
+#include "tessera/peer/delivered.h"
 
 static const json_t *status(void)
 {
@@ -92,6 +93,40 @@ static void failures_of_a_host_that_was_down_do_not_count(void **state)
     service_close();
 }
 
+static void real_image_data_counts_as_an_answered_probe(void **state)
+{
+    (void)state;
+    service_open(2, 2);
+    w.hosts[2].loses_data = true;
+    for (unsigned ms = 0; ms < 30000; ms += 1000) {
+        peer_delivered_note(2, sim_now_ms(w.sim));
+        passes(1000);
+        check_str(warning("LINK_FAILS"), "");
+    }
+    passes(20000);
+    check_str(answer("upload"), "partly");
+    peer_delivered_note(2, 0); /* the next test's clock begins anew */
+    service_close();
+}
+
+static void system_disk_hangs(unsigned host)
+{
+    w.hosts[host].told = json_pack("{s:[{s:s,s:s,s:s}]}", "notices", "code", "DISK_ERRORS",
+                                   "reason", "system_disk", "text", "it hangs");
+    passes(1000);
+}
+
+static void an_upload_needs_a_majority_whose_disks_take_writes(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    system_disk_hangs(2);
+    check_str(answer("upload"), "partly"); /* without a virtual IP, clients may get to host2 */
+    system_disk_hangs(3);
+    check_str(answer("upload"), "no");
+    service_close();
+}
+
 static void measure(void *arg, struct cluster *c, uint64_t host, const char *address)
 {
     (void)arg, (void)address;
@@ -148,7 +183,9 @@ static void one_unreached_voter_is_no_reason_to_hand_over(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(an_upload_needs_a_working_path_to_enough_hosts),
+TEST_MAIN(cmocka_unit_test(real_image_data_counts_as_an_answered_probe),
+          cmocka_unit_test(an_upload_needs_a_majority_whose_disks_take_writes),
+          cmocka_unit_test(an_upload_needs_a_working_path_to_enough_hosts),
           cmocka_unit_test(a_third_host_makes_up_for_one_path),
           cmocka_unit_test(one_lost_probe_changes_no_answer),
           cmocka_unit_test(failures_of_a_host_that_was_down_do_not_count),

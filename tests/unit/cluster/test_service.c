@@ -47,8 +47,10 @@ static void each_fault_changes_its_own_answers(void **state)
     check_str(ANSWERS(.data_lost = true), "ypyy");
     check_str(ANSWERS(.hosts_unreachable = 1), "yyyp");
     check_str(ANSWERS(.hosts_unreachable = 1, .address = ADDRESS_HELD), "yyyy");
-    check_str(ANSWERS(.address = ADDRESS_UNKNOWN), "yyyp");
-    check_str(ANSWERS(.address = ADDRESS_GONE), "yyyn");
+    check_str(ANSWERS(.address = ADDRESS_UNKNOWN), "pppp");
+    check_str(ANSWERS(.address = ADDRESS_GONE), "nnnn");
+    check_str(ANSWERS(.hung_host_in_use = true), "yppy");
+    check_str(ANSWERS(.commits_hang = true), "yyny");
 }
 
 static void no_answer_is_better_than_its_evidence(void **state)
@@ -61,6 +63,7 @@ static void no_answer_is_better_than_its_evidence(void **state)
     check_str(letters_proven(no_cause, "ypyy"), "ypyy");
     check_str(letters_proven(no_cause, "yyny"), "yyny");
     check_str(letters_proven(no_cause, "yyyp"), "yyyp");
+    check_str(letters_proven((struct service_facts){.address = ADDRESS_HELD}, "yyyp"), "pppp");
     check_str(letters_proven((struct service_facts){.room = ROOM_LITTLE}, "yyny"), "yyny");
     check_str(letters_proven((struct service_facts){.room = ROOM_NONE}, "yypy"), "yyny");
 }

@@ -220,7 +220,74 @@ static void a_holder_that_cannot_commit_loses_the_role_once_a_grant_is_possible(
     end();
 }
 
-TEST_MAIN(cmocka_unit_test(a_holder_that_cannot_commit_loses_the_role_once_a_grant_is_possible),
+/* --- two hosts that do not reach each other on the clients' network ------------------------- */
+
+static bool router_answers;
+
+static int ask_router(struct virtual_ip_net *net, const struct network *ip,
+                      const struct virtual_ip_place *place,
+                      const struct virtual_ip_question *question, struct err *err)
+{
+    char text[VIRTUAL_IP_TEXT];
+    virtual_ip_text(ip, text);
+    if (strcmp(text, "10.0.0.1") == 0) {
+        return router_answers ? TSR_EEXIST : 0;
+    }
+    return strcmp(text, "10.0.0.99") == 0 ? 0 : kernel_probe(net, ip, place, question, err);
+}
+
+/* Host 1 knows only a machine that is off, and must learn of the router from host 2. */
+static size_t one_dead_neighbour(struct virtual_ip_net *net, const struct network *ip,
+                                 const struct virtual_ip_place *place, struct network *out,
+                                 size_t room)
+{
+    (void)net, (void)ip, (void)place, (void)room;
+    return network_parse("10.0.0.99", out);
+}
+
+static void with_neighbours(void)
+{
+    static struct virtual_ip_ops ops;
+    with_an_address();
+    ops = *kernel.net.ops;
+    ops.probe = ask_router;
+    ops.neighbours = one_dead_neighbour;
+    kernel.net.ops = &ops;
+}
+
+static void the_address_moves_only_on_evidence_against_its_holder(void **state)
+{
+    static const struct {
+        bool reaches_other, hears;
+        const char *other_hears; /* as JSON; an older release does not say */
+        bool moves;
+    } rows[] = {
+        {false, false, "true", true},   {false, true, "false", false}, {false, true, "true", false},
+        {false, false, "false", false}, {false, false, "null", false}, {true, true, "null", true},
+    };
+    (void)state;
+    for (size_t i = 0; i < array_len(rows); i++) {
+        char told[200];
+        usual = NULL;
+        service_prepare = with_neighbours;
+        service_open(2, 2);
+        router_answers = rows[i].hears;
+        (void)snprintf(told, sizeof(told),
+                       "{\"endpoint\":{\"unfit\":false},\"unreached\":[1],"
+                       "\"neighbours\":[7,\"x\",\"10.0.0.1\"],\"neighbour_answers\":%s}",
+                       rows[i].other_hears);
+        w.hosts[2].told = json_parse(told, strlen(told));
+        w.unreached = rows[i].reaches_other ? 0 : 1u << 2; /* host 1 notices that 3 s later */
+        for (unsigned ms = 0; ms < 20000 && command("endpoint.grant") == NULL; ms += BEAT_MS) {
+            passes(BEAT_MS);
+        }
+        check_int(json_int(command("endpoint.grant"), "host", 0), rows[i].moves ? 2 : 0);
+        end();
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(the_address_moves_only_on_evidence_against_its_holder),
+          cmocka_unit_test(a_holder_that_cannot_commit_loses_the_role_once_a_grant_is_possible),
           cmocka_unit_test(the_address_is_gone_before_another_host_has_the_role),
           cmocka_unit_test(a_grant_tells_its_cause_unless_that_delays_an_older_host),
           cmocka_unit_test(a_new_holder_has_the_address_at_once),

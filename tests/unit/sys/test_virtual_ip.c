@@ -1,4 +1,5 @@
 /* Messages to the kernel and to the neighbours about a virtual IP, byte by byte. */
+#include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -82,6 +83,30 @@ static void what_was_written_can_be_read(void **state)
         m.attributes[0] = 3; /* an attribute shorter than its own head */
         check(!rtnl_read(&m, m.head.nlmsg_len, &b));
     }
+}
+
+static void the_kernel_names_its_neighbours(void **state)
+{
+    (void)state;
+    struct {
+        struct nlmsghdr head;
+        struct ndmsg body;
+        uint8_t attributes[20];
+    } m = {{.nlmsg_len = sizeof(m), .nlmsg_type = RTM_NEWNEIGH},
+           {.ndm_family = AF_INET, .ndm_ifindex = 3, .ndm_type = RTN_UNICAST},
+           {8, 0, NDA_DST, 0, 10, 0, 0, 1, 10, 0, NDA_LLADDR, 0, 2, 1, 2, 3, 4, 5}};
+    struct rtnl_neighbour n;
+    check(rtnl_read_neighbour(&m, sizeof(m), &n));
+    check_int(n.index, 3);
+    check(n.resolved);
+    check_mem(n.ip.bytes, ip_of("10.0.0.1").bytes, NETWORK_ADDRESS);
+    check(rtnl_read_neighbour(&m, sizeof(m) - 12, &n));
+    check(!n.resolved);
+    check(!rtnl_read_neighbour(&m, sizeof(m) - 13, &n)); /* the address is cut short */
+    m.body.ndm_family = AF_INET6;
+    check(!rtnl_read_neighbour(&m, sizeof(m), &n));
+    m.body = (struct ndmsg){.ndm_family = AF_INET, .ndm_type = RTN_BROADCAST};
+    check(!rtnl_read_neighbour(&m, sizeof(m), &n));
 }
 
 /* RFC 5227: an announcement has the address as sender and target, a probe no sender. */
@@ -198,7 +223,8 @@ static void this_machine_says_what_it_cannot_do(void **state)
     check(strstr(err.msg, "203.0.113.77/24") != NULL);
 }
 
-TEST_MAIN(cmocka_unit_test(an_ipv4_address_is_set_for_two_seconds),
+TEST_MAIN(cmocka_unit_test(the_kernel_names_its_neighbours),
+          cmocka_unit_test(an_ipv4_address_is_set_for_two_seconds),
           cmocka_unit_test(an_ipv6_address_is_never_preferred),
           cmocka_unit_test(what_was_written_can_be_read), cmocka_unit_test(arp_says_and_asks),
           cmocka_unit_test(neighbour_discovery_says_and_asks),

@@ -1,0 +1,216 @@
+/* Moves the admin endpoint while its holder lives, for an operator or because there is a better
+ * host. Waiting for the lease to end would leave clients without the address for seconds. So the
+ * leader asks the holder to give the role back, and then grants it at once, and the gap is only one
+ * commit. It waits for the end of the lease only if the holder does not answer.
+ *
+ * Invariant: no renewal is answered from the request to the holder until the grant has an
+ * outcome. */
+#include <stdlib.h>
+
+#include "cluster/endpoint/endpoint.h"
+#include "cluster/health.h"
+#include "cluster/lease_private.h"
+#include "cluster/members/hosts.h"
+#include "cluster/members/pair.h"
+#include "cluster/send.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/log.h"
+#include "tessera/base/need.h"
+
+enum { AWAY_PAUSE_MS = 3000 };
+
+struct move {
+    struct cluster_op *op;
+    uint64_t from, to, epoch, term;
+    enum move_cause cause;
+    bool had_address; /* the previous holder, which has removed it */
+    struct timer timer;
+};
+
+/* Before 0.4.0, which also began to list transfers, a new holder sets the virtual IP at once only
+ * after an operator's move. Clients shall not wait longer for the sake of a text. */
+static const char *move_reason(struct cluster *c, const struct move *m)
+{
+    bool handed_over = m->had_address || !endpoint_in_use(c->o.endpoint);
+    bool older = m->to != c->o.self && !health_report(c, m->to)->able[ABILITY_LISTS_TRANSFERS];
+    return move_cause_reason(older && m->had_address ? MOVE_OPERATOR : m->cause, handed_over);
+}
+
+static void move_grant(struct move *m)
+{
+    struct cluster *c = m->op->c;
+    struct cluster_op *op = m->op;
+    uint64_t to = m->to, epoch = m->epoch;
+    const char *reason = move_reason(c, m);
+    bool same = c->leader && c->leader_term == m->term;
+    free(m);
+    if (!same) { /* the present leader has its own view of the lease */
+        op_fail(op, TSR_ENOTLEADER, "leadership changed meanwhile");
+        cluster_unpend(c);
+        return;
+    }
+    lease_grant(c, to, epoch + 1, reason, op);
+    cluster_unpend(c);
+}
+
+static void on_move_timer(struct timer *t)
+{
+    move_grant(container_of(t, struct move, timer));
+}
+
+/* The holder has answered the request to give the role back, or has failed to. */
+static void released(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct lease *lease = c->lease;
+    struct move *m = arg;
+    m->had_address = status == 0 && json_bool(result, "had_address", true);
+    if (status == 0) {
+        move_grant(m);
+        return;
+    }
+    if (m->from != 0 && pair_holder_may_stay(c, m->from)) {
+        lease->granting = lease->granting && c->leader_term != m->term;
+        op_fail(
+            m->op, TSR_EUNAVAILABLE,
+            "the holder does not answer, and as one of two voters it may keep the admin endpoint");
+        free(m);
+        cluster_unpend(c);
+        return;
+    }
+    /* The holder cannot be asked, so its lease must end, and no renewal is answered meanwhile. */
+    uint64_t gone = cluster_now(c) - lease->answered_ms;
+    timer_start(&m->timer, gone >= LEASE_EXPIRY_MS ? 1 : LEASE_EXPIRY_MS - gone);
+}
+
+/* Releases the leader's own role without a network call. */
+static void released_self(void *arg)
+{
+    struct move *m = arg;
+    timer_start(&m->timer, 1);
+}
+
+static void moved_away(struct cluster_op *op, int status, json_t *result, const struct err *err)
+{
+    (void)result;
+    if (status != 0) {
+        log_warn("cluster", "admin endpoint not moved: %s", err->msg);
+    }
+    op->c->lease->away_next_ms = cluster_now(op->c) + AWAY_PAUSE_MS;
+}
+
+void lease_move_asking(struct cluster *c, enum move_cause cause)
+{
+    if (cluster_now(c) < c->lease->away_next_ms) {
+        return;
+    }
+    struct cluster_op *op = tsr_need(calloc(1, sizeof(*op)));
+    *op = (struct cluster_op){.c = c, .args = json_object(), .from = c->o.self, .done = moved_away};
+    c->lease->away_next_ms = cluster_now(c) + AWAY_PAUSE_MS;
+    lease_move(op, cause);
+}
+
+/* Whether @to is in maintenance or cannot take the virtual IP, while the holder is healthy.
+ * lease_move_away would then undo the move at once, and running transfers would be cut for nothing.
+ */
+static bool would_return(struct cluster *c, const struct host *to, uint64_t holder)
+{
+    return to != NULL && (to->in_maintenance || endpoint_unfit(c, to->id)) && holder != 0 &&
+           health_fresh(c, holder) && !health_stops(c, holder) &&
+           lease_flaw(c, holder) == FLAW_NONE;
+}
+
+/* The host that @op names, or else the best one. 0: there is none. */
+static uint64_t target_of(const struct cluster_op *op, const struct hosts *hosts, uint64_t holder)
+{
+    const char *name = json_str(op->args, "host");
+    if (name == NULL) {
+        return lease_pick(op->c, holder);
+    }
+    const struct host *named = hosts_by_name(hosts, name);
+    return named != NULL ? named->id : 0;
+}
+
+bool lease_target_unfit(const struct cluster_op *op, const struct hosts *hosts)
+{
+    json_auto_t *endpoint = lease_record(op->c);
+    uint64_t to = target_of(op, hosts, (uint64_t)json_int(endpoint, "host", 0));
+    return !json_bool(op->args, "stops", false) && to != 0 && endpoint_unfit(op->c, to);
+}
+
+uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
+{
+    struct cluster *c = op->c;
+    const char *name = json_str(op->args, "host");
+    hosts_auto_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return 0;
+    }
+    uint64_t to = target_of(op, hosts, holder);
+    const struct host *target = hosts_by_id(hosts, to);
+    if (to == 0) {
+        op_fail(op, name != NULL ? TSR_ENOENT : TSR_EUNAVAILABLE,
+                name != NULL ? "there is no host named %s"
+                             : "no other host can take the admin endpoint%s",
+                name != NULL ? name : "");
+        return 0;
+    }
+    if (name != NULL && target->role != HOST_IMAGE) {
+        op_fail(op, TSR_ECONFLICT, "host %s is a witness", name);
+        return 0;
+    }
+    if (to == holder) {
+        op_fail(op, TSR_ECONFLICT, "that host holds the admin endpoint already");
+        return 0;
+    }
+    if (!health_fresh(c, to)) {
+        op_fail(op, TSR_EUNAVAILABLE, "that host does not answer");
+        return 0;
+    }
+    if (health_stops(c, to)) {
+        op_fail(op, TSR_EUNAVAILABLE, "that host is about to stop");
+        return 0;
+    }
+    if (op->done != moved_away && would_return(c, target, holder)) {
+        op_fail(op, TSR_ECONFLICT, "host %s %s, so the admin endpoint would come back",
+                target->name,
+                target->in_maintenance ? "is in maintenance" : "cannot take the virtual IP");
+        return 0;
+    }
+    return to;
+}
+
+void lease_move(struct cluster_op *op, enum move_cause cause)
+{
+    struct cluster *c = op->c;
+    json_auto_t *endpoint = lease_record(c);
+    uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
+    uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
+    uint64_t to = lease_move_target(op, holder);
+    if (to == 0) {
+        return;
+    }
+    if (c->lease->granting) {
+        op_fail(op, TSR_EBUSY, "the admin endpoint is being moved already");
+        return;
+    }
+    struct move *m = tsr_need(calloc(1, sizeof(*m)));
+    *m = (struct move){
+        .op = op, .from = holder, .to = to, .epoch = epoch, .term = c->leader_term, .cause = cause};
+    timer_init(&m->timer, c->o.loop, on_move_timer);
+    c->lease->granting = true;
+    cluster_pend(c);
+    if (holder == c->o.self) {
+        m->had_address = endpoint_on(c->o.endpoint);
+        lease_give_back(c, epoch, released_self, m);
+        return;
+    }
+    cluster_peer(c, holder, PEER_CONTROL,
+                 json_pack("{s:s,s:{s:I}}", "method", "endpoint.release", "args", "epoch",
+                           (json_int_t)epoch),
+                 1000 + VIRTUAL_IP_GRACE_MS, released, m);
+}
+
+void lease_op_move(struct cluster_op *op)
+{
+    lease_move(op, json_bool(op->args, "stops", false) ? MOVE_STOP : MOVE_OPERATOR);
+}

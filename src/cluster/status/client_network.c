@@ -1,0 +1,190 @@
+/* When two hosts cannot reach each other on the clients' network, either may have lost that VLAN,
+ * and there may be no third host to say which. But that network has other machines: a router, or
+ * clients. So each host asks those that its kernel knows whether they are there, by ARP or
+ * neighbour discovery. A standby may know none, so the hosts name theirs in their reports.
+ *
+ *   unknown   the host has no reason to ask, or has only just begun
+ *   answers   a neighbour has; it is asked again from time to time
+ *   silent    all were asked in turn, and none has answered
+ *
+ * Invariant: one neighbour is asked at a time, because the same thread must keep the virtual IP
+ * set. */
+#include "cluster/status/client_network.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/endpoint/endpoint.h"
+#include "cluster/health.h"
+#include "cluster/status/private.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+
+enum {
+    KNOWN_MAX = 4,                  /* of this host's own neighbours */
+    CANDIDATES_MAX = 2 * KNOWN_MAX, /* with those of other hosts */
+    QUESTIONS = 2,                  /* to one neighbour in its turn */
+    MISSES_MIN = 2,
+    AGAIN_MS = 2000, /* between two turns, once the state is known */
+};
+
+struct client_network {
+    enum client_network_state state;
+    bool in_doubt, asking;
+    uint64_t next_ms;
+    unsigned turn, misses; /* the turn passes on only after a miss */
+    struct network known[KNOWN_MAX];
+    size_t known_count;
+};
+
+struct question {
+    struct work work;
+    struct cluster *c;
+    struct endpoint_options o; /* a copy, because the settings may change meanwhile */
+    bool has_whom;
+    struct network whom;
+    /* the outcome */
+    bool can_ask, answered;
+    struct network known[KNOWN_MAX];
+    size_t known_count, candidate_count;
+};
+
+struct client_network *client_network_new(void)
+{
+    struct client_network *network = tsr_need(calloc(1, sizeof(*network)));
+    return network;
+}
+
+static void question_run(struct work *work)
+{
+    struct question *q = container_of(work, struct question, work);
+    struct virtual_ip_net *net = q->o.net;
+    const struct virtual_ip_question question = {.times = QUESTIONS};
+    struct virtual_ip_place at;
+    struct err err = {0};
+    q->can_ask = net->ops->find(net, &q->o.ips[0], q->o.interface, &at, &err) == 0 && at.ethernet;
+    if (q->can_ask) {
+        q->known_count = net->ops->neighbours(net, &q->o.ips[0], &at, q->known, KNOWN_MAX);
+        q->answered =
+            q->has_whom && net->ops->probe(net, &q->whom, &at, &question, &err) == TSR_EEXIST;
+    }
+}
+
+static void take_outcome(struct client_network *n, const struct question *q)
+{
+    memcpy(n->known, q->known, sizeof(n->known));
+    n->known_count = q->known_count;
+    if (!q->can_ask) {
+        n->state = CLIENT_NETWORK_UNKNOWN;
+    } else if (q->answered) {
+        n->state = CLIENT_NETWORK_ANSWERS;
+        n->misses = 0;
+    } else if (q->has_whom) {
+        n->turn++;
+        n->misses++;
+        bool all = n->misses >= MISSES_MIN && n->misses >= q->candidate_count;
+        n->state = all ? CLIENT_NETWORK_SILENT : n->state;
+    }
+}
+
+static void question_done(struct work *work)
+{
+    struct question *q = container_of(work, struct question, work);
+    struct cluster *c = q->c;
+    struct client_network *n = c->status->client_network;
+    tsr_assert(n->asking);
+    n->asking = false;
+    if (n->in_doubt) {
+        take_outcome(n, q);
+        bool settled = q->answered || !q->can_ask || n->state == CLIENT_NETWORK_SILENT;
+        n->next_ms = cluster_now(c) + (settled ? AGAIN_MS : 0);
+    }
+    free(q);
+    cluster_unpend(c);
+}
+
+static void add_candidate(struct network *all, size_t *count, const struct network *one)
+{
+    for (size_t i = 0; i < *count; i++) {
+        if (memcmp(all[i].bytes, one->bytes, NETWORK_ADDRESS) == 0) {
+            return;
+        }
+    }
+    if (*count < CANDIDATES_MAX) {
+        all[(*count)++] = *one;
+    }
+}
+
+static size_t list_candidates(struct cluster *c, struct network out[CANDIDATES_MAX])
+{
+    const struct client_network *n = c->status->client_network;
+    size_t count = 0;
+    for (size_t i = 0; i < n->known_count; i++) {
+        add_candidate(out, &count, &n->known[i]);
+    }
+    for (size_t i = 0; i < health_count(c); i++) {
+        const json_t *named = json_arr(health_at(c, i)->report.json, "neighbours");
+        for (size_t k = 0; k < json_array_size(named); k++) {
+            const char *text = json_string_value(json_array_get(named, k));
+            struct network one;
+            if (text != NULL && network_parse(text, &one)) {
+                add_candidate(out, &count, &one);
+            }
+        }
+    }
+    return count;
+}
+
+void client_network_tick(struct cluster *c, bool in_doubt)
+{
+    struct client_network *n = c->status->client_network;
+    const struct endpoint_options *o = endpoint_network(c->o.endpoint);
+    if (!in_doubt || o == NULL || o->net->ops->neighbours == NULL || c->stopping) {
+        *n = (struct client_network){.asking = n->asking};
+        return;
+    }
+    n->in_doubt = true;
+    if (n->asking || cluster_now(c) < n->next_ms) {
+        return;
+    }
+    struct network candidates[CANDIDATES_MAX];
+    size_t count = list_candidates(c, candidates);
+    struct question *q = tsr_need(malloc(sizeof(*q)));
+    *q = (struct question){.work = {.loop = o->loop, .run = question_run, .done = question_done},
+                           .c = c,
+                           .o = *o,
+                           .has_whom = count > 0,
+                           .candidate_count = count};
+    if (count > 0) {
+        q->whom = candidates[n->turn % count];
+    }
+    n->asking = true;
+    cluster_pend(c);
+    pool_submit(o->pool, &q->work);
+}
+
+void client_network_report(struct cluster *c, json_t *report)
+{
+    const struct client_network *n = c->status->client_network;
+    json_auto_t *named = json_array();
+    for (size_t i = 0; i < n->known_count; i++) {
+        char text[VIRTUAL_IP_TEXT];
+        virtual_ip_text(&n->known[i], text);
+        json_array_append_new(named, json_string(text));
+    }
+    if (n->known_count > 0) {
+        json_object_set(report, "neighbours", named);
+    }
+    if (n->state != CLIENT_NETWORK_UNKNOWN) {
+        json_set_bool(report, "neighbour_answers", n->state == CLIENT_NETWORK_ANSWERS);
+    }
+}
+
+enum client_network_state client_network_of(const struct host_report *report)
+{
+    const json_t *answers = json_object_get(report->json, "neighbour_answers");
+    if (!json_is_boolean(answers)) {
+        return CLIENT_NETWORK_UNKNOWN;
+    }
+    return json_is_true(answers) ? CLIENT_NETWORK_ANSWERS : CLIENT_NETWORK_SILENT;
+}

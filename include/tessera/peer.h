@@ -81,6 +81,11 @@ struct peer_call {
     /* How long the call may go without progress; 0 = 10 s. Bulk data makes progress while its own
      * bytes travel, or those ahead of it on the connection, so its size needs no allowance. */
     uint64_t timeout_ms;
+    bool more; /* another call of this type to this host follows at once (see peer_request) */
+    /* Memory of the caller, or NULL. A reply's body of exactly `reply_size` bytes may be received
+     * there, which saves the caller a copy. After a failure its content is undefined. */
+    void *reply_memory;
+    size_t reply_size;
     peer_call_cb cb;
     void *arg;
     size_t received; /* bytes of the reply so far, as they travel; the caller may read it */
@@ -122,6 +127,9 @@ struct peer_request {
     uint64_t from_host; /* as its certificate says */
     enum peer_call_type type;
     struct peer_bytes head, body;
+    /* The caller has announced another such request, and the server has memory for it. So the
+     * handler may work on both together. This is only a hint: the other one may never come. */
+    bool more;
     struct loop *loop;
     void (*reply)(struct peer_request *req, int code, struct peer_bytes head,
                   struct peer_bytes body);

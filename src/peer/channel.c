@@ -60,7 +60,9 @@ static void entry_maybe_free(struct call_entry *e)
     }
     free(e->copy);
     payload_put(&client->memory, e->reply_head, e->reply_head_size);
-    payload_put(&client->memory, e->reply_body, e->reply_body_size);
+    if (!e->reply_borrowed) {
+        payload_put(&client->memory, e->reply_body, e->reply_body_size);
+    }
     free(e);
     client->entries--;
     peer_client_check_closed(client);
@@ -125,6 +127,9 @@ void call_entry_complete(struct call_entry *e, int status)
     e->status = status;
     timer_stop(&e->timer);
     list_remove(&e->node);
+    if (e->reply_borrowed && !e->reply_whole) { /* the caller gets its memory back in mid-reply */
+        frame_stream_skip_body(&e->channel->stream);
+    }
     if (entry_pins_caller(e) && !entry_release_caller(e)) {
         return; /* written_cb continues */
     }
@@ -285,7 +290,11 @@ static int reply_begin(struct channel *ch)
     if (!e->done) {
         struct payload_memory *memory = &ch->client->memory;
         e->reply_head = payload_get(memory, e->reply_head_size = f->head_size);
-        e->reply_body = payload_get(memory, e->reply_body_size = f->body_size);
+        e->reply_body_size = f->body_size;
+        e->reply_borrowed =
+            e->reply_head && e->call->reply_memory && e->call->reply_size == f->body_size;
+        e->reply_body =
+            e->reply_borrowed ? e->call->reply_memory : payload_get(memory, f->body_size);
         if (!e->reply_head || !e->reply_body) {
             call_entry_complete(e, TSR_ENOMEM);
         }
@@ -438,6 +447,7 @@ static int frame_prepare(struct call_entry *e)
 {
     const struct peer_call *call = e->call;
     struct frame frame = {.type = (uint8_t)call->type,
+                          .more = call->more && e->channel->takes_more,
                           .call = e->number,
                           .head_size = call->head.size,
                           .body_size = call->body.size};
@@ -517,15 +527,17 @@ static void hello_cb(struct peer_call *call, int status, struct peer_bytes head,
                      struct peer_bytes body)
 {
     struct channel *ch = call->arg;
+    uint32_t bits = status == 0 ? hello_decode(head.data, head.size) : 0;
     (void)body;
     ch->greeting = false;
-    ch->packs = status == 0 && (hello_decode(head.data, head.size) & HELLO_PACKED) != 0;
+    ch->packs = (bits & HELLO_PACKED) != 0;
+    ch->takes_more = (bits & HELLO_MORE) != 0;
     pump(ch);
 }
 
 static void greet(struct channel *ch)
 {
-    ch->packs = false;
+    ch->packs = ch->takes_more = false;
     if (!ch->bulk || ch->greeting) { /* the end of the last HELLO is still to come, so do without */
         ch->greeting = false;
         return;

@@ -53,6 +53,7 @@ struct call_entry {
     /* sizes of the memory; the caller sees it when it is complete */
     size_t reply_head_size, reply_body_size;
     bool reply_whole;
+    bool reply_borrowed; /* reply_body is the caller's memory */
 };
 
 enum channel_state {
@@ -87,8 +88,9 @@ struct channel {
     /* the first call on a connection for large bodies; all others wait for it */
     struct peer_call hello;
     uint8_t hello_head[HELLO_SIZE];
-    bool greeting; /* it is under way */
-    bool packs;    /* the other side takes packed bodies */
+    bool greeting;   /* it is under way */
+    bool packs;      /* the other side takes packed bodies */
+    bool takes_more; /* it knows FRAME_FLAG_MORE */
     struct call_entry *slots[CHANNEL_SLOTS];
     unsigned slot_count, slot_at;
     uint32_t generation;

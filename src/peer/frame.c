@@ -35,6 +35,7 @@ size_t frame_encode(const struct frame *f, uint8_t *out)
     tsr_assert(f->code <= 0 && f->code >= -FRAME_CODE_MASK);
     unsigned flags = f->reply ? (unsigned)FRAME_FLAG_REPLY | (unsigned)-f->code : 0;
     flags |= packed ? (unsigned)FRAME_FLAG_PACKED : 0;
+    flags |= f->more ? (unsigned)FRAME_FLAG_MORE : 0;
     out[0] = FRAME_VERSION;
     out[1] = f->type;
     put_u16(out + 2, (uint16_t)flags);
@@ -59,7 +60,8 @@ int frame_decode(const uint8_t in[FRAME_HEADER], struct frame *out)
     bool reply = (flags & FRAME_FLAG_REPLY) != 0;
     bool packed = (flags & FRAME_FLAG_PACKED) != 0;
     unsigned known = (unsigned)FRAME_FLAG_PACKED |
-                     (reply ? (unsigned)FRAME_FLAG_REPLY | (unsigned)FRAME_CODE_MASK : 0);
+                     (reply ? (unsigned)FRAME_FLAG_REPLY | (unsigned)FRAME_CODE_MASK
+                            : (unsigned)FRAME_FLAG_MORE);
     if (version != FRAME_VERSION || type == 0 || type >= PEER_CALL_MAX || (flags & ~known) != 0) {
         return TSR_EPROTO;
     }
@@ -71,6 +73,7 @@ int frame_decode(const uint8_t in[FRAME_HEADER], struct frame *out)
     *out = (struct frame){
         .type = type,
         .reply = reply,
+        .more = (flags & FRAME_FLAG_MORE) != 0,
         .code = -(int)(flags & FRAME_CODE_MASK),
         .call = call,
         .head_size = head,
@@ -95,6 +98,11 @@ uint32_t hello_decode(const void *head, size_t size)
 void frame_stream_init(struct frame_stream *s)
 {
     memset(s, 0, sizeof(*s));
+}
+
+void frame_stream_skip_body(struct frame_stream *s)
+{
+    s->body = NULL;
 }
 
 bool frame_stream_inside(const struct frame_stream *s)

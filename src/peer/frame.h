@@ -5,7 +5,8 @@
  *               12 head length u32 | 16 head | body; length = 4 + head + body
  *   Consensus:  0 version u8 | 1 kind u8 | 2 zero u16 | 4 length u32 | 8 bytes
  *
- * The flags of a request are 0. Those of a reply have bit 15 and the negated code in bits 0 to 11.
+ * The flags of a reply have bit 15 and the negated code in bits 0 to 11. In a request, bit 13 says
+ * that another one of its type follows at once.
  * Bit 14, in both, says that the body is packed (packed.h). The header then continues with the size
  * of the unpacked body: 16 body size u32 | 20 head | packed body.
  *
@@ -26,13 +27,15 @@ enum {
     FRAME_HEADER_PACKED = 20,
     FRAME_FLAG_REPLY = 0x8000,
     FRAME_FLAG_PACKED = 0x4000,
+    FRAME_FLAG_MORE = 0x2000,
     FRAME_CODE_MASK = 0x0fff
 };
 
 struct frame {
     uint8_t type;
     bool reply;
-    int code; /* replies: 0 or negative */
+    bool more; /* requests only */
+    int code;  /* replies: 0 or negative */
     uint32_t call;
     size_t head_size, body_size;
     size_t packed_size; /* size of a packed body on the wire; 0: it is not packed */
@@ -47,7 +50,7 @@ int frame_decode(const uint8_t in[FRAME_HEADER], struct frame *out);
 /* A client begins a connection for large bodies with a HELLO, whose head is a u32 of these bits.
  * The head of the reply has the bits that the server understands as well. A host that does not know
  * HELLO answers TSR_ENOTSUP, and understands none of them. */
-enum { HELLO_PACKED = 1, HELLO_SIZE = 4 };
+enum { HELLO_PACKED = 1, HELLO_MORE = 2, HELLO_SIZE = 4 };
 void hello_encode(uint32_t bits, uint8_t out[HELLO_SIZE]);
 /* A later version may send more bytes. */
 uint32_t hello_decode(const void *head, size_t size);
@@ -73,6 +76,8 @@ void frame_stream_init(struct frame_stream *s);
 int frame_stream_feed(struct frame_stream *s, const uint8_t **data, size_t *size);
 /* NULL for head or body: that part is skipped. */
 void frame_stream_place(struct frame_stream *s, void *head, void *body);
+/* What is left of the present frame's body is skipped. */
+void frame_stream_skip_body(struct frame_stream *s);
 /* Whether a frame is incomplete. */
 bool frame_stream_inside(const struct frame_stream *s);
 

@@ -419,7 +419,7 @@ static void answer_hello(struct link *l, struct served *s)
 {
     uint8_t head[HELLO_SIZE];
     l->packs = (hello_decode(s->req.head.data, s->req.head.size) & HELLO_PACKED) != 0;
-    hello_encode(HELLO_PACKED, head);
+    hello_encode(HELLO_PACKED | HELLO_MORE, head);
     served_reply(&s->req, 0, (struct peer_bytes){head, sizeof(head)}, (struct peer_bytes){NULL, 0});
 }
 
@@ -438,6 +438,7 @@ static void request_end(struct link *l)
         answer_hello(l, s);
         return;
     }
+    s->req.more = l->stream.frame.more && admissible(l); /* the next one is of the same size */
     peer_handler_fn fn = service->handlers[s->req.type].fn;
     bool allowed = !peer_is_cache(l->host_id) || open_to_caches(s->req.type);
     if (fn && allowed) {

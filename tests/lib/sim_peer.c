@@ -73,6 +73,7 @@ struct message {
     uint64_t from_life, to_life;
     uint64_t number, about, delay_ms;
     enum peer_call_type type;
+    bool more;
     int code;
     size_t head_size, body_size;
     uint64_t began_ms; /* of its call */
@@ -299,6 +300,7 @@ static void sim_call_start(struct peer_net *net, struct peer_call *call)
     m->to_life = life_of(to);
     m->number = c->number;
     m->type = call->type;
+    m->more = call->more;
     m->began_ms = call->began_ms;
     m->item.head = copy_of(call->head);
     m->item.body = copy_of(call->body);
@@ -374,6 +376,7 @@ static void request_arrives(struct message *m)
         .type = m->type,
         .head = {r->item.head, m->head_size},
         .body = {r->item.body, m->body_size},
+        .more = m->more,
         .loop = host->net.loop,
         .reply = sim_reply,
     };

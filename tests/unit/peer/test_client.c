@@ -174,6 +174,61 @@ static void a_cancelled_call_ends_once(void **state)
     world_free(w);
 }
 
+static void get_into(struct world *w, struct probe *p, void *memory, size_t size)
+{
+    *p = (struct probe){.call = {.host_id = 2,
+                                 .type = PEER_CHUNK_GET,
+                                 .reply_memory = memory,
+                                 .reply_size = size,
+                                 .cb = probe_cb,
+                                 .arg = p}};
+    peer_call_start(w->net, &p->call);
+}
+
+static void a_reply_of_the_expected_size_arrives_in_the_callers_memory(void **state)
+{
+    (void)state;
+    struct world *w = world_new(64 << 20);
+    uint8_t *memory = calloc(1, CHUNK);
+    struct probe p;
+    get_into(w, &p, memory, CHUNK - 1);
+    test_run_until(w->loop, &p.done, 10000);
+    check_int(p.body_size, CHUNK);
+    check_int(memory[0], 0);
+    get_into(w, &p, memory, CHUNK);
+    test_run_until(w->loop, &p.done, 10000);
+    check_ok(p.status);
+    check_mem(memory, w->chunk, CHUNK);
+    free(memory);
+    world_free(w);
+}
+
+static bool reply_has_not_begun(void *arg)
+{
+    const struct probe *p = arg;
+    return p->call.received < CHUNK / 64;
+}
+
+static void a_reply_leaves_the_memory_of_a_cancelled_call_alone(void **state)
+{
+    (void)state;
+    struct world *w = world_new(64 << 20);
+    uint8_t *memory = calloc(1, CHUNK);
+    struct probe p, after;
+    get_into(w, &p, memory, CHUNK);
+    test_run_while(w->loop, reply_has_not_begun, &p, 10000);
+    peer_call_cancel(w->net, &p.call);
+    test_run_until(w->loop, &p.done, 10000);
+    check_code(p.status, TSR_ECANCELED);
+    check_int(memory[0], 'c');
+    get_into(w, &after, NULL, 0); /* its reply comes after the rest of the other */
+    test_run_until(w->loop, &after.done, 10000);
+    check_ok(after.status);
+    check_int(memory[CHUNK - 1], 0);
+    free(memory);
+    world_free(w);
+}
+
 static void a_cancelled_upload_ends_though_nobody_reads_it(void **state)
 {
     (void)state;
@@ -361,6 +416,8 @@ TEST_MAIN(cmocka_unit_test(a_call_is_echoed),
           cmocka_unit_test(a_large_head_passes_and_a_larger_one_is_refused),
           cmocka_unit_test(a_call_without_an_answer_times_out),
           cmocka_unit_test(a_cancelled_call_ends_once),
+          cmocka_unit_test(a_reply_of_the_expected_size_arrives_in_the_callers_memory),
+          cmocka_unit_test(a_reply_leaves_the_memory_of_a_cancelled_call_alone),
           cmocka_unit_test(a_cancelled_upload_ends_though_nobody_reads_it),
           cmocka_unit_test(a_peer_that_ends_in_mid_call_gives_econnect),
           cmocka_unit_test(an_unknown_address_gives_econnect),

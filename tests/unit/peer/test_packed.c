@@ -88,6 +88,35 @@ static void zeros_do_not_travel(void **state)
     world_free(w);
 }
 
+/* --- requests that announce another one ----------------------------------------------------- */
+
+static void announce_more(struct world *w, struct probe *p)
+{
+    *p = (struct probe){.call = {.host_id = 2,
+                                 .type = PEER_CHUNK_PUT,
+                                 .body = {w->chunk, CHUNK},
+                                 .more = true,
+                                 .cb = probe_cb,
+                                 .arg = p}};
+    peer_call_start(w->net, &p->call);
+}
+
+/* A handler that waited for a request which the server does not read would wait in vain. */
+static void more_is_announced_only_while_the_server_has_memory_for_it(void **state)
+{
+    (void)state;
+    struct world *w = world_new(2 * CHUNK);
+    struct probe first, second;
+    announce_more(w, &first);
+    announce_more(w, &second);
+    run_until_held(w, 2);
+    check(w->held[0]->more);
+    check(!w->held[1]->more);
+    answer_all(w);
+    test_run_until(w->loop, &second.done, 10000);
+    world_free(w);
+}
+
 /* --- a host of the first release ------------------------------------------------------------ */
 
 struct old_host {
@@ -170,8 +199,7 @@ static void a_host_of_the_first_release_gets_whole_bodies(void **state)
     memset(w->chunk, 0, CHUNK);
     w->chunk[CHUNK - 1] = 'z';
     struct probe put;
-    probe_start(&put, w->net, 2, PEER_CHUNK_PUT, text("put"), (struct peer_bytes){w->chunk, CHUNK},
-                0);
+    announce_more(w, &put);
     test_run_until(w->loop, &put.done, 10000);
     check_ok(put.status);
     check_int(old.hellos, 1);
@@ -187,4 +215,5 @@ static void a_host_of_the_first_release_gets_whole_bodies(void **state)
 TEST_MAIN(cmocka_unit_test(a_packed_body_comes_out_as_it_went_in),
           cmocka_unit_test(a_run_outside_of_its_body_is_refused),
           cmocka_unit_test(zeros_do_not_travel),
+          cmocka_unit_test(more_is_announced_only_while_the_server_has_memory_for_it),
           cmocka_unit_test(a_host_of_the_first_release_gets_whole_bodies))

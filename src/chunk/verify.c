@@ -97,11 +97,12 @@ static void batch_run(struct work *work)
     struct chunk_id ids[DIGEST_BATCH];
     size_t sizes[DIGEST_BATCH] = {0}, count = 0;
     for (struct chunk_check *check = check_of(req_of(work)); check != NULL; check = check->with) {
-        tsr_assert(count < DIGEST_BATCH && check->verify);
+        tsr_assert(count < DIGEST_BATCH && check->verify && check->batch_memory != NULL);
         checks[count] = check;
         ids[count++] = check->id;
     }
-    (void)verify_batch(req_of(work)->chunks, ids, count, sizes);
+    (void)verify_batch(req_of(work)->chunks, ids, count, check_of(req_of(work))->batch_memory,
+                       sizes);
     for (size_t i = 0; i < count; i++) {
         checks[i]->size_out = sizes[i];
         if (sizes[i] > 0) {
@@ -215,9 +216,11 @@ static bool check_run_of_chunks(struct chunk_req *req, const struct next *first,
     struct chunk_id ids[DIGEST_BATCH];
     size_t sizes[DIGEST_BATCH], good = 0;
     size_t count = digest_batch_is_on() ? list_run(req->chunks, first, manifest, ids) : 0;
-    if (count < DIGEST_BATCH_MIN || !verify_batch(req->chunks, ids, count, sizes)) {
+    void *memory = NULL; /* it is not kept, because a scrub pauses between its batches */
+    if (count < DIGEST_BATCH_MIN || !verify_batch(req->chunks, ids, count, &memory, sizes)) {
         return false;
     }
+    chunk_check_release(req->chunks, &memory);
     for (; good < count && sizes[good] > 0; good++) {
         chunks_note_scrubbed(req->chunks, &ids[good], sizes[good]);
         check->id = ids[good];

@@ -6,6 +6,7 @@
 #include "chunk/verify_batch.h"
 
 #include "tessera/base/bufpool.h"
+#include "tessera/chunk/verify.h"
 #include "tessera/sys/file_cache.h"
 
 struct member {
@@ -46,26 +47,41 @@ static size_t member_close(struct chunks *c, const struct chunk_id *id, struct m
     return size;
 }
 
-bool verify_batch(struct chunks *c, const struct chunk_id *ids, size_t count, size_t *sizes_out)
+static size_t memory_bytes(const struct chunks *c)
+{
+    return (size_t)DIGEST_BATCH * c->options.chunk_bytes;
+}
+
+void chunk_check_release(struct chunks *c, void **batch_memory)
+{
+    if (*batch_memory != NULL) {
+        buf_budget_unmap(c->options.check_budget, *batch_memory, memory_bytes(c));
+        *batch_memory = NULL;
+    }
+}
+
+bool verify_batch(struct chunks *c, const struct chunk_id *ids, size_t count, void **memory,
+                  size_t *sizes_out)
 {
     struct member members[DIGEST_BATCH];
     struct digest_input inputs[DIGEST_BATCH];
     size_t chunk_bytes = c->options.chunk_bytes, input_count = 0;
     tsr_assert(count > 0 && count <= DIGEST_BATCH);
-    uint8_t *memory = buf_budget_map(c->options.check_budget, count * chunk_bytes);
-    if (memory == NULL) {
+    if (*memory == NULL) {
+        *memory = buf_budget_map(c->options.check_budget, memory_bytes(c));
+    }
+    if (*memory == NULL) {
         return false;
     }
     for (size_t i = 0; i < count; i++) {
         struct member *m = &members[i];
-        uint8_t *buffer = memory + i * chunk_bytes;
+        uint8_t *buffer = (uint8_t *)*memory + i * chunk_bytes;
         member_read(c, &ids[i], m, buffer);
         if (m->was_read) {
             inputs[input_count++] = (struct digest_input){buffer, m->place.size, m->actual.bytes};
         }
     }
     digest_batch_of_all(inputs, input_count);
-    buf_budget_unmap(c->options.check_budget, memory, count * chunk_bytes);
     for (size_t i = 0; i < count; i++) {
         sizes_out[i] = member_close(c, &ids[i], &members[i]);
     }

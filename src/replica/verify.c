@@ -8,6 +8,7 @@ static void verify_end(struct replica_verify *v, int status)
 {
     v->count = v->image.count;
     manifest_free(&v->image);
+    chunk_check_release(v->chunks, &v->batch_memory);
     v->cb(v, status);
 }
 
@@ -95,6 +96,7 @@ static void begin_batch(struct replica_verify *v)
     while (has_more(v) && v->begun - v->taken < DIGEST_BATCH) {
         struct chunk_check *check = next_check(v);
         check->with = batch;
+        check->batch_memory = &v->batch_memory;
         batch = check;
     }
     if (batch != NULL) {
@@ -151,6 +153,7 @@ void replica_verify_start(struct replica_verify *v)
 {
     v->bytes = v->bad = v->gone = 0;
     v->begun = v->taken = 0;
+    v->batch_memory = NULL;
     v->stopped = false;
     v->status = 0;
     v->damaged = (struct chunk_id){0};

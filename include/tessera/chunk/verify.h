@@ -16,11 +16,16 @@ struct chunk_check {
     /* Another check that begins with this one, and may name a further one in turn. They are hashed
      * as one batch, so all must have `verify`, and be at most DIGEST_BATCH. */
     struct chunk_check *with;
+    /* Where a caller with several batches keeps their memory, so that the system need not clear new
+     * pages for each. It points to NULL at first, and goes to chunk_check_release in the end. */
+    void **batch_memory;
     /* out */
     size_t size_out;     /* the bytes that were read */
     unsigned passed_out; /* chunk_check_next: how many chunks before `id` it has found good, too */
 };
 void chunk_check(struct chunks *c, struct chunk_check *req);
+/* Frees *@batch_memory, which may be NULL. Thread: any. */
+void chunk_check_release(struct chunks *c, void **batch_memory);
 /* Finds the next chunk or manifest after `id` that replicas here need, sets `id` to it, and hashes
  * it. An all-zero id starts at the first one. TSR_EEOF: there are no more. Chunks that are known to
  * be lost are skipped, and one that was collected meanwhile counts as good. If batches

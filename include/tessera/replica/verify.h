@@ -40,6 +40,7 @@ struct replica_verify {
     struct replica_verify_slot slots[REPLICA_VERIFY_SLOTS];
     uint32_t ahead;        /* the first chunk whose check has not begun */
     uint32_t begun, taken; /* how many checks have begun, and how many of them are counted */
+    void *batch_memory;
     bool stopped;
     int status;
     struct manifest image;

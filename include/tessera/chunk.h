@@ -123,6 +123,9 @@ struct chunk_get {
     struct chunk_id id;
     void *buffer; /* at least chunk_bytes */
     bool verify;  /* hash it even if it was verified before */
+    /* The caller hashes the bytes itself, so they are not verified here. If they are wrong, it
+     * reads them again with `verify`, which moves a bad copy to the quarantine. */
+    bool caller_hashes;
     /* out */
     size_t size_out;
 };

@@ -1,12 +1,13 @@
 /* The queue through which threads share batches of SHA-256.
  *
- * It has no thread of its own. Each caller adds its chunk. Then it either hashes that chunk and all
- * others that are waiting, or sleeps until another caller has done so. Nobody waits for a batch to
- * fill. Batches form because chunks gather while the ones before them are hashed.
+ * It has no thread of its own. Each caller adds its chunks. Then it either hashes the chunks that
+ * are waiting, or sleeps until another caller has done so. Nobody waits for a batch to fill.
+ * Batches form because callers bring several chunks, and because chunks gather while the ones
+ * before them are hashed.
  *
- * For that, few callers may hash at the same time. But a small image is done sooner if each of its
- * chunks has a core. So after a pause, the first four chunks may be hashed side by side. From then
- * on only one caller hashes, except that a full batch always begins at once.
+ * For the latter, few callers may hash at the same time. But a small image is done sooner if each
+ * of its chunks has a core. So after a pause, the first four chunks may be hashed side by side.
+ * From then on only one caller hashes, except that a full batch always begins at once.
  *
  * While chunks are waiting, some caller is hashing or has been woken. */
 #include <pthread.h>
@@ -24,12 +25,16 @@ enum {
     PAUSE_MS = 100, /* without a chunk; a transfer with such gaps forms no batches anyway */
 };
 
-/* It lives on the stack of its caller. */
+/* A call of digest_batch_queue. It lives on the stack, with its jobs. */
+struct caller {
+    size_t waiting, unfinished; /* how many of its jobs are */
+    pthread_cond_t wake;
+};
+
 struct job {
     struct list node;
     struct digest_input input;
-    enum { JOB_WAITING, JOB_TAKEN, JOB_DONE } state;
-    pthread_cond_t wake;
+    struct caller *caller;
 };
 
 static struct {
@@ -77,7 +82,7 @@ static struct job *oldest(void)
 static void wake_next(void)
 {
     if (queue.waiting_count > 0 && may_hash()) {
-        pthread_cond_signal(&oldest()->wake);
+        pthread_cond_signal(&oldest()->caller->wake);
     }
 }
 
@@ -89,23 +94,24 @@ static void add(struct job *job)
     queue.waiting_count++;
 }
 
-static struct job *take(struct job *job)
+static struct job *take_oldest(void)
 {
+    struct job *job = oldest();
     list_remove(&job->node);
     queue.waiting_count--;
-    job->state = JOB_TAKEN;
+    job->caller->waiting--;
     return job;
 }
 
-/* Hashes @own, and the oldest other chunks if they are enough for a batch. Called with the lock,
+/* Hashes the oldest chunks, or only one if they are too few for a batch. Called with the lock,
  * which it releases meanwhile. */
-static void hash_waiting(struct job *own)
+static void hash_waiting(void)
 {
     struct job *jobs[DIGEST_BATCH_WIDEST];
     struct digest_input inputs[DIGEST_BATCH_WIDEST];
     size_t count = 0, most = queue.waiting_count >= DIGEST_BATCH_MIN ? multi_buffer_width() : 1;
     for (; count < most && queue.waiting_count > 0; count++) {
-        jobs[count] = take(count == 0 ? own : oldest());
+        jobs[count] = take_oldest();
         inputs[count] = jobs[count]->input;
     }
     queue.hashing++;
@@ -116,37 +122,43 @@ static void hash_waiting(struct job *own)
     queue.hashing--;
     queue.done_ms = now_ms();
     for (size_t i = 0; i < count; i++) {
-        jobs[i]->state = JOB_DONE;
-        pthread_cond_signal(&jobs[i]->wake);
+        if (--jobs[i]->caller->unfinished == 0) {
+            pthread_cond_signal(&jobs[i]->caller->wake);
+        }
     }
     wake_next();
 }
 
-void digest_batch_of(const void *data, size_t size, uint8_t out[32])
+void digest_batch_queue(const struct digest_input *inputs, size_t count)
 {
-    if (!digest_batch_is_on() || size < SMALL_BYTES) {
-        digest_of(DIGEST_SHA256, data, size, out);
+    struct job jobs[DIGEST_BATCH];
+    struct caller caller = {.waiting = count, .unfinished = count};
+    tsr_assert(count <= DIGEST_BATCH);
+    if (!digest_batch_is_on() || count == 0 || inputs[0].size < SMALL_BYTES) {
+        digest_batch_of_all(inputs, count);
         return;
     }
-    struct job job = {.input = {data, size, out}, .state = JOB_WAITING};
-    (void)pthread_cond_init(&job.wake, NULL);
+    (void)pthread_cond_init(&caller.wake, NULL);
     pthread_mutex_lock(&queue.lock);
-    add(&job);
-    while (job.state != JOB_DONE) {
-        if (job.state == JOB_WAITING && may_hash()) {
-            hash_waiting(&job);
+    for (size_t i = 0; i < count; i++) {
+        jobs[i] = (struct job){.input = inputs[i], .caller = &caller};
+        add(&jobs[i]);
+    }
+    while (caller.unfinished > 0) {
+        if (caller.waiting > 0 && may_hash()) {
+            hash_waiting();
         } else {
-            pthread_cond_wait(&job.wake, &queue.lock);
+            pthread_cond_wait(&caller.wake, &queue.lock);
         }
     }
     pthread_mutex_unlock(&queue.lock);
-    (void)pthread_cond_destroy(&job.wake);
+    (void)pthread_cond_destroy(&caller.wake);
 }
 
 void digest_batch_of_few(const void *data, size_t size, uint8_t out[32])
 {
     if (digest_batch_is_on() && cores() < FEW) {
-        digest_batch_of(data, size, out);
+        digest_batch_queue(&(struct digest_input){data, size, out}, 1);
     } else {
         digest_of(DIGEST_SHA256, data, size, out);
     }

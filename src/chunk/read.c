@@ -257,7 +257,7 @@ static int get_chunk(struct chunks *c, struct chunk_get *req)
     /* Repairs and checks of uploads read a chunk once, so only a second read caches it. */
     place.uncached = !warm_is(c, &req->id, &place) && !is_cached(&place);
     rv = read_whole(c, &place, req->buffer, c->options.chunk_bytes);
-    if (rv == 0 && (req->verify || !verified_is(c, &req->id, &place))) {
+    if (rv == 0 && !req->caller_hashes && (req->verify || !verified_is(c, &req->id, &place))) {
         struct chunk_id is;
         digest_batch_of_few(req->buffer, place.size, is.bytes);
         rv = verified_or_not(c, &req->id, &place, chunk_id_equal(&is, &req->id) ? 0 : TSR_ECORRUPT);

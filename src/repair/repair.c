@@ -30,9 +30,9 @@
 #include "tessera/chunk/trash.h"
 
 enum {
-    LANES = 4,                        /* chunks under way at a time */
-    LANES_MAX = DIGEST_BATCH * 3 / 2, /* to fill a batch while others are fetched or stored */
-    HAVE_SLICE = 128,                 /* they may have to be hashed, and a cancel waits for that */
+    LANES = 4,                    /* chunks under way at a time */
+    LANES_MAX = 2 * DIGEST_BATCH, /* with batches: one is fetched while the other is stored */
+    HAVE_SLICE = 128,             /* they may have to be hashed, and a cancel waits for that */
     SEAL_ROUNDS = 3,
     UNREACHABLE_MAX = 2 * LANES, /* so many chunks in a row mean that no source answers */
 };
@@ -71,7 +71,7 @@ struct repair {
     uint32_t asked; /* how many chunks of the manifest were asked for */
     uint32_t *missing;
     uint32_t missing_count, next_missing;
-    unsigned lanes_busy, rounds;
+    unsigned lanes_busy, lanes_storing, rounds;
     struct lane lanes[LANES_MAX];
     uint64_t claim;   /* this repair's part of *o.claimed */
     uint64_t partial; /* this repair's part of stats->partial_bytes */
@@ -83,6 +83,7 @@ struct repair {
 
 static void ask_slice(struct repair *r);
 static void lane_next(struct lane *lane);
+static void add_lanes(struct repair *r);
 
 /* --- the end -------------------------------------------------------------------------------- */
 
@@ -301,19 +302,37 @@ static void lane_idle(struct lane *lane, int status)
     }
 }
 
+static unsigned lanes_allowed(const struct repair *r)
+{
+    tsr_assert(*r->o.running > 0);
+    return digest_batch_is_on() ? LANES_MAX / *r->o.running : LANES;
+}
+
+/* Chunks are hashed in a batch only if they were asked for together. So a lane that has stored its
+ * chunk rests until a batch of lanes is free, or the last one has stored, and that one wakes the
+ * others. It also rests if another repair has begun, which needs its share of the buffers. */
+static bool lane_rests(const struct repair *r)
+{
+    unsigned allowed = lanes_allowed(r), others = r->lanes_busy - 1;
+    bool batch_is_free = others + DIGEST_BATCH <= allowed;
+    return digest_batch_is_on() && (others >= allowed || (r->lanes_storing > 0 && !batch_is_free));
+}
+
 static void put_cb(struct chunk_put *req, int status)
 {
     struct lane *lane = req->arg;
+    lane->r->lanes_storing--;
     if (status == 0) {
         lane->r->fetched_any = true;
         lane->r->o.stats->fetched_bytes += req->size;
         note_partial(lane->r, lane->r->partial + req->size);
         claim(lane->r, lane->r->claim - lane->r->o.ctx->chunk_bytes);
     }
-    if (status != 0) {
+    if (status != 0 || lane_rests(lane->r)) {
         lane_idle(lane, status);
         return;
     }
+    add_lanes(lane->r);
     lane_next(lane);
 }
 
@@ -355,6 +374,7 @@ static void fetched_cb(void *arg, int status, size_t size)
     lane->put.id = r->manifest.chunks[lane->n];
     lane->put.data = lane->buffer;
     lane->put.size = size;
+    r->lanes_storing++;
     chunk_put(r->o.ctx->chunks, &lane->put);
 }
 
@@ -383,11 +403,16 @@ static void lane_timer(struct timer *timer)
     lane_fetch(container_of(timer, struct lane, timer));
 }
 
+static bool has_more_to_fetch(const struct repair *r)
+{
+    return !r->canceled && r->status == 0 && r->next_missing < r->missing_count;
+}
+
 /* Fetches one chunk after the other, at the pace that the limit allows. */
 static void lane_next(struct lane *lane)
 {
     struct repair *r = lane->r;
-    if (r->canceled || r->status != 0 || r->next_missing == r->missing_count) {
+    if (!has_more_to_fetch(r)) {
         lane_idle(lane, 0);
         return;
     }
@@ -415,6 +440,32 @@ static void lane_buffer_cb(struct bufpool_waiter *waiter, void *buffer)
     lane_next(lane);
 }
 
+static void lane_begin(struct repair *r, struct lane *lane)
+{
+    *lane = (struct lane){.r = r, .busy = true, .waiter.cb = lane_buffer_cb};
+    timer_init(&lane->timer, r->o.ctx->loop, lane_timer);
+    r->lanes_busy++;
+}
+
+/* Puts idle lanes to work, as far as there is memory for them. The caller's own lane is busy, so
+ * the repair cannot end here. */
+static void add_lanes(struct repair *r)
+{
+    tsr_assert(r->lanes_busy > 0);
+    for (struct lane *lane = r->lanes; lane < r->lanes + LANES_MAX; lane++) {
+        if (lane->busy || r->lanes_busy >= lanes_allowed(r) || !has_more_to_fetch(r)) {
+            continue;
+        }
+        void *buffer = bufpool_get(r->o.ctx->repair_buffers);
+        if (buffer == NULL) {
+            return;
+        }
+        lane_begin(r, lane);
+        lane->buffer = buffer;
+        lane_next(lane);
+    }
+}
+
 static void start_lanes(struct repair *r)
 {
     if (r->missing_count == 0) {
@@ -435,27 +486,16 @@ static void start_lanes(struct repair *r)
     uint64_t missing = (uint64_t)r->missing_count * r->o.ctx->chunk_bytes;
     claim(r, missing);
     note_partial(r, r->manifest.size > missing ? r->manifest.size - missing : 0);
-    unsigned count = digest_batch_is_on() ? LANES_MAX : LANES;
-    r->lanes_busy = count;
-    for (unsigned i = 0; i < count; i++) {
-        struct lane *lane = &r->lanes[i];
-        lane->r = r;
-        lane->busy = true;
-        lane->waiter.cb = lane_buffer_cb;
-        timer_init(&lane->timer, r->o.ctx->loop, lane_timer);
+    struct lane *first = &r->lanes[0];
+    lane_begin(r, first);
+    first->buffer = bufpool_get(r->o.ctx->repair_buffers);
+    if (first->buffer == NULL) { /* one lane is necessary */
+        first->waiting = true;
+        bufpool_wait(r->o.ctx->repair_buffers, &first->waiter);
+        return;
     }
-    for (unsigned i = 0; i < count; i++) {
-        struct lane *lane = &r->lanes[i]; /* the last one may end the whole repair */
-        lane->buffer = bufpool_get(r->o.ctx->repair_buffers);
-        if (lane->buffer != NULL) {
-            lane_next(lane);
-        } else if (i == 0) { /* one lane is necessary; use more only if there is memory for them */
-            lane->waiting = true;
-            bufpool_wait(r->o.ctx->repair_buffers, &lane->waiter);
-        } else {
-            lane_idle(lane, 0);
-        }
-    }
+    add_lanes(r);
+    lane_next(first);
 }
 
 /* --- which are here? ------------------------------------------------------------------------ */

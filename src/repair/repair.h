@@ -30,6 +30,7 @@ struct repair_options {
     uint64_t bytes_per_second; /* 0 = no limit */
     uint64_t *next_ns; /* when the limit allows the next chunk, also after the repair before */
     uint64_t (*pause_ms)(void *arg); /* before the next chunk, if there is no limit */
+    const unsigned *running;         /* how many repairs share the buffers, including this one */
     struct replicator_stats *stats;
     uint64_t *claimed; /* how much all running repairs will still store */
     uint64_t *lacking; /* with TSR_ENOSPC: how much room is needed, if known */

@@ -275,6 +275,7 @@ void replicator_start_jobs(struct replicator *r)
             .bytes_per_second = r->rate / RUNNING_MAX,
             .next_ns = &job->pace->next_ns,
             .pause_ms = pause_of_job,
+            .running = &r->running_count,
             .stats = &r->stats,
             .claimed = &r->claimed,
             .lacking = &job->lacking,

@@ -12,10 +12,9 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
-#include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
-#include "tessera/sys/digest_pool.h"
+#include "tessera/sys/digest_work.h"
 
 enum { CHUNK_TIMEOUT_MS = 10 * 1000, ROUNDS = 2, ROUND_PAUSE_MS = 1000 };
 
@@ -25,13 +24,15 @@ struct fetch {
     struct chunk_get get;
     struct chunk_put put;
     struct chunk_session_end end;
-    struct work work;
+    struct digest_work digest;
+    struct chunk_id actual; /* the digest of the bytes in the buffer */
     struct timer timer;
     uint8_t session[SESSION_ID_SIZE]; /* of a repair */
     uint32_t tried;
     unsigned round;
     int host; /* index in sources */
-    bool calling, canceled, heal, verified;
+    bool calling, canceled, heal;
+    bool coming; /* it counts in sources->coming */
     struct search search;
 };
 
@@ -145,32 +146,51 @@ static void heal(struct fetch *f)
     chunk_put(f->o.ctx->chunks, &f->put);
 }
 
+/* --- digests -------------------------------------------------------------------------------- */
+
+static void set_coming(struct fetch *f, bool coming)
+{
+    if (f->coming != coming) {
+        f->coming = coming;
+        f->o.sources->coming = coming ? f->o.sources->coming + 1 : f->o.sources->coming - 1;
+    }
+}
+
+/* Hashes the chunk itself, which leaves the work no input. */
+static void hash_one_of_few(struct digest_work *work)
+{
+    digest_batch_of_few(work->input.data, work->input.size, work->input.out);
+    work->input.size = 0;
+}
+
+/* The bytes are in the buffer. */
+static void hash(struct fetch *f, void (*done)(struct digest_work *work))
+{
+    bool many = (f->o.flags & FETCH_MANY) != 0;
+    f->digest = (struct digest_work){.loop = f->o.ctx->loop,
+                                     .input = {f->o.buffer, f->o.size, f->actual.bytes},
+                                     .source = (uintptr_t)f->o.sources,
+                                     .more = many && f->o.sources->coming > 0,
+                                     .prepare = many ? NULL : hash_one_of_few,
+                                     .done = done};
+    digest_work_submit(f->o.ctx->cpu_pool, &f->digest);
+}
+
 /* --- peers ---------------------------------------------------------------------------------- */
 
 static void ask_next(struct fetch *f);
 
-static void verify_run(struct work *work)
+static void peer_hashed(struct digest_work *work)
 {
-    struct fetch *f = container_of(work, struct fetch, work);
-    struct chunk_id is;
-    if ((f->o.flags & FETCH_MANY) != 0) {
-        digest_batch_of(f->o.buffer, f->o.size, is.bytes);
-    } else {
-        digest_batch_of_few(f->o.buffer, f->o.size, is.bytes);
-    }
-    f->verified = chunk_id_equal(&is, &f->o.id);
+    struct fetch *f = container_of(work, struct fetch, digest);
+    bool verified = chunk_id_equal(&f->actual, &f->o.id);
 #ifdef TSR_BREAK_FETCH_VERIFY
-    f->verified = true;
+    verified = true;
 #endif
-}
-
-static void verify_done(struct work *work)
-{
-    struct fetch *f = container_of(work, struct fetch, work);
     if (gone(f)) {
         return;
     }
-    if (!f->verified) {
+    if (!verified) {
         log_error("replica", "host sent wrong bytes host=%llu",
                   (unsigned long long)f->o.sources->hosts[f->host].id);
         f->o.sources->hosts[f->host].failed++;
@@ -192,6 +212,7 @@ static void call_cb(struct peer_call *call, int status, struct peer_bytes head,
         return;
     }
     f->o.sources->hosts[f->host].inflight--;
+    set_coming(f, false);
     if (status == 0 && body.size != f->o.size) {
         status = TSR_EPROTO;
     }
@@ -200,9 +221,10 @@ static void call_cb(struct peer_call *call, int status, struct peer_bytes head,
         ask_next(f);
         return;
     }
-    memcpy(f->o.buffer, body.data, body.size);
-    f->work = (struct work){.loop = f->o.ctx->loop, .run = verify_run, .done = verify_done};
-    pool_submit(pool_for_chunk_digests(f->o.ctx->cpu_pool), &f->work);
+    if (body.data != f->o.buffer) {
+        memcpy(f->o.buffer, body.data, body.size);
+    }
+    hash(f, peer_hashed);
 }
 
 static void next_round(struct timer *timer)
@@ -232,20 +254,48 @@ static void ask_next(struct fetch *f)
         .type = PEER_CHUNK_GET,
         .head = {f->o.id.bytes, sizeof f->o.id.bytes},
         .timeout_ms = CHUNK_TIMEOUT_MS,
+        .reply_memory = f->o.buffer,
+        .reply_size = f->o.size,
         .cb = call_cb,
         .arg = f,
     };
     f->o.sources->hosts[f->host].inflight++;
     f->calling = true;
+    set_coming(f, true);
     peer_call_start(f->o.ctx->peers, &f->call);
 }
 
 /* --- here ----------------------------------------------------------------------------------- */
 
+static void read_here(struct fetch *f, bool hashed_in_run);
+
+/* The chunk service must see wrong bytes itself before it rejects its copy. */
+static void here_hashed(struct digest_work *work)
+{
+    struct fetch *f = container_of(work, struct fetch, digest);
+    if (gone(f)) {
+        return;
+    }
+    if (chunk_id_equal(&f->actual, &f->o.id)) {
+        finish(f, 0);
+    } else {
+        read_here(f, false);
+    }
+}
+
 static void here_cb(struct chunk_get *req, int status)
 {
     struct fetch *f = req->arg;
     if (gone(f)) {
+        return;
+    }
+    set_coming(f, false);
+    if (status == 0 && req->caller_hashes) {
+        if (req->size_out == f->o.size) {
+            hash(f, here_hashed);
+        } else {
+            read_here(f, false);
+        }
         return;
     }
     if (status == 0 && req->size_out == f->o.size) {
@@ -256,6 +306,19 @@ static void here_cb(struct chunk_get *req, int status)
     f->heal = (f->o.flags & FETCH_HEAL) != 0 &&
               (status == TSR_ECORRUPT || status == TSR_ENOENT || status == TSR_EIO);
     ask_next(f);
+}
+
+static void read_here(struct fetch *f, bool hashed_in_run)
+{
+    f->get = (struct chunk_get){.loop = f->o.ctx->loop,
+                                .cb = here_cb,
+                                .arg = f,
+                                .id = f->o.id,
+                                .buffer = f->o.buffer,
+                                .verify = (f->o.flags & FETCH_VERIFY) != 0,
+                                .caller_hashes = hashed_in_run};
+    set_coming(f, hashed_in_run);
+    chunk_get(f->o.ctx->chunks, &f->get);
 }
 
 static void start_task(struct timer *timer)
@@ -275,11 +338,8 @@ struct fetch *fetch_start(const struct fetch_options *options)
     f->search.hidden = (f->o.flags & FETCH_BLOCKED) != 0;
     timer_init(&f->timer, f->o.ctx->loop, next_round);
     if ((f->o.flags & FETCH_LOCAL) != 0 && f->o.ctx->chunks != NULL) {
-        f->get = (struct chunk_get){.loop = f->o.ctx->loop, .cb = here_cb, .arg = f};
-        f->get.id = f->o.id;
-        f->get.buffer = f->o.buffer;
-        f->get.verify = (f->o.flags & FETCH_VERIFY) != 0;
-        chunk_get(f->o.ctx->chunks, &f->get);
+        bool many_to_hash = (f->o.flags & FETCH_VERIFY) != 0 && (f->o.flags & FETCH_MANY) != 0;
+        read_here(f, many_to_hash && digest_batch_is_on());
     } else {
         f->heal = (f->o.flags & FETCH_HEAL) != 0;
         timer_init(&f->timer, f->o.ctx->loop, start_task); /* so that it never calls back at once */
@@ -296,6 +356,9 @@ uint64_t fetch_progress_ms(const struct fetch *f)
 void fetch_cancel(struct fetch *f)
 {
     f->canceled = true;
+    set_coming(f, false);
+    digest_work_end_run(f->o.ctx->loop,
+                        (uintptr_t)f->o.sources); /* a loop that stops has no timers */
     if (f->calling) {
         peer_call_cancel(f->o.ctx->peers, &f->call);
     } else if (timer_running(&f->timer)) {

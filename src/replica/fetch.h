@@ -20,6 +20,7 @@ struct source_set {
     size_t others;
     bool nowhere; /* all hosts that should have a piece answered, and none gave it */
     bool hidden;  /* such a piece may be where a host cannot look, so it is not known to be lost */
+    unsigned coming; /* how many of the fetches wait for their bytes from a disk or a peer */
     struct trace trace;
 };
 /* Leaves out @self, and hosts above the limit. */
@@ -47,7 +48,8 @@ enum fetch_flags {
     FETCH_HEAL = 2,
     FETCH_VERIFY = 4,  /* hash the copy here even if it was verified before */
     FETCH_BLOCKED = 8, /* the caller has tried the copy here, and search_is_blocked */
-    FETCH_MANY = 16,   /* the caller has enough chunks under way to fill a batch of digests */
+    /* the caller needs many chunks, and none of them urgently, so they are hashed in runs */
+    FETCH_MANY = 16,
 };
 
 struct fetch;

@@ -17,12 +17,11 @@
 #include "replica/wire.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
-#include "tessera/base/digest_batch.h"
 #include "tessera/base/need.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/seal_steps.h"
 #include "tessera/replica/verify.h"
-#include "tessera/sys/digest_pool.h"
+#include "tessera/sys/digest_work.h"
 
 enum { GETS_MAX = 32, GET_AGAIN_MS = 5 };
 
@@ -43,12 +42,12 @@ struct served {
         struct chunk_seal seal;
         struct chunk_session_end end;
     };
-    struct work work;
+    struct digest_work digest;
+    struct chunk_id actual; /* the digest of the body */
     struct timer timer;
     struct chunk_id *ids;
     uint8_t *present;
     void *buffer;
-    int status;
     bool counted;
 };
 
@@ -151,19 +150,11 @@ static void put_cb(struct chunk_put *req, int status)
     answer(s, status, (struct peer_bytes){&existed, status == 0}, (struct peer_bytes){0});
 }
 
-static void put_check(struct work *work)
+static void put_hashed(struct digest_work *work)
 {
-    struct served *s = container_of(work, struct served, work);
-    struct chunk_id is;
-    digest_batch_of(s->req->body.data, s->req->body.size, is.bytes);
-    s->status = chunk_id_equal(&is, &s->put.id) ? 0 : TSR_ECORRUPT;
-}
-
-static void put_checked(struct work *work)
-{
-    struct served *s = container_of(work, struct served, work);
-    if (s->status != 0) {
-        answer_code(s, s->status);
+    struct served *s = container_of(work, struct served, digest);
+    if (!chunk_id_equal(&s->actual, &s->put.id)) {
+        answer_code(s, TSR_ECORRUPT);
         return;
     }
     s->put.data = s->req->body.data;
@@ -183,8 +174,12 @@ static void serve_put(void *arg, struct peer_request *req)
         answer_code(s, TSR_EPROTO);
         return;
     }
-    s->work = (struct work){.loop = req->loop, .run = put_check, .done = put_checked};
-    pool_submit(pool_for_chunk_digests(s->serve->cpu_pool), &s->work);
+    s->digest = (struct digest_work){.loop = req->loop,
+                                     .input = {req->body.data, req->body.size, s->actual.bytes},
+                                     .source = req->from_host,
+                                     .more = req->more,
+                                     .done = put_hashed};
+    digest_work_submit(s->serve->cpu_pool, &s->digest);
 }
 
 /* --- get ------------------------------------------------------------------------------------ */

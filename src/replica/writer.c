@@ -4,7 +4,7 @@
  * The cutter fills a buffer with a chunk. The cpu pool computes its SHA-256, for several chunks in
  * parallel, and the running MD5 and SHA-512, which each need the chunks in order and so use cores
  * of their own. A zero chunk is only counted. Any other chunk is stored here and sent to each peer,
- * and the buffer is free when all have finished. A writer uses at most 8 buffers, and pauses the
+ * and the buffer is free when all have finished. A writer uses few buffers, and pauses the
  * source when the pool is empty (writer_feed.c). There is no other flow control: the digests and
  * the hosts set the pace, except for a slow host that the upload does not need (writer_pace.c).
  *
@@ -23,9 +23,7 @@
 
 #include "replica/trace.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/digest_batch.h"
 #include "tessera/base/sparse.h"
-#include "tessera/sys/digest_pool.h"
 
 /* --- failing --------------------------------------------------------------------------------- */
 
@@ -122,6 +120,29 @@ static void put_sent_cb(struct peer_call *call, int status, struct peer_bytes he
     writer_slot_done(send->slot);
 }
 
+/* Whether another chunk follows this one to the same host at once. That is so if its run has more
+ * data. It is also likely while the host is being asked about other chunks, since it lacks this
+ * one. */
+static bool more_follow(const struct writer_send *send)
+{
+    struct replica_writer *w = send->slot->w;
+    for (struct writer_slot *slot = send->slot; slot->naming.more;) {
+        slot = container_of(slot->node.next, struct writer_slot, node);
+        if (slot->stored > 0) {
+            return true;
+        }
+    }
+    list_each(node, &w->slots)
+    {
+        const struct writer_send *other =
+            &container_of(node, struct writer_slot, node)->sends[send->host - w->hosts];
+        if (other->active && other->call.type == PEER_CHUNK_HAVE) {
+            return writer_feed_in_runs(w);
+        }
+    }
+    return false;
+}
+
 void writer_send_put(struct writer_send *send)
 {
     struct writer_slot *slot = send->slot;
@@ -132,6 +153,7 @@ void writer_send_put(struct writer_send *send)
         .head = {send->head, WIRE_SESSION_ID},
         .body = {slot->data, slot->size},
         .timeout_ms = WRITER_CALL_MS,
+        .more = more_follow(send),
         .cb = put_sent_cb,
         .arg = send,
     };
@@ -256,17 +278,12 @@ void writer_offer_all(struct replica_writer *w)
 
 /* --- digests -------------------------------------------------------------------------------- */
 
-static void name_run(struct work *work)
+static void name_prepare(struct digest_work *work)
 {
-    struct writer_slot *slot = container_of(work, struct writer_slot, work);
+    struct writer_slot *slot = container_of(work, struct writer_slot, naming);
     slot->stored = slot->zero ? 0 : sparse_bytes(slot->data, slot->size);
-    if (slot->stored == 0 || slot->known) {
-        return;
-    }
-    if (slot->w->cpu_pool == slot->w->ctx->cpu_pool) {
-        digest_batch_of(slot->data, slot->size, slot->id.bytes);
-    } else { /* a thread of low priority must not hash chunks that others wait for */
-        digest_of(DIGEST_SHA256, slot->data, slot->size, slot->id.bytes);
+    if (slot->stored > 0 && !slot->known) {
+        work->input = (struct digest_input){slot->data, slot->size, slot->id.bytes};
     }
 }
 
@@ -281,10 +298,12 @@ void writer_named(struct writer_slot *slot)
     slot->named = true;
 }
 
-static void name_done(struct work *work)
+static void name_done(struct digest_work *work)
 {
-    struct writer_slot *slot = container_of(work, struct writer_slot, work);
+    struct writer_slot *slot = container_of(work, struct writer_slot, naming);
     writer_named(slot);
+    offer(slot);
+    work->more = false; /* a later offer has no run behind it */
     writer_slot_done(slot);
 }
 
@@ -333,8 +352,12 @@ void writer_dispatch(struct replica_writer *w)
     w->busy += slot->uses;
     list_push(&w->slots, &slot->node);
     if (!writer_digests_name(w)) {
-        slot->work = (struct work){.loop = w->ctx->loop, .run = name_run, .done = name_done};
-        pool_submit(pool_for_chunk_digests(w->cpu_pool), &slot->work);
+        slot->naming = (struct digest_work){.loop = w->ctx->loop,
+                                            .source = (uintptr_t)w,
+                                            .more = writer_feed_run_goes_on(w),
+                                            .prepare = name_prepare,
+                                            .done = name_done};
+        digest_work_submit(w->cpu_pool, &slot->naming);
     }
     writer_digests_more(w);
 }
@@ -372,6 +395,9 @@ void writer_advance(struct replica_writer *w)
             writer_dispatch(w); /* the last chunk, which may be short */
         }
         writer_drop_buffer(w);
+    }
+    if (w->phase != WRITER_OPEN || w->aborted) {
+        digest_work_end_run(w->ctx->loop, (uintptr_t)w);
     }
     if (w->busy > 0 || w->task_posted || writer_feed_close(w)) {
         return;

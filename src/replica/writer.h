@@ -10,6 +10,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
 #include "tessera/replica.h"
+#include "tessera/sys/digest_work.h"
 
 enum {
     WRITER_TICK_MS = 1000,
@@ -80,7 +81,7 @@ struct writer_slot {
     unsigned uses;    /* how many operations use the buffer: digests, local put, sends */
     uint32_t holders; /* the hosts that have stored it, as a set of bits */
     bool named;       /* `id` is valid */
-    struct work work;
+    struct digest_work naming;
     struct chunk_put put;
     bool put_waits; /* for room on this host */
     struct writer_send sends[];
@@ -128,10 +129,9 @@ struct replica_writer {
     uint64_t fed_ms;    /* when data last arrived or was asked for */
     struct bufpool_waiter waiter;
     bool waiting;
-    unsigned held; /* number of buffers in use */
-    bool bursts;   /* it reads whole batches of chunks */
-    bool between_bursts;
-    bool known; /* the next chunk has the id `next`, which needs no digest */
+    unsigned held;    /* number of buffers in use */
+    bool drains_fast; /* the last chunk that left the memory had not stayed there long */
+    bool known;       /* the next chunk has the id `next`, which needs no digest */
     struct chunk_id next;
 
     /* writer_spares.c */
@@ -219,6 +219,10 @@ void writer_spares_tick(struct replica_writer *w);
 void writer_feed_init(struct replica_writer *w);
 /* Takes as much data as there is memory for, and then lets the source continue. */
 void writer_feed_more(struct replica_writer *w);
+/* Whether the writer reads and sends its chunks in runs (tessera/sys/digest_work.h). */
+bool writer_feed_in_runs(const struct replica_writer *w);
+/* A chunk is complete. Whether the next one of its run will soon be, too. */
+bool writer_feed_run_goes_on(const struct replica_writer *w);
 /* A chunk that was complete at @began_ms has left the memory. */
 void writer_feed_chunk_left(struct replica_writer *w, uint64_t began_ms);
 /* Whether the cutter's buffer has all the data that is left. */

@@ -7,9 +7,10 @@
  * long queue before it would only cost memory, and keep the loop from its requests while it fills.
  *
  * If chunks are hashed in batches, they must reach the hosts together. A writer that took a chunk
- * for each one that leaves would send them singly. So a fast upload has buffers for two batches,
- * and takes the next batch when there is room for all of it. A slow one does not, because its
- * client would see no progress for too long.
+ * for each one that leaves would send them singly. So a fast upload reads runs of eight chunks. It
+ * has buffers for two runs, and begins the next when there is room for all of it. An upload to slow
+ * hosts does not, because its client would see no progress for too long. Nor do the first chunks of
+ * an image, because a small one is done sooner if each chunk goes on at once. A piece is one run.
  *
  * A chunk that arrives slowly would occupy its buffer for minutes, and some dozens of them would
  * occupy all buffers of the host. So while a quarter of the class is in use, the chunk of a slow
@@ -21,7 +22,6 @@
 #include "replica/writer.h"
 
 #include "tessera/base/assert.h"
-#include "tessera/base/digest_batch.h"
 #include "tessera/base/sparse.h"
 #include "tessera/replica.h"
 
@@ -30,12 +30,14 @@ enum {
     BUFFERS_MAX = 8,
     PIECE_BUFFERS_MAX = 4, /* a client sends several pieces at once */
     DIGEST_BACKLOG_MAX = 3,
-    BURST_BUFFERS_MAX = 2 * DIGEST_BATCH,
-    BURST_CHUNK_MS = 2000, /* an upload is fast if its chunks leave the memory within this time */
-    GATHER_PART = 64,      /* how much of a chunk must arrive before it gets a buffer */
-    REST_PARTS = 4,        /* how many of these may wait while something else must end first */
-    GATHER_SLOW_MS = 250,  /* time for these: 256 KiB/s with chunks of 4 MiB */
-    CHUNK_SLOW_MS = 2000,  /* expected time for a chunk, estimated after ESTIMATE_MS */
+    RUN_BUFFERS_MAX = 2 * DIGEST_BATCH,
+    SINGLE_CHUNKS = 4,    /* at the beginning of an image */
+    RUN_CHUNK_MS = 70,    /* a source that takes longer for a chunk leaves time to hash it alone */
+    DRAIN_FAST_MS = 2000, /* hosts are fast if chunks leave the memory within this time */
+    GATHER_PART = 64,     /* how much of a chunk must arrive before it gets a buffer */
+    REST_PARTS = 4,       /* how many of these may wait while something else must end first */
+    GATHER_SLOW_MS = 250, /* time for these: 256 KiB/s with chunks of 4 MiB */
+    CHUNK_SLOW_MS = 2000, /* expected time for a chunk, estimated after ESTIMATE_MS */
     ESTIMATE_MS = 1000,
     CROWDED_PART = 4,
 };
@@ -70,26 +72,36 @@ static void waiter_cb(struct bufpool_waiter *waiter, void *buffer)
     writer_advance(w);
 }
 
+bool writer_feed_in_runs(const struct replica_writer *w)
+{
+    bool fast_image = w->chain_count == 2 && w->drains_fast && w->manifest.count >= SINGLE_CHUNKS;
+    return digest_batch_is_on() && (fast_image || w->chain_count == 0);
+}
+
 /* Whether work on one of the writer's chunks must end before it may take another buffer. */
 static bool window_is_full(const struct replica_writer *w)
 {
     if (w->held >= BUFFERS_MIN && bufpool_crowded(w->ctx->upload_buffers, 2)) {
         return true;
     }
-    if (w->bursts) {
-        return w->between_bursts || w->held >= BURST_BUFFERS_MAX;
+    if (writer_feed_in_runs(w)) {
+        unsigned rest_of_run = DIGEST_BATCH - w->manifest.count % DIGEST_BATCH;
+        return w->held + rest_of_run > RUN_BUFFERS_MAX;
     }
-    bool narrow = w->chain_count == 1 || (w->chain_count == 0 && !digest_batch_is_on());
-    return w->held >= (narrow ? PIECE_BUFFERS_MAX : BUFFERS_MAX) ||
+    return w->held >= (w->chain_count < 2 ? PIECE_BUFFERS_MAX : BUFFERS_MAX) ||
            writer_digests_backlog(w) >= DIGEST_BACKLOG_MAX;
+}
+
+bool writer_feed_run_goes_on(const struct replica_writer *w)
+{
+    bool came_fast = loop_now_ms(w->ctx->loop) - w->chunk_ms < RUN_CHUNK_MS;
+    return writer_feed_in_runs(w) && w->manifest.count % DIGEST_BATCH != 0 &&
+           w->phase == WRITER_OPEN && came_fast && !window_is_full(w);
 }
 
 void writer_feed_chunk_left(struct replica_writer *w, uint64_t began_ms)
 {
-    bool was_full = w->between_bursts || w->held + 1 >= BURST_BUFFERS_MAX;
-    w->between_bursts = was_full && w->held > BURST_BUFFERS_MAX - DIGEST_BATCH;
-    w->bursts = digest_batch_is_on() && w->chain_count == 2 &&
-                loop_now_ms(w->ctx->loop) - began_ms < BURST_CHUNK_MS;
+    w->drains_fast = loop_now_ms(w->ctx->loop) - began_ms < DRAIN_FAST_MS;
 }
 
 static bool take_buffer(struct replica_writer *w)

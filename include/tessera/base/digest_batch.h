@@ -39,14 +39,15 @@ struct digest_input {
 /* As digest_of(DIGEST_SHA256) for each of the inputs. */
 void digest_batch_of_all(const struct digest_input *inputs, size_t count);
 
-/* --- several threads with one chunk each: digest_queue.c ------------------------------------ */
+/* --- several threads: digest_queue.c -------------------------------------------------------- */
 
-/* As digest_of(DIGEST_SHA256), but the chunk shares a batch with those that other threads bring at
- * the same time. It never waits for more to come. Works of the cpu pool that call it are submitted
- * to pool_for_chunk_digests (tessera/sys/digest_pool.h). */
-void digest_batch_of(const void *data, size_t size, uint8_t out[32]);
-/* The same for a caller that has only a few chunks under way, such as a download. A batch takes
- * twice as long as one chunk alone, so it joins none if the machine has cores for all of them. */
+/* As digest_batch_of_all for at most DIGEST_BATCH chunks, but they share a batch with those that
+ * other threads bring at the same time. It never waits for more to come. Loops get here through
+ * tessera/sys/digest_work.h. */
+void digest_batch_queue(const struct digest_input *inputs, size_t count);
+/* The same for a thread with one chunk of a transfer that has only a few under way, such as a
+ * download. A batch takes twice as long as one chunk alone, so the chunk joins none if the machine
+ * has cores for all of them. */
 void digest_batch_of_few(const void *data, size_t size, uint8_t out[32]);
 
 #endif

@@ -1,8 +1,8 @@
-/* The threads for works that call digest_batch_of (tessera/base/digest_batch.h).
+/* The threads on which digest_work.h brings chunks to the queue of tessera/base/digest_batch.h.
  *
- * Each chunk of a batch occupies a thread, although only one of them computes. So a pool with one
- * thread for each core would never fill a batch. Such works get threads of their own, which leaves
- * the limit of the cpu pool for all other works as it is. */
+ * Each caller in a batch occupies a thread, although only one of them computes. So with one thread
+ * for each core, single chunks would never fill a batch. Such works get threads of their own, which
+ * leaves the limit of the cpu pool for all other works as it is. */
 #ifndef TESSERA_SYS_DIGEST_POOL_H
 #define TESSERA_SYS_DIGEST_POOL_H
 

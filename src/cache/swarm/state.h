@@ -8,6 +8,7 @@
 #include "tessera/base/list.h"
 #include "tessera/base/map.h"
 #include "tessera/cache/protocol.h"
+#include "tessera/sys/digest_work.h"
 
 enum { SWARM_CALLS_MAX = 8, SWARM_SAMPLES = 15, SWARM_PACES = 20 };
 
@@ -87,7 +88,8 @@ struct transfer {
     uint32_t chunk_bytes;
     struct peer_call call;
     uint8_t head[CACHE_CHUNK_HEAD];
-    struct work work;
+    struct digest_work digest;
+    struct chunk_id actual; /* the digest of what has arrived */
     bool calling, guessed, given_up, verified;
     unsigned timeouts; /* of its source, in a row */
     uint64_t began_ms, heard_ms;

@@ -9,10 +9,8 @@
 #include "cache/swarm/state.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/backoff.h"
-#include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
-#include "tessera/sys/digest_pool.h"
 
 enum {
     CALL_TIMEOUT_MS = 10 * 60 * 1000,
@@ -222,18 +220,11 @@ static void fail(struct transfer *t, int status)
     swarm_chunk_release(&t->chunk);
 }
 
-static void verify_run(struct work *work)
+static void verify_done(struct digest_work *work)
 {
-    struct transfer *t = container_of(work, struct transfer, work);
-    struct chunk_id is;
-    digest_batch_of(t->chunk.data, t->chunk.size, is.bytes);
-    t->verified = chunk_id_equal(&is, &t->id);
-}
-
-static void verify_done(struct work *work)
-{
-    struct transfer *t = container_of(work, struct transfer, work);
+    struct transfer *t = container_of(work, struct transfer, digest);
     struct swarm_fetch *fetch = t->fetch;
+    t->verified = chunk_id_equal(&t->actual, &t->id);
     if (!t->verified) {
         fail(t, TSR_ECORRUPT);
         return;
@@ -289,8 +280,10 @@ static void replied(struct peer_call *call, int status, struct peer_bytes head,
     note_progress(t, now);
     t->heard_ms = now;
     memcpy(t->chunk.data, body.data, body.size);
-    t->work = (struct work){.loop = swarm->loop, .run = verify_run, .done = verify_done};
-    pool_submit(pool_for_chunk_digests(swarm->o.cpu_pool), &t->work);
+    t->digest = (struct digest_work){.loop = swarm->loop,
+                                     .input = {t->chunk.data, t->chunk.size, t->actual.bytes},
+                                     .done = verify_done};
+    digest_work_submit(swarm->o.cpu_pool, &t->digest);
     swarm_wake(swarm);
 }
 

@@ -99,20 +99,26 @@ struct caller {
     pthread_t thread;
     pthread_barrier_t *start;
     struct digest_input input;
+    size_t at_once; /* how many chunks it brings in one call */
     uint8_t sums[CALLS][SUM];
 };
 
 static void *call_queue(void *arg)
 {
     struct caller *c = arg;
-    (void)pthread_barrier_wait(c->start);
+    struct digest_input inputs[CALLS];
     for (size_t i = 0; i < CALLS; i++) {
-        digest_batch_of(c->input.data, c->input.size + i, c->sums[i]);
+        inputs[i] = (struct digest_input){c->input.data, c->input.size + i, c->sums[i]};
+    }
+    (void)pthread_barrier_wait(c->start);
+    for (size_t i = 0; i < CALLS; i += c->at_once) {
+        digest_batch_queue(&inputs[i], c->at_once);
     }
     return NULL;
 }
 
-static void run_callers(unsigned count, size_t size)
+/* With @mixed, every other caller brings all its chunks at once. */
+static void run_callers(unsigned count, size_t size, bool mixed)
 {
     struct caller callers[CALLERS];
     pthread_barrier_t start;
@@ -120,6 +126,7 @@ static void run_callers(unsigned count, size_t size)
     check_int(pthread_barrier_init(&start, NULL, count), 0);
     for (size_t n = 0; n < count; n++) {
         callers[n] = (struct caller){.start = &start, .input = {data + n * 1001, size + n, NULL}};
+        callers[n].at_once = mixed && n % 2 == 0 ? CALLS : 1;
         check_int(pthread_create(&callers[n].thread, NULL, call_queue, &callers[n]), 0);
     }
     for (size_t n = 0; n < count; n++) {
@@ -138,7 +145,8 @@ static void each_caller_gets_its_own_digest_however_many_there_are(void **state)
     (void)state;
     need_library();
     for (unsigned count = 1; count <= CALLERS; count++) {
-        run_callers(count, CALL_BYTES);
+        run_callers(count, CALL_BYTES, false);
+        run_callers(count, CALL_BYTES, true);
     }
 }
 
@@ -149,7 +157,7 @@ static void callers_that_meet_share_a_batch(void **state)
     need_library();
     uint64_t before = digest_batch_bytes();
     for (unsigned round = 0; round < ROUNDS_MAX && digest_batch_bytes() == before; round++) {
-        run_callers(CALLERS, 4 * MIB);
+        run_callers(CALLERS, 4 * MIB, false);
     }
     check(digest_batch_bytes() > before);
 }

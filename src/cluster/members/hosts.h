@@ -7,7 +7,8 @@
 struct cluster;
 struct cluster_op;
 
-/* After a failure *@out is NULL, and the hosts are unknown: any host may be there, in any state. */
+/* After a failure *@out is NULL, and the hosts are unknown: any host may be there, in any state.
+ * The records' JSON is shared with other callers, so copy it before you change it. */
 __attribute__((warn_unused_result)) int hosts_read(struct cluster *c, struct hosts **out);
 /* For a call whose answer depends on the hosts. NULL: @op has failed, and the caller returns. */
 struct hosts *hosts_read_for(struct cluster_op *op);

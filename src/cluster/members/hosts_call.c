@@ -1,13 +1,21 @@
 /* Apart from hosts.c, which the API links without the calls of the cluster. */
 #include "cluster/internal.h"
 #include "cluster/members/hosts.h"
+#include "cluster/members/private.h"
 #include "tessera/meta.h"
 
 const char hosts_unreadable[] = "the records of the hosts cannot be read";
 
 int hosts_read(struct cluster *c, struct hosts **out)
 {
-    return hosts_load(c->o.meta, out);
+    meta_view_auto_t *view = NULL;
+    json_auto_t *list = NULL;
+    int rv = meta_view_open(c->o.meta, &view);
+    if (rv == 0) {
+        rv = host_memo_read(&c->members->records, view, &list);
+    }
+    *out = rv == 0 ? hosts_decode(list) : NULL;
+    return rv;
 }
 
 struct hosts *hosts_read_names(struct cluster *c)

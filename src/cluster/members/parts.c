@@ -25,6 +25,7 @@ struct members_parts *members_parts_new(void)
 
 void members_parts_free(struct members_parts *parts)
 {
+    host_memo_free(&parts->records);
     free(parts->membership);
     free(parts->addresses);
     free(parts->rejoin);

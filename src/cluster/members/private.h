@@ -4,6 +4,7 @@
 #define CLUSTER_MEMBERS_PRIVATE_H
 
 #include "cluster/internal.h"
+#include "tessera/meta/host_memo.h"
 
 struct members_parts {
     struct membership *membership;
@@ -12,6 +13,7 @@ struct members_parts {
     struct missed *missed;
     struct departures *departures;
     struct duplicate_process *processes;
+    struct host_memo records; /* hosts_read */
 };
 
 #endif

@@ -13,6 +13,7 @@ import lib
 from lib import blame, clients
 from lib.real_keystone import ADMIN_PASSWORD, KeystoneFailure, RealKeystone
 
+SLOW = True
 CACHE_S = 12
 TIMEOUT_S = 6  # Keystone itself needs some seconds on a busy machine
 SLACK_S = 4  # a busy machine

@@ -10,6 +10,7 @@ from lib import ceph_sync, machines, remedy
 from lib.ceph_story import QCOW2, run
 from lib.ceph_sync import data_of, sha512
 
+SLOW = True
 MIB = 1 << 20
 NO_PARTITIONS = (bytes(510) + b"\x55\xaa").ljust(8 * MIB, b"\0")
 

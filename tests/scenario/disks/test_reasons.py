@@ -9,6 +9,7 @@ import lib
 from lib import machines, remedy
 from lib.orphaned import OCTETS, noted, put, put_on, recovers
 
+SLOW = True
 CHUNK = 64 * 1024
 ONE = {"replicas": 1, "write_replicas": 1, "chunk_bytes": CHUNK, "trash_keep_ms": "1s"}
 

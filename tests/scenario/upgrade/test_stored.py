@@ -12,6 +12,8 @@ import time
 import lib
 from lib import caches, mirrors, stored
 
+SLOW = True
+
 
 def ready(cluster):
     def check():

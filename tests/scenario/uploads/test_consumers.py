@@ -11,6 +11,7 @@ from lib.producers import replaced
 from lib.samples import converted, raw_disk
 from lib.upload_routes import Routes
 
+SLOW = True
 Disk = collections.namedtuple("Disk", "data format")
 QEMU_NAMES = {"vhd": "vpc", "ploop": "parallels", "iso": "raw", "gpt": "raw", "ami": "raw"}
 

@@ -384,7 +384,7 @@ the_last_backup_is_restored_and_kept_through_reverts_restores_and_wrong_clocks(v
     (void)state;
     size_t deleted = 0, branched = 0;
     const char *dir = test_dir();
-    for (unsigned seed = 1; seed <= 25; seed++) {
+    for (unsigned seed = 1; seed <= 25; seed += test_stride()) {
         struct life l = {.seed = seed, .dir = dir, .now.at_us = 20000 * day_us};
         while (l.count < LIFE_STEPS) {
             let_a_day_pass(&l);
@@ -398,8 +398,8 @@ the_last_backup_is_restored_and_kept_through_reverts_restores_and_wrong_clocks(v
             (void)unlink(path_of(dir, i));
         }
     }
-    check(deleted > 100);
-    check(branched > 20);
+    check(deleted > 100 / test_stride());
+    check(branched > 20 / test_stride());
 }
 
 static void the_operators_own_files_stay_and_links_do_not_count(void **state)

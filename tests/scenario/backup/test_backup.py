@@ -106,6 +106,7 @@ def newer_and_older(cluster, results, lost):
     before = orphans()
     results.check("data of newer images is kept", min(before) > 0, str(before))
     results.equal("orphans --remove", command(cluster, "host3", "orphans", "--remove")[0], 0)
+    # The hosts keep trying to fetch the lost image, so they never come to rest.
     results.check("then it goes", lib.wait_until(lambda: orphans() == [0, 0, 0], 60, 0.5), str(orphans()))
 
 

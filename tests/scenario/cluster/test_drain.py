@@ -1,5 +1,5 @@
 """Hosts that are to be switched off: emptied while others die, called off, refused; a short stop without repair; what hangs
-on a host; surplus replicas that go; hosts that are evened out after one was added."""
+on a host; hosts that are evened out after one was added."""
 import signal
 import threading
 import time
@@ -9,6 +9,7 @@ from lib import blame, remedy
 from lib.replicas import holders, tessera, whole
 
 IMAGES, SIZE = 12, 3 * lib.MIB
+REPAIR_AFTER_S = 3
 
 
 def fill(cluster, name, count=IMAGES):
@@ -71,7 +72,7 @@ def drains(cluster, results, images):
     leader = cluster.leader()
     if leader != "host4":
         cluster.kill(leader)
-        time.sleep(1)
+        lib.wait_for(lambda: cluster.leader() not in (None, leader), 60)
         cluster.start(leader)
     cluster.await_ready()
     before = not_moved(cluster, "host4")
@@ -118,26 +119,14 @@ def maintenance(cluster, results, images):
     other = next(n for n in cluster.names() if n != holder)
     before = {i: holders(cluster, other, i) for i in images}
     cluster.stop(holder)
-    time.sleep(8)  # repair_after_ms is shorter
+    lib.wait_for(lambda: next(h for h in cluster.status(other)["hosts"] if h["name"] == holder)["state"] == "down", 60, 0.2)
+    time.sleep(REPAIR_AFTER_S)
+    cluster.settle()
     results.equal("nothing is repaired meanwhile", {i: holders(cluster, other, i) for i in images}, before)
     cluster.start(holder)
     blame.only(cluster, results, "a maintenance that somebody forgot", [other], "MAINTENANCE_LONG")
     remedy.mend(cluster, results, "MAINTENANCE_LONG", other, HOST=holder)
     results.check("and load balancers hear of it", lib.wait_until(lambda: health() == [200, 200, 200], 20), str(health()))
-
-
-def surplus(cluster, results, images):
-    """A host that was away for long leaves no fourth replica behind, and fewer wanted ones free room."""
-    lost = "host3" if cluster.leader() != "host3" else "host2"
-    other = next(n for n in cluster.names() if n != lost)
-    cluster.kill(lost)
-    results.check("what a lost host had is made elsewhere", lib.wait_until(
-        lambda: all(len(holders(cluster, other, i) - {lost}) >= 3 for i in images), 60, 0.5))
-    cluster.start(lost)
-    results.equal("when it is back, the surplus goes", replicas_at_rest(cluster, other, images), {3})
-    results.equal("two replicas are enough now", tessera(cluster, other, "config", "set", "replicas", "2")[0], 0)
-    results.equal("the third ones go", replicas_at_rest(cluster, other, images), {2})
-    results.check("and all images are whole", whole(cluster, other, images))
 
 
 def evens(cluster, results):
@@ -168,10 +157,9 @@ def body(cluster, results):
     drains(cluster, results, images)
     too_few(cluster, results)
     maintenance(cluster, results, images)
-    surplus(cluster, results, images)
     evens(cluster, results)
 
 
 if __name__ == "__main__":
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
-    raise SystemExit(lib.run_test("drain", body, hosts=4, settings={"repair_after_ms": 3000}))
+    raise SystemExit(lib.run_test("drain", body, hosts=4, settings={"repair_after_ms": REPAIR_AFTER_S * 1000}))

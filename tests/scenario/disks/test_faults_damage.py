@@ -1,9 +1,7 @@
-"""Bytes that change on disk: damaged chunks and manifests are healed and told, never served; a host whose log,
-vote or store are damaged does not vote, says so on every host, and rejoins by itself under a new incarnation when
-a majority of the others is there; its image data stays. What no other host can give it back (its own identity, an
-image directory that is gone, a disk that is not mounted) makes it exit with one reason and the next step."""
+"""Metadata that changes on disk: a host whose log, vote or store are damaged does not vote, says so on every host, and rejoins by itself
+under a new incarnation when a majority of the others is there; its image data stays. What no other host can give it back (its own identity, an
+image directory that is gone, a disk that is not mounted) makes it exit with one reason and the next step. test_repair.py has damaged image data."""
 import glob
-import hashlib
 import os
 import shutil
 import struct
@@ -11,7 +9,8 @@ import subprocess
 
 import lib
 from lib import blame, pki
-from lib.data_files import attempt, crc32c, files, flip, is_whole, recover
+from lib.data_files import attempt, crc32c, files, flip, recover
+from lib.replicas import downloads
 
 SLOW = True
 DAMAGED, NOT_MOUNTED = 65, 74
@@ -19,54 +18,6 @@ DAMAGED, NOT_MOUNTED = 65, 74
 
 def codes(cluster, name):
     return {warning["code"] for warning in cluster.status(name)["warnings"]}
-
-
-def read_all(cluster, results, what, name, images):
-    with lib.Client(cluster, name) as client:
-        for image_id, body in images:
-            status, digest, _, _ = client.download(image_id)
-            results.check(f"{what}: {name} serves the right bytes", status == 200 and digest == body.sha256, str(status))
-
-
-def blobs(cluster, results):
-    images = []
-    with lib.Client(cluster, "host1") as client:
-        for seed in range(4):
-            images.append((client.create("image").json()["id"], lib.Body(seed, 9 * lib.MIB)))
-            assert client.upload(*images[-1]).status == 204
-    cluster.settle()
-    chunks = files(cluster, "host1", "chunks")
-    flip(chunks[0], 12345)
-    flip(chunks[1], os.path.getsize(chunks[1]) - 1)
-    os.unlink(chunks[2])
-    os.truncate(chunks[3], 1000)
-    os.truncate(chunks[4], 0)
-    read_all(cluster, results, "five damaged, cut or missing chunks", "host1", images)
-    cluster.settle()
-    results.check("the chunks are healed", all(os.path.exists(p) and is_whole(p) for p in chunks[:5]))
-    blame.only(cluster, results, "damaged chunks", cluster.names(), "CHUNK_BAD")
-    for path in files(cluster, "host1", "manifests")[:2]:
-        flip(path, 40)
-    read_all(cluster, results, "damaged manifests", "host1", images)
-
-    image_id, body = images[3]
-    victim = hashlib.sha256(bytes(body)[4 * lib.MIB:8 * lib.MIB]).hexdigest()
-    for name in cluster.names():
-        for path in files(cluster, name, "chunks"):
-            if os.path.basename(path) == victim:
-                flip(path, 777)
-    for name in cluster.names():
-        with lib.Client(cluster, name) as client:
-            try:
-                status, _, _, _ = client.download(image_id)
-            except lib.NETWORK_ERRORS as error:  # the answer is cut
-                status = repr(error)
-            results.check("a chunk that is bad on all hosts is not served", status != 200, str(status))
-    with lib.Client(cluster, "host2") as client:
-        again = client.create("again").json()["id"]
-        results.equal("the same content is uploaded again", client.upload(again, body).status, 204)
-    for name in cluster.names():
-        read_all(cluster, results, "and heals the first image", name, [images[3]])
 
 
 def zero(path, at, size):
@@ -305,7 +256,7 @@ def majority(cluster, results):
     with lib.Client(cluster, "host1") as client:
         results.check("it takes changes again", lib.wait_until(lambda: client.create("after").status == 201, 15))
         results.equal("nothing is lost", [client.show(i).status for i in ids], [200] * len(ids))
-    read_all(cluster, results, "recovered", "host1", [(image_id, body)])
+    downloads(cluster, results, "recovered", [(image_id, body)], ["host1"])
     results.check("the host with the damaged log rejoins by itself", lib.wait_until(
         lambda: record(cluster, "host1", "host2")["raft_role"] == "voter" and
         record(cluster, "host1", "host2")["incarnation"] == 2, 30), str(record(cluster, "host1", "host2")["state"]))
@@ -318,12 +269,11 @@ def majority(cluster, results):
     with lib.Client(cluster, "host2") as client:
         results.check("and the three can lose one", lib.wait_until(lambda: client.create("x").status == 201, 15))
         results.equal("nothing is lost on the other hosts", [client.show(i).status for i in ids], [200] * len(ids))
-    for name in ("host2", "host3"):
-        read_all(cluster, results, "after the recovery", name, [(image_id, body)])
+    downloads(cluster, results, "after the recovery", [(image_id, body)], ["host2", "host3"])
 
 
 if __name__ == "__main__":
     NAME = os.path.basename(__file__)
-    FAILED = [lib.run_test(f"{NAME} blobs", blobs), lib.run_test(f"{NAME} state", state),
-              lib.run_test(f"{NAME} alone", alone, hosts=1), lib.run_test(f"{NAME} majority", majority)]
+    FAILED = [lib.run_test(f"{NAME} state", state), lib.run_test(f"{NAME} alone", alone, hosts=1),
+              lib.run_test(f"{NAME} majority", majority)]
     raise SystemExit(any(FAILED))

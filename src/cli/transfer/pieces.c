@@ -18,7 +18,8 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
-enum { ASK_MS = 20000, LOOK_MS = 200, SOON = 50, PAUSE_MS = 1000 };
+enum { ASK_MS = 20000, LOOK_MS = 200, PAUSE_MS = 1000 };
+enum { CHECK_FIRST_MS = 20, CHECK_STEP_MS = 5 };
 enum { FULL_PAUSE_MS = 8000 /* a refused piece was sent for nothing */, FULL_SOON_MS = 2000 };
 
 /* The login has ended. Returns 201, or as cli_try with the reason in *why_out. */
@@ -132,11 +133,13 @@ int pieces_refused(const struct pieces *p, int status, const json_t *answer)
     return upload_refused(status, answer);
 }
 
-/* The upload is being checked. CLI_OK: ask again. */
+/* The upload is being checked. That has followed the pieces and often ends at once, so the pauses
+ * begin short and grow. CLI_OK: ask again. */
 static int wait_checked(struct pieces *p, struct meter *meter)
 {
     meter_set(meter, json_int(p->upload, "bytes_checked", 0), p->size);
-    retry_pause(p->looks++ < SOON ? LOOK_MS : PAUSE_MS);
+    unsigned pause = CHECK_FIRST_MS + p->looks++ * CHECK_STEP_MS;
+    retry_pause(pause < PAUSE_MS ? pause : PAUSE_MS);
     return CLI_OK;
 }
 

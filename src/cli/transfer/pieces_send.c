@@ -21,7 +21,7 @@
 #include "tessera/sys/clock.h"
 #include "tessera/sys/loop.h"
 
-enum { SENDERS = 3, CONNECT_MS = 5000, LOOK_MS = 200 };
+enum { SENDERS = 3, CONNECT_MS = 5000, LOOK_MS = 200, END_MS = 10 };
 enum {
     SENT_MS = 20000,        /* a host that confirms nothing for so long is gone */
     STALLED_MS = 5 * 60000, /* a slow line takes minutes for what the system has taken at once */
@@ -335,7 +335,9 @@ static void watch(struct round *r, struct sender *senders, struct meter *meter)
             atomic_store(&r->changed, true);
         }
         before = done;
-        retry_pause(LOOK_MS);
+        for (unsigned ms = 0; ms < LOOK_MS && atomic_load(&r->ended) < SENDERS; ms += END_MS) {
+            retry_pause(END_MS);
+        }
     }
 }
 

@@ -35,6 +35,7 @@
 #include "tessera/replica.h"
 
 enum {
+    POLL_FIRST_MS = 40, /* a fast client's next piece is nearly there */
     POLL_MS = 300,
     RETRY_MS = 2000,
     RETRY_MAX_MS = 30000,
@@ -51,6 +52,7 @@ struct pass {
     struct piece_fanout *listing;
     struct piece_set set; /* before `next`: the pieces as they were read, whatever hosts list now */
     uint32_t next;
+    uint64_t poll_ms; /* the last pause before a list; 0: none since the last piece */
     struct replica_reader *reader;
     struct pipeline *pipeline;
     struct pipeline_image *image; /* what the pipeline was opened for */
@@ -318,6 +320,7 @@ static void read_piece(struct assembly *a)
     cluster_read_order(a->ctx->load, a->ctx->self, a->ctx->zone, hosts, count);
     a->state = READING;
     a->active_ms = loop_now_ms(a->ctx->loop);
+    p->poll_ms = 0;
     if (replica_reader_open(a->ctx->replica, &f->piece.manifest, 0, UINT64_MAX, hosts, count, false,
                             on_opened, a, &p->reader) != 0) {
         fail(a, TSR_EUNAVAILABLE, NULL);
@@ -370,7 +373,7 @@ static void on_polled(void *arg, int status, struct piece_set *set)
     } else if (has_piece(&a->pass.set, next)) {
         read_piece(a);
     } else if (status != 0 || may_come) {
-        timer_start(&a->timer, POLL_MS);
+        timer_start(&a->timer, backoff_next(&a->pass.poll_ms, POLL_FIRST_MS, POLL_MS));
     } else if (!is_sealed(a)) {
         /* The next pass reads everything again. So it begins when there is more than twice as much,
          * or all, and a slow client does not make this host read the beginning for each piece. */

@@ -242,6 +242,8 @@ struct tracked_upload {
 struct pieces_supervisor {
     struct image_ctx *ctx;
     struct timer timer;
+    struct meta_watch watch;
+    uint64_t early_ms;  /* when a change last began a round ahead of its time */
     struct map uploads; /* id -> struct tracked_upload */
     uint64_t directory; /* the meta_view_directory that `uploads` shows; 0: none */
     size_t cursor;      /* in `uploads`: where the next round begins */

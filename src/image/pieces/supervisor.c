@@ -332,6 +332,18 @@ static void on_round(struct timer *timer)
     timer_start(&s->timer, ROUND_MS);
 }
 
+/* A client waits for the check to begin, and to notice the seal. So a change of the directory
+ * begins a round at once, but not so often that many changes would keep the loop busy. */
+static void on_change(struct meta_watch *watch, unsigned kinds)
+{
+    struct pieces_supervisor *s = watch->arg;
+    uint64_t now = loop_now_ms(s->ctx->loop);
+    if ((kinds & META_DIRECTORY) != 0 && now - s->early_ms >= ROUND_MS) {
+        s->early_ms = now;
+        timer_start(&s->timer, 0);
+    }
+}
+
 int pieces_supervisor_new(struct image_ctx *ctx, struct pieces_supervisor **out)
 {
     struct pieces_supervisor *s = calloc(1, sizeof(*s));
@@ -349,6 +361,8 @@ int pieces_supervisor_new(struct image_ctx *ctx, struct pieces_supervisor **out)
     map_init(&s->uploads);
     timer_init(&s->timer, ctx->loop, on_round);
     timer_start(&s->timer, ROUND_MS);
+    s->watch = (struct meta_watch){.loop = ctx->loop, .cb = on_change, .arg = s};
+    meta_watch_add(ctx->meta, &s->watch);
     *out = s;
     return 0;
 }
@@ -362,6 +376,7 @@ void pieces_supervisor_leave(struct pieces_supervisor *s, uint64_t timeout_ms,
 void pieces_supervisor_close(struct pieces_supervisor *s, void (*cb)(void *arg), void *arg)
 {
     timer_stop(&s->timer);
+    meta_watch_remove(s->ctx->meta, &s->watch);
     piece_copier_free(s->copier);
     resend_cancel(&s->command);
     sweep(s, 0);

@@ -35,5 +35,8 @@ int by_manifest_read(const struct by_manifest *from, const struct manifest *m, u
 
 /* Whether @data, which has manifest_chunk_size bytes, is chunk @n. */
 bool by_manifest_is_chunk(const struct manifest *m, uint32_t n, const void *data);
+/* @data has @count chunks from @first on. Returns how many come before the first wrong one. */
+uint32_t by_manifest_count_good(const struct manifest *m, uint32_t first, uint32_t count,
+                                const char *data);
 
 #endif

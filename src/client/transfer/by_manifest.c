@@ -155,6 +155,38 @@ static int read_run(const struct by_manifest *from, struct run *run, struct err 
     }
 }
 
+/* As by_manifest_count_good, for at most DIGEST_BATCH chunks. */
+static uint32_t count_good_in_batch(const struct manifest *m, uint32_t first, uint32_t count,
+                                    const char *data)
+{
+    struct chunk_id ids[DIGEST_BATCH] = {0}; /* a chunk of zeros keeps this id */
+    struct digest_input inputs[DIGEST_BATCH];
+    uint32_t input_count = 0, good = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const char *chunk = data + (size_t)i * m->chunk_bytes;
+        size_t size = manifest_chunk_size(m, first + i);
+        if (!chunk_id_is_zero(&m->chunks[first + i]) || !sparse_is_zero(chunk, size)) {
+            inputs[input_count++] = (struct digest_input){chunk, size, ids[i].bytes};
+        }
+    }
+    digest_batch_queue(inputs, input_count);
+    while (good < count && chunk_id_equal(&ids[good], &m->chunks[first + good])) {
+        good++;
+    }
+    return good;
+}
+
+uint32_t by_manifest_count_good(const struct manifest *m, uint32_t first, uint32_t count,
+                                const char *data)
+{
+    uint32_t good = 0;
+    for (uint32_t at = 0; at < count && good == at; at += DIGEST_BATCH) {
+        uint32_t batch = count - at < DIGEST_BATCH ? count - at : DIGEST_BATCH;
+        good += count_good_in_batch(m, first + at, batch, data + (size_t)at * m->chunk_bytes);
+    }
+    return good;
+}
+
 int by_manifest_read(const struct by_manifest *from, const struct manifest *m, uint32_t first,
                      uint32_t count, void *out, uint32_t *good_out, struct err *err)
 {
@@ -165,11 +197,8 @@ int by_manifest_read(const struct by_manifest *from, const struct manifest *m, u
                       .size = (size_t)(count - 1) * m->chunk_bytes +
                               manifest_chunk_size(m, first + count - 1)};
     int rv = read_run(from, &run, &why);
-    uint32_t arrived = run.got == run.size ? count : (uint32_t)(run.got / m->chunk_bytes), good = 0;
-    while (good < arrived &&
-           by_manifest_is_chunk(m, first + good, run.out + (size_t)good * m->chunk_bytes)) {
-        good++;
-    }
+    uint32_t arrived = run.got == run.size ? count : (uint32_t)(run.got / m->chunk_bytes);
+    uint32_t good = by_manifest_count_good(m, first, arrived, run.out);
     if (good_out != NULL) {
         *good_out = good;
     }

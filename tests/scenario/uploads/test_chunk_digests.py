@@ -92,6 +92,10 @@ def both_digests(site, results):
     path, data = new_file(site, 5)
     image = uploads(results, "a new upload", two, path, data)
     results.check("the other host serves it", one.serves((image, data)))
+    backups = os.path.join(site.dir, "backups")
+    for words in (("create", backups, "--data", "--init"), ("verify", backups)):
+        done = run(one, "backup", *words)
+        results.check(f"backup {words[0]} accepts the chunks", done.returncode == 0, done.stderr if done.returncode else "")
     if lib.LONG:
         uploads(results, "an older command", one, *new_file(site, 7), programs=releases.release("0.5.0"))
 

@@ -11,7 +11,6 @@ import time
 
 import lib
 
-COLLECT_SECONDS = 90  # how long collection may take to take back the bytes of refused uploads
 SLACK_BYTES = 64 * 1024  # folders may stay
 
 
@@ -208,12 +207,11 @@ def test(cluster, results):
     vanishing_clients(cluster, results)
     with lib.Client(cluster, cluster.names()[0]) as client:
         results.equal("no image is left", [i["id"] for i in client.list()], [])
-    began = time.monotonic()
+    cluster.settle()
     for name in cluster.names():
-        gone = lib.wait_until(lambda n=name: cluster.chunk_bytes(n) <= before[n] + SLACK_BYTES, COLLECT_SECONDS, 0.5)
-        results.check(f"{name}: nothing of the refused and deleted data is left on disk after collection", gone,
-                      f"{cluster.chunk_bytes(name) - before[name]} bytes more than before, "
-                      f"{time.monotonic() - began:.0f} s")
+        more = cluster.chunk_bytes(name) - before[name]
+        results.check(f"{name}: nothing of the refused and deleted data is left on disk after collection", more <= SLACK_BYTES,
+                      f"{more} bytes more than before")
 
 
 if __name__ == "__main__":

@@ -73,7 +73,8 @@ def gone_and_back(cluster, results, api, admin, owner, ann):
     refusal = ann.refused("tessera image undelete debian-21", 3, "no deleted image")
     results.check("its advice finds the image", image in remedy.follow(cluster, results, "are still kept", refusal, "host1").stdout)
     ann.types("Purge", "undelete.md")
-    results.check("a purge frees the space", lib.wait_until(lambda: cluster.chunk_bytes("host1") == 0, 60))
+    cluster.settle()
+    results.equal("a purge frees the space", cluster.chunk_bytes("host1"), 0)
     events = lib.wait_until(lambda: [e["kind"] for e in api.ok(owner, "GET", "/v1/events?about=images&limit=5")["events"]][:1] == ["image.purged"] and
                             api.ok(owner, "GET", "/v1/events?about=images&limit=5")["events"], 30)
     results.equal("the events tell it", [e["kind"] for e in events], ["image.purged", "image.deleted", "image.link_created", "image.undeleted", "image.deleted"])
@@ -150,8 +151,8 @@ def kept_like_others(site, results):
     results.equal("only an image with data is kept", list(deleted_on(two)), [image[0]])
     three = site.machine().start()
     three.join(one)
-    results.check("a new host gets a replica of it", lib.wait_until(lambda: three.files() == files, 60))
-    machines.await_voters(one, two, three)
+    one.settle()
+    results.equal("a new host gets a replica of it", three.files(), files)
     results.equal("it is no orphan", [row["count"] for row in json.loads(one.must("orphans", "--json"))], [0, 0, 0])
     one.must("config", "set", "delete_delay", "3s")
     brief = one.upload(2)
@@ -159,8 +160,8 @@ def kept_like_others(site, results):
     leader = site.named(one.status()["leader"]).kill()
     others = [host for host in (one, two, three) if host is not leader]
     results.check("the next leader purges an image after its delay", lib.wait_until(lambda: all(host.files() == files for host in others), 90))
-    leader.start()
-    results.check("and the host that was away frees its space", lib.wait_until(lambda: leader.files() == files, 90))
+    leader.start().settle()
+    results.equal("and the host that was away frees its space", leader.files(), files)
     three.must("image", "undelete", image[0])
     results.check("the other one has kept its own delay", all(host.serves(image) for host in (one, two, three)))
 

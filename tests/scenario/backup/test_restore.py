@@ -65,8 +65,9 @@ def stale_placement(site, results):
     image = one.upload(1)
     backup = one.backup("backup")
     one.must("image", "set-replicas", image[0], "2")
-    results.check("later host2 gets a replica", lib.wait_until(lambda: len(two.files()) == 2, 30))
+    one.settle()
     known = two.files()
+    results.equal("later host2 gets a replica", len(known), 2)
     two.upload(2)
     newer = two.files() - known
     two.reset().start()
@@ -77,7 +78,8 @@ def stale_placement(site, results):
     deletes_in_time(two)
     results.check("a host that joins keeps what is newer than the backup", len(newer) == 2 and newer <= two.files())
     one.must("orphans", "--remove", "--yes")
-    results.check("until the operator lets it go", lib.wait_until(lambda: not two.files(), 90, 0.2))
+    one.settle()
+    results.equal("until the operator lets it go", two.files(), set())
     results.check("the image is whole", two.serves(image))
 
 

@@ -51,14 +51,15 @@ def only_good(cluster, results):
     """Bytes change on the host that stays, where nobody reads them. Then the others are emptied."""
     with lib.Client(cluster, "host2") as client:
         image, data, _ = upload(client, 1, 21 * lib.MIB)
-    results.check("an image is on all hosts", lib.wait_until(lambda: len(holders(cluster, "host1", image)) == 3, 60, 0.2))
+    cluster.settle()
+    results.equal("an image is on all hosts", len(holders(cluster, "host1", image)), 3)
     chunks = files(cluster, "host1", "chunks")
     flip(chunks[0], 4711)
     os.unlink(chunks[1])
     for host in ("host3", "host2"):
         code, out, error = tessera(cluster, "host1", "drain", host, "--yes")
         results.check(f"{host} is emptied", code == 0, f"{code} {out} {error}")
-    lib.wait_for(lambda: holders(cluster, "host1", image) == {"host1"}, 120, 0.5)  # a drain does not wait until surplus replicas are deleted
+    cluster.settle()  # a drain does not wait until surplus replicas are deleted
     results.equal("the last host has the only replica", holders(cluster, "host1", image), {"host1"})
     results.equal("which is whole again", [p for p in chunks if not os.path.exists(p) or not is_whole(p)], [])
     cluster.kill("host2")

@@ -13,7 +13,7 @@ def restored(site, count=2):
     known, backup = one.upload(1), one.backup("backup", "--with-secrets")
     everywhere = one.upload(2)
     one.must("image", "set-replicas", everywhere[0], str(count))
-    lib.wait_for(lambda: all(len(host.files()) >= 2 for host in hosts), 30)
+    one.settle()
     sole = two.upload(3)
     for host in hosts:
         host.reset().start()

@@ -154,7 +154,8 @@ def unmounted(cluster, results):
         cluster.start(name)
         results.check("a host has a mount for its images", cluster.await_ready(30) is not None)
         go_on("before", 1)
-        results.check("it has a replica of each", lib.wait_until(lambda: replicas(name) == different(), 30))
+        cluster.settle()
+        results.equal("it has a replica of each", replicas(name), different())
         before, pid = different(), cluster.host(name)["pid"]
         results.check("unmounted", run("umount", "-l", folder))
         blame.only(cluster, results, "an unmounted image directory", cluster.names(), "DISK_GONE")
@@ -163,8 +164,8 @@ def unmounted(cluster, results):
                       os.listdir(folder) == [] and replicas(name) == before, f"{os.listdir(folder)} {replicas(name)}")
         results.check("mounted again", run("mount", "--bind", disk, folder))
         results.check("it is used again by itself", told("DISK_GONE", False) and told("REPLICAS_LOW", False))
-        results.check("and gets what it missed", lib.wait_until(lambda: replicas(name) == different(), 30),
-                      f"{replicas(name)} of {different()}")
+        cluster.settle()
+        results.equal("and gets what it missed", replicas(name), different())
         results.check("read-only", run("mount", "-o", "remount,bind,ro", folder))
         blame.only(cluster, results, "a read-only image directory", cluster.names(), "DISK_ERRORS")
         go_on("read-only", 3)

@@ -17,7 +17,8 @@ def upload(cluster, count=3):
         for seed in range(count):
             images.append((client.create(f"image{seed}").json()["id"], lib.Body(seed, 9 * lib.MIB)))
             assert client.upload(*images[-1]).status == 204
-    assert lib.wait_until(lambda: all(len(files(cluster, n, "chunks")) == 3 * count for n in cluster.names()), 20)
+    cluster.settle()
+    assert all(len(files(cluster, n, "chunks")) == 3 * count for n in cluster.names())
     return images
 
 

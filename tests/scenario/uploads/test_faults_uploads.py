@@ -133,6 +133,7 @@ def targets_restart(cluster, results):
 def what_a_dead_host_pushed_goes(cluster, results):
     """Nobody asks for the chunks that its unfinished upload left on the others: they find out themselves."""
     others = ("host1", "host3")
+    cluster.settle()
     before = {name: cluster.chunk_bytes(name) for name in cluster.names()}
 
     def kill(_):
@@ -226,10 +227,11 @@ def deleted_while_read(cluster, results):
     """First of those that store data: what the bytes on disk are compared with must stand still."""
     with lib.Client(cluster, "host1") as client:
         image_id, body = client.create("read").json()["id"], lib.Body(78, 96 * lib.MIB)
+        cluster.settle()
         before = {name: cluster.chunk_bytes(name) for name in cluster.names()}
         results.equal("an upload succeeds", client.upload(image_id, body).status, 204)
-        results.check("and is on every host", lib.wait_until(
-            lambda: all(cluster.chunk_bytes(n) - before[n] >= body.size for n in before), 30))
+        cluster.settle()
+        results.check("and is on every host", all(cluster.chunk_bytes(n) - before[n] >= body.size for n in before))
         deleted = []
 
         def gone(seconds, *names):
@@ -245,7 +247,8 @@ def deleted_while_read(cluster, results):
         results.check("a download that runs while the image is deleted ends with its bytes, also when other hosts have none left",
                       status == 200 and digest == body.sha256 and deleted == [204, True], f"{status} {deleted}")
         results.equal("the image is gone at once", status_of(cluster, "host2", image_id), 404)
-        results.check("and its data when nobody reads it any more", gone(60, "host1"))
+        cluster.settle()
+        results.check("and its data when nobody reads it any more", gone(0, "host1"))
 
 
 def raw(cluster, results):

@@ -11,6 +11,11 @@
  * in a queue. Small calls never wait for memory. Each connection may have INFLIGHT_MAX open
  * requests, each until its reply is written.
  *
+ * A host divides its memory among the servers of its loops. With many cores, that leaves each too
+ * little for a batch of digests. So while batches are on, a server may exceed its limit up to
+ * RUNS_BYTES, as long as all servers together stay within theirs. A connection that waits for that
+ * memory has open requests, whose end wakes it.
+ *
  * A cache is not trusted, and may have been removed. So it has few connections, each with few open
  * requests of PEER_HEAD_MAX bytes together. Only its reports may be large.
  *
@@ -20,12 +25,14 @@
  *
  * Closing ends the listener, the connections, and then the open requests. Then the callback runs
  * from the loop. */
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/frame.h"
 #include "peer/memory.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/list.h"
 #include "tessera/sys/net.h"
@@ -38,7 +45,11 @@ enum {
     STALL_EVERY_MS = 10000,
     STALL_TICKS = 3,
     UNSENT_MAX = 256 * 1024,
+    RUNS_BYTES = 68 * 1024 * 1024, /* two runs of chunks, with their heads */
 };
+
+/* The sums of `bound` and `held` over all servers of this process. */
+static atomic_size_t all_bounds, all_held;
 
 struct peer_server {
     struct loop *loop;
@@ -110,6 +121,7 @@ static void server_close_task(struct task *task)
     }
     void (*cb)(void *) = server->close_cb;
     void *arg = server->close_arg;
+    atomic_fetch_sub(&all_bounds, server->bound);
     payload_memory_close(&server->memory);
     free(server->cluster_id);
     free(server);
@@ -151,6 +163,7 @@ static void served_free(struct served *s)
         s->link->inflight--;
     }
     server->held -= s->cost;
+    atomic_fetch_sub(&all_held, s->cost);
     server->served--;
     void (*release)(void *) = s->release;
     void *arg = s->release_arg;
@@ -368,13 +381,23 @@ static bool link_full(const struct link *l)
     return l->inflight >= CACHE_INFLIGHT_MAX || cost > PEER_HEAD_MAX;
 }
 
+static bool has_memory(const struct peer_server *server, size_t cost)
+{
+    size_t held = server->held + cost;
+    if (!digest_batch_is_on()) {
+        return held <= server->bound;
+    }
+    return (held <= server->bound || held <= RUNS_BYTES) &&
+           atomic_load(&all_held) + cost <= atomic_load(&all_bounds);
+}
+
 static bool admissible(const struct link *l)
 {
     size_t cost = cost_of(l);
     if (link_full(l)) {
         return false;
     }
-    return l->inflight == 0 || cost <= SMALL_MAX || l->server->held + cost <= l->server->bound;
+    return l->inflight == 0 || cost <= SMALL_MAX || has_memory(l->server, cost);
 }
 
 static bool request_begin(struct link *l)
@@ -410,6 +433,7 @@ static bool request_begin(struct link *l)
     l->inflight++;
     l->server->served++;
     l->server->held += s->cost;
+    atomic_fetch_add(&all_held, s->cost);
     l->incoming = s;
     frame_stream_place(&l->stream, s->head, s->body);
     return true;
@@ -640,6 +664,7 @@ int peer_server_new(struct loop *loop, struct tls *tls, const char *cluster_id, 
         free(server);
         return rv;
     }
+    atomic_fetch_add(&all_bounds, server->bound);
     *out = server;
     return 0;
 }

@@ -1,5 +1,7 @@
-/* Bodies without their zeros: the codec, and both ends of a connection that know it, or not. */
+/* What HELLO agrees on: bodies without their zeros, and requests that announce another one. Both
+ * ends of a connection may know these, or not. */
 #include "peer/packed.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/metric.h"
 #include "world.h"
 
@@ -117,6 +119,30 @@ static void more_is_announced_only_while_the_server_has_memory_for_it(void **sta
     world_free(w);
 }
 
+static void with_batches_a_server_borrows_the_memory_that_others_leave(void **state)
+{
+    (void)state;
+    if (!digest_batch_force(true)) {
+        skip();
+    }
+    struct world *w = world_new(CHUNK), *idle = world_new(2 * CHUNK);
+    struct probe puts[4];
+    for (size_t i = 0; i < array_len(puts); i++) {
+        announce_more(w, &puts[i]);
+    }
+    run_until_held(w, 3);
+    check(w->held[1]->more);
+    check(!w->held[2]->more);
+    answer_all(w);
+    run_until_held(w, 1);
+    answer_all(w);
+    test_run_until(w->loop, &puts[3].done, 10000);
+    check_int(w->held_bytes_max, 3 * CHUNK);
+    world_free(w);
+    world_free(idle);
+    (void)digest_batch_force(false);
+}
+
 /* --- a host of the first release ------------------------------------------------------------ */
 
 struct old_host {
@@ -215,5 +241,6 @@ static void a_host_of_the_first_release_gets_whole_bodies(void **state)
 TEST_MAIN(cmocka_unit_test(a_packed_body_comes_out_as_it_went_in),
           cmocka_unit_test(a_run_outside_of_its_body_is_refused),
           cmocka_unit_test(zeros_do_not_travel),
+          cmocka_unit_test(with_batches_a_server_borrows_the_memory_that_others_leave),
           cmocka_unit_test(more_is_announced_only_while_the_server_has_memory_for_it),
           cmocka_unit_test(a_host_of_the_first_release_gets_whole_bodies))

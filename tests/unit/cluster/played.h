@@ -473,6 +473,12 @@ static inline void chunk_return(void *arg)
     req->cb(req, w.hosts[SELF].wiped ? TSR_ENOENT : 0);
 }
 
+void chunk_check_release(struct chunks *c, void **batch_memory)
+{
+    (void)c;
+    (void)batch_memory;
+}
+
 void chunk_check(struct chunks *chunks, struct chunk_check *req)
 {
     (void)chunks;

@@ -75,6 +75,7 @@ static const struct method {
     {"generation.meet", generation_op_meet, 0},
     {"takeover", takeover_op, 0},
     {"fence.status", fence_op_status, 0},
+    {"fence.disk_wait", fence_op_disk_wait, 0},
     {"host.moved", addresses_op_moved, ON_LEADER},
     {"host.rename", addresses_op_rename, ON_LEADER},
     {"host.name", addresses_op_name, ON_LEADER},

@@ -33,7 +33,9 @@ enum message_kind {
 
 enum {
     MESSAGE_BYTES_MAX = 4 * 1024 * 1024, /* anything larger is refused unread */
-    MESSAGE_SPLIT = 1024 * 1024,         /* appends and forwards are split at this size */
+    /* No heartbeat can pass a message, so appends are split at a size that even 2 Mbit/s carry
+     * within half an election timeout. */
+    MESSAGE_SPLIT = 64 * 1024,
     SNAP_PIECE_MAX = 64 * 1024,
     ENTRY_COMMAND = 1, /* as libraft's entry types */
     ENTRY_BARRIER = 2,

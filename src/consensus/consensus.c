@@ -87,6 +87,7 @@ void job_start(struct consensus *c, struct job *job, struct pool *pool,
     job->run = run;
     job->done = done;
     job->busy = true;
+    job->began_ms = loop_now_ms(c->options.loop);
     job->rv = 0;
     job->work = (struct work){.loop = c->options.loop, .run = job_work, .done = job_ended};
     c->jobs++;

@@ -38,8 +38,10 @@ enum {
     TICK_MS = 50,
     APPLY_ENTRIES_MAX = 256,
     APPLY_BYTES_MAX = 4 * 1024 * 1024,
-    BATCH_BYTES_MAX = 512 * 1024,
+    BATCH_BYTES_MAX = MESSAGE_SPLIT, /* an entry cannot be split */
     FORWARDS_FLYING_MAX = 4,
+    /* A follower's acknowledgments wait behind all its forwards. */
+    FORWARD_SPLIT = MESSAGE_SPLIT / FORWARDS_FLYING_MAX,
     FORWARD_BYTES_MAX = 16 * 1024 * 1024, /* queued on the leader */
     READS_MAX = 10000,
     RESEND_MS = 1000,
@@ -55,6 +57,7 @@ struct job {
     void (*run)(struct job *job);  /* on the pool */
     void (*done)(struct job *job); /* on the control loop, also while closing */
     bool busy;
+    uint64_t began_ms;
     int rv;
 };
 

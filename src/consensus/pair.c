@@ -3,6 +3,7 @@
 #include "tessera/consensus/pair.h"
 
 #include "consensus/host.h"
+#include "tessera/base/assert.h"
 
 uint64_t pair_membership_index(const struct consensus *c)
 {
@@ -15,6 +16,18 @@ bool pair_offer_stands(const struct consensus *c)
 {
     return c->offer.term != 0 && consensus_last_term(c) <= c->offer.term &&
            pair_membership_index(c) <= c->offer.membership;
+}
+
+static uint64_t disk_wait_ms(const struct consensus *c)
+{
+    const struct job *jobs[] = {&c->writer.log_job, &c->writer.vote_job, &c->apart.job};
+    uint64_t now = loop_now_ms(c->options.loop), since_ms = now;
+    for (size_t i = 0; i < array_len(jobs); i++) {
+        if (jobs[i]->busy && jobs[i]->began_ms < since_ms) {
+            since_ms = jobs[i]->began_ms;
+        }
+    }
+    return now - since_ms;
 }
 
 void consensus_pair(const struct consensus *c, struct consensus_pair *out)
@@ -36,6 +49,7 @@ void consensus_pair(const struct consensus *c, struct consensus_pair *out)
         .offered = pair_offer_stands(c),
         .apart = c->apart.stands,
         .message_ms = c->apart.message_ms,
+        .disk_wait_ms = disk_wait_ms(c),
         .sync_ms = writer_sync_ms(c, loop_now_ms(c->options.loop)),
     };
     if (self != NULL && conf->count == 2) {

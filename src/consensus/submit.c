@@ -284,7 +284,7 @@ static bool forward_some(struct consensus *c, uint64_t leader, bool longs)
             continue;
         }
         if (count == FORWARD_COUNT_MAX ||
-            (count && bytes + req->size + BATCH_COMMAND_HEAD > BATCH_BYTES_MAX)) {
+            (count && bytes + req->size + BATCH_COMMAND_HEAD > FORWARD_SPLIT)) {
             break;
         }
         memcpy(commands[count].id, p->id, sizeof p->id);

@@ -5,7 +5,7 @@
 #include "consensus/host.h"
 
 enum {
-    LONG_BYTES = 64 * 1024,   /* longer commands take turns with the others */
+    LONG_BYTES = 8 * 1024,    /* longer commands take turns with the others */
     FORWARD_COUNT_MAX = 4096, /* commands in one FORWARD message */
     /* how many messages with long commands may be out at a time */
     FORWARDS_LONG_MAX = 2,

@@ -23,6 +23,8 @@ struct consensus_pair {
     bool apart;          /* the record of consensus_apart_store stands */
     uint64_t message_ms; /* when a message of another host last arrived; 0: none has */
     uint64_t sync_ms;    /* how long a durable write takes on this host lately */
+    uint64_t
+        disk_wait_ms; /* for how long log, vote or that record have been waiting for the disk */
 };
 void consensus_pair(const struct consensus *c, struct consensus_pair *out);
 

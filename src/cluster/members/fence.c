@@ -3,7 +3,9 @@
  * Both hosts may be alive behind a broken link. So they take turns, counted from when they lost
  * their leader, and the one with the lower id begins. A turn is longer than the deadline of either
  * hook, so that the calls of the two hosts do not overlap. An election takes many seconds on slow
- * disks, so the count begins again with each vote.
+ * disks, so the count begins again with each vote. A host whose disk is frozen cannot even vote.
+ * So the hosts also ask each other over the peer port, and do not count while the control threads
+ * of both answer and one of them waits for its disk. That patience ends after a minute.
  *
  * A host that has lost a link may be the one at fault, and could not serve. It lets its first turn
  * pass if the other host's comes later. It still takes the next one, because a direct cable also
@@ -33,6 +35,8 @@ enum {
     PROBE_MS = 500, /* between probes of the links and the other host, while there is no leader */
     PING_MS = 1000,
     UNANSWERED_MIN = 2,
+    DISK_STANDS_MS = 500, /* a write that takes longer may be what holds up the election */
+    DISK_PATIENCE_MS = 60000,
     FADE_MS = 15000, /* after "off", the signs of life must end within this time */
 };
 
@@ -56,7 +60,9 @@ static uint64_t due_ms(const struct pair *p)
 
 static uint64_t silence_ms(const struct pair *p)
 {
-    return cluster_now(p->c) - (p->led_ms > p->now.voting_ms ? p->led_ms : p->now.voting_ms);
+    uint64_t since_ms = p->led_ms > p->now.voting_ms ? p->led_ms : p->now.voting_ms;
+    uint64_t excused_ms = p->fencing.excused_ms;
+    return cluster_now(p->c) - (since_ms > excused_ms ? since_ms : excused_ms);
 }
 
 /* A full host could accept no changes after its takeover. */
@@ -249,6 +255,54 @@ void fence_op_status(struct cluster_op *op)
     }
 }
 
+/* --- disks that stand still ----------------------------------------------------------------- */
+
+static json_t *own_disk_wait(struct pair *p)
+{
+    return json_pack("{s:I}", "wait_ms", (json_int_t)p->now.disk_wait_ms);
+}
+
+/* The asking host and the answering one both call this, so that their turns stay apart. */
+static void note_disk_waits(struct pair *p, const json_t *others)
+{
+    int64_t own_ms = (int64_t)p->now.disk_wait_ms, other_ms = json_int(others, "wait_ms", 0);
+    int64_t wait_ms = own_ms > other_ms ? own_ms : other_ms;
+    uint64_t now = cluster_now(p->c);
+    if (wait_ms >= DISK_STANDS_MS && wait_ms < DISK_PATIENCE_MS &&
+        now - p->led_ms < DISK_PATIENCE_MS) {
+        p->fencing.excused_ms = now;
+    }
+}
+
+void fence_op_disk_wait(struct cluster_op *op)
+{
+    struct pair *p = pair_refresh(op->c);
+    if (p->now.other != 0 && op->from == raft_id_host(p->now.other)) {
+        note_disk_waits(p, op->args);
+    }
+    op_done(op, 0, own_disk_wait(p), NULL);
+}
+
+/* A release before 0.6.0 refuses the question, and is fenced as it expects. */
+static void disk_wait_told(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct pair *p = arg;
+    p->fencing.asking_disk = false;
+    if (status == 0 && !c->closing) {
+        note_disk_waits(pair_refresh(c), result);
+    }
+}
+
+static void ask_disk_wait(struct pair *p)
+{
+    if (!p->fencing.asking_disk) {
+        p->fencing.asking_disk = true;
+        cluster_peer(p->c, raft_id_host(p->now.other), PEER_CONTROL,
+                     json_pack("{s:s,s:o}", "method", "fence.disk_wait", "args", own_disk_wait(p)),
+                     PING_MS, disk_wait_told, p);
+    }
+}
+
 /* --- links, and signs of life ---------------------------------------------------------------- */
 
 static void probe_ended(void *arg, int answer)
@@ -281,6 +335,7 @@ static void probe_links_and_other(struct pair *p)
     f->link_back_ms = link < f->link ? now : f->link_back_ms;
     f->link = link;
     f->worst_link = link > f->worst_link ? link : f->worst_link;
+    ask_disk_wait(p);
     if (!f->probing) {
         f->probing = true;
         cluster_pend(p->c);
@@ -316,7 +371,8 @@ void fence_tick(struct cluster *c)
         f->turn = 0;
     }
     try_hook(p);
-    if (p->o.fence != NULL && may_fence(c)) {
+    bool waits_for_disk = p->now.other != 0 && p->now.leader == 0 && p->now.disk_wait_ms != 0;
+    if (p->o.fence != NULL && (may_fence(c) || waits_for_disk)) {
         probe_links_and_other(p);
     }
     if (f->calling) {

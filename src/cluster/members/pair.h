@@ -82,6 +82,7 @@ json_t *survivor_record_describe(struct cluster *c);
 void fence_tick(struct cluster *c);
 void fence_close(struct cluster *c);
 void fence_op_status(struct cluster_op *op);
+void fence_op_disk_wait(struct cluster_op *op);
 
 /* fence_agent.c: the seconds that @program may take by default to switch a host off, or 0. */
 unsigned fence_agent_seconds(const char *program);

@@ -30,7 +30,8 @@ struct fencing {
     enum link_loss link, worst_link; /* at the last probe; at any probe */
     uint64_t link_back_ms;           /* when a link came back; 0: none did */
     uint64_t probed_ms;              /* when the last probe of the links and the other host began */
-    bool probing;
+    bool probing, asking_disk;
+    uint64_t excused_ms;   /* when both hosts last answered while one waited for its disk */
     unsigned unanswered;   /* probes in a row that found no sign of the other host */
     uint64_t confirmed_ms; /* when the hook said "off"; 0: no such word waits to be believed */
 };

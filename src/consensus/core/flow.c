@@ -10,7 +10,11 @@
  * libraft considers a follower silent if it does not answer within a heartbeat, but long entries
  * take longer. If we sent them again each time, they would fill the connection and block both
  * hosts. So entries on their way get time in proportion to their size, and more each time.
- * Connections keep the order of messages, so a lost message shows at the next refusal. */
+ * Connections keep the order of messages, so a lost message shows at the next refusal.
+ *
+ * A flow that has gone back may still begin too late in the log. The follower would then refuse a
+ * whole window of messages, and each refusal would cause another window. So it gets one message
+ * until it has accepted that. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,8 +23,9 @@
 #include "tessera/base/backoff.h"
 
 enum {
-    FLOW_ENTRIES_MAX = 512,   /* in one message */
-    FLOW_BYTES_PER_MS = 1000, /* the slowest connection and disk that we expect */
+    FLOW_ENTRIES_MAX = 512,       /* in one message */
+    FLOW_BYTES_PER_MS = 1000,     /* the slowest connection and disk that we expect */
+    FLOW_THIN_BYTES_PER_MS = 200, /* a thin link, as long as one message after the other arrives */
     FLOW_TRIES_MAX = 5,
     FLOW_DENIALS_MIN = 5,
 };
@@ -186,6 +191,14 @@ bool flow_forgotten(struct core *core, uint64_t id, bool accepted, bool denied)
            core->now_ms - flow->denied_ms >= core->options.election_ms;
 }
 
+/* How long the next acknowledgment may take while @bytes are on their way. */
+static uint64_t flow_time_ms(uint64_t bytes)
+{
+    uint64_t all_ms = bytes / FLOW_BYTES_PER_MS;
+    uint64_t one_ms = (bytes < MESSAGE_SPLIT ? bytes : MESSAGE_SPLIT) / FLOW_THIN_BYTES_PER_MS;
+    return all_ms > one_ms ? all_ms : one_ms;
+}
+
 /* Whether the entries after @prev are on their way and still within their time. */
 static bool flow_under_way(struct core *core, struct flow *flow, uint64_t prev)
 {
@@ -198,7 +211,7 @@ static bool flow_under_way(struct core *core, struct flow *flow, uint64_t prev)
         flow->moved_ms = core->now_ms;
         flow->tries = 0;
     }
-    uint64_t ms = core_bytes(core, prev + 1, flow->next - 1) / FLOW_BYTES_PER_MS;
+    uint64_t ms = flow_time_ms(core_bytes(core, prev + 1, flow->next - 1));
     if (core->now_ms - flow->moved_ms < backoff_after(flow->tries, ms, UINT64_MAX)) {
         return true;
     }
@@ -218,7 +231,7 @@ static unsigned flow_push(struct core *core, struct flow *flow)
     if (flow->next <= match && flow->next <= flow->end) {
         flow->next = match + 1 <= flow->end ? match + 1 : flow->end + 1;
     }
-    while (flow->next <= flow->end) {
+    while (flow->next <= flow->end && !(match < flow->again && flow->next > flow->again)) {
         unsigned count = flow_room(core, flow, match);
         if (count == 0) {
             break;
@@ -264,6 +277,7 @@ void flow_append(struct core *core, const struct raft_message *rm)
         return;
     }
     if (!(waiting && prev == flow->end) && !flow_under_way(core, flow, prev)) {
+        flow->again = prev + 1 < flow->next ? prev + 1 : flow->again;
         flow->next = prev + 1;
     }
     flow->end = prev + n >= flow->next ? prev + n : flow->next - 1;

@@ -23,6 +23,7 @@ struct flow {
     uint64_t commit_sent;
     /* what the follower had when it last reported progress, or when the first entries were sent */
     uint64_t match, moved_ms;
+    uint64_t again; /* the entry to which the flow last went back; 0: it has not */
     unsigned tries; /* how often these entries were sent again since */
     /* refusals of what it has confirmed, since it last accepted anything, and the first one's time
      */

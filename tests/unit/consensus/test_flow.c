@@ -2,7 +2,7 @@
  * and from where when the log was cut. */
 #include "one_core.h"
 
-enum { BIG = 300 * 1024, FOLLOWER = 2, BYTES_PER_MS = 1000 };
+enum { BIG = 300 * 1024, FOLLOWER = 2, THIN_BYTES_PER_MS = 200 };
 
 static struct one *t;
 static uint64_t first; /* what the follower has */
@@ -57,7 +57,7 @@ static void entries_under_way_are_sent_again_after_their_time(void **state)
     begin();
     t->now += 1000; /* the core heard nothing meanwhile */
     (void)submit(1, BIG);
-    uint64_t ms = core_bytes(t->core, first + 1, first + 1) / BYTES_PER_MS;
+    uint64_t ms = MESSAGE_SPLIT / THIN_BYTES_PER_MS;
     check(ms > 300);
     for (unsigned tries = 0; tries < 8; tries++) {
         uint64_t wait = ms << (tries < 5 ? tries : 5);
@@ -76,18 +76,38 @@ static void a_follower_that_moves_on_gets_its_time_anew(void **state)
 {
     (void)state;
     begin();
-    (void)submit(2, BIG);
-    uint64_t ms = core_bytes(t->core, first + 1, first + 2) / BYTES_PER_MS;
+    (void)submit(2, MESSAGE_SPLIT / 3);
+    uint64_t ms = core_bytes(t->core, first + 1, first + 2) / THIN_BYTES_PER_MS;
     t->now += ms;
     check(leaves(first, 2)); /* now they have twice the time */
     t->now += ms;
     receive(t, FOLLOWER, result_of(core_term(t->core), 0, first + 1));
-    ms = core_bytes(t->core, first + 2, first + 2) / BYTES_PER_MS;
+    ms = core_bytes(t->core, first + 2, first + 2) / THIN_BYTES_PER_MS;
     check(!leaves(first + 1, 1));
     t->now += ms - 1;
     check(!leaves(first + 1, 1));
     t->now += 1;
     check(leaves(first + 1, 1));
+    one_free(t);
+}
+
+static void a_flow_that_has_gone_back_waits_for_its_first_message(void **state)
+{
+    (void)state;
+    begin();
+    (void)submit(3, BIG);
+    flow_lost(t->core, FOLLOWER);
+    t->now += 10000;
+    const struct message *m = wants(first, 3);
+    assert_non_null(m);
+    check_int(m->append.count, 1);
+    clear(t);
+    receive(t, FOLLOWER, result_of(core_term(t->core), 0, first + 1));
+    unsigned entries = 0;
+    for (unsigned i = 0; i < t->count; i++) {
+        entries += t->sent[i].to == FOLLOWER ? t->sent[i].m.append.count : 0;
+    }
+    check_int(entries, 2);
     one_free(t);
 }
 
@@ -134,7 +154,7 @@ static void what_libraft_did_not_ask_for_stays_here(void **state)
 {
     (void)state;
     begin();
-    (void)submit(3, BIG);
+    (void)submit(3, MESSAGE_SPLIT / 3);
     flow_reset(t->core); /* as if nothing had left */
     check(leaves(first, 2));
     const struct message *m = wants(first, 1); /* that one is under way */
@@ -387,6 +407,7 @@ static void who_comes_back_is_asked_for_the_newest_entry(void **state)
 
 TEST_MAIN(cmocka_unit_test(entries_under_way_are_sent_again_after_their_time),
           cmocka_unit_test(a_follower_that_moves_on_gets_its_time_anew),
+          cmocka_unit_test(a_flow_that_has_gone_back_waits_for_its_first_message),
           cmocka_unit_test(a_heartbeat_names_only_what_has_left),
           cmocka_unit_test(a_follower_is_first_asked_for_the_newest_entry),
           cmocka_unit_test(what_libraft_did_not_ask_for_stays_here),

@@ -163,7 +163,10 @@ static void what_is_in_the_log_is_not_proposed_again(void **state)
 static void a_batch_has_bounds(void **state)
 {
     (void)state;
-    enum { MOST = 4096, SPACE = BATCH_BYTES_MAX - BATCH_HEAD - 2 * BATCH_COMMAND_HEAD };
+    enum {
+        MOST = (BATCH_BYTES_MAX - BATCH_HEAD) / BATCH_COMMAND_HEAD,
+        SPACE = BATCH_BYTES_MAX - BATCH_HEAD - 2 * BATCH_COMMAND_HEAD
+    };
     static const struct {
         unsigned count;
         size_t size;

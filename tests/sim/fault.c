@@ -488,16 +488,17 @@ static void next_fault(void *arg)
     if (w->calm) {
         return;
     }
-    if (w->fault_tries == 0) {
+    if (w->fault_tries == 0 && !w->fault_opens) {
         w->fault = pick(w);
     }
     if (inflict(w, w->fault)) {
         fault_happened(w, w->fault);
-    } else if ((patient >> w->fault & 1) != 0 && ++w->fault_tries < TRIES_MAX) {
+    } else if (((patient >> w->fault & 1) != 0 || w->fault_opens) && ++w->fault_tries < TRIES_MAX) {
         fault_later(w, 1, TRY_MS, next_fault, w);
         return;
     }
     w->fault_tries = 0;
+    w->fault_opens = false;
     /* Two hosts need time to get in step, and to notice that the other one is gone. */
     fault_later(w, EVERY_MIN_MS, w->pair ? 6 * EVERY_MAX_MS : EVERY_MAX_MS, next_fault, w);
 }
@@ -540,6 +541,18 @@ static bool belongs(const struct world *w, unsigned fault)
     return w->kind == RUN_CRASHES ? (crashes >> fault & 1) != 0 : !fault_is_blind_spot(fault);
 }
 
+/* These need a cluster that is whole, which it seldom is again after a few faults. So some runs
+ * begin with one of them. */
+static void choose_opening(struct world *w)
+{
+    enum { ONE_IN = 13 }; /* no other choice that depends on the seed has this period */
+    static const enum sim_fault rare[] = {FAULT_log_gone, FAULT_wipe_surplus, FAULT_demote};
+    if (w->kind == RUN_ORDINARY && w->only == 0 && w->seed % ONE_IN < array_len(rare)) {
+        w->fault = rare[w->seed % ONE_IN];
+        w->fault_opens = true;
+    }
+}
+
 /* Each run has its own taste: some kinds never, some often, or all of one theme. Runs in which
  * everything happens hide what takes several of one kind. */
 void faults_start(struct world *w)
@@ -560,6 +573,7 @@ void faults_start(struct world *w)
     for (unsigned i = 0; i < FAULT_COUNT && w->only != 0; i++) {
         w->weights[i] = w->only >> i & 1 ? usual[i] : 0;
     }
+    choose_opening(w);
     w->calm = false;
     fault_later(w, EVERY_MIN_MS, EVERY_MAX_MS, next_fault, w);
 }

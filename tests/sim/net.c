@@ -95,7 +95,7 @@ void net_break(struct world *w, unsigned from, unsigned to)
         w->lost[from][to] = w->connection[from][to] + 1;
     }
     w->connection[from][to]++;
-    w->arrives_us[from][to] = 0;
+    w->arrives_us[from][to] = w->log_link_busy_us[from][to] = 0;
     struct packet *p = packet_new(w, from, to, NULL, 0);
     sim_after(w->sim, 0, world_below(w, 400000), packet_arrive, packet_free, p);
 }
@@ -105,6 +105,18 @@ static size_t size_max_of(const struct world *w, unsigned a, unsigned b)
 {
     size_t first = w->size_max[a], second = w->size_max[b];
     return first == 0 || (second != 0 && second < first) ? second : first;
+}
+
+/* When the last byte of a message has left. */
+static uint64_t sent_us(struct world *w, unsigned from, unsigned to, size_t size)
+{
+    uint64_t now = sim_now_ns(w->sim) / 1000, *busy_us = &w->log_link_busy_us[from][to];
+    if (w->log_bytes_per_ms == 0) {
+        return now;
+    }
+    w->log_link_bytes += size;
+    *busy_us = (*busy_us > now ? *busy_us : now) + size * 1000 / w->log_bytes_per_ms;
+    return *busy_us;
 }
 
 static void net_send(struct consensus_net *net, uint64_t to_id, const char *address,
@@ -129,7 +141,8 @@ static void net_send(struct consensus_net *net, uint64_t to_id, const char *addr
     }
     struct packet *p = packet_new(w, from->n, to, data, size);
     uint64_t now = sim_now_ns(w->sim) / 1000;
-    uint64_t at = now + w->delay_min_us + world_below(w, w->delay_max_us - w->delay_min_us + 1);
+    uint64_t at = sent_us(w, from->n, to, size) + w->delay_min_us +
+                  world_below(w, w->delay_max_us - w->delay_min_us + 1);
     if (at < w->arrives_us[from->n][to]) {
         at = w->arrives_us[from->n][to];
     }
@@ -139,9 +152,10 @@ static void net_send(struct consensus_net *net, uint64_t to_id, const char *addr
 
 static size_t net_queued(struct consensus_net *net, uint64_t to)
 {
-    (void)net;
-    (void)to;
-    return 0;
+    struct sim_host *from = container_of(net, struct sim_host, net);
+    const struct world *w = from->w;
+    uint64_t now = sim_now_ns(w->sim) / 1000, busy_us = w->log_link_busy_us[from->n][to >> 16];
+    return busy_us > now ? (busy_us - now) * w->log_bytes_per_ms / 1000 : 0;
 }
 
 const struct consensus_net_ops sim_net_ops = {.send = net_send, .queued = net_queued};
@@ -209,4 +223,9 @@ void net_lose_large(struct world *w, unsigned n, size_t size_max)
 void net_bandwidth(struct world *w, uint64_t chunk_ms)
 {
     sim_peers_bandwidth(w->peers, chunk_ms != 0 ? SIM_CHUNK_BYTES * 1000 / chunk_ms : 0);
+}
+
+void net_log_bandwidth(struct world *w, uint64_t bytes_per_ms)
+{
+    w->log_bytes_per_ms = bytes_per_ms;
 }

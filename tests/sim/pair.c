@@ -416,7 +416,8 @@ void pair_faults_start(struct world *w)
                   KIND(pause) | KIND(pause_all) | KIND(pause_leader) | KIND(isolate) |
                   KIND(one_way) | KIND(loss) | KIND(slow_links) | KIND(flap) | KIND(slow_disk) |
                   KIND(clock) | KIND(transfer) | KIND(handover_cut) | KIND(endpoint_move) |
-                  KIND(rest) | KIND(log_full) | KIND(slow_syncs) | KIND(frozen_disk);
+                  KIND(rest) | KIND(log_full) | KIND(slow_syncs) | KIND(frozen_disk) |
+                  KIND(thin_links) | KIND(large_loss) | KIND(drift);
     }
     revocations_start(w);
     meet_often(w);

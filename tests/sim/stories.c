@@ -167,6 +167,15 @@ static const struct story stories[] = {
     {.name = "frozen_disk_of_two", .tell = story_frozen_disk, .hosts = 2, .fencing = true},
     {.name = "frozen_disk_of_three", .tell = story_frozen_disk, .hosts = 3},
     STORY(rest_after_a_long_absence, .hosts = 4),
+    {.name = "frozen_election", .tell = story_frozen_election, .hosts = 2, .fencing = true},
+    {.name = "hung_election", .tell = story_hung_election, .hosts = 2, .fencing = true},
+    {.name = "thin_log_of_two",
+     .tell = story_thin_log,
+     .hosts = 2,
+     .fencing = true,
+     .full_size = true},
+    {.name = "thin_log_of_three", .tell = story_thin_log, .hosts = 3, .full_size = true},
+    {.name = "thin_catch_up", .tell = story_thin_catch_up, .hosts = 3, .full_size = true},
 };
 
 const struct story *story_find(const char *name, uint64_t seed)

@@ -3,12 +3,14 @@
  * Among random faults any operation may fail, so a timeout that ends honest work would go
  * unnoticed there. In these stories the cluster meets one slow condition and nothing else. So
  * nothing may fail, and no host may be taken for dead. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/members/pair.h"
 #include "fault.h"
 #include "story.h"
+#include "tessera/meta/directory.h"
 
 enum {
     LOOK_MS = 100,
@@ -17,6 +19,8 @@ enum {
     UPLOADS = 3,
     DOWNLOADS = 6,
     ZERO_CHUNKS = 50,
+    RECORD_BYTES = 16 * 1024,
+    RECORDS = 64,
 };
 
 /* One upload or download, below the records of images. */
@@ -280,4 +284,157 @@ void story_frozen_disk(struct world *w)
     if (host_leader(w) == NULL || !may_fence(w)) {
         world_fail(w, "slow work fails: host %u does not go on after its disk was frozen", h->n);
     }
+}
+
+static bool one_leads_in_step(struct world *w)
+{
+    return host_leader(w) != NULL && may_fence(w);
+}
+
+static void heal(void *arg)
+{
+    net_heal(arg);
+}
+
+/* Two hosts elect a leader, after a handover or a short break of their link. That needs both disks,
+ * and one of them is frozen. */
+void story_frozen_election(struct world *w)
+{
+    story_expect(w, world_wait(w, may_fence, LOOK_MS, WORK_MS));
+    struct sim_host *h = host_any(w);
+    uint64_t ms = fault_between(w, 5000, 30000), fenced = fence_calls(w);
+    json_auto_t *body = json_pack("{s:s}", "name", "frozen");
+    if (world_below(w, 3) == 0) {
+        (void)fault_order(host_leader(w), "leader.transfer", json_object());
+    } else {
+        net_cut(w, 1, 2, true);
+        net_cut(w, 2, 1, true);
+        fault_later(w, 700, 2500, heal, w);
+    }
+    if (world_below(w, 2) == 0) {
+        image_create(&host_any(w)->image, sim_caller(), body, NULL, changed, NULL);
+    }
+    world_for(w, world_below(w, 2) == 0 ? 0 : world_below(w, 2500));
+    fault_freeze(h, ms);
+    world_for(w, ms + 10000);
+    if (fence_calls(w) != fenced) {
+        world_fail(w, "slow work fails: a host is fenced while the disk of host %u is frozen",
+                   h->n);
+    }
+    story_expect(w, world_wait(w, one_leads_in_step, LOOK_MS, FAILOVER_MS));
+}
+
+/* Patience has an end, because a disk may also hang for good. */
+void story_hung_election(struct world *w)
+{
+    story_expect(w, world_wait(w, may_fence, LOOK_MS, WORK_MS));
+    struct sim_host *leader = host_leader(w);
+    uint64_t fenced = fence_calls(w);
+    fault_freeze(&w->hosts[1], WORK_MS);
+    (void)fault_order(leader, "leader.transfer", json_object());
+    world_for(w, 75000);
+    bool has_hooks = w->seed % 5 != 0; /* see pair.c */
+    story_expect(w, fence_calls(w) > fenced || !has_hooks);
+}
+
+/* --- the log over a thin link --------------------------------------------------------------- */
+
+static unsigned records_stored;
+
+static void record_stored(struct meta_submit *req, int status, json_t *result,
+                          const struct err *err)
+{
+    (void)result;
+    if (status != 0) {
+        world_fail(req->arg, "slow work fails: a change ends with %s", err->msg);
+    }
+    records_stored++;
+}
+
+static bool all_records_stored(struct world *w)
+{
+    (void)w;
+    return records_stored == RECORDS;
+}
+
+/* A megabyte of changes at once, as from a migration. */
+static void store_records(struct sim_host *via)
+{
+    static struct meta_submit requests[RECORDS];
+    static char text[RECORD_BYTES];
+    memset(text, 'x', sizeof(text) - 1);
+    for (unsigned i = 0; i < RECORDS; i++) {
+        char id[16];
+        (void)snprintf(id, sizeof(id), "large%u", i);
+        requests[i] = (struct meta_submit){
+            .loop = via->worker,
+            .command = json_pack("{s:s,s:s,s:s,s:{s:s}}", "op", "dir.put", "kind",
+                                 dir_kind_name(DIR_CEPH), "id", id, "value", "text", text),
+            .timeout_ms = WORK_MS,
+            .cb = record_stored,
+            .arg = via->w};
+        meta_submit(via->meta, &requests[i]);
+    }
+    story_expect(via->w, world_wait(via->w, all_records_stored, LOOK_MS, WORK_MS));
+}
+
+static bool all_have_applied(struct world *w)
+{
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        if (!w->hosts[n].up || consensus_applied(w->hosts[n].consensus) <
+                                   consensus_applied(host_ahead(w)->consensus)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Beside image data, consensus may get only a tenth of a link of 20 Mbit/s. */
+static void make_links_thin(struct world *w)
+{
+    net_log_bandwidth(w, world_below(w, 2) == 0 ? 250 : fault_between(w, 250, 2500));
+}
+
+/* @copies: how often the records must cross a link. A follower sends some of its changes twice,
+ * because the leader's answer waits behind the appends. */
+static void expect_no_waste(struct world *w, uint64_t leaders, uint64_t copies)
+{
+    story_expect(w, world_wait(w, all_have_applied, LOOK_MS, WORK_MS));
+    uint64_t needed = copies * RECORDS * RECORD_BYTES;
+    if (w->leaders != leaders) {
+        world_fail(w, "slow work fails: large messages cost the leader its place");
+    }
+    if (w->log_link_bytes > needed + needed / 3) {
+        world_fail(w, "slow work fails: %llu bytes of changes take %llu on the links",
+                   (unsigned long long)needed, (unsigned long long)w->log_link_bytes);
+    }
+}
+
+void story_thin_log(struct world *w)
+{
+    story_expect(w, world_wait(w, may_fence, LOOK_MS, WORK_MS));
+    struct sim_host *via = host_any(w);
+    uint64_t leaders = w->leaders, copies = w->host_count - (via == host_leader(w));
+    make_links_thin(w);
+    store_records(via);
+    expect_no_waste(w, leaders, copies);
+}
+
+/* A host has missed the changes. It gets them from the log, or in every other seed as a snapshot.
+ */
+void story_thin_catch_up(struct world *w)
+{
+    struct sim_host *behind = story_follower(w);
+    host_crash(behind, SIM_FS_KILL);
+    world_for(w, 500); /* the leader hears of the connection's end, after which it sends anew */
+    store_records(host_leader(w));
+    if (world_below(w, 2) == 0) {
+        for (uint64_t i = 0; i < w->snapshot_entries + w->snapshot_trailing; i++) {
+            story_order(host_leader(w), "scrub.start", NULL); /* any change would do */
+        }
+    }
+    uint64_t leaders = w->leaders;
+    make_links_thin(w);
+    host_restart_after(behind, 1);
+    expect_no_waste(w, leaders, 1);
 }

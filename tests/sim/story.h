@@ -16,6 +16,7 @@ struct story {
     bool virtual_ip;
     bool fencing;                  /* two hosts, with the fence devices of pair.c */
     bool survivor;                 /* two hosts without fence devices */
+    bool full_size;                /* as much of the log may be under way as on a real host */
     void (*tell)(struct world *w); /* begins when the cluster has formed */
 };
 
@@ -29,6 +30,10 @@ void story_sparse_disk(struct world *w);
 void story_slow_seal(struct world *w);
 void story_slow_election(struct world *w);
 void story_frozen_disk(struct world *w);
+void story_frozen_election(struct world *w);
+void story_hung_election(struct world *w);
+void story_thin_log(struct world *w);
+void story_thin_catch_up(struct world *w);
 
 #define story_expect(w, condition) \
     ((condition) ? (void)0 : world_fail(w, "%s:%d: %s", __FILE__, __LINE__, #condition))

@@ -312,6 +312,11 @@ void world_tell(struct world *w, const struct story *story)
     w->host_count = story->hosts;
     w->repair_after_ms = SIM_DOWN_MS;
     w->pair = story->fencing || story->survivor;
+    if (story->full_size) {
+        w->window_bytes = 4 << 20;
+        w->snapshot_entries = 150;
+        w->snapshot_trailing = 100;
+    }
     world_note(w, "story %s", story->name);
     form(w);
     story_settle(w);

@@ -398,6 +398,10 @@ struct world {
     struct sim_host hosts[SIM_HOSTS_MAX + 1]; /* from 1 */
     struct image_limits limits;
     bool verify_always;
+    /* The links of consensus: their bytes in a millisecond (0: no limit), until when each is busy,
+     * and what they have carried under that limit. */
+    uint64_t log_bytes_per_ms, log_link_busy_us[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
+    uint64_t log_link_bytes;
     uint64_t snapshot_entries, snapshot_trailing, window_bytes, segment_bytes;
     uint64_t repair_after_ms, refetch_ms, trash_keep_ms;
     bool slow_blobs; /* some calls on the blobs' disks take long */
@@ -454,6 +458,7 @@ struct world {
     unsigned damaged;     /* the host whose disk was hurt and is not whole again; 0 = none */
     enum sim_fault fault; /* the present one, and how often it could not happen */
     unsigned fault_tries;
+    bool fault_opens; /* the run begins with it */
     bool toppling;
     bool retiring;   /* a host is stopped, and its removal is not decided */
     bool unscrubbed; /* some copy may be damaged without anybody knowing */
@@ -494,6 +499,7 @@ void net_loss(struct world *w, unsigned per_mille);
 void net_lose_large(struct world *w, unsigned n, size_t size_max);
 /* Image data passes each link at one chunk in @ms. 0: at once. */
 void net_bandwidth(struct world *w, uint64_t chunk_ms);
+void net_log_bandwidth(struct world *w, uint64_t bytes_per_ms); /* for consensus */
 
 /* host.c */
 void host_make(struct world *w, unsigned n);

@@ -256,6 +256,9 @@ static void note_traffic(const struct message *m)
         if (c->to == server->id && is_bulk(c->call->type) && (!request || c->number >= m->number)) {
             peer_call_note_traffic(c->call, m->began_ms, loop_now_ms(caller->net.loop));
         }
+        if (!request && c->number == m->number) {
+            c->call->received = m->head_size + m->body_size - m->unsent;
+        }
     }
 }
 
@@ -274,6 +277,7 @@ static void sim_call_start(struct peer_net *net, struct peer_call *call)
     c->host = host;
     c->to = call->host_id;
     c->call = call;
+    call->received = 0;
     memset(call->state, 0, sizeof(call->state));
     call->state[0] = c;
     list_push(&host->calls, &c->node);

@@ -201,6 +201,19 @@ static void without_hosts_only_recent_grants_count(void **state)
     world_end();
 }
 
+static void without_hosts_a_first_chunk_may_take_long_while_it_arrives(void **state)
+{
+    (void)state;
+    enum { CHUNK_SECONDS = 25 };
+    three_images(0, 0);
+    check_ok(GET(2, .range = "bytes=0-0"));
+    sim_peers_bandwidth(w.peers, CHUNK / CHUNK_SECONDS);
+    uint64_t begun = sim_now_ms(w.sim);
+    check_ok(GET(2, .offline = true, .range = "bytes=-1"));
+    check(sim_now_ms(w.sim) - begun > CHUNK_SECONDS * SECOND);
+    world_end();
+}
+
 static void readings_are_bounded_and_wait_until_they_are_stored(void **state)
 {
     (void)state;
@@ -466,6 +479,7 @@ TEST_MAIN(cmocka_unit_test(downloads_share_one_fetch_and_a_restart_keeps_it),
           cmocka_unit_test(a_damaged_chunk_is_fetched_again),
           cmocka_unit_test(a_disk_that_hangs_does_not_stop_downloads),
           cmocka_unit_test(without_hosts_only_recent_grants_count),
+          cmocka_unit_test(without_hosts_a_first_chunk_may_take_long_while_it_arrives),
           cmocka_unit_test(a_refusal_also_holds_without_hosts),
           cmocka_unit_test(readings_are_bounded_and_wait_until_they_are_stored),
           cmocka_unit_test(a_download_outlives_its_token_or_its_grant),

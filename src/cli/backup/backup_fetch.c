@@ -7,9 +7,12 @@
 #include <unistd.h>
 
 #include "cli/backup/backup_facts.h"
+#include "cli/backup/backup_folder.h"
 #include "cli/backup/backup_order.h"
 #include "cli/transfer/transfer.h"
 #include "tessera/base/need.h"
+#include "tessera/sys/clock.h"
+#include "tessera/sys/expiry.h"
 
 /* Replaces the part by a copy whose head has these @members. Afterwards @fd is that of the copy, so
  * the part stays locked. If the command is killed, backup_folder_tidy removes both. */
@@ -63,17 +66,34 @@ static int read_back(struct backup_fetch *c, int fd, struct err *err)
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     int rv = backup_facts(fs_real(), c->to.part, &facts, err);
     c->images = json_int(facts, "images", 0);
+    c->made_at_us = json_int(facts, "made_at_us", 0);
     c->stale = c->stale || json_bool(facts, "stale", false);
     return rv;
 }
 
+/* The name in a folder was chosen by this machine's clock, but retention and restores go by the
+ * date in the head, which is the cluster's time. */
+static int name_by_date(struct backup_fetch *c, int64_t began_us, struct err *err)
+{
+    bool agree = !expiry_is_future(began_us, c->made_at_us) &&
+                 !expiry_is_future(c->made_at_us, clock_system_us());
+    if (c->folder == NULL || c->made_at_us == 0 || agree) {
+        return 0;
+    }
+    int rv = backup_folder_redate(&c->to, c->made_at_us / 1000000);
+    return rv == 0 ? 0 : err_set(err, rv, "it cannot be named by its date: %s", err_text(rv));
+}
+
 /* A part of a newer format cannot be checked, and `--keep` then deletes nothing. */
-static bool finish_part(struct backup_fetch *c, int fd, const json_t *earlier)
+static bool finish_part(struct backup_fetch *c, int fd, const json_t *earlier, int64_t began_us)
 {
     struct err err = {0};
     int rv = complete_head(c, fd, earlier, &err);
     if (rv == 0) {
         rv = read_back(c, fd, &err);
+    }
+    if (rv == 0) {
+        rv = name_by_date(c, began_us, &err);
     }
     if (rv != 0 && rv != TSR_ENOTSUP) {
         (void)fprintf(stderr, "tessera: %s was not written: %s\n", c->to.path, err.msg);
@@ -86,6 +106,7 @@ int backup_fetch(struct backup_fetch *c, int fd)
     struct cli *cli = c->cli;
     char url[700];
     json_auto_t *earlier = NULL;
+    int64_t began_us = clock_system_us();
     /* Other hosts may write here too, and only a backup that is there before the request is surely
      * older. If the folder cannot be listed, this one begins a branch. */
     if (c->folder != NULL) {
@@ -105,5 +126,5 @@ int backup_fetch(struct backup_fetch *c, int fd)
                     stderr);
         return CLI_UNAVAILABLE;
     }
-    return c->to.direct || finish_part(c, fd, earlier) ? CLI_OK : CLI_FAILED;
+    return c->to.direct || finish_part(c, fd, earlier, began_us) ? CLI_OK : CLI_FAILED;
 }

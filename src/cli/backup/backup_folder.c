@@ -52,23 +52,44 @@ static bool reserve(const char *path)
     return true;
 }
 
+static void name_for(const char *dir, time_t time_s, char path_out[USER_FILE_ROOM])
+{
+    char when[32];
+    struct tm tm;
+    (void)gmtime_r(&time_s, &tm);
+    (void)strftime(when, sizeof(when), "%Y%m%dT%H%M%SZ", &tm);
+    (void)snprintf(path_out, USER_FILE_ROOM, "%.*s/%s%s.backup", USER_FILE_ROOM - 64, dir, prefix,
+                   when);
+}
+
 /* Hosts with the same crontab may begin in the same second. The others then wait for the next
  * one. */
 void backup_folder_reserve(const char *dir, char path_out[USER_FILE_ROOM])
 {
-    for (;;) {
-        char when[32];
-        struct tm tm;
-        time_t now = time(NULL);
-        (void)gmtime_r(&now, &tm);
-        (void)strftime(when, sizeof(when), "%Y%m%dT%H%M%SZ", &tm);
-        (void)snprintf(path_out, USER_FILE_ROOM, "%.*s/%s%s.backup", USER_FILE_ROOM - 64, dir,
-                       prefix, when);
-        if (reserve(path_out)) {
-            return;
-        }
+    name_for(dir, time(NULL), path_out);
+    while (!reserve(path_out)) {
         (void)usleep(50000);
+        name_for(dir, time(NULL), path_out);
     }
+}
+
+int backup_folder_redate(struct output *to, int64_t made_at_s)
+{
+    struct output dated = *to;
+    char dir[USER_FILE_ROOM];
+    (void)str_copy(dir, sizeof(dir), to->path);
+    *strrchr(dir, '/') = '\0';
+    do {
+        name_for(dir, made_at_s++, dated.path);
+    } while (!reserve(dated.path));
+    (void)snprintf(dated.part, sizeof(dated.part), "%s.part", dated.path);
+    int rv = fs_rename(fs_real(), to->part, dated.part);
+    if (rv == 0) {
+        *to = dated;
+    } else {
+        (void)unlink(dated.part);
+    }
+    return rv;
 }
 
 /* Whether the command may have given a file this name. Other files are the operator's. */

@@ -6,6 +6,8 @@
 
 /* Reserves DIR/tessera-TIME.backup by making its part. */
 void backup_folder_reserve(const char *dir, char path_out[USER_FILE_ROOM]);
+/* Gives the output to such a path, and its part, the first free name from @made_at_s on. */
+int backup_folder_redate(struct output *to, int64_t made_at_s);
 /* Turns such a path into DIR/stale-tessera-TIME.backup, which `--keep` of older releases does not
  * count. */
 void backup_folder_stale_name(char path[USER_FILE_ROOM]);

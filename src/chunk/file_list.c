@@ -253,8 +253,8 @@ bool file_list_first(struct file_list *s, struct file_list_item *out)
     return any;
 }
 
-void file_list_due(struct file_list *s, const struct chunk_trash_entry *after, int64_t now_s,
-                   size_t max, struct buf *out)
+void file_list_due(struct file_list *s, const struct chunk_trash_entry *after,
+                   struct trash_time time, size_t max, struct buf *out)
 {
     struct chunk_trash_entry last = *after;
     for (unsigned n = after->id.bytes[0]; n < FILE_LIST_ROWS && max > 0; n++) {
@@ -262,7 +262,8 @@ void file_list_due(struct file_list *s, const struct chunk_trash_entry *after, i
         pthread_mutex_lock(&s->lock);
         for (size_t i = 0; i < row->count && max > 0; i++) {
             struct chunk_trash_entry entry = entry_of(&row->items[i]);
-            if (row->items[i].number <= now_s && file_list_entry_order(&entry, &last) > 0) {
+            if (file_list_is_due(&row->items[i], time) &&
+                file_list_entry_order(&entry, &last) > 0) {
                 (void)buf_append(out, &entry, sizeof(entry));
                 last = entry;
                 max--;

@@ -59,9 +59,19 @@ void file_list_mark(struct file_list *s, const struct chunk_trash_entry *entry, 
 bool file_list_goes_before(const struct file_list_item *a, const struct file_list_item *b);
 bool file_list_first(struct file_list *s, struct file_list_item *out);
 int file_list_entry_order(const struct chunk_trash_entry *a, const struct chunk_trash_entry *b);
-/* Appends up to @max entries that follow @after and are due at @now_s, each once. */
-void file_list_due(struct file_list *s, const struct chunk_trash_entry *after, int64_t now_s,
-                   size_t max, struct buf *out);
+
+/* An item of the trash is due if its second has come, or if only a wrong clock can have given it.
+ */
+struct trash_time {
+    int64_t now_s, misdated_from_s;
+};
+static inline bool file_list_is_due(const struct file_list_item *item, struct trash_time time)
+{
+    return item->number <= time.now_s || item->number >= time.misdated_from_s;
+}
+/* Appends up to @max entries that follow @after and are due, each once. */
+void file_list_due(struct file_list *s, const struct chunk_trash_entry *after,
+                   struct trash_time time, size_t max, struct buf *out);
 /* Whether an item that no other host needs is due at @now_s. */
 bool file_list_has_unneeded(struct file_list *s, int64_t now_s);
 

@@ -5,6 +5,7 @@
 
 #include "chunk/chunks.h"
 #include "chunk/disks/set.h"
+#include "tessera/base/config.h"
 #include "tessera/base/log.h"
 #include "tessera/sys/expiry.h"
 
@@ -25,6 +26,17 @@ int64_t chunks_trash_now_s(struct chunks *c)
 int64_t chunks_trash_later_s(struct chunks *c)
 {
     return loop_wall_us(c->loop) / 1000000 + (int64_t)((c->options.trash_keep_ms + 999) / 1000);
+}
+
+/* No value of trash_keep_ms explains a date that is more than a year ahead. Such an item goes when
+ * this host has kept it for the whole time. */
+static struct trash_time trash_time(struct chunks *c)
+{
+    int64_t longest_us = config_find("trash_keep_ms")->max * 1000;
+    int64_t from_us = expiry_misdated_from_us(c->loop, (int64_t)c->options.trash_keep_ms * 1000);
+    return (struct trash_time){
+        .now_s = chunks_trash_now_s(c),
+        .misdated_from_s = from_us != INT64_MAX ? (from_us + longest_us) / 1000000 : INT64_MAX};
 }
 
 int64_t chunks_trash_bytes(struct chunks *c)
@@ -111,10 +123,10 @@ static void due_run(struct work *work)
     struct chunk_trash_due *due = trash_due_of(req);
     struct chunk_store *stores[DISKS_MAX];
     struct buf found = {0};
-    int64_t now_s = chunks_trash_now_s(req->chunks);
+    struct trash_time time = trash_time(req->chunks);
     for (size_t i = disk_is_fine(req->chunks) ? chunks_working_disks(req->chunks, stores) : 0;
          i > 0; i--) {
-        file_list_due(trash_store_files(stores[i - 1]), &due->after, now_s, due->capacity, &found);
+        file_list_due(trash_store_files(stores[i - 1]), &due->after, time, due->capacity, &found);
     }
     struct chunk_trash_entry *all = (void *)found.data;
     size_t count = found.size / sizeof(*all);
@@ -150,13 +162,13 @@ static void purge_run(struct work *work)
     struct chunks *c = req->chunks;
     struct chunk_store *stores[DISKS_MAX];
     size_t count = chunks_working_disks(c, stores);
-    int64_t now_s = chunks_trash_now_s(c);
+    struct trash_time time = trash_time(c);
     int status = 0;
     for (size_t k = 0; k < purge->count; k++) {
         const struct chunk_trash_entry *e = &purge->entries[k];
         bool stays = is_lacked(c, e->kind, &e->id) && recall_has(c, e->kind, &e->id) != 0;
         for (size_t i = stays ? 0 : count; i > 0; i--) {
-            int rv = trash_store_purge(stores[i - 1], e, now_s, &purge->purged);
+            int rv = trash_store_purge(stores[i - 1], e, time, &purge->purged);
             status = rv != 0 ? rv : status;
         }
     }

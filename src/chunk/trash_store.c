@@ -173,13 +173,16 @@ static int delete_item(struct file_store *fs, const struct file_list_item *item)
     return rv;
 }
 
-int trash_store_purge(struct chunk_store *s, const struct chunk_trash_entry *entry, int64_t now_s,
-                      size_t *purged)
+int trash_store_purge(struct chunk_store *s, const struct chunk_trash_entry *entry,
+                      struct trash_time time, size_t *purged)
 {
     struct file_list_item item = {.id = entry->id, .kind = entry->kind, .number = -1};
     int rv = 0;
     pthread_mutex_lock(&of(s)->trash.moving);
-    while (rv == 0 && file_list_next(trash_store_files(s), &item) && item.number <= now_s) {
+    while (rv == 0 && file_list_next(trash_store_files(s), &item)) {
+        if (!file_list_is_due(&item, time)) {
+            continue;
+        }
         tsr_assert(item.kind == entry->kind && chunk_id_equal(&item.id, &entry->id));
         rv = delete_item(of(s), &item);
         *purged += rv == 0;

@@ -63,9 +63,9 @@ int trash_store_hand_over(struct chunk_store *s, const struct file_list_item *it
                           struct chunk_store *to);
 int trash_store_discard(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
                         int64_t due_s);
-/* Deletes the files of an entry that are due at @now_s, and adds their number to *purged. */
-int trash_store_purge(struct chunk_store *s, const struct chunk_trash_entry *entry, int64_t now_s,
-                      size_t *purged);
+/* Deletes the files of an entry that are due at @time, and adds their number to *purged. */
+int trash_store_purge(struct chunk_store *s, const struct chunk_trash_entry *entry,
+                      struct trash_time time, size_t *purged);
 /* Deletes about @bytes from the trashes of stores that share a file system, in the order of
  * file_list_goes_before. Returns whether anything went. */
 bool trash_store_evict(struct chunk_store *const *stores, size_t count, int64_t bytes);

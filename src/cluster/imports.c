@@ -164,12 +164,37 @@ static void old_staged(struct cluster *c, struct meta_view *view)
     staged_ages_end(&imports->staged);
 }
 
+/* task.expire goes by the date. So a task that a wrong clock has dated ahead first gets another. */
+static json_t *expire_command(json_t *over, int64_t now_us)
+{
+    json_t *commands = json_array(), *ids = json_array(), *task;
+    size_t i;
+    json_array_foreach(over, i, task)
+    {
+        const char *id = json_str_or(task, "id", "");
+        if (expiry_is_future(json_int(task, "expires_at", 0), now_us)) {
+            json_set_int(task, "expires_at", 0);
+            json_array_append_new(commands,
+                                  json_pack("{s:s,s:s,s:s,s:O}", "op", "dir.put", "kind",
+                                            dir_kind_name(DIR_TASK), "id", id, "value", task));
+        }
+        json_array_append_new(ids, json_string(id));
+    }
+    json_t *expire = json_pack("{s:s,s:o}", "op", "task.expire", "ids", ids);
+    if (json_array_size(commands) == 0) {
+        json_decref(commands);
+        return expire;
+    }
+    json_array_append_new(commands, expire);
+    return json_pack("{s:s,s:o}", "op", "batch", "commands", commands);
+}
+
 /* Deletes the records of tasks that have expired. There may be many, so each call reads one slice
  * of them, and the next call continues behind it. */
 static void old_tasks(struct cluster *c, struct meta_view *view)
 {
     struct imports *imports = c->imports;
-    json_auto_t *tasks = NULL, *ids = json_array();
+    json_auto_t *tasks = NULL, *over = json_array();
     json_t *task;
     size_t i;
     if (meta_dir_list(view, DIR_TASK, "", imports->task_after, EXPIRE_BATCH, &tasks) != 0) {
@@ -180,16 +205,16 @@ static void old_tasks(struct cluster *c, struct meta_view *view)
     {
         const char *id = json_str_or(task, "id", "");
         int64_t end_us = json_int(task, "expires_at", INT64_MAX);
-        if (end_us <= expiry_horizon_us(c->o.loop, end_us - json_int(task, "updated_at", 0))) {
-            json_array_append_new(ids, json_string(id));
+        if (expiry_is_over(c->o.loop, end_us, end_us - json_int(task, "updated_at", 0))) {
+            json_array_append(over, task);
         }
         (void)str_copy(imports->task_after, sizeof(imports->task_after), id);
     }
     if (end) {
         imports->task_after[0] = 0;
     }
-    if (json_array_size(ids) > 0) {
-        send(c, json_pack("{s:s,s:O}", "op", "task.expire", "ids", ids));
+    if (json_array_size(over) > 0) {
+        send(c, expire_command(over, loop_wall_us(c->o.loop)));
     }
 }
 

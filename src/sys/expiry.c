@@ -61,14 +61,17 @@ int64_t expiry_horizon_us(struct loop *loop, int64_t life_us)
     return earlier(loop_wall_us(loop), sure_us + drift_us);
 }
 
+int64_t expiry_misdated_from_us(struct loop *loop, int64_t life_us)
+{
+    struct time_trust trust = expiry_trust(loop);
+    bool sure = !trust.disputed && trust.steady_us > life_us;
+    return sure ? trust.now_us + EXPIRY_MARGIN_US : INT64_MAX;
+}
+
 bool expiry_is_over(struct loop *loop, int64_t end_us, int64_t life_us)
 {
-    if (end_us <= expiry_horizon_us(loop, life_us)) {
-        return true;
-    }
-    struct time_trust trust = expiry_trust(loop);
-    return end_us != INT64_MAX && expiry_is_future(end_us - life_us, trust.now_us) &&
-           !trust.disputed && trust.steady_us > life_us;
+    return end_us <= expiry_horizon_us(loop, life_us) ||
+           (end_us != INT64_MAX && end_us - life_us > expiry_misdated_from_us(loop, life_us));
 }
 
 bool expiry_in_doubt(struct loop *loop)

@@ -21,6 +21,9 @@ int64_t expiry_horizon_us(struct loop *loop, int64_t life_us);
 /* Whether a thing that lasts at most @life_us, until @end_us, may be erased. That is also so if a
  * wrong clock has dated it in the future, and it has lasted that long all the same. */
 bool expiry_is_over(struct loop *loop, int64_t end_us, int64_t life_us);
+/* A thing that is dated later than this was dated by a wrong clock, and has existed for more than
+ * @life_us. INT64_MAX: this host cannot say that of any date. */
+int64_t expiry_misdated_from_us(struct loop *loop, int64_t life_us);
 /* Whether a date that is given now may turn out to be wrong. */
 bool expiry_in_doubt(struct loop *loop);
 

@@ -14,6 +14,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/expiry.h"
 
 /* --- how many ------------------------------------------------------------------------------- */
 
@@ -21,6 +22,9 @@ static void allow(struct apply *a)
 {
     struct event_buffer *b = &a->meta->events;
     int64_t passed = a->now - b->allowed_at;
+    if (expiry_is_future(b->allowed_at, a->now)) {
+        b->allowed_at = a->now; /* the time has stepped back, maybe by decades */
+    }
     if (passed <= 0) {
         return;
     }

@@ -19,7 +19,7 @@ static size_t count_due(struct file_list *s, int64_t now_s)
     size_t count = 0;
     do {
         buf_clear(&page);
-        file_list_due(s, &after, now_s, PAGE, &page);
+        file_list_due(s, &after, (struct trash_time){now_s, INT64_MAX}, PAGE, &page);
         for (size_t at = 0; at < page.size; at += sizeof after, count++) {
             const struct chunk_trash_entry *next = (const void *)(page.data + at);
             check(file_list_entry_order(&after, next) < 0);

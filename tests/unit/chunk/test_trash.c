@@ -4,6 +4,7 @@
 #include "fixture.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/sys/expiry.h"
 
 enum { KEEP_MS = 3600 * 1000, PATH = 256, CONTENTS = 12 };
 
@@ -246,6 +247,47 @@ static void limit(unsigned chunks)
     for (unsigned layout = 1; layout <= 2 && (begin(layout, 7), true); end(), layout++)
 
 /* --- time and room -------------------------------------------------------------------------- */
+
+static struct expiry_state expiry;
+
+static struct expiry_state *expiry_of(struct loop *loop)
+{
+    (void)loop;
+    return &expiry;
+}
+
+static void cluster_says(int64_t steady_ms, bool disputed)
+{
+    static struct loop_ops ops;
+    int64_t now_us = loop_wall_us(&v.loop);
+    ops = *v.loop.ops;
+    ops.expiry = expiry_of;
+    v.loop.ops = &ops;
+    expiry_publish(&v.loop, &(struct time_trust){.now_us = now_us,
+                                                 .agreed_us = now_us,
+                                                 .proven_us = now_us,
+                                                 .steady_us = steady_ms * 1000,
+                                                 .disputed = disputed});
+}
+
+static void what_a_wrong_clock_has_dated_goes_when_it_was_kept_for_the_whole_time(void **state)
+{
+    (void)state;
+    enum { DAY_S = 86400 };
+    EACH_LAYOUT
+    {
+        throw_away(1, 5000 * DAY_S);
+        throw_away(2, 300 * DAY_S); /* trash_keep_ms may have been so long */
+        cluster_says(KEEP_MS / 2, false);
+        check_int(count_due() + purge(1), 0);
+        cluster_says(2 * KEEP_MS, true);
+        check_int(count_due() + purge(1), 0);
+        cluster_says(2 * KEEP_MS, false);
+        check_int(count_due(), 1);
+        check_int(purge(2), 0);
+        check_int(purge(1), 1);
+    }
+}
 
 static void nothing_goes_by_time_alone_and_the_time_survives_a_restart(void **state)
 {
@@ -671,6 +713,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_goes_by_time_alone_and_the_time_survives_a_restart),
+        cmocka_unit_test(what_a_wrong_clock_has_dated_goes_when_it_was_kept_for_the_whole_time),
         cmocka_unit_test(a_full_disk_takes_what_fits_without_its_trash),
         cmocka_unit_test(room_takes_what_is_due_soonest_and_what_others_need_last),
         cmocka_unit_test(room_spares_what_this_host_lacks),

@@ -3,6 +3,7 @@
 #include "service.h"
 
 #include "tessera/meta/directory.h"
+#include "tessera/sys/expiry.h"
 
 static void import(unsigned n, unsigned host)
 {
@@ -265,7 +266,41 @@ static void tasks_go_when_their_time_is_over_however_many_there_are(void **state
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(an_import_goes_to_another_host_once),
+static struct expiry_state expiry;
+
+static void share_expiry(void)
+{
+    sim_loop_share_expiry(w.loop, &expiry);
+}
+
+static bool has_task(unsigned n)
+{
+    meta_view_auto_t *v = view(&w.s);
+    json_auto_t *task = NULL;
+    return meta_dir_get(v, DIR_TASK, uuid(n), &task) == 0;
+}
+
+static void a_task_from_the_future_goes_when_it_has_lasted_its_time(void **state)
+{
+    (void)state;
+    enum { LIFE_MS = 20000 };
+    service_prepare = share_expiry;
+    service_open(1, 1);
+    service_prepare = NULL;
+    long long dated_us = loop_wall_us(w.loop) + 5000 * INT64_C(86400000000);
+    check_ok(run(&w.s,
+                 "{'op':'dir.put','kind':'task','id':'%s','value':{'id':'%s','owner':'p1',"
+                 "'created_at':1,'updated_at':%lld,'expires_at':%lld}}",
+                 uuid(2), uuid(2), dated_us, dated_us + LIFE_MS * 1000));
+    sim_run_for(w.sim, LIFE_MS / 2);
+    check(has_task(2));
+    sim_run_for(w.sim, LIFE_MS);
+    check(!has_task(2));
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(a_task_from_the_future_goes_when_it_has_lasted_its_time),
+          cmocka_unit_test(an_import_goes_to_another_host_once),
           cmocka_unit_test(many_imports_are_spread_over_the_hosts_that_are_left),
           cmocka_unit_test(an_import_of_a_removed_host_goes_on),
           cmocka_unit_test(an_import_without_any_host_waits),

@@ -138,6 +138,10 @@ static void so_many_events_come_back_each_second(void **state)
     check_int(told_of(&s, BURST), 2 * NOTES_A_SECOND);
     s.now += (int64_t)3600 * SECOND;
     check_int(told_of(&s, BURST), NOTES_AT_ONCE);
+    s.now -= (int64_t)3600 * SECOND; /* that clock was wrong */
+    check_int(told_of(&s, BURST), 0);
+    s.now += 60 * SECOND;
+    check_int(told_of(&s, BURST), NOTES_AT_ONCE);
     store_close(&s);
 }
 

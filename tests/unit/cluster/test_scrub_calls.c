@@ -56,6 +56,12 @@ void chunk_manifest_get(struct chunks *chunks, struct chunk_manifest_get *req)
     manifest_get_later(req, disk.manifest_status, 1);
 }
 
+void chunk_check_release(struct chunks *chunks, void **batch_memory)
+{
+    (void)chunks;
+    (void)batch_memory;
+}
+
 void chunk_check(struct chunks *chunks, struct chunk_check *req)
 {
     unsigned n = req->id.bytes[0] - 1u;

@@ -426,13 +426,13 @@ void story_thin_catch_up(struct world *w)
 {
     struct sim_host *behind = story_follower(w);
     host_crash(behind, SIM_FS_KILL);
-    world_for(w, 500); /* the leader hears of the connection's end, after which it sends anew */
     store_records(host_leader(w));
     if (world_below(w, 2) == 0) {
         for (uint64_t i = 0; i < w->snapshot_entries + w->snapshot_trailing; i++) {
             story_order(host_leader(w), "scrub.start", NULL); /* any change would do */
         }
     }
+    world_for(w, 2000); /* what the leader has sent to the dead host counts as lost */
     uint64_t leaders = w->leaders;
     make_links_thin(w);
     host_restart_after(behind, 1);

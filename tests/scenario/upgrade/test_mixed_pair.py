@@ -29,9 +29,9 @@ class Lab(pair_lab.Lab):
 
     def come_together(self, holder):
         lib.wait_for(lambda: self.whole() and self.works(), 90, 0.5)
-        if self.holder().name != holder:
+        if self.holder() is not self.member(holder):
             self.must(NEW, "admin-endpoint", "move", holder)
-        lib.wait_for(lambda: self.holder().name == holder and self.works(), 60, 0.5)
+        lib.wait_for(lambda: self.holder() is self.member(holder) and self.works(), 60, 0.5)
 
     def answers(self, name):
         return {action: one["answer"] for action, one in self.status(name)["service"].items()}

@@ -29,6 +29,7 @@ struct placement_host {
     bool image_role; /* stores image data */
     /* down, or without its disk, for longer than repair_after, so other hosts make its replicas */
     bool lost;
+    bool isolated; /* its image data gets to no other host, while that of another one does */
     struct host_work cannot;
     int64_t available_bytes, total_bytes; /* -1 = unknown */
     unsigned weight; /* 100 = normal; 0 = gets no new data; PLACEMENT_LAST_CHOICE */
@@ -42,7 +43,7 @@ bool placement_has_room(const struct placement_host *h, int64_t size);
 /* Whether it can run work that ends with a change, such as an import or the check of pieces. */
 static inline bool placement_can_work(const struct placement_host *h)
 {
-    return h->up && h->image_role && !h->cannot.commit;
+    return h->up && h->image_role && !h->cannot.commit && !h->isolated;
 }
 /* The host that uploads do without although it is only full, or 0. One full host beside others is a
  * fault like a failed disk. If several are full, the cluster is, and uploads are refused. */
@@ -299,6 +300,7 @@ struct cluster_health {
     bool behind;         /* it lacks many changes that the others have, so its answers take long */
     bool leader;         /* this host leads */
     bool cut;            /* clients cannot reach this host, though the other hosts can */
+    bool disk_hangs;     /* requests here may wait for it without end */
     bool in_maintenance; /* clients should be sent to other hosts */
     bool endpoint;       /* this host is the admin endpoint, and its lease is valid */
     uint64_t leader_host, endpoint_host, endpoint_epoch;

@@ -68,16 +68,27 @@ static bool in_maintenance(const struct api_req *r)
     return health.in_maintenance;
 }
 
+static bool disk_hangs(const struct api_req *r)
+{
+    struct cluster_health health = {.disk_hangs = false};
+    if (r->o->cluster != NULL) {
+        cluster_health(r->o->cluster, &health);
+    }
+    return health.disk_hangs;
+}
+
 /* The host welcomes new requests: it belongs to a cluster that has a leader, and it is not
  * stopping. */
 static void ready(struct api_req *r)
 {
     answer(r,
-           !draining(r) && !in_maintenance(r) && quorum(r) && !damaged(r) && !cut(r) && !behind(r),
+           !draining(r) && !in_maintenance(r) && quorum(r) && !damaged(r) && !cut(r) &&
+               !disk_hangs(r) && !behind(r),
            draining(r)         ? "stopping\n"
            : in_maintenance(r) ? "maintenance\n"
            : damaged(r)        ? "damaged store\n"
            : cut(r)            ? "clients cannot reach this host\n"
+           : disk_hangs(r)     ? "a disk hangs\n"
            : behind(r)         ? "catching up\n"
                                : "no leader\n");
 }
@@ -109,11 +120,12 @@ static void writable(struct api_req *r)
             formed = meta_cluster_get(view, &cluster) == 0;
         }
     }
-    answer(r, formed && quorum(r) && !draining(r) && !cut(r) && !behind(r),
-           draining(r) ? "stopping\n"
-           : cut(r)    ? "clients cannot reach this host\n"
-           : behind(r) ? "catching up\n"
-                       : "no quorum\n");
+    answer(r, formed && quorum(r) && !draining(r) && !cut(r) && !disk_hangs(r) && !behind(r),
+           draining(r)     ? "stopping\n"
+           : cut(r)        ? "clients cannot reach this host\n"
+           : disk_hangs(r) ? "a disk hangs\n"
+           : behind(r)     ? "catching up\n"
+                           : "no quorum\n");
 }
 
 /* This host holds the admin endpoint now. */
@@ -133,7 +145,7 @@ static void maintenance(struct api_req *r)
 
 static void healthcheck(struct api_req *r)
 {
-    bool good = !draining(r) && !in_maintenance(r) && quorum(r) && !behind(r);
+    bool good = !draining(r) && !in_maintenance(r) && quorum(r) && !disk_hangs(r) && !behind(r);
     api_text(r, good ? 200 : 503, "text/plain", good ? "OK" : "UNAVAILABLE");
 }
 

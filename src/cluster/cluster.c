@@ -197,6 +197,7 @@ static void on_duty_timer(struct timer *t)
         clock_tick(c);
         symptoms_duty(c);
         reach_duty(c);
+        data_path_duty(c);
     }
     lease_duty(c);
     members_duty(c);

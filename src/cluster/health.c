@@ -220,6 +220,7 @@ size_t health_places(struct cluster *c, const struct hosts *hosts,
         p->available_bytes = p->total_bytes = -1;
         p->up = h->state == HOST_UP;
         p->cannot = health_cannot(c, h->id);
+        p->isolated = health_report(c, h->id)->verdicts[VERDICT_ISOLATED];
         if (c->leader) {
             use_report(c, p);
         }

@@ -1,6 +1,7 @@
 /* Which host should be the admin endpoint. Any image host can be, but clients are served badly by
- * one that they cannot reach, that cannot commit, or whose disk hangs. So the leader ranks the
- * hosts by their worst flaw, and moves the role when another host has a lesser one than the holder.
+ * one that they cannot reach, that cannot commit or pass uploads on, or whose disk hangs. So the
+ * leader ranks the hosts by their worst flaw, and moves the role when another host has a lesser one
+ * than the holder.
  */
 #include <stdlib.h>
 
@@ -22,6 +23,9 @@ static enum flaw flaw_of(struct cluster *c, const struct placement_host *h)
     }
     if (hung_disks_any(health_report(c, h->id))) {
         return FLAW_HUNG_DISK;
+    }
+    if (h->isolated) {
+        return FLAW_ISOLATED;
     }
     return h->weight == PLACEMENT_LAST_CHOICE ? FLAW_MAINTENANCE : FLAW_NONE;
 }
@@ -99,6 +103,8 @@ void lease_move_away(struct cluster *c, uint64_t holder)
         lease_move_asking(c, endpoint_unfit(c, holder) ? MOVE_NO_ADDRESS : MOVE_OUT_OF_REACH);
     } else if (flaw == FLAW_MAINTENANCE) {
         lease_move_asking(c, MOVE_MAINTENANCE);
+    } else if (flaw == FLAW_ISOLATED) {
+        lease_move_asking(c, MOVE_ISOLATED);
     } else if (grant_can_commit(c)) {
         lease_move_asking(c, flaw == FLAW_HUNG_DISK ? MOVE_HUNG_DISK : MOVE_NO_COMMIT);
     }

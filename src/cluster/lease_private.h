@@ -34,7 +34,14 @@ void lease_grant(struct cluster *c, uint64_t host, uint64_t epoch, const char *r
 /* lease_choice.c */
 /* What speaks against a host as the holder, from the least to the worst. A disk that has failed is
  * no flaw, because its host passes the data of others on. One that hangs keeps requests waiting. */
-enum flaw { FLAW_NONE, FLAW_MAINTENANCE, FLAW_HUNG_DISK, FLAW_NO_COMMIT, FLAW_NO_CLIENTS };
+enum flaw {
+    FLAW_NONE,
+    FLAW_MAINTENANCE,
+    FLAW_ISOLATED,
+    FLAW_HUNG_DISK,
+    FLAW_NO_COMMIT,
+    FLAW_NO_CLIENTS
+};
 enum flaw lease_flaw(struct cluster *c, uint64_t host);
 /* The best host other than @avoid that stores images, is up, and has reported lately; or 0. */
 uint64_t lease_pick(struct cluster *c, uint64_t avoid);

@@ -236,6 +236,7 @@ static void take_table(struct cluster *c, json_t *table)
         p->total_bytes = json_int(h, "total", -1);
         p->weight = (unsigned)json_int(h, "weight", 100);
         p->cannot = health_cannot(c, p->id);
+        p->isolated = health_report(c, p->id)->verdicts[VERDICT_ISOLATED];
     }
     share_load(c, hosts, n);
 }

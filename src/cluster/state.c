@@ -12,11 +12,13 @@
 #include <stdlib.h>
 
 #include "cluster/abilities.h"
+#include "cluster/health.h"
 #include "cluster/internal.h"
 #include "cluster/lease.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
 #include "cluster/state.h"
+#include "cluster/status/hung_disks.h"
 #include "cluster/status/reach.h"
 #include "cluster/status/symptoms.h"
 #include "tessera/base/assert.h"
@@ -34,7 +36,7 @@ enum {
 struct state {
     uint64_t last_leader; /* the last known one, to count changes; only for the control thread */
     /* These mean the same as in struct cluster_health. */
-    atomic_bool ready, behind, leader, cut, in_maintenance, removed, frozen;
+    atomic_bool ready, behind, leader, cut, disk_hangs, in_maintenance, removed, frozen;
     atomic_uint_fast64_t leader_host;
     atomic_uint_fast64_t contact_ms; /* the last proof of a quorum; 0: there was none */
     atomic_uint_fast64_t parted_ms;  /* when a connection of another host last ended; 0: never */
@@ -111,6 +113,7 @@ void state_publish(struct cluster *c)
     atomic_store(&state->ready, st->ready && contact && placing && !full && !forming &&
                                     st->role != CONSENSUS_SPARE && !symptoms_removed(c));
     atomic_store(&state->frozen, full || st->stopped);
+    atomic_store(&state->disk_hangs, hung_disks_any(health_report(c, c->o.self)));
     atomic_store(&state->removed, symptoms_removed(c));
     atomic_store(&state->behind, st->installing || st->behind > BEHIND_MAX);
     free(st);
@@ -136,6 +139,7 @@ void cluster_health(struct cluster *c, struct cluster_health *out)
     out->ready = atomic_load(&state->ready);
     out->behind = atomic_load(&state->behind);
     out->cut = atomic_load(&state->cut);
+    out->disk_hangs = atomic_load(&state->disk_hangs);
     out->in_maintenance = atomic_load(&state->in_maintenance);
     out->removed = atomic_load(&state->removed);
     out->leader = atomic_load(&state->leader);

@@ -38,7 +38,7 @@ struct err;
     X(disks, LIST, "", 0, 63, "directories", HOST, RESTART, \
       "Additional disks for image data, as existing directories (docs/disks.md).") \
     X(disk_timeout_ms, DURATION, "10s", CONFIG_SECOND, CONFIG_HOUR, "time", HOST, RESTART, \
-      "On a host with several disks, a disk counts as hung when an I/O call takes this long.") \
+      "A disk counts as hung when an I/O call takes this long. For the system disk and a single image disk, only writes count.") \
     X(disk_refetch_ms, DURATION, "10min", 0, 30 * CONFIG_DAY, "time", HOST, RESTART, \
       "How long the host waits for a failed disk before it fetches its chunks again.") \
     X(trash_keep_ms, DURATION, "1d", 0, 365 * CONFIG_DAY, "time", HOST, RESTART, \

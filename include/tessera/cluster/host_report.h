@@ -41,6 +41,7 @@ enum verdict {
     VERDICT_UNREACHABLE,
     VERDICT_TWICE,
     VERDICT_DIVERGED,
+    VERDICT_ISOLATED, /* as in struct placement_host; it is in the report only after it was true */
     VERDICT_COUNT,
 };
 

@@ -234,22 +234,27 @@ static void piece_begin(struct api_req *r, const char *id, bool granted)
     r->on_dead = piece_dead;
 }
 
-/* A host that cannot commit does not learn of new uploads. Senders of pieces go to the next host
- * after 503, so they get that at once. True: the request was answered. */
+/* A host that cannot commit does not learn of new uploads, and an isolated one cannot finish them.
+ * Senders of pieces go to the next host after 503, so they get that at once. True: the request was
+ * answered. */
 static bool sends_elsewhere(struct api_req *r)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = cluster_load_get(r->o->image->load, hosts);
-    bool unable = false, others = false;
+    const char *why = NULL;
+    bool others = false;
     for (size_t i = 0; i < count; i++) {
-        unable = unable || (hosts[i].id == r->o->image->self && hosts[i].cannot.commit);
+        if (hosts[i].id == r->o->image->self && hosts[i].cannot.commit) {
+            why = "The disk of this host is full or cannot be written to.";
+        } else if (hosts[i].id == r->o->image->self && hosts[i].isolated) {
+            why = "This host cannot send image data to the others.";
+        }
         others = others || placement_can_work(&hosts[i]);
     }
-    if (unable && others) {
-        api_errorf(r, TSR_EUNAVAILABLE,
-                   "The disk of this host is full or cannot be written to. Use another host.");
+    if (why != NULL && others) {
+        api_errorf(r, TSR_EUNAVAILABLE, "%s Use another host.", why);
     }
-    return unable && others;
+    return why != NULL && others;
 }
 
 static void put_piece(struct api_req *r)

@@ -22,6 +22,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/members/join.h"
 #include "cluster/send.h"
+#include "cluster/status/hung_disks.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -44,6 +45,16 @@ struct admission {
 
 /* --- what a cache is told ------------------------------------------------------------------- */
 
+/* What a cache should not ask of that host. That includes work that would only wait there. */
+static struct host_work advice_on(struct cluster *c, uint64_t host)
+{
+    const struct host_report *report = health_report(c, host);
+    struct host_work cannot = health_cannot(c, host);
+    cannot.commit = cannot.commit || hung_disks_system(report);
+    cannot.serve = cannot.serve || hung_disks_any(report);
+    return cannot;
+}
+
 /* The image hosts, as a cache needs to know them. NULL: their records cannot be read. */
 static json_t *image_hosts(struct cluster *c)
 {
@@ -58,7 +69,7 @@ static json_t *image_hosts(struct cluster *c)
                 "{s:I,s:s,s:s,s:s,s:s,s:b,s:s*}", "id", (json_int_t)h->id, "name", h->name, "zone",
                 h->zone, "api_url", h->api_url, "peer_address", h->peer_address, "up",
                 h->state == HOST_UP, "api_cert", json_str(h->certificates, "api")));
-            host_report_put_work(host, health_cannot(c, h->id));
+            host_report_put_work(host, advice_on(c, h->id));
             (void)json_array_append_new(out, host);
         }
     }

@@ -17,6 +17,7 @@ static const struct {
     [MOVE_NO_COMMIT] = {REASONS("moved because the holder cannot write changes")},
     [MOVE_BORROWED] = {REASONS("moved to the host that has borrowed the address")},
     [MOVE_HUNG_DISK] = {REASONS("moved because a disk of the holder hangs")},
+    [MOVE_ISOLATED] = {REASONS("moved because the holder cannot send image data to others")},
 };
 
 const char *move_cause_reason(enum move_cause cause, bool handed_over)

@@ -17,6 +17,7 @@ enum move_cause {
     MOVE_NO_COMMIT,
     MOVE_BORROWED,
     MOVE_HUNG_DISK,
+    MOVE_ISOLATED,
     MOVE_CAUSE_COUNT
 };
 

@@ -33,10 +33,9 @@ static const char *const ability_keys[ABILITY_COUNT] = {
 };
 
 static const char *const verdict_keys[VERDICT_COUNT] = {
-    [VERDICT_BEHIND] = "behind",
-    [VERDICT_UNREACHABLE] = "unreachable",
-    [VERDICT_TWICE] = "twice",
-    [VERDICT_DIVERGED] = "diverged",
+    [VERDICT_BEHIND] = "behind",     [VERDICT_UNREACHABLE] = "unreachable",
+    [VERDICT_TWICE] = "twice",       [VERDICT_DIVERGED] = "diverged",
+    [VERDICT_ISOLATED] = "isolated",
 };
 
 const struct host_report host_report_none = {.total_bytes = -1,

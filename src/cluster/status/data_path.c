@@ -12,18 +12,23 @@
  * One answer makes it working again. After a failure, the daemon measures which packets arrive.
  * That is also done for a host that is down, because lost packets may be why it seems so.
  *
+ * A firewall may block only one direction. Uploads then fail on the host that reaches nobody, and
+ * work on the other one. So the leader marks the first as isolated, and work goes elsewhere.
+ *
  * Invariant: each path has at most one ping and one measurement under way. */
 #include "cluster/status/data_path.h"
 
 #include <stdlib.h>
 
 #include "cluster/health.h"
+#include "cluster/host_notes.h"
 #include "cluster/members/hosts.h"
 #include "cluster/state.h"
 #include "cluster/status/private.h"
 #include "cluster/status/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/warning.h"
@@ -39,6 +44,9 @@ enum {
     FAILURES_MIN = 2, /* a pause of this process fails one probe, however long it lasts */
     FAILING_MS = 8000,
     MEASURE_EVERY_MS = 10000,
+    /* By then a host that was only away has been probed again, and a fault of both directions has
+     * been noticed at both ends. */
+    ISOLATED_MS = PROBE_EVERY_MS + 2000,
 };
 
 struct data_path {
@@ -55,6 +63,7 @@ struct data_path {
 
 struct data_paths {
     struct data_path by_slot[CLUSTER_HOSTS_MAX];
+    struct host_notes isolated_ms; /* leader: since when a host has looked so */
     packet_probe_fn measure;
     uint8_t body[BODY_BYTES];
 };
@@ -265,6 +274,55 @@ bool data_path_works(struct cluster *c, const struct host *from, uint64_t to)
 {
     struct packet_loss loss;
     return !fails_from(c, from, to, &loss) && !reach_missed_by(c, from, to, REACH_DATA);
+}
+
+static bool takes_part(struct cluster *c, const struct host *host)
+{
+    return host->role == HOST_IMAGE && host->state == HOST_UP && health_fresh(c, host->id);
+}
+
+static bool reaches_any(struct cluster *c, const struct hosts *hosts, const struct host *host)
+{
+    struct host from = *host;
+    from.report = *health_report(c, host->id);
+    hosts_each(to, hosts) {
+        if (to != host && takes_part(c, to) && data_path_works(c, &from, to->id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void data_path_duty(struct cluster *c)
+{
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
+        return;
+    }
+    bool some_work = false;
+    hosts_each(host, hosts) {
+        some_work = some_work || (takes_part(c, host) && reaches_any(c, hosts, host));
+    }
+    hosts_each(host, hosts) {
+        struct host_seen *s = health_seen(c, host->id);
+        if (s == NULL || s->report.json == NULL) {
+            continue;
+        }
+        uint64_t *since_ms = host_note(&c->status->data_paths->isolated_ms, s);
+        if (!some_work || !takes_part(c, host) || reaches_any(c, hosts, host)) {
+            *since_ms = 0;
+        } else if (*since_ms == 0) {
+            *since_ms = cluster_now(c);
+        }
+        bool isolated = *since_ms != 0 && cluster_now(c) - *since_ms >= ISOLATED_MS;
+        if (isolated != s->report.verdicts[VERDICT_ISOLATED]) {
+            log_warn("cluster", "host %s %s", host->name,
+                     isolated
+                         ? "cannot send image data to any other host, so others take its uploads"
+                         : "takes uploads again");
+            host_report_judge(&s->report, VERDICT_ISOLATED, isolated);
+        }
+    }
 }
 
 static void warn_host(struct cluster *c, json_t *list, const struct hosts *hosts,

@@ -312,10 +312,11 @@ static bool blamed_by_other(struct cluster *c, const struct hosts *hosts, struct
                   !other->endpoint_unfit && has(other->unreached, s->id) && !own->serving;
     bool one_way =
         missed && !has(own->unreached, other_id) && !json_bool(own->json, "clients_served", false);
-    *since_ms = !one_way ? 0 : *since_ms != 0 ? *since_ms : now;
     if (one_way) {
+        *since_ms = *since_ms != 0 ? *since_ms : now;
         return now - *since_ms >= ONE_WAY_MS;
     }
+    *since_ms = 0;
     return missed && client_network_of(own) == CLIENT_NETWORK_SILENT &&
            client_network_of(other) == CLIENT_NETWORK_ANSWERS;
 }

@@ -188,6 +188,9 @@ void symptoms_note(struct cluster *c, const struct host_report *before, json_t *
     for (size_t i = 0; i < array_len(assessed); i++) {
         host_report_judge(&report, assessed[i], before->verdicts[assessed[i]]);
     }
+    if (before->verdicts[VERDICT_ISOLATED]) {
+        host_report_judge(&report, VERDICT_ISOLATED, true);
+    }
     int64_t skew_ms = report.wall_us > 0 ? clock_skew_ms(c, report.wall_us) : 0;
     if (skew_ms != 0) {
         json_set_int(json, "clock_skew_ms", skew_ms);

@@ -2,8 +2,9 @@
  * is a command that is valid only for the version of the upload from which it was made. So an old
  * view, or two hosts that act at once, do no harm.
  *
- * The lowest host that can commit is the coordinator. It ends uploads that have expired or whose
- * image is gone, and takes over checks whose host is down or cannot commit.
+ * The lowest host that can commit and is not isolated is the coordinator. It ends uploads that have
+ * expired or whose image is gone, and takes over checks whose host is down, isolated or cannot
+ * commit.
  *
  * A host drops pieces without an upload only
  * after a read barrier, so that it knows of every upload that began before. If the log has no
@@ -195,7 +196,8 @@ static bool is_coordinator(struct pieces_supervisor *s)
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = cluster_load_get(s->ctx->load, hosts);
     for (size_t i = 0; i < count; i++) {
-        if (hosts[i].up && !hosts[i].cannot.commit && hosts[i].id < s->ctx->self) {
+        bool able = hosts[i].up && !hosts[i].cannot.commit && !hosts[i].isolated;
+        if (hosts[i].id == s->ctx->self ? hosts[i].isolated : able && hosts[i].id < s->ctx->self) {
             return false;
         }
     }
@@ -207,7 +209,7 @@ static bool cannot_check(struct pieces_supervisor *s, struct meta_view *view, ui
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = cluster_load_get(s->ctx->load, hosts);
     for (size_t i = 0; i < count; i++) {
-        if (hosts[i].id == id && hosts[i].cannot.commit) {
+        if (hosts[i].id == id && (hosts[i].cannot.commit || hosts[i].isolated)) {
             return true;
         }
     }

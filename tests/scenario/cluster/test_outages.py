@@ -494,11 +494,12 @@ def check_promised(results, limits, waits):
 
 
 def check_fencing(lab, results):
-    """The hosts lose their quorum with a failed disk, or at the first large change. So one of them is switched off."""
+    """The hosts lose their quorum with a failed disk, with a leader whose disk has hung for a minute, or at the first large change. So one of
+    them is switched off."""
     lab.expected_down.update(lab.names())
     with contextlib.suppress(*lib.NETWORK_ERRORS), lab.client() as client:
         client.create("large", timeout=2, text=os.urandom(2000).hex())
-    results.check("a host is fenced", lib.wait_until(lambda: any(m.process.poll() is not None for m in lab.members), 60, 0.5))
+    results.check("a host is fenced", lib.wait_until(lambda: any(m.process.poll() is not None for m in lab.members), 120, 0.5))
     results.check("uploads work after that", lib.wait_until(lambda: works(put, lab), 60, 0.5))
     check_status_agrees(lab, results)
 
@@ -509,7 +510,7 @@ def hidden_fault_row(lab, results, fault):
         lab.must("host1", "leader", "transfer", "host1")
     fault(lab)
     check_promised(results, limits, longest_waits(lab, limits))
-    if lab.layout == "hook" and fault in (large_packets_lost, failed_only_disk):
+    if lab.layout == "hook" and (fault in (large_packets_lost, failed_only_disk) or (fault is hung_only_disk and lab.victim == "host1")):
         check_fencing(lab, results)
     else:
         check_status_agrees(lab, results)

@@ -103,6 +103,12 @@ static void each_check_gives_its_reason(void **state)
          "no data to serve\n",
          "no quorum\n",
          "OK\n"},
+        {{.ready = true, .applied = 1, .disk_hangs = true},
+         false,
+         "a disk hangs\n",
+         "OK\n",
+         "a disk hangs\n",
+         "OK\n"},
         {{.ready = true}, false, "OK\n", "no data to serve\n", "OK\n", "OK\n"},
     };
     for (size_t i = 0; i < array_len(rows); i++) {

@@ -109,6 +109,26 @@ static void real_image_data_counts_as_an_answered_probe(void **state)
     service_close();
 }
 
+static void the_endpoint_leaves_a_host_that_reaches_no_other(void **state)
+{
+    (void)state;
+    service_open(2, 2);
+    w.hosts[2].loses_data = true;
+    for (unsigned i = 0; i < 60 && warning("LINK_FAILS")[0] == '\0'; i++) {
+        passes(500);
+    }
+    passes(5000); /* the other host's probes may come so much later */
+    reports_failing_path(2, 1);
+    passes(30000);
+    check_int(applied("endpoint.grant"), 0); /* the other host is no better */
+    json_object_clear(w.hosts[2].told);
+    passes(4000);
+    check_int(applied("endpoint.grant"), 0); /* it may only have been away */
+    passes(5000);
+    check_int(json_int(command("endpoint.grant"), "host", 0), 2);
+    service_close();
+}
+
 static void system_disk_hangs(unsigned host)
 {
     w.hosts[host].told = json_pack("{s:[{s:s,s:s,s:s}]}", "notices", "code", "DISK_ERRORS",
@@ -183,7 +203,8 @@ static void one_unreached_voter_is_no_reason_to_hand_over(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(real_image_data_counts_as_an_answered_probe),
+TEST_MAIN(cmocka_unit_test(the_endpoint_leaves_a_host_that_reaches_no_other),
+          cmocka_unit_test(real_image_data_counts_as_an_answered_probe),
           cmocka_unit_test(an_upload_needs_a_majority_whose_disks_take_writes),
           cmocka_unit_test(an_upload_needs_a_working_path_to_enough_hosts),
           cmocka_unit_test(a_third_host_makes_up_for_one_path),

@@ -83,9 +83,6 @@ def drains(cluster, results, images):
     results.equal("it moves nothing", (bool(before), before - not_moved(cluster, "host4")), (True, set()))
     results.equal("it goes on", tessera(cluster, "host4", "job", "resume", job)[0], 0)
     drain.join()
-    if answer[0] != 0:  # its leader died in the middle of a look: the command goes on where it was
-        results.note(f"asked again after: {answer[2]}")
-        answer[:] = tessera(cluster, "host4", "drain", "host4", "--yes", timeout=180)
     results.check("a drain ends although the leader was killed", answer[0] == 0 and "may be switched off" in answer[1], str(answer))
     results.equal("the limit is lifted", tessera(cluster, "host1", "config", "set", "repair_mib_per_second")[0], 0)
     results.equal("no image needs the host any more", [i for i in images if len(holders(cluster, "host1", i) - {"host4"}) < 3], [])

@@ -1,11 +1,11 @@
 """A file system stands still or runs out of inodes, and its host does not. Needs loop mounts (root)."""
+import concurrent.futures
 import contextlib
 import itertools
 import os
 import pathlib
 import shutil
 import subprocess
-import threading
 import time
 
 import lib
@@ -51,14 +51,22 @@ def frozen_for_a_backup(site, results):
         if host.status()["leader"] != host.name:
             host.must("leader", "transfer", host.name)
         lib.wait_for(lambda: host.status().get("leader") == host.name and pairs.in_step(other, host), 40)
-        change = threading.Thread(target=other.call, args=("POST", "/v2/images", {"name": "waits for the disk"}))
-        with frozen(disk):
-            change.start()
+        with concurrent.futures.ThreadPoolExecutor() as pool, frozen(disk):
+            pool.submit(other.call, "POST", "/v2/images", {"name": "waits for the disk"})
+            renewal = pool.submit(host.command, "cert", "renew", host.name)
             time.sleep(FROZEN_SECONDS)
             results.check("a leader whose disk is frozen tells its status", host.status())
-        change.join()
+            results.check("a renewal of its certificate waits for the disk", not renewal.done())
+        results.equal("and then succeeds", renewal.result()[0], 0)
         results.check("it is not fenced", "action=off" not in calls.read_text(encoding="utf-8"))
         results.check("and goes on afterwards", pairs.in_step(other, host) and other.serves(host.upload(2)))
+
+        with frozen(disk):
+            host.command("leader", "transfer", other.name)
+            lib.wait_for(lambda: no_quorum_reason(other), 30)
+            time.sleep(FROZEN_SECONDS)
+        results.check("nor is it fenced while an election waits for its vote", "action=off" not in calls.read_text(encoding="utf-8"))
+        results.check("which it gives afterwards", pairs.in_step(other, host))
 
         pairs.mark(agent, "fails")
         other.kill()

@@ -545,8 +545,9 @@ static bool belongs(const struct world *w, unsigned fault)
  * begin with one of them. */
 static void choose_opening(struct world *w)
 {
-    enum { ONE_IN = 13 }; /* no other choice that depends on the seed has this period */
-    static const enum sim_fault rare[] = {FAULT_log_gone, FAULT_wipe_surplus, FAULT_demote};
+    enum { ONE_IN = 19 }; /* no other choice that depends on the seed has this period */
+    static const enum sim_fault rare[] = {FAULT_log_gone,   FAULT_log_rot,      FAULT_log_lost,
+                                          FAULT_log_astray, FAULT_wipe_surplus, FAULT_demote};
     if (w->kind == RUN_ORDINARY && w->only == 0 && w->seed % ONE_IN < array_len(rare)) {
         w->fault = rare[w->seed % ONE_IN];
         w->fault_opens = true;

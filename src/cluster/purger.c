@@ -112,8 +112,10 @@ static bool restart_delay(struct cluster *c, struct meta_view *view, const char 
 static bool review_events(struct cluster *c, struct meta_view *view)
 {
     struct purger *p = c->purger;
-    struct meta_event_query query = {
-        .rings = {true, true}, .after = p->reviewed, .forward = true, .limit = EVENT_SLICE};
+    struct meta_event_query query = {.rings = {[EVENTS_IMAGES] = true, [EVENTS_CLUSTER] = true},
+                                     .after = p->reviewed,
+                                     .forward = true,
+                                     .limit = EVENT_SLICE};
     json_auto_t *events = NULL;
     uint64_t next = 0;
     int64_t now_us = expiry_trust(c->o.loop).now_us;
@@ -124,12 +126,12 @@ static bool review_events(struct cluster *c, struct meta_view *view)
         const json_t *event = json_array_get(events, i);
         const char *id = json_str_or(json_obj(event, "object"), "id", "");
         int64_t at_us = json_int(event, "at", 0);
-        const char *kind =
-            expiry_is_future(p->latest_us, at_us) ? json_str_or(event, "kind", "") : "";
-        if (strcmp(kind, "image.more") == 0) {
+        const char *kind = json_str_or(event, "kind", "");
+        bool behind = expiry_is_future(p->latest_us, at_us);
+        if (behind && strcmp(kind, "image.more") == 0) {
             p->suspect_until_us = p->latest_us + EXPIRY_MARGIN_US;
         }
-        if (strcmp(kind, "image.deleted") == 0 &&
+        if (behind && strcmp(kind, "image.deleted") == 0 &&
             (!restart_delay(c, view, id, p->latest_us) || p->pending > 0)) {
             return false;
         }

@@ -120,24 +120,26 @@ static void put_sent_cb(struct peer_call *call, int status, struct peer_bytes he
     writer_slot_done(send->slot);
 }
 
-/* Whether another chunk follows this one to the same host at once. That is so if its run has more
- * data. It is also likely while the host is being asked about other chunks, since it lacks this
- * one. */
+/* The send of the chunk at @node to @host. */
+static struct writer_send *send_at(struct list *node, const struct writer_host *host)
+{
+    return &container_of(node, struct writer_slot, node)->sends[host - host->w->hosts];
+}
+
+/* Whether another chunk follows this one to the same host at once: one with data in its run, or one
+ * that the host has said it lacks. */
 static bool more_follow(const struct writer_send *send)
 {
-    struct replica_writer *w = send->slot->w;
     for (struct writer_slot *slot = send->slot; slot->naming.more;) {
         slot = container_of(slot->node.next, struct writer_slot, node);
         if (slot->stored > 0) {
             return true;
         }
     }
-    list_each(node, &w->slots)
+    list_each(node, &send->slot->w->slots)
     {
-        const struct writer_send *other =
-            &container_of(node, struct writer_slot, node)->sends[send->host - w->hosts];
-        if (other->active && other->call.type == PEER_CHUNK_HAVE) {
-            return writer_feed_in_runs(w);
+        if (send_at(node, send->host)->lacked) {
+            return true;
         }
     }
     return false;
@@ -162,30 +164,71 @@ void writer_send_put(struct writer_send *send)
     peer_call_start(slot->w->ctx->peers, &send->call);
 }
 
+static bool has_open_question(const struct writer_host *host)
+{
+    list_each(node, &host->w->slots)
+    {
+        const struct writer_send *send = send_at(node, host);
+        if (send->active && !send->lacked && send->call.type == PEER_CHUNK_HAVE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Sends the chunks that the host has said it lacks. The answers for a run come one by one, so its
+ * chunks wait for the last answer, and then leave together. */
+static void send_lacked(struct writer_host *host)
+{
+    struct replica_writer *w = host->w;
+    if (writer_feed_in_runs(w) && has_open_question(host)) {
+        return;
+    }
+    w->busy++; /* the end of a slot must not free the writer under us */
+    list_each(node, &w->slots)
+    {
+        struct writer_send *send = send_at(node, host);
+        if (!send->lacked) {
+            continue;
+        }
+        send->lacked = send->active = false;
+        if (writer_host_takes(host) && w->status == 0 && !w->aborted) {
+            writer_send_put(send);
+        } else {
+            writer_slot_done(send->slot);
+        }
+    }
+    w->busy--;
+}
+
 static void asked_cb(struct peer_call *call, int status, struct peer_bytes head,
                      struct peer_bytes body)
 {
     struct writer_send *send = call->arg;
-    struct replica_writer *w = send->slot->w;
+    struct writer_host *host = send->host;
     (void)body;
-    send->active = false;
     if (status == 0 && head.size != 1) {
         status = TSR_EPROTO;
     }
+    /* An older host verifies its file, and heals it, only when it gets the chunk. */
+    bool lacks = status == 0 && *(const uint8_t *)head.data != WIRE_HAVE_VERIFIED;
+    send->active = send->lacked = lacks;
     if (status != 0) {
         send_failed(send, status);
     } else {
-        /* An older host verifies its file, and heals it, only when it gets the chunk. */
-        bool has = *(const uint8_t *)head.data == WIRE_HAVE_VERIFIED;
-        send->host->ask = has;
-        if (has) {
-            stored_on(send->slot, send->host);
-        } else if (writer_host_takes(send->host) && w->status == 0 && !w->aborted) {
-            writer_send_put(send);
-            return;
-        }
+        host->ask = !lacks;
     }
-    writer_slot_done(send->slot);
+    if (lacks) {
+        send_lacked(host);
+        writer_advance(host->w);
+        return;
+    }
+    struct writer_slot *slot = send->slot;
+    if (status == 0) {
+        stored_on(slot, host);
+    }
+    send_lacked(host);
+    writer_slot_done(slot);
 }
 
 static void send_ask(struct writer_send *send)

@@ -60,6 +60,7 @@ struct writer_send {
     struct writer_host *host;
     struct peer_call call;
     bool active;
+    bool lacked;    /* the host has answered that it lacks the chunk; it counts as active */
     bool withdrawn; /* it was canceled, which says nothing about the host */
     bool waits;     /* for room: writer_full.c */
     uint8_t head[WIRE_HAVE_ONE > WIRE_SESSION_ID ? WIRE_HAVE_ONE : WIRE_SESSION_ID];

@@ -32,8 +32,8 @@ enum {
     DIGEST_BACKLOG_MAX = 3,
     RUN_BUFFERS_MAX = 2 * DIGEST_BATCH,
     SINGLE_CHUNKS = 4,    /* at the beginning of an image */
-    RUN_CHUNK_MS = 70,    /* a source that takes longer for a chunk leaves time to hash it alone */
-    DRAIN_FAST_MS = 2000, /* hosts are fast if chunks leave the memory within this time */
+    RUN_CHUNK_MS = 200,   /* a source that takes longer for a chunk leaves time to hash it alone */
+    DRAIN_FAST_MS = 4000, /* hosts are fast if chunks leave the memory within this time */
     GATHER_PART = 64,     /* how much of a chunk must arrive before it gets a buffer */
     REST_PARTS = 4,       /* how many of these may wait while something else must end first */
     GATHER_SLOW_MS = 250, /* time for these: 256 KiB/s with chunks of 4 MiB */

@@ -14,7 +14,7 @@
 
 /* The promised chunk may never come, or only over a thin link. A run ends without it after this
  * time. */
-enum { DIGEST_RUN_GAP_MS = 100 };
+enum { DIGEST_RUN_GAP_MS = 250 };
 
 /* The caller may not touch it, nor the data, until `done` runs. */
 struct digest_work {

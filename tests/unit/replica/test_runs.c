@@ -188,6 +188,29 @@ static void no_upload_waits_for_a_chunk_after_its_last(void **state)
     }
 }
 
+/* The hosts are asked about each chunk, and lack only some. */
+static void no_host_waits_for_a_chunk_that_it_has(void **state)
+{
+    (void)state;
+    uint8_t chunk[TEST_CHUNK];
+    need_batches();
+    (void)upload_ms(1, SIZE);
+    for (unsigned lacked = 0; lacked < DIGEST_BATCH; lacked++) {
+        struct upload u;
+        uint64_t began_ms = now_ms();
+        upload_open(&u, &c, 1, 10 + lacked, 1, DIGEST_BATCH * TEST_CHUNK, three, 3, 3);
+        replica_writer_digest_by_chunks(u.w);
+        for (unsigned n = 0; n < DIGEST_BATCH; n++) {
+            for (unsigned i = 0; i < TEST_CHUNK; i++) {
+                chunk[i] = image_byte(n == lacked ? 2 : 1, (uint64_t)n * TEST_CHUNK + i);
+            }
+            u.paused = !replica_writer_write(u.w, chunk, sizeof(chunk));
+        }
+        check_ok(upload_finish(&u));
+        check(now_ms() - began_ms < DIGEST_RUN_GAP_MS);
+    }
+}
+
 static void an_upload_can_be_aborted_within_a_run(void **state)
 {
     (void)state;
@@ -275,7 +298,7 @@ TEST_MAIN(with(a_run_is_hashed_when_its_last_chunk_comes), with(a_full_run_waits
           with(a_run_ends_without_a_chunk_that_does_not_come), with(without_batches_no_chunk_waits),
           with(all_hosts_of_an_upload_hash_in_batches), with(a_piece_is_one_batch_on_each_host),
           with(no_upload_waits_for_a_chunk_after_its_last),
-          with(an_upload_can_be_aborted_within_a_run),
+          with(no_host_waits_for_a_chunk_that_it_has), with(an_upload_can_be_aborted_within_a_run),
           with(an_upload_over_a_thin_link_keeps_its_hosts_and_its_pace),
           with(a_piece_is_read_back_as_one_batch),
           with(a_damaged_chunk_in_a_run_is_found_and_replaced))

@@ -88,7 +88,7 @@ int cli_try_with(struct cli *cli, enum retry_policy retry, const char *method, c
                  const json_t *body, json_t **out)
 {
     struct site site;
-    struct site_link link = {.site = &site, .retry = retry};
+    struct site_link link = {.site = &site, .session = cli->session, .retry = retry};
     struct http_client_request request = connect_limits(cli);
     struct http_client_reply reply = {0};
     struct err err = {0};

@@ -33,6 +33,8 @@ struct cli {
     /* Called about once a second while a call waits; true ends the call. May be NULL. */
     bool (*look)(void *arg);
     void *look_arg;
+    /* Keeps the connection of cli_try for a command that polls; NULL: each call has its own. */
+    struct http_client_session *session;
     char base[512];      /* "https://host:9292", or "http://localhost" over the socket */
     json_t *cloud;       /* who logs in, and where (clouds.h); NULL over the socket */
     json_t *login;       /* what the token says: user, project, catalog; may be NULL */

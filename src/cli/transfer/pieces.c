@@ -138,6 +138,9 @@ int pieces_refused(const struct pieces *p, int status, const json_t *answer)
 static int wait_checked(struct pieces *p, struct meter *meter)
 {
     meter_set(meter, json_int(p->upload, "bytes_checked", 0), p->size);
+    if (p->cli->session == NULL) { /* a handshake costs both sides far more than the question */
+        p->cli->session = http_client_session_new();
+    }
     unsigned pause = CHECK_FIRST_MS + p->looks++ * CHECK_STEP_MS;
     retry_pause(pause < PAUSE_MS ? pause : PAUSE_MS);
     return CLI_OK;
@@ -337,6 +340,8 @@ int pieces_send(struct pieces *p, bool *useless_out)
         rv = take_turn(p, &checking, useless_out);
     }
     meter_end(&checking);
+    http_client_session_free(p->cli->session);
+    p->cli->session = NULL;
     if (rv == CLI_OK) {
         rv = compare_result(p);
     }

@@ -542,12 +542,13 @@ static bool belongs(const struct world *w, unsigned fault)
 }
 
 /* These need a cluster that is whole, which it seldom is again after a few faults. So some runs
- * begin with one of them. */
+ * begin with one of them. wipe_surplus often finds no image yet, so it has two places. */
 static void choose_opening(struct world *w)
 {
     enum { ONE_IN = 19 }; /* no other choice that depends on the seed has this period */
     static const enum sim_fault rare[] = {FAULT_log_gone,   FAULT_log_rot,      FAULT_log_lost,
-                                          FAULT_log_astray, FAULT_wipe_surplus, FAULT_demote};
+                                          FAULT_log_astray, FAULT_wipe_surplus, FAULT_demote,
+                                          FAULT_wipe,       FAULT_wipe_surplus};
     if (w->kind == RUN_ORDINARY && w->only == 0 && w->seed % ONE_IN < array_len(rare)) {
         w->fault = rare[w->seed % ONE_IN];
         w->fault_opens = true;

@@ -22,16 +22,19 @@ static struct {
     struct timer timer;
     struct write_probe probe;
     struct work work;
-    int status;  /* the probe's thread sets it */
+    /* the probe's thread sets these two */
+    int status;
+    bool read_only;
     bool failed; /* the last probe has, and no change was applied since */
 } the_disk;      /* a process has one */
 
 static void probe_run(struct work *work)
 {
-    char path[PATH_BYTES];
+    char path[PATH_BYTES], why[USABLE_WHY];
     (void)work;
     path_join(path, the_disk.d->cfg.data_dir, "raft");
     the_disk.status = usable_for_writes(path);
+    the_disk.read_only = the_disk.status != 0 && usable(path, NULL, 0, false, why) == TSR_EIO;
 }
 
 static void probe_done(struct work *work)
@@ -40,7 +43,7 @@ static void probe_done(struct work *work)
     (void)work;
     write_probe_end(&the_disk.probe);
     the_disk.failed = the_disk.status != 0;
-    if (the_disk.failed && !atomic_load(&d->stopping) && disk_wait_reason()[0] == '\0' &&
+    if (the_disk.read_only && !atomic_load(&d->stopping) && disk_wait_reason()[0] == '\0' &&
         disk_wait_begin(d)) {
         consensus_halt(d->consensus);
     }

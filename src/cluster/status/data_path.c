@@ -47,6 +47,7 @@ enum {
     /* By then a host that was only away has been probed again, and a fault of both directions has
      * been noticed at both ends. */
     ISOLATED_MS = PROBE_EVERY_MS + 2000,
+    ISOLATED_BY_PORT_MS = 2500, /* the same for reach.c, which probes more often */
 };
 
 struct data_path {
@@ -293,6 +294,25 @@ static bool reaches_any(struct cluster *c, const struct hosts *hosts, const stru
     return false;
 }
 
+/* For how long @host must have reached nobody. Failures to connect to a host that has just come
+ * back may date from its absence. */
+static uint64_t patience_ms(struct cluster *c, const struct hosts *hosts, const struct host *host)
+{
+    struct host from = *host;
+    from.report = *health_report(c, host->id);
+    hosts_each(to, hosts) {
+        const struct host_seen *s = to != host && takes_part(c, to) ? health_seen(c, to->id) : NULL;
+        if (s == NULL) {
+            continue;
+        }
+        uint64_t here_ms = cluster_now(c) - (s->back_ms != 0 ? s->back_ms : s->first_ms);
+        if (here_ms < ISOLATED_MS || !reach_missed_by(c, &from, to->id, REACH_DATA)) {
+            return ISOLATED_MS;
+        }
+    }
+    return ISOLATED_BY_PORT_MS;
+}
+
 void data_path_duty(struct cluster *c)
 {
     hosts_auto_t *hosts = NULL;
@@ -314,7 +334,7 @@ void data_path_duty(struct cluster *c)
         } else if (*since_ms == 0) {
             *since_ms = cluster_now(c);
         }
-        bool isolated = *since_ms != 0 && cluster_now(c) - *since_ms >= ISOLATED_MS;
+        bool isolated = *since_ms != 0 && cluster_now(c) - *since_ms >= patience_ms(c, hosts, host);
         if (isolated != s->report.verdicts[VERDICT_ISOLATED]) {
             log_warn("cluster", "host %s %s", host->name,
                      isolated

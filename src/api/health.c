@@ -68,6 +68,7 @@ static bool in_maintenance(const struct api_req *r)
     return health.in_maintenance;
 }
 
+/* That counts only while another image host is up whose disks answer. */
 static bool disk_hangs(const struct api_req *r)
 {
     struct cluster_health health = {.disk_hangs = false};

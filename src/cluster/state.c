@@ -68,6 +68,23 @@ void state_publish_reach(struct cluster *c)
     atomic_store(&c->state->cut, reach_cut(c, c->o.self));
 }
 
+/* A host whose disk is frozen still serves much. So load balancers should only leave it out while
+ * they have a better one, which they lack if one snapshot of a SAN freezes all hosts. */
+static bool hangs_beside_better_host(struct cluster *c)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    if (!hung_disks_any(health_report(c, c->o.self))) {
+        return false;
+    }
+    size_t count = cluster_load_get(c->o.load, hosts);
+    for (size_t i = 0; i < count; i++) {
+        if (hosts[i].up && hosts[i].image_role && !hung_disks_any(health_report(c, hosts[i].id))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void state_publish(struct cluster *c)
 {
     struct state *state = c->state;
@@ -113,7 +130,7 @@ void state_publish(struct cluster *c)
     atomic_store(&state->ready, st->ready && contact && placing && !full && !forming &&
                                     st->role != CONSENSUS_SPARE && !symptoms_removed(c));
     atomic_store(&state->frozen, full || st->stopped);
-    atomic_store(&state->disk_hangs, hung_disks_any(health_report(c, c->o.self)));
+    atomic_store(&state->disk_hangs, hangs_beside_better_host(c));
     atomic_store(&state->removed, symptoms_removed(c));
     atomic_store(&state->behind, st->installing || st->behind > BEHIND_MAX);
     free(st);

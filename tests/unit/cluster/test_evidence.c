@@ -147,6 +147,35 @@ static void an_upload_needs_a_majority_whose_disks_take_writes(void **state)
     service_close();
 }
 
+static void own_disk_hangs(void *arg, json_t *warnings)
+{
+    (void)arg;
+    json_array_append_new(warnings, json_pack("{s:s,s:s,s:s}", "code", "DISK_ERRORS", "reason",
+                                              "system_disk", "text", "it hangs here"));
+}
+
+static bool is_left_out(void)
+{
+    struct cluster_health health;
+    cluster_health(w.c, &health);
+    return health.disk_hangs;
+}
+
+static void a_hung_disk_turns_clients_away_only_beside_a_better_host(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    check(!is_left_out());
+    w.c->o.warn = own_disk_hangs;
+    system_disk_hangs(2);
+    passes(1000);
+    check(is_left_out());
+    w.hosts[3].silent = true;
+    passes(DOWN_MS + 2000);
+    check(!is_left_out());
+    service_close();
+}
+
 static void measure(void *arg, struct cluster *c, uint64_t host, const char *address)
 {
     (void)arg, (void)address;
@@ -203,7 +232,8 @@ static void one_unreached_voter_is_no_reason_to_hand_over(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(the_endpoint_leaves_a_host_that_reaches_no_other),
+TEST_MAIN(cmocka_unit_test(a_hung_disk_turns_clients_away_only_beside_a_better_host),
+          cmocka_unit_test(the_endpoint_leaves_a_host_that_reaches_no_other),
           cmocka_unit_test(real_image_data_counts_as_an_answered_probe),
           cmocka_unit_test(an_upload_needs_a_majority_whose_disks_take_writes),
           cmocka_unit_test(an_upload_needs_a_working_path_to_enough_hosts),

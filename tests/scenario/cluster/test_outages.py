@@ -500,7 +500,7 @@ def check_fencing(lab, results):
     with contextlib.suppress(*lib.NETWORK_ERRORS), lab.client() as client:
         client.create("large", timeout=2, text=os.urandom(2000).hex())
     if lab.fault == "hung_only_disk":  # unlike a power switch, the agent's signal does not end a process that waits for its disk
-        lib.wait_until(lambda: os.path.exists(lab.agent + ".log"), 120, 0.2)
+        lib.wait_for(lambda: os.path.exists(lab.agent + ".log"), 120, 0.2)
         lab.system_disk.heal()
     results.check("a host is fenced", lib.wait_until(lambda: any(m.process.poll() is not None for m in lab.members), 60, 0.5))
     results.check("uploads work after that", lib.wait_until(lambda: works(put, lab), 60, 0.5))

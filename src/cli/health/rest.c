@@ -93,11 +93,10 @@ int rest_await(struct cli *cli, const char *timeout)
             return CLI_OK;
         }
         /* A host that falls silent may be restarting, which is a usual reason to wait. If it has
-         * never answered, the socket or the address is more likely wrong, unless the caller has
-         * said how long a start may take. */
+         * never answered, the socket or the address is more likely wrong. */
         uint64_t waited_ms = clock_now_ms() - began_ms;
         has_answered = has_answered || status > 0;
-        bool may_return = status < 0 && (has_answered || timeout != NULL || waited_ms < START_MS);
+        bool may_return = status < 0 && (has_answered || waited_ms < START_MS);
         bool may_change = status == 200 || status >= 500 || may_return;
         if (!may_change || waited_ms >= (uint64_t)limit_ms) {
             return give_up(cli, status, answer, waited_ms);

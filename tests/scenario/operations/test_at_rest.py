@@ -2,7 +2,6 @@
 or at the status right afterwards, without any wait of its own."""
 import contextlib
 import json
-import os
 import subprocess
 
 import lib
@@ -60,11 +59,6 @@ def mistakes(site, results):
         results.equal(f"`status {' '.join(words)}` is a mistake of usage", host.command("status", *words)[0], 2)
     host.kill()
     results.equal("a host that never answers soon ends the wait with 4", host.command("status", "--wait")[0], 4)
-    os.unlink(host.socket)
-    with subprocess.Popen([f"{lib.BIN}/tessera", "--socket", host.socket, "status", "--wait", "--timeout", "3min"], stdout=subprocess.DEVNULL) as waiting:
-        results.check("a socket that does not exist yet is waited for", not lib.wait_until(lambda: waiting.poll() is not None, 12 if lib.LONG else 1))
-        host.start()
-        results.equal("until the host has started", waiting.wait(), 0)
 
 
 if __name__ == "__main__":

@@ -77,7 +77,7 @@ static void long_turn(struct api_turn *turn)
 {
     struct api_req *r = container_of(turn, struct api_req, turn);
     if (!api_release(r)) {
-        r->route->fn(r);
+        api_run_handler(r);
     }
 }
 
@@ -98,7 +98,7 @@ static void step_handler(struct api_req *r)
         api_turn_wait(r, &r->turn);
         return;
     }
-    r->route->fn(r);
+    api_run_handler(r);
 }
 
 static void barrier_cb(struct meta_barrier *barrier, int status)

@@ -1,5 +1,5 @@
 /* The life of a request, and what its head says. Its memory is freed when it was answered or the
- * client has gone, and the last service call has returned. */
+ * client has gone, and both its handler and the last service call have returned. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,6 +32,13 @@ bool api_release(struct api_req *r)
         req_free(r);
     }
     return gone;
+}
+
+void api_run_handler(struct api_req *r)
+{
+    api_hold(r);
+    r->route->fn(r);
+    (void)api_release(r);
 }
 
 void api_replied(struct api_req *r)

@@ -10,7 +10,10 @@ struct api {
     size_t live; /* requests whose memory is in use; some live longer than their connection */
 };
 
-/* request.c: the client has disconnected. */
+/* request.c: calls the route's handler. A reply ends the request, and often a helper sends it in
+ * the middle of the handler. So @r stays valid until the handler returns; only r->http is gone. */
+void api_run_handler(struct api_req *r);
+/* The client has disconnected. */
 void api_aborted(struct http_req *http);
 
 struct api_credentials {

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/request.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/asker.h"
@@ -259,7 +260,7 @@ static void submitted(struct meta_submit *req, int status, json_t *result, const
     }
     op_free(op);
     if (again && api_token_again(r)) { /* others were first: again, from what there is now */
-        r->route->fn(r);
+        api_run_handler(r);
     }
 }
 

@@ -151,10 +151,10 @@ static void orphan_recover(struct api_req *r)
 static void orphans_remove_listed(struct api_req *r)
 {
     json_int_t id = host_of_path(r);
-    const char *listing = api_param(r, "listing");
     if (id == 0) {
         return;
     }
+    const char *listing = api_param(r, "listing");
     if (listing == NULL || strlen(listing) != 64 || strspn(listing, "0123456789abcdef") != 64) {
         api_errorf(r, TSR_EINVAL,
                    "The parameter listing must be the one from the list of orphans.");

@@ -19,6 +19,8 @@ struct node {
     const char *digest, *cluster; /* digest: NULL unless it is whole */
     int64_t index, made_at;
     bool names_none;  /* an older release has written it, or it was written as a single file */
+    bool named;       /* by another backup */
+    bool added_since; /* it names none, and came after a backup that names its predecessors */
     size_t followers; /* that are not placed yet */
     bool placed;
 };
@@ -29,18 +31,28 @@ struct graph {
     bool *follows; /* [later * count + earlier] */
 };
 
-/* Of two backups that name none, nothing says for certain which is the later one. Their order
- * counts as known only if the log and the clock agree on it. Otherwise each ends a branch. */
-static bool is_evidently_later(const struct node *a, const struct node *b)
+/* A host without a quorum may be behind. Its backup is made later than the others, but it must not
+ * follow one that may have changes which it lacks. */
+static bool may_follow(const json_t *facts, const json_t *earlier)
 {
-    return a->names_none && b->names_none && strcmp(a->cluster, b->cluster) == 0 &&
-           a->index >= b->index && a->made_at > b->made_at;
+    if (!json_bool(earlier, "whole", false) ||
+        !json_equal(json_object_get(facts, "cluster_id"), json_object_get(earlier, "cluster_id"))) {
+        return false;
+    }
+    return !json_bool(facts, "stale", false) ||
+           (backup_facts_same_history(facts, earlier) &&
+            json_int(facts, "index", 0) >= json_int(earlier, "index", 0));
 }
 
-static void add_links(struct graph *g, size_t later)
+static void add_link(struct graph *g, size_t later, size_t earlier)
 {
-    const struct node *a = &g->nodes[later];
-    const json_t *digests = json_arr(a->facts, "follows");
+    g->follows[later * g->count + earlier] = true;
+    g->nodes[earlier].followers++;
+}
+
+static void link_to_named(struct graph *g, size_t later)
+{
+    const json_t *digests = json_arr(g->nodes[later].facts, "follows");
     json_auto_t *named = tsr_need(json_object());
     for (size_t i = 0; i < json_array_size(digests); i++) {
         const char *digest = json_string_value(json_array_get(digests, i));
@@ -48,9 +60,55 @@ static void add_links(struct graph *g, size_t later)
     }
     for (size_t earlier = 0; earlier < g->count; earlier++) {
         struct node *b = &g->nodes[earlier];
-        if (b->digest != NULL && (json_bool(named, b->digest, false) || is_evidently_later(a, b))) {
-            g->follows[later * g->count + earlier] = true;
-            b->followers++;
+        if (b->digest != NULL && json_bool(named, b->digest, false)) {
+            add_link(g, later, earlier);
+            b->named = true;
+        }
+    }
+}
+
+/* If a backup names none, nothing says for certain which ones it follows. The order counts as known
+ * only if the log and the clock agree on it. Otherwise each ends a branch. */
+static bool is_evidently_later(const struct node *a, const struct node *b)
+{
+    return a->names_none && b->digest != NULL && strcmp(a->cluster, b->cluster) == 0 &&
+           a->index >= b->index && a->made_at > b->made_at;
+}
+
+/* During an upgrade, an older command adds backups after those that name their predecessors. None
+ * of these names it then. That says nothing about a stale one, which omits what is ahead of it. */
+static void link_to_newer_format(struct graph *g, size_t later)
+{
+    struct node *a = &g->nodes[later];
+    for (size_t earlier = 0; earlier < g->count && !a->named; earlier++) {
+        const struct node *b = &g->nodes[earlier];
+        if (!b->names_none && !json_bool(b->facts, "stale", false) && is_evidently_later(a, b)) {
+            a->added_since = true;
+            if (may_follow(a->facts, b->facts)) {
+                add_link(g, later, earlier);
+            }
+        }
+    }
+}
+
+/* Names outrank index and date: a backup that was named is not later than one that was added since.
+ * This also keeps the links free of circles. */
+static void link_to_older_format(struct graph *g, size_t later)
+{
+    const struct node *a = &g->nodes[later];
+    for (size_t earlier = 0; earlier < g->count; earlier++) {
+        const struct node *b = &g->nodes[earlier];
+        if (b->names_none && is_evidently_later(a, b) && !(a->named && b->added_since)) {
+            add_link(g, later, earlier);
+        }
+    }
+}
+
+static void link_each(struct graph *g, void (*link)(struct graph *g, size_t later))
+{
+    for (size_t i = 0; i < g->count; i++) {
+        if (g->nodes[i].digest != NULL) { /* a damaged head proves nothing */
+            link(g, i);
         }
     }
 }
@@ -71,11 +129,9 @@ static struct graph graph_of(const json_t *backups)
                                    .made_at = json_int(facts, "made_at_us", 0),
                                    .names_none = json_arr(facts, "follows") == NULL};
     }
-    for (size_t i = 0; i < count; i++) {
-        if (g.nodes[i].digest != NULL) { /* a damaged head proves nothing */
-            add_links(&g, i);
-        }
-    }
+    link_each(&g, link_to_named);
+    link_each(&g, link_to_newer_format);
+    link_each(&g, link_to_older_format);
     return g;
 }
 
@@ -142,7 +198,7 @@ static bool seems_newer(const struct node *a, const struct node *b)
     return strcmp(json_str_or(a->facts, "file", ""), json_str_or(b->facts, "file", "")) > 0;
 }
 
-/* Digests cannot form a circle, so some backup has no follower left. */
+/* The links form no circle, so some backup has no follower left. */
 static size_t next_to_place(const struct graph *g)
 {
     const struct node *best = NULL;
@@ -176,19 +232,6 @@ void backup_order_sort(json_t *backups)
 }
 
 /* --- a new backup --------------------------------------------------------------------------- */
-
-/* A host without a quorum may be behind. Its backup is made later than the others, but it must not
- * follow one that may have changes which it lacks. */
-static bool may_follow(const json_t *facts, const json_t *earlier)
-{
-    if (!json_bool(earlier, "whole", false) ||
-        !json_equal(json_object_get(facts, "cluster_id"), json_object_get(earlier, "cluster_id"))) {
-        return false;
-    }
-    return !json_bool(facts, "stale", false) ||
-           (backup_facts_same_history(facts, earlier) &&
-            json_int(facts, "index", 0) >= json_int(earlier, "index", 0));
-}
 
 static void add_digests(json_t *digests, const json_t *earlier, const json_t *facts, bool ends)
 {

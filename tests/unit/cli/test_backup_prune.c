@@ -243,6 +243,34 @@ static void backups_of_an_older_release_branch_where_log_and_clock_disagree(void
     check(!is_branched(dir));
 }
 
+static void an_older_release_continues_the_line_if_log_and_clock_agree(void **state)
+{
+    (void)state;
+    const char *dir = test_dir();
+    write_into(dir, path_of(dir, 1), (struct made){.index = 10, .at_us = 1});
+    write_into(dir, path_of(dir, 2),
+               (struct made){.index = 9, .at_us = 2, .by_older_release = true});
+    check(is_branched(dir));
+    write_into(dir, path_of(dir, 3),
+               (struct made){.index = 10, .at_us = 3, .by_older_release = true});
+    check(!is_branched(dir));
+    check_str(restored_from(dir), path_of(dir, 3));
+}
+
+static void names_outrank_log_and_clock(void **state)
+{
+    (void)state;
+    const char *dir = test_dir();
+    write_into(dir, path_of(dir, 1),
+               (struct made){.index = 70, .at_us = 70, .by_older_release = true});
+    write_into(dir, path_of(dir, 2), (struct made){.index = 10, .at_us = 10});
+    check_str(restored_from(dir), path_of(dir, 2));
+    write_into(dir, path_of(dir, 3),
+               (struct made){.index = 20, .at_us = 20, .by_older_release = true});
+    check(!is_branched(dir));
+    check_str(restored_from(dir), path_of(dir, 3));
+}
+
 static void a_stale_backup_follows_none_that_is_ahead_of_it(void **state)
 {
     (void)state;
@@ -443,6 +471,8 @@ TEST_MAIN(cmocka_unit_test(a_takeover_continues_the_rotation_up_to_its_fork),
           cmocka_unit_test(only_older_backups_of_this_history_are_deleted),
           cmocka_unit_test(two_commands_do_not_delete_each_others_backup),
           cmocka_unit_test(backups_of_an_older_release_branch_where_log_and_clock_disagree),
+          cmocka_unit_test(an_older_release_continues_the_line_if_log_and_clock_agree),
+          cmocka_unit_test(names_outrank_log_and_clock),
           cmocka_unit_test(a_stale_backup_follows_none_that_is_ahead_of_it),
           cmocka_unit_test(more_backups_than_a_head_can_name_stay_in_one_branch),
           cmocka_unit_test(

@@ -217,16 +217,17 @@ static void explain_mismatch(const char *word, const json_t *found, size_t named
     print_candidates(found);
 }
 
-/* No listed image has the name, but community images may. The local socket has no project to which
- * they could be foreign, and only an administrator can make one without an owner: those are added
- * to @found. The others are added to @foreign. */
+/* No listed image has the name, but community images may. An administrator looks after the images
+ * of all projects, and only an administrator can make one without an owner: those are added to
+ * @found. The others are added to @foreign. */
 static int find_unlisted(struct cli *cli, const char *word, json_t *found, json_t *foreign)
 {
     json_auto_t *all = json_array();
     int rv = find_by_name(cli, COMMUNITY, word, all);
+    bool is_admin = directory_has_role(cli, "admin");
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *image = json_array_get(all, i);
-        bool counts = cli->socket != NULL || json_str(image, "owner") == NULL;
+        bool counts = is_admin || json_str(image, "owner") == NULL;
         (void)json_array_append(counts ? found : foreign, image);
     }
     return rv;

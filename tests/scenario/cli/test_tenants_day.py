@@ -149,7 +149,8 @@ def strangers(cluster, results, admin, ann, bob):
         own = {name: client.create(name, **fields).json()["id"] for name, fields in
                (("plain", {}), ("hidden", {"os_hidden": True}), ("common", {"visibility": "community"}), ("20240101", {}))}
         planted = plant("planted", "20240101-0000-4000-8000-00000000c0de")
-        for name in (*own, *["plain"] * 7):
+        twin = plant("twin")
+        for name in (*own, "twin", *["plain"] * 7):
             plant(name)
     results.equal("a name means the caller's own image", {name: ann.fields(name, "id")[0] for name in own}, own)
     results.equal("and never a stranger's for an administrator", admin.fields("plain", "id"), [own["plain"]])
@@ -160,10 +161,12 @@ def strangers(cluster, results, admin, ann, bob):
             "image unlink": "--all", "image set-replicas": "1", "cache warm": "--all"}
     for name in (c["name"] for c in commands):
         of_another_list = name in ("image accept", "image reject", "image undelete", "image purge")
-        admin.refused(f"tessera {name} planted {more.get(name, '')}", 3, "ID or name" if of_another_list else planted)
-    ann.refused("tessera image download planted", 3, ann.environment["PROJECT"])
+        admin.refused(f"tessera {name} twin {more.get(name, '')}", 3, "ID or name" if of_another_list else twin)
+    for words in ("download planted", "show planted", "export planted planted-export", "link planted"):
+        ann.refused(f"tessera image {words}", 3, ann.environment["PROJECT"])
     results.equal("its ID finds it, and its owner uses the name", ann.fields(planted, "name") + bob.fields("planted", "id"), ["planted", planted])
-    for how, done in (("a part of its ID", ann.run("tessera image show 0000c0de")), ("the socket", remedy.on(cluster, "host1", "image", "show", "planted"))):
+    for how, done in (("a part of its ID", ann.run("tessera image show 0000c0de")), ("an administrator's login", admin.run("tessera image show planted")),
+                      ("the socket", remedy.on(cluster, "host1", "image", "show", "planted"))):
         results.check(f"{how} finds it, and names the owner", done.returncode == 0 and ann.environment["PROJECT"] in done.stderr, done.stderr)
 
 

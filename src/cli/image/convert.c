@@ -1,8 +1,5 @@
-/* A disk can name other files, such as a backing file, and qemu-img would copy them from the user's
- * machine into the image. So qemu-img gets only a disk that has passed the safety inspection, and
- * is told its format instead of guessing it. It runs without network, and reaches the disk and the
- * result through descriptors that it inherits: it opens the very file that was inspected, whatever
- * its name is, and no temporary file needs a name.
+/* qemu-img reaches the disk and the result through descriptors that it inherits. So it opens the
+ * very file that was inspected, whatever its name is, and no temporary file needs a name.
  *
  * qemu-img seeks in its input, so a pipe or an unpacked disk is first copied to a temporary file.
  */
@@ -18,31 +15,28 @@
 #include "cli/transfer/pieces.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
-#include "tessera/sys/process.h"
+#include "tessera/sys/converter.h"
 #include "tessera/sys/scratch.h"
 
 enum { PIECE = 1 << 20 };
-#define MEMORY_MAX (UINT64_C(4) << 30)
 #define TIME_MAX_MS (UINT64_C(7) * 24 * 3600 * 1000) /* the user can interrupt it earlier */
 
 /* What the inspection has found. */
 struct input {
     const char *format;
+    int64_t virtual_size;
     bool has_obstacle; /* Nova or Cinder would refuse it as it is */
 };
 
 /* The functions below return 0, or an error that s->err describes. */
 
-/* @input, @output: the program's standard input and output, or 0. */
-static int run_qemu(struct source *s, const char *const *argv, int input, int output)
+static int find_qemu(struct source *s)
 {
+    static const char *const argv[] = {"qemu-img", "--version", NULL};
     struct process_options o = {.argv = argv,
                                 .dir = "/",
-                                .input_fd = input,
-                                .output_fd = output,
                                 .urgent = true,
-                                .memory_max = MEMORY_MAX,
-                                .file_max = UINT64_MAX,
+                                .memory_max = UINT64_MAX,
                                 .timeout_ms = TIME_MAX_MS,
                                 .stop = interrupt_stops};
     int rv = process_run(&o, &s->err);
@@ -140,7 +134,7 @@ static int check_verdict(struct source *s, const struct inspect *i, bool guessed
 static int inspect_input(struct source *s, const char *declared, struct input *out)
 {
     uint64_t size = (uint64_t)s->size;
-    int64_t virtual_size;
+    int64_t virtual_size = -1;
     const char *format = declared != NULL ? declared : file_format(s->fd, size);
     struct inspect *i = tsr_need(inspect_new(format, "bare"));
     int rv = file_format_inspect(s->fd, size, i, &s->err);
@@ -150,28 +144,28 @@ static int inspect_input(struct source *s, const char *declared, struct input *o
     if (rv == 0) {
         rv = check_verdict(s, i, declared == NULL);
     }
-    *out = (struct input){inspect_disk_format(i), inspect_nova(i) != NULL};
+    *out = (struct input){inspect_disk_format(i), virtual_size, inspect_nova(i) != NULL};
     inspect_free(i);
     return rv;
 }
 
-static const char *qemu_name(const char *format)
+static int convert(struct source *s, const struct input *in, const char *target)
 {
-    if (strcmp(format, "vhd") == 0) {
-        return "vpc";
-    }
-    return strcmp(format, "ploop") == 0 ? "parallels" : format;
-}
-
-static int convert(struct source *s, const char *from, const char *target)
-{
-    const char *argv[] = {"qemu-img",        "convert",         "-f", qemu_name(from), "-O", target,
-                          "/proc/self/fd/0", "/proc/self/fd/1", NULL};
     int fd = scratch_open(scratch_user_dir());
     if (fd < 0) {
         return scratch_explain(&s->err, fd, scratch_user_dir());
     }
-    int rv = run_qemu(s, argv, s->fd, fd);
+    struct converter_options o = {.from = in->format,
+                                  .to = target,
+                                  .virtual_size = in->virtual_size,
+                                  .process = {.dir = "/",
+                                              .input_fd = s->fd,
+                                              .output_fd = fd,
+                                              .urgent = true,
+                                              .file_max = UINT64_MAX,
+                                              .timeout_ms = TIME_MAX_MS,
+                                              .stop = interrupt_stops}};
+    int rv = converter_run(&o, &s->err);
     if (rv == 0 && pieces_file_changed(&(struct pieces){.fd = s->fd, .was = s->was})) {
         rv = err_set(&s->err, TSR_EIO, "it changed while it was converted: start again");
     } else if (rv == TSR_EIO && scratch_append(fd, "", 1, PIECE) == TSR_ENOSPC) {
@@ -182,7 +176,7 @@ static int convert(struct source *s, const char *from, const char *target)
         return rv;
     }
     char note[80];
-    (void)snprintf(note, sizeof(note), "Changed: the disk was converted from %s to %s.", from,
+    (void)snprintf(note, sizeof(note), "Changed: the disk was converted from %s to %s.", in->format,
                    target);
     s->properties = s->properties != NULL ? s->properties : tsr_need(json_object());
     unpack_add_note(s->properties, note);
@@ -192,10 +186,8 @@ static int convert(struct source *s, const char *from, const char *target)
 int convert_source(const struct cli *cli, struct source *s, const json_t *fields,
                    const char *target, const char **format)
 {
-    static const char *const probe[] = {"qemu-img", "--version", NULL}; /* before any long work */
     struct input in;
-    if (run_qemu(s, probe, 0, 0) != 0 ||
-        (s->size < 0 && make_seekable(s, fields, cli->quiet) != 0) ||
+    if (find_qemu(s) != 0 || (s->size < 0 && make_seekable(s, fields, cli->quiet) != 0) ||
         inspect_input(s, *format, &in) != 0) {
         return source_failed(s);
     }
@@ -214,5 +206,5 @@ int convert_source(const struct cli *cli, struct source *s, const json_t *fields
         (void)fprintf(stderr, "tessera: converting %s from %s to %s, in %s\n", s->path, in.format,
                       target, scratch_user_dir());
     }
-    return convert(s, in.format, target) == 0 ? CLI_OK : source_failed(s);
+    return convert(s, &in, target) == 0 ? CLI_OK : source_failed(s);
 }

@@ -20,34 +20,31 @@
 #include "tessera/base/str.h"
 #include "tessera/chunk/trash.h"
 #include "tessera/sys/fs.h"
-#include "tessera/sys/process.h"
+#include "tessera/sys/converter.h"
 
 enum { PIECE_BYTES = 1 << 20 };
-#define MEMORY_BYTES (UINT64_C(4) << 30)
 
 struct import_convert {
     char dir[1100], in[1110], out[1110];
     struct chunks *chunks; /* whose trash may be on the same disk */
-    const char *from;      /* the input's format as QEMU names it; NULL: the inspection will say */
+    const char *from;      /* the input's format; NULL: the inspection will say */
     struct fs_file *file;  /* the input, and later the result; NULL: there is no data */
     int64_t offset;
-    uint64_t size_max; /* of the result */
+    int64_t virtual_size; /* of the input */
+    uint64_t size_max;    /* of the result */
     struct buf piece;
     atomic_bool canceled;
     bool disk_full; /* while qemu-img ran */
     struct work removal;
 };
 
-static const struct {
-    const char *ours, *qemu;
-} formats[] = {{"raw", "raw"}, {"qcow2", "qcow2"}, {"vmdk", "vmdk"},
-               {"vhd", "vpc"}, {"vhdx", "vhdx"},   {"vdi", "vdi"}};
-
-static const char *qemu_name(const char *format)
+/* Returns @format as a static text if hosts convert it, or else NULL. */
+static const char *convertible(const char *format)
 {
+    static const char *const formats[] = {"raw", "qcow2", "vmdk", "vhd", "vhdx", "vdi"};
     for (size_t n = 0; n < array_len(formats); n++) {
-        if (strcmp(formats[n].ours, format) == 0) {
-            return formats[n].qemu;
+        if (strcmp(formats[n], format) == 0) {
+            return formats[n];
         }
     }
     return NULL;
@@ -58,7 +55,7 @@ static const char *qemu_name(const char *format)
 int import_convert_open(struct import_job *job, struct declared *declared)
 {
     const struct image_ctx *ctx = job->ctx;
-    const char *target = job->rules->convert_to, *from = qemu_name(declared->disk_format);
+    const char *target = job->rules->convert_to, *from = convertible(declared->disk_format);
     if (ctx->convert_pool == NULL || target == NULL || strcmp(target, "none") == 0 ||
         (from == NULL && !declared->guessed) || strcmp(declared->container_format, "bare") != 0 ||
         job->image.signature.size > 0) {
@@ -234,20 +231,20 @@ static bool must_stop(void *arg)
 static int run_qemu(struct import_job *job, struct err *err)
 {
     struct import_convert *c = job->convert;
-    const char *to = job->image.declared.disk_format;
-    const char *argv[] = {"qemu-img", "convert", "-f", c->from, "-O", to,
-                          "-t",       "unsafe",  "in", "out",   NULL};
-    struct process_options o = {.argv = argv,
-                                .dir = c->dir,
-                                .memory_max = MEMORY_BYTES,
-                                .resident_max = (uint64_t)CONVERT_MIB << 20,
-                                .file_max = c->size_max,
-                                .timeout_ms = job->rules->convert_ms,
-                                .stop = must_stop,
-                                .arg = c};
+    struct converter_options o = {.from = c->from,
+                                  .to = job->image.declared.disk_format,
+                                  .virtual_size = c->virtual_size,
+                                  .in = "in",
+                                  .out = "out",
+                                  .process = {.dir = c->dir,
+                                              .resident_max = (uint64_t)CONVERT_MIB << 20,
+                                              .file_max = c->size_max,
+                                              .timeout_ms = job->rules->convert_ms,
+                                              .stop = must_stop,
+                                              .arg = c}};
     fs_close(fs_real(), c->file);
     c->file = NULL;
-    int rv = must_stop(c) ? TSR_ECANCELED : process_run(&o, err);
+    int rv = must_stop(c) ? TSR_ECANCELED : converter_run(&o, err);
     (void)fs_unlink(fs_real(), c->in);
     if (c->disk_full) {
         rv = err_set(err, TSR_ENOSPC, "%s", err_text(TSR_ENOSPC));
@@ -294,8 +291,8 @@ int import_convert_begin(struct import_job *job, struct err *err)
     bool not_raw = inspect_wrong_raw(input->inspect).kind != DATA_UNREMARKABLE &&
                    strcmp(inspect_found_name(input->inspect), "iso") != 0;
     bool as_found =
-        input->declared.guessed &&
-        (qemu_name(d->disk_format) == NULL || strcmp(d->disk_format, job->rules->convert_to) == 0);
+        input->declared.guessed && (convertible(d->disk_format) == NULL ||
+                                    strcmp(d->disk_format, job->rules->convert_to) == 0);
     if (c->file == NULL || as_found || not_raw) {
         return import_data_open_converted(job, err); /* the input is the result */
     }
@@ -304,8 +301,9 @@ int import_convert_begin(struct import_job *job, struct err *err)
             err, TSR_EMEDIA,
             "The data could not be converted: its end is missing, as after a broken download");
     }
-    c->from = c->from != NULL ? c->from : qemu_name(inspect_found_name(input->inspect));
+    c->from = c->from != NULL ? c->from : convertible(inspect_found_name(input->inspect));
     c->from = c->from != NULL ? c->from : "raw";
+    c->virtual_size = input->virtual_size;
     (void)str_copy(d->disk_format, sizeof(d->disk_format), job->rules->convert_to);
     log_info("image", "import of image=%s task=%s is converted from %s to %s", job->id, job->task,
              c->from, d->disk_format);

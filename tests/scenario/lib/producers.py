@@ -76,6 +76,15 @@ def with_crc32c(block):
     return replaced(block, 4, struct.pack("<I", value ^ 0xffffffff))
 
 
+def vhd_of(folder, creator, kind):
+    """A VHD as its specification has it, with the exact size and a geometry that is rounded down. @creator: four bytes that name the program."""
+    data = converted(folder, "vpc", "-o", f"subformat={kind},force_size=on")
+    cylinders = int.from_bytes(data[-512:][48:56], "big") // (512 * 4 * 17)
+    footer = replaced(replaced(replaced(data[-512:], 28, creator), 56, struct.pack(">HBB", cylinders, 4, 17)), 64, bytes(4))
+    footer = replaced(footer, 64, struct.pack(">I", ~sum(footer) & 0xffffffff))
+    return (footer if kind == "dynamic" else data[:512]) + data[512:-512] + footer
+
+
 def open_vhdx(folder, logged):
     """The copy of a disk that Hyper-V had open. @logged: a change was in its log."""
     data, log_id = converted(folder, "vhdx", "-o", "block_size=1M"), os.urandom(16)

@@ -5,6 +5,7 @@ import hashlib
 import http.server
 import os
 import pathlib
+import shutil
 import threading
 
 import lib
@@ -147,6 +148,21 @@ def check_convert(cluster, results, routes):
     results.check("a URL is not converted", code == 2 and "import_convert" in said, said)
 
 
+def check_whole_disk(cluster, results, routes):
+    cluster.tessera("host1", "config", "set", "import_convert", "raw")
+    for creator, kind in ((b"wa\0\0", "fixed"), (b"vbox", "dynamic"), (b"win ", "dynamic")):
+        vhd = producers.vhd_of(cluster.dir, creator, kind)
+        has(results, f"a VHD of {creator}", routes.file(vhd, None, "--convert", "raw"), raw_disk(), "from vhd to raw")
+        has(results, f"a VHD of {creator} that a host converts", routes.staged(vhd, "vhd"), raw_disk(), None)
+    by_geometry = pathlib.Path(cluster.dir, "programs", "qemu-img")
+    by_geometry.parent.mkdir()
+    by_geometry.write_text(f'#!/bin/bash\nexec {shutil.which("qemu-img")} "${{@/current_size/chs}}"\n')
+    by_geometry.chmod(0o755)
+    routes.environment = {**routes.environment, "PATH": str(by_geometry.parent)}
+    for target in ("raw", "qcow2"):
+        refused(results, f"a {target} result without the disk's end", routes.file(vhd, None, "--convert", target), "its end would be lost")
+
+
 def body(cluster, results):
     with lib.Client(cluster, "host1") as client:
         routes = Routes(cluster, client)
@@ -154,6 +170,7 @@ def body(cluster, results):
             check(results, routes)
         check_room(cluster, results, routes)
         check_convert(cluster, results, routes)
+        check_whole_disk(cluster, results, routes)
 
 
 if __name__ == "__main__":

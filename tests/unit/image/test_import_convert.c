@@ -127,7 +127,8 @@ static void the_image_is_what_qemu_makes_of_the_data(void **state)
     (void)state;
     import_disk("qcow2", "bare", "active");
     check_int(qemu.runs, 1);
-    check_str(qemu.said, "qemu-img convert -f qcow2 -O raw -t unsafe in out");
+    check_str(qemu.said,
+              "qemu-img convert -O raw -t unsafe --image-opts driver=qcow2,file.filename=in out");
     check_int(qemu.o.memory_max, INT64_C(4) << 30);
     check_int(qemu.o.file_max, s.w.limits.image_size_cap);
     check_int(qemu.o.timeout_ms, 5000);
@@ -140,10 +141,15 @@ static void the_image_is_what_qemu_makes_of_the_data(void **state)
     uint8_t *qcow2 = disk("qcow2");
     memcpy(made, qcow2, HEADER);
     free(qcow2);
+    import_disk("raw", "bare", "queued");
+    task_is(&s, "failure", "qemu-img made a disk of 4096 bytes from one of 50000 bytes");
+    all_removed();
+    made[30] = 0xc4; /* SIZE in whole sectors */
     import_disk("raw", "bare", "active");
-    check_str(qemu.said, "qemu-img convert -f raw -O qcow2 -t unsafe in out");
+    check_str(qemu.said,
+              "qemu-img convert -O qcow2 -t unsafe --image-opts driver=raw,file.filename=in out");
     stage_has(&s, made, MADE);
-    has_format("qcow2", 4096);
+    has_format("qcow2", 0xc400);
     all_removed();
 }
 
@@ -245,7 +251,8 @@ static void what_cannot_be_stored_afterwards_fails_the_import(void **state)
     s.w.limits.image_size_cap = (16 << 20) + 0x1000; /* exactly as large */
     check_ok(put_data(&s, data, SIZE));
     check_ok(import_direct(&s));
-    import_ended(&s, "active");
+    import_ended(&s, "queued"); /* it passes the limit, but the played result is too small */
+    task_is(&s, "failure", "from one of 16781312 bytes, so its end would be lost");
     check_int(qemu.runs, 2);
     all_removed();
     free(data);
@@ -275,7 +282,8 @@ static void the_next_process_converts_again(void **state)
     image_importer_watch(s.importer);
     import_ended(&s, "active");
     check_int(qemu.runs, 2);
-    check_str(qemu.said, "qemu-img convert -f qcow2 -O raw -t unsafe in out");
+    check_str(qemu.said,
+              "qemu-img convert -O raw -t unsafe --image-opts driver=qcow2,file.filename=in out");
     stage_has(&s, made, MADE);
     all_removed();
     free(data);

@@ -1,0 +1,26 @@
+/* Converts a disk with qemu-img, for the command and for the hosts.
+ *
+ * A disk can name other files, such as a backing file, and qemu-img would copy them into the
+ * result. So it must get only a disk that has passed the safety inspection, and it is told the
+ * format instead of guessing it. Thread: one that may block. */
+#ifndef TESSERA_SYS_CONVERTER_H
+#define TESSERA_SYS_CONVERTER_H
+
+#include "tessera/sys/process.h"
+
+struct converter_options {
+    const char *from;     /* the disk_format that the inspection has confirmed */
+    const char *to;       /* "qcow2" or "raw" */
+    int64_t virtual_size; /* as the inspection has found it; -1: it knows none */
+    /* The files in process.dir, whose names have no comma or colon. NULL: they are process.input_fd
+     * and process.output_fd. */
+    const char *in, *out;
+    struct process_options process; /* the caller's limits; argv and memory_max are set here */
+};
+
+/* Returns 0 if the result holds the whole disk. TSR_EMEDIA: qemu-img has succeeded, but its result
+ * is a smaller disk. The other errors are those of process_run. The result is not synced, and after
+ * an error the caller removes it. */
+int converter_run(const struct converter_options *options, struct err *err);
+
+#endif

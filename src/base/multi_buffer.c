@@ -33,6 +33,7 @@ struct engine {
 
 static struct {
     unsigned (*version)(void);
+    uint64_t (*features)(void);
     IMB_MGR *(*alloc)(uint64_t flags);
     void (*free)(IMB_MGR *manager);
     int (*error)(IMB_MGR *manager);
@@ -124,6 +125,7 @@ static bool find_all(void *handle)
 {
     return find(handle, "imb_get_version", &library.version) &&
            library.version() >> 8 == IMB_VERSION_NUM >> 8 &&
+           find(handle, "imb_get_feature_flags", &library.features) &&
            find(handle, "alloc_mb_mgr", &library.alloc) &&
            find(handle, "free_mb_mgr", &library.free) &&
            find(handle, "imb_get_errno", &library.error) &&
@@ -154,6 +156,13 @@ static bool try_width(size_t width)
     return agree;
 }
 
+/* A manager also sets up the library's ciphers, and crashes if the processor lacks their
+ * instructions. Virtual processors often have AVX2 without AES-NI or PCLMULQDQ. */
+static bool has_all(uint64_t features)
+{
+    return (library.features() & features) == features;
+}
+
 static void set_problem(const char *what)
 {
     (void)snprintf(library.problem, sizeof(library.problem), "version %d.%d of libipsec-mb %s",
@@ -167,9 +176,11 @@ static void load(void)
     void *handle = dlopen(name, RTLD_NOW | RTLD_LOCAL);
     if (handle == NULL || !find_all(handle)) {
         set_problem("is not installed");
+    } else if (!has_all(IMB_CPUFLAGS_AVX2)) {
+        set_problem("needs instructions that this processor lacks, such as AES-NI or PCLMULQDQ");
     } else if (!try_width(DIGEST_BATCH)) {
         set_problem("does not work on this processor");
-    } else if (processor_has(PROCESSOR_AVX512)) {
+    } else if (processor_has(PROCESSOR_AVX512) && has_all(IMB_CPUFLAGS_AVX512)) {
         (void)try_width(DIGEST_BATCH_WIDEST);
     }
 }

@@ -320,7 +320,7 @@ def check_cells(lab, results, limits, waits):
     for column, wait in waits.items():
         if limits[column]:
             results.timely(f"a {column.__name__} works within {limits[column]} s", wait and wait <= limits[column], str(wait), right=wait)
-            results.timely(f"the next {column.__name__} works at the first try", works(column, lab), right=wait)
+            results.check(f"the next {column.__name__} works at the first try", works(column, lab))
         else:
             results.equal(f"no {column.__name__} is accepted", wait, None)
 
@@ -662,7 +662,7 @@ def run_row(lab, results):
 
 def run_table(rows):
     def in_process(row):
-        """The row reports each late cell as such, and the table decides whether that counts."""
+        """The row keeps the limits of a test that runs alone, and marks each cell that was only late."""
         return subprocess.run([sys.executable, __file__, *row], env={**os.environ, "TESSERA_BESIDE": ""}, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True, check=False)
 

@@ -1,4 +1,4 @@
-"""tests/scenario/run gives no test a second try, judges a duration only in a test that runs alone, and never counts a skip as a pass."""
+"""tests/scenario/run repeats only a test that was merely late beside others, and never counts a skip as a pass."""
 import os
 import pathlib
 import shutil
@@ -50,8 +50,11 @@ def main():
     results = lib.Results("runner")
     results.equal("a test that runs alone fails if it is late", run(LATE).returncode, 1)
     done = run(LATE, beside=True)
-    results.equal("beside another test, the late check is skipped", done.stdout.splitlines()[-1], "scenarios: 2 passed, 0 failed, 1 skipped")
-    results.check("the summary names it", "skipped: test_sample.py: time: late beside other tests" in done.stdout)
+    results.equal("beside another test, its second run counts", done.stdout.splitlines()[-1], "scenarios: 2 passed, 0 failed, 0 skipped")
+    results.check("the summary names it", "repeated alone: test_sample.py: time" in done.stdout)
+    results.equal("it fails if it is late again", run(f'{LATE}; os.rmdir("tried")', beside=True).returncode, 1)
+    done = run('results.timely("time", not os.environ.get("TESSERA_BESIDE")); os.rmdir("tried")', beside=True)
+    results.equal("the second run has the limits of a test that runs alone", done.returncode, 0)
     results.equal("with LONG=1 that test runs alone, and fails", run(LATE, long="1", beside=True).returncode, 1)
     for what, statement in FINAL.items():
         results.check(f"{what} is final", "\nfailed: test_sample.py\n" in run(statement, beside=True).stdout)

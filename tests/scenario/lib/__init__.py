@@ -67,11 +67,8 @@ class Results:
     def timely(self, what, in_time, detail="", right=True):
         """Checks a duration, and that the outcome was @right.
 
-        Beside other tests, a late result may be their doing, and so proves nothing. It is then skipped. tests/scenario/run lets a test that
-        calls this run alone with LONG=1."""
-        if right and not in_time and os.environ.get("TESSERA_BESIDE"):
-            self.skip(f"{what}: late beside other tests, so run this scenario alone to judge it" + (f" ({detail})" if detail else ""))
-            return True
+        A result that is right but late fails with a mark. Other tests may have delayed it, so tests/scenario/run repeats a test alone if
+        all of its failures have that mark."""
         return self.check(f"(late) {what}" if right and not in_time else what, right and in_time, detail)
 
     def skip(self, what):

@@ -12,6 +12,7 @@
 
 #include "tessera/base/buf.h"
 #include "tessera/base/network.h"
+#include "tessera/base/config.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -21,7 +22,7 @@ enum { ITEM_MAX = 256 };
 static bool trusts(const struct api_req *r, const char *address)
 {
     uint8_t bytes[NETWORK_ADDRESS];
-    return network_address(address, bytes) && network_list_has(r->o->trusted_proxies, bytes);
+    return network_address(address, bytes) && config_list_has_address(r->o->trusted_proxies, bytes);
 }
 
 /* All headers with that name as one list (RFC 9110 section 5.3). The caller frees it. */

@@ -687,3 +687,14 @@ int config_check(const struct config *cfg, struct err *err)
     }
     return 0;
 }
+
+bool config_list_has_address(const struct config_list *list, const uint8_t address[NETWORK_ADDRESS])
+{
+    struct network n;
+    for (size_t i = 0; list != NULL && i < list->count; i++) {
+        if (network_parse(list->items[i], &n) && network_has(&n, address)) {
+            return true;
+        }
+    }
+    return false;
+}

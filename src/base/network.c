@@ -3,7 +3,6 @@
 #include <arpa/inet.h>
 #include <string.h>
 
-#include "tessera/base/config.h"
 #include "tessera/base/str.h"
 
 enum { V4_BITS = 32, V6_BITS = 128 };
@@ -40,17 +39,6 @@ bool network_has(const struct network *n, const uint8_t address[NETWORK_ADDRESS]
         return false;
     }
     return rest == 0 || ((n->bytes[whole] ^ address[whole]) >> (8 - rest)) == 0;
-}
-
-bool network_list_has(const struct config_list *list, const uint8_t address[NETWORK_ADDRESS])
-{
-    struct network n;
-    for (size_t i = 0; list != NULL && i < list->count; i++) {
-        if (network_parse(list->items[i], &n) && network_has(&n, address)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 bool network_address(const char *text, uint8_t out[NETWORK_ADDRESS])

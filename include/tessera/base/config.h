@@ -12,6 +12,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "tessera/base/network.h"
+
 struct buf;
 struct err;
 
@@ -424,5 +426,9 @@ int config_print_sample(struct buf *out);
 /* "host:port", "[v6]:port" or ":port" into host (without brackets, "" = every address) and port.
  * TSR_EINVAL. */
 int config_address(const char *text, char *host_out, size_t host_size, uint16_t *port_out);
+
+/* In any of the networks of a setting; @list may be NULL. */
+bool config_list_has_address(const struct config_list *list,
+                             const uint8_t address[NETWORK_ADDRESS]);
 
 #endif

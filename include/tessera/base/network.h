@@ -6,8 +6,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct config_list;
-
 enum { NETWORK_ADDRESS = 16 };
 struct network {
     uint8_t bytes[NETWORK_ADDRESS];
@@ -17,8 +15,6 @@ struct network {
 /* "10.20.0.0/16", "2001:db8::/32", or one address. */
 bool network_parse(const char *text, struct network *out);
 bool network_has(const struct network *n, const uint8_t address[NETWORK_ADDRESS]);
-/* In any of the networks of a setting; @list may be NULL. */
-bool network_list_has(const struct config_list *list, const uint8_t address[NETWORK_ADDRESS]);
 /* "192.0.2.1", "192.0.2.1:443", "2001:db8::1" or "[2001:db8::1]:443". */
 bool network_address(const char *text, uint8_t out[NETWORK_ADDRESS]);
 

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tessera/base/config.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -39,7 +40,7 @@ static bool is_proxied(const struct api_req *r)
            has_header(r, "X-Forwarded-Proto") || has_header(r, "Forwarded") ||
            has_header(r, "Via") ||
            (network_address(conn_peer_address(http_conn(r->http)), peer) &&
-            network_list_has(r->o->trusted_proxies, peer));
+            config_list_has_address(r->o->trusted_proxies, peer));
 }
 
 /* Links are for any program, and a browser trusts a certificate and a page's script only for one

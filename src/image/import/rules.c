@@ -144,11 +144,11 @@ bool import_guard_allows(void *guard, const struct sockaddr *address)
     if (!embedded(bytes, inner)) {
         memcpy(inner, bytes, sizeof(inner));
     }
-    if (network_list_has(g->rules->hosts_denied, bytes) ||
-        network_list_has(g->rules->hosts_denied, inner)) {
+    if (config_list_has_address(g->rules->hosts_denied, bytes) ||
+        config_list_has_address(g->rules->hosts_denied, inner)) {
         return false;
     }
-    if (network_list_has(g->rules->addresses_allowed, bytes)) {
+    if (config_list_has_address(g->rules->addresses_allowed, bytes)) {
         return true;
     }
     for (size_t i = 0; i < g->count; i++) {

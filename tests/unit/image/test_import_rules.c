@@ -116,7 +116,7 @@ static void networks_hold_addresses_of_both_notations(void **state)
     for (size_t i = 0; i < array_len(cases); i++) {
         uint8_t bytes[NETWORK_ADDRESS];
         check(network_address(cases[i].text, bytes));
-        check_int(network_list_has(&list, bytes), cases[i].in);
+        check_int(config_list_has_address(&list, bytes), cases[i].in);
     }
 }
 

@@ -22,11 +22,11 @@ include(TesseraDependencies)
 include(TesseraModules)
 
 # The one dependency rule: a folder may use itself and the folders to its left (docs/architecture.md).
-set(TSR_LAYERS base inspect sys http peer chunk replica cache consensus meta repair cluster identity image api)
+set(TSR_LAYERS base sys http model inspect archive peer chunk replica cache consensus meta repair cluster identity image api)
 foreach(layer IN LISTS TSR_LAYERS)
     tessera_library(${layer} ${TSR_LAYERS})
 endforeach()
-set(TSR_CLIENT_LAYERS base inspect sys http client)
+set(TSR_CLIENT_LAYERS base sys http model inspect archive client)
 tessera_library(client ${TSR_CLIENT_LAYERS})
 set_source_files_properties(src/base/version.c PROPERTIES COMPILE_DEFINITIONS TSR_VERSION="${TSR_VERSION}")
 # The day of the build (or SOURCE_DATE_EPOCH), below which no clock is right; one source knows it.

@@ -13,7 +13,7 @@ file(GLOB lib_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/lib/*.c)
 if(lib_sources)
     add_library(tsr_test STATIC ${lib_sources})
     target_include_directories(tsr_test PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/lib)
-    target_link_libraries(tsr_test PUBLIC tessera_flags tsr_sys ${CMOCKA_LIBRARY})
+    target_link_libraries(tsr_test PUBLIC tessera_flags tsr_archive ${CMOCKA_LIBRARY})
 endif()
 
 # A test that hangs ends then; instrumented programs on a busy machine are some ten times slower.
@@ -22,7 +22,7 @@ if(TSR_SANITIZE)
     set(TSR_TEST_SECONDS 600)
 endif()
 
-set(TSR_THREADED_LAYERS sys http)
+set(TSR_THREADED_LAYERS sys http archive)
 add_custom_target(threaded_tests)
 
 # A sanitizer has its own heap, which cannot be made to fail or be measured, and long loops skip cases under it.

@@ -21,7 +21,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/err.h"
 #include "tessera/base/id.h"
-#include "tessera/base/manifest.h"
+#include "tessera/model/manifest.h"
 #include "tessera/chunk/store.h"
 #include "tessera/sys/fs.h"
 #include "tessera/sys/kv.h"

@@ -6,7 +6,7 @@
 
 #include "api/face.h"
 #include "api/ui/sites.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 
 static const char methods[] = "GET, HEAD, PUT, POST, PATCH, DELETE";
 

@@ -21,7 +21,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 
 int api_new(const struct api_options *options, struct api **out)

@@ -12,7 +12,7 @@
 
 #include "tessera/base/buf.h"
 #include "tessera/base/network.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

@@ -10,7 +10,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/quote.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 

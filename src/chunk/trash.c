@@ -5,7 +5,7 @@
 
 #include "chunk/chunks.h"
 #include "chunk/disks/set.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/log.h"
 #include "tessera/sys/expiry.h"
 

@@ -7,7 +7,7 @@
 #include "cli/terminal/meter.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 

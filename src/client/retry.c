@@ -5,7 +5,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/backoff.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/clock.h"
 

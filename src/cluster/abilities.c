@@ -4,7 +4,7 @@
 
 #include "cluster/health.h"
 #include "cluster/members/hosts.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 
 bool abilities_method_unknown(int status, const json_t *result)
 {

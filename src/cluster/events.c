@@ -23,7 +23,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/meta/events.h"
 
 enum {

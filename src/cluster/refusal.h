@@ -1,9 +1,9 @@
-/* Calls that fail with a reason (base/reason.h). Private to cluster/. */
+/* Calls that fail with a reason (model/reason.h). Private to cluster/. */
 #ifndef CLUSTER_REFUSAL_H
 #define CLUSTER_REFUSAL_H
 
 #include "cluster/internal.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 
 /* As op_fail. */
 static inline void refusal_answer(struct cluster_op *op, int status, enum reason reason,

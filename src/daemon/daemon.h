@@ -7,7 +7,7 @@
 #include "daemon/backup_timer.h"
 #include "tessera/api.h"
 #include "tessera/base/bufpool.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/chunk/home.h"
 #include "tessera/cluster.h"
 #include "tessera/cluster/endpoint.h"

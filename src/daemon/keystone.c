@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 
 bool daemon_leads(void *arg)
 {

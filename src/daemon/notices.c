@@ -12,7 +12,7 @@
 #include "daemon/forming/meet.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/peer.h"
 #include "tessera/sys/built.h"
 #include "tessera/sys/clock.h"

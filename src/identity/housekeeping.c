@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "identity/internal.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"

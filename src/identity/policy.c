@@ -9,7 +9,7 @@
 
 #include "identity/rule.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 
 /* Who may do it besides administrators. */
 enum rule {

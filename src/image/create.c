@@ -6,7 +6,7 @@
 #include "image/fields.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/cluster.h"
 #include "tessera/identity/asker.h"

@@ -18,7 +18,7 @@
 #include "image/webhook/download_meter.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
 #include "tessera/http.h"

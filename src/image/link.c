@@ -9,7 +9,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/grant.h"

@@ -4,7 +4,7 @@
 
 #include "image/query.h"
 #include "tessera/base/buf.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/rules.h"

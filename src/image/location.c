@@ -14,7 +14,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
 #include "tessera/sys/http_client.h"

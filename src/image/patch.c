@@ -7,7 +7,7 @@
 #include "image/create.h"
 #include "image/fields.h"
 #include "image/location.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/rules.h"
 #include "tessera/image/ceph.h"

@@ -17,7 +17,7 @@
 
 #include "image/change.h"
 #include "image/upload/inspection.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/meta.h"
 #include "tessera/repair/reason.h"

@@ -11,7 +11,7 @@
 #include "image/fields.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"

@@ -14,7 +14,7 @@
 #include "image/webhook/notice.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/image/ceph.h"
 #include "tessera/image/pieces.h"

@@ -4,9 +4,9 @@
 
 #include "image/fields.h"
 #include "image/metadef/metadef.h"
-#include "tessera/base/old_text.h"
+#include "tessera/model/old_text.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/identity/rules.h"
 #include "tessera/image.h"
 #include "tessera/image/import.h"

@@ -9,7 +9,7 @@
 #define INSPECT_PRIVATE_H
 
 #include "tessera/inspect.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 
 enum {
     INSPECT_SECTOR = 512,

@@ -7,8 +7,8 @@
 #include "meta/apply/apply.h"
 #include "meta/view.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/config.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/config.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/soft_delete.h"
 

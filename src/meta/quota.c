@@ -7,7 +7,7 @@
 #include "meta/apply/apply.h"
 #include "meta/view.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/meta/uploads.h"
 #include "tessera/meta/usage.h"
 

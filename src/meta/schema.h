@@ -11,7 +11,7 @@
 
 #include "tessera/meta.h"
 #include "tessera/sys/kv.h"
-#include "tessera/sys/stream.h"
+#include "tessera/model/stream.h"
 
 enum {
     /* format of the store; older ones are upgraded at open, and newer ones refused */

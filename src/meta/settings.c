@@ -6,7 +6,7 @@
 #include "meta/usage.h"
 #include "meta/view.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"

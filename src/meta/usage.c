@@ -11,7 +11,7 @@
 #include "meta/apply/apply.h"
 #include "meta/view.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/settings.h"
 #include "tessera/meta/soft_delete.h"

@@ -20,7 +20,7 @@
 #include "tessera/chunk/claims.h"
 #include "tessera/chunk/pieces.h"
 #include "tessera/meta/endings.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/meta/soft_delete.h"
 
 enum { IMAGES_MAX = 8 }; /* that a manifest's claims name */

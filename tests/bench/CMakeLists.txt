@@ -3,7 +3,7 @@ add_custom_target(bench)
 
 function(bench_program name)
     add_executable(${name} EXCLUDE_FROM_ALL ${ARGN})
-    target_link_libraries(${name} PRIVATE tessera_flags tsr_sys tsr_base)
+    target_link_libraries(${name} PRIVATE tessera_flags tsr_model)
     add_dependencies(bench ${name})
 endfunction()
 

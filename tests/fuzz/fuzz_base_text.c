@@ -3,7 +3,7 @@
  * gives the value again. */
 #include "fuzz.h"
 #include "tessera/base/buf.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/err.h"
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "cli/migrate/glance_conf.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/scoped.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

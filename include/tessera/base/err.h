@@ -53,7 +53,7 @@ enum {
 enum { ERR_MSG_SIZE = 256, ERR_ID_SIZE = 40 };
 
 /* A code with one sentence for a person; no secrets, paths or peer names in it. Programs never read
- * the sentence. If the code does not tell them enough, they get a reason (base/reason.h). */
+ * the sentence. If the code does not tell them enough, they get a reason (model/reason.h). */
 struct err {
     int code;
     char msg[ERR_MSG_SIZE];

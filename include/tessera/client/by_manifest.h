@@ -4,7 +4,7 @@
 #ifndef TESSERA_CLIENT_BY_MANIFEST_H
 #define TESSERA_CLIENT_BY_MANIFEST_H
 
-#include "tessera/base/manifest.h"
+#include "tessera/model/manifest.h"
 #include "tessera/client.h"
 
 struct by_manifest {

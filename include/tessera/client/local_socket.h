@@ -2,7 +2,7 @@
 #ifndef TESSERA_CLIENT_LOCAL_SOCKET_H
 #define TESSERA_CLIENT_LOCAL_SOCKET_H
 
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 
 enum { LOCAL_SOCKET = 1200 };
 

@@ -9,7 +9,7 @@
 #ifndef TESSERA_IMAGE_IMPORT_H
 #define TESSERA_IMAGE_IMPORT_H
 
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/network.h"
 #include "tessera/image.h"
 #include "tessera/sys/http_client.h"

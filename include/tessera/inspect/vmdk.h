@@ -1,4 +1,4 @@
-/* The parts of a sparse VMDK that the unpacking of an archive rewrites (sys/unpack.h). Pure. */
+/* The parts of a sparse VMDK that the unpacking of an archive rewrites (archive/unpack.h). Pure. */
 #ifndef TESSERA_INSPECT_VMDK_H
 #define TESSERA_INSPECT_VMDK_H
 

@@ -1,4 +1,4 @@
-/* The settings of base/config.h that the cluster stores. They share one record, whose members are
+/* The settings of model/config.h that the cluster stores. They share one record, whose members are
  * objects {name: text}, and may be absent:
  *
  *   values   override the hosts' files

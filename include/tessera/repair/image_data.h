@@ -10,7 +10,7 @@
 #ifndef TESSERA_REPAIR_IMAGE_DATA_H
 #define TESSERA_REPAIR_IMAGE_DATA_H
 
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/chunk.h"
 #include "tessera/meta.h"
 

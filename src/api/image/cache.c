@@ -6,7 +6,7 @@
 
 #include "api/image/face.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/repair.h"
 

@@ -5,7 +5,7 @@
 #include "api/image/face.h"
 #include "api/v1/ceph.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/image/ceph.h"
 #include "tessera/image/import.h"
 #include "tessera/meta.h"

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

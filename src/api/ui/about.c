@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "api/image/face.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/image/import.h"
 #include "tessera/meta/directory.h"
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "api/v1/cluster.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta.h"

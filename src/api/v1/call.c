@@ -3,7 +3,7 @@
 
 #include "api/v1/cluster.h"
 #include "tessera/base/id.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/identity/asker.h"
 
 struct v1_call {

@@ -9,7 +9,7 @@
 #include "api/v1/cluster.h"
 #include "api/image/face.h"
 #include "api/stale.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/grant.h"

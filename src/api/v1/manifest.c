@@ -10,7 +10,7 @@
 #include "api/image/face.h"
 #include "image/upload/hosts.h"
 #include "replica/manifest_fetch.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/image/undelete.h"

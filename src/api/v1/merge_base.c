@@ -3,7 +3,7 @@
 #include "api/identity/face.h"
 #include "api/v1/mirror.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/image.h"
 #include "tessera/image/undelete.h"

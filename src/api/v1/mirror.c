@@ -6,7 +6,7 @@
 
 #include "api/v1/cluster.h"
 #include "tessera/base/id.h"
-#include "tessera/base/lineage.h"
+#include "tessera/model/lineage.h"
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/directory.h"

@@ -4,7 +4,7 @@
 #include "chunk/disks/set.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/fs_guard.h"
-#include "tessera/sys/reset.h"
+#include "tessera/model/reset.h"
 
 enum { DEPTH_MAX = 32, FOUND = 1 };
 

@@ -15,7 +15,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/backup_file.h"
+#include "tessera/model/backup_file.h"
 
 enum { FORMAT_VERSION = 1, FORMAT_MAX = 65536 };
 static const char format_name[] = "tessera-backup";

@@ -5,7 +5,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
-#include "tessera/base/lineage.h"
+#include "tessera/model/lineage.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/hosts.h"

@@ -4,7 +4,7 @@
 
 #include "tessera/base/err.h"
 #include "tessera/base/json.h"
-#include "tessera/sys/backup_file.h"
+#include "tessera/model/backup_file.h"
 #include "tessera/sys/fs.h"
 
 /* Reads and checks the whole file, with the errors of backup_file_open. *out is a new object in any

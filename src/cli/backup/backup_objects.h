@@ -4,7 +4,7 @@
 #define CLI_BACKUP_BACKUP_OBJECTS_H
 
 #include "cli/backup/backup_dir.h"
-#include "tessera/base/manifest.h"
+#include "tessera/model/manifest.h"
 
 enum backup_kind { BACKUP_CHUNK, BACKUP_MANIFEST };
 enum { BACKUP_OBJECT_NAME = 96 };

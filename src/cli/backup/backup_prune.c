@@ -13,7 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/backup_file.h"
+#include "tessera/model/backup_file.h"
 
 enum { KEEP_MAX = 10000 };
 

@@ -15,7 +15,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/sink.h"
-#include "tessera/sys/backup_file.h"
+#include "tessera/model/backup_file.h"
 
 struct extraction {
     const struct cli *cli;

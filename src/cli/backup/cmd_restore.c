@@ -16,7 +16,7 @@
 #include "cli/host/sandbox.h"
 #include "cli/transfer/transfer.h"
 #include "cli/user_file.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/client/retry.h"
 

@@ -11,7 +11,7 @@
 #include "cli/backup/schedule_place.h"
 #include "cli/host/systemd.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/duration.h"
+#include "tessera/model/duration.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

@@ -8,10 +8,10 @@
 #include "cli/login/connect.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/client/retry.h"
 

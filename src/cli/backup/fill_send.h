@@ -3,7 +3,7 @@
 #define CLI_BACKUP_FILL_SEND_H
 
 #include "cli/backup/backup_dir.h"
-#include "tessera/base/manifest.h"
+#include "tessera/model/manifest.h"
 #include "tessera/client.h"
 
 enum fill_sent {

@@ -7,7 +7,7 @@
 
 #include "cli/health/run_report.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/duration.h"
+#include "tessera/model/duration.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

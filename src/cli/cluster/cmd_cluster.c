@@ -9,7 +9,7 @@
 #include "cli/cli.h"
 #include "cli/health/checklist.h"
 #include "cli/host/sandbox.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 

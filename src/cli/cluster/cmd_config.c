@@ -6,7 +6,7 @@
 #include "cli/cluster/commands.h"
 #include "cli/help/suggest.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

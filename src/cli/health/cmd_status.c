@@ -10,7 +10,7 @@
 #include "cli/health/rest.h"
 #include "cli/terminal/meter.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 
 bool cmd_status_is_cache(const json_t *status)

@@ -3,7 +3,7 @@
 #define CLI_HEALTH_DOCTOR_H
 
 #include "cli/cli.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 
 struct doctor {
     struct cli *cli;

@@ -13,7 +13,7 @@
 
 #include "cli/health/doctor.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/old_text.h"
+#include "tessera/model/old_text.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/built.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/terminal/meter.h"
-#include "tessera/base/duration.h"
+#include "tessera/model/duration.h"
 #include "tessera/sys/clock.h"
 
 enum {

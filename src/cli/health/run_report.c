@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "tessera/base/assert.h"
-#include "tessera/base/duration.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/duration.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

@@ -1,6 +1,6 @@
 /* tessera host reset: prepares this machine's host to join a cluster again or to take a restore,
- * and keeps its images (sys/reset.h). Whoever holds the lock of data_dir moves the files: tesserad
- * if it runs, and otherwise this command. */
+ * and keeps its images (model/reset.h). Whoever holds the lock of data_dir moves the files:
+ * tesserad if it runs, and otherwise this command. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +17,7 @@
 #include "cli/host/commands.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/owner.h"
-#include "tessera/sys/reset.h"
+#include "tessera/model/reset.h"
 
 enum { POLL_MS = 100, CALL_MS = 15000, START_S = 10, RESTART_S = 60, HOSTS_FILE_MAX = 1 << 20 };
 

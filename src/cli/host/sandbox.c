@@ -8,7 +8,7 @@
 
 #include "cli/host/commands.h"
 #include "cli/host/systemd.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"

@@ -5,7 +5,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/unpack.h"
+#include "tessera/archive/unpack.h"
 
 enum { STEM_MAX = 240 }; /* the name of an image has at most 255 characters */
 

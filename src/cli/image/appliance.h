@@ -1,5 +1,5 @@
 /* Makes an image of each disk of an OVA, and says what its descriptor has led to. The first image
- * lists the other disks (sys/unpack.h), whether this command or a host has unpacked it. */
+ * lists the other disks (archive/unpack.h), whether this command or a host has unpacked it. */
 #ifndef CLI_IMAGE_APPLIANCE_H
 #define CLI_IMAGE_APPLIANCE_H
 

@@ -11,7 +11,7 @@
 #include "cli/login/connect.h"
 #include "cli/terminal/confirm.h"
 #include "tessera/base/buf.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 

@@ -5,7 +5,7 @@
 #include "cli/image/images.h"
 #include "cli/login/connect.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/duration.h"
+#include "tessera/model/duration.h"
 #include "tessera/base/str.h"
 
 enum { LINK_ID = 16, LINK_PATH = 128 };

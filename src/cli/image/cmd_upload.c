@@ -27,7 +27,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/ovf_folder.h"
+#include "tessera/archive/ovf_folder.h"
 
 #define GOES_ON "\ntessera: interrupted. Run the same command again within a day to continue\n"
 

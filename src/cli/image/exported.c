@@ -8,7 +8,7 @@
 
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/meter.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 
 enum { RECORD_MAX = 4 * 1024 * 1024 };
 

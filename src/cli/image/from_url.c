@@ -16,7 +16,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/unpack.h"
+#include "tessera/archive/unpack.h"
 
 #define GOES_ON "tessera: the import may continue in the cluster, as image %s\n"
 #define ONLY_DESCRIPTOR                                                                       \

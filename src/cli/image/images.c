@@ -8,7 +8,7 @@
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"

@@ -10,7 +10,7 @@
 #include "cli/user_file.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/ovf_folder.h"
+#include "tessera/archive/ovf_folder.h"
 
 /* --- the verdict ---------------------------------------------------------------------------- */
 

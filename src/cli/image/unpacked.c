@@ -12,8 +12,8 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
-#include "tessera/sys/ovf_folder.h"
-#include "tessera/sys/plain.h"
+#include "tessera/archive/ovf_folder.h"
+#include "tessera/archive/plain.h"
 #include "tessera/sys/scratch.h"
 
 struct unpacked {

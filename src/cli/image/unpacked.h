@@ -1,10 +1,11 @@
-/* Reads a file, a pipe or an exported folder, and unpacks the data if it is packed (sys/unpack.h).
+/* Reads a file, a pipe or an exported folder, and unpacks the data if it is packed
+ * (archive/unpack.h).
  */
 #ifndef CLI_IMAGE_UNPACKED_H
 #define CLI_IMAGE_UNPACKED_H
 
 #include "cli/cli.h"
-#include "tessera/sys/unpack.h"
+#include "tessera/archive/unpack.h"
 
 struct digest;
 struct ovf_folder;

@@ -5,7 +5,7 @@
 #include "cli/migrate/pairs.h"
 #include "cli/migrate/state.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/client/retry.h"
 #include "tessera/sys/clock.h"

@@ -8,7 +8,7 @@
 #include "cli/migrate/pairs.h"
 #include "cli/migrate/state.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/client/checksum.h"
 #include "tessera/client/retry.h"

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "tessera/base/assert.h"
-#include "tessera/base/old_text.h"
+#include "tessera/model/old_text.h"
 #include "tessera/client/retry.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/http_resume.h"

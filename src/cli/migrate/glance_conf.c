@@ -7,7 +7,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/client/metadata.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/migrate/pairs.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

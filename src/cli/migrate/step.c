@@ -4,7 +4,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/client/checksum.h"

@@ -13,7 +13,7 @@
 #include "cli/mirror/chunks.h"
 #include "cli/terminal/interrupt.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/duration.h"
+#include "tessera/model/duration.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"

@@ -8,7 +8,7 @@
 #include "cli/mirror/mirror.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/need.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/sparse.h"
 #include "tessera/base/str.h"

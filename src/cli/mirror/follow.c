@@ -7,7 +7,7 @@
 #include "cli/migrate/state.h"
 #include "cli/mirror/mirror.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 

@@ -4,7 +4,7 @@
 
 #include "cli/migrate/state.h"
 #include "cli/mirror/mirror.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 

@@ -4,7 +4,7 @@
 #ifndef CLI_MIRROR_PLACES_H
 #define CLI_MIRROR_PLACES_H
 
-#include "tessera/base/manifest.h"
+#include "tessera/model/manifest.h"
 
 /* All zeros: empty. */
 struct places {

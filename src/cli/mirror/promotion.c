@@ -4,7 +4,7 @@
 
 #include "cli/migrate/state.h"
 #include "cli/mirror/mirror.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/client/retry.h"
 #include "tessera/sys/clock.h"
 

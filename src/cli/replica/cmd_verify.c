@@ -14,7 +14,7 @@
 #include "cli/terminal/meter.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/clock.h"

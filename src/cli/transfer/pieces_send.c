@@ -15,7 +15,7 @@
 #include "cli/terminal/meter.h"
 #include "cli/transfer/pieces.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/client/pieces_data.h"
 #include "tessera/http/send_hosts.h"
 #include "tessera/sys/clock.h"

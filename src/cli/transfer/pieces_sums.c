@@ -11,7 +11,7 @@
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/err.h"
 #include "tessera/base/id.h"
-#include "tessera/base/manifest.h"
+#include "tessera/model/manifest.h"
 #include "tessera/base/sparse.h"
 #include "tessera/client/pieces_data.h"
 #include "tessera/sys/loop.h"

@@ -4,7 +4,7 @@
 
 #include "cli/cli.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 
 static const struct advice {
     int status;

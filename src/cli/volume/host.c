@@ -8,7 +8,7 @@
 
 #include "cli/disk/host.h"
 #include "tessera/base/need.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 
 /* --- the daemon ----------------------------------------------------------------------------- */

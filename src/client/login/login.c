@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "tessera/base/need.h"
-#include "tessera/base/old_text.h"
+#include "tessera/model/old_text.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"

@@ -5,7 +5,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/digest_batch.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/sparse.h"
 #include "tessera/client/retry.h"
 

@@ -15,7 +15,7 @@
 #include "tessera/sys/cert_about.h"
 #include "tessera/sys/expiry.h"
 #include "tessera/meta/directory.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 
 enum {
     TROUBLES_MAX = 8,

@@ -15,7 +15,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/meta.h"
 
 enum { ORDERS_MAX = 256, TAGGED_MAX = 1000, ORDER_ID_BYTES = 8 };

@@ -9,7 +9,7 @@
 #include "cluster/caches/caches.h"
 #include "cluster/send.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/cache/protocol.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"

@@ -16,7 +16,7 @@
 #include "cluster/leading.h"
 #include "cluster/members/hosts.h"
 #include "cluster/report.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/sys/clock.h"

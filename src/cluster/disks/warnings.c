@@ -9,7 +9,7 @@
 #include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 
 enum { VOLUME_WARNINGS_MAX = 8, VOLUME_MESSAGE_MAX = 400 };
 

@@ -16,7 +16,7 @@
 #include "cluster/internal.h"
 #include "cluster/lease.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"

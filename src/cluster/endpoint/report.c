@@ -7,7 +7,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/state.h"
 #include "cluster/status/reach.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 
 void endpoint_report(struct cluster *c, json_t *report)
 {

@@ -29,7 +29,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/host.h"
 #include "tessera/consensus/pair.h"

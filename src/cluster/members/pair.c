@@ -34,7 +34,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/base/raft_id.h"
 

@@ -26,7 +26,7 @@
 #include "cluster/placement/private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 
 enum {

@@ -13,7 +13,7 @@
 #include "cluster/settings/settings.h"
 #include "cluster/status/warnings.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/need.h"
 
 enum { ANSWER_MS = 2500, APPLY_MS = 2000, APPLY_PAUSE_MS = 10 };

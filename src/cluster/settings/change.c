@@ -10,7 +10,7 @@
 #include "cluster/send.h"
 #include "cluster/settings/settings.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/cluster/generation.h"

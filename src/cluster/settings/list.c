@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "cluster/settings/settings.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/meta/settings.h"

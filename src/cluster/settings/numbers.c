@@ -10,7 +10,7 @@
 #include "cluster/placement/planner.h"
 #include "cluster/settings/settings.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/duration.h"
+#include "tessera/model/duration.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"

@@ -7,9 +7,9 @@
 
 #include "cluster/status/image_name.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/meta/directory.h"
 
 enum { NAMED_MAX = 3 };

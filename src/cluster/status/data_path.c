@@ -31,7 +31,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/cluster/probes.h"
 #include "tessera/peer/delivered.h"
 

@@ -15,7 +15,7 @@
 #include "cluster/status/data_path.h"
 #include "cluster/status/hung_disks.h"
 #include "cluster/status/reach.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/cluster/tolerance.h"
 #include "tessera/sys/transfers.h"
 

@@ -15,7 +15,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/meta/soft_delete.h"
 
 struct lacking {

@@ -16,7 +16,7 @@
 #include "cluster/status/warnings.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/cluster/tolerance.h"
 #include "tessera/repair.h"
 #include "tessera/meta/soft_delete.h"

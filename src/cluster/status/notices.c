@@ -8,8 +8,8 @@
 #include "cluster/status/service_tokens.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
-#include "tessera/base/old_text.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/old_text.h"
+#include "tessera/model/warning.h"
 
 static json_t *own_notices(struct cluster *c)
 {

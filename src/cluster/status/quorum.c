@@ -10,7 +10,7 @@
 #include "cluster/status/symptoms.h"
 #include "cluster/status/warnings.h"
 #include "tessera/base/raft_id.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 
 /* A host that was started needs this many time-outs to find its leader. The others need time to
  * connect, and a leader that died together with this host is missed after one at the earliest. */

@@ -39,7 +39,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/cluster/probes.h"
 #include "tessera/sys/transfers.h"
 

@@ -8,7 +8,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/meta.h"
 #include "tessera/meta/kinds.h"
 

@@ -10,7 +10,7 @@
 #include "cluster/status/private.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 
 enum { WARNED_MS = 3600 * 1000 };
 

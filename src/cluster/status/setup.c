@@ -4,7 +4,7 @@
 
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/members/hosts.h"
-#include "tessera/base/duration.h"
+#include "tessera/model/duration.h"
 #include "tessera/base/hosts.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"

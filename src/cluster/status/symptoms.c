@@ -26,7 +26,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/raft_id.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/meta/settings.h"
 
 enum {

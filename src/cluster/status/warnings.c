@@ -1,4 +1,4 @@
-/* The warnings of a status. Each has a code of warning_codes.h and fields (base/warning.h).
+/* The warnings of a status. Each has a code of warning_codes.h and fields (model/warning.h).
  * Each group of warnings has a function here, and status/symptoms.c adds those that the leader
  * judges. One cause gives one warning, and mere consequences are left out. */
 #include <stdarg.h>
@@ -25,7 +25,7 @@
 #include "cluster/status/warning_codes.h"
 #include "cluster/status/warnings.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/cluster/runs.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"

@@ -9,7 +9,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/sys/fs.h"
 
 enum { PEM_MAX = 1024 * 1024, DAY_S = 86400, SOON_DAYS = 30, NOW_DAYS = 7, TEXT = 480 };

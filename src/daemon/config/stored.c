@@ -13,7 +13,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/meta/settings.h"
 #include "tessera/sys/http_client.h"
 

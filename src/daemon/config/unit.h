@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 
 /* The path that setting @s has in @cfg. NULL if it is empty, or if the setting is not a path. */
 const char *setting_path(const struct config *cfg, const struct config_setting *s);

@@ -16,7 +16,7 @@
 
 #include "daemon/forming/form.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/log.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

@@ -18,7 +18,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/cache/protocol.h"
 #include "tessera/cluster/branch.h"
 #include "tessera/cluster/pair.h"

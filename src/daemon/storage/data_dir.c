@@ -14,7 +14,7 @@
 #include "daemon/storage/reset.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
-#include "tessera/base/old_text.h"
+#include "tessera/model/old_text.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/mounts.h"

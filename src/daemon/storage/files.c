@@ -10,7 +10,7 @@
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
 #include "tessera/sys/fs.h"
-#include "tessera/sys/reset.h"
+#include "tessera/model/reset.h"
 
 enum { FILE_MAX = 64 * 1024 };
 

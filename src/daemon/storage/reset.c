@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "tessera/base/log.h"
-#include "tessera/sys/reset.h"
+#include "tessera/model/reset.h"
 
 enum { REPLY_MS = 200 }; /* for the reply to leave */
 

@@ -1,4 +1,4 @@
-/* The daemon's part of `tessera host reset` (sys/reset.h). Private to daemon/. */
+/* The daemon's part of `tessera host reset` (model/reset.h). Private to daemon/. */
 #ifndef DAEMON_STORAGE_RESET_H
 #define DAEMON_STORAGE_RESET_H
 

@@ -9,7 +9,7 @@
 
 #include "daemon/daemon.h"
 #include "daemon/storage/disk_wait.h"
-#include "tessera/base/warning.h"
+#include "tessera/model/warning.h"
 #include "tessera/chunk/write_probe.h"
 #include "tessera/consensus/pair.h"
 #include "tessera/sys/usable.h"

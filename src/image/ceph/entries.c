@@ -13,7 +13,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/image/ceph.h"
 #include "tessera/meta/directory.h"

@@ -5,7 +5,7 @@
 #include "image/ceph/location.h"
 #include "image/change.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/image/pieces.h"
 

@@ -3,7 +3,7 @@
 
 #include "image/ceph/location.h"
 #include "image/render.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 

@@ -12,7 +12,7 @@
 #include "image/change.h"
 #include "image/import/job.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"

@@ -11,8 +11,8 @@
 #include "tessera/image/import.h"
 #include "tessera/image/import_turns.h"
 #include "tessera/sys/http_fetch.h"
-#include "tessera/sys/plain.h"
-#include "tessera/sys/unpack.h"
+#include "tessera/archive/plain.h"
+#include "tessera/archive/unpack.h"
 
 enum { SHARE_MS = 500 }; /* until a project that has its share of threads asks again */
 #define IMPORT_KEEP_FREE (INT64_C(1) << 30) /* disk space that temporary files leave to others */

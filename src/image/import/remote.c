@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "image/import/job.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/str.h"
 
 static const char *const copied[] = {"hw_", "trait:", "os_distro", "os_secure_boot", "os_type"};

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "image/import/job.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/str.h"
 
 static int flag_check(const json_t *body, const char *name, struct err *err)

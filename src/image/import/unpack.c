@@ -1,7 +1,8 @@
-/* Unpacks data (sys/unpack.h) while it arrives, if the request or the operator wants that. The pool
- * unpacks at most a MiB in each step, and each result is stored before the next step. The source
- * waits meanwhile. Against decompression bombs, the result is compared with the size limit and the
- * quota as it grows. The part of it that takes room on disks is also compared with the input.
+/* Unpacks data (archive/unpack.h) while it arrives, if the request or the operator wants that. The
+ * pool unpacks at most a MiB in each step, and each result is stored before the next step. The
+ * source waits meanwhile. Against decompression bombs, the result is compared with the size limit
+ * and the quota as it grows. The part of it that takes room on disks is also compared with the
+ * input.
  *
  * Signed data is stored as it is, because the signature is for these bytes. */
 #include <stdlib.h>

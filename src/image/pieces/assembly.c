@@ -29,9 +29,9 @@
 #include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/replica.h"
 
 enum {

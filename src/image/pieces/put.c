@@ -17,7 +17,7 @@
 #include "image/upload/pipeline.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 
 enum { RENEW_PART = 24, ROOM_MS = 1000, REOPEN_AFTER_US = 15 * 1000 * 1000 };

@@ -18,7 +18,7 @@
 #include "image/change.h"
 #include "image/pieces/pieces.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/asker.h"
 #include "tessera/image/stream.h"

@@ -22,7 +22,7 @@
 #include "tessera/meta/endings.h"
 #include "tessera/meta/uploads.h"
 #include "tessera/base/hosts.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/sys/expiry.h"
 
 enum {

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "image/upload/ledger.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/json.h"
 #include "tessera/image/ceph.h"
 #include "tessera/image/pieces.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "image/upload/pipeline.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"

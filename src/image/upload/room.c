@@ -11,7 +11,7 @@
 #include "image/upload/hosts.h"
 #include "image/upload/ledger.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/log.h"
 #include "tessera/meta.h"
 #include "tessera/meta/uploads.h"

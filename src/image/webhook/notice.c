@@ -7,7 +7,7 @@
 #include "image/change.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/json.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

@@ -7,7 +7,7 @@
 #include "meta/usage.h"
 #include "tessera/base/id.h"
 #include "tessera/base/hosts.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 
 enum { HASH_HEX = 64, HOST_TEXT = 24 };
 

@@ -8,7 +8,7 @@
 #include "meta/usage.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 
 /* --- storing -------------------------------------------------------------------------------- */
 

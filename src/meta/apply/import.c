@@ -14,7 +14,7 @@
 #include "meta/apply/apply.h"
 #include "meta/task_order.h"
 #include "tessera/base/id.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/meta/kinds.h"
 #include "tessera/base/hosts.h"
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "meta/apply/apply.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/scoped.h"
 
 static int64_t not_later(int64_t time, int64_t now)

@@ -6,7 +6,7 @@
 #include "meta/apply/apply.h"
 #include "meta/events/events.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/hosts.h"
 #include "tessera/base/scoped.h"
 #include "tessera/meta/settings.h"

@@ -4,7 +4,7 @@
 
 #include "meta/events/events.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/image_status.h"
+#include "tessera/model/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/event_text.h"
 #include "tessera/meta/soft_delete.h"

@@ -1,4 +1,4 @@
-/* Writes the store as a backup file (sys/backup_file.h), without the outcomes of commands. It is
+/* Writes the store as a backup file (model/backup_file.h), without the outcomes of commands. It is
  * written from one read transaction, so it shows one moment, whatever happens meanwhile. */
 #include "tessera/meta/backup.h"
 
@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "meta/internal.h"
-#include "tessera/sys/backup_file.h"
+#include "tessera/model/backup_file.h"
 
 /* --- writing -------------------------------------------------------------------------------- */
 

@@ -1,4 +1,4 @@
-/* Writes the store as a stream (sys/stream.h), with one read transaction, and a cursor over one
+/* Writes the store as a stream (model/stream.h), with one read transaction, and a cursor over one
  * primary database after the other. */
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/err.h"
 #include "tessera/base/need.h"
 #include "tessera/base/redact.h"

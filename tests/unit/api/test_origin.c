@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "api/face.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/sys/http_client.h"
 
 static struct {

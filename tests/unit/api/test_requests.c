@@ -1,7 +1,7 @@
 /* What all routes share: versions in paths, methods, tokens, headers and bodies. */
 #include "heads.h"
 
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 
 static struct member member;
 

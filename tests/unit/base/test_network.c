@@ -1,6 +1,6 @@
 #include "test.h"
 
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/network.h"
 
 static void networks_hold_their_addresses(void **state)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "tessera/base/buf.h"
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/map.h"
 #include "tessera/base/request_time.h"
 #include "tessera/base/str.h"

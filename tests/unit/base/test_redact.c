@@ -1,6 +1,6 @@
 #include <stdlib.h>
 
-#include "tessera/base/config.h"
+#include "tessera/model/config.h"
 #include "tessera/base/err.h"
 #include "tessera/base/log.h"
 #include "tessera/base/redact.h"

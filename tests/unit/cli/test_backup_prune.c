@@ -13,7 +13,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/backup_file.h"
+#include "tessera/model/backup_file.h"
 #include "test.h"
 
 enum kind {

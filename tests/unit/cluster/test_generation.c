@@ -1,7 +1,7 @@
 /* Generations: how two lineages relate, who may rejoin, and which record a returning host gets. */
 #include "test.h"
 
-#include "tessera/base/lineage.h"
+#include "tessera/model/lineage.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/generation.h"
 #include "tessera/cluster/returning.h"

@@ -1,7 +1,7 @@
 /* What a caller sees of an event depends on its fields, and not on its words. */
 #include "world.h"
 
-#include "tessera/base/old_text.h"
+#include "tessera/model/old_text.h"
 #include "tessera/identity/rules.h"
 #include "tessera/image/import.h"
 #include "tessera/image/visible.h"

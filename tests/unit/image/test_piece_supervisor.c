@@ -2,7 +2,7 @@
  * can go on with, checks without a place, and room that others give up. */
 #include "json_text.h"
 #include "site.h"
-#include "tessera/base/reason.h"
+#include "tessera/model/reason.h"
 #include "tessera/meta/usage.h"
 #include "tessera/repair/reason.h"
 #include "tessera/meta/directory.h"

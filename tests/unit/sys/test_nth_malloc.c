@@ -10,7 +10,7 @@
 #include "tessera/sys/kv.h"
 #include "tessera/sys/loop.h"
 #include "tessera/sys/net.h"
-#include "tessera/sys/unpack.h"
+#include "tessera/archive/unpack.h"
 
 static const char *dir;
 static const uint8_t key[32] = {7};

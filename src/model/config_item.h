@@ -1,0 +1,10 @@
+/* Items of the lists in the settings: each kind, named by the setting's unit, with its check.
+ * Private to base/. */
+#ifndef MODEL_CONFIG_ITEM_H
+#define MODEL_CONFIG_ITEM_H
+
+/* NULL: @item can mean something in a list of @unit; else what it should be, for a message. An item
+ * that could never match anything is refused, as it would silently allow or deny nothing. */
+const char *config_item_wanted(const char *unit, const char *item);
+
+#endif

@@ -2,8 +2,8 @@
  * demand has a rank that exists. The same bytes are also read as an entry of the kernel's table of
  * neighbours. Input: the packet. */
 #include "fuzz.h"
-#include "sys/net/neighbours.h"
-#include "sys/net/rtnetlink.h"
+#include "sys/virtual_ip/neighbours.h"
+#include "sys/virtual_ip/rtnetlink.h"
 #include "tessera/base/assert.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -11,7 +11,7 @@
 #include <sys/un.h>
 #include <uv.h>
 
-#include "sys/net/moving.h"
+#include "sys/virtual_ip/moving.h"
 #include "sys/net/tls.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/list.h"

@@ -5,7 +5,7 @@
 
 #include <openssl/x509_vfy.h>
 
-#include "sys/pem.h"
+#include "sys/keys/pem.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
 

@@ -7,7 +7,7 @@
 #include <openssl/pem.h>
 
 #include "heap.h"
-#include "sys/pem.h"
+#include "sys/keys/pem.h"
 #include "test.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_file.h"

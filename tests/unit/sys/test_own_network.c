@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "sys/net/neighbours.h"
+#include "sys/virtual_ip/neighbours.h"
 #include "tessera/sys/interfaces.h"
 #include "tessera/sys/virtual_ip.h"
 

@@ -11,7 +11,7 @@
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 
-#include "sys/pem.h"
+#include "sys/keys/pem.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/net.h"
 #include "tessera/sys/signature.h"

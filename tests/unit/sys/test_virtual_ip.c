@@ -4,8 +4,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "sys/net/neighbours.h"
-#include "sys/net/rtnetlink.h"
+#include "sys/virtual_ip/neighbours.h"
+#include "sys/virtual_ip/rtnetlink.h"
 #include "test.h"
 
 static const uint8_t mac[MAC_BYTES] = {2, 0x11, 0x22, 0x33, 0x44, 0x55};

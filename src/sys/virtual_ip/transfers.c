@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "sys/net/conn.h"
-#include "sys/net/moving.h"
+#include "sys/virtual_ip/moving.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 

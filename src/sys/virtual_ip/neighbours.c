@@ -1,4 +1,4 @@
-#include "sys/net/neighbours.h"
+#include "sys/virtual_ip/neighbours.h"
 
 #include <linux/if_ether.h>
 #include <string.h>

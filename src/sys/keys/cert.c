@@ -15,7 +15,7 @@
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 
-#include "sys/pem.h"
+#include "sys/keys/pem.h"
 #include "tessera/sys/built.h"
 #include "tessera/sys/clock.h"
 

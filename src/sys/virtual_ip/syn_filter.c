@@ -1,5 +1,5 @@
 /* The filter is classic BPF (socket(7)). On a TCP socket, offset 0 is the TCP header. */
-#include "sys/net/syn_filter.h"
+#include "sys/virtual_ip/syn_filter.h"
 
 #include <arpa/inet.h>
 #include <linux/filter.h>

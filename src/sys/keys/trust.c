@@ -1,10 +1,10 @@
-#include "sys/trust.h"
+#include "sys/keys/trust.h"
 
 #include <stdbool.h>
 
 #include <openssl/err.h>
 
-#include "sys/pem.h"
+#include "sys/keys/pem.h"
 
 int trust_read(const char *pem, STACK_OF(X509) * *out)
 {

@@ -1,7 +1,7 @@
 /* Which peers are accepted: those with a certificate of a trusted authority, and single ones that
  * are known themselves. Thread: any. */
-#ifndef SYS_TRUST_H
-#define SYS_TRUST_H
+#ifndef SYS_KEYS_TRUST_H
+#define SYS_KEYS_TRUST_H
 
 #include <openssl/x509.h>
 

@@ -10,7 +10,7 @@
 #include <openssl/rsa.h>
 #include <openssl/x509.h>
 
-#include "sys/pem.h"
+#include "sys/keys/pem.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/fips.h"
 

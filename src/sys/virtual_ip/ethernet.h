@@ -1,7 +1,7 @@
 /* Tells and asks the neighbours about a virtual IP, with the packets of neighbours.h. The calls
  * block. Thread: any, but always the same one for a host that may have to yield. */
-#ifndef SYS_NET_ETHERNET_H
-#define SYS_NET_ETHERNET_H
+#ifndef SYS_VIRTUAL_IP_ETHERNET_H
+#define SYS_VIRTUAL_IP_ETHERNET_H
 
 #include "tessera/sys/virtual_ip.h"
 

@@ -12,9 +12,9 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "sys/net/ethernet.h"
-#include "sys/net/moving.h"
-#include "sys/net/rtnetlink.h"
+#include "sys/virtual_ip/ethernet.h"
+#include "sys/virtual_ip/moving.h"
+#include "sys/virtual_ip/rtnetlink.h"
 #include "tessera/base/str.h"
 
 enum {

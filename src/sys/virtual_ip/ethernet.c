@@ -9,7 +9,7 @@
  *   3. Otherwise the switch answers everything, and only a TCP connection to the address tells.
  *
  * Where the last step is impossible, the address counts as taken. */
-#include "sys/net/ethernet.h"
+#include "sys/virtual_ip/ethernet.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -25,7 +25,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "sys/net/neighbours.h"
+#include "sys/virtual_ip/neighbours.h"
 #include "tessera/base/assert.h"
 
 enum {

@@ -1,6 +1,6 @@
 /* Builds and reads messages about addresses, routes and neighbours, and exchanges them with the
  * kernel. */
-#include "sys/net/rtnetlink.h"
+#include "sys/virtual_ip/rtnetlink.h"
 
 #include <errno.h>
 #include <linux/fib_rules.h>

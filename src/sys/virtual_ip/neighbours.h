@@ -1,8 +1,8 @@
 /* What a machine tells and asks its neighbours on an Ethernet about an address, by ARP (RFC 826 and
  * 5227) for IPv4 and by neighbour discovery (RFC 4861) for IPv6. This file only writes and reads
  * the packets, and ethernet.h exchanges them. Thread: any. */
-#ifndef SYS_NET_NEIGHBOURS_H
-#define SYS_NET_NEIGHBOURS_H
+#ifndef SYS_VIRTUAL_IP_NEIGHBOURS_H
+#define SYS_VIRTUAL_IP_NEIGHBOURS_H
 
 #include "tessera/sys/virtual_ip.h"
 

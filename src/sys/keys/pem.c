@@ -1,4 +1,4 @@
-#include "sys/pem.h"
+#include "sys/keys/pem.h"
 
 #include <stdlib.h>
 #include <string.h>

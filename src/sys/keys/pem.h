@@ -1,8 +1,8 @@
 /* PEM texts (RFC 7468), read without ever asking anybody for a passphrase. By default, OpenSSL's
  * readers ask on the terminal and wait for the answer, so only this module uses them. Thread:
  * any. */
-#ifndef SYS_PEM_H
-#define SYS_PEM_H
+#ifndef SYS_KEYS_PEM_H
+#define SYS_KEYS_PEM_H
 
 #include <stdbool.h>
 

@@ -1,7 +1,7 @@
 /* The part of the kernel's interface for addresses and routes (rtnetlink(7)) that virtual IPs need.
  * Thread: any. Each call opens its own socket, and blocks until the kernel has answered. */
-#ifndef SYS_NET_RTNETLINK_H
-#define SYS_NET_RTNETLINK_H
+#ifndef SYS_VIRTUAL_IP_RTNETLINK_H
+#define SYS_VIRTUAL_IP_RTNETLINK_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-#include "sys/net/moving.h"
+#include "sys/virtual_ip/moving.h"
 
 #include <linux/sockios.h>
 #include <netinet/tcp.h>
@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "sys/net/conn.h"
-#include "sys/net/neighbours.h"
-#include "sys/net/syn_filter.h"
+#include "sys/virtual_ip/neighbours.h"
+#include "sys/virtual_ip/syn_filter.h"
 #include "tessera/base/need.h"
 #include "tessera/sys/net.h"
 

@@ -9,8 +9,8 @@
  * If the previous holder can send nothing at all, the next one provokes that answer itself.
  *
  * Thread: any. */
-#ifndef SYS_NET_MOVING_H
-#define SYS_NET_MOVING_H
+#ifndef SYS_VIRTUAL_IP_MOVING_H
+#define SYS_VIRTUAL_IP_MOVING_H
 
 #include <stdatomic.h>
 

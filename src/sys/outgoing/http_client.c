@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "sys/net/tls.h"
-#include "sys/trust.h"
+#include "sys/keys/trust.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 

@@ -1,7 +1,7 @@
 /* Makes a listener ignore new connections to some addresses. The client gets no refusal, so it
  * sends its SYN again after a second, and reaches the machine that has the address then. */
-#ifndef SYS_NET_SYN_FILTER_H
-#define SYS_NET_SYN_FILTER_H
+#ifndef SYS_VIRTUAL_IP_SYN_FILTER_H
+#define SYS_VIRTUAL_IP_SYN_FILTER_H
 
 #include "tessera/sys/virtual_ip.h"
 

@@ -9,8 +9,8 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
-#include "sys/pem.h"
-#include "sys/trust.h"
+#include "sys/keys/pem.h"
+#include "sys/keys/trust.h"
 #include "tessera/base/fips.h"
 #include "tessera/base/str.h"
 

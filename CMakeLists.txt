@@ -26,8 +26,9 @@ set(TSR_LAYERS base sys http model inspect archive peer chunk replica cache cons
 foreach(layer IN LISTS TSR_LAYERS)
     tessera_library(${layer} ${TSR_LAYERS})
 endforeach()
-set(TSR_CLIENT_LAYERS base sys http model inspect archive client)
+set(TSR_CLIENT_LAYERS base sys http model inspect archive client agents)
 tessera_library(client ${TSR_CLIENT_LAYERS})
+tessera_library(agents ${TSR_CLIENT_LAYERS})
 set_source_files_properties(src/base/version.c PROPERTIES COMPILE_DEFINITIONS TSR_VERSION="${TSR_VERSION}")
 # The day of the build (or SOURCE_DATE_EPOCH), below which no clock is right; one source knows it.
 string(TIMESTAMP built "%s" UTC)
@@ -49,6 +50,9 @@ endif()
 
 tessera_program(tesserad daemon ${TSR_LAYERS})
 tessera_program(tessera cli ${TSR_CLIENT_LAYERS})
+# Transfers and agents use the command's connection and terminal (LENT_BY_CLI in tools/check_layers).
+target_link_libraries(tsr_client PUBLIC tsr_cli)
+set_property(TARGET tsr_cli PROPERTY LINK_INTERFACE_MULTIPLICITY 4)
 
 include(TesseraInstall)
 

@@ -29,7 +29,7 @@ add_custom_target(threaded_tests)
 set(TSR_UNSANITIZED "heap_fail|heap_can_fail|mallinfo|test_stride|__SANITIZE_")
 add_custom_target(unsanitized_tests)
 
-foreach(layer IN LISTS TSR_LAYERS ITEMS client cli daemon)
+foreach(layer IN LISTS TSR_LAYERS ITEMS client agents cli daemon)
     file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${layer}/test_*.c)
     foreach(source IN LISTS tests)
         get_filename_component(stem ${source} NAME_WE)
@@ -67,10 +67,10 @@ endforeach()
 target_link_options(unit_replica_test_threads PRIVATE
     "LINKER:--whole-archive,$<TARGET_FILE:tsr_replica>,$<TARGET_FILE:tsr_chunk>,--no-whole-archive")
 
-# unit/cli/volume_world.h plays what is outside of `tessera volume`.
+# unit/agents/volume_world.h plays what is outside of `tessera volume`.
 foreach(played http_client_call clouds_find cli_try_checked disk_host_connect disk_host_await_report volume_settings_load
         records_prepare fs_read_file fs_write_file unlink geteuid time sleep usleep nanosleep)
-    target_link_options(unit_cli_test_volume_sync PRIVATE "LINKER:--wrap=${played}")
+    target_link_options(unit_agents_test_volume_sync PRIVATE "LINKER:--wrap=${played}")
 endforeach()
 
 # For the scenarios: what a newer version would leave in a log.

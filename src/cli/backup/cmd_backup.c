@@ -7,13 +7,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/backup/backup_data.h"
-#include "cli/backup/backup_dir.h"
-#include "cli/backup/backup_facts.h"
-#include "cli/backup/backup_folder.h"
+#include "agents/backup/backup_data.h"
+#include "agents/backup/backup_dir.h"
+#include "agents/backup/backup_facts.h"
+#include "agents/backup/backup_folder.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/backup/commands.h"
-#include "cli/backup/dir_report.h"
+#include "agents/backup/dir_report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/backup/backup_objects.h"
-#include "cli/backup/backup_order.h"
+#include "agents/backup/backup_objects.h"
+#include "agents/backup/backup_order.h"
 #include "cli/backup/commands.h"
 #include "cli/image/export_folder.h"
 #include "cli/terminal/meter.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "cli/backup/commands.h"
-#include "cli/backup/fill.h"
+#include "agents/backup/fill.h"
 
 /* It is not refused, because a mirror or an import has the same data as its source. */
 static void warn_if_foreign(struct cli *cli, const struct backup_dir *dir)

@@ -3,9 +3,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/backup/backup_facts.h"
-#include "cli/backup/backup_order.h"
-#include "cli/backup/backup_survey.h"
+#include "agents/backup/backup_facts.h"
+#include "agents/backup/backup_order.h"
+#include "agents/backup/backup_survey.h"
 #include "cli/backup/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "cli/backup/commands.h"
-#include "cli/backup/dir_report.h"
+#include "agents/backup/dir_report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/backup/backup_folder.h"
-#include "cli/backup/backup_order.h"
-#include "cli/backup/backup_prune.h"
+#include "agents/backup/backup_folder.h"
+#include "agents/backup/backup_order.h"
+#include "agents/backup/backup_prune.h"
 #include "cli/backup/commands.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"

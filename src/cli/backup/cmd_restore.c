@@ -7,14 +7,14 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/backup/backup_facts.h"
-#include "cli/backup/backup_survey.h"
+#include "agents/backup/backup_facts.h"
+#include "agents/backup/backup_survey.h"
 #include "cli/backup/commands.h"
-#include "cli/backup/fill.h"
+#include "agents/backup/fill.h"
 #include "cli/backup/restore_choice.h"
 #include "cli/health/run_report.h"
 #include "cli/host/sandbox.h"
-#include "cli/transfer/transfer.h"
+#include "client/transfer/transfer.h"
 #include "cli/user_file.h"
 #include "tessera/model/reason.h"
 #include "tessera/base/str.h"

@@ -5,7 +5,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/backup/backup_prune.h"
+#include "agents/backup/backup_prune.h"
 #include "cli/backup/commands.h"
 #include "cli/backup/env_file.h"
 #include "cli/backup/schedule_place.h"

@@ -2,11 +2,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/backup/backup_order.h"
-#include "cli/backup/backup_scan.h"
-#include "cli/backup/backup_survey.h"
+#include "agents/backup/backup_order.h"
+#include "agents/backup/backup_scan.h"
+#include "agents/backup/backup_survey.h"
 #include "cli/backup/commands.h"
-#include "cli/backup/dir_report.h"
+#include "agents/backup/dir_report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"

@@ -2,7 +2,7 @@
 #ifndef CLI_BACKUP_COMMANDS_H
 #define CLI_BACKUP_COMMANDS_H
 
-#include "cli/backup/backup_dir.h"
+#include "agents/backup/backup_dir.h"
 #include "cli/cli.h"
 
 extern const struct cli_command cli_backup_commands[];

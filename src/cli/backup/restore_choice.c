@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/backup/backup_facts.h"
-#include "cli/backup/backup_order.h"
-#include "cli/backup/backup_survey.h"
+#include "agents/backup/backup_facts.h"
+#include "agents/backup/backup_order.h"
+#include "agents/backup/backup_survey.h"
 #include "cli/cli.h"
 #include "cli/terminal/confirm.h"
 #include "tessera/base/quote.h"

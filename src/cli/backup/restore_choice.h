@@ -2,7 +2,7 @@
 #ifndef CLI_BACKUP_RESTORE_CHOICE_H
 #define CLI_BACKUP_RESTORE_CHOICE_H
 
-#include "cli/backup/backup_dir.h"
+#include "agents/backup/backup_dir.h"
 
 /* Takes the newest backup that can be read. If it lacks data while another one is complete, if a
  * newer one is damaged, or if there are several branches, this shows the backups and asks, unless

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/backup/backup_dir.h"
-#include "cli/backup/dir_report.h"
+#include "agents/backup/backup_dir.h"
+#include "agents/backup/dir_report.h"
 #include "cli/host/systemd.h"
 #include "tessera/base/hosts.h"
 #include "tessera/base/need.h"

@@ -3,9 +3,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/ceph/catalog.h"
+#include "agents/ceph/catalog.h"
 #include "cli/ceph/commands.h"
-#include "cli/ceph/copy.h"
+#include "agents/ceph/copy.h"
 #include "cli/health/doctor.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"

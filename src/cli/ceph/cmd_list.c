@@ -1,8 +1,8 @@
 /* tessera ceph list: what the cluster has recorded about each image's copy. It does not ask Ceph.
  */
-#include "cli/ceph/catalog.h"
+#include "agents/ceph/catalog.h"
 #include "cli/ceph/commands.h"
-#include "cli/ceph/plan.h"
+#include "agents/ceph/plan.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/ceph/commands.h"
-#include "cli/ceph/workers.h"
+#include "agents/ceph/workers.h"
 #include "cli/health/run_report.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/table.h"

@@ -11,7 +11,7 @@
 #include "cli/image/images.h"
 #include "cli/login/connect.h"
 #include "cli/terminal/confirm.h"
-#include "cli/transfer/download.h"
+#include "client/transfer/download.h"
 #include "cli/user_file.h"
 
 /* --- into a file ---------------------------------------------------------------------------- */

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/transfer/download.h"
+#include "client/transfer/download.h"
 #include "cli/image/commands.h"
 #include "cli/image/export_folder.h"
 #include "cli/image/images.h"

@@ -12,7 +12,7 @@
 
 #include "cli/image/wrong_format.h"
 #include "cli/terminal/interrupt.h"
-#include "cli/transfer/pieces.h"
+#include "client/transfer/pieces.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/sys/converter.h"

@@ -4,7 +4,7 @@
 
 #include "cli/cli.h"
 #include "cli/image/vendor_sum.h"
-#include "cli/transfer/stall.h"
+#include "client/transfer/stall.h"
 
 struct upload_options {
     const char *source;                    /* a file or a URL */

@@ -13,7 +13,7 @@
 #include "cli/image/unpacked.h"
 #include "cli/image/vendor_sum.h"
 #include "cli/terminal/meter.h"
-#include "cli/transfer/stall.h"
+#include "client/transfer/stall.h"
 
 struct source {
     int fd; /* -1: it is a folder */

@@ -8,7 +8,7 @@
 
 #include "cli/image/from_url.h"
 #include "cli/terminal/meter.h"
-#include "cli/transfer/pieces_sums.h"
+#include "client/transfer/pieces_sums.h"
 #include "cli/user_file.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/checksums.h"

@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "cli/login/connect.h"
-#include "cli/migrate/closing.h"
+#include "agents/copy/migrate/closing.h"
 #include "cli/migrate/commands.h"
-#include "cli/migrate/data.h"
-#include "cli/migrate/glance_rules.h"
-#include "cli/migrate/pairs.h"
-#include "cli/migrate/report.h"
+#include "agents/copy/migrate/data.h"
+#include "agents/copy/migrate/glance_rules.h"
+#include "agents/copy/migrate/pairs.h"
+#include "agents/copy/migrate/report.h"
 #include "cli/terminal/confirm.h"
 #include "cli/terminal/interrupt.h"
 #include "tessera/base/assert.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/migrate/migration.h"
+#include "agents/copy/migrate/migration.h"
 #include "tessera/client/clouds.h"
 
 int migration_say(const struct err *err)

@@ -7,10 +7,10 @@
 
 #include "cli/health/run_report.h"
 #include "cli/login/connect.h"
-#include "cli/migrate/closing.h"
+#include "agents/copy/migrate/closing.h"
 #include "cli/mirror/commands.h"
-#include "cli/mirror/mirror.h"
-#include "cli/mirror/chunks.h"
+#include "agents/copy/mirror/mirror.h"
+#include "agents/copy/mirror/chunks.h"
 #include "cli/terminal/interrupt.h"
 #include "tessera/base/assert.h"
 #include "tessera/model/duration.h"

@@ -4,7 +4,7 @@
 
 #include "cli/login/connect.h"
 #include "cli/mirror/commands.h"
-#include "cli/mirror/mirror.h"
+#include "agents/copy/mirror/mirror.h"
 #include "cli/terminal/confirm.h"
 #include "cli/terminal/meter.h"
 #include "tessera/base/assert.h"

@@ -5,8 +5,8 @@
 #include "cli/terminal/confirm.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/volume/commands.h"
-#include "cli/volume/connector.h"
-#include "cli/volume/host.h"
+#include "agents/volume/connector.h"
+#include "agents/volume/host.h"
 #include "tessera/base/str.h"
 
 static int begin(struct volume_host *h, struct cli *cli, const char *config, struct err *err)

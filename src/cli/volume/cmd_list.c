@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "cli/volume/commands.h"
-#include "cli/volume/device.h"
-#include "cli/volume/host.h"
+#include "agents/volume/device.h"
+#include "agents/volume/host.h"
 #include "tessera/base/assert.h"
 
 static const char *state_of(const struct volume_host *h, const struct volume *v)

@@ -5,8 +5,8 @@
 #include <time.h>
 
 #include "cli/volume/commands.h"
-#include "cli/volume/device.h"
-#include "cli/volume/host.h"
+#include "agents/volume/device.h"
+#include "agents/volume/host.h"
 
 enum { WARNINGS_MAX = 8, TRIM_EVERY_S = 24 * 3600 };
 

@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "cli/volume/commands.h"
-#include "cli/volume/connector.h"
-#include "cli/volume/record.h"
+#include "agents/volume/connector.h"
+#include "agents/volume/record.h"
 #include "tessera/base/str.h"
 
 static int check_connectors(const struct volume_settings *s, struct err *err)

@@ -1,4 +1,4 @@
-"""Lets a release write the records of volumes in each stage, with a real Cinder. tests/unit/cli/test_volume_sync.c opens them.
+"""Lets a release write the records of volumes in each stage, with a real Cinder. tests/unit/agents/test_volume_sync.c opens them.
 
   TESSERA_BIN=FOLDER VERSION=969bfc7d PYTHONPATH=tests/scenario python3 -m lib.stored_volumes"""
 import os
@@ -9,7 +9,7 @@ import lib
 from lib import real_cinder, volume_steps
 from lib.volume_steps import one_host, run_killed
 
-FOLDER = pathlib.Path(lib.ROOT, "tests/unit/cli/volume_records", os.environ["VERSION"])
+FOLDER = pathlib.Path(lib.ROOT, "tests/unit/agents/volume_records", os.environ["VERSION"])
 
 
 def records(site, results, cinder, proxy):

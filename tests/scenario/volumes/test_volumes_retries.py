@@ -1,5 +1,5 @@
 """A volume is created, grown, mounted after a reboot and retired with a real Cinder, while one kind of call fails once or three times,
-or ends with a kill. tests/unit/cli/test_volume_sync.c does that for each single call, in memory."""
+or ends with a kill. tests/unit/agents/test_volume_sync.c does that for each single call, in memory."""
 import http.server
 import json
 import os

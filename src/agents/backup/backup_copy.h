@@ -1,0 +1,24 @@
+/* Copies the manifests and chunks that a backup names and its directory lacks from the cluster. */
+#ifndef AGENTS_BACKUP_BACKUP_COPY_H
+#define AGENTS_BACKUP_BACKUP_COPY_H
+
+#include "agents/backup/backup_dir.h"
+#include "tessera/client.h"
+
+struct backup_copy {
+    const struct backup_dir *dir;
+    struct site *site;
+    bool quiet;
+    /* The rest adds up over several runs. */
+    json_t *reasons; /* an object of the caller: why an image could not be read, by its id */
+    bool impatient;  /* data stayed unavailable once, so nobody waits for more of it */
+    int64_t chunks, read_bytes, written_bytes;
+};
+
+/* An image that cannot be read is no failure, so survey the backup @file afterwards. It fails if
+ * the directory cannot be written or the host cannot be used, and with TSR_ECANCELED after a
+ * signal.
+ */
+int backup_copy_run(struct backup_copy *copy, const char *file, struct err *err);
+
+#endif

@@ -1,0 +1,350 @@
+#include "agents/backup/backup_objects.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/digest_batch.h"
+#include "tessera/base/scoped.h"
+#include "tessera/sys/compress.h"
+#include "tessera/sys/fs.h"
+
+enum { HEX = 2 * sizeof(struct chunk_id) };
+static const struct {
+    const char *folder, *suffix;
+} kinds[] = {[BACKUP_CHUNK] = {"chunks", ".zst"}, [BACKUP_MANIFEST] = {"manifests", ""}};
+static const char unreadable_suffix[] = ".unreadable";
+
+const char *backup_objects_name(enum backup_kind kind, const struct chunk_id *id,
+                                char out[BACKUP_OBJECT_NAME])
+{
+    char hex[HEX + 1];
+    hex_encode(id->bytes, sizeof(id->bytes), hex);
+    (void)snprintf(out, BACKUP_OBJECT_NAME, "%s/%.2s/%s%s", kinds[kind].folder, hex, hex,
+                   kinds[kind].suffix);
+    return out;
+}
+
+static const char *path_of(const struct backup_dir *dir, enum backup_kind kind,
+                           const struct chunk_id *id, char out[USER_FILE_ROOM])
+{
+    char name[BACKUP_OBJECT_NAME];
+    return backup_dir_path(dir, backup_objects_name(kind, id, name), out);
+}
+
+static const char *folder_of(const struct backup_dir *dir, enum backup_kind kind, unsigned folder,
+                             char out[USER_FILE_ROOM])
+{
+    (void)snprintf(out, USER_FILE_ROOM, "%s/%s/%02x", dir->path, kinds[kind].folder, folder);
+    return out;
+}
+
+/* The object's place in the folder `damaged`. */
+static const char *damaged_path(const struct backup_dir *dir, enum backup_kind kind,
+                                const struct chunk_id *id, const char *suffix,
+                                char out[USER_FILE_ROOM])
+{
+    char name[BACKUP_OBJECT_NAME];
+    (void)snprintf(out, USER_FILE_ROOM, "%s/damaged%.80s%.20s", dir->path,
+                   strrchr(backup_objects_name(kind, id, name), '/'), suffix);
+    return out;
+}
+
+/* --- reading -------------------------------------------------------------------------------- */
+
+static int explain(int rv, enum backup_kind kind, const struct chunk_id *id, struct err *err)
+{
+    char name[BACKUP_OBJECT_NAME];
+    if (rv == 0) {
+        return 0;
+    }
+    (void)backup_objects_name(kind, id, name);
+    if (rv == TSR_ENOENT || rv == TSR_ECORRUPT) {
+        return err_set(err, rv, "%s is %s", name, rv == TSR_ENOENT ? "missing" : "damaged");
+    }
+    return err_set(err, rv, "%s cannot be read: %s", name, err_text(rv));
+}
+
+static bool has_digest(const struct chunk_id *id, const void *data, size_t size)
+{
+    struct chunk_id is;
+    digest_batch_of_few(data, size, is.bytes);
+    return chunk_id_equal(&is, id);
+}
+
+static int read_file(const char *path, size_t max, char **data_out, size_t *size_out)
+{
+    int rv = fs_read_file(fs_real(), path, max, data_out, size_out);
+    return rv == TSR_ETOOBIG ? TSR_ECORRUPT : rv;
+}
+
+int backup_objects_read_manifest(const struct backup_dir *dir, const struct chunk_id *id,
+                                 struct manifest *out, struct err *err)
+{
+    char path[USER_FILE_ROOM];
+    char_auto_t *data = NULL;
+    size_t size = 0;
+    int rv = read_file(path_of(dir, BACKUP_MANIFEST, id, path), MANIFEST_BYTES_MAX, &data, &size);
+    if (rv == 0) {
+        rv = has_digest(id, data, size) ? manifest_decode(data, size, out) : TSR_ECORRUPT;
+    }
+    return explain(rv, BACKUP_MANIFEST, id, err);
+}
+
+long backup_objects_unpack(const struct chunk_id *id, const void *file, size_t file_size, void *out,
+                           size_t room)
+{
+    long size = compress_plain_size(file, file_size);
+    bool good = size > 0 && (size_t)size <= room &&
+                compress_unpack(file, file_size, out, (size_t)size) == 0 &&
+                has_digest(id, out, (size_t)size);
+    return good ? size : TSR_ECORRUPT;
+}
+
+static long read_chunk(const struct backup_dir *dir, const struct chunk_id *id, void *out,
+                       size_t room)
+{
+    char path[USER_FILE_ROOM];
+    char_auto_t *file = NULL;
+    size_t size = 0;
+    int rv = read_file(path_of(dir, BACKUP_CHUNK, id, path), compress_bound(CHUNK_BYTES_MAX), &file,
+                       &size);
+    return rv != 0 ? rv : backup_objects_unpack(id, file, size, out, room);
+}
+
+int backup_objects_read_chunk(const struct backup_dir *dir, const struct manifest *m, uint32_t n,
+                              void *out, struct err *err)
+{
+    size_t size = manifest_chunk_size(m, n);
+    if (chunk_id_is_zero(&m->chunks[n])) {
+        memset(out, 0, size);
+        return 0;
+    }
+    long got = read_chunk(dir, &m->chunks[n], out, size);
+    if (got == (long)size) {
+        return 0;
+    }
+    return explain(got < 0 ? (int)got : TSR_ECORRUPT, BACKUP_CHUNK, &m->chunks[n], err);
+}
+
+int backup_objects_check(const struct backup_dir *dir, enum backup_kind kind,
+                         const struct chunk_id *id, void *scratch, struct err *err)
+{
+    if (kind == BACKUP_CHUNK) {
+        long got = read_chunk(dir, id, scratch, CHUNK_BYTES_MAX);
+        return explain(got < 0 ? (int)got : 0, kind, id, err);
+    }
+    struct manifest m = {0};
+    int rv = backup_objects_read_manifest(dir, id, &m, err);
+    manifest_free(&m);
+    return rv;
+}
+
+int64_t backup_objects_size(const struct backup_dir *dir, enum backup_kind kind,
+                            const struct chunk_id *id)
+{
+    char path[USER_FILE_ROOM];
+    struct stat st;
+    if (stat(path_of(dir, kind, id, path), &st) != 0) {
+        return err_from_errno(errno);
+    }
+    return S_ISREG(st.st_mode) && st.st_size > 0 ? st.st_size : TSR_ENOENT;
+}
+
+bool backup_objects_is_unreadable(const struct backup_dir *dir, enum backup_kind kind,
+                                  const struct chunk_id *id)
+{
+    char path[USER_FILE_ROOM];
+    return access(damaged_path(dir, kind, id, unreadable_suffix, path), F_OK) == 0;
+}
+
+/* A copy can keep the time of the last modification, but not that of the last change. */
+bool backup_objects_changed(const struct backup_dir *dir, enum backup_kind kind,
+                            const struct chunk_id *id, int64_t since_us)
+{
+    char path[USER_FILE_ROOM];
+    struct stat st;
+    return since_us == 0 || stat(path_of(dir, kind, id, path), &st) != 0 ||
+           backup_dir_time_us(&st.st_ctim) >= since_us;
+}
+
+struct walk {
+    enum backup_kind kind;
+    unsigned folder;
+    backup_object_fn fn;
+    void *arg;
+    int said;
+};
+
+static int visit_name(void *arg, const char *name, bool is_dir)
+{
+    struct walk *w = arg;
+    struct chunk_id id;
+    if (!is_dir && strspn(name, "0123456789abcdef") == HEX &&
+        strcmp(name + HEX, kinds[w->kind].suffix) == 0 &&
+        hex_decode(name, HEX, id.bytes, sizeof(id.bytes)) == 0 && id.bytes[0] == w->folder) {
+        w->said = w->fn(w->arg, w->kind, &id);
+    }
+    return w->said;
+}
+
+int backup_objects_each(const struct backup_dir *dir, enum backup_kind kind, unsigned folder,
+                        backup_object_fn fn, void *arg)
+{
+    char path[USER_FILE_ROOM];
+    struct walk w = {.kind = kind, .folder = folder, .fn = fn, .arg = arg};
+    int rv = fs_list(fs_real(), folder_of(dir, kind, folder, path), visit_name, &w);
+    return rv == TSR_ENOENT ? w.said : rv;
+}
+
+/* --- writing -------------------------------------------------------------------------------- */
+
+static int remove_temporary(void *arg, const char *name, bool is_dir)
+{
+    char path[USER_FILE_ROOM];
+    (void)snprintf(path, sizeof(path), "%s/tmp/%.255s", ((const struct backup_dir *)arg)->path,
+                   name);
+    bool ours = !is_dir && name[strspn(name, "0123456789")] == '\0';
+    return ours ? fs_unlink(fs_real(), path) : 0;
+}
+
+int backup_objects_prepare(const struct backup_dir *dir, struct err *err)
+{
+    static const char *const folders[] = {"manifests", "chunks", "tmp"};
+    char path[USER_FILE_ROOM];
+    for (size_t i = 0; i < array_len(folders); i++) {
+        int rv = fs_mkdir(fs_real(), backup_dir_path(dir, folders[i], path));
+        if (rv != 0) {
+            return err_set(err, rv, "the folder %s cannot be created: %s", folders[i],
+                           err_text(rv));
+        }
+    }
+    struct backup_dir copy = *dir;
+    int rv = fs_list(fs_real(), backup_dir_path(dir, "tmp", path), remove_temporary, &copy);
+    return rv == 0 ? 0 : err_set(err, rv, "the folder tmp cannot be emptied: %s", err_text(rv));
+}
+
+/* A backup is rarely read, so it must not push the host's images out of the page cache. */
+static int write_synced(const char *path, const void *data, size_t size)
+{
+    struct fs *fs = fs_real();
+    struct fs_file *file = NULL;
+    int rv = fs_open(fs, path, FS_WRITE | FS_CREATE | FS_EXCL, &file);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = fs_pwrite(fs, file, data, size, 0);
+    if (rv == 0) {
+        rv = fs_sync(fs, file);
+    }
+    (void)posix_fadvise(fs_fd(fs, file), 0, 0, POSIX_FADV_DONTNEED);
+    fs_close(fs, file);
+    return rv;
+}
+
+static int put_file(const struct backup_dir *dir, enum backup_kind kind, const struct chunk_id *id,
+                    const void *data, size_t size)
+{
+    static atomic_uint serial; /* the lock keeps other processes out */
+    char temporary[USER_FILE_ROOM], path[USER_FILE_ROOM];
+    int rv = fs_mkdir(fs_real(), folder_of(dir, kind, id->bytes[0], path));
+    if (rv != 0) {
+        return rv;
+    }
+    (void)snprintf(temporary, sizeof(temporary), "%s/tmp/%u", dir->path,
+                   atomic_fetch_add(&serial, 1));
+    rv = write_synced(temporary, data, size);
+    if (rv == 0) {
+        rv = fs_rename(fs_real(), temporary, path_of(dir, kind, id, path));
+    }
+    if (rv != 0) {
+        (void)fs_unlink(fs_real(), temporary);
+    }
+    return rv;
+}
+
+int64_t backup_objects_put(const struct backup_dir *dir, enum backup_kind kind,
+                           const struct chunk_id *id, const void *data, size_t size,
+                           struct err *err)
+{
+    char name[BACKUP_OBJECT_NAME];
+    char_auto_t *frame = NULL;
+    int rv = kind == BACKUP_CHUNK ? compress_frame(data, size, &frame, &size) : 0;
+    if (rv == 0) {
+        rv = put_file(dir, kind, id, frame != NULL ? frame : data, size);
+    }
+    if (rv != 0) {
+        return err_set(err, rv, "%s cannot be written: %s", backup_objects_name(kind, id, name),
+                       err_text(rv));
+    }
+    backup_objects_note_readable(dir, kind, id);
+    return (int64_t)size;
+}
+
+/* Some network file systems cannot sync a directory, and need not. */
+static int sync_folder(const char *path, bool optional, struct err *err)
+{
+    int rv = fs_sync_dir(fs_real(), path);
+    bool fine = rv == 0 || rv == TSR_EINVAL || (optional && rv == TSR_ENOENT);
+    return fine ? 0 : err_set(err, rv, "a folder cannot be synced: %s", err_text(rv));
+}
+
+int backup_objects_sync(const struct backup_dir *dir, struct err *err)
+{
+    char path[USER_FILE_ROOM];
+    for (enum backup_kind kind = BACKUP_CHUNK; kind <= BACKUP_MANIFEST; kind++) {
+        int rv = sync_folder(backup_dir_path(dir, kinds[kind].folder, path), false, err);
+        for (unsigned folder = 0; rv == 0 && folder < BACKUP_FOLDERS; folder++) {
+            rv = sync_folder(folder_of(dir, kind, folder, path), true, err);
+        }
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return sync_folder(dir->path, false, err);
+}
+
+int backup_objects_set_aside(const struct backup_dir *dir, enum backup_kind kind,
+                             const struct chunk_id *id)
+{
+    char from[USER_FILE_ROOM], to[USER_FILE_ROOM];
+    int rv = fs_mkdir(fs_real(), backup_dir_path(dir, "damaged", to));
+    if (rv != 0) {
+        return rv;
+    }
+    return fs_rename(fs_real(), path_of(dir, kind, id, from), damaged_path(dir, kind, id, "", to));
+}
+
+int backup_objects_note_unreadable(const struct backup_dir *dir, enum backup_kind kind,
+                                   const struct chunk_id *id)
+{
+    char path[USER_FILE_ROOM];
+    int rv = fs_mkdir(fs_real(), backup_dir_path(dir, "damaged", path));
+    if (rv != 0 || backup_objects_is_unreadable(dir, kind, id)) {
+        return rv;
+    }
+    return fs_write_file(fs_real(), damaged_path(dir, kind, id, unreadable_suffix, path), "", 0);
+}
+
+void backup_objects_note_readable(const struct backup_dir *dir, enum backup_kind kind,
+                                  const struct chunk_id *id)
+{
+    char path[USER_FILE_ROOM];
+    (void)unlink(damaged_path(dir, kind, id, unreadable_suffix, path));
+}
+
+int backup_objects_remove(const struct backup_dir *dir, enum backup_kind kind,
+                          const struct chunk_id *id)
+{
+    char path[USER_FILE_ROOM];
+    int rv = fs_unlink(fs_real(), path_of(dir, kind, id, path));
+    if (rv == 0) {
+        backup_objects_note_readable(dir, kind, id);
+    }
+    return rv;
+}

@@ -1,0 +1,75 @@
+/* The chunks and manifests in a directory of backups. A file under its final name is complete and
+ * never changes. Calls block and print nothing. Thread: any. */
+#ifndef AGENTS_BACKUP_BACKUP_OBJECTS_H
+#define AGENTS_BACKUP_BACKUP_OBJECTS_H
+
+#include "agents/backup/backup_dir.h"
+#include "tessera/model/manifest.h"
+
+enum backup_kind { BACKUP_CHUNK, BACKUP_MANIFEST };
+enum { BACKUP_OBJECT_NAME = 96 };
+
+/* Returns @out, the object's file relative to the directory. */
+const char *backup_objects_name(enum backup_kind kind, const struct chunk_id *id,
+                                char out[BACKUP_OBJECT_NAME]);
+
+/* --- reading -------------------------------------------------------------------------------- */
+/* TSR_ENOENT: the file is missing. TSR_ECORRUPT: it was read, and is wrong. Any other error proves
+ * no damage. */
+
+/* The caller releases @out with manifest_free. */
+int backup_objects_read_manifest(const struct backup_dir *dir, const struct chunk_id *id,
+                                 struct manifest *out, struct err *err);
+/* Puts the manifest_chunk_size bytes of chunk @n into @out, also if they are zeros. */
+int backup_objects_read_chunk(const struct backup_dir *dir, const struct manifest *m, uint32_t n,
+                              void *out, struct err *err);
+/* Checks an object without knowing its size. @scratch has CHUNK_BYTES_MAX bytes. */
+int backup_objects_check(const struct backup_dir *dir, enum backup_kind kind,
+                         const struct chunk_id *id, void *scratch, struct err *err);
+/* Returns the size of the object's file without reading it. An empty file counts as missing. */
+int64_t backup_objects_size(const struct backup_dir *dir, enum backup_kind kind,
+                            const struct chunk_id *id);
+/* Whether its last check could not read the file. */
+bool backup_objects_is_unreadable(const struct backup_dir *dir, enum backup_kind kind,
+                                  const struct chunk_id *id);
+/* False only if the file is known to be as it was before that time, in this place. */
+bool backup_objects_changed(const struct backup_dir *dir, enum backup_kind kind,
+                            const struct chunk_id *id, int64_t since_us);
+
+/* The objects are spread over folders by the first byte of their names. This calls @fn for those in
+ * one folder, until it does not return 0. Files with other names are left out. */
+enum { BACKUP_FOLDERS = 256 };
+typedef int (*backup_object_fn)(void *arg, enum backup_kind kind, const struct chunk_id *id);
+int backup_objects_each(const struct backup_dir *dir, enum backup_kind kind, unsigned folder,
+                        backup_object_fn fn, void *arg);
+
+/* --- writing -------------------------------------------------------------------------------- */
+
+/* Makes the folders, and removes the temporary files of killed runs. Call it before the first put.
+ */
+int backup_objects_prepare(const struct backup_dir *dir, struct err *err);
+/* Stores the plain @data, whose digest is @id. Returns the size of the file. Its name is durable
+ * after backup_objects_sync. */
+int64_t backup_objects_put(const struct backup_dir *dir, enum backup_kind kind,
+                           const struct chunk_id *id, const void *data, size_t size,
+                           struct err *err);
+/* Makes all names durable, also those that a killed run has left. */
+int backup_objects_sync(const struct backup_dir *dir, struct err *err);
+/* Moves a damaged object into the folder `damaged`, so that the next run fetches it again. */
+int backup_objects_set_aside(const struct backup_dir *dir, enum backup_kind kind,
+                             const struct chunk_id *id);
+/* A read error may pass, and the file may be the only copy. So the file stays, and a note in the
+ * folder `damaged` makes the next run replace it, if the cluster still has its data. */
+int backup_objects_note_unreadable(const struct backup_dir *dir, enum backup_kind kind,
+                                   const struct chunk_id *id);
+void backup_objects_note_readable(const struct backup_dir *dir, enum backup_kind kind,
+                                  const struct chunk_id *id);
+int backup_objects_remove(const struct backup_dir *dir, enum backup_kind kind,
+                          const struct chunk_id *id);
+
+/* Pure. Unpacks the file of the chunk @id into @out, which has @room bytes. Returns the chunk's
+ * size, or TSR_ECORRUPT. */
+long backup_objects_unpack(const struct chunk_id *id, const void *file, size_t file_size, void *out,
+                           size_t room);
+
+#endif

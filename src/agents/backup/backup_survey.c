@@ -1,0 +1,258 @@
+#include "agents/backup/backup_survey.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agents/backup/backup_order.h"
+#include "tessera/base/need.h"
+#include "tessera/base/quote.h"
+#include "tessera/sys/fs.h"
+
+/* --- what is lacking ------------------------------------------------------------------------ */
+
+void backup_survey_free(struct backup_survey *s)
+{
+    const void *key;
+    void *verdict;
+    size_t at = 0, size;
+    while (map_next(&s->manifests, &at, &key, &size, &verdict)) {
+        free(verdict);
+    }
+    map_free(&s->manifests);
+}
+
+static int check_chunk(const struct backup_survey *s, const struct chunk_id *id, struct err *err)
+{
+    char name[BACKUP_OBJECT_NAME];
+    bool bad = (s->bad != NULL && map_get(s->bad, id, sizeof(*id)) != NULL) ||
+               backup_objects_is_unreadable(s->dir, BACKUP_CHUNK, id);
+    int64_t size = bad ? TSR_ECORRUPT : backup_objects_size(s->dir, BACKUP_CHUNK, id);
+    if (size > 0) {
+        return 0;
+    }
+    return err_set(err, (int)size, "%s %s", backup_objects_name(BACKUP_CHUNK, id, name),
+                   size == TSR_ENOENT ? "is missing" : "is damaged or cannot be read");
+}
+
+/* Returns why the data is not all there, or "". */
+static const char *verdict_of(struct backup_survey *s, const struct chunk_id *id)
+{
+    struct manifest m = {0};
+    struct err err = {0};
+    char *verdict = map_get(&s->manifests, id, sizeof(*id));
+    if (verdict != NULL) {
+        return verdict;
+    }
+    int rv = backup_objects_read_manifest(s->dir, id, &m, &err);
+    for (uint32_t n = 0; rv == 0 && n < m.count; n++) {
+        if (!chunk_id_is_zero(&m.chunks[n])) {
+            rv = check_chunk(s, &m.chunks[n], &err);
+        }
+    }
+    manifest_free(&m);
+    verdict = tsr_need(strdup(err.msg));
+    if (map_put(&s->manifests, id, sizeof(*id), verdict) != 0) {
+        tsr_out_of_memory();
+    }
+    return verdict;
+}
+
+struct lack {
+    struct backup_survey *survey;
+    json_t *images;
+};
+
+static int note_lacking(void *arg, const struct backup_image *image)
+{
+    struct lack *l = arg;
+    const char *why = image->has_data ? verdict_of(l->survey, &image->manifest) : "";
+    if (why[0] != '\0' &&
+        json_array_append_new(l->images, json_pack("{s:s,s:s,s:s}", "id", image->id, "name",
+                                                   image->name, "error", why)) != 0) {
+        tsr_out_of_memory();
+    }
+    return 0;
+}
+
+int backup_survey_lacking(struct backup_survey *s, const char *file, json_t **lacking_out,
+                          struct err *err)
+{
+    json_auto_t *images = tsr_need(json_array());
+    struct lack l = {.survey = s, .images = images};
+    int rv = backup_dir_each_image(s->dir, file, note_lacking, &l, err);
+    if (rv == 0) {
+        *lacking_out = json_incref(images);
+    }
+    return rv;
+}
+
+bool backup_survey_is_complete(struct backup_survey *s, const char *file)
+{
+    struct err err = {0};
+    json_auto_t *lacking = NULL;
+    return backup_survey_lacking(s, file, &lacking, &err) == 0 && json_array_size(lacking) == 0;
+}
+
+bool backup_survey_judge(struct backup_survey *s, json_t *backup)
+{
+    struct err err = {0};
+    json_auto_t *lacking = NULL;
+    if (json_bool(backup, "whole", false) &&
+        backup_survey_lacking(s, json_str_or(backup, "file", ""), &lacking, &err) != 0) {
+        (void)json_set_bool(backup, "whole", false);
+        (void)json_set_str(backup, "error", err.msg);
+    }
+    bool complete = lacking != NULL && json_array_size(lacking) == 0;
+    (void)json_set_bool(backup, "complete", complete);
+    (void)json_object_set(backup, "lacking", lacking != NULL ? lacking : json_null());
+    return complete;
+}
+
+void backup_survey_print(const char *file, const json_t *lacking)
+{
+    enum { SHOWN = 10 };
+    char name[200], why[2 * ERR_MSG_SIZE];
+    size_t count = json_array_size(lacking);
+    for (size_t i = 0; i < count && i < SHOWN; i++) {
+        const json_t *image = json_array_get(lacking, i);
+        (void)fprintf(stderr, "tessera: %s lacks data of image %s \"%s\": %s\n", file,
+                      json_str_or(image, "id", ""),
+                      quote_log(json_str_or(image, "name", ""), name, sizeof(name)),
+                      quote_log(json_str_or(image, "error", ""), why, sizeof(why)));
+    }
+    if (count > SHOWN) {
+        (void)fprintf(stderr, "tessera: %s lacks data of %zu more; `-o json` lists all\n", file,
+                      count - SHOWN);
+    }
+}
+
+/* --- what no backup needs ------------------------------------------------------------------- */
+
+/* A set of the first 8 bytes of ids, which takes at most 32 bytes for a chunk of 4 MiB. If two ids
+ * share them, garbage stays, and nothing is lost. */
+struct marks {
+    uint64_t *slots; /* 0: free */
+    size_t count, room;
+};
+
+static uint64_t mark_of(const struct chunk_id *id)
+{
+    uint64_t mark;
+    memcpy(&mark, id->bytes, sizeof(mark));
+    return mark != 0 ? mark : 1;
+}
+
+static uint64_t *slot_of(const struct marks *m, uint64_t mark)
+{
+    size_t at = (size_t)(mark % m->room);
+    while (m->slots[at] != 0 && m->slots[at] != mark) {
+        at = (at + 1) % m->room;
+    }
+    return &m->slots[at];
+}
+
+static void add_mark(struct marks *m, const struct chunk_id *id)
+{
+    if (4 * m->count >= 3 * m->room) {
+        struct marks larger = {.count = m->count, .room = m->room > 0 ? 2 * m->room : 16};
+        larger.slots = tsr_need(calloc(larger.room, sizeof(*larger.slots)));
+        for (size_t i = 0; i < m->room; i++) {
+            if (m->slots[i] != 0) {
+                *slot_of(&larger, m->slots[i]) = m->slots[i];
+            }
+        }
+        free(m->slots);
+        *m = larger;
+    }
+    uint64_t *slot = slot_of(m, mark_of(id));
+    m->count += *slot == 0;
+    *slot = mark_of(id);
+}
+
+struct collection {
+    const struct backup_dir *dir;
+    struct map manifests; /* exact, because a manifest that was left out would lose its chunks */
+    struct marks chunks;
+    const char *file; /* that is being read */
+    bool partial;
+    int64_t freed;
+    struct err *err;
+};
+
+static int mark_image(void *arg, const struct backup_image *image)
+{
+    struct collection *c = arg;
+    struct manifest m = {0};
+    const struct chunk_id *id = &image->manifest;
+    if (!image->has_data || map_get(&c->manifests, id, sizeof(*id)) != NULL) {
+        return 0;
+    }
+    int rv = backup_objects_read_manifest(c->dir, id, &m, c->err);
+    if (rv != 0) { /* a partial backup may never have had it */
+        return rv == TSR_ENOENT && c->partial ? 0 : err_wrap(c->err, rv, c->file);
+    }
+    for (uint32_t n = 0; n < m.count; n++) {
+        add_mark(&c->chunks, &m.chunks[n]);
+    }
+    manifest_free(&m);
+    rv = map_put(&c->manifests, id, sizeof(*id), c);
+    return rv == 0 ? 0 : err_set(c->err, rv, "%s", err_text(rv));
+}
+
+static int mark_all(struct collection *c)
+{
+    json_auto_t *backups = NULL;
+    int rv = backup_order_list(c->dir->path, &backups, c->err);
+    for (size_t i = 0; rv == 0 && i < json_array_size(backups); i++) {
+        const json_t *backup = json_array_get(backups, i);
+        c->file = json_str_or(backup, "file", "");
+        c->partial = json_bool(backup, "partial", false);
+        rv = backup_dir_each_image(c->dir, c->file, mark_image, c, c->err);
+    }
+    return rv;
+}
+
+static int remove_unmarked(void *arg, enum backup_kind kind, const struct chunk_id *id)
+{
+    struct collection *c = arg;
+    bool needed = kind == BACKUP_MANIFEST
+                      ? map_get(&c->manifests, id, sizeof(*id)) != NULL
+                      : c->chunks.room > 0 && *slot_of(&c->chunks, mark_of(id)) != 0;
+    if (needed) {
+        return 0;
+    }
+    int64_t size = backup_objects_size(c->dir, kind, id);
+    int rv = backup_objects_remove(c->dir, kind, id);
+    c->freed += rv == 0 && size > 0 ? size : 0;
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
+static int sweep(struct collection *c)
+{
+    /* A deleted backup must not come back after a power cut, without its data. */
+    int rv = fs_sync_dir(fs_real(), c->dir->path);
+    if (rv == TSR_EINVAL) {
+        rv = 0;
+    }
+    for (unsigned n = 0; rv == 0 && n < 2 * BACKUP_FOLDERS; n++) {
+        rv = backup_objects_each(c->dir, n < BACKUP_FOLDERS ? BACKUP_MANIFEST : BACKUP_CHUNK,
+                                 n % BACKUP_FOLDERS, remove_unmarked, c);
+    }
+    return rv == 0 ? 0
+                   : err_set(c->err, rv, "data that no backup needs cannot be deleted: %s",
+                             err_text(rv));
+}
+
+int backup_survey_collect(const struct backup_dir *dir, int64_t *freed, struct err *err)
+{
+    struct collection c = {.dir = dir, .err = err};
+    int rv = mark_all(&c) != 0 ? TSR_EAGAIN : backup_dir_check_lock(dir, err);
+    if (rv == 0) {
+        rv = sweep(&c);
+    }
+    *freed += c.freed;
+    map_free(&c.manifests);
+    free(c.chunks.slots);
+    return rv;
+}

@@ -1,0 +1,104 @@
+#include "agents/copy/migrate/glance_files.h"
+
+#include <fnmatch.h>
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/expression.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/text_file.h"
+#include "tessera/sys/fs.h"
+
+enum { FILE_MAX = 4 << 20, EXPRESSION_MAX = 4096 };
+
+/* The rules that hosts accept in a policy, but never ask. The first match counts. */
+static const struct {
+    const char *pattern, *instead;
+} unused_rules[] = {
+    {"get_metadef_*", "get_metadef"},
+    {"list_metadef_*", "get_metadef"},
+    {"metadef_default", "get_metadef"},
+    {"*_metadef_*", "modify_metadef"},
+    {"metadef_admin", "modify_metadef"},
+    {"*_task", "tasks_api_access"},
+    {"get_tasks", "tasks_api_access"},
+    {"manage_image_cache", "cache_list, cache_image and cache_delete"},
+    {"context_is_admin", "the role admin"},
+};
+
+static void check_rule(const char *path, const char *name, json_t *changes)
+{
+    for (size_t i = 0; i < array_len(unused_rules); i++) {
+        if (fnmatch(unused_rules[i].pattern, name, 0) == 0) {
+            json_array_append_new(changes,
+                                  json_sprintf("%s: Tessera does not ask the rule %s. Use %s.",
+                                               path, name, unused_rules[i].instead));
+            return;
+        }
+    }
+}
+
+/* In JSON as in YAML, a rule's name is a word before a colon. */
+static void check_policy(const char *path, char *line, json_t *changes)
+{
+    while (*line != '\0') {
+        size_t size = strspn(line, "abcdefghijklmnopqrstuvwxyz_");
+        char *after = line + size + strspn(line + size, "\"' ");
+        if (size > 0 && *after == ':') {
+            line[size] = '\0';
+            check_rule(path, line, changes);
+            line = after + 1;
+        } else {
+            line += size > 0 ? size : 1;
+        }
+    }
+}
+
+static void check_protection(const char *path, char *line, json_t *changes)
+{
+    char posix[EXPRESSION_MAX], *end = strrchr(line, ']');
+    struct err why = {0};
+    if (line[0] != '[' || end == NULL) {
+        return;
+    }
+    *end = '\0';
+    const char *expression = line + 1;
+    if (expression_posix(expression, posix, sizeof(posix), &why) != 0) {
+        json_array_append_new(
+            changes, json_sprintf("%s: Tessera refuses [%s]: %s", path, expression, why.msg));
+    } else if (expression_floats(expression)) {
+        json_array_append_new(
+            changes,
+            json_sprintf("%s: Glance finds [%s] anywhere in a name, but Tessera only at its "
+                         "beginning. Write [.*(%s)], or some properties lose their protection.",
+                         path, expression, expression));
+    }
+}
+
+static void check_file(const char *path, void (*check)(const char *, char *, json_t *),
+                       json_t *changes, json_t *unchecked)
+{
+    char_auto_t *text = NULL;
+    size_t size = 0;
+    struct err why = {0};
+    if (path == NULL) {
+        return;
+    }
+    int rv = fs_read_file(fs_real(), path, FILE_MAX, &text, &size);
+    if (rv != 0 || text_clean(text, size, TEXT_LINES, &why) != 0) {
+        json_array_append_new(unchecked, json_sprintf("%s cannot be read here: %s", path,
+                                                      rv != 0 ? err_text(rv) : why.msg));
+        return;
+    }
+    struct text_lines lines = {.next = text, .marks = "#;"};
+    for (char *line; (line = text_next(&lines)) != NULL;) {
+        check(path, line, changes);
+    }
+}
+
+void glance_files_check(const json_t *settings, json_t *changes, json_t *unchecked)
+{
+    check_file(json_str(settings, "policy_file"), check_policy, changes, unchecked);
+    check_file(json_str(settings, "property_protection_file"), check_protection, changes,
+               unchecked);
+}

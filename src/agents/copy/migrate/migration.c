@@ -1,0 +1,158 @@
+#include "agents/copy/migrate/migration.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "cli/terminal/progress.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
+#include "tessera/sys/loop.h"
+
+enum { JOBS_MAX = 32, POLL_MS = 100 };
+
+struct round {
+    struct migration *m;
+    int (*fn)(struct worker *w, struct item *i, struct err *err);
+    atomic_size_t next;
+    atomic_uint ended;
+};
+
+struct job {
+    struct work work;
+    struct round *round;
+};
+
+void migration_init(struct migration *m)
+{
+    (void)signal(SIGPIPE, SIG_IGN); /* between the two transfers of an image */
+    m->former_ids = json_object();
+    m->pair_notes = json_array();
+    m->unknown = json_object();
+    m->deleted = json_array();
+    m->outlived = json_array();
+    m->metadefs = json_array();
+    map_init(&m->here);
+    atomic_store(&m->room_left, INT64_MAX);
+}
+
+void migration_free(struct migration *m)
+{
+    for (size_t n = 0; n < m->count; n++) {
+        free(m->items[n].name);
+        free(m->items[n].why);
+        free(m->items[n].listed);
+    }
+    free(m->items);
+    map_free(&m->here);
+    json_decref(m->history);
+    json_decref(m->projects);
+    json_decref(m->former_ids);
+    json_decref(m->pair_notes);
+    json_decref(m->unknown);
+    json_decref(m->deleted);
+    json_decref(m->outlived);
+    json_decref(m->partners);
+    json_decref(m->metadefs);
+    remote_close(&m->source);
+}
+
+struct item *migration_add(struct migration *m, const char *id, const char *name)
+{
+    if (m->count == m->room) {
+        m->room = m->room * 2 + 64;
+        m->items = tsr_need(realloc(m->items, m->room * sizeof(*m->items)));
+    }
+    struct item *i = &m->items[m->count++];
+    *i = (struct item){.name = tsr_need(strdup(name))};
+    (void)str_copy(i->id, sizeof(i->id), id);
+    return i;
+}
+
+struct worker migration_worker(struct migration *m)
+{
+    return (struct worker){.m = m,
+                           .source = site_link_new(&m->source.site),
+                           .target = site_link_new(&m->target),
+                           .projects = json_incref(m->projects),
+                           .former_ids = json_incref(m->former_ids)};
+}
+
+void migration_worker_free(struct worker *w)
+{
+    site_link_free(&w->source);
+    site_link_free(&w->target);
+    json_decref(w->projects);
+    json_decref(w->former_ids);
+}
+
+bool migration_to_copy(const struct item *i)
+{
+    return i->why == NULL && i->size > 0 && (i->step == STEP_NEW || i->step == STEP_DATA);
+}
+
+/* Does it take time? Images that are there already are skipped. */
+static bool has_work(const struct item *i)
+{
+    return i->why == NULL && i->step != STEP_KEPT && (i->step != STEP_SAME || i->shared);
+}
+
+static void job_run(struct work *work)
+{
+    struct job *job = container_of(work, struct job, work);
+    struct round *r = job->round;
+    struct migration *m = r->m;
+    struct worker w = migration_worker(m);
+    size_t n;
+    while (!atomic_load(&m->stopped) && (n = atomic_fetch_add(&r->next, 1)) < m->count) {
+        struct item *i = &m->items[n];
+        struct err err = {0};
+        bool counts = has_work(i);
+        if (i->why == NULL && r->fn(&w, i, &err) != 0) {
+            i->why = strdup(err.msg);
+        }
+        (void)atomic_fetch_add(&m->images_ended, counts);
+    }
+    migration_worker_free(&w);
+    (void)atomic_fetch_add(&r->ended, 1);
+}
+
+static void watch(struct round *r, unsigned jobs, int64_t images, int64_t bytes)
+{
+    const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
+    struct progress progress = {0};
+    while (atomic_load(&r->ended) < jobs) {
+        (void)nanosleep(&pause, NULL);
+        if (bytes >= 0) {
+            int64_t left = bytes - atomic_load(&r->m->sent);
+            progress_show(r->m->cli, &progress, images - atomic_load(&r->m->images_ended),
+                          left > 0 ? left : 0);
+        }
+    }
+    progress_end(r->m->cli, &progress);
+}
+
+void migration_each(struct migration *m,
+                    int (*fn)(struct worker *w, struct item *i, struct err *err), bool progress)
+{
+    struct job jobs[JOBS_MAX];
+    struct round r = {.m = m, .fn = fn};
+    struct pool *pool = NULL;
+    int64_t images = 0, bytes = 0;
+    unsigned count = m->jobs < JOBS_MAX ? m->jobs : JOBS_MAX;
+    for (size_t n = 0; n < m->count; n++) {
+        images += has_work(&m->items[n]);
+        bytes += migration_to_copy(&m->items[n]) ? m->items[n].size : 0;
+    }
+    atomic_store(&m->images_ended, 0);
+    tsr_assert(thread_pool_new("migrate", count, &pool) == 0);
+    for (unsigned n = 0; n < count; n++) {
+        jobs[n] = (struct job){.work = {.run = job_run}, .round = &r};
+        pool_submit(pool, &jobs[n].work);
+    }
+    watch(&r, count, images, progress ? bytes : -1);
+    thread_pool_free(pool);
+}

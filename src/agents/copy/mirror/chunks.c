@@ -1,0 +1,187 @@
+#include "agents/copy/mirror/chunks.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
+#include "tessera/client/by_manifest.h"
+#include "tessera/client/retry.h"
+#include "tessera/sys/clock.h"
+#include "tessera/sys/compress.h"
+
+/* --- opening -------------------------------------------------------------------------------- */
+
+/* The chunks of an image whose manifest cannot be read are taken from the source. */
+static int note_image(void *arg, const json_t *image)
+{
+    struct chunks *s = arg;
+    struct site_link link = s->workers[0].target;
+    struct by_manifest from = {
+        .link = &link, .image = json_str_or(image, "id", ""), .for_backup = true};
+    struct manifest m;
+    struct chunk_id id;
+    link.impatient = true;
+    if (metadata_has_data(image) && json_int(image, "size", 0) > 0 &&
+        by_manifest_fetch(&from, &m, &id, NULL) == 0) {
+        places_add(&s->places, from.image, &m);
+        manifest_free(&m);
+    }
+    return 0;
+}
+
+int chunks_open(struct chunks *s, struct migration *m, const char *spool, int64_t rate,
+                struct err *err)
+{
+    tsr_assert(m->jobs > 0 && m->jobs <= CHUNKS_WORKERS_MAX);
+    *s = (struct chunks){.worker_count = m->jobs, .rate = rate};
+    tsr_assert(pthread_mutex_init(&s->lock, NULL) == 0);
+    for (unsigned n = 0; n < s->worker_count; n++) {
+        s->workers[n] = migration_worker(m);
+    }
+    int rv = spool_open(&s->spool, spool, err);
+    return rv == 0 ? site_each_image(&s->workers[0].target, note_image, s, err) : rv;
+}
+
+void chunks_close(struct chunks *s, bool clear)
+{
+    spool_close(&s->spool, clear);
+    places_free(&s->places);
+    for (unsigned n = 0; n < s->worker_count; n++) {
+        migration_worker_free(&s->workers[n]);
+    }
+    (void)pthread_mutex_destroy(&s->lock);
+}
+
+/* --- a range of an image -------------------------------------------------------------------- */
+
+struct arrival {
+    struct chunks *paid_by; /* NULL: it does not cross the link */
+    struct buf *body;
+    size_t size_max;
+};
+
+/* A reader that pauses slows the sender down. */
+static void pay(struct chunks *s, size_t bytes)
+{
+    (void)atomic_fetch_add(&s->link_bytes, (long long)bytes);
+    if (s->rate == 0) {
+        return;
+    }
+    uint64_t now = clock_now_ms() * 1000;
+    (void)pthread_mutex_lock(&s->lock);
+    s->paid_us = (s->paid_us > now ? s->paid_us : now) + bytes * 1000000 / (uint64_t)s->rate;
+    uint64_t wait_us = s->paid_us - now;
+    (void)pthread_mutex_unlock(&s->lock);
+    if (wait_us >= 20000) { /* shorter pauses are not exact */
+        retry_pause((int64_t)(wait_us / 1000) - 10);
+    }
+}
+
+static int take_body(void *arg, const void *data, size_t size)
+{
+    struct arrival *a = arg;
+    if (size > a->size_max - a->body->size) {
+        return TSR_ETOOBIG;
+    }
+    if (a->paid_by != NULL) {
+        pay(a->paid_by, size);
+    }
+    return buf_append(a->body, data, size);
+}
+
+static int get_range(struct site_link *link, const char *path, uint64_t offset, size_t size,
+                     struct arrival *a, struct err *err)
+{
+    char range[80];
+    const char *headers[] = {range};
+    struct http_client_request request = {.headers = headers,
+                                          .header_count = 1,
+                                          .read_size = -1,
+                                          .write_body = take_body,
+                                          .arg = a,
+                                          .stall_timeout_ms = CHUNKS_STALL_MS};
+    struct http_client_reply reply = {0};
+    struct err why = {0};
+    (void)snprintf(range, sizeof(range), "Range: bytes=%llu-%llu", (unsigned long long)offset,
+                   (unsigned long long)offset + size - 1);
+    int status = site_transfer(link, path, &request, &reply, &why);
+    if (status < 0) {
+        return err_set(err, status, "%s does not send the data: %s", link->site->name,
+                       why.msg[0] != '\0' ? why.msg : err_text(status));
+    }
+    if (status >= 300) {
+        site_refusal(link->site, &reply, err);
+    }
+    http_client_reply_free(&reply);
+    return migration_code(status);
+}
+
+/* --- the three places ----------------------------------------------------------------------- */
+
+static bool unpacks(const struct buf *frame, const struct manifest *m, uint32_t n, char *out)
+{
+    return compress_unpack(frame->data, frame->size, out, manifest_chunk_size(m, n)) == 0 &&
+           by_manifest_is_chunk(m, n, out);
+}
+
+static bool from_spool(const struct chunks *s, const struct manifest *m, uint32_t n, char *out)
+{
+    buf_auto_t frame = {0};
+    return spool_get(&s->spool, &m->chunks[n], compress_bound(manifest_chunk_size(m, n)), &frame) &&
+           unpacks(&frame, m, n, out);
+}
+
+static bool from_here(struct chunks *s, struct site_link here, const struct manifest *m, uint32_t n,
+                      char *out)
+{
+    char path[128];
+    uint64_t offset = 0;
+    size_t size = manifest_chunk_size(m, n);
+    buf_auto_t body = {0};
+    struct arrival a = {.body = &body, .size_max = size};
+    const char *image = places_find(&s->places, &m->chunks[n], &offset);
+    if (image == NULL) {
+        return false;
+    }
+    here.impatient = true;
+    (void)snprintf(path, sizeof(path), "/v1/backup/images/%.64s/data", image);
+    if (get_range(&here, path, offset, size, &a, NULL) != 0 || body.size != size ||
+        !by_manifest_is_chunk(m, n, body.data)) {
+        return false;
+    }
+    memcpy(out, body.data, size);
+    (void)atomic_fetch_add(&s->reused_bytes, (long long)size);
+    return true;
+}
+
+static int from_source(struct chunks *s, struct site_link *source, const char *image,
+                       const struct manifest *m, uint32_t n, char *out, struct err *err)
+{
+    char path[128];
+    size_t size = manifest_chunk_size(m, n);
+    buf_auto_t frame = {0};
+    struct arrival a = {.paid_by = s, .body = &frame, .size_max = compress_bound(size)};
+    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/compressed", image);
+    int rv = get_range(source, path, (uint64_t)n * m->chunk_bytes, size, &a, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!unpacks(&frame, m, n, out)) {
+        return err_set(err, TSR_ECORRUPT, "chunk %u arrived with the wrong checksum", n);
+    }
+    return spool_put(&s->spool, &m->chunks[n], &frame, err);
+}
+
+int chunks_get(struct chunks *s, struct worker *w, const char *image, const struct manifest *m,
+               uint32_t n, char *out, struct err *err)
+{
+    if (from_spool(s, m, n, out) || from_here(s, w->target, m, n, out)) {
+        return 0;
+    }
+    int rv = from_source(s, &w->source, image, m, n, out, err);
+    for (struct retry retry = retry_begin(RETRY_BROKEN_DATA); retry_again(&retry, rv);) {
+        rv = from_source(s, &w->source, image, m, n, out, err);
+    }
+    return rv;
+}

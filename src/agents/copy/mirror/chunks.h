@@ -1,0 +1,36 @@
+/* Gets chunks from the nearest place that has them: the spool, an image of this cluster, or the
+ * source. Only the last crosses the link, compressed and under the rate limit. Every chunk is
+ * compared with its digest. */
+#ifndef AGENTS_COPY_MIRROR_CHUNKS_H
+#define AGENTS_COPY_MIRROR_CHUNKS_H
+
+#include "agents/copy/migrate/migration.h"
+#include "agents/copy/mirror/places.h"
+#include "agents/copy/mirror/spool.h"
+
+enum { CHUNKS_WORKERS_MAX = 8, CHUNKS_STALL_MS = 30000 /* then the link counts as broken */ };
+
+struct chunks {
+    struct spool spool;
+    struct places places;
+    struct worker workers[CHUNKS_WORKERS_MAX]; /* one for each request at a time */
+    unsigned worker_count;
+    int64_t rate; /* bytes a second; 0: no limit */
+    atomic_llong link_bytes, reused_bytes;
+    /* private */
+    pthread_mutex_t lock;
+    uint64_t paid_us; /* when the rate has paid for all that has arrived */
+};
+
+/* Opens the spool, and finds the chunks of this cluster's images. Call chunks_close in either
+ * case. */
+int chunks_open(struct chunks *s, struct migration *m, const char *spool, int64_t rate,
+                struct err *err);
+/* Writes chunk @n of the source's @image, which is not all zeros, to @out. Thread: any, each with
+ * its own worker and for another digest. */
+int chunks_get(struct chunks *s, struct worker *w, const char *image, const struct manifest *m,
+               uint32_t n, char *out, struct err *err);
+/* @clear: no unfinished image needs what the spool has. */
+void chunks_close(struct chunks *s, bool clear);
+
+#endif

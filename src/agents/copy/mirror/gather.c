@@ -1,0 +1,192 @@
+#include "agents/copy/mirror/gather.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/client/by_manifest.h"
+#include "tessera/sys/loop.h"
+
+enum { HELD_MAX = 1 << 30 /* bytes that wait in the spool for their next use */ };
+
+/* The neighbours of a chunk among those with its digest. They are the chunk itself at the ends. */
+struct repeat {
+    uint32_t before, after;
+    bool held; /* the spool keeps it for this use */
+};
+
+static int compare_chunks(const void *a, const void *b)
+{
+    const struct chunk_id *x = *(const struct chunk_id *const *)a;
+    const struct chunk_id *y = *(const struct chunk_id *const *)b;
+    int order = memcmp(x, y, sizeof(*x));
+    return order != 0 ? order : (x > y) - (x < y);
+}
+
+static void find_repeats(struct gather *g)
+{
+    const struct manifest *m = &g->manifest;
+    const void **sorted = tsr_need(calloc(m->count + 1, sizeof(*sorted)));
+    g->repeats = tsr_need(calloc(m->count + 1, sizeof(*g->repeats)));
+    for (uint32_t n = 0; n < m->count; n++) {
+        sorted[n] = &m->chunks[n];
+        g->repeats[n] = (struct repeat){.before = n, .after = n};
+    }
+    qsort(sorted, m->count, sizeof(*sorted), compare_chunks);
+    for (uint32_t i = 1; i < m->count; i++) {
+        const struct chunk_id *first = sorted[i - 1], *second = sorted[i];
+        if (memcmp(first, second, sizeof(*first)) == 0) {
+            g->repeats[first - m->chunks].after = (uint32_t)(second - m->chunks);
+            g->repeats[second - m->chunks].before = (uint32_t)(first - m->chunks);
+        }
+    }
+    free(sorted);
+}
+
+int gather_open(struct gather *g, struct chunks *chunks, const char *image, struct err *err)
+{
+    struct by_manifest from = {.link = &chunks->workers[0].source, .image = image};
+    *g = (struct gather){.chunks = chunks, .image = image};
+    int rv = by_manifest_fetch(&from, &g->manifest, &g->id, err);
+    if (rv == 0) {
+        find_repeats(g);
+    }
+    return rv;
+}
+
+void gather_close(struct gather *g)
+{
+    manifest_free(&g->manifest);
+    free(g->repeats);
+}
+
+/* --- a part --------------------------------------------------------------------------------- */
+
+struct part {
+    struct gather *g;
+    uint64_t offset;
+    size_t size;
+    uint32_t first, end; /* the chunks that it touches */
+    char *out;
+    bool repeated; /* this round takes the chunks that came up earlier in the part */
+    atomic_uint next;
+    atomic_bool failed;
+};
+
+struct job {
+    struct work work;
+    struct part *part;
+    struct worker *worker;
+    int status;
+    struct err err;
+};
+
+static struct part part_of(const struct gather *g, uint64_t offset, size_t size)
+{
+    const struct manifest *m = &g->manifest;
+    tsr_assert(size > 0 && offset + size <= m->size);
+    return (struct part){.offset = offset,
+                         .size = size,
+                         .first = (uint32_t)(offset / m->chunk_bytes),
+                         .end = (uint32_t)((offset + size - 1) / m->chunk_bytes) + 1};
+}
+
+bool gather_is_zero(const struct gather *g, uint64_t offset, size_t size)
+{
+    struct part p = part_of(g, offset, size);
+    for (uint32_t n = p.first; n < p.end; n++) {
+        if (!chunk_id_is_zero(&g->manifest.chunks[n])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A part need not begin or end with a chunk. */
+static void place(const struct part *p, uint32_t n, const char *chunk)
+{
+    const struct manifest *m = &p->g->manifest;
+    uint64_t begin = (uint64_t)n * m->chunk_bytes, end = begin + manifest_chunk_size(m, n);
+    uint64_t from = begin > p->offset ? begin : p->offset;
+    uint64_t to = end < p->offset + p->size ? end : p->offset + p->size;
+    memcpy(p->out + (from - p->offset), chunk + (from - begin), to - from);
+}
+
+static void job_run(struct work *work)
+{
+    struct job *job = container_of(work, struct job, work);
+    struct part *p = job->part;
+    const struct gather *g = p->g;
+    char_auto_t *chunk = tsr_need(malloc(g->manifest.chunk_bytes));
+    uint32_t n;
+    while (!atomic_load(&p->failed) && (n = atomic_fetch_add(&p->next, 1)) < p->end) {
+        bool repeated = g->repeats[n].before != n && g->repeats[n].before >= p->first;
+        if (chunk_id_is_zero(&g->manifest.chunks[n]) || repeated != p->repeated) {
+            continue;
+        }
+        job->status =
+            chunks_get(g->chunks, job->worker, g->image, &g->manifest, n, chunk, &job->err);
+        if (job->status != 0) {
+            atomic_store(&p->failed, true);
+            return;
+        }
+        place(p, n, chunk);
+    }
+}
+
+static int run_round(struct part *p, unsigned count, struct err *err)
+{
+    struct job jobs[CHUNKS_WORKERS_MAX];
+    struct pool *pool = NULL;
+    atomic_store(&p->next, p->first);
+    if (thread_pool_new("mirror", count, &pool) != 0) {
+        return err_set(err, TSR_ENOMEM, "no thread can be started");
+    }
+    for (unsigned n = 0; n < count; n++) {
+        jobs[n] =
+            (struct job){.work = {.run = job_run}, .part = p, .worker = &p->g->chunks->workers[n]};
+        pool_submit(pool, &jobs[n].work);
+    }
+    thread_pool_free(pool);
+    for (unsigned n = 0; n < count; n++) {
+        if (jobs[n].status != 0) {
+            *err = jobs[n].err;
+            return jobs[n].status;
+        }
+    }
+    return 0;
+}
+
+int gather_read(struct gather *g, uint64_t offset, size_t size, char *out, struct err *err)
+{
+    struct part p = part_of(g, offset, size);
+    p.g = g;
+    p.out = memset(out, 0, size);
+    int rv = run_round(&p, g->chunks->worker_count, err);
+    p.repeated = true;
+    return rv == 0 ? run_round(&p, 1, err) : rv;
+}
+
+void gather_release(struct gather *g, uint64_t offset, size_t size)
+{
+    const struct manifest *m = &g->manifest;
+    struct part p = part_of(g, offset, size);
+    for (uint32_t n = p.first; n < p.end; n++) {
+        struct repeat *r = &g->repeats[n];
+        size_t bytes = manifest_chunk_size(m, n);
+        if (chunk_id_is_zero(&m->chunks[n]) ||
+            (uint64_t)n * m->chunk_bytes + bytes > offset + size) {
+            continue;
+        }
+        g->held_bytes -= r->held ? (int64_t)bytes : 0;
+        r->held = false;
+        if (r->after == n || g->held_bytes >= HELD_MAX) {
+            spool_drop(&g->chunks->spool, &m->chunks[n]);
+        } else if (!g->repeats[r->after].held) {
+            g->repeats[r->after].held = true;
+            g->held_bytes += (int64_t)bytes;
+        }
+    }
+}

@@ -1,0 +1,145 @@
+/* Makes copies this cluster's own, for a failover or to end the way back. It needs no source. */
+#include <stdio.h>
+#include <string.h>
+
+#include "agents/copy/migrate/state.h"
+#include "agents/copy/mirror/mirror.h"
+#include "tessera/model/image_status.h"
+#include "tessera/client/retry.h"
+#include "tessera/sys/clock.h"
+
+enum { SECOND_MS = 1000 };
+
+static int read_history(struct site_link *here, json_t **out, struct err *err)
+{
+    struct history own;
+    return mirror_history(here, &own, out, err);
+}
+
+static bool is_returning(const json_t *history, const json_t *mark)
+{
+    return json_bool(mirror_remembered(history, json_str_or(mark, "cluster", "")), "returning",
+                     false);
+}
+
+/* --- choosing ------------------------------------------------------------------------------- */
+
+static void collect(void *arg, const json_t *mark)
+{
+    (void)json_array_append(arg, (json_t *)(uintptr_t)mark);
+}
+
+int mirror_find_promotable(struct site_link *here, const char *cluster, json_t *marks,
+                           json_t *staying, struct err *err)
+{
+    json_auto_t *history = NULL, *all = json_array();
+    int rv = read_history(here, &history, err);
+    if (rv != 0 || (rv = mirror_each_mark(here, collect, all, err)) != 0) {
+        return rv;
+    }
+    for (size_t n = 0; n < json_array_size(all); n++) {
+        json_t *mark = json_array_get(all, n);
+        json_auto_t *record = NULL;
+        if (json_bool(mark, "promoted", false) ||
+            (cluster != NULL && strcmp(json_str_or(mark, "cluster", ""), cluster) != 0)) {
+            continue;
+        }
+        if (is_returning(history, mark) &&
+            (rv = state_read_base(here, json_str_or(mark, "id", ""), &record, err)) != 0) {
+            return rv;
+        }
+        bool stays = json_bool(json_obj(record, "image"), MIRROR_STAYS, false);
+        json_array_append(stays ? staying : marks, mark);
+    }
+    return 0;
+}
+
+/* --- promoting ------------------------------------------------------------------------------ */
+
+/* The way back takes the images that were made after the failover. They show their times in whole
+ * seconds, so the failover counts from the next one, and *until_ms is when that begins. */
+static int begin_failover(struct site_link *here, const char *cluster, uint64_t *until_ms,
+                          struct err *err)
+{
+    json_auto_t *remembered = NULL;
+    int rv = mirror_tell(here, cluster, "promotion", NULL, &remembered, err);
+    int64_t at_ms = json_int(remembered, "promoted_at", 0) / 1000;
+    uint64_t next_ms = clock_now_ms() + (uint64_t)(SECOND_MS - at_ms % SECOND_MS);
+    *until_ms = next_ms > *until_ms ? next_ms : *until_ms;
+    return rv;
+}
+
+int mirror_end_way_back(struct site_link *here, const char *cluster, struct err *err)
+{
+    return mirror_tell(here, cluster, "promotion", NULL, NULL, err);
+}
+
+/* The way back asks whether the source was restored since, and assumes so if this has failed. */
+static void complete_base(struct site_link *here, const json_t *mark)
+{
+    const char *id = json_str_or(mark, "id", ""), *generation = json_str_or(mark, "generation", "");
+    bool gone = json_str(mark, "gone") != NULL;
+    json_auto_t *record = NULL;
+    if (generation[0] != '\0' || gone) {
+        (void)state_read_base(here, id, &record, NULL);
+    }
+    if (json_bool(record, "promoted", false)) {
+        json_set_str(json_obj(record, "image"), STATE_GENERATION, generation);
+        json_set_bool(json_obj(record, "image"), MIRROR_GONE, gone);
+        (void)state_store_base(here, id, record, NULL);
+    }
+}
+
+static int promote_one(struct site_link *here, const json_t *mark, json_t *result, struct err *err)
+{
+    const char *id = json_str_or(mark, "id", "");
+    json_t *listed = json_object_get(mark, "id");
+    char path[128];
+    (void)snprintf(path, sizeof(path), "/v1/mirror/images/%.64s", id);
+    int rv = migration_code(site_call(here, "DELETE", path, NULL, NULL, err));
+    if (rv != 0) {
+        return rv;
+    }
+    (void)json_array_append(json_arr(result, "promoted"), listed);
+    complete_base(here, mark);
+    if (json_str(mark, "gone") != NULL) {
+        (void)json_array_append(json_arr(result, "deleted_at_source"), listed);
+        /* A full quota must not hold up a failover. */
+        if (mirror_restore_owner(here, id, NULL) != 0) {
+            (void)fprintf(
+                stderr, "tessera: %s may have no owner; its property %s then names the last one\n",
+                id, mirror_former_owner);
+        }
+    }
+    if (!metadata_has_data(mark)) {
+        (void)json_array_append(json_arr(result, "without_data"), listed);
+    } else if (image_status_in(mark, IMAGE_DEACTIVATED) || !json_bool(mark, "whole", false)) {
+        (void)json_array_append(json_arr(result, "deactivated"), listed);
+    }
+    return 0;
+}
+
+int mirror_promote(struct site_link *here, const json_t *marks, json_t **out, struct err *err)
+{
+    json_auto_t *history = NULL, *told = json_object();
+    uint64_t until_ms = 0;
+    *out = json_pack("{s:[],s:[],s:[],s:[]}", "promoted", "deactivated", "without_data",
+                     "deleted_at_source");
+    int rv = read_history(here, &history, err);
+    for (size_t n = 0; n < json_array_size(marks) && rv == 0; n++) {
+        const json_t *mark = json_array_get(marks, n);
+        const char *cluster = json_str_or(mark, "cluster", "");
+        if (!is_returning(history, mark) && !json_bool(told, cluster, false)) {
+            json_set_bool(told, cluster, true);
+            rv = begin_failover(here, cluster, &until_ms, err);
+        }
+        if (rv == 0) {
+            rv = promote_one(here, mark, *out, err);
+        }
+    }
+    uint64_t now_ms = clock_now_ms();
+    if (until_ms > now_ms) {
+        retry_pause((int64_t)(until_ms - now_ms));
+    }
+    return rv;
+}

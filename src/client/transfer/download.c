@@ -1,0 +1,332 @@
+#include "client/transfer/download.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/login/connect.h"
+#include "cli/terminal/interrupt.h"
+#include "cli/terminal/meter.h"
+#include "cli/user_file.h"
+#include "tessera/base/str.h"
+#include "tessera/client/checksum.h"
+#include "tessera/client/sink.h"
+#include "tessera/client/sources.h"
+#include "tessera/sys/clock.h"
+#include "tessera/sys/http_resume.h"
+
+#define RUN_AGAIN "tessera: run the same command again to continue\n"
+
+enum { HOSTS_MS = 3000 };
+
+struct download {
+    struct cli *cli;
+    const char *id, *name;
+    int fd;
+    bool leaves_holes; /* in a file that ends here, instead of writing zeros */
+    struct checksum_state sum;
+    struct sink *sink; /* during an attempt */
+    struct http_resume body;
+    struct sources sources;
+    struct meter meter;
+    bool redirected;  /* it offers to follow only once */
+    bool renewed;     /* the login, since data last arrived */
+    int status;       /* of the last attempt: the HTTP status, or a negative code */
+    int first_status; /* the same of the first address, which the user knows */
+    json_t *answer;   /* with the reason for that */
+    int error;        /* errno of the file */
+    struct err wrong; /* why the data is not the image's */
+};
+
+/* --- one attempt ---------------------------------------------------------------------------- */
+
+static void take_head(void *arg, const struct http_client_reply *reply)
+{
+    struct download *d = arg;
+    (void)http_resume_head(&d->body, reply, &d->wrong);
+    cli_tell_age(d->cli, reply);
+}
+
+static int take_data(void *arg, const void *data, size_t size)
+{
+    struct download *d = arg;
+    size_t skip = 0;
+    if (d->wrong.code != 0 || http_resume_body(&d->body, data, size, &skip, &d->wrong) != 0) {
+        return d->wrong.code;
+    }
+    const char *news = (const char *)data + skip;
+    size -= skip;
+    sources_heard(&d->sources, size > 0, clock_now_ms());
+    d->error = sink_add(d->sink, news, size);
+    d->renewed = false;
+    meter_set(&d->meter, d->body.got, d->sum.size);
+    return d->error != 0 ? TSR_EIO : 0;
+}
+
+/* A body that cannot be continued has only this connection, and so waits for it. */
+static bool is_silent(void *arg)
+{
+    struct download *d = arg;
+    sink_flush_old(d->sink);
+    return http_resume_possible(&d->body) && sources_silent(&d->sources, clock_now_ms());
+}
+
+/* Chooses the address of the next attempt. The token goes only to a host that the service has named
+ * as its own; otherwise the command asks the first address again. */
+static void follow(struct download *d, const struct http_client_reply *reply)
+{
+    char location[SOURCE_URL + 300];
+    if (!http_client_header(reply, "Location", location, sizeof(location))) {
+        return;
+    }
+    for (size_t i = 1; i < d->sources.count; i++) {
+        const char *url = d->sources.all[i].url;
+        if (str_starts(location, url) && location[strlen(url)] == '/') {
+            d->sources.now = i;
+        }
+    }
+}
+
+static void attempt(struct download *d)
+{
+    char url[SOURCE_URL + 300];
+    const char *headers[1 + HTTP_RESUME_HEADERS];
+    struct http_client_request req = {0};
+    struct http_client_reply reply = {0};
+    struct err err = {0};
+    d->sink = sink_open(d->fd, d->leaves_holes ? d->body.got : SINK_STREAM, &d->sum);
+    if (d->sink == NULL) {
+        d->error = ENOMEM;
+        return;
+    }
+    (void)snprintf(url, sizeof(url), "%s/v2/images/%.255s/file",
+                   sources_begin(&d->sources, clock_now_ms()), d->id);
+    req.header_count += http_resume_ask(&d->body, headers + req.header_count);
+    if (d->sources.now == 0 && d->sources.count > 1 && !d->redirected) {
+        headers[req.header_count++] = "X-Tessera-Redirect: yes";
+    }
+    req.headers = headers;
+    req.url = url;
+    req.head = take_head;
+    req.write_body = take_data;
+    req.stop = is_silent;
+    req.arg = d;
+    int rv = cli_transfer(d->cli, &req, &reply, &err);
+    d->error = sink_close(d->sink);
+    http_resume_end(&d->body, rv);
+    if (rv == TSR_ECANCELED) {
+        rv = err_set(&err, TSR_ETIMEOUT, "no data arrived for %llu seconds",
+                     (unsigned long long)d->sources.waited_ms / 1000);
+    } else if (rv == 0 && (reply.status == 200 || reply.status == 206) && !d->body.whole) {
+        rv = err_set(&err, TSR_EEOF, "the data ended after %lld of %lld bytes",
+                     (long long)d->body.got, (long long)d->sum.size);
+    }
+    d->status = rv != 0 ? rv : reply.status;
+    if (d->sources.now == 0) {
+        d->first_status = d->status;
+        json_decref(d->answer);
+        d->answer = rv != 0 ? json_pack("{s:{s:s}}", "error", "message", err.msg)
+                            : json_parse(reply.body.data, reply.body.size);
+        if (d->status == 307 && !d->redirected) {
+            follow(d, &reply);
+        }
+    }
+    http_client_reply_free(&reply);
+}
+
+/* --- all attempts --------------------------------------------------------------------------- */
+
+/* Asks for the other hosts now, because a dead host cannot name them. Other services have none. */
+static void find_sources(struct download *d)
+{
+    struct cli asker = *d->cli;
+    json_t *answer = NULL, *host;
+    size_t i;
+    connect_image_base(d->cli, asker.base);
+    asker.timeout_ms = HOSTS_MS;
+    if (asker.socket == NULL) {
+        (void)cli_try(&asker, "GET", "/v1/endpoints", NULL, &answer);
+    }
+    sources_init(&d->sources, asker.base, clock_now_ms());
+    json_array_foreach(json_arr(answer, "endpoints"), i, host)
+    {
+        if (strcmp(json_str_or(host, "state", ""), "down") != 0) {
+            sources_add(&d->sources, json_str_or(host, "url", ""));
+        }
+    }
+    json_decref(answer);
+}
+
+/* A long download outlives its token. The host that said so is one that answers. */
+static bool log_in_again(struct download *d)
+{
+    char before[sizeof(d->cli->base)];
+    json_t *why = NULL;
+    (void)str_copy(before, sizeof(before), d->cli->base);
+    (void)str_copy(d->cli->base, sizeof(before), d->sources.all[d->sources.now].url);
+    d->renewed = connect_login_renew(d->cli, &why) == 201;
+    (void)str_copy(d->cli->base, sizeof(before), before);
+    json_decref(why);
+    return d->renewed;
+}
+
+/* A broken connection, a busy host and an expired login say nothing about the data. */
+static bool may_pass(int status)
+{
+    return status < 0 || status >= 500 || status == 401 || status == 408 || status == 429;
+}
+
+static bool has_ended(const struct download *d)
+{
+    return d->body.whole || d->error != 0 || d->wrong.code != 0;
+}
+
+/* Prepares the next attempt. Returns false if there is none. */
+static bool continues(struct download *d)
+{
+    if (d->status == 307 && !d->redirected && !has_ended(d)) {
+        d->redirected = true;
+        d->first_status = TSR_EUNAVAILABLE;
+        return true;
+    }
+    /* The user chose only the first address, so only its refusal is final. */
+    if (has_ended(d) || !http_resume_possible(&d->body) || !may_pass(d->first_status)) {
+        return false;
+    }
+    if (d->status == 401 && !d->renewed && log_in_again(d)) {
+        return true;
+    }
+    int pause_ms = sources_next(&d->sources, d->status == TSR_ETIMEOUT, clock_now_ms());
+    if (pause_ms > 0) {
+        (void)usleep((useconds_t)pause_ms * 1000);
+    }
+    return pause_ms >= 0;
+}
+
+/* Fetches what is missing, and checks all data. Prints nothing. Returns whether it is the image's.
+ */
+static bool fetch(struct download *d)
+{
+    d->body.whole = d->body.got > 0 && d->body.got == d->sum.size;
+    meter_start(&d->meter, NULL, d->body.got, d->cli->quiet);
+    for (bool more = !d->body.whole; more; more = continues(d)) {
+        attempt(d);
+    }
+    meter_end(&d->meter);
+    if (d->body.whole && d->error == 0 && d->wrong.code == 0 && checksum_finish(&d->sum) != 0) {
+        (void)err_set(&d->wrong, TSR_ECORRUPT, "the checksum of the received data is wrong");
+    }
+    return d->body.whole && d->error == 0 && d->wrong.code == 0;
+}
+
+static int report_failure(const struct download *d)
+{
+    if (d->error != 0) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", d->name, strerror(d->error));
+        return CLI_FAILED;
+    }
+    if (d->wrong.code != 0) {
+        (void)fprintf(stderr, "tessera: %s\n", d->wrong.msg);
+        return CLI_FAILED;
+    }
+    if (d->first_status < 0) {
+        (void)fprintf(stderr, "tessera: %s\n", cli_trouble(d->cli, d->first_status, d->answer));
+        return CLI_UNAVAILABLE;
+    }
+    return cli_fail(d->first_status, d->answer);
+}
+
+static void start_over(struct download *d)
+{
+    d->wrong = (struct err){0};
+    d->sources.now = 0;
+    checksum_reset(&d->sum);
+    http_resume_init(&d->body, d->sum.size, d->sum.digest != NULL);
+}
+
+static bool download_open(struct download *d, const json_t *image)
+{
+    struct err err = {0};
+    d->id = json_str_or(image, "id", "");
+    if (checksum_init(&d->sum, image, &err) != 0) {
+        (void)fprintf(stderr, "tessera: the image cannot be checked: %s\n", err.msg);
+        return false;
+    }
+    start_over(d);
+    find_sources(d);
+    return true;
+}
+
+static void download_close(struct download *d)
+{
+    checksum_free(&d->sum);
+    json_decref(d->answer);
+}
+
+int cli_download(struct cli *cli, const json_t *image, int fd, const char *name)
+{
+    struct download d = {.cli = cli, .fd = fd, .name = name};
+    int rv = !download_open(&d, image) ? CLI_FAILED : fetch(&d) ? CLI_OK : report_failure(&d);
+    download_close(&d);
+    return rv;
+}
+
+/* --- into a file that may hold the beginning ------------------------------------------------ */
+
+/* Makes the file as long as the data that was accepted, which may end with a hole. */
+static bool fit_file(struct download *d)
+{
+    bool done = ftruncate(d->fd, (off_t)d->body.got) == 0 &&
+                lseek(d->fd, (off_t)d->body.got, SEEK_SET) >= 0;
+    d->error = done ? 0 : errno;
+    return done;
+}
+
+/* Without a checksum, nothing could show that the file holds the beginning of this image. */
+static bool read_part(struct download *d)
+{
+    char piece[65536];
+    struct stat st;
+    ssize_t n;
+    bool usable = d->sum.digest != NULL && fstat(d->fd, &st) == 0 && st.st_size <= d->sum.size;
+    while (usable && (n = read(d->fd, piece, sizeof(piece))) > 0) {
+        checksum_add(&d->sum, piece, (size_t)n);
+        http_resume_have(&d->body, piece, (size_t)n);
+    }
+    return fit_file(d);
+}
+
+static bool fetch_into_part(struct download *d)
+{
+    bool good = read_part(d), had_some = d->body.got > 0;
+    good = good && fetch(d);
+    if (!good && had_some && d->wrong.code != 0) { /* what was there belongs to something else */
+        start_over(d);
+        good = fit_file(d) && fetch(d);
+    }
+    if (good && fit_file(d) && fsync(d->fd) != 0) {
+        d->error = errno;
+    }
+    return good && d->error == 0;
+}
+
+int cli_download_part(struct cli *cli, const json_t *image, const char *path)
+{
+    struct download d = {.cli = cli, .name = path, .leaves_holes = true};
+    interrupt_say("\n" RUN_AGAIN);
+    d.fd = download_open(&d, image) ? part_open(path, 0666) : -1;
+    int rv = d.fd < 0 ? CLI_FAILED : fetch_into_part(&d) ? CLI_OK : report_failure(&d);
+    if (d.fd >= 0 && rv != CLI_OK) {
+        if (!has_ended(&d) && may_pass(d.first_status) && d.body.got > 0) {
+            (void)fputs(RUN_AGAIN, stderr);
+        } else {
+            (void)unlink(path);
+        }
+    }
+    if (d.fd >= 0) {
+        (void)close(d.fd);
+    }
+    download_close(&d);
+    return rv;
+}

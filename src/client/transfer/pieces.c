@@ -1,0 +1,396 @@
+/* The client's side of an upload in pieces. It asks what is missing, sends that in one round
+ * (pieces_send.c), and asks again. When nothing is missing, it seals the upload, waits for the
+ * check, and compares the result with the file (pieces_compare.c). While nothing gets through, it
+ * tells the user and tries again (stall.h). When it gives up, its next run continues. */
+#include "client/transfer/pieces.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/login/connect.h"
+#include "cli/terminal/interrupt.h"
+#include "cli/terminal/meter.h"
+#include "cli/terminal/progress.h"
+#include "client/transfer/refusal.h"
+#include "client/transfer/transfer.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
+
+enum { ASK_MS = 20000, LOOK_MS = 200, PAUSE_MS = 1000 };
+enum { CHECK_FIRST_MS = 20, CHECK_STEP_MS = 5 };
+enum { FULL_PAUSE_MS = 8000 /* a refused piece was sent for nothing */, FULL_SOON_MS = 2000 };
+
+/* The login has ended. Returns 201, or as cli_try with the reason in *why_out. */
+static int log_in_again(struct pieces *p, json_t **why_out)
+{
+    static const char ended[] = "the login has expired, and the service does not accept it again. "
+                                "Log in again, and run the same command ";
+    json_t *why = NULL;
+    int status = connect_login_renew(p->cli, &why);
+    if (status >= 400 && status < 500) {
+        json_decref(why);
+        why = json_pack("{s:{s:s+}}", "error", "message", ended,
+                        p->undone ? "again" : "within a day to continue");
+    }
+    if (status != 201) {
+        *why_out = json_incref(why);
+    }
+    json_decref(why);
+    return status;
+}
+
+static int ask_hosts(struct pieces *p, const char *method, const char *path, const json_t *body,
+                     json_t **out)
+{
+    json_t *answer = NULL, *url;
+    size_t i;
+    int status = cli_try(p->cli, method, path, body, &answer);
+    json_array_foreach(p->cli->socket == NULL ? json_arr(p->upload, "hosts") : NULL, i, url)
+    {
+        if ((status >= 0 && status < 500) || !json_is_string(url)) {
+            break;
+        }
+        char before[sizeof(p->cli->base)];
+        (void)str_copy(before, sizeof(before), p->cli->base);
+        (void)str_copy(p->cli->base, sizeof(p->cli->base), json_string_value(url));
+        json_auto_t *other = NULL;
+        int its = cli_try(p->cli, method, path, body, &other);
+        if (its < 0 || its >= 500) {
+            (void)str_copy(p->cli->base, sizeof(p->cli->base), before);
+        }
+        /* A host's own address may be hidden from this client, so its silence explains nothing. */
+        if (its >= 0) {
+            status = its;
+            json_decref(answer);
+            answer = json_incref(other);
+        }
+    }
+    if (status == 401) {
+        json_decref(answer);
+        answer = NULL;
+        status = log_in_again(p, &answer);
+        if (status == 201) {
+            status = cli_try(p->cli, method, path, body, &answer);
+        }
+    }
+    *out = answer;
+    return status;
+}
+
+int pieces_ask(struct pieces *p, const char *method, const char *more, const json_t *body,
+               json_t **out)
+{
+    char path[200];
+    (void)snprintf(path, sizeof(path), "/v1/uploads/%s%s", p->id, more);
+    return ask_hosts(p, method, path, body, out);
+}
+
+static bool look(void *arg)
+{
+    struct pieces *p = arg;
+    (void)stall_look(&p->stall); /* the call ends by itself */
+    return interrupt_came();
+}
+
+/* Pauses before the next attempt. CLI_OK: there is one. */
+static int wait_for_hosts(struct pieces *p)
+{
+    unsigned pause = p->stall.kind != STALL_FULL    ? PAUSE_MS
+                     : stall_full_unsure(&p->stall) ? FULL_SOON_MS
+                                                    : FULL_PAUSE_MS;
+    for (unsigned ms = 0; ms < pause; ms += LOOK_MS) {
+        if (interrupt_came()) {
+            return CLI_FAILED;
+        }
+        if (!stall_look(&p->stall)) {
+            return stall_end(&p->stall);
+        }
+        retry_pause(LOOK_MS);
+    }
+    return CLI_OK;
+}
+
+/* No host did what was asked, and asking again may help. */
+static bool is_trouble(int status)
+{
+    return status < 0 || status >= 500 || status == 429;
+}
+
+static void note_trouble(struct pieces *p, int status, const json_t *answer)
+{
+    stall_fails(&p->stall, status < 0 ? STALL_SILENT : STALL_REFUSED,
+                cli_trouble(p->cli, status, answer));
+}
+
+int pieces_refused(const struct pieces *p, int status, const json_t *answer)
+{
+    if (status < 0) {
+        (void)fprintf(stderr, "tessera: %s\n", cli_trouble(p->cli, status, answer));
+        return CLI_UNAVAILABLE;
+    }
+    return upload_refused(status, answer);
+}
+
+/* The upload is being checked. That has followed the pieces and often ends at once, so the pauses
+ * begin short and grow. CLI_OK: ask again. */
+static int wait_checked(struct pieces *p, struct meter *meter)
+{
+    meter_set(meter, json_int(p->upload, "bytes_checked", 0), p->size);
+    if (p->cli->session == NULL) { /* a handshake costs both sides far more than the question */
+        p->cli->session = http_client_session_new();
+    }
+    unsigned pause = CHECK_FIRST_MS + p->looks++ * CHECK_STEP_MS;
+    retry_pause(pause < PAUSE_MS ? pause : PAUSE_MS);
+    return CLI_OK;
+}
+
+static int tell_failed(const struct pieces *p, bool *useless_out)
+{
+    int status = (int)json_int(p->upload, "error_status", 500);
+    json_t *answer = json_pack("{s:{s:s, s:s*}}", "error", "message",
+                               json_str_or(p->upload, "error", "it failed"), "reason",
+                               json_str(p->upload, "error_reason"));
+    *useless_out = status == 415 || status == 400;
+    int rv = pieces_refused(p, status, answer);
+    json_decref(answer);
+    return rv;
+}
+
+/* From now on the library needs nothing from here. */
+static void is_sealed(struct pieces *p)
+{
+    static char farewell[240];
+    (void)snprintf(farewell, sizeof(farewell),
+                   "\ntessera: everything was sent, and the hosts are still verifying it. `tessera "
+                   "image show %s` shows when it is active\n",
+                   p->image);
+    if (!p->sealed && !p->undone) {
+        interrupt_say(farewell);
+    }
+    p->sealed = true;
+}
+
+static bool is(const struct pieces *p, const char *state)
+{
+    return strcmp(json_str_or(p->upload, "state", ""), state) == 0;
+}
+
+static int seal(struct pieces *p, bool *moved_out)
+{
+    json_t *sealed = NULL;
+    int rv;
+    if ((rv = pieces_compare_file(p)) != CLI_OK || (rv = pieces_compare_sent(p)) != CLI_OK) {
+        return rv;
+    }
+    json_t *body = tsr_need(json_pack("{s:s}", "digest", p->sums.digest));
+    int status = pieces_ask(p, "POST", "/seal", body, &sealed);
+    json_decref(body);
+    /* 409: a piece was lost or replaced just now, which the next step finds out */
+    bool again = is_trouble(status) || status == 409;
+    rv = status == 202 || again ? CLI_OK : pieces_refused(p, status, sealed);
+    *moved_out = status == 202;
+    if (is_trouble(status)) {
+        note_trouble(p, status, sealed);
+    }
+    if (status == 202) {
+        is_sealed(p);
+    }
+    json_decref(sealed);
+    return rv;
+}
+
+/* Does the next step, depending on the service's answer. CLI_OK: ask again. */
+static int step(struct pieces *p, struct meter *checking, bool *moved_out, bool *useless_out)
+{
+    if (is(p, "checking")) {
+        *moved_out = true;
+        is_sealed(p);
+        return wait_checked(p, checking);
+    }
+    meter_end(checking);
+    return json_array_size(json_arr(p->upload, "missing")) > 0
+               ? pieces_round(p, moved_out, useless_out)
+               : seal(p, moved_out);
+}
+
+/* Keeps the service's answer about the upload, which says how large its pieces are. */
+static int take_upload(struct pieces *p, json_t *upload)
+{
+    int64_t bytes = json_int(upload, "piece_bytes", 0);
+    json_decref(p->upload);
+    p->upload = json_incref(upload);
+    if (bytes <= 0 || json_int(upload, "piece_count", 0) != (p->size - 1) / bytes + 1) {
+        (void)fprintf(stderr, "tessera: the service's answer cannot be used\n");
+        return CLI_FAILED;
+    }
+    return pieces_hash(p, bytes, json_int(upload, "digest_chunk_bytes", 0));
+}
+
+/* What the service has by now. CLI_OK: go on. *moved_out becomes false if no host can tell. */
+static int refresh(struct pieces *p, bool *moved_out)
+{
+    json_t *now = NULL;
+    int status = pieces_ask(p, "GET", "", NULL, &now), rv = CLI_OK;
+    if (status == 200) {
+        rv = take_upload(p, now);
+    } else if (is_trouble(status)) {
+        note_trouble(p, status, now);
+        *moved_out = false;
+    } else {
+        rv = pieces_refused(p, status, now);
+    }
+    json_decref(now);
+    return rv;
+}
+
+static bool nothing_arrived(const struct pieces *p)
+{
+    const json_t *ranges = json_arr(p->upload, "missing"), *first = json_array_get(ranges, 0);
+    int64_t last = json_integer_value(json_array_get(first, 1));
+    return json_array_size(ranges) == 1 && json_integer_value(json_array_get(first, 0)) == 0 &&
+           last + 1 == json_int(p->upload, "piece_count", 0);
+}
+
+/* The upload is complete. A host that lags behind may show its image as it was before. */
+static int compare_result(struct pieces *p)
+{
+    char path[128];
+    if (json_str(p->upload, "digest") != NULL) {
+        return pieces_compare_digest(p, json_str(p->upload, "digest"));
+    }
+    (void)snprintf(path, sizeof(path), "/v2/images/%s", p->image);
+    for (;;) {
+        json_t *image = NULL;
+        int status = ask_hosts(p, "GET", path, NULL, &image);
+        const char *state = json_str_or(image, "status", "");
+        bool early =
+            status == 200 && (strcmp(state, "queued") == 0 || strcmp(state, "saving") == 0);
+        bool again = early || is_trouble(status);
+        if (again) {
+            note_trouble(p, early ? 503 : status, image);
+        }
+        int rv = again           ? wait_for_hosts(p)
+                 : status == 200 ? pieces_compare_image(p, image)
+                                 : pieces_refused(p, status, image);
+        json_decref(image);
+        if (!again || rv != CLI_OK) {
+            return rv;
+        }
+    }
+}
+
+/* Another run may share the upload. It has the same data if the fingerprints are the same, so what
+ * is wrong with that data is wrong for both. A file that has changed concerns only this run. */
+static bool is_useless(struct pieces *p, bool data_refused)
+{
+    bool moved = true;
+    if (!p->changed) {
+        return data_refused && !p->anonymous;
+    }
+    if (p->resumed || (!is(p, "complete") && refresh(p, &moved) != CLI_OK)) {
+        return false;
+    }
+    if (is(p, "checking") || is(p, "complete")) {
+        (void)fprintf(stderr, "tessera: image %s stays, with the data from before the change\n",
+                      p->image);
+        return false;
+    }
+    return true;
+}
+
+/* Does the next step and asks how the upload stands. If nothing has moved, it waits. */
+static int take_turn(struct pieces *p, struct meter *checking, bool *useless_out)
+{
+    bool moved = p->upload == NULL;
+    int rv;
+    if (interrupt_came()) {
+        return CLI_FAILED;
+    }
+    if (!p->sealed && pieces_file_changed(p)) {
+        return pieces_changed(p);
+    }
+    if (is(p, "failed") && p->sealed) {
+        return tell_failed(p, useless_out);
+    }
+    if (p->upload != NULL && (rv = step(p, checking, &moved, useless_out)) != CLI_OK) {
+        return rv;
+    }
+    if ((rv = refresh(p, &moved)) != CLI_OK) {
+        return rv;
+    }
+    if (moved) {
+        stall_arrived(&p->stall);
+        return CLI_OK;
+    }
+    meter_end(checking);
+    return wait_for_hosts(p);
+}
+
+int pieces_send(struct pieces *p, bool *useless_out)
+{
+    struct meter checking;
+    int rv = CLI_OK;
+    p->cli->timeout_ms = ASK_MS;
+    p->cli->look = look;
+    p->cli->look_arg = p;
+    meter_start(&checking, "checked", 0, p->cli->quiet);
+    while (rv == CLI_OK && !is(p, "complete")) {
+        rv = take_turn(p, &checking, useless_out);
+    }
+    meter_end(&checking);
+    http_client_session_free(p->cli->session);
+    p->cli->session = NULL;
+    if (rv == CLI_OK) {
+        rv = compare_result(p);
+    }
+    if (rv == CLI_REFUSED && p->stall.kind == STALL_FULL && nothing_arrived(p)) {
+        *useless_out = true; /* there is nothing to continue */
+    }
+    *useless_out = is_useless(p, *useless_out);
+    p->cli->look = NULL;
+    return rv;
+}
+
+int pieces_begin(struct pieces *p)
+{
+    json_t *body = json_pack("{s:s, s:I}", "image", p->image, "size", (json_int_t)p->size);
+    json_t *answer = NULL;
+    char path[160];
+    int rv = pieces_hash(p, PIECES_USUAL, p->offered_chunk_bytes), status = 0;
+    (void)snprintf(path, sizeof(path), "/v1/uploads?%s%sfingerprint=%s",
+                   p->keeps ? "" : "keep_image=false&",
+                   p->offered_chunk_bytes > 0 ? "chunk_digests=true&" : "", p->sums.digest);
+    p->resumed = p->anonymous = p->foreign = p->sealed = false;
+    p->confirmed = 0;
+    json_decref(p->upload);
+    p->upload = NULL;
+    p->cli->look = look;
+    p->cli->look_arg = p;
+    while (rv == CLI_OK && p->upload == NULL) {
+        json_decref(answer);
+        answer = NULL;
+        status = cli_try_with(p->cli, RETRY_UPLOAD_START, "POST", path, body, &answer);
+        if (status == 201) {
+            rv = take_upload(p, answer);
+        } else if (upload_lacks_room(status, answer)) {
+            stall_fails(&p->stall, STALL_FULL, json_str(json_obj(answer, "error"), "message"));
+            rv = wait_for_hosts(p);
+        } else {
+            rv = interrupt_came() ? CLI_FAILED : pieces_refused(p, status, answer);
+        }
+    }
+    p->cli->look = NULL;
+    json_decref(answer);
+    json_decref(body);
+    (void)str_copy(p->id, sizeof(p->id), json_str_or(p->upload, "id", ""));
+    return rv;
+}
+
+void pieces_free(struct pieces *p)
+{
+    json_decref(p->upload);
+    p->upload = NULL;
+    piece_sums_free(&p->sums);
+}

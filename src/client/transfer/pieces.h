@@ -1,0 +1,87 @@
+/* tessera image upload, in pieces (docs/uploads.md): sends several at a time through several hosts,
+ * and continues where an earlier run was interrupted. The file is hashed first, and only pieces
+ * with those digests are sent, kept from an earlier run, or accepted as the image's data. */
+#ifndef CLIENT_TRANSFER_PIECES_H
+#define CLIENT_TRANSFER_PIECES_H
+
+#include <sys/stat.h>
+
+#include "cli/cli.h"
+#include "client/transfer/stall.h"
+#include "client/transfer/pieces_sums.h"
+
+enum { PIECES_FROM = 32 * 1024 * 1024 };  /* smaller files are not worth continuing */
+enum { PIECES_USUAL = 32 * 1024 * 1024 }; /* the size of the pieces in a fingerprint */
+
+/* An upload into one image. */
+struct pieces {
+    struct cli *cli;
+    int fd;
+    const char *path;
+    int64_t size;
+    char id[64], image[64];
+    json_t *upload;  /* as the service last told it; NULL: that is still to be asked */
+    bool sealed;     /* by this run */
+    bool keeps;      /* the image stays if nobody continues the upload */
+    bool undone;     /* what ends early is not continued: the caller deletes the image, also after a
+                        signal (interrupt_catch) */
+    unsigned looks;  /* at its check */
+    struct stat was; /* the file, when this run began */
+    struct stall stall;
+    struct piece_sums sums;
+    int64_t
+        offered_chunk_bytes; /* with which the service offers digests by chunks; 0: it does not */
+    int64_t confirmed;       /* bytes of pieces whose digest a host has confirmed to this run */
+    bool resumed;            /* another run began the upload */
+    bool anonymous;          /* that run did not say for which file */
+    bool hash_failed;
+    bool read_twice; /* the file was compared with its sums */
+    bool changed;    /* the file did */
+    bool foreign;    /* the upload or its image has data of another client, and is left to it */
+};
+
+enum pieces_found { PIECES_FOUND, PIECES_NONE, PIECES_NOT_TAKEN, PIECES_NO_ANSWER };
+/* Looks for an unfinished upload of this file. @image: {"name", "disk_format", "container_format"},
+ * as a new image would have them. PIECES_FOUND: the ids of upload and image are set;
+ * PIECES_NOT_TAKEN: the service does not accept pieces; PIECES_NO_ANSWER: nobody can tell, and the
+ * reason is printed. */
+enum pieces_found pieces_find(struct pieces *p, const json_t *image);
+/* Makes p->sums those of pieces of this size, by chunks unless @chunk_bytes is 0. Prints the reason
+ * for a failure, once. */
+int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes);
+/* A new one, into p->image. */
+int pieces_begin(struct pieces *p);
+/* Sends what is missing, and waits until the image is active. CLI_OK: the image has exactly the
+ * file. Prints the reason for a failure. *useless_out: nobody can use the image. */
+int pieces_send(struct pieces *p, bool *useless_out);
+void pieces_free(struct pieces *p);
+
+/* --- between the parts ---------------------------------------------------------------------- */
+/* Makes a call about the upload, to the same host as before or to another one that answers. Returns
+ * the HTTP status, or a negative code. */
+int pieces_ask(struct pieces *p, const char *method, const char *more, const json_t *body,
+               json_t **out);
+/* Sends everything that is missing once. CLI_OK: ask again. *moved_out: some pieces arrived. */
+int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out);
+/* Reports a refusal, and what helps. Returns the exit code. */
+int pieces_refused(const struct pieces *p, int status, const json_t *answer);
+
+/* --- pieces_compare.c: all that return an exit code print the reason for a failure ----------- */
+/* Reports that the file has changed. */
+int pieces_changed(struct pieces *p);
+/* Reports the @code of range_digest. */
+int pieces_unreadable(struct pieces *p, int code);
+/* A quick look: whether the file has another size or time of modification than at the start. */
+bool pieces_file_changed(const struct pieces *p);
+/* CLI_OK: the file still has p->sums. It is read again if it may have been written to. */
+int pieces_compare_file(struct pieces *p);
+/* CLI_OK: no host lists a piece with other data. The seal and the result are compared as well. */
+int pieces_compare_sent(struct pieces *p);
+/* CLI_OK: a complete upload with this @digest has exactly the file. */
+int pieces_compare_digest(struct pieces *p, const char *digest);
+/* The same for its active @image, because hosts of older versions show no digest. */
+int pieces_compare_image(struct pieces *p, const json_t *image);
+/* Borrowed; NULL: the image has none. */
+const char *image_sha512(const json_t *image);
+
+#endif

@@ -1,0 +1,141 @@
+/* The evidence for a successful upload: the file is still what was hashed, the hosts have exactly
+ * its pieces, and so has the image. */
+#include <stdio.h>
+#include <string.h>
+
+#include "client/transfer/pieces.h"
+
+/* --- the file ------------------------------------------------------------------------------- */
+
+static bool same_time(struct timespec a, struct timespec b)
+{
+    return a.tv_sec == b.tv_sec && a.tv_nsec == b.tv_nsec;
+}
+
+bool pieces_file_changed(const struct pieces *p)
+{
+    struct stat now;
+    return fstat(p->fd, &now) != 0 || now.st_size != p->was.st_size ||
+           !same_time(now.st_mtim, p->was.st_mtim);
+}
+
+int pieces_changed(struct pieces *p)
+{
+    p->changed = true;
+    (void)fprintf(stderr, "tessera: %s changed while it was sent: start again\n", p->path);
+    return CLI_FAILED;
+}
+
+int pieces_unreadable(struct pieces *p, int code)
+{
+    if (code == TSR_EEOF) {
+        return pieces_changed(p);
+    }
+    if (code != TSR_ECANCELED) {
+        (void)fprintf(stderr, "tessera: %s cannot be read: %s\n", p->path, err_text(code));
+    }
+    return CLI_FAILED;
+}
+
+static int read_sums(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes,
+                     struct piece_sums *out)
+{
+    struct meter meter;
+    meter_start(&meter, "read", 0, p->cli->quiet);
+    int rv = piece_sums_read(p->fd, p->size, piece_bytes, chunk_bytes, &meter, out);
+    meter_end(&meter);
+    return rv == 0 ? CLI_OK : pieces_unreadable(p, rv);
+}
+
+int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes)
+{
+    if (!p->hash_failed &&
+        (p->sums.piece_bytes != piece_bytes || p->sums.chunk_bytes != chunk_bytes)) {
+        piece_sums_free(&p->sums);
+        p->hash_failed = read_sums(p, piece_bytes, chunk_bytes, &p->sums) != CLI_OK;
+    }
+    return p->hash_failed ? CLI_FAILED : CLI_OK;
+}
+
+/* Programs can put the time of modification back, but not that of the last change. That one also
+ * moves when the file is only renamed, so the data decides. Writing to a disk moves neither. */
+int pieces_compare_file(struct pieces *p)
+{
+    struct piece_sums again = {0};
+    struct stat now;
+    if (fstat(p->fd, &now) != 0 || now.st_size != p->was.st_size) {
+        return pieces_changed(p);
+    }
+    if (S_ISREG(now.st_mode) ? same_time(now.st_ctim, p->was.st_ctim) : p->read_twice) {
+        return CLI_OK;
+    }
+    int rv = read_sums(p, p->sums.piece_bytes, p->sums.chunk_bytes, &again);
+    if (rv == CLI_OK && strcmp(again.digest, p->sums.digest) != 0) {
+        rv = pieces_changed(p);
+    }
+    piece_sums_free(&again);
+    p->was.st_ctim = now.st_ctim;
+    p->read_twice = true;
+    return rv;
+}
+
+/* --- the hosts ------------------------------------------------------------------------------ */
+
+static int has_other_data(struct pieces *p, const char *what)
+{
+    p->foreign = true;
+    (void)fprintf(stderr, "tessera: %s %s has different data from %s: another client wrote to it\n",
+                  what, p->image, p->path);
+    return CLI_FAILED;
+}
+
+int pieces_compare_sent(struct pieces *p)
+{
+    json_t *answer = NULL;
+    bool differs = pieces_ask(p, "GET", "/pieces", NULL, &answer) == 200 &&
+                   !piece_sums_match(&p->sums, json_arr(answer, "pieces"));
+    json_decref(answer);
+    return differs ? has_other_data(p, "the upload of image") : CLI_OK;
+}
+
+const char *image_sha512(const json_t *image)
+{
+    return strcmp(json_str_or(image, "os_hash_algo", ""), "sha512") == 0
+               ? json_str(image, "os_hash_value")
+               : NULL;
+}
+
+static int compare_sha512(struct pieces *p, const char *of_image)
+{
+    char own[DIGEST_TEXT];
+    struct meter meter;
+    meter_start(&meter, "compared", 0, p->cli->quiet);
+    int rv = range_digest(p->fd, 0, p->size, DIGEST_SHA512, &meter, own);
+    meter_end(&meter);
+    if (rv != 0) {
+        return pieces_unreadable(p, rv);
+    }
+    if ((rv = pieces_compare_file(p)) != CLI_OK) {
+        return rv;
+    }
+    return strcmp(own, of_image) == 0 ? CLI_OK : has_other_data(p, "image");
+}
+
+int pieces_compare_digest(struct pieces *p, const char *digest)
+{
+    return strcmp(digest, p->sums.digest) == 0 ? pieces_compare_file(p)
+                                               : has_other_data(p, "image");
+}
+
+int pieces_compare_image(struct pieces *p, const json_t *image)
+{
+    if (image_sha512(image) != NULL) {
+        return compare_sha512(p, image_sha512(image));
+    }
+    if (!p->resumed && p->confirmed >= p->size) { /* by the SHA-256 of each piece */
+        return pieces_compare_file(p);
+    }
+    (void)fprintf(stderr, "tessera: image %s has no SHA-512, so it cannot be compared with %s\n",
+                  p->image, p->path);
+    return CLI_FAILED;
+}

@@ -1,0 +1,403 @@
+/* One round of sending pieces. Three threads send what is missing, to the hosts that send_hosts.h
+ * chooses. A host that does not answer is left out for the rest of the round. A thread sends a
+ * piece elsewhere if its host was silent or slow, because a firewall or NAT may hide all addresses
+ * but the user's own. Any other piece that did not arrive is missing in the next round, and an
+ * expired token ends the round for a new login. */
+#include <errno.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "cli/terminal/interrupt.h"
+#include "cli/terminal/meter.h"
+#include "client/transfer/pieces.h"
+#include "tessera/base/assert.h"
+#include "tessera/model/reason.h"
+#include "tessera/client/pieces_data.h"
+#include "tessera/http/send_hosts.h"
+#include "tessera/sys/clock.h"
+#include "tessera/sys/loop.h"
+
+enum { SENDERS = 3, CONNECT_MS = 5000, LOOK_MS = 200, END_MS = 10 };
+enum {
+    SENT_MS = 20000,        /* a host that confirms nothing for so long is gone */
+    STALLED_MS = 5 * 60000, /* a slow line takes minutes for what the system has taken at once */
+};
+
+struct round {
+    struct pieces *p;
+    const char *hosts[SEND_HOSTS_MAX];
+    atomic_bool wants_zeros[SEND_HOSTS_MAX]; /* hosts of older versions */
+    unsigned host_count;
+    struct send_hosts choice;
+    uint32_t *missing;
+    size_t missing_count;
+    int64_t piece_bytes;
+    atomic_size_t next;     /* of missing */
+    atomic_uint ended;      /* threads that are done */
+    atomic_llong sent;      /* bytes of pieces that arrived */
+    atomic_int refused;     /* HTTP status that ends the upload, or 401; 0: none */
+    json_t *_Atomic answer; /* with it */
+    atomic_bool changed;    /* the file */
+    atomic_int unreadable;  /* why the file is, as range_digest says it; 0: it is not */
+    atomic_int trouble;     /* HTTP status or code with which the last host failed; 0: none */
+    json_t *_Atomic why;    /* with it */
+};
+
+struct sender {
+    struct work work;
+    struct round *round;
+    atomic_llong sending;  /* of the piece under way */
+    char sha256[SUM_TEXT]; /* which that piece must have */
+    int64_t from, at, end;
+    struct piece_data data; /* what of the piece is sent; the next part of it: */
+    size_t part;
+    uint64_t moved_ms; /* when it last sent something */
+    struct send_attempt attempt;
+    bool stored, taken_back, unanswered; /* how the attempt has ended */
+};
+
+/* --- one piece ------------------------------------------------------------------------------ */
+
+static long read_piece(void *arg, void *out, size_t size)
+{
+    struct sender *s = arg;
+    if (s->part == s->data.count) {
+        return 0;
+    }
+    const struct piece_data_part *part = &s->data.parts[s->part];
+    s->at = s->at < part->from ? part->from : s->at;
+    size_t left = (size_t)(part->to - s->at);
+    ssize_t n = pread(s->round->p->fd, out, size < left ? size : left, (off_t)s->at);
+    if (n <= 0) { /* 0: the file is shorter than it was */
+        atomic_store(&s->round->unreadable, n == 0 ? TSR_EEOF : err_from_errno(errno));
+        return TSR_EIO;
+    }
+    s->at += n;
+    s->part += s->at == part->to;
+    return n;
+}
+
+static void sent_so_far(void *arg, int64_t sent, int64_t total, int64_t received,
+                        int64_t receive_total)
+{
+    struct sender *s = arg;
+    (void)total;
+    (void)received;
+    (void)receive_total;
+    if (atomic_exchange(&s->sending, sent) != sent) {
+        s->moved_ms = clock_now_ms();
+    }
+}
+
+/* Whether to end the call. What the host has whole, it may take long to store. */
+static bool is_lost(void *arg)
+{
+    struct sender *s = arg;
+    s->taken_back =
+        s->taken_back || send_hosts_overdue(&s->round->choice, &s->attempt, clock_now_ms());
+    return s->taken_back || atomic_load(&s->round->changed) || interrupt_came() ||
+           (atomic_load(&s->sending) < s->data.bytes && clock_now_ms() - s->moved_ms > STALLED_MS);
+}
+
+/* An error that sending again does not help ends the upload. */
+static void refuse(struct round *r, int status, json_t *answer)
+{
+    int none = 0;
+    if (atomic_compare_exchange_strong(&r->refused, &none, status)) {
+        json_decref(atomic_exchange(&r->answer, json_incref(answer)));
+    }
+}
+
+/* That host gets nothing more in this round. */
+static void leave_out(struct round *r, unsigned host, int status, json_t *why)
+{
+    send_hosts_fail(&r->choice, host);
+    atomic_store(&r->trouble, status);
+    json_decref(atomic_exchange(&r->why, json_incref(why)));
+}
+
+/* No room. A proxy's refusal of large requests looks the same, but has no id of ours, and stays. */
+static bool is_full(const struct http_client_reply *reply)
+{
+    char id[128];
+    return reply->status == 413 &&
+           http_client_header(reply, "X-Openstack-Request-Id", id, sizeof(id));
+}
+
+/* Whether the host got other bytes than the file had when it was hashed. */
+static bool arrived_changed(const struct sender *s, int status, const json_t *answer)
+{
+    return status == 200 ? strcmp(json_str_or(answer, "sha256", ""), s->sha256) != 0
+                         : reason_of_reply(status, answer) == REASON_PIECE_CHECKSUM;
+}
+
+/* The file has changed, or the piece was damaged on the way and is sent again, elsewhere. */
+static void find_change(struct sender *s, unsigned host, json_t *answer)
+{
+    struct round *r = s->round;
+    char now[DIGEST_TEXT];
+    int rv = piece_sums_read_one(&r->p->sums, r->p->fd, s->from, s->end, now);
+    if (rv != 0) {
+        atomic_store(&r->unreadable, rv);
+    } else if (strcmp(now, s->sha256) != 0) {
+        atomic_store(&r->changed, true);
+    } else {
+        leave_out(r, host, 500, answer);
+    }
+}
+
+/* False: the host is too old for a piece without its zeros. */
+static bool take_reply(struct sender *s, const struct http_client_reply *reply, unsigned host)
+{
+    struct round *r = s->round;
+    json_t *answer = json_parse(reply->body.data, reply->body.size);
+    bool understood = true;
+    if (arrived_changed(s, reply->status, answer)) {
+        find_change(s, host, answer);
+    } else if (reply->status == 200) {
+        s->stored = true;
+        atomic_fetch_add(&r->sent, s->end - s->from);
+    } else if (reply->status == 400 && s->data.bytes < s->end - s->from) {
+        understood = false;
+    } else if (reply->status >= 500 || reply->status == 429 || reply->status == 404 ||
+               is_full(reply)) {
+        leave_out(r, host, reply->status, answer); /* 404: a host of an older version */
+    } else {
+        refuse(r, reply->status, answer);
+    }
+    json_decref(answer);
+    return understood;
+}
+
+/* Sends s->data. False: the host is too old for a piece without its zeros. */
+static bool send_data(struct sender *s, struct http_client_session *session, uint32_t number,
+                      unsigned host)
+{
+    struct round *r = s->round;
+    bool whole = s->data.bytes == s->end - s->from, understood = true;
+    char url[800], piece[48], sum[96], data[PIECE_DATA_HEADER];
+    const char *headers[3];
+    struct http_client_request req = {0};
+    struct http_client_reply reply = {0};
+    struct err err = {0};
+    s->at = s->from;
+    s->part = 0;
+    s->attempt.bytes = s->data.bytes;
+    (void)snprintf(url, sizeof(url), "%s/v1/uploads/%s/pieces", r->hosts[host], r->p->id);
+    (void)snprintf(piece, sizeof(piece), "X-Tessera-Piece: %u", number);
+    (void)snprintf(sum, sizeof(sum), "X-Tessera-SHA256: %s", s->sha256);
+    headers[req.header_count++] = piece;
+    headers[req.header_count++] = sum;
+    if (!whole) {
+        piece_data_header(&s->data, s->from, data);
+        headers[req.header_count++] = data;
+    }
+    req.headers = headers;
+    req.session = session;
+    req.method = "PUT";
+    req.url = url;
+    req.content_type = "application/octet-stream";
+    req.read_body = read_piece;
+    req.read_size = s->data.bytes;
+    req.progress = sent_so_far;
+    req.stop = is_lost;
+    req.arg = s;
+    s->moved_ms = clock_now_ms();
+    req.connect_timeout_ms = CONNECT_MS;
+    req.send_timeout_ms = SENT_MS;
+    int rv = cli_transfer(r->p->cli, &req, &reply, &err);
+    if (rv == 0) {
+        s->taken_back = false; /* the reply was faster */
+        understood = take_reply(s, &reply, host);
+        http_client_reply_free(&reply);
+    } else if (atomic_load(&r->unreadable) == 0 && !s->taken_back) {
+        json_t *why = json_pack("{s:{s:s}}", "error", "message",
+                                rv == TSR_ECANCELED ? "it accepts no more data" : err.msg);
+        leave_out(r, host, rv, why);
+        s->unanswered = true;
+        json_decref(why);
+    }
+    atomic_store(&s->sending, 0);
+    return understood;
+}
+
+static void send_piece(struct sender *s, struct http_client_session *session, uint32_t number,
+                       unsigned host)
+{
+    struct round *r = s->round;
+    s->from = (int64_t)number * r->piece_bytes;
+    s->end = s->from + r->piece_bytes < r->p->size ? s->from + r->piece_bytes : r->p->size;
+    piece_sums_text(&r->p->sums, number, s->sha256);
+    if (!atomic_load(&r->wants_zeros[host])) {
+        piece_data_find(r->p->fd, s->from, s->end, &s->data);
+        if (send_data(s, session, number, host)) {
+            return;
+        }
+        atomic_store(&r->wants_zeros[host], true);
+    }
+    piece_data_all(s->from, s->end, &s->data);
+    (void)send_data(s, session, number, host);
+}
+
+static bool round_continues(struct round *r)
+{
+    return atomic_load(&r->refused) == 0 && !atomic_load(&r->changed) &&
+           atomic_load(&r->unreadable) == 0 && atomic_load(&r->trouble) != 413 && !interrupt_came();
+}
+
+static void sender_run(struct work *work)
+{
+    struct sender *s = container_of(work, struct sender, work);
+    struct round *r = s->round;
+    struct http_client_session *session = http_client_session_new();
+    size_t n = 0;
+    while (round_continues(r)) {
+        n = s->taken_back || s->unanswered ? n : atomic_fetch_add(&r->next, 1);
+        if (n >= r->missing_count || !send_hosts_begin(&r->choice, clock_now_ms(), &s->attempt)) {
+            break;
+        }
+        s->stored = s->taken_back = s->unanswered = false;
+        send_piece(s, session, r->missing[n], s->attempt.host);
+        send_hosts_end(&r->choice, &s->attempt, s->stored, clock_now_ms());
+    }
+    http_client_session_free(session);
+    atomic_fetch_add(&r->ended, 1);
+}
+
+/* --- a round -------------------------------------------------------------------------------- */
+
+static int missing_of(struct round *r, const json_t *upload)
+{
+    const json_t *ranges = json_arr(upload, "missing");
+    int64_t most = json_int(upload, "piece_count", 0);
+    json_t *range;
+    size_t i;
+    r->missing = most > 0 ? malloc((size_t)most * sizeof(*r->missing)) : NULL;
+    json_array_foreach(ranges, i, range)
+    {
+        int64_t first = json_integer_value(json_array_get(range, 0));
+        int64_t last = json_integer_value(json_array_get(range, 1));
+        for (int64_t n = first; r->missing != NULL && n <= last && n >= 0 && n < most &&
+                                r->missing_count < (size_t)most;
+             n++) {
+            r->missing[r->missing_count++] = (uint32_t)n;
+        }
+    }
+    return r->missing != NULL ? 0 : TSR_ENOMEM;
+}
+
+/* Over the local socket there is only this host. */
+static void hosts_of(struct round *r, const json_t *upload)
+{
+    json_t *url;
+    size_t i;
+    r->hosts[r->host_count++] = r->p->cli->base;
+    if (r->p->cli->socket != NULL) {
+        return;
+    }
+    json_array_foreach(json_arr(upload, "hosts"), i, url)
+    {
+        const char *text = json_string_value(url);
+        if (text != NULL && r->host_count < SEND_HOSTS_MAX && strcmp(text, r->hosts[0]) != 0) {
+            r->hosts[r->host_count++] = text;
+        }
+    }
+}
+
+static int64_t bytes_there(const struct round *r)
+{
+    int64_t missing = (int64_t)r->missing_count * r->piece_bytes;
+    return missing < r->p->size ? r->p->size - missing : 0;
+}
+
+/* Shows progress until all threads have ended. */
+static void watch(struct round *r, struct sender *senders, struct meter *meter)
+{
+    struct stall *stall = &r->p->stall;
+    int64_t there = bytes_there(r), before = there;
+    while (atomic_load(&r->ended) < SENDERS) {
+        int64_t done = there + atomic_load(&r->sent);
+        for (unsigned i = 0; i < SENDERS; i++) {
+            done += atomic_load(&senders[i].sending);
+        }
+        if (done > before) {
+            stall_flows(stall);
+        }
+        if (!stall_told(stall)) {
+            meter_set(meter, done < r->p->size ? done : r->p->size, r->p->size);
+        }
+        (void)stall_look(stall); /* a round ends by itself */
+        if (pieces_file_changed(r->p)) {
+            atomic_store(&r->changed, true);
+        }
+        before = done;
+        for (unsigned ms = 0; ms < LOOK_MS && atomic_load(&r->ended) < SENDERS; ms += END_MS) {
+            retry_pause(END_MS);
+        }
+    }
+}
+
+static int round_run(struct round *r, struct meter *meter)
+{
+    struct sender senders[SENDERS] = {0};
+    struct pool *pool = NULL;
+    send_hosts_init(&r->choice, r->host_count);
+    int rv = thread_pool_new("send", SENDERS, &pool);
+    for (unsigned i = 0; rv == 0 && i < SENDERS; i++) {
+        senders[i].round = r;
+        senders[i].work.run = sender_run;
+        pool_submit(pool, &senders[i].work);
+    }
+    if (rv == 0) {
+        watch(r, senders, meter);
+        thread_pool_free(pool);
+    }
+    send_hosts_close(&r->choice);
+    return rv;
+}
+
+/* One round of sending. CLI_OK: ask again. *moved_out: some pieces arrived. */
+int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out)
+{
+    struct round r = {.p = p, .piece_bytes = p->sums.piece_bytes};
+    struct meter meter;
+    int rv = CLI_OK;
+    hosts_of(&r, p->upload);
+    if (missing_of(&r, p->upload) != 0) {
+        (void)fprintf(stderr, "tessera: %s\n", err_text(TSR_ENOMEM));
+        return CLI_FAILED;
+    }
+    meter_start(&meter, "sent", bytes_there(&r), p->cli->quiet);
+    int run = round_run(&r, &meter);
+    meter_end(&meter);
+    int refused = atomic_load(&r.refused);
+    int trouble = atomic_load(&r.trouble);
+    *moved_out = atomic_load(&r.sent) > 0;
+    p->confirmed += atomic_load(&r.sent);
+    if (trouble != 0 && !*moved_out) {
+        stall_fails(&p->stall,
+                    trouble < 0      ? STALL_SILENT
+                    : trouble == 413 ? STALL_FULL
+                                     : STALL_REFUSED,
+                    json_str(json_obj(atomic_load(&r.why), "error"), "message"));
+    }
+    if (run != 0) {
+        (void)fprintf(stderr, "tessera: %s\n", err_text(run));
+        rv = CLI_FAILED;
+    } else if (atomic_load(&r.changed)) {
+        rv = pieces_changed(p);
+    } else if (atomic_load(&r.unreadable) != 0) {
+        rv = pieces_unreadable(p, atomic_load(&r.unreadable));
+    } else if (refused != 0 && refused != 401 && refused != 409) { /* 409: sealed, by another run */
+        *useless_out = refused == 415 || refused == 400;
+        rv = pieces_refused(p, refused, atomic_load(&r.answer));
+    }
+    json_decref(atomic_load(&r.answer));
+    json_decref(atomic_load(&r.why));
+    free(r.missing);
+    return rv;
+}

@@ -1,0 +1,12 @@
+/* What helps when the service refuses an upload. */
+#ifndef CLIENT_TRANSFER_REFUSAL_H
+#define CLIENT_TRANSFER_REFUSAL_H
+
+#include "tessera/base/json.h"
+
+/* Whether the disks of the hosts are full: that can pass. Limits have the same status. */
+bool upload_lacks_room(int status, const json_t *answer);
+/* Prints the service's reason, and what helps. Returns the exit code, as cli_fail. */
+int upload_refused(int status, const json_t *answer);
+
+#endif

@@ -1,0 +1,92 @@
+/* What a migration's plan says about a folder with Glance's files. */
+#include "test.h"
+
+#include <stdio.h>
+
+#include "agents/copy/migrate/glance_rules.h"
+#include "tessera/base/scoped.h"
+
+static void put(const char *dir, const char *name, const char *text)
+{
+    FILE *file = fopen(test_path(dir, name), "w");
+    check(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
+}
+
+static json_t *plan(const char *dir)
+{
+    json_t *rules = NULL;
+    struct err err = {0};
+    check_ok(glance_rules_read(test_path(dir, "glance-api.conf"), &rules, &err));
+    return rules;
+}
+
+static bool says(const json_t *rules, const char *list, const char *words)
+{
+    char_auto_t *text = json_text(json_arr(rules, list), NULL);
+    return strstr(text, words) != NULL;
+}
+
+static void expressions_that_would_protect_less_are_named(void **state)
+{
+    (void)state;
+    const char *dir = test_dir();
+    put(dir, "glance.conf", "[DEFAULT]\nproperty_protection_file = p.conf\nimage_tag_quota = 1\n");
+    put(dir, "glance-api.conf", "[DEFAULT]\nimage_tag_quota = 2\n");
+    json_auto_t *without = plan(dir);
+    check(says(without, "unchecked", "p.conf cannot be read"));
+    check_str(json_str(json_obj(without, "settings"), "image_tag_quota"), "2");
+
+    put(dir, "p.conf", "[_secret$]\nread = admin\n[^x_]\n#[old]\n[^(?!a)]\n[.*]\n");
+    json_auto_t *rules = plan(dir);
+    check(says(rules, "changes", "Write [.*(_secret$)]"));
+    check(says(rules, "changes", "refuses [^(?!a)]"));
+    check_int(json_array_size(json_arr(rules, "changes")), 2);
+}
+
+static void rules_without_effect_are_named(void **state)
+{
+    (void)state;
+    static const char *const policies[] = {
+        "#\"add_task\": \"!\"\n\"get_metadef_tag\": \"role:admin\"\nget_image: "
+        "rule:metadef_admin\n",
+        "{\"get_metadef\": \"@\", \"get_metadef_tag\" : \"role:admin\"}"};
+    const char *dir = test_dir();
+    put(dir, "glance-api.conf", "[DEFAULT]\nworkers = 2\n");
+    for (size_t i = 0; i < 2; i++) {
+        put(dir, "policy.yaml", policies[i]);
+        json_auto_t *rules = plan(dir);
+        check(says(rules, "changes", "get_metadef_tag. Use get_metadef."));
+        check_int(json_array_size(json_arr(rules, "changes")), 1);
+    }
+}
+
+static void no_setting_does_the_opposite_or_conflicts(void **state)
+{
+    (void)state;
+    const char *dir = test_dir();
+    put(dir, "glance-api.conf",
+        "[glance_store]\ndefault_backend = ceph\n[ceph]\nrbd_store_pool = images\n"
+        "[import_filtering_opts]\nallowed_ports = []\nallowed_schemes = []\n");
+    json_auto_t *rules = plan(dir);
+    check_int(json_object_size(json_obj(rules, "settings")), 0);
+    check(says(rules, "unmatched", "import_ports") && says(rules, "unmatched", "ceph_pool"));
+    check_int(json_array_size(json_arr(rules, "unmatched")), 4);
+}
+
+static void other_files_are_refused(void **state)
+{
+    (void)state;
+    const char *dir = test_dir();
+    json_t *rules = NULL;
+    struct err err = {0};
+    put(dir, "glance-image-import.conf", "[import_filtering_opts]\nallowed_ports = 80\n");
+    put(dir, "paste.ini", "[pipeline:glance-api]\npipeline = cors rootapp\n");
+    check_int(glance_rules_read(test_path(dir, "paste.ini"), &rules, &err), TSR_EINVAL);
+    check_int(glance_rules_read(dir, &rules, &err), TSR_EINVAL);
+    check(strstr(err.msg, "glance-api.conf cannot be read") != NULL);
+}
+
+TEST_MAIN(cmocka_unit_test(expressions_that_would_protect_less_are_named),
+          cmocka_unit_test(rules_without_effect_are_named),
+          cmocka_unit_test(no_setting_does_the_opposite_or_conflicts),
+          cmocka_unit_test(other_files_are_refused))

@@ -267,7 +267,10 @@ static void download_close(struct download *d)
 int cli_download(struct cli *cli, const json_t *image, int fd, const char *name)
 {
     struct download d = {.cli = cli, .fd = fd, .name = name};
-    int rv = !download_open(&d, image) ? CLI_FAILED : fetch(&d) ? CLI_OK : report_failure(&d);
+    int rv = CLI_FAILED;
+    if (download_open(&d, image)) {
+        rv = fetch(&d) ? CLI_OK : report_failure(&d);
+    }
     download_close(&d);
     return rv;
 }
@@ -316,7 +319,10 @@ int cli_download_part(struct cli *cli, const json_t *image, const char *path)
     struct download d = {.cli = cli, .name = path, .leaves_holes = true};
     interrupt_say("\n" RUN_AGAIN);
     d.fd = download_open(&d, image) ? part_open(path, 0666) : -1;
-    int rv = d.fd < 0 ? CLI_FAILED : fetch_into_part(&d) ? CLI_OK : report_failure(&d);
+    int rv = CLI_FAILED;
+    if (d.fd >= 0) {
+        rv = fetch_into_part(&d) ? CLI_OK : report_failure(&d);
+    }
     if (d.fd >= 0 && rv != CLI_OK) {
         if (!has_ended(&d) && may_pass(d.first_status) && d.body.got > 0) {
             (void)fputs(RUN_AGAIN, stderr);

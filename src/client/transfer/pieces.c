@@ -97,9 +97,10 @@ static bool look(void *arg)
 /* Pauses before the next attempt. CLI_OK: there is one. */
 static int wait_for_hosts(struct pieces *p)
 {
-    unsigned pause = p->stall.kind != STALL_FULL    ? PAUSE_MS
-                     : stall_full_unsure(&p->stall) ? FULL_SOON_MS
-                                                    : FULL_PAUSE_MS;
+    unsigned pause = PAUSE_MS;
+    if (p->stall.kind == STALL_FULL) {
+        pause = stall_full_unsure(&p->stall) ? FULL_SOON_MS : FULL_PAUSE_MS;
+    }
     for (unsigned ms = 0; ms < pause; ms += LOOK_MS) {
         if (interrupt_came()) {
             return CLI_FAILED;
@@ -268,12 +269,13 @@ static int compare_result(struct pieces *p)
         bool early =
             status == 200 && (strcmp(state, "queued") == 0 || strcmp(state, "saving") == 0);
         bool again = early || is_trouble(status);
+        int rv;
         if (again) {
             note_trouble(p, early ? 503 : status, image);
+            rv = wait_for_hosts(p);
+        } else {
+            rv = status == 200 ? pieces_compare_image(p, image) : pieces_refused(p, status, image);
         }
-        int rv = again           ? wait_for_hosts(p)
-                 : status == 200 ? pieces_compare_image(p, image)
-                                 : pieces_refused(p, status, image);
         json_decref(image);
         if (!again || rv != CLI_OK) {
             return rv;
@@ -359,8 +361,8 @@ int pieces_begin(struct pieces *p)
     json_t *answer = NULL;
     char path[160];
     int rv = pieces_hash(p, PIECES_USUAL, p->offered_chunk_bytes), status = 0;
-    (void)snprintf(path, sizeof(path), "/v1/uploads?%s%sfingerprint=%s",
-                   p->keeps ? "" : "keep_image=false&",
+    const char *keep = p->keeps ? "" : "keep_image=false&";
+    (void)snprintf(path, sizeof(path), "/v1/uploads?%s%sfingerprint=%s", keep,
                    p->offered_chunk_bytes > 0 ? "chunk_digests=true&" : "", p->sums.digest);
     p->resumed = p->anonymous = p->foreign = p->sealed = false;
     p->confirmed = 0;

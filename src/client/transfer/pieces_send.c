@@ -379,10 +379,8 @@ int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out)
     *moved_out = atomic_load(&r.sent) > 0;
     p->confirmed += atomic_load(&r.sent);
     if (trouble != 0 && !*moved_out) {
-        stall_fails(&p->stall,
-                    trouble < 0      ? STALL_SILENT
-                    : trouble == 413 ? STALL_FULL
-                                     : STALL_REFUSED,
+        enum stall_kind answered = trouble == 413 ? STALL_FULL : STALL_REFUSED;
+        stall_fails(&p->stall, trouble < 0 ? STALL_SILENT : answered,
                     json_str(json_obj(atomic_load(&r.why), "error"), "message"));
     }
     if (run != 0) {

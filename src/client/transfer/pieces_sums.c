@@ -35,8 +35,11 @@ static int add_range(struct digest *d, int fd, int64_t from, int64_t to, struct 
     int64_t at = piece_data_is_hole(fd, from, to) ? to : from, zeros = at - from;
     while (at < to) {
         ssize_t n = pread(fd, data, block_of(to - at), (off_t)at);
-        if (interrupt_came() || n <= 0) {
-            return interrupt_came() ? TSR_ECANCELED : n == 0 ? TSR_EEOF : err_from_errno(errno);
+        if (interrupt_came()) {
+            return TSR_ECANCELED;
+        }
+        if (n <= 0) {
+            return n == 0 ? TSR_EEOF : err_from_errno(errno);
         }
         if (sparse_is_zero(data, (size_t)n)) {
             zeros += n;

@@ -21,9 +21,9 @@ bool stall_begin(struct stall *p, const char *minutes, bool quiet)
         (void)fprintf(stderr, "tessera: --wait takes minutes, from 0 to %d\n", 7 * DAY_MINUTES);
         return false;
     }
+    uint64_t hosts_minutes = (uint64_t)(limit >= 0 ? limit : SCRIPTS_WAIT_MINUTES);
     *p = (struct stall){.quiet = quiet,
-                        .hosts_ms =
-                            (uint64_t)(limit >= 0 ? limit : SCRIPTS_WAIT_MINUTES) * MINUTE_MS,
+                        .hosts_ms = hosts_minutes * MINUTE_MS,
                         .room_ms = (uint64_t)(limit >= 0 ? limit : 0) * MINUTE_MS,
                         .since_ms = clock_now_ms()};
     return true;
@@ -146,11 +146,12 @@ int stall_end(const struct stall *p)
                       p->why, p->undone ? "" : " soon to continue");
         return CLI_REFUSED;
     }
-    (void)fprintf(
-        stderr,
-        "tessera: no host accepts the upload at present%s%s%s. Run the same command again%s\n",
-        p->why[0] != '\0' ? " (" : "", p->why, p->why[0] != '\0' ? ")" : "",
-        p->undone ? "" : " within a day to continue");
+    (void)fputs("tessera: no host accepts the upload at present", stderr);
+    if (p->why[0] != '\0') {
+        (void)fprintf(stderr, " (%s)", p->why);
+    }
+    (void)fprintf(stderr, ". Run the same command again%s\n",
+                  p->undone ? "" : " within a day to continue");
     return CLI_UNAVAILABLE;
 }
 

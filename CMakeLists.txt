@@ -1,6 +1,6 @@
 # Tessera: one static library per folder of src/, so that the link line shows the layers.
 cmake_minimum_required(VERSION 3.22)
-project(tessera VERSION 0.6.0 LANGUAGES C)
+project(tessera VERSION 0.7.0 LANGUAGES C)
 
 option(TSR_WERROR "Treat warnings as errors" ON)
 option(TSR_FUZZ "Build fuzz targets with libFuzzer (clang)" OFF)

@@ -15,7 +15,7 @@
 #include "client/transfer/pieces.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
-#include "tessera/sys/converter.h"
+#include "tessera/archive/converter.h"
 #include "tessera/sys/scratch.h"
 
 enum { PIECE = 1 << 20 };

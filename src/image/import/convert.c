@@ -20,7 +20,7 @@
 #include "tessera/base/str.h"
 #include "tessera/chunk/trash.h"
 #include "tessera/sys/fs.h"
-#include "tessera/sys/converter.h"
+#include "tessera/archive/converter.h"
 
 enum { PIECE_BYTES = 1 << 20 };
 

@@ -3,8 +3,8 @@
  * A disk can name other files, such as a backing file, and qemu-img would copy them into the
  * result. So it must get only a disk that has passed the safety inspection, and it is told the
  * format instead of guessing it. Thread: one that may block. */
-#ifndef TESSERA_SYS_CONVERTER_H
-#define TESSERA_SYS_CONVERTER_H
+#ifndef TESSERA_ARCHIVE_CONVERTER_H
+#define TESSERA_ARCHIVE_CONVERTER_H
 
 #include "tessera/sys/process.h"
 

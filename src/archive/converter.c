@@ -1,4 +1,4 @@
-#include "tessera/sys/converter.h"
+#include "tessera/archive/converter.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -112,24 +112,16 @@ void cluster_load_claim(struct cluster_load *load, int64_t more);
 int64_t cluster_load_claimed(struct cluster_load *load);
 /* Adds @more if @seen bytes are still claimed. False: others changed that meanwhile. */
 bool cluster_load_claim_if(struct cluster_load *load, int64_t seen, int64_t more);
-/* Whether all hosts know the commands that store entries of metadata definitions one by one
- * (image/metadef/entries.c). HOSTS_LACK: a host has reported that it does not. Any thread. */
+/* Whether all hosts have reported @ability, so that the commands or fields that it stands for may
+ * be used. HOSTS_LACK: a host has reported without it. Any thread. */
 enum hosts_know { HOSTS_UNHEARD, HOSTS_KNOW, HOSTS_LACK };
-enum hosts_know cluster_load_divides(struct cluster_load *load);
-void cluster_load_divides_set(struct cluster_load *load, enum hosts_know know);
+enum hosts_know cluster_hosts_know(struct cluster_load *load, enum ability ability);
+void cluster_hosts_know_set(struct cluster_load *load, enum ability ability, enum hosts_know know);
+static inline bool cluster_all_know(struct cluster_load *load, enum ability ability)
+{
+    return cluster_hosts_know(load, ability) == HOSTS_KNOW;
+}
 
-/* Whether all hosts know streams (image/stream.h). */
-enum hosts_know cluster_load_streams(struct cluster_load *load);
-void cluster_load_streams_set(struct cluster_load *load, enum hosts_know know);
-
-/* Whether all hosts have reported @ability, so that a command may have the field that it stands
- * for. This is false for the abilities that cluster/state.c does not publish. */
-bool cluster_all_know(struct cluster_load *load, enum ability ability);
-void cluster_all_know_set(struct cluster_load *load, enum ability ability, bool known);
-
-/* Whether all hosts know the commands quota.check and image.stored. */
-bool cluster_ledger_known(struct cluster_load *load);
-void cluster_ledger_known_set(struct cluster_load *load, bool known);
 /* Returns image.stored for data of @size bytes whose replicas take @stored bytes. NULL: a host may
  * not know the command, or the difference is not worth recording. */
 json_t *cluster_stored_command(struct cluster_load *load, const struct chunk_id *manifest,

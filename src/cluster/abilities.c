@@ -85,15 +85,30 @@ bool abilities_check(struct cluster_op *op, enum ability ability, const char *la
     return unknown == NULL;
 }
 
-enum hosts_know abilities_known(struct cluster *c, enum ability ability)
+/* @hosts is NULL if the records cannot be read. */
+static enum hosts_know known_by(struct cluster *c, const struct hosts *hosts, enum ability ability)
 {
-    hosts_auto_t *hosts = NULL;
-    if (hosts_read(c, &hosts) != 0 || hosts->record_count == 0) {
+    if (hosts == NULL || hosts->record_count == 0) {
         return HOSTS_UNHEARD;
     }
     bool heard = false;
     const struct host *unaware = find_unaware(c, hosts, ability, &heard);
     return unaware == NULL ? HOSTS_KNOW : heard ? HOSTS_LACK : HOSTS_UNHEARD;
+}
+
+enum hosts_know abilities_known(struct cluster *c, enum ability ability)
+{
+    hosts_auto_t *hosts = NULL;
+    return known_by(c, hosts_read(c, &hosts) == 0 ? hosts : NULL, ability);
+}
+
+void abilities_publish(struct cluster *c)
+{
+    hosts_auto_t *hosts = NULL;
+    bool read = hosts_read(c, &hosts) == 0;
+    for (enum ability ability = 0; ability < ABILITY_COUNT; ability++) {
+        cluster_hosts_know_set(c->o.load, ability, known_by(c, read ? hosts : NULL, ability));
+    }
 }
 
 void abilities_op_links(struct cluster_op *op)

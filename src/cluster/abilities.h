@@ -21,6 +21,7 @@ bool abilities_method_unknown(int status, const json_t *result);
 bool abilities_check(struct cluster_op *op, enum ability ability, const char *lacking);
 /* What the reports alone say, for what is decided on any host. */
 enum hosts_know abilities_known(struct cluster *c, enum ability ability);
+void abilities_publish(struct cluster *c); /* all of these, for cluster_hosts_know */
 /* Succeeds unless a host is known not to serve links. Their entries do an older host no harm, so a
  * host that is down does not keep users from making them. */
 void abilities_op_links(struct cluster_op *op);

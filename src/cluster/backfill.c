@@ -124,7 +124,7 @@ static void walk(struct cluster *c)
 
 void backfill_tick(struct cluster *c)
 {
-    if (c->backfill->begin_ms == 0 || !cluster_ledger_known(c->o.load)) {
+    if (c->backfill->begin_ms == 0 || !cluster_all_know(c->o.load, ABILITY_LEDGER)) {
         restart_later(c);
     } else if (c->o.chunks != NULL) {
         c->backfill->budget = IMAGES_PER_TICK;

@@ -32,11 +32,11 @@
 #include "cluster/settings/settings.h"
 #include "cluster/status/backlog.h"
 #include "cluster/status/removal_check.h"
-#include "cluster/status/roll_call.h"
+#include "cluster/probes/roll_call.h"
 #include "cluster/status/history.h"
 #include "cluster/status/service_watch.h"
 #include "cluster/status/status.h"
-#include "cluster/status/symptoms.h"
+#include "cluster/probes/belonging.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -257,7 +257,7 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
         return;
     }
     bool members_only = op->from != c->o.self && (m->flags & REMOVED) == 0;
-    int rv = members_only ? symptoms_check_member(c, op->from, 0) : 0;
+    int rv = members_only ? belonging_check_member(c, op->from, 0) : 0;
     if (rv != 0) {
         op_fail(op, rv, "%s", rv == TSR_EFORBIDDEN ? removed_host : hosts_unreadable);
         return;
@@ -271,7 +271,7 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
         return;
     }
     uint64_t leader = cluster_leader_host(c);
-    if (symptoms_removed(c)) {
+    if (belonging_removed(c)) {
         op_fail(op, TSR_ENOQUORUM, "%s", removed_host);
         return;
     }

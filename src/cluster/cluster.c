@@ -45,16 +45,17 @@
 #include "cluster/placement/parts.h"
 #include "cluster/placement/planner.h"
 #include "cluster/placement/survey.h"
+#include "cluster/probes/parts.h"
 #include "cluster/purger.h"
 #include "cluster/report.h"
 #include "cluster/settings/settings.h"
 #include "cluster/state.h"
-#include "cluster/status/census.h"
-#include "cluster/status/data_path.h"
+#include "cluster/fitness/census.h"
+#include "cluster/probes/data_path.h"
 #include "cluster/status/history.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/parts.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 #include "cluster/status/service_watch.h"
 #include "cluster/status/symptoms.h"
 #include "cluster/upload_sessions.h"
@@ -97,6 +98,7 @@ static void open_parts(struct cluster *c)
     c->caches = caches_new();
     c->members = members_parts_new();
     c->placement = placement_parts_new(c);
+    c->probes = probes_parts_new();
     c->status = status_parts_new();
 }
 
@@ -125,6 +127,7 @@ static void free_parts(struct cluster *c)
     caches_free(c->caches);
     members_parts_free(c->members);
     placement_parts_free(c->placement);
+    probes_parts_free(c->probes);
     status_parts_free(c->status);
 }
 
@@ -159,6 +162,7 @@ static void on_report_timer(struct timer *t)
     }
     clock_tick(c);
     state_publish(c);
+    symptoms_watch_leader(c);
     reach_probe(c);
     data_path_probe(c);
     duplicate_process_watch(c);
@@ -324,7 +328,8 @@ void cluster_on_leader(struct cluster *c, uint64_t term)
         return;
     }
     log_info("cluster", "leading term=%llu", (unsigned long long)term);
-    state_publish(c); /* before the reports go, which say what process led until now */
+    state_publish(c);
+    symptoms_watch_leader(c); /* before the reports go, which say what process led until now */
     c->leader = true;
     c->leader_term = term;
     leading_begin(c);
@@ -347,6 +352,7 @@ void cluster_on_lost(struct cluster *c)
     events_forget(c);
     timer_stop(&c->lifecycle->duty_timer);
     state_publish(c);
+    symptoms_watch_leader(c);
 }
 
 void cluster_close(struct cluster *c, void (*cb)(void *arg), void *arg)

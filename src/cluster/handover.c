@@ -31,7 +31,7 @@
 #include "cluster/internal.h"
 #include "cluster/members/membership.h"
 #include "cluster/members/voters.h"
-#include "cluster/status/data_path.h"
+#include "cluster/probes/data_path.h"
 #include "cluster/status/symptoms.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"

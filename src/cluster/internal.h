@@ -40,6 +40,8 @@ struct cluster {
     struct caches *caches;
     struct members_parts *members;
     struct placement_parts *placement;
+    struct probes_parts *probes;
+    struct census *census; /* between census_start and census_end */
     struct status_parts *status;
     struct purger *purger;
     struct cluster_clock *clock; /* clock/clock.c */

@@ -9,7 +9,7 @@
 #include "cluster/health.h"
 #include "cluster/lease_private.h"
 #include "cluster/status/hung_disks.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 #include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"
 

@@ -13,8 +13,7 @@ enum { HOST_BITS = 16 };
 struct cluster_load {
     atomic_uint sequence; /* odd while being written */
     atomic_size_t count;
-    atomic_int divides, streams; /* enum hosts_know */
-    atomic_bool ledger_known, all_know[ABILITY_COUNT];
+    atomic_int know[ABILITY_COUNT]; /* enum hosts_know */
     atomic_llong claimed;
     _Atomic uint64_t
         unanswered[CLUSTER_HOSTS_MAX]; /* hosts may share an entry: the last one wins */
@@ -100,44 +99,14 @@ uint64_t cluster_unanswered_ms(struct cluster_load *load, uint64_t host)
     return (uint16_t)entry == host ? entry >> HOST_BITS : 0;
 }
 
-enum hosts_know cluster_load_divides(struct cluster_load *load)
+enum hosts_know cluster_hosts_know(struct cluster_load *load, enum ability ability)
 {
-    return (enum hosts_know)atomic_load(&load->divides);
+    return (enum hosts_know)atomic_load(&load->know[ability]);
 }
 
-void cluster_load_divides_set(struct cluster_load *load, enum hosts_know know)
+void cluster_hosts_know_set(struct cluster_load *load, enum ability ability, enum hosts_know know)
 {
-    atomic_store(&load->divides, know);
-}
-
-enum hosts_know cluster_load_streams(struct cluster_load *load)
-{
-    return (enum hosts_know)atomic_load(&load->streams);
-}
-
-void cluster_load_streams_set(struct cluster_load *load, enum hosts_know know)
-{
-    atomic_store(&load->streams, (int)know);
-}
-
-bool cluster_ledger_known(struct cluster_load *load)
-{
-    return atomic_load(&load->ledger_known);
-}
-
-void cluster_ledger_known_set(struct cluster_load *load, bool known)
-{
-    atomic_store(&load->ledger_known, known);
-}
-
-bool cluster_all_know(struct cluster_load *load, enum ability ability)
-{
-    return atomic_load(&load->all_know[ability]);
-}
-
-void cluster_all_know_set(struct cluster_load *load, enum ability ability, bool known)
-{
-    atomic_store(&load->all_know[ability], known);
+    atomic_store(&load->know[ability], (int)know);
 }
 
 json_t *cluster_stored_command(struct cluster_load *load, const struct chunk_id *manifest,
@@ -145,7 +114,7 @@ json_t *cluster_stored_command(struct cluster_load *load, const struct chunk_id 
 {
     enum { SPARSE_PART = 8 }; /* more than this part of the data must be zeros */
     char hex[2 * sizeof(manifest->bytes) + 1];
-    if (stored >= size - size / SPARSE_PART || !cluster_ledger_known(load)) {
+    if (stored >= size - size / SPARSE_PART || !cluster_all_know(load, ABILITY_LEDGER)) {
         return NULL;
     }
     hex_encode(manifest->bytes, sizeof(manifest->bytes), hex);

@@ -13,7 +13,7 @@
 #include "cluster/health.h"
 #include "cluster/report.h"
 #include "cluster/state.h"
-#include "cluster/status/live_tolerance.h"
+#include "cluster/fitness/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"

@@ -7,13 +7,13 @@
 
 #include "cluster/abilities.h"
 #include "cluster/send.h"
-#include "cluster/status/warnings.h"
 #include "tessera/meta.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/usage.h"
 #include "tessera/meta/walk.h"
+#include "tessera/model/warning.h"
 
 static void on_applied(struct cluster *c, void *arg, int status, json_t *result,
                        const struct err *err)
@@ -157,7 +157,7 @@ void origins_warn_unpaired(struct meta_view *view, json_t *list)
         (void)quote_log(json_str_or(pair, "source_name", owner), name, sizeof(name));
     }
     if (images > 0) {
-        status_warn(list, "OWNERS_UNPAIRED",
+        warning_add(list, (struct warning){.code = "OWNERS_UNPAIRED"},
                     "no project here owns %s from %s of a source, such as %s",
                     str_count(images_text, images, "image"),
                     str_count(projects_text, (int64_t)json_object_size(counted), "project"), name);

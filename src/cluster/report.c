@@ -30,12 +30,14 @@
 #include "cluster/jobs/jobs.h"
 #include "cluster/members/rejoin.h"
 #include "cluster/orphans/orphans.h"
+#include "cluster/probes/belonging.h"
+#include "cluster/probes/reach.h"
 #include "cluster/report.h"
 #include "cluster/placement/planner.h"
 #include "cluster/scrub.h"
 #include "cluster/send.h"
 #include "cluster/state.h"
-#include "cluster/status/data_path.h"
+#include "cluster/probes/data_path.h"
 #include "cluster/status/evidence.h"
 #include "cluster/status/lost_data.h"
 #include "cluster/status/metadata_space.h"
@@ -93,6 +95,8 @@ static json_t *make_report(struct cluster *c)
     pair_report(c, r);
     missed_ask(c, r);
     symptoms_report(c, r);
+    reach_report(c, r);
+    endpoint_report(c, r);
     duplicate_process_tell(c, r);
     duplicate_process_report(c, r);
     rejoin_report(c, r);
@@ -255,7 +259,7 @@ static void report_done(struct cluster *c, void *arg, int status, json_t *result
     (void)arg;
     tsr_assert(c->reports->sending);
     c->reports->sending = false;
-    symptoms_answered(c, status);
+    belonging_answered(c, status);
     cluster_life_refused(c, status);
     if (status == 0 && json_arr(result, "addresses") != NULL) {
         directions_take(c, result); /* of a host that does not lead */
@@ -323,7 +327,7 @@ void report_send(struct cluster *c)
         return;
     }
     uint64_t leader = cluster_leader_host(c);
-    leader = leader != 0 ? leader : symptoms_ask(c);
+    leader = leader != 0 ? leader : belonging_ask(c);
     if (leader == 0 || leader == c->o.self) {
         load_from_store(c);
         return;
@@ -344,7 +348,7 @@ static void pulled(struct cluster *c, void *arg, int status, json_t *report)
 {
     uint64_t id = (uint64_t)(uintptr_t)arg;
     uint64_t raft_id = (uint64_t)json_int(report, "raft_id", 0);
-    if (status == 0 && c->leader && raft_id != 0 && symptoms_check_member(c, id, raft_id) == 0) {
+    if (status == 0 && c->leader && raft_id != 0 && belonging_check_member(c, id, raft_id) == 0) {
         note_report(c, id, report);
     }
 }
@@ -388,7 +392,7 @@ void report_received(struct cluster_op *op)
     if (answer_pull(op)) {
         return;
     }
-    int rv = symptoms_check_member(c, op->from, (uint64_t)json_int(op->args, "raft_id", 0));
+    int rv = belonging_check_member(c, op->from, (uint64_t)json_int(op->args, "raft_id", 0));
     if (rv != 0) {
         op_fail(op, rv, "%s",
                 rv == TSR_EFORBIDDEN ? "that host does not belong to the cluster any more"

@@ -19,8 +19,8 @@
 #include "cluster/members/pair.h"
 #include "cluster/state.h"
 #include "cluster/status/hung_disks.h"
-#include "cluster/status/reach.h"
-#include "cluster/status/symptoms.h"
+#include "cluster/probes/reach.h"
+#include "cluster/probes/belonging.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
@@ -106,21 +106,14 @@ void state_publish(struct cluster *c)
     atomic_store(&state->leader, c->leader);
     metric_set(METRIC_is_leader, c->leader);
     metric_set(METRIC_applied_index, (int64_t)st->applied_index);
-    symptoms_publish(c, st);
+    belonging_note_leader(c, st->leader != 0);
     survivor_publish(c);
     if (c->leader) {
         state_publish_reach(c);
     } else if (st->leader == 0) {
         atomic_store(&state->cut, false); /* nobody judges */
     }
-    cluster_load_divides_set(c->o.load, abilities_known(c, ABILITY_METADEF_ENTRIES));
-    cluster_load_streams_set(c->o.load, abilities_known(c, ABILITY_STREAMS));
-    cluster_ledger_known_set(c->o.load, abilities_known(c, ABILITY_LEDGER) == HOSTS_KNOW);
-    static const enum ability fields[] = {ABILITY_CHUNK_DIGESTS, ABILITY_ID_CHOSEN,
-                                          ABILITY_OWNER_MESSAGES, ABILITY_CLOSED_KEYS};
-    for (size_t i = 0; i < array_len(fields); i++) {
-        cluster_all_know_set(c->o.load, fields[i], abilities_known(c, fields[i]) == HOSTS_KNOW);
-    }
+    abilities_publish(c);
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     /* the host knows where an upload could go */
     bool placing = cluster_load_get(c->o.load, hosts) > 0;
@@ -128,10 +121,10 @@ void state_publish(struct cluster *c)
     bool full = st->log_full || st->store_full;
     bool forming = c->o.first_commands != NULL && *c->o.first_commands != NULL;
     atomic_store(&state->ready, st->ready && contact && placing && !full && !forming &&
-                                    st->role != CONSENSUS_SPARE && !symptoms_removed(c));
+                                    st->role != CONSENSUS_SPARE && !belonging_removed(c));
     atomic_store(&state->frozen, full || st->stopped);
     atomic_store(&state->disk_hangs, hangs_beside_better_host(c));
-    atomic_store(&state->removed, symptoms_removed(c));
+    atomic_store(&state->removed, belonging_removed(c));
     atomic_store(&state->behind, st->installing || st->behind > BEHIND_MAX);
     free(st);
     struct meta_view *view = NULL;

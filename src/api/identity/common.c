@@ -147,7 +147,7 @@ static bool fits_all_hosts(const struct api_req *r, const char *name)
 {
     enum { FIRST_RELEASE_BYTES = 255 };
     return strlen(name) <= FIRST_RELEASE_BYTES ||
-           cluster_load_divides(r->o->image->load) != HOSTS_LACK;
+           cluster_hosts_know(r->o->image->load, ABILITY_METADEF_ENTRIES) != HOSTS_LACK;
 }
 
 bool ident_name_fresh(struct api_req *r, const json_t *given, const json_t *record)

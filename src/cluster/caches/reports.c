@@ -7,12 +7,12 @@
 #include "cluster/caches/private.h"
 #include "cluster/members/hosts.h"
 #include "cluster/send.h"
-#include "cluster/status/warnings.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"
+#include "tessera/model/warning.h"
 
 enum {
     /* A cache is down when it has missed so many reports in a row, and LATE_MS more have passed. */
@@ -293,8 +293,9 @@ void caches_warnings(struct cluster *c, json_t *list)
         }
     }
     if (count > 0) {
-        status_warn(list, "CACHE_TROUBLE", "%s reported trouble: %s has %.40s",
-                    str_count(text, count, "cache"), name, code);
+        warning_add(list, (struct warning){.code = "CACHE_TROUBLE"},
+                    "%s reported trouble: %s has %.40s", str_count(text, count, "cache"), name,
+                    code);
     }
 }
 

@@ -13,7 +13,7 @@
 #include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/send.h"
-#include "cluster/status/status.h"
+#include "cluster/fitness/roster.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -133,7 +133,7 @@ void certificates_op_list(struct cluster_op *op)
         op_fail(op, TSR_EUNAVAILABLE, "this host does not know the cluster's authority yet");
         return;
     }
-    json_auto_t *shown = status_hosts(c);
+    json_auto_t *shown = roster_read(c);
     hosts_auto_t *hosts = NULL;
     if (shown == NULL || hosts_read(c, &hosts) != 0) {
         hosts_fail(op);

@@ -12,7 +12,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/placement/failed_disks.h"
 #include "cluster/send.h"
-#include "cluster/status/warnings.h"
+#include "cluster/text.h"
 #include "tessera/base/need.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/meta/kinds.h"

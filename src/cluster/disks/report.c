@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "cluster/disks/disks.h"
-#include "cluster/status/warnings.h"
+#include "cluster/text.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/chunk/disks.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cluster/disks/disks.h"
-#include "cluster/status/warnings.h"
+#include "cluster/text.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"

@@ -20,7 +20,7 @@
 #include "cluster/only_copies.h"
 #include "cluster/report.h"
 #include "cluster/send.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/sys/transfers.h"

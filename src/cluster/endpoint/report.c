@@ -6,7 +6,7 @@
 #include "cluster/lease.h"
 #include "cluster/members/hosts.h"
 #include "cluster/state.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 #include "tessera/model/warning.h"
 
 void endpoint_report(struct cluster *c, json_t *report)

@@ -9,7 +9,7 @@
 #include "cluster/placement/guard.h"
 #include "cluster/placement/planner.h"
 #include "cluster/placement/survey.h"
-#include "cluster/status/live_tolerance.h"
+#include "cluster/fitness/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"

@@ -8,7 +8,7 @@
 #include "cluster/internal.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/jobs/noted_private.h"
-#include "cluster/status/warnings.h"
+#include "cluster/text.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 

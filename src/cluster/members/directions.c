@@ -9,7 +9,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
 #include "cluster/send.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"

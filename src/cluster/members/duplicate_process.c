@@ -89,7 +89,7 @@ static void tell(struct cluster *c, struct life *l, const char *what)
 /* Judges a process by the table at the top of this file. @l is what is known of its host, and @live
  * says that the known process still has a connection to this host. Returns 0 to accept it,
  * TSR_ECORRUPT for OLD, or TSR_EEXIST for LIVE. A process of another incarnation is accepted here,
- * because symptoms_check_member deals with those. */
+ * because belonging_check_member deals with those. */
 static int assess(struct cluster *c, struct life *l, uint64_t raft_id,
                   const struct peer_life *reported, bool live)
 {

@@ -19,7 +19,7 @@
 #include "cluster/members/pair_private.h"
 #include "cluster/report.h"
 #include "cluster/send.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"

@@ -23,8 +23,8 @@
 #include "cluster/placement/last_replica.h"
 #include "cluster/placement/planner.h"
 #include "cluster/send.h"
-#include "cluster/status/notices.h"
-#include "cluster/status/live_tolerance.h"
+#include "cluster/probes/belonging.h"
+#include "cluster/fitness/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -577,7 +577,7 @@ void host_op_remove(struct cluster_op *op)
     }
     uint64_t id = host->id;
     int majority = majority_without(c, id, LOSS_REMOVE);
-    if (!force && notices_runs_separately(c, name)) {
+    if (!force && belonging_runs_separately(c, name)) {
         op_fail(op, TSR_ECONFLICT,
                 "host %s runs as part of a separate cluster, and may have images that this one "
                 "lacks: follow the advice for GENERATION_SPLIT, or use --force",

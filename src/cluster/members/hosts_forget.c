@@ -3,7 +3,7 @@
 #include "cluster/health.h"
 #include "cluster/members/duplicate_process.h"
 #include "cluster/members/hosts.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 
 static void forget(struct cluster *c, uint64_t id)
 {

@@ -33,7 +33,7 @@
 #include "cluster/members/rejoin.h"
 #include "cluster/members/rejoin_private.h"
 #include "cluster/send.h"
-#include "cluster/status/symptoms.h"
+#include "cluster/probes/belonging.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
@@ -241,7 +241,7 @@ static void show_damage_without_leader(struct cluster_op *op)
     const char *code = json_str_or(op->args, "code", "");
     bool damaged = strcmp(code, "LOG_DAMAGED") == 0 || strcmp(code, "STATE_DAMAGED") == 0;
     if (damaged && cluster_leader_host(c) == 0 &&
-        symptoms_check_member(c, op->from, raft_id) == 0) {
+        belonging_check_member(c, op->from, raft_id) == 0) {
         show_damage(c, op->from, op->args);
     }
 }

@@ -12,11 +12,11 @@
 #include "cluster/members/pair_private.h"
 #include "cluster/placement/orders.h"
 #include "cluster/state.h"
-#include "cluster/status/symptoms.h"
-#include "cluster/status/warnings.h"
+#include "cluster/probes/belonging.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/pending.h"
+#include "tessera/model/warning.h"
 
 static bool setting_is_on(struct cluster *c)
 {
@@ -35,7 +35,7 @@ bool survivor_enabled(struct cluster *c)
 bool survivor_serves(struct cluster *c)
 {
     struct pair *p = pair_refresh(c);
-    return p->now.leader == 0 && !p->met_generation && !symptoms_removed(c) &&
+    return p->now.leader == 0 && !p->met_generation && !belonging_removed(c) &&
            survivor_enabled(c) && pair_knows_rights(c);
 }
 
@@ -58,8 +58,8 @@ void survivor_note(struct cluster *c, json_t *notes)
     struct pair *p = pair_refresh(c);
     bool works = state_ready(c) && p->now.leader != 0 && pair_in_step(c);
     if (works && p->other.survives && setting_is_missing(c)) {
-        status_warn(
-            notes, "SURVIVOR_OFF",
+        warning_add(
+            notes, (struct warning){.code = "SURVIVOR_OFF"},
             "if one host crashes, the other one soon refuses logins and private images, and "
             "borrows the virtual IP late: run `tessera config set survivor_serves yes`");
     }

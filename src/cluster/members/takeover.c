@@ -9,7 +9,7 @@
 #include "cluster/members/pair_private.h"
 #include "cluster/send.h"
 #include "cluster/state.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"

@@ -8,11 +8,11 @@
 #include "cluster/members/hosts.h"
 #include "cluster/orphans/orphans.h"
 #include "cluster/scrub.h"
-#include "cluster/status/warnings.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/verify.h"
+#include "tessera/model/warning.h"
 #include "tessera/repair.h"
 #include "tessera/meta/directory.h"
 
@@ -160,7 +160,7 @@ void orphans_note(struct cluster *c, struct meta_view *view, const struct hosts 
     } else if (!older_hosts_keep(c, view)) {
         return;
     }
-    status_warn(notes, "ORPHANS_KEPT",
+    warning_add(notes, (struct warning){.code = "ORPHANS_KEPT"},
                 "%s: see `tessera orphans`, and then run `tessera orphans --recover` or `tessera "
                 "orphans --remove`",
                 count > 0 ? kept

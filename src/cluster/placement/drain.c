@@ -13,7 +13,7 @@
 #include "cluster/placement/survey.h"
 #include "cluster/members/hosts.h"
 #include "cluster/send.h"
-#include "cluster/status/live_tolerance.h"
+#include "cluster/fitness/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"

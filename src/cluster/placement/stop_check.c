@@ -11,8 +11,8 @@
 #include "cluster/placement/guard.h"
 #include "cluster/placement/orders.h"
 #include "cluster/send.h"
-#include "cluster/status/notices.h"
-#include "cluster/status/live_tolerance.h"
+#include "cluster/probes/belonging.h"
+#include "cluster/fitness/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -43,7 +43,7 @@ static uint64_t separate_hosts(struct cluster *c, const struct tolerance *t, uin
 {
     uint64_t set = 0;
     for (size_t i = 0; i < t->count; i++) {
-        if ((among & host_set_of(i)) != 0 && notices_runs_separately(c, t->hosts[i].name)) {
+        if ((among & host_set_of(i)) != 0 && belonging_runs_separately(c, t->hosts[i].name)) {
             set |= host_set_of(i);
         }
     }

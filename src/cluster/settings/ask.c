@@ -11,7 +11,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/send.h"
 #include "cluster/settings/settings.h"
-#include "cluster/status/warnings.h"
+#include "cluster/text.h"
 #include "tessera/base/assert.h"
 #include "tessera/model/config.h"
 #include "tessera/base/need.h"

@@ -12,9 +12,9 @@
 
 #include "cluster/lease.h"
 #include "cluster/state.h"
-#include "cluster/status/data_path.h"
+#include "cluster/probes/data_path.h"
 #include "cluster/status/hung_disks.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 #include "tessera/model/warning.h"
 #include "tessera/cluster/tolerance.h"
 #include "tessera/sys/transfers.h"

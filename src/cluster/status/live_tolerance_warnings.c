@@ -7,9 +7,9 @@
 #include "cluster/placement/plan_walk.h"
 #include "cluster/placement/planner.h"
 #include "cluster/status/image_name.h"
-#include "cluster/status/live_tolerance.h"
+#include "cluster/fitness/live_tolerance.h"
 #include "cluster/status/setup.h"
-#include "cluster/status/status.h"
+#include "cluster/fitness/roster.h"
 #include "cluster/status/warnings.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -112,8 +112,7 @@ static void add_cause(struct cluster *c, const struct tolerance *t, enum image_l
                       const struct lacking *l, struct buf *text)
 {
     if (lack == LACK_HOST) {
-        json_auto_t *hosts = status_hosts(c),
-                    *places = tolerance_hiding_places(t, hosts, l->hiders);
+        json_auto_t *hosts = roster_read(c), *places = tolerance_hiding_places(t, hosts, l->hiders);
         add_hosts(text, "; the data is on ", t, l->holders & ~t->serving);
         if (places != NULL) {
             (void)buf_printf(text, "; it is unavailable while %s", json_string_value(places));

@@ -21,17 +21,6 @@ static json_t *own_notices(struct cluster *c)
     return list;
 }
 
-bool notices_runs_separately(struct cluster *c, const char *name)
-{
-    json_auto_t *list = own_notices(c);
-    bool found = false;
-    for (size_t i = 0; i < json_array_size(list) && !found; i++) {
-        const char *host = json_str(json_array_get(list, i), "separate_host");
-        found = host != NULL && strcmp(host, name) == 0;
-    }
-    return found;
-}
-
 bool notices_disk_failed(const struct host_report *report)
 {
     for (size_t i = 0; report->stopped && i < json_array_size(report->notices); i++) {

@@ -9,9 +9,6 @@ struct cluster;
 void notices_report(struct cluster *c, json_t *report); /* every host */
 /* Adds the notices of the other hosts, as rendered for a status, to its warnings. */
 void notices_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
-/* Whether this host has heard that host @name runs as part of a separate cluster. This cluster's
- * records then say nothing about what that host has and serves. */
-bool notices_runs_separately(struct cluster *c, const char *name);
 /* Whether the host of @report has stopped its consensus, because its system disk takes no writes.
  */
 bool notices_disk_failed(const struct host_report *report);

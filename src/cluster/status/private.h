@@ -6,17 +6,12 @@
 #include "cluster/internal.h"
 
 struct status_parts {
-    struct reach *reach;
-    struct data_paths *data_paths;
-    struct client_network *client_network;
     struct symptoms *symptoms;
     struct history *history;
     struct service_watch *service_watch;
     struct service_tokens *service_tokens;
     struct lost_data *lost_data;
     struct metadata_space *metadata_space;
-    struct roll_calls *roll_calls;
-    struct census *census; /* between census_start and census_end */
 };
 
 #endif

@@ -5,9 +5,9 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
 #include "cluster/members/pair.h"
+#include "cluster/probes/belonging.h"
 #include "cluster/status/notices.h"
-#include "cluster/status/reach.h"
-#include "cluster/status/symptoms.h"
+#include "cluster/probes/reach.h"
 #include "cluster/status/warnings.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/model/warning.h"
@@ -33,7 +33,7 @@ enum quorum quorum_assess(struct cluster *c, const struct consensus_status *st,
     cluster_health(c, &health);
     bool full = st->log_full || st->store_full;
     bool early = cluster_now(c) - c->started_ms < LOOK_ELECTIONS * c->o.election_ms;
-    if (symptoms_removed(c)) {
+    if (belonging_removed(c)) {
         return QUORUM_LEFT;
     }
     if (!health.ready && (t->count == 0 || (early && !health.met))) {
@@ -159,7 +159,7 @@ static void warn_lost(struct cluster *c, json_t *list)
                      "which says how this host goes on alone (docs/recovery.md).");
         return;
     }
-    if (pair->other == 0 || !pair->other_votes || notices_runs_separately(c, other)) {
+    if (pair->other == 0 || !pair->other_votes || belonging_runs_separately(c, other)) {
         warning_add(list, w, "%s", text);
         return;
     }

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "cluster/members/hosts.h"
+#include "cluster/probes/belonging.h"
 #include "cluster/send.h"
-#include "cluster/status/symptoms.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -55,7 +55,7 @@ void removal_check_op(struct cluster_op *op)
     }
     struct inquiry *q = tsr_need(malloc(sizeof(*q)));
     *q = (struct inquiry){
-        .op = op, .waiting = 1, .removed = symptoms_removed(c) || is_gone(c, hosts)};
+        .op = op, .waiting = 1, .removed = belonging_removed(c) || is_gone(c, hosts)};
     hosts_each(h, hosts) {
         if (h->id != c->o.self && !q->removed) {
             q->waiting++;

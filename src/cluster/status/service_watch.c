@@ -13,7 +13,7 @@
 #include "cluster/status/evidence.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/private.h"
-#include "cluster/status/roll_call.h"
+#include "cluster/probes/roll_call.h"
 #include "cluster/status/status.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"

@@ -3,7 +3,7 @@
 #ifndef CLUSTER_STATUS_SERVICE_WATCH_H
 #define CLUSTER_STATUS_SERVICE_WATCH_H
 
-#include "cluster/status/live_tolerance.h"
+#include "cluster/fitness/live_tolerance.h"
 #include "cluster/status/service.h"
 
 struct service_watch *service_watch_new(void); /* release it with free() */

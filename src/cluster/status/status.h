@@ -6,8 +6,6 @@
 
 void status_op(struct cluster_op *op);
 void status_op_hosts(struct cluster_op *op);
-/* All hosts, as `host.list` shows them. A new reference. NULL: their records cannot be read. */
-json_t *status_hosts(struct cluster *c);
 /* The warnings of now, as a new reference. It also updates the four answers (service_watch.h).
  * NULL: the hosts' records cannot be read. */
 json_t *status_warnings(struct cluster *c);

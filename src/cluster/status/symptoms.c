@@ -14,9 +14,10 @@
 #include "cluster/clock/clock.h"
 #include "cluster/internal.h"
 #include "cluster/placement/orders.h"
+#include "cluster/probes/belonging.h"
 #include "cluster/status/notices.h"
 #include "cluster/status/private.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 #include "cluster/status/symptoms.h"
 #include "cluster/status/warnings.h"
 #include "tessera/base/assert.h"
@@ -37,9 +38,6 @@ enum {
     WATCH_CHANGES = 16, /* how many changes of leader are remembered */
     CERT_SOON_DAYS = 30,
     DAY_S = 86400,
-    /* after this time without a leader, ask another host whether this one still belongs to the
-     * cluster */
-    LEADERLESS_ASK_MS = 3000,
 };
 
 _Static_assert((int)FLAPPING_CHANGES < (int)WATCH_CHANGES, "the ring holds the changes that count");
@@ -51,12 +49,9 @@ struct leader_change {
 };
 
 struct symptoms {
-    /* The last known leader: its term, its host, and when this host last knew a leader. */
-    uint64_t term, leader_host, leader_ms;
+    uint64_t term, leader_host;                  /* of the last known leader */
     struct leader_change changes[WATCH_CHANGES]; /* the last ones, in a ring */
     unsigned change;                             /* how many there have been */
-    unsigned asked; /* counts the hosts that symptoms_ask has chosen, so that they take turns */
-    bool removed;   /* the others say that this host no longer belongs to the cluster */
     /* Leader: the commit index at commit_ms, and the one that all hosts should have applied. */
     uint64_t commit, commit_ms, commit_before;
 };
@@ -74,8 +69,10 @@ static int64_t life_of(struct cluster *c, uint64_t host)
     return host == c->o.self ? (int64_t)c->o.life.mark : health_report(c, host)->life;
 }
 
-void symptoms_publish(struct cluster *c, const struct consensus_status *st)
+void symptoms_watch_leader(struct cluster *c)
 {
+    struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
+    consensus_status(c->o.consensus, st);
     struct symptoms *w = c->status->symptoms;
     if (st->leader != 0 && st->term != w->term) {
         w->term = st->term;
@@ -86,9 +83,7 @@ void symptoms_publish(struct cluster *c, const struct consensus_status *st)
         }
         w->leader_host = raft_id_host(st->leader);
     }
-    if (st->leader != 0 || w->leader_ms == 0) {
-        w->leader_ms = cluster_now(c);
-    }
+    free(st);
 }
 
 /* A host that was stopped, killed or started again does not lead for a good reason. */
@@ -119,7 +114,6 @@ void symptoms_report(struct cluster *c, json_t *report)
     consensus_status(c->o.consensus, st);
     json_set_int(report, "raft_id", (int64_t)st->self);
     json_set_int(report, "sync_ms", (int64_t)st->sync_ms);
-    reach_report(c, report);
     clock_report(c, report);
     if (c->o.cert_expires_s > 0) {
         json_set_int(report, "cert_expires_at", c->o.cert_expires_s);
@@ -130,55 +124,7 @@ void symptoms_report(struct cluster *c, json_t *report)
     free(st);
 }
 
-/* The host that a host without a leader asks whether it belongs to the cluster. It is another one
- * each time. */
-uint64_t symptoms_ask(struct cluster *c)
-{
-    struct symptoms *w = c->status->symptoms;
-    hosts_auto_t *hosts = NULL;
-    if (cluster_now(c) - w->leader_ms < LEADERLESS_ASK_MS || hosts_read(c, &hosts) != 0) {
-        return 0;
-    }
-    for (size_t i = 0; i < hosts->record_count; i++) {
-        const struct host *h = &hosts->records[w->asked++ % hosts->record_count];
-        if (h->state != HOST_LEFT && h->id != c->o.self) {
-            return h->id;
-        }
-    }
-    return 0;
-}
-
-bool symptoms_removed(const struct cluster *c)
-{
-    return c->status->symptoms->removed;
-}
-
-void symptoms_answered(struct cluster *c, int status)
-{
-    struct symptoms *symptoms = c->status->symptoms;
-    if (status == TSR_EFORBIDDEN && !symptoms->removed) {
-        log_error("cluster",
-                  "this host was removed from the cluster, or came back with the disk of "
-                  "an earlier incarnation: run `tessera host reset` and join again");
-    }
-    if (status == 0 || status == TSR_EFORBIDDEN) {
-        symptoms->removed = status == TSR_EFORBIDDEN;
-    }
-}
-
 /* --- the leader, of another ----------------------------------------------------------------- */
-
-/* A host that left, or an incarnation that was replaced, has no say. Any host can tell it so. */
-int symptoms_check_member(struct cluster *c, uint64_t id, uint64_t raft_id)
-{
-    json_auto_t *record = NULL;
-    int rv = hosts_read_one(c, id, &record);
-    if (rv != 0) { /* a host without a record has joined since this one last heard the leader */
-        return rv == TSR_ENOENT ? 0 : TSR_EUNAVAILABLE;
-    }
-    struct host host = host_decode(record);
-    return host.state == HOST_LEFT || (raft_id != 0 && raft_id < host.raft_id) ? TSR_EFORBIDDEN : 0;
-}
 
 void symptoms_note(struct cluster *c, const struct host_report *before, json_t *json)
 {
@@ -335,7 +281,7 @@ void symptoms_warnings(struct cluster *c, json_t *list, const struct hosts *host
         status_warn(list, "LEADER_FLAPPING", "more than %d changes of leader within %d minutes",
                     FLAPPING_CHANGES, FLAPPING_MS / 60000);
     }
-    if (c->status->symptoms->removed) {
+    if (belonging_removed(c)) {
         status_warn(list, "HOST_REMOVED",
                     "this host was removed, or has the disk of an earlier "
                     "incarnation: run `tessera host reset` and join again");

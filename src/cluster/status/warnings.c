@@ -12,14 +12,15 @@
 #include "cluster/internal.h"
 #include "cluster/members/pair.h"
 #include "cluster/origins.h"
+#include "cluster/probes/belonging.h"
 #include "cluster/state.h"
 #include "cluster/status/ceph.h"
-#include "cluster/status/data_path.h"
+#include "cluster/probes/data_path.h"
 #include "cluster/status/evidence.h"
 #include "cluster/status/lost_data.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/notices.h"
-#include "cluster/status/live_tolerance.h"
+#include "cluster/fitness/live_tolerance.h"
 #include "cluster/status/service_watch.h"
 #include "cluster/status/symptoms.h"
 #include "cluster/status/warning_codes.h"
@@ -31,15 +32,6 @@
 #include "tessera/meta.h"
 
 enum { MAINTENANCE_LONG = 4 }; /* times repair_after, which is an hour by default */
-
-void text_end_whole(char *text)
-{
-    size_t size = strlen(text);
-    while (!utf8_valid(text, size)) {
-        size--;
-    }
-    text[size] = '\0';
-}
 
 void status_warn(json_t *list, const char *code, const char *fmt, ...)
 {
@@ -184,7 +176,7 @@ static void advise_down(struct cluster *c, const struct host *host, json_t *warn
 static void warn_host(struct cluster *c, json_t *list, const struct host *host, bool known)
 {
     const char *code = host->role == HOST_IMAGE ? "HOST_DOWN" : "WITNESS_DOWN";
-    if (known && host->state != HOST_UP && notices_runs_separately(c, host->name)) {
+    if (known && host->state != HOST_UP && belonging_runs_separately(c, host->name)) {
         json_t *warning =
             warning_add(list, (struct warning){.code = code, .host = host->name},
                         "host %s runs, but as part of a separate cluster", host->name);
@@ -226,7 +218,7 @@ static struct hosts *hosts_to_assess(const struct cluster *c, const json_t *all)
     json_auto_t *chosen = json_array();
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *host = json_array_get(all, i);
-        if (!symptoms_removed(c) || host_decode(host).id == c->o.self) {
+        if (!belonging_removed(c) || host_decode(host).id == c->o.self) {
             (void)json_array_append(chosen, host);
         }
     }
@@ -238,7 +230,7 @@ static void add_runs(struct cluster *c, json_t *list, json_t *out)
 {
     meta_view_auto_t *view = NULL;
     json_auto_t *entries = NULL;
-    if (symptoms_removed(c) || meta_view_open(c->o.meta, &view) != 0 ||
+    if (belonging_removed(c) || meta_view_open(c->o.meta, &view) != 0 ||
         meta_dir_list(view, DIR_RUN, "", "", SIZE_MAX, &entries) != 0) {
         return;
     }
@@ -288,7 +280,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
     add_runs(c, list, out);
     /* otherwise nobody has told this host about the others */
     bool joined = json_array_size(all) > 0;
-    if (joined && !symptoms_removed(c)) {
+    if (joined && !belonging_removed(c)) {
         quorum_warnings(c, quorum, &o->t, list);
         if (quorum == QUORUM_HELD) {
             warn_uploads(c, list);

@@ -110,7 +110,7 @@ static int type_commands(struct meta_view *view, const json_t *record, int64_t n
  * first release do not know the commands for this, and may still be in the cluster. */
 static int divides(const struct run *r, const json_t *record, bool *out, struct err *err)
 {
-    enum hosts_know know = cluster_load_divides(r->ctx->load);
+    enum hosts_know know = cluster_hosts_know(r->ctx->load, ABILITY_METADEF_ENTRIES);
     *out = metadef_is_divided(record) || know == HOSTS_KNOW;
     return metadef_is_divided(record) && know == HOSTS_LACK
                ? err_set(err, TSR_EAGAIN,

@@ -117,7 +117,7 @@ static int check_unused(struct image_ctx *ctx, const struct image_stream *s, str
 static int check_possible(struct image_ctx *ctx, const json_t *image,
                           const struct image_upload_options *put, struct err *err)
 {
-    if (cluster_load_streams(ctx->load) == HOSTS_LACK) {
+    if (cluster_hosts_know(ctx->load, ABILITY_STREAMS) == HOSTS_LACK) {
         return err_set(err, TSR_ECONFLICT, "A host runs an older version, which has no streams.");
     }
     if (put->content_length == 0 || put->size_header == 0) {

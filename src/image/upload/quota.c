@@ -35,7 +35,8 @@ static bool may_have_limits(struct image_ctx *ctx, const char *image_id)
 
 json_t *quota_guard(struct image_ctx *ctx, const char *image_id, int64_t size, json_t *command)
 {
-    if (command == NULL || !cluster_ledger_known(ctx->load) || !may_have_limits(ctx, image_id)) {
+    if (command == NULL || !cluster_all_know(ctx->load, ABILITY_LEDGER) ||
+        !may_have_limits(ctx, image_id)) {
         return command;
     }
     json_t *check =

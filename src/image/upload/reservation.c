@@ -138,7 +138,7 @@ static void ask(struct reservation *r, uint64_t ahead)
     struct err err = {0};
     int64_t need = (int64_t)r->need, want = need + (int64_t)ahead;
     tsr_assert(r->limited && r->request == NULL); /* one request at a time */
-    if (!r->stage && !cluster_ledger_known(r->ctx->load) &&
+    if (!r->stage && !cluster_all_know(r->ctx->load, ABILITY_LEDGER) &&
         quota_check(r->ctx, r->id, need, &err) == TSR_ETOOBIG) {
         refused(r, TSR_ETOOBIG, &err);
         return;

@@ -73,7 +73,7 @@ static void long_names_wait_until_all_hosts_are_upgraded(void **state)
     static const enum hosts_know known[] = {HOSTS_LACK, HOSTS_UNHEARD, HOSTS_KNOW};
     for (size_t i = 0; i < array_len(known); i++) {
         int status = known[i] == HOSTS_LACK ? 409 : 201;
-        cluster_load_divides_set(s.load, known[i]);
+        cluster_hosts_know_set(s.load, ABILITY_METADEF_ENTRIES, known[i]);
         check_int(post("user", "name", text_of("\xc3\xa4", 127 - i)), 201);
         check_int(post("user", "name", text_of("\xc3\xa4", 128 + i)), status);
         check_int(post("project", "name", text_of("\xf0\x9f\x98\x81", 64 - i)),

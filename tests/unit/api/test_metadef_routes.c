@@ -147,7 +147,7 @@ static void *upgrade(void *arg)
     (void)arg;
     struct timespec moment = {.tv_nsec = 300000000};
     nanosleep(&moment, NULL);
-    cluster_load_divides_set(s.load, HOSTS_KNOW);
+    cluster_hosts_know_set(s.load, ABILITY_METADEF_ENTRIES, HOSTS_KNOW);
     return NULL;
 }
 
@@ -160,9 +160,9 @@ static void a_change_waits_for_word_of_an_upgrade(void **state)
     const char *headers[] = {token};
     struct http_client_reply reply;
     struct err err = {0};
-    cluster_load_divides_set(s.load, HOSTS_KNOW);
+    cluster_hosts_know_set(s.load, ABILITY_METADEF_ENTRIES, HOSTS_KNOW);
     check_int(call("POST", NS, admin(), "{'namespace':'newer'}")->status, 201);
-    cluster_load_divides_set(s.load, HOSTS_LACK);
+    cluster_hosts_know_set(s.load, ABILITY_METADEF_ENTRIES, HOSTS_LACK);
 
     /* The client goes meanwhile. Its change may be made all the same, as after any lost answer. */
     snprintf(url, sizeof(url), "%s" NS "/newer/tags/gone", s.url);
@@ -176,11 +176,11 @@ static void a_change_waits_for_word_of_an_upgrade(void **state)
     pthread_join(thread, NULL);
     check_int(call("PUT", NS "/newer/tags/t", admin(), "{'name':'u'}")->status, 200);
 
-    cluster_load_divides_set(s.load, HOSTS_LACK);
+    cluster_hosts_know_set(s.load, ABILITY_METADEF_ENTRIES, HOSTS_LACK);
     struct answer *a = call("DELETE", NS "/newer/tags/u", admin(), NULL);
     check_int(a->status, 409);
     check(strstr(message(a), "upgrade it first") != NULL);
-    cluster_load_divides_set(s.load, HOSTS_KNOW);
+    cluster_hosts_know_set(s.load, ABILITY_METADEF_ENTRIES, HOSTS_KNOW);
     check_int(call("DELETE", NS "/newer/tags/u", admin(), NULL)->status, 204);
 }
 

@@ -7,9 +7,9 @@
 #include "test.h"
 #include "cluster/members/parts.h"
 #include "cluster/members/private.h"
-#include "cluster/status/parts.h"
-#include "cluster/status/private.h"
-#include "cluster/status/reach_private.h"
+#include "cluster/probes/parts.h"
+#include "cluster/probes/private.h"
+#include "cluster/probes/reach_private.h"
 
 static void hosts_that_left_take_no_places(void **state)
 {
@@ -17,14 +17,14 @@ static void hosts_that_left_take_no_places(void **state)
     static const char *const states[] = {"up", "down", "left", "left"};
     struct cluster *c = calloc(1, sizeof(*c));
     c->health = health_new();
-    c->status = status_parts_new();
+    c->probes = probes_parts_new();
     c->members = members_parts_new();
     json_t *hosts = json_array();
     for (unsigned i = 0; i < CLUSTER_HOSTS_MAX; i++) {
         uint64_t id = i + 1;
         c->health->seen[c->health->count++] =
             (struct host_seen){.id = id, .report.json = json_object()};
-        c->status->reach->probes[c->status->reach->count++] = (struct port_probe){.host = id};
+        c->probes->reach->probes[c->probes->reach->count++] = (struct port_probe){.host = id};
         c->members->processes->lives[c->members->processes->count++] =
             (struct life){.raft_id = id << 16 | 1};
         json_array_append_new(hosts, json_pack("{s:i,s:s}", "id", (int)id, "state", states[i % 4]));
@@ -32,16 +32,16 @@ static void hosts_that_left_take_no_places(void **state)
     hosts_auto_t *decoded = hosts_decode(hosts);
     hosts_forget(c, decoded);
     check_int(c->health->count, CLUSTER_HOSTS_MAX / 2);
-    check_int(c->status->reach->count, CLUSTER_HOSTS_MAX / 2);
+    check_int(c->probes->reach->count, CLUSTER_HOSTS_MAX / 2);
     check_int(c->members->processes->count, CLUSTER_HOSTS_MAX / 2);
     for (size_t i = 0; i < c->health->count; i++) {
         check((c->health->seen[i].id - 1) % 4 < 2);
-        check((c->status->reach->probes[i].host - 1) % 4 < 2);
+        check((c->probes->reach->probes[i].host - 1) % 4 < 2);
         check(((c->members->processes->lives[i].raft_id >> 16) - 1) % 4 < 2);
     }
     json_decref(hosts);
     health_free(c->health);
-    status_parts_free(c->status);
+    probes_parts_free(c->probes);
     members_parts_free(c->members);
     free(c);
 }

@@ -6,7 +6,7 @@
 #include "cluster/lease_private.h"
 #include "cluster/members/duplicate_process.h"
 #include "cluster/members/pair.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 
 enum { SELF = 1, OTHER = 2, TERM = 1 };
 

@@ -3,8 +3,8 @@
 #include "cluster/health_private.h"
 #include "cluster/members/duplicate_process_private.h"
 #include "cluster/members/private.h"
-#include "cluster/status/private.h"
-#include "cluster/status/reach_private.h"
+#include "cluster/probes/private.h"
+#include "cluster/probes/reach_private.h"
 
 enum { ANOTHER = 15 }; /* all places have this host, which never answers */
 
@@ -17,10 +17,10 @@ static void no_room_is_left(void)
         w.c->members->processes->lives[i] = (struct life){.raft_id = ANOTHER << 16};
     }
     w.c->health->count = w.c->members->processes->count = CLUSTER_HOSTS_MAX;
-    for (unsigned i = 0; i < array_len(w.c->status->reach->probes); i++) {
-        w.c->status->reach->probes[i] = (struct port_probe){.host = ANOTHER};
+    for (unsigned i = 0; i < array_len(w.c->probes->reach->probes); i++) {
+        w.c->probes->reach->probes[i] = (struct port_probe){.host = ANOTHER};
     }
-    w.c->status->reach->count = array_len(w.c->status->reach->probes);
+    w.c->probes->reach->count = array_len(w.c->probes->reach->probes);
 }
 
 static void hosts_beyond_the_tables_are_silent_ones(void **state)

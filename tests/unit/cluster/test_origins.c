@@ -128,12 +128,13 @@ static void what_all_hosts_know_is_told_to_the_workers(void **state)
             w.hosts[id].silent = has < 0;
         }
         passes(1000);
-        check_int(cluster_load_divides(w.load), rows[i].know);
+        check_int(cluster_hosts_know(w.load, ABILITY_METADEF_ENTRIES), rows[i].know);
         check_ok(run(&w.s, "{'op':'host.remove','id':3}"));
         passes(1000); /* one that left need not know it */
-        check_int(cluster_load_divides(w.load), rows[i].second == 1   ? HOSTS_KNOW
-                                                : rows[i].second == 0 ? HOSTS_LACK
-                                                                      : HOSTS_UNHEARD);
+        check_int(cluster_hosts_know(w.load, ABILITY_METADEF_ENTRIES),
+                  rows[i].second == 1   ? HOSTS_KNOW
+                  : rows[i].second == 0 ? HOSTS_LACK
+                                        : HOSTS_UNHEARD);
         service_close();
     }
 }

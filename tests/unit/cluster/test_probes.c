@@ -1,6 +1,6 @@
 /* Which ports of the other hosts are tried, how often, and when one counts as out of reach. */
 #include "service.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 
 enum { PORTS = 3 };
 static unsigned tries[4][PORTS]; /* by host and port */

@@ -1,7 +1,7 @@
 /* When the leader believes hosts that cannot reach the API of another one: two at least, and more
  * than half of those that report. */
 #include "service.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 
 /* A bit for each host, from 1; the last one is out of reach of @by. */
 struct row {

@@ -8,7 +8,7 @@
 #include "cluster/members/private.h"
 #include "cluster/members/rejoin_private.h"
 #include "cluster/send.h"
-#include "cluster/status/symptoms.h"
+#include "cluster/probes/belonging.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 
@@ -51,7 +51,7 @@ uint64_t cluster_leader_host(struct cluster *cluster)
     return SELF;
 }
 
-int symptoms_check_member(struct cluster *cluster, uint64_t id, uint64_t raft_id)
+int belonging_check_member(struct cluster *cluster, uint64_t id, uint64_t raft_id)
 {
     (void)cluster, (void)id, (void)raft_id;
     return 0;

@@ -2,6 +2,7 @@
 #include "cluster/internal.h"
 #include "test.h"
 #include "cluster/status/warnings.h"
+#include "cluster/text.h"
 
 static void a_long_text_ends_with_a_whole_character(void **state)
 {

@@ -319,7 +319,8 @@ static void divided_namespaces_answer_like_whole_ones(void **state)
                            namespace ? "{\"namespace\":\"%s\"%s%s}" : "%.0s%.0s%s", spaces[i],
                            s.body[0] != '\0' ? "," : "", s.body);
             bool divide = i == 1 || (i == 2 && n > STEPS / 2);
-            cluster_load_divides_set(w.load, divide ? HOSTS_KNOW : HOSTS_UNHEARD);
+            cluster_hosts_know_set(w.load, ABILITY_METADEF_ENTRIES,
+                                   divide ? HOSTS_KNOW : HOSTS_UNHEARD);
             send(&w, &w.admin, s.op, spaces[i], s.item, body[0] != '\0' ? body : NULL, &a);
             int rv = world_wait(&w, &a);
             char *answer = comparable(a.result), *all = comparable(shown(&w, &w.admin, spaces[i]));
@@ -379,7 +380,7 @@ static void a_change_sends_what_it_changes(void **state)
     struct world w;
     size_t few[array_len(rows)];
     world_open(&w);
-    cluster_load_divides_set(w.load, HOSTS_KNOW);
+    cluster_hosts_know_set(w.load, ABILITY_METADEF_ENTRIES, HOSTS_KNOW);
     check_ok(change(&w, &w.admin, METADEF_CREATE, NULL, NULL, "{\"namespace\":\"n\"}"));
     for (unsigned made = 0, round = 0; round < 2; round++) {
         for (; made < (round == 0 ? 10 : 1000); made++) {
@@ -409,17 +410,17 @@ static void hosts_of_an_older_version_get_no_command_that_they_lack(void **state
     struct world w;
     struct answer a;
     world_open(&w);
-    cluster_load_divides_set(w.load, HOSTS_LACK);
+    cluster_hosts_know_set(w.load, ABILITY_METADEF_ENTRIES, HOSTS_LACK);
     check_ok(change(&w, &w.admin, METADEF_CREATE, NULL, NULL, "{\"namespace\":\"old\"}"));
     check_ok(change(&w, &w.admin, METADEF_TAG_CREATE, "old", "t", NULL));
     check_int(entries_stored(&w), 0);
-    cluster_load_divides_set(w.load, HOSTS_KNOW);
+    cluster_hosts_know_set(w.load, ABILITY_METADEF_ENTRIES, HOSTS_KNOW);
     check_ok(change(&w, &w.admin, METADEF_CREATE, NULL, NULL, "{\"namespace\":\"new\"}"));
     /* A host that is down, so that nobody has heard of it, does not keep the others from work. */
-    cluster_load_divides_set(w.load, HOSTS_UNHEARD);
+    cluster_hosts_know_set(w.load, ABILITY_METADEF_ENTRIES, HOSTS_UNHEARD);
     check_ok(change(&w, &w.admin, METADEF_TAG_CREATE, "new", "t", NULL));
     check_int(entries_stored(&w), 1);
-    cluster_load_divides_set(w.load, HOSTS_LACK);
+    cluster_hosts_know_set(w.load, ABILITY_METADEF_ENTRIES, HOSTS_LACK);
     send(&w, &w.admin, METADEF_TAG_CREATE, "new", "u", NULL, &a);
     check_code(world_wait(&w, &a), TSR_EAGAIN);
     check(strstr(a.err.msg, "upgrade it first") != NULL);

@@ -49,7 +49,7 @@ static void the_log_gives_the_quota_to_one_of_any_two_routes(void **state)
         char a[40], b[40], text[160];
         int64_t size = rows[n / 4].second;
         world_open(&w);
-        cluster_ledger_known_set(w.load, true);
+        cluster_hosts_know_set(w.load, ABILITY_LEDGER, HOSTS_KNOW);
         (void)snprintf(text, sizeof(text),
                        "{\"op\":\"dir.put\",\"kind\":\"quota\",\"id\":\"p1\",\"value\":{%s}}",
                        rows[n / 4].limit);
@@ -76,7 +76,7 @@ static void stored_bytes_are_recorded_only_if_all_hosts_know_them(void **state)
         struct err err = {0};
         char id[40];
         world_open(&w);
-        cluster_ledger_known_set(w.load, known);
+        cluster_hosts_know_set(w.load, ABILITY_LEDGER, known ? HOSTS_KNOW : HOSTS_LACK);
         world_create(&w, raw, id);
         check_ok(world_upload(&w, id, sparse, sizeof(sparse), &err));
         json_t *record = world_record(&w, id);

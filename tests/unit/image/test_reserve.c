@@ -124,7 +124,7 @@ static void check_beside_pieces(bool log_checks)
     struct world w;
     struct source s;
     world_open(&w);
-    cluster_ledger_known_set(w.load, log_checks);
+    cluster_hosts_know_set(w.load, ABILITY_LEDGER, log_checks ? HOSTS_KNOW : HOSTS_LACK);
     quota_set(&w, &kinds[0], QUOTA);
     (void)snprintf(text, sizeof(text),
                    "{\"op\":\"dir.put\",\"kind\":\"upload\",\"id\":\"01234567-89ab-4def-8123-"
@@ -217,7 +217,7 @@ static void of_two_that_reach_the_limit_together_the_first_goes_on(void **state)
         struct source a, b;
         char text[160];
         world_open(&w);
-        cluster_ledger_known_set(w.load, n % 2 == 0);
+        cluster_hosts_know_set(w.load, ABILITY_LEDGER, n % 2 == 0 ? HOSTS_KNOW : HOSTS_LACK);
         quota_set(&w, &kinds[n / 2], QUOTA);
         source_open(&a, &w, &kinds[n / 2], 1);
         source_open(&b, &w, &kinds[n / 2], 2);

@@ -1,11 +1,11 @@
-#include "cluster/status/roll_call.h"
+#include "cluster/probes/roll_call.h"
 
 #include <stdlib.h>
 
 #include "cluster/health.h"
 #include "cluster/host_notes.h"
 #include "cluster/send.h"
-#include "cluster/status/private.h"
+#include "cluster/probes/private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -28,7 +28,7 @@ struct roll_calls {
 
 static uint64_t *missed_ms(struct cluster *c, const struct host_seen *host)
 {
-    return host_note(&c->status->roll_calls->missed_ms, host);
+    return host_note(&c->probes->roll_calls->missed_ms, host);
 }
 
 struct roll_calls *roll_calls_new(void)

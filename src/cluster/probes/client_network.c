@@ -9,14 +9,14 @@
  *
  * Invariant: one neighbour is asked at a time, because the same thread must keep the virtual IP
  * set. */
-#include "cluster/status/client_network.h"
+#include "cluster/probes/client_network.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
-#include "cluster/status/private.h"
+#include "cluster/probes/private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -91,7 +91,7 @@ static void question_done(struct work *work)
 {
     struct question *q = container_of(work, struct question, work);
     struct cluster *c = q->c;
-    struct client_network *n = c->status->client_network;
+    struct client_network *n = c->probes->client_network;
     tsr_assert(n->asking);
     n->asking = false;
     if (n->in_doubt) {
@@ -117,7 +117,7 @@ static void add_candidate(struct network *all, size_t *count, const struct netwo
 
 static size_t list_candidates(struct cluster *c, struct network out[CANDIDATES_MAX])
 {
-    const struct client_network *n = c->status->client_network;
+    const struct client_network *n = c->probes->client_network;
     size_t count = 0;
     for (size_t i = 0; i < n->known_count; i++) {
         add_candidate(out, &count, &n->known[i]);
@@ -137,7 +137,7 @@ static size_t list_candidates(struct cluster *c, struct network out[CANDIDATES_M
 
 void client_network_tick(struct cluster *c, bool in_doubt)
 {
-    struct client_network *n = c->status->client_network;
+    struct client_network *n = c->probes->client_network;
     const struct endpoint_options *o = endpoint_network(c->o.endpoint);
     if (!in_doubt || o == NULL || o->net->ops->neighbours == NULL || c->stopping) {
         *n = (struct client_network){.asking = n->asking};
@@ -165,7 +165,7 @@ void client_network_tick(struct cluster *c, bool in_doubt)
 
 void client_network_report(struct cluster *c, json_t *report)
 {
-    const struct client_network *n = c->status->client_network;
+    const struct client_network *n = c->probes->client_network;
     json_auto_t *named = json_array();
     for (size_t i = 0; i < n->known_count; i++) {
         char text[VIRTUAL_IP_TEXT];

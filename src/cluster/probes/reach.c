@@ -31,10 +31,10 @@
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
 #include "cluster/state.h"
-#include "cluster/status/client_network.h"
-#include "cluster/status/private.h"
-#include "cluster/status/reach.h"
-#include "cluster/status/reach_private.h"
+#include "cluster/probes/client_network.h"
+#include "cluster/probes/private.h"
+#include "cluster/probes/reach.h"
+#include "cluster/probes/reach_private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -72,8 +72,8 @@ void cluster_set_contacts(struct cluster *c, const json_t *contacts)
     for (size_t i = 0; i < json_array_size(copy); i++) {
         json_set_str(json_array_get(copy, i), "state", "up");
     }
-    hosts_free(c->status->reach->contacts);
-    c->status->reach->contacts = hosts_decode(copy);
+    hosts_free(c->probes->reach->contacts);
+    c->probes->reach->contacts = hosts_decode(copy);
 }
 
 static const char *const port_names[REACH_PORTS] = {"api", "data", "consensus"};
@@ -85,7 +85,7 @@ static uint64_t key_of(uint64_t host, enum reach_port port)
 
 static struct port_probe *probe_of(struct cluster *c, uint64_t key)
 {
-    struct reach *reach = c->status->reach;
+    struct reach *reach = c->probes->reach;
     uint64_t host = key & (((uint64_t)1 << PORT_SHIFT) - 1);
     enum reach_port port = (enum reach_port)(key >> PORT_SHIFT);
     for (size_t i = 0; i < reach->count; i++) {
@@ -154,7 +154,7 @@ static void probe_port(struct cluster *c, const struct host *host, enum reach_po
 /* The first miss is enough, so that the neighbours' answer is known when the miss is reported. */
 static bool misses_an_api(struct cluster *c)
 {
-    struct reach *reach = c->status->reach;
+    struct reach *reach = c->probes->reach;
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = state_ready(c) ? cluster_load_get(c->o.load, hosts) : 0;
     for (size_t i = 0; i < reach->count; i++) {
@@ -170,7 +170,7 @@ static bool misses_an_api(struct cluster *c)
 
 void reach_probe(struct cluster *c)
 {
-    struct reach *reach = c->status->reach;
+    struct reach *reach = c->probes->reach;
     uint64_t now = cluster_now(c);
     client_network_tick(c, misses_an_api(c));
     if (c->o.probe == NULL || now - reach->probed_ms < PROBE_EVERY_MS) {
@@ -208,7 +208,7 @@ bool reach_missed(struct cluster *c, uint64_t host)
 
 bool reach_api_answered(const struct cluster *c, uint64_t host)
 {
-    struct reach *reach = c->status->reach;
+    struct reach *reach = c->probes->reach;
     for (size_t i = 0; i < reach->count; i++) {
         if (reach->probes[i].host == host && reach->probes[i].port == REACH_API) {
             return reach->probes[i].misses == 0;
@@ -219,7 +219,7 @@ bool reach_api_answered(const struct cluster *c, uint64_t host)
 
 void reach_forget(struct cluster *c, uint64_t host)
 {
-    struct reach *reach = c->status->reach;
+    struct reach *reach = c->probes->reach;
     for (size_t i = reach->count; i-- > 0;) {
         if (reach->probes[i].host == host) {
             reach->probes[i] = reach->probes[--reach->count];
@@ -229,12 +229,12 @@ void reach_forget(struct cluster *c, uint64_t host)
 
 void reach_note_blocked(struct cluster *c, bool blocked)
 {
-    c->status->reach->blocked = blocked;
+    c->probes->reach->blocked = blocked;
 }
 
 void reach_report(struct cluster *c, json_t *report)
 {
-    struct reach *reach = c->status->reach;
+    struct reach *reach = c->probes->reach;
     json_auto_t *ports = json_array();
     json_t *list = json_array();
     for (size_t i = 0; i < reach->count; i++) {
@@ -257,7 +257,6 @@ void reach_report(struct cluster *c, json_t *report)
         json_object_set_new(report, "serving", json_true());
     }
     client_network_report(c, report);
-    endpoint_report(c, report);
 }
 
 static bool has(const json_t *list, uint64_t host)
@@ -306,7 +305,7 @@ static const struct host_report *only_other(struct cluster *c, const struct host
 static bool blamed_by_other(struct cluster *c, const struct hosts *hosts, struct host_seen *s)
 {
     uint64_t other_id = 0, now = cluster_now(c);
-    uint64_t *since_ms = host_note(&c->status->reach->blamed_ms, s);
+    uint64_t *since_ms = host_note(&c->probes->reach->blamed_ms, s);
     const struct host_report *own = &s->report, *other = only_other(c, hosts, s->id, &other_id);
     bool missed = endpoint_seen(c->o.endpoint) != ADDRESS_NONE && other != NULL &&
                   !other->endpoint_unfit && has(other->unreached, s->id) && !own->serving;
@@ -350,7 +349,7 @@ void reach_duty(struct cluster *c)
         bool blamed = h->role == HOST_IMAGE && blamed_by_other(c, hosts, s);
         bool now = (blamed || (cut < image && believed(c, h->id))) && health_fresh(c, h->id) &&
                    !just_back(c, s);
-        uint64_t *was_cut = host_note(&c->status->reach->cut, s);
+        uint64_t *was_cut = host_note(&c->probes->reach->cut, s);
         if (now != (*was_cut != 0)) {
             *was_cut = now;
             log_warn("cluster", "the API of host %s %s", h->name,
@@ -419,7 +418,7 @@ static void warn_port(struct cluster *c, json_t *list, const struct hosts *hosts
             used += n > 0 ? (size_t)n : 0;
         }
     }
-    if (used == 0 && id == c->o.self && port == REACH_CONSENSUS && c->status->reach->blocked) {
+    if (used == 0 && id == c->o.self && port == REACH_CONSENSUS && c->probes->reach->blocked) {
         used = str_copy(by, sizeof(by), "the others"); /* without a leader, no reports come */
     }
     if (used > 0) {
@@ -440,7 +439,7 @@ static void warn_contact(struct cluster *c, json_t *list, const struct host *hos
 
 void reach_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
-    const struct hosts *contacts = c->status->reach->contacts;
+    const struct hosts *contacts = c->probes->reach->contacts;
     if (contacts != NULL) {
         hosts_each(host, contacts) {
             warn_contact(c, list, host, REACH_DATA);

@@ -16,7 +16,7 @@
  * work on the other one. So the leader marks the first as isolated, and work goes elsewhere.
  *
  * Invariant: each path has at most one ping and one measurement under way. */
-#include "cluster/status/data_path.h"
+#include "cluster/probes/data_path.h"
 
 #include <stdlib.h>
 
@@ -24,8 +24,8 @@
 #include "cluster/host_notes.h"
 #include "cluster/members/hosts.h"
 #include "cluster/state.h"
-#include "cluster/status/private.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/private.h"
+#include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/log.h"
@@ -88,7 +88,7 @@ struct data_paths *data_paths_new(void)
 
 void cluster_set_packet_probe(struct cluster *c, packet_probe_fn probe)
 {
-    c->status->data_paths->measure = probe;
+    c->probes->data_paths->measure = probe;
 }
 
 /* NULL: the host is not in the table of health.c. A new entry there begins with a new path. */
@@ -96,7 +96,7 @@ static struct data_path *path_to(struct cluster *c, uint64_t host)
 {
     for (size_t i = 0; i < health_count(c); i++) {
         const struct host_seen *seen = health_at(c, i);
-        struct data_path *path = &c->status->data_paths->by_slot[seen->slot];
+        struct data_path *path = &c->probes->data_paths->by_slot[seen->slot];
         if (seen->id != host) {
             continue;
         }
@@ -157,7 +157,7 @@ static void send_ping(struct cluster *c, struct data_path *path, uint64_t host, 
         .c = c, .serial = path->serial, .sent_ms = cluster_now(c), .pause_ms = pause_ms};
     ping->call = (struct peer_call){.host_id = host,
                                     .type = PEER_PING,
-                                    .body = {c->status->data_paths->body, BODY_BYTES},
+                                    .body = {c->probes->data_paths->body, BODY_BYTES},
                                     .timeout_ms = TIMEOUT_MS,
                                     .cb = on_ping,
                                     .arg = ping};
@@ -178,7 +178,7 @@ void cluster_packets_measured(struct cluster *c, uint64_t host, struct packet_lo
 
 static void measure(struct cluster *c, struct data_path *path, const struct host *host)
 {
-    packet_probe_fn probe = c->status->data_paths->measure;
+    packet_probe_fn probe = c->probes->data_paths->measure;
     if (probe == NULL || path->measuring || cluster_now(c) < path->measure_next_ms) {
         return;
     }
@@ -328,7 +328,7 @@ void data_path_duty(struct cluster *c)
         if (s == NULL || s->report.json == NULL) {
             continue;
         }
-        uint64_t *since_ms = host_note(&c->status->data_paths->isolated_ms, s);
+        uint64_t *since_ms = host_note(&c->probes->data_paths->isolated_ms, s);
         if (!some_work || !takes_part(c, host) || reaches_any(c, hosts, host)) {
             *since_ms = 0;
         } else if (*since_ms == 0) {

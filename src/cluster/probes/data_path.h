@@ -1,7 +1,7 @@
 /* Whether image data gets from one host to another (data_path.c). Private to cluster/; control
  * loop. */
-#ifndef CLUSTER_STATUS_DATA_PATH_H
-#define CLUSTER_STATUS_DATA_PATH_H
+#ifndef CLUSTER_PROBES_DATA_PATH_H
+#define CLUSTER_PROBES_DATA_PATH_H
 
 #include "cluster/internal.h"
 

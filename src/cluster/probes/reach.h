@@ -1,7 +1,7 @@
 /* Which ports of other hosts this host reaches, and which hosts clients cannot reach (reach.c).
  * Private to cluster/; control loop. */
-#ifndef CLUSTER_STATUS_REACH_H
-#define CLUSTER_STATUS_REACH_H
+#ifndef CLUSTER_PROBES_REACH_H
+#define CLUSTER_PROBES_REACH_H
 
 #include "cluster/internal.h"
 

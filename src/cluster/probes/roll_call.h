@@ -1,7 +1,7 @@
 /* A report stays fresh for seconds after its host has died. So before the leader says that a host
  * may go, it pings the hosts that it counts on. Private to cluster/; control loop. */
-#ifndef CLUSTER_STATUS_ROLL_CALL_H
-#define CLUSTER_STATUS_ROLL_CALL_H
+#ifndef CLUSTER_PROBES_ROLL_CALL_H
+#define CLUSTER_PROBES_ROLL_CALL_H
 
 #include "cluster/internal.h"
 

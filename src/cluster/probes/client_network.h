@@ -1,7 +1,7 @@
 /* Whether this host is still on the clients' network (client_network.c). Private to cluster/;
  * control loop. */
-#ifndef CLUSTER_STATUS_CLIENT_NETWORK_H
-#define CLUSTER_STATUS_CLIENT_NETWORK_H
+#ifndef CLUSTER_PROBES_CLIENT_NETWORK_H
+#define CLUSTER_PROBES_CLIENT_NETWORK_H
 
 #include "cluster/internal.h"
 

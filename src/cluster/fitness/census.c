@@ -1,14 +1,13 @@
 /* A status says how many images lack replicas, and must not read every record for that. So each
  * host counts the images by the set of hosts that hold them (census.h). It keeps the last complete
  * count for answers, while the next one may be running in slices. */
-#include "cluster/status/census.h"
+#include "cluster/fitness/census.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/internal.h"
-#include "cluster/status/private.h"
-#include "cluster/status/status.h"
+#include "cluster/fitness/roster.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
 #include "tessera/base/need.h"
@@ -142,29 +141,29 @@ static void step(struct census *s, const json_t *hosts)
 static void on_timer(struct timer *timer)
 {
     struct census *s = container_of(timer, struct census, timer);
-    json_auto_t *hosts = is_due(s) ? status_hosts(s->c) : NULL;
+    json_auto_t *hosts = is_due(s) ? roster_read(s->c) : NULL;
     timer_start(timer, LOOK_MS);
     step(s, hosts);
 }
 
 void census_start(struct cluster *c)
 {
-    c->status->census = tsr_need(calloc(1, sizeof(*c->status->census)));
-    c->status->census->c = c;
-    timer_init(&c->status->census->timer, c->o.loop, on_timer);
-    timer_start(&c->status->census->timer, LOOK_MS);
+    c->census = tsr_need(calloc(1, sizeof(*c->census)));
+    c->census->c = c;
+    timer_init(&c->census->timer, c->o.loop, on_timer);
+    timer_start(&c->census->timer, LOOK_MS);
 }
 
 void census_end(struct cluster *c)
 {
-    struct census *s = c->status->census;
+    struct census *s = c->census;
     if (s != NULL) {
         timer_stop(&s->timer);
         count_free(s->done);
         count_free(s->running);
         free(s->lent);
         free(s);
-        c->status->census = NULL;
+        c->census = NULL;
     }
 }
 
@@ -180,7 +179,7 @@ static uint64_t translate(uint64_t set, const uint64_t now[CLUSTER_HOSTS_MAX])
 
 bool census_fill(struct cluster *c, const json_t *hosts, struct tolerance *t)
 {
-    struct census *s = c->status->census;
+    struct census *s = c->census;
     uint64_t now[CLUSTER_HOSTS_MAX] = {0};
     size_t at = 0, size;
     const void *key;

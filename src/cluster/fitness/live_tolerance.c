@@ -1,4 +1,4 @@
-#include "cluster/status/live_tolerance.h"
+#include "cluster/fitness/live_tolerance.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,9 +7,9 @@
 #include "cluster/health.h"
 #include "cluster/internal.h"
 #include "cluster/members/pair.h"
-#include "cluster/status/census.h"
-#include "cluster/status/roll_call.h"
-#include "cluster/status/status.h"
+#include "cluster/fitness/census.h"
+#include "cluster/probes/roll_call.h"
+#include "cluster/fitness/roster.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
@@ -65,7 +65,7 @@ void live_tolerance_of(struct cluster *c, const json_t *hosts, struct live_toler
 
 int live_tolerance_read(struct cluster *c, struct live_tolerance *out)
 {
-    json_auto_t *hosts = status_hosts(c);
+    json_auto_t *hosts = roster_read(c);
     if (hosts == NULL) {
         return TSR_EUNAVAILABLE;
     }

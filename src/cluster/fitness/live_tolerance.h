@@ -1,7 +1,7 @@
 /* The tolerance of the running cluster (tessera/cluster/tolerance.h) as this host sees it, and how
  * it is shown. Private to cluster/; control loop. */
-#ifndef CLUSTER_STATUS_LIVE_TOLERANCE_H
-#define CLUSTER_STATUS_LIVE_TOLERANCE_H
+#ifndef CLUSTER_FITNESS_LIVE_TOLERANCE_H
+#define CLUSTER_FITNESS_LIVE_TOLERANCE_H
 
 #include "tessera/cluster/tolerance.h"
 
@@ -11,7 +11,7 @@ struct live_tolerance {
     bool counted; /* the images are known */
 };
 
-/* @hosts: as status_hosts returns them. */
+/* @hosts: as roster_read returns them. */
 void live_tolerance_of(struct cluster *c, const json_t *hosts, struct live_tolerance *out);
 /* The same with the hosts of now. It fails if their records cannot be read. */
 __attribute__((warn_unused_result)) int live_tolerance_read(struct cluster *c,
@@ -20,10 +20,5 @@ __attribute__((warn_unused_result)) int live_tolerance_read(struct cluster *c,
 json_t *live_tolerance_names(const struct tolerance *t, uint64_t set);
 /* Returns the member `tolerance` of a status, as a new reference. */
 json_t *live_tolerance_render(const struct live_tolerance *o);
-
-/* live_tolerance_warnings.c: adds what the operator has asked for and does not have. @known: this
- * host has run for long enough to know which hosts are up. */
-void live_tolerance_warnings(struct cluster *c, const struct live_tolerance *o, bool known,
-                             json_t *list);
 
 #endif

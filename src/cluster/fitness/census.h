@@ -4,8 +4,8 @@
  * host keeps its own, because a host without a leader must also say what is lacking. A small
  * library is counted again for each question after a change. A large one is counted in the
  * background, in a small share of the loop's time. Private to cluster/; control loop. */
-#ifndef CLUSTER_STATUS_CENSUS_H
-#define CLUSTER_STATUS_CENSUS_H
+#ifndef CLUSTER_FITNESS_CENSUS_H
+#define CLUSTER_FITNESS_CENSUS_H
 
 #include "tessera/cluster/tolerance.h"
 

@@ -1,9 +1,9 @@
 /* The state of reach.c. */
-#ifndef CLUSTER_STATUS_REACH_PRIVATE_H
-#define CLUSTER_STATUS_REACH_PRIVATE_H
+#ifndef CLUSTER_PROBES_REACH_PRIVATE_H
+#define CLUSTER_PROBES_REACH_PRIVATE_H
 
 #include "cluster/host_notes.h"
-#include "cluster/status/reach.h"
+#include "cluster/probes/reach.h"
 
 /* What this host knows about one port of another host. */
 struct port_probe {

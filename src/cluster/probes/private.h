@@ -1,0 +1,16 @@
+/* Where the parts in probes/ find their state. Each of these structs is known only to the part that
+ * owns it. */
+#ifndef CLUSTER_PROBES_PRIVATE_H
+#define CLUSTER_PROBES_PRIVATE_H
+
+#include "cluster/internal.h"
+
+struct probes_parts {
+    struct reach *reach;
+    struct data_paths *data_paths;
+    struct client_network *client_network;
+    struct belonging *belonging;
+    struct roll_calls *roll_calls;
+};
+
+#endif

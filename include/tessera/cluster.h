@@ -13,6 +13,7 @@
 
 #include "tessera/base/buf.h"
 #include "tessera/chunk.h"
+#include "tessera/cluster/fitness.h"
 #include "tessera/cluster/host_report.h"
 #include "tessera/consensus.h"
 #include "tessera/meta.h"
@@ -29,22 +30,25 @@ struct placement_host {
     bool image_role; /* stores image data */
     /* down, or without its disk, for longer than repair_after, so other hosts make its replicas */
     bool lost;
-    bool isolated; /* its image data gets to no other host, while that of another one does */
     struct host_work cannot;
     int64_t available_bytes, total_bytes; /* -1 = unknown */
-    unsigned weight; /* 100 = normal; 0 = gets no new data; PLACEMENT_LAST_CHOICE */
+    unsigned weight;                      /* of its record; 100 is normal */
+    unsigned flaws; /* besides those that the fields above stand for: see fitness_flaws */
 };
-/* A host that will be switched off. It only gets data if there are too few others. */
-enum { PLACEMENT_LAST_CHOICE = 1 };
+/* Whether it gets new data at all. Unlike on a full host, no deletion would change a no. */
+static inline bool placement_is_open(const struct placement_host *h)
+{
+    return h->weight > 0 && fitness_allows(DUTY_STORE, h->flaws);
+}
+/* Whether it gets data at most if there are too few others, as when it will be switched off. */
+static inline bool placement_is_last_choice(const struct placement_host *h)
+{
+    return h->weight == 0 || fitness_rank(DUTY_STORE, h->flaws) > 0;
+}
 /* Whether @id is among the @count hosts in @ids. */
 bool hosts_contain(const uint64_t *ids, size_t count, uint64_t id);
 /* Whether it can store an image of @size bytes (-1 unknown), as far as is known. */
 bool placement_has_room(const struct placement_host *h, int64_t size);
-/* Whether it can run work that ends with a change, such as an import or the check of pieces. */
-static inline bool placement_can_work(const struct placement_host *h)
-{
-    return h->up && h->image_role && !h->cannot.commit && !h->isolated;
-}
 /* The host that uploads do without although it is only full, or 0. One full host beside others is a
  * fault like a failed disk. If several are full, the cluster is, and uploads are refused. */
 uint64_t placement_excused(const struct placement_host *hosts, size_t count);
@@ -288,13 +292,12 @@ void cluster_on_lost(struct cluster *c);
 /* Whether this host can accept changes now, whether it is the admin endpoint, and how old its
  * knowledge is. Any thread. */
 struct cluster_health {
-    bool ready;          /* it has contact to an elected leader */
-    bool behind;         /* it lacks many changes that the others have, so its answers take long */
-    bool leader;         /* this host leads */
-    bool cut;            /* clients cannot reach this host, though the other hosts can */
-    bool disk_hangs;     /* requests here may wait for it without end */
-    bool in_maintenance; /* clients should be sent to other hosts */
-    bool endpoint;       /* this host is the admin endpoint, and its lease is valid */
+    bool ready;         /* it has contact to an elected leader */
+    bool behind;        /* it lacks many changes that the others have, so its answers take long */
+    bool leader;        /* this host leads */
+    unsigned flaws;     /* of this host */
+    unsigned outranked; /* a bit for each duty for which another host ranks better */
+    bool endpoint;      /* this host is the admin endpoint, and its lease is valid */
     uint64_t leader_host, endpoint_host, endpoint_epoch;
     uint64_t stale_ms; /* time since the last proof of a quorum; UINT64_MAX = never */
     bool met;          /* there was one since the process started */

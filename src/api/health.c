@@ -4,6 +4,7 @@
 
 #include "api/face.h"
 #include "api/v1/cluster.h"
+#include "tessera/base/assert.h"
 #include "tessera/meta.h"
 
 static void answer(struct api_req *r, bool good, const char *why_not)
@@ -11,29 +12,54 @@ static void answer(struct api_req *r, bool good, const char *why_not)
     api_text(r, good ? 200 : 503, "text/plain", good ? "OK\n" : why_not);
 }
 
-static bool draining(const struct api_req *r)
+/* With the flaws that this thread knows sooner than the cluster service. */
+static struct cluster_health health_of(const struct api_req *r)
 {
-    return r->o->draining != NULL && atomic_load(r->o->draining);
-}
-
-static bool quorum(const struct api_req *r)
-{
-    struct cluster_health health;
-    if (r->o->cluster == NULL) {
-        return false;
-    }
-    cluster_health(r->o->cluster, &health);
-    return health.ready;
-}
-
-/* The host catches up with the others, and answers nothing before it has. */
-static bool behind(const struct api_req *r)
-{
-    struct cluster_health health = {.behind = false};
+    struct cluster_health health = {.ready = false};
     if (r->o->cluster != NULL) {
         cluster_health(r->o->cluster, &health);
     }
-    return health.ready && health.behind;
+    bool stopping = r->o->draining != NULL && atomic_load(r->o->draining);
+    bool damaged = r->o->meta != NULL && meta_damaged(r->o->meta) > 0;
+    health.flaws &= ~(unsigned)(FLAW_STOPPING | FLAW_DAMAGED);
+    health.flaws |= (stopping ? FLAW_STOPPING : 0) | (damaged ? FLAW_DAMAGED : 0);
+    if (!health.ready) {
+        health.flaws |= FLAW_NO_QUORUM;
+    } else if (health.behind) { /* without a quorum it cannot catch up, and serves what it has */
+        health.flaws |= FLAW_BEHIND;
+    }
+    return health;
+}
+
+static unsigned objections(const struct api_req *r, enum duty duty)
+{
+    struct cluster_health health = health_of(r);
+    return fitness_objections(duty, health.flaws, (health.outranked >> duty & 1) != 0);
+}
+
+/* @able: the route's own condition. @otherwise: the reason if no flaw has a text for it. */
+static void answer_for(struct api_req *r, enum duty duty, bool able, const char *otherwise)
+{
+    static const struct {
+        unsigned flaws;
+        const char *text;
+    } reasons[] = {
+        {FLAW_STOPPING, "stopping\n"},
+        {FLAW_MAINTENANCE, "maintenance\n"},
+        {FLAW_DAMAGED, "damaged store\n"},
+        {FLAW_UNREACHABLE, "clients cannot reach this host\n"},
+        {FLAWS_DISK_HANGS, "a disk hangs\n"},
+        {FLAW_BEHIND, "catching up\n"},
+        {FLAW_ISOLATED, "image data reaches no other host\n"},
+    };
+    unsigned flaws = objections(r, duty);
+    for (size_t i = 0; i < array_len(reasons); i++) {
+        if ((flaws & reasons[i].flaws) != 0) {
+            answer(r, false, reasons[i].text);
+            return;
+        }
+    }
+    answer(r, able && flaws == 0, otherwise);
 }
 
 /* The process answers. */
@@ -42,112 +68,50 @@ static void live(struct api_req *r)
     answer(r, true, "");
 }
 
-/* Records of this host's store are damaged, so other hosts answer better. */
-static bool damaged(struct api_req *r)
-{
-    return r->o->meta != NULL && meta_damaged(r->o->meta) > 0;
-}
-
-/* The other hosts cannot connect to this host's API, though they talk to it. */
-static bool cut(const struct api_req *r)
-{
-    struct cluster_health health = {.cut = false};
-    if (r->o->cluster != NULL) {
-        cluster_health(r->o->cluster, &health);
-    }
-    return health.cut;
-}
-
-/* An operator is about to stop this host. */
-static bool in_maintenance(const struct api_req *r)
-{
-    struct cluster_health health = {.in_maintenance = false};
-    if (r->o->cluster != NULL) {
-        cluster_health(r->o->cluster, &health);
-    }
-    return health.in_maintenance;
-}
-
-/* That counts only while another image host is up whose disks answer. */
-static bool disk_hangs(const struct api_req *r)
-{
-    struct cluster_health health = {.disk_hangs = false};
-    if (r->o->cluster != NULL) {
-        cluster_health(r->o->cluster, &health);
-    }
-    return health.disk_hangs;
-}
-
-/* The host welcomes new requests: it belongs to a cluster that has a leader, and it is not
- * stopping. */
+/* The host welcomes new requests. */
 static void ready(struct api_req *r)
 {
-    answer(r,
-           !draining(r) && !in_maintenance(r) && quorum(r) && !damaged(r) && !cut(r) &&
-               !disk_hangs(r) && !behind(r),
-           draining(r)         ? "stopping\n"
-           : in_maintenance(r) ? "maintenance\n"
-           : damaged(r)        ? "damaged store\n"
-           : cut(r)            ? "clients cannot reach this host\n"
-           : disk_hangs(r)     ? "a disk hangs\n"
-           : behind(r)         ? "catching up\n"
-                               : "no leader\n");
+    answer_for(r, DUTY_READY, true, "no leader\n");
+}
+
+static void healthcheck(struct api_req *r)
+{
+    bool good = objections(r, DUTY_READY) == 0;
+    api_text(r, good ? 200 : 503, "text/plain", good ? "OK" : "UNAVAILABLE");
 }
 
 /* Images can be read here, even if they may be stale. */
 static void readable(struct api_req *r)
 {
-    struct cluster_health health = {.applied = 0};
-    if (r->o->cluster != NULL) {
-        cluster_health(r->o->cluster, &health);
-    }
-    bool good = health.applied > 0 &&
-                (health.ready || cluster_stale_access(&health, &r->o->stale).public_images);
-    answer(r, good && !draining(r) && !damaged(r) && !behind(r),
-           draining(r)  ? "stopping\n"
-           : damaged(r) ? "damaged store\n"
-           : behind(r)  ? "catching up\n"
-                        : "no data to serve\n");
+    struct cluster_health health = health_of(r);
+    bool has_data = health.applied > 0 &&
+                    (health.ready || cluster_stale_access(&health, &r->o->stale).public_images);
+    answer_for(r, DUTY_READ, has_data, "no data to serve\n");
+}
+
+static bool is_formed(const struct api_req *r)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *cluster = NULL;
+    return r->o->meta != NULL && meta_view_open(r->o->meta, &view) == 0 &&
+           meta_cluster_get(view, &cluster) == 0;
 }
 
 /* Changes and uploads are accepted here. */
 static void writable(struct api_req *r)
 {
-    bool formed = false;
-    if (r->o->meta != NULL) {
-        meta_view_auto_t *view = NULL;
-        json_auto_t *cluster = NULL;
-        if (meta_view_open(r->o->meta, &view) == 0) {
-            formed = meta_cluster_get(view, &cluster) == 0;
-        }
-    }
-    answer(r, formed && quorum(r) && !draining(r) && !cut(r) && !disk_hangs(r) && !behind(r),
-           draining(r)     ? "stopping\n"
-           : cut(r)        ? "clients cannot reach this host\n"
-           : disk_hangs(r) ? "a disk hangs\n"
-           : behind(r)     ? "catching up\n"
-                           : "no quorum\n");
+    answer_for(r, DUTY_WRITE, is_formed(r), "no quorum\n");
 }
 
 /* This host holds the admin endpoint now. */
 static void admin(struct api_req *r)
 {
-    struct cluster_health health = {.endpoint = false};
-    if (r->o->cluster != NULL) {
-        cluster_health(r->o->cluster, &health);
-    }
-    answer(r, health.endpoint, "not the admin endpoint\n");
+    answer(r, health_of(r).endpoint, "not the admin endpoint\n");
 }
 
 static void maintenance(struct api_req *r)
 {
-    answer(r, !draining(r) && !in_maintenance(r), draining(r) ? "stopping\n" : "maintenance\n");
-}
-
-static void healthcheck(struct api_req *r)
-{
-    bool good = !draining(r) && !in_maintenance(r) && quorum(r) && !disk_hangs(r) && !behind(r);
-    api_text(r, good ? 200 : 503, "text/plain", good ? "OK" : "UNAVAILABLE");
+    answer_for(r, DUTY_STAY, true, "maintenance\n");
 }
 
 /* The four answers of the status, for users who may not read the rest of it. */

@@ -24,7 +24,6 @@
 #include "cluster/certificates/certificates.h"
 #include "cluster/clock/clock.h"
 #include "cluster/disks/disks.h"
-#include "cluster/handover.h"
 #include "cluster/health.h"
 #include "cluster/imports.h"
 #include "cluster/jobs/jobs.h"
@@ -35,6 +34,7 @@
 #include "cluster/members/pair.h"
 #include "cluster/members/parts.h"
 #include "cluster/members/rejoin.h"
+#include "cluster/moves.h"
 #include "cluster/orphans/orphans.h"
 #include "cluster/events.h"
 #include "cluster/internal.h"
@@ -84,7 +84,7 @@ static void open_parts(struct cluster *c)
     c->reports = reports_new();
     c->leading = leading_new();
     c->lease = lease_new();
-    c->handover = handover_new();
+    c->moves = moves_new();
     c->events = events_new();
     c->imports = imports_new();
     c->upload_sessions = upload_sessions_new();
@@ -112,7 +112,7 @@ static void free_parts(struct cluster *c)
     free(c->reports);
     free(c->leading);
     free(c->lease);
-    free(c->handover);
+    free(c->moves);
     free(c->events);
     free(c->imports);
     free(c->upload_sessions);
@@ -203,6 +203,7 @@ static void on_duty_timer(struct timer *t)
         reach_duty(c);
         data_path_duty(c);
     }
+    moves_duty(c);
     lease_duty(c);
     members_duty(c);
     rejoin_duty(c);
@@ -269,7 +270,7 @@ int cluster_new(const struct cluster_options *options, struct cluster **out)
     timer_init(&c->lifecycle->lease_timer, c->o.loop, on_lease_timer);
     timer_init(&c->lifecycle->duty_timer, c->o.loop, on_duty_timer);
     calls_serve(c);
-    /* handover.c decides, because it knows which disks have room */
+    /* moves.c decides, because it knows which disks have room */
     consensus_keep_lead(c->o.consensus);
     *out = c;
     return 0;
@@ -335,7 +336,7 @@ void cluster_on_leader(struct cluster *c, uint64_t term)
     leading_begin(c);
     lease_on_leader(c);
     c->lifecycle->minute_ms = 0;
-    handover_on_leader(c);
+    moves_on_leader(c);
     health_forget_all(c);
     planner_want(c);
     timer_start(&c->lifecycle->duty_timer, 1);

@@ -12,14 +12,14 @@
  *
  * One report makes it fresh again, and the leader then records it as up. Silence counts only while
  * this host runs and leads (leading.h). A leader that is itself cut off records nobody as down, and
- * leaves that to its successor (handover.c).
+ * leaves that to its successor (moves.c).
  *
  * Invariant: the table has at most one entry for each host, and each entry has a slot of its own,
  * under which other parts keep their notes about that host (host_notes.h). */
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/handover.h"
+#include "cluster/fitness/judge.h"
 #include "cluster/health.h"
 #include "cluster/health_private.h"
 #include "cluster/members/addresses.h"
@@ -27,6 +27,7 @@
 #include "cluster/members/pair.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "cluster/moves.h"
 #include "cluster/placement/planner.h"
 #include "cluster/upload_sessions.h"
 #include "tessera/base/assert.h"
@@ -196,9 +197,6 @@ static void use_report(struct cluster *c, struct placement_host *p)
     p->up = p->up && (health_fresh(c, p->id) || not_heard_yet(c, s)) && !report->stopping;
     p->available_bytes = report->available_bytes;
     p->total_bytes = report->total_bytes;
-    if (report->disks_failed) { /* unlike on a full disk, no deletion will make room there */
-        p->weight = 0;
-    }
 }
 
 size_t health_places(struct cluster *c, const struct hosts *hosts,
@@ -214,13 +212,10 @@ size_t health_places(struct cluster *c, const struct hosts *hosts,
         p->id = h->id;
         (void)str_copy(p->zone, sizeof(p->zone), h->zone);
         p->image_role = h->role == HOST_IMAGE;
-        p->weight = h->weight > 0 && (host_has_drain(h) || h->in_maintenance)
-                        ? PLACEMENT_LAST_CHOICE
-                        : h->weight;
+        p->weight = h->weight;
         p->available_bytes = p->total_bytes = -1;
         p->up = h->state == HOST_UP;
-        p->cannot = health_cannot(c, h->id);
-        p->isolated = health_report(c, h->id)->verdicts[VERDICT_ISOLATED];
+        judge_host(c, h, p);
         if (c->leader) {
             use_report(c, p);
         }
@@ -266,7 +261,7 @@ static bool assess(struct cluster *c, const struct host *host)
     bool silent = id != c->o.self && leading_silence_ms(c, s) > c->o.down_ms;
     bool up = host->state == HOST_UP;
     bool leaves = pair_host_leaves(c, id);
-    if (up && (leaves || (silent && !handover_is_cut_off(c)))) {
+    if (up && (leaves || (silent && !moves_is_cut_off(c)))) {
         set_state(c, s, host, "down");
     } else if (!up && !leaves && health_fresh(c, id)) {
         set_state(c, s, host, "up");

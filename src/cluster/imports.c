@@ -63,6 +63,11 @@ static void send(struct cluster *c, json_t *command)
     }
 }
 
+static bool may_run(const struct placement_host *hosts, size_t count, size_t i, uint64_t but)
+{
+    return hosts[i].id != but && fitness_suits(DUTY_RUN_WORK, &hosts[i], hosts, count);
+}
+
 /* Chooses a host that may run an import, other than @but. The load of the hosts
  * is not known here, so the image's id spreads the imports. 0: none. */
 static uint64_t runner_choose(const struct placement_host *hosts, size_t count, uint64_t but,
@@ -70,7 +75,7 @@ static uint64_t runner_choose(const struct placement_host *hosts, size_t count, 
 {
     size_t fit = 0, want = 0;
     for (size_t i = 0; i < count; i++) {
-        fit += placement_can_work(&hosts[i]) && hosts[i].id != but;
+        fit += may_run(hosts, count, i, but);
     }
     if (fit == 0) {
         return 0;
@@ -80,7 +85,7 @@ static uint64_t runner_choose(const struct placement_host *hosts, size_t count, 
     }
     want %= fit;
     for (size_t i = 0; i < count; i++) {
-        if (placement_can_work(&hosts[i]) && hosts[i].id != but && want-- == 0) {
+        if (may_run(hosts, count, i, but) && want-- == 0) {
             return hosts[i].id;
         }
     }

@@ -25,7 +25,7 @@ struct cluster {
     struct reports *reports;
     struct leading *leading;
     struct lease *lease;
-    struct handover *handover;
+    struct moves *moves;
     struct events *events;
     struct imports *imports;
     struct upload_sessions *upload_sessions;

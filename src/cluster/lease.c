@@ -9,7 +9,7 @@
  * the next epoch only when LEASE_EXPIRY_MS have passed since its last answer. A new leader counts
  * from its election, because it does not know what the previous one answered. The second time is
  * longer than the first, with a margin for clock drift, so two hosts never have the role at once.
- * lease_choice.c says which host gets the role, and lease_move.c moves it while its holder lives.
+ * fitness/ says which host gets the role, and lease_move.c moves it while its holder lives.
  *
  * A grant has epoch + 1, and apply refuses it if another grant came first. It also has the leader's
  * term, and is refused in entries of another term. Otherwise a grant of a replaced leader could
@@ -35,6 +35,7 @@
 
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/endpoint/move_cause.h"
+#include "cluster/fitness/judge.h"
 #include "cluster/lease.h"
 #include "cluster/lease_private.h"
 #include "cluster/members/duplicate_process.h"
@@ -401,10 +402,6 @@ void lease_duty(struct cluster *c)
     }
     uint64_t host = (uint64_t)json_int(endpoint, "host", 0);
     uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
-    lease_move_away(c, host);
-    if (lease->granting) {
-        return;
-    }
 #ifndef TSR_BREAK_LEASE_WAIT
     if (lease_unrenewed_ms(c) < LEASE_EXPIRY_MS) {
         return;
@@ -414,13 +411,13 @@ void lease_duty(struct cluster *c)
         return;
     }
 #endif
-    uint64_t next = lease_pick(c, host);
+    uint64_t next = judge_pick_holder(c, host);
     if (next == 0) {
         /* there is no other host, so the holder gets a new epoch if it is alive */
-        next = lease_pick(c, 0);
+        next = judge_pick_holder(c, 0);
     }
     if (next != 0 && next != host && host != 0 && pair_holder_may_stay(c, host)) {
-        lease_move_asking(c, MOVE_NO_RENEWAL);
+        lease_move_asking(c, NULL, MOVE_NO_RENEWAL);
     } else if (next != 0) {
         lease->granting = true;
         lease_grant(c, next, epoch + 1, "holder lost its lease", NULL);

@@ -40,5 +40,8 @@ void lease_on_renew(struct cluster_op *op);
 void lease_duty(struct cluster *c);        /* grants the role again after the lease has ended */
 void lease_op_move(struct cluster_op *op); /* for an operator, or for a holder that `stops` */
 void lease_move(struct cluster_op *op, enum move_cause cause);
+/* Begins a move that nobody waits for, unless one was tried a moment ago. @to NULL: the best host.
+ */
+void lease_move_asking(struct cluster *c, const char *to, enum move_cause cause);
 
 #endif

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/fitness/judge.h"
 #include "cluster/health.h"
 #include "cluster/lease_private.h"
 #include "cluster/members/hosts.h"
@@ -98,25 +99,28 @@ static void moved_away(struct cluster_op *op, int status, json_t *result, const 
     op->c->lease->away_next_ms = cluster_now(op->c) + AWAY_PAUSE_MS;
 }
 
-void lease_move_asking(struct cluster *c, enum move_cause cause)
+void lease_move_asking(struct cluster *c, const char *to, enum move_cause cause)
 {
     if (cluster_now(c) < c->lease->away_next_ms) {
         return;
     }
     struct cluster_op *op = tsr_need(calloc(1, sizeof(*op)));
-    *op = (struct cluster_op){.c = c, .args = json_object(), .from = c->o.self, .done = moved_away};
+    *op = (struct cluster_op){.c = c,
+                              .args = tsr_need(json_pack("{s:s*}", "host", to)),
+                              .from = c->o.self,
+                              .done = moved_away};
     c->lease->away_next_ms = cluster_now(c) + AWAY_PAUSE_MS;
     lease_move(op, cause);
 }
 
 /* Whether @to is in maintenance or cannot take the virtual IP, while the holder is healthy.
- * lease_move_away would then undo the move at once, and running transfers would be cut for nothing.
+ * The leader would then undo the move at once, and running transfers would be cut for nothing.
  */
 static bool would_return(struct cluster *c, const struct host *to, uint64_t holder)
 {
     return to != NULL && (to->in_maintenance || endpoint_unfit(c, to->id)) && holder != 0 &&
            health_fresh(c, holder) && !health_stops(c, holder) &&
-           lease_flaw(c, holder) == FLAW_NONE;
+           fitness_rank(DUTY_HOLD_ADDRESS, judge_flaws(c, holder) & ~(unsigned)FLAW_DOWN) == 0;
 }
 
 /* The host that @op names, or else the best one. 0: there is none. */
@@ -124,7 +128,7 @@ static uint64_t target_of(const struct cluster_op *op, const struct hosts *hosts
 {
     const char *name = json_str(op->args, "host");
     if (name == NULL) {
-        return lease_pick(op->c, holder);
+        return judge_pick_holder(op->c, holder);
     }
     const struct host *named = hosts_by_name(hosts, name);
     return named != NULL ? named->id : 0;

@@ -1,4 +1,4 @@
-/* What lease.c, lease_choice.c and lease_move.c share. */
+/* What lease.c and lease_move.c share. */
 #ifndef CLUSTER_LEASE_PRIVATE_H
 #define CLUSTER_LEASE_PRIVATE_H
 
@@ -30,25 +30,5 @@ void lease_give_back(struct cluster *c, uint64_t epoch, void (*cb)(void *arg), v
  * renewal is answered until the outcome is known. */
 void lease_grant(struct cluster *c, uint64_t host, uint64_t epoch, const char *reason,
                  struct cluster_op *op);
-
-/* lease_choice.c */
-/* What speaks against a host as the holder, from the least to the worst. A disk that has failed is
- * no flaw, because its host passes the data of others on. One that hangs keeps requests waiting. */
-enum flaw {
-    FLAW_NONE,
-    FLAW_MAINTENANCE,
-    FLAW_ISOLATED,
-    FLAW_HUNG_DISK,
-    FLAW_NO_COMMIT,
-    FLAW_NO_CLIENTS
-};
-enum flaw lease_flaw(struct cluster *c, uint64_t host);
-/* The best host other than @avoid that stores images, is up, and has reported lately; or 0. */
-uint64_t lease_pick(struct cluster *c, uint64_t avoid);
-/* Moves the role if @holder is alive, and there is a better host. */
-void lease_move_away(struct cluster *c, uint64_t holder);
-
-/* lease_move.c: begins a move that nobody waits for, unless one was tried a moment ago. */
-void lease_move_asking(struct cluster *c, enum move_cause cause);
 
 #endif

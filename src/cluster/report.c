@@ -19,6 +19,7 @@
 #include "cluster/disks/disks.h"
 #include "cluster/clock/clock.h"
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/fitness/judge.h"
 #include "cluster/health.h"
 #include "cluster/host_notes.h"
 #include "cluster/internal.h"
@@ -141,6 +142,17 @@ static json_t *all_reports(struct cluster *c)
     return reports;
 }
 
+/* Releases before 0.7.0 learn only from these weights that a host should get no data. */
+enum { WEIGHT_CLOSED = 0, WEIGHT_LAST_CHOICE = 1 };
+
+static unsigned weight_in_table(const struct placement_host *h)
+{
+    if (!placement_is_open(h)) {
+        return WEIGHT_CLOSED;
+    }
+    return placement_is_last_choice(h) ? WEIGHT_LAST_CHOICE : h->weight;
+}
+
 /* The leader's table of hosts, as an answer to a report. */
 static json_t *make_table(struct cluster *c)
 {
@@ -155,7 +167,7 @@ static json_t *make_table(struct cluster *c)
         json_set_bool(h, "image", hosts[i].image_role);
         json_set_int(h, "available", hosts[i].available_bytes);
         json_set_int(h, "total", hosts[i].total_bytes);
-        json_set_int(h, "weight", hosts[i].weight);
+        json_set_int(h, "weight", weight_in_table(&hosts[i]));
         json_set_int(h, "age_ms", report_age_ms(c, hosts[i].id));
         json_array_append_new(array, h);
     }
@@ -184,9 +196,6 @@ static void take_reports(struct cluster *c, json_t *reports)
         if (s != NULL && !c->leader) {
             store_report(c, s, report);
         }
-    }
-    if (!c->leader) {
-        state_publish_reach(c);
     }
 }
 
@@ -223,6 +232,8 @@ static void share_load(struct cluster *c, struct placement_host *hosts, size_t c
 static void take_table(struct cluster *c, json_t *table)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    hosts_auto_t *records = NULL;
+    bool read = hosts_read(c, &records) == 0;
     size_t n = 0, i;
     json_t *h;
     json_array_foreach(json_arr(table, "hosts"), i, h)
@@ -239,8 +250,10 @@ static void take_table(struct cluster *c, json_t *table)
         p->available_bytes = json_int(h, "available", -1);
         p->total_bytes = json_int(h, "total", -1);
         p->weight = (unsigned)json_int(h, "weight", 100);
-        p->cannot = health_cannot(c, p->id);
-        p->isolated = health_report(c, p->id)->verdicts[VERDICT_ISOLATED];
+        judge_host(c, read ? hosts_by_id(records, p->id) : NULL, p);
+        if (p->weight == WEIGHT_LAST_CHOICE && !placement_is_last_choice(p)) {
+            p->flaws |= FLAW_DRAINED; /* this host's record of it lags behind */
+        }
     }
     share_load(c, hosts, n);
 }
@@ -249,6 +262,7 @@ static void take_answer(struct cluster *c, json_t *answer)
 {
     take_reports(c, json_obj(answer, "reports"));
     take_table(c, answer);
+    state_publish_flaws(c);
     learn_lives(c, answer);
     clock_answered(c, answer);
     metadata_space_answered(c, answer);

@@ -12,14 +12,14 @@
 #include <stdlib.h>
 
 #include "cluster/abilities.h"
+#include "cluster/fitness/judge.h"
 #include "cluster/health.h"
 #include "cluster/internal.h"
 #include "cluster/lease.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
+#include "cluster/send.h"
 #include "cluster/state.h"
-#include "cluster/status/hung_disks.h"
-#include "cluster/probes/reach.h"
 #include "cluster/probes/belonging.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
@@ -36,7 +36,8 @@ enum {
 struct state {
     uint64_t last_leader; /* the last known one, to count changes; only for the control thread */
     /* These mean the same as in struct cluster_health. */
-    atomic_bool ready, behind, leader, cut, disk_hangs, in_maintenance, removed, frozen;
+    atomic_bool ready, behind, leader, removed, frozen;
+    atomic_uint flaws, outranked;
     atomic_uint_fast64_t leader_host;
     atomic_uint_fast64_t contact_ms; /* the last proof of a quorum; 0: there was none */
     atomic_uint_fast64_t parted_ms;  /* when a connection of another host last ended; 0: never */
@@ -63,26 +64,22 @@ void cluster_parted(struct cluster *c)
     atomic_store(&c->state->parted_ms, cluster_now(c));
 }
 
-void state_publish_reach(struct cluster *c)
-{
-    atomic_store(&c->state->cut, reach_cut(c, c->o.self));
-}
-
-/* A host whose disk is frozen still serves much. So load balancers should only leave it out while
- * they have a better one, which they lack if one snapshot of a SAN freezes all hosts. */
-static bool hangs_beside_better_host(struct cluster *c)
+void state_publish_flaws(struct cluster *c)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
-    if (!hung_disks_any(health_report(c, c->o.self))) {
-        return false;
-    }
     size_t count = cluster_load_get(c->o.load, hosts);
-    for (size_t i = 0; i < count; i++) {
-        if (hosts[i].up && hosts[i].image_role && !hung_disks_any(health_report(c, hosts[i].id))) {
-            return true;
-        }
+    unsigned flaws = judge_flaws(c, c->o.self), outranked = 0;
+    if (cluster_leader_host(c) == 0) { /* nobody would take these verdicts back */
+        flaws &= ~(unsigned)(FLAW_UNREACHABLE | FLAW_ISOLATED);
     }
-    return false;
+    for (size_t i = 0; i < count; i++) {
+        hosts[i].up = hosts[i].up && hosts[i].id != c->o.self;
+    }
+    for (enum duty duty = 0; duty < DUTY_COUNT; duty++) {
+        outranked |= fitness_outranked(duty, flaws, hosts, count) ? 1u << duty : 0;
+    }
+    atomic_store(&c->state->outranked, outranked);
+    atomic_store(&c->state->flaws, flaws);
 }
 
 void state_publish(struct cluster *c)
@@ -108,11 +105,7 @@ void state_publish(struct cluster *c)
     metric_set(METRIC_applied_index, (int64_t)st->applied_index);
     belonging_note_leader(c, st->leader != 0);
     survivor_publish(c);
-    if (c->leader) {
-        state_publish_reach(c);
-    } else if (st->leader == 0) {
-        atomic_store(&state->cut, false); /* nobody judges */
-    }
+    state_publish_flaws(c);
     abilities_publish(c);
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     /* the host knows where an upload could go */
@@ -123,16 +116,12 @@ void state_publish(struct cluster *c)
     atomic_store(&state->ready, st->ready && contact && placing && !full && !forming &&
                                     st->role != CONSENSUS_SPARE && !belonging_removed(c));
     atomic_store(&state->frozen, full || st->stopped);
-    atomic_store(&state->disk_hangs, hangs_beside_better_host(c));
     atomic_store(&state->removed, belonging_removed(c));
     atomic_store(&state->behind, st->installing || st->behind > BEHIND_MAX);
     free(st);
     struct meta_view *view = NULL;
-    json_auto_t *endpoint = NULL, *self = NULL;
+    json_auto_t *endpoint = NULL;
     if (meta_view_open(c->o.meta, &view) == 0) {
-        if (meta_host_get(view, c->o.self, &self) == 0) {
-            atomic_store(&state->in_maintenance, host_decode(self).in_maintenance);
-        }
         if (meta_endpoint_get(view, &endpoint) == 0) {
             lease_note_record(c, endpoint);
         }
@@ -148,9 +137,8 @@ void cluster_health(struct cluster *c, struct cluster_health *out)
     uint64_t contact = atomic_load(&state->contact_ms);
     out->ready = atomic_load(&state->ready);
     out->behind = atomic_load(&state->behind);
-    out->cut = atomic_load(&state->cut);
-    out->disk_hangs = atomic_load(&state->disk_hangs);
-    out->in_maintenance = atomic_load(&state->in_maintenance);
+    out->flaws = atomic_load(&state->flaws);
+    out->outranked = atomic_load(&state->outranked);
     out->removed = atomic_load(&state->removed);
     out->leader = atomic_load(&state->leader);
     out->leader_host = atomic_load(&state->leader_host);

@@ -10,8 +10,7 @@ enum { CONTACT_LOST_MS = 2000 }; /* without proof of a quorum for this long, a h
 struct state *state_new(void); /* release it with free() */
 /* Brings the answer of cluster_health up to date. */
 void state_publish(struct cluster *c);
-/* The same for one field: whether the leader says that clients cannot reach this host. */
-void state_publish_reach(struct cluster *c);
+void state_publish_flaws(struct cluster *c); /* the same, only for its flaws */
 /* As of the last state_publish: whether this host accepts changes, and when it last had proof of a
  * quorum (0: never). */
 bool state_ready(struct cluster *c);

@@ -41,14 +41,14 @@ enum verdict {
     VERDICT_UNREACHABLE,
     VERDICT_TWICE,
     VERDICT_DIVERGED,
-    VERDICT_ISOLATED, /* as in struct placement_host; it is in the report only after it was true */
+    VERDICT_ISOLATED, /* FLAW_ISOLATED; it is in the report only after it was true */
     VERDICT_COUNT,
 };
 
 /* The state of all of a host's disks for images together. */
 enum report_disk { REPORT_DISK_OK, REPORT_DISK_GONE, REPORT_DISK_FAILING };
 
-/* The work that a running host may be unable to do. Whoever chooses a host goes by this. It is kept
+/* The work that a running host may be unable to do. It is kept
  * as `cannot`, so that zeros mean that nothing speaks against the host. */
 struct host_work {
     bool commit; /* write its log and metadata, and so vote and execute changes */
@@ -89,6 +89,9 @@ struct host_report {
     bool replicas_dropping; /* surplus ones, and that makes progress */
     bool bad_chunks_old, scrub_orders;
     json_t *disks, *volume_warnings, *scrub, *data_lost_names, *incomplete_names;
+
+    /* the probes of its disks, as in enum flaw */
+    bool system_disk_hangs, image_disk_hangs, disk_in_doubt;
 
     /* the network */
     bool endpoint_unfit; /* also if it does not say, because it lacks the setting or is older */

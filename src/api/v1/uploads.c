@@ -241,20 +241,17 @@ static bool sends_elsewhere(struct api_req *r)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = cluster_load_get(r->o->image->load, hosts);
-    const char *why = NULL;
-    bool others = false;
     for (size_t i = 0; i < count; i++) {
-        if (hosts[i].id == r->o->image->self && hosts[i].cannot.commit) {
-            why = "The disk of this host is full or cannot be written to.";
-        } else if (hosts[i].id == r->o->image->self && hosts[i].isolated) {
-            why = "This host cannot send image data to the others.";
+        const struct placement_host *h = &hosts[i];
+        if (h->id == r->o->image->self && !fitness_suits(DUTY_TAKE_PIECES, h, hosts, count)) {
+            api_errorf(r, TSR_EUNAVAILABLE, "%s Use another host.",
+                       (h->flaws & FLAW_ISOLATED) != 0
+                           ? "This host cannot send image data to the others."
+                           : "The disk of this host is full or cannot be written to.");
+            return true;
         }
-        others = others || placement_can_work(&hosts[i]);
     }
-    if (why != NULL && others) {
-        api_errorf(r, TSR_EUNAVAILABLE, "%s Use another host.", why);
-    }
-    return why != NULL && others;
+    return false;
 }
 
 static void put_piece(struct api_req *r)

@@ -18,11 +18,11 @@
 #include "cluster/caches/caches.h"
 #include "cluster/caches/private.h"
 #include "cluster/clock/clock.h"
+#include "cluster/fitness/judge.h"
 #include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/join.h"
 #include "cluster/send.h"
-#include "cluster/status/hung_disks.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -46,13 +46,13 @@ struct admission {
 /* --- what a cache is told ------------------------------------------------------------------- */
 
 /* What a cache should not ask of that host. That includes work that would only wait there. */
-static struct host_work advice_on(struct cluster *c, uint64_t host)
+static struct host_work advice_on(struct cluster *c, const struct host *record)
 {
-    const struct host_report *report = health_report(c, host);
-    struct host_work cannot = health_cannot(c, host);
-    cannot.commit = cannot.commit || hung_disks_system(report);
-    cannot.serve = cannot.serve || hung_disks_any(report);
-    return cannot;
+    struct placement_host h = {.id = record->id, .up = true, .image_role = true};
+    judge_host(c, record, &h);
+    return (struct host_work){.commit = !fitness_allows(DUTY_CACHE_UPLOADS, fitness_flaws(&h)),
+                              .store = h.cannot.store,
+                              .serve = !fitness_allows(DUTY_CACHE_DOWNLOADS, fitness_flaws(&h))};
 }
 
 /* The image hosts, as a cache needs to know them. NULL: their records cannot be read. */
@@ -69,7 +69,7 @@ static json_t *image_hosts(struct cluster *c)
                 "{s:I,s:s,s:s,s:s,s:s,s:b,s:s*}", "id", (json_int_t)h->id, "name", h->name, "zone",
                 h->zone, "api_url", h->api_url, "peer_address", h->peer_address, "up",
                 h->state == HOST_UP, "api_cert", json_str(h->certificates, "api")));
-            host_report_put_work(host, advice_on(c, h->id));
+            host_report_put_work(host, advice_on(c, h));
             (void)json_array_append_new(out, host);
         }
     }

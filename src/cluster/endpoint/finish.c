@@ -20,7 +20,6 @@
 #include "cluster/only_copies.h"
 #include "cluster/report.h"
 #include "cluster/send.h"
-#include "cluster/probes/reach.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/sys/transfers.h"
@@ -92,9 +91,7 @@ static void divert(struct cluster *c, bool redirects)
     size_t count = cluster_load_get(c->o.load, hosts), found = 0;
     for (size_t i = 0; i < count; i++) {
         const struct placement_host *h = &hosts[i];
-        if (h->id != c->o.self && h->up && h->image_role && h->weight != 0 &&
-            h->weight != PLACEMENT_LAST_CHOICE && !health_stops(c, h->id) && !reach_cut(c, h->id) &&
-            reach_api_answered(c, h->id)) {
+        if (h->id != c->o.self && fitness_allows(DUTY_TAKE_REDIRECTS, fitness_flaws(h))) {
             targets[found++] = h->id;
         }
     }

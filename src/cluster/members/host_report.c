@@ -121,6 +121,26 @@ static void decode_images(struct host_report *r, const json_t *json)
     r->incomplete_names = json_arr(json, "incomplete_names");
 }
 
+static bool any_has(const json_t *list, const char *key, const char *value)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (strcmp(json_str_or(json_array_get(list, i), key, ""), value) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Version 0.6.0 tells of a hung system disk only in a notice. */
+static void decode_probes(struct host_report *r, const json_t *json)
+{
+    bool hung = any_has(r->disks, "state", "hung");
+    r->system_disk_hangs =
+        json_bool(json, "system_disk_hangs", any_has(r->notices, "reason", "system_disk"));
+    r->image_disk_hangs = hung && json_array_size(r->disks) == 1;
+    r->disk_in_doubt = json_bool(json, "disk_in_doubt", false) || (hung && r->disks_failed);
+}
+
 static void decode_network(struct host_report *r, const json_t *json)
 {
     r->endpoint = json_obj(json, "endpoint");
@@ -169,6 +189,7 @@ struct host_report host_report_decode(json_t *json)
     decode_process(&r, json);
     decode_metadata(&r, json);
     decode_images(&r, json);
+    decode_probes(&r, json);
     decode_network(&r, json);
     decode_work(&r, json_obj(json, "can"));
     return r;

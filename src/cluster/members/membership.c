@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/handover.h"
 #include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/membership.h"
@@ -200,7 +199,6 @@ void members_duty(struct cluster *c)
     if (change.step == VOTERS_REMOVE || !add_one(c, members, count, hosts)) {
         take(c, change);
     }
-    handover_duty(c, st, members, count, hosts);
     free(members);
     free(st);
 }

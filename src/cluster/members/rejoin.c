@@ -45,7 +45,6 @@
 
 enum {
     CHECK_EVERY_MS = 5000,
-    HAND_OVER_EVERY_MS = 5000,
     REJOIN_GAP_US = 2 * 1000 * 1000,   /* minimal time between two rejoins of one host */
     REBUILD_GAP_US = 20 * 1000 * 1000, /* and before a host is told to rebuild again */
     TELL_REBUILT_MS = 60 * 1000,       /* how long a rebuilt host reports it */
@@ -385,30 +384,19 @@ void rejoin_answered(struct cluster *c, json_t *answer)
     }
 }
 
-static void handed_over(void *arg, int status)
-{
-    (void)status;
-    cluster_unpend(arg);
-}
-
 void rejoin_duty(struct cluster *c)
 {
     struct rejoin *rejoin = c->members->rejoin;
     uint64_t now = cluster_now(c);
-    unsigned all, agree, differ;
     if (now >= rejoin->check_next_ms) {
         rejoin->check_next_ms = now + CHECK_EVERY_MS;
         rejoin->check_index = consensus_applied(c->o.consensus);
     }
+}
+
+bool rejoin_needs_leader(struct cluster *c)
+{
+    unsigned all, agree, differ;
     count_states(c, &all, &agree, &differ);
-    bool ill = meta_damaged(c->o.meta) > 0 || differ >= all / 2 + 1;
-    if (!ill || all < 3 || now < rejoin->hand_over_ms) {
-        return;
-    }
-    rejoin->hand_over_ms = now + HAND_OVER_EVERY_MS;
-    log_error("cluster", "the store of this host is damaged: leadership is handed over");
-    cluster_pend(c);
-    if (consensus_transfer(c->o.consensus, 0, handed_over, c) != 0) {
-        cluster_unpend(c);
-    }
+    return all >= 3 && (meta_damaged(c->o.meta) > 0 || differ >= all / 2 + 1);
 }

@@ -14,5 +14,7 @@ void rejoin_heard(struct cluster *c, struct host_seen *s); /* leader: compares a
 void rejoin_answer(struct cluster *c, struct host_seen *s, json_t *answer);
 void rejoin_answered(struct cluster *c, json_t *answer); /* others */
 void rejoin_duty(struct cluster *c);                     /* leader */
+/* Leader: its own store is damaged or outvoted, and it could be rebuilt if another host led. */
+bool rejoin_needs_leader(struct cluster *c);
 
 #endif

@@ -9,7 +9,6 @@ struct rejoin {
     /* The index at which the stores are compared. The leader chooses it, and tells the others. */
     uint64_t check_index;
     uint64_t check_next_ms;     /* leader: when it chooses the next one */
-    uint64_t hand_over_ms;      /* leader with a damaged store: when it may next try to hand over */
     struct host_notes diverged; /* leader: 1 if a host's store differed at the last comparison */
 };
 

@@ -28,7 +28,7 @@ bool placement_has_room(const struct placement_host *h, int64_t size)
 
 static bool takes_data(const struct placement_host *h)
 {
-    return h->image_role && h->up && h->weight > 0;
+    return h->image_role && h->up && placement_is_open(h);
 }
 
 static size_t count_takers(const struct placement_host *hosts, size_t count)
@@ -89,11 +89,6 @@ int64_t placement_room(const struct placement_host *hosts, size_t count, size_t 
     int64_t room = usable_bytes(best[last]) - HOST_RESERVE_BYTES;
     *total_out = best[last]->total_bytes;
     return room > 0 ? room : 0;
-}
-
-static bool is_last_choice(const struct placement_host *h)
-{
-    return h->weight <= PLACEMENT_LAST_CHOICE;
 }
 
 static bool can_take(const struct placement_host *h, int64_t size)
@@ -166,7 +161,8 @@ static const struct placement_host *best(const struct placement_host *hosts, siz
         }
         double s = score(&hosts[i], image_id);
         bool new_zone = !zone_used(hosts, count, chosen, n, hosts[i].zone);
-        bool last = is_last_choice(&hosts[i]), pick_last = pick != NULL && is_last_choice(pick);
+        bool last = placement_is_last_choice(&hosts[i]),
+             pick_last = pick != NULL && placement_is_last_choice(pick);
         if (pick == NULL || (pick_last && !last) ||
             (last == pick_last &&
              ((new_zone && !pick_new_zone) || (new_zone == pick_new_zone && s > pick_score)))) {
@@ -183,7 +179,8 @@ size_t placement_choose(const struct placement_host *hosts, size_t count, const 
 {
     size_t n = 0;
     const struct placement_host *first = find(hosts, count, prefer);
-    if (replicas > 0 && first != NULL && can_take(first, size) && !is_last_choice(first)) {
+    if (replicas > 0 && first != NULL && can_take(first, size) &&
+        !placement_is_last_choice(first)) {
         out[n++] = prefer;
     }
     while (n < replicas) {
@@ -198,14 +195,14 @@ size_t placement_choose(const struct placement_host *hosts, size_t count, const 
 
 static bool can_take_now(const struct placement_host *h, int64_t size)
 {
-    return can_take(h, size) && !is_last_choice(h);
+    return can_take(h, size) && !placement_is_last_choice(h);
 }
 
 /* Whether the host is only away for the moment, so that it can fetch its replica when it
  * returns. */
 static bool may_take_later(const struct placement_host *h, int64_t size)
 {
-    return h->image_role && !h->lost && !is_last_choice(h) && placement_has_room(h, size);
+    return h->image_role && !h->lost && !placement_is_last_choice(h) && placement_has_room(h, size);
 }
 
 size_t placement_repair(const struct placement_host *hosts, size_t count, const char *image_id,

@@ -30,7 +30,7 @@ static void read_host(struct cluster *c, const struct placement_host *known,
     (void)str_copy(out->zone, sizeof(out->zone), known->zone);
     out->leaving = record->leaving;
     out->lost = known->lost && !in_maintenance;
-    out->closed = known->weight == 0 || out->leaving || in_maintenance || record->paused;
+    out->closed = !placement_is_open(known) || out->leaving || in_maintenance || record->paused;
     /* Records say what was true before. Only a recent report says what is true now. */
     bool heard = known->up && report->json != NULL && health_fresh(c, known->id);
     out->readable = heard && !report->cannot.serve;

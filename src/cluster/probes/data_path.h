@@ -12,7 +12,7 @@ void data_path_report(struct cluster *c, json_t *report);
 bool data_path_fails(struct cluster *c, uint64_t to);
 /* The same for any host of a status, by its report. A blocked port counts too. */
 bool data_path_works(struct cluster *c, const struct host *from, uint64_t to);
-/* Leader: finds the hosts that are isolated (struct placement_host). */
+/* Leader: finds the hosts that are isolated (FLAW_ISOLATED). */
 void data_path_duty(struct cluster *c);
 void data_path_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
 

@@ -13,7 +13,6 @@
 #include "cluster/lease.h"
 #include "cluster/state.h"
 #include "cluster/probes/data_path.h"
-#include "cluster/status/hung_disks.h"
 #include "cluster/probes/reach.h"
 #include "tessera/model/warning.h"
 #include "tessera/cluster/tolerance.h"
@@ -142,7 +141,8 @@ static bool reaches_enough_hosts(struct cluster *c, const struct tolerance *t, u
     for (size_t i = 0; i < count; i++) {
         const struct placement_host *h = &hosts[i];
         uint64_t member = tolerance_host(t, h->id);
-        if (member != 0 && h->up && h->image_role && h->weight > 0 && placement_has_room(h, 1)) {
+        if (member != 0 && h->up && h->image_role && placement_is_open(h) &&
+            placement_has_room(h, 1)) {
             able++;
             missed += (reached & member) == 0;
         }
@@ -187,7 +187,7 @@ static bool majority_hangs(const struct hosts *hosts, const struct tolerance *t)
 {
     uint64_t hung = 0;
     hosts_each(host, hosts) {
-        hung |= hung_disks_system(&host->report) ? tolerance_host(t, host->id) : 0;
+        hung |= host->report.system_disk_hangs ? tolerance_host(t, host->id) : 0;
     }
     uint64_t up = t->voters & t->up;
     return (up & hung) != 0 && host_set_size(up & ~hung) <= host_set_size(t->voters) / 2;
@@ -208,8 +208,9 @@ void evidence_read(struct cluster *c, const struct hosts *hosts, const struct to
         no_logins += !checks_tokens(host, warnings);
         no_uploads += !reaches_enough_hosts(c, t, reached, needed);
         all_images = all_images && reaches_all_images(t, reached);
-        no_commits += hung_disks_system(&host->report);
-        facts->hung_host_in_use = facts->hung_host_in_use || hung_disks_any(&host->report);
+        no_commits += host->report.system_disk_hangs;
+        facts->hung_host_in_use = facts->hung_host_in_use || host->report.system_disk_hangs ||
+                                  host->report.image_disk_hangs;
     }
     facts->commits_hang = level_of(no_commits, entries) == SERVICE_NO || majority_hangs(hosts, t);
     facts->proven[SERVICE_LOGIN] = level_of(no_logins, entries);

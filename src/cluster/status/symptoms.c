@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "cluster/health.h"
+#include "cluster/fitness/judge.h"
 #include "cluster/members/duplicate_process.h"
 #include "cluster/members/hosts.h"
 #include "cluster/clock/clock.h"

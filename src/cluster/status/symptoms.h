@@ -5,8 +5,6 @@
 
 #include "cluster/internal.h"
 
-enum { SYNC_SLOW_MS = 250 }; /* a log write that takes this long is slow: half an election */
-
 struct symptoms *symptoms_new(void);           /* release it with free() */
 void symptoms_watch_leader(struct cluster *c); /* notes a change of leader */
 void symptoms_report(struct cluster *c, json_t *report);

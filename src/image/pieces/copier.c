@@ -66,7 +66,7 @@ static uint64_t choose_target(const struct piece_copier *c, const struct piece_f
         bool holds = (found->hosts & bit_of(&c->set, h->id)) != 0 && !h->cannot.serve;
         here = here || (holds && h->id == c->ctx->self);
         others += holds && h->id != c->ctx->self;
-        staying += holds && h->weight != PLACEMENT_LAST_CHOICE;
+        staying += holds && (h->flaws & FLAWS_GOING_AWAY) == 0;
     }
     bool enough = c->left_cb != NULL ? others > 0 : staying >= PIECE_COPIES;
     if (!here || enough) {
@@ -74,7 +74,7 @@ static uint64_t choose_target(const struct piece_copier *c, const struct piece_f
     }
     for (size_t i = 0; i < count; i++) {
         bool lacks = (bit_of(&c->set, hosts[i].id) & ~found->hosts & ~c->failed) != 0;
-        hosts[i].up = lacks && (others == 0 || hosts[i].weight != PLACEMENT_LAST_CHOICE);
+        hosts[i].up = lacks && (others == 0 || !placement_is_last_choice(&hosts[i]));
     }
     uint64_t target = 0;
     (void)placement_choose(hosts, count, c->upload.image, found->piece.size, 0, 1, &target);

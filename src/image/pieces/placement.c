@@ -55,14 +55,14 @@ static void demote_slow(struct image_ctx *ctx, struct placement_host *hosts, siz
     for (size_t i = 0; i < count; i++) {
         const struct placement_host *h = &hosts[i];
         struct piece_delay *delay = &ctx->pieces->delays[h->id % CLUSTER_HOSTS_MAX];
-        if (h->id != ctx->self && h->up && h->image_role && h->weight > PLACEMENT_LAST_CHOICE) {
+        if (h->id != ctx->self && h->up && h->image_role && !placement_is_last_choice(h)) {
             ms[i] = now < atomic_load(&delay->until_ms) ? atomic_load(&delay->ms) : 0;
             best = ms[i] < best ? ms[i] : best;
         }
     }
     for (size_t i = 0; i < count; i++) {
         if (ms[i] >= SLOW_MS && ms[i] / SLOW_FACTOR > best) {
-            hosts[i].weight = PLACEMENT_LAST_CHOICE;
+            hosts[i].flaws |= FLAW_SLOW_PEER;
         }
     }
 }
@@ -75,7 +75,10 @@ uint64_t pieces_checker(struct image_ctx *ctx, const struct pieces_upload *u,
     uint64_t best = ctx->self;
     for (size_t i = 0; i < count; i++) {
         bool answered = set == NULL || hosts_contain(set->hosts, set->host_count, hosts[i].id);
-        hosts[i].up = placement_can_work(&hosts[i]) && answered;
+        hosts[i].up = hosts[i].up && answered;
+    }
+    for (size_t i = 0; i < count; i++) {
+        hosts[i].up = fitness_suits(DUTY_RUN_WORK, &hosts[i], hosts, count);
     }
     /* Another host must begin again, which does not pay if most of the data was read ahead. */
     if (set != NULL && set->checked < (uint64_t)u->size / 2) {
@@ -178,8 +181,8 @@ static void choose(struct choice *c)
     size_t count = cluster_load_get(ctx->load, hosts);
     size_t want = copies_wanted(ctx);
     for (size_t i = 0; i < count; i++) {
-        hosts[i].weight =
-            hosts_contain(c->refused, c->refused_count, hosts[i].id) ? 0 : hosts[i].weight;
+        hosts[i].flaws |=
+            hosts_contain(c->refused, c->refused_count, hosts[i].id) ? FLAW_NO_IMAGE_DISK : 0;
     }
     demote_slow(ctx, hosts, count);
     size_t usable = placement_needed(hosts, count, want, ctx->limits->strict_write_replicas);

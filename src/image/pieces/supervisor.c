@@ -191,13 +191,20 @@ static bool is_overdue(const struct pieces_supervisor *s, const struct pieces_up
     return u->expired || (ended && !spared);
 }
 
+/* A witness can coordinate, and a host that is only suspect keeps its checks. */
+static bool is_unable(const struct placement_host *h)
+{
+    return !fitness_allows(DUTY_RUN_WORK, fitness_flaws(h) & ~(unsigned)(FLAW_WITNESS | FLAW_DOWN));
+}
+
 static bool is_coordinator(struct pieces_supervisor *s)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = cluster_load_get(s->ctx->load, hosts);
     for (size_t i = 0; i < count; i++) {
-        bool able = hosts[i].up && !hosts[i].cannot.commit && !hosts[i].isolated;
-        if (hosts[i].id == s->ctx->self ? hosts[i].isolated : able && hosts[i].id < s->ctx->self) {
+        bool able = hosts[i].up && !is_unable(&hosts[i]);
+        bool isolated = (hosts[i].flaws & FLAW_ISOLATED) != 0;
+        if (hosts[i].id == s->ctx->self ? isolated : able && hosts[i].id < s->ctx->self) {
             return false;
         }
     }
@@ -209,7 +216,7 @@ static bool cannot_check(struct pieces_supervisor *s, struct meta_view *view, ui
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = cluster_load_get(s->ctx->load, hosts);
     for (size_t i = 0; i < count; i++) {
-        if (hosts[i].id == id && (hosts[i].cannot.commit || hosts[i].isolated)) {
+        if (hosts[i].id == id && is_unable(&hosts[i])) {
             return true;
         }
     }

@@ -14,7 +14,7 @@ size_t upload_hosts_up(const struct placement_host *hosts, size_t count)
 {
     size_t up = 0;
     for (size_t i = 0; i < count; i++) {
-        up += hosts[i].up && hosts[i].image_role && hosts[i].weight > 0;
+        up += hosts[i].up && hosts[i].image_role && placement_is_open(&hosts[i]);
     }
     return up;
 }
@@ -45,7 +45,7 @@ static bool is_last_choice(const struct placement_host *hosts, size_t count, uin
 {
     for (size_t i = 0; i < count; i++) {
         if (hosts[i].id == id) {
-            return hosts[i].weight <= PLACEMENT_LAST_CHOICE;
+            return placement_is_last_choice(&hosts[i]);
         }
     }
     return false;
@@ -62,8 +62,7 @@ static uint64_t first_host(const struct image_ctx *ctx, const struct placement_h
     int64_t own = 0;
     for (size_t i = 0; i < count; i++) {
         const struct placement_host *h = &hosts[i];
-        bool takes =
-            h->up && h->image_role && !h->cannot.store && h->weight > PLACEMENT_LAST_CHOICE;
+        bool takes = h->up && h->image_role && !h->cannot.store && !placement_is_last_choice(h);
         if (takes && (most == NULL || h->available_bytes > most->available_bytes)) {
             most = h;
         }

@@ -51,7 +51,8 @@ static bool reports_unable(const struct pipeline *p, uint64_t id)
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t known = cluster_load_get(p->ctx->load, hosts);
     for (size_t i = 0; i < known; i++) {
-        if (hosts[i].id == id && hosts[i].up && hosts[i].image_role && hosts[i].weight == 0) {
+        if (hosts[i].id == id && hosts[i].up && hosts[i].image_role &&
+            !placement_is_open(&hosts[i])) {
             return true;
         }
     }
@@ -72,7 +73,7 @@ static void find_others(const struct pipeline *p, struct others *out)
     out->count = out->full = out->target_count = 0;
     for (size_t n = 0; n < 2 * known; n++) {
         const struct placement_host *h = &hosts[n < known ? n : n - known];
-        bool unable = h->weight == 0 || (h->cannot.store && reports_unable(p, h->id));
+        bool unable = !placement_is_open(h) || (h->cannot.store && reports_unable(p, h->id));
         if (unable != (n >= known) || !lacks_replica(p, h) || is_diskless(p, h->id)) {
             continue;
         }

@@ -322,8 +322,8 @@ static void health_checks_tell_the_truth(void **state)
     static const char *const checks[] = {"live", "ready", "read", "write", "admin", "maintenance"};
     struct cluster_health cut = good, rests = good, alone = good, new = good, holder = good;
     struct cluster_health late = good, late_alone = good;
-    cut.cut = true;
-    rests.in_maintenance = true;
+    cut.flaws = FLAW_UNREACHABLE;
+    rests.flaws = FLAW_MAINTENANCE;
     alone.ready = false;
     alone.stale_ms = 1001;
     new.applied = 0;
@@ -333,7 +333,7 @@ static void health_checks_tell_the_truth(void **state)
     const struct {
         struct cluster_health health;
         const char *want; /* y or n for each check, and for /healthcheck */
-    } states[] = {{good, "yyyynyy"},  {cut, "ynynnyy"},       {rests, "ynyynnn"},
+    } states[] = {{good, "yyyynyy"},  {cut, "ynynnyn"},       {rests, "ynyynnn"},
                   {alone, "ynnnnyn"}, {new, "yynynyy"},       {holder, "yyyyyyy"},
                   {late, "ynnnnyn"},  {late_alone, "ynynnyn"}};
     for (size_t i = 0; i < array_len(states); i++) {

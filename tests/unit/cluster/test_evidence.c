@@ -158,7 +158,7 @@ static bool is_left_out(void)
 {
     struct cluster_health health;
     cluster_health(w.c, &health);
-    return health.disk_hangs;
+    return (health.outranked >> DUTY_READY & 1) != 0;
 }
 
 static void a_hung_disk_turns_clients_away_only_beside_a_better_host(void **state)

@@ -1,6 +1,5 @@
 /* How the leader judges a host, to the millisecond, and what it makes of that for uploads, votes
  * and its own succession. */
-#include "cluster/handover_private.h"
 #include "cluster/health_private.h"
 #include "cluster/members/hosts.h"
 #include "service.h"
@@ -112,7 +111,8 @@ static void hosts_that_will_be_switched_off_are_the_last_choice(void **state)
     check_int(placed(2).weight, 100);
     for (size_t i = 0; i < array_len(flags); i++) {
         record(2, flags[i]);
-        check_int(placed(2).weight, PLACEMENT_LAST_CHOICE);
+        struct placement_host h = placed(2);
+        check(placement_is_last_choice(&h) && placement_is_open(&h));
         record(2, "'weight':0"); /* it gets nothing at all */
         check_int(placed(2).weight, 0);
         record(2, "'weight':100,'drain':false,'drain_paused':false,'maintenance':false");
@@ -158,43 +158,9 @@ static void a_silent_host_is_recorded_as_down_once(void **state)
     service_close();
 }
 
-/* Of those that have all that is committed, the one whose log goes furthest. */
-static void the_successor_has_the_longest_log(void **state)
-{
-    (void)state;
-    static const struct {
-        uint64_t match[5], to;
-    } rows[] = {
-        {{10, 10, 11}, 3}, {{10, 12, 11}, 2}, {{10, 10, 10}, 2},
-        {{10, 9, 10}, 3},  {{10, 9, 9}, 0},   {{10, 9, 9, 20}, 0}, /* that one has no vote */
-    };
-    begin();
-    w.group.log_full = true;
-    for (size_t i = 0; i < array_len(rows); i++) {
-        struct consensus_status st;
-        struct voters_member members[MEMBERS_MAX];
-        hosts_auto_t *hosts = NULL;
-        check_ok(hosts_read(w.c, &hosts));
-        consensus_status(w.o.consensus, &st);
-        size_t count = members_view(w.c, &st, hosts, members);
-        st.commit_index = 10;
-        memcpy(st.match, rows[i].match, sizeof(rows[i].match));
-        w.c->handover->next_ms = 0;
-        w.transfers = 0;
-        handover_duty(w.c, &st, members, count, hosts);
-        check_int(w.transfers == 0 ? 0 : w.transfer_to >> 16, rows[i].to);
-        if (w.transfer_cb != NULL) {
-            handed_over_as(TSR_ETIMEOUT);
-        }
-    }
-    w.group.log_full = false;
-    service_close();
-}
-
 TEST_MAIN(cmocka_unit_test(a_host_is_fresh_until_the_time_to_suspect_it),
           cmocka_unit_test(a_new_leader_believes_the_record_for_as_long),
           cmocka_unit_test(a_host_that_is_down_is_lost_after_the_time_for_repairs),
           cmocka_unit_test(hosts_that_will_be_switched_off_are_the_last_choice),
           cmocka_unit_test(a_host_that_does_not_lead_goes_by_the_records),
-          cmocka_unit_test(a_silent_host_is_recorded_as_down_once),
-          cmocka_unit_test(the_successor_has_the_longest_log))
+          cmocka_unit_test(a_silent_host_is_recorded_as_down_once))

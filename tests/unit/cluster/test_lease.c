@@ -180,6 +180,9 @@ size_t health_hosts(struct cluster *cluster, struct placement_host out[CLUSTER_H
     (void)cluster;
     for (unsigned i = 0; i < host_count; i++) {
         out[i] = hosts[host_count - i].h; /* in any order */
+        out[i].flaws |= (hosts[out[i].id].silent ? FLAW_UNHEARD : 0) |
+                        (hosts[out[i].id].cut ? FLAW_UNREACHABLE : 0) |
+                        (hosts[out[i].id].unfit ? FLAW_NO_ADDRESS : 0);
     }
     return host_count;
 }
@@ -202,10 +205,10 @@ bool health_fresh(struct cluster *cluster, uint64_t id)
     return !hosts[id].silent;
 }
 
-bool reach_cut(struct cluster *cluster, uint64_t host)
+bool reach_api_answered(const struct cluster *cluster, uint64_t host)
 {
     (void)cluster;
-    return hosts[host].cut;
+    return !hosts[host].cut;
 }
 
 void endpoint_follow(struct cluster *cluster)
@@ -494,7 +497,7 @@ static void a_host_that_clients_do_not_reach_gets_it_last(void **state)
             for (unsigned id = 1; id <= 1 + others; id++) {
                 hosts[id].cut = why == 0;
                 hosts[id].unfit = why == 1;
-                hosts[id].h.weight = why == 2 ? PLACEMENT_LAST_CHOICE : 100;
+                hosts[id].h.flaws = why == 2 ? FLAW_MAINTENANCE : 0;
             }
             check_int(granted_to(), others == 0 ? 2 : 1); /* rather that one than none */
         }

@@ -1,7 +1,7 @@
 /* What the leader does with the group behind the log: members follow the hosts' records, and
  * leadership goes to a host that can bear it. */
 #include "service.h"
-#include "cluster/status/symptoms.h"
+#include "cluster/fitness/judge.h"
 
 static unsigned voters(void)
 {
@@ -143,6 +143,7 @@ static void a_leader_with_a_slow_disk_hands_over_to_a_much_faster_one(void **sta
     w.group.sync_ms = 400;
     check_int(handed_to(3000), 0); /* theirs are not four times as fast */
     told(3, "sync_ms", 100);
+    check_int(handed_to(750), 0); /* the difference must last */
     check_int(handed_to(1000), 3);
     check_int(handed_to(28000), 0); /* half a minute between two tries */
     check_int(handed_to(3000), 3);
@@ -164,7 +165,7 @@ static void one_of_two_hands_over_only_if_its_disk_is_stuck(void **state)
     w.group.sync_ms = 59000;
     check_int(handed_to(3000), 0);
     w.group.sync_ms = 60000;
-    check_int(handed_to(1000), 2);
+    check_int(handed_to(2000), 2);
     service_close();
 }
 
@@ -175,7 +176,7 @@ static unsigned tries(uint64_t ms)
     for (uint64_t passed = 0; passed < ms; passed += 500) {
         passes(500);
         if (w.transfer_cb != NULL) {
-            check_int(w.transfer_to, 0);
+            check_int(w.transfer_to >> 16, 2);
             handed_over_as(TSR_ETIMEOUT);
         }
     }

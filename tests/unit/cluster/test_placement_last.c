@@ -41,15 +41,15 @@ static void a_host_of_last_choice_gets_what_nobody_else_can_take(void **state)
 {
     (void)state;
     begin();
-    hosts[0].weight = PLACEMENT_LAST_CHOICE; /* also when it receives the upload */
+    hosts[0].flaws = FLAW_MAINTENANCE; /* also when it receives the upload */
     for (unsigned i = 0; i < 2; i++) {
         (void)snprintf(hosts[0].zone, sizeof(hosts[0].zone), "%s", i == 0 ? "" : "its own");
         check(strstr(chosen(1, 3), "1") == NULL);
     }
     check_int(chosen(1, 4)[6], '1'); /* at the end */
-    hosts[0].weight = PLACEMENT_LAST_CHOICE + 1;
+    hosts[0].flaws = 0;
     check_int(chosen(1, 2)[0], '1');
-    hosts[0].weight = 0;
+    hosts[0].flaws = FLAW_NO_IMAGE_DISK;
     check(strstr(chosen(1, 4), "1") == NULL);
     check_str(chosen(1, 0), "");
     check_str(chosen(2, 1), "2");
@@ -70,11 +70,11 @@ static void an_image_is_not_placed_on_hosts_that_are_about_to_go(void **state)
     (void)state;
     const uint64_t one[] = {1}, all[] = {1, 2, 3, 4};
     begin();
-    hosts[1].weight = hosts[2].weight = PLACEMENT_LAST_CHOICE;
+    hosts[1].flaws = hosts[2].flaws = FLAW_MAINTENANCE;
     check_str(repaired(one, 1, 3, 4), "1 4"); /* rather a replica less */
     hosts[1].up = false;
     check_str(repaired(one, 1, 3, 4), "1 4");
-    hosts[1].weight = 100;
+    hosts[1].flaws = 0;
     check_str(repaired(one, 1, 3, 4), "1 4 2"); /* it fetches its replica when it is back */
     hosts[1].lost = true;
     check_str(repaired(one, 1, 3, 4), "1 4");

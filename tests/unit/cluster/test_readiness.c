@@ -123,10 +123,10 @@ static void a_host_is_cut_off_only_by_a_leaders_word(void **state)
     service_open(3, 3);
     leads(false);
     w.report_answer = "{'reports':{'1':{'unreachable':true}}}";
-    check(health().cut);
+    check((health().flaws & FLAW_UNREACHABLE) != 0);
     w.group.leader = 0;
     w.report_answer = NULL;
-    check(!health().cut);
+    check((health().flaws & FLAW_UNREACHABLE) == 0);
     service_close();
 }
 

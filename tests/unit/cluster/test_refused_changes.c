@@ -1,7 +1,6 @@
 /* What the leader cannot do at once, it does a little later: the group refuses changes of its
  * members, or the other hosts have not reported yet. Nothing of the attempts is left. */
 #include "service.h"
-#include "cluster/handover_private.h"
 #include "cluster/members/membership.h"
 
 static unsigned voters(void)
@@ -67,7 +66,6 @@ static void a_transfer_that_is_refused_is_tried_again(void **state)
     w.transfer_refused = TSR_EBUSY;
     w.group.log_full = true;
     passes(3000);
-    check(!w.c->handover->running);
     check_int(w.transfers, 0);
     w.transfer_refused = 0;
     passes(6000);

@@ -22,7 +22,7 @@ static struct host_seen heard[HOSTS];
 static struct consensus_status group;
 static uint64_t now_ms;
 static int64_t later_us; /* how far the clock is ahead of the store's last change */
-static unsigned transfers, host_count;
+static unsigned host_count;
 
 static int64_t played_wall(struct loop *loop)
 {
@@ -86,16 +86,6 @@ uint64_t consensus_applied(const struct consensus *consensus)
 {
     (void)consensus;
     return s.index;
-}
-
-int consensus_transfer(struct consensus *consensus, uint64_t to, consensus_change_cb cb, void *arg)
-{
-    (void)consensus;
-    (void)to;
-    (void)cb;
-    (void)arg;
-    transfers++;
-    return TSR_EBUSY;
 }
 
 /* It is committed and applied at once. */
@@ -244,7 +234,6 @@ static void open_group(unsigned voters)
     add_hosts(&s, HOSTS);
     now_ms = 100000;
     later_us = 3600 * 1000000ll; /* every host joined long ago */
-    transfers = 0;
     host_count = HOSTS;
     c = (struct cluster){
         .o = {.loop = &loop, .meta = s.m, .self = SELF}, .leader = true, .members = &members};
@@ -540,22 +529,12 @@ static void a_leader_with_damaged_records_hands_over_among_three(void **state)
 {
     (void)state;
     open_group(3);
-    rejoin_duty(&c);
-    check_int(transfers, 0);
+    check(!rejoin_needs_leader(&c));
     damage_own_store();
     host_count = 2;
-    rejoin_duty(&c);
-    check_int(transfers, 0);
+    check(!rejoin_needs_leader(&c));
     host_count = 3;
-    rejoin_duty(&c);
-    check_int(transfers, 1);
-    now_ms += 4999;
-    rejoin_duty(&c);
-    check_int(transfers, 1);
-    now_ms++;
-    rejoin_duty(&c);
-    check_int(transfers, 2);
-    check_int(c.pending, 0);
+    check(rejoin_needs_leader(&c));
     close_group();
 }
 

@@ -61,14 +61,14 @@ static void a_host_goes_by_what_the_leader_answers(void **state)
     check_int(hosts[1].total_bytes, -1);
     check_int(hosts[1].weight, 100);
     cluster_health(w.c, &health);
-    check(health.cut && health.ready && !health.leader);
+    check((health.flaws & FLAW_UNREACHABLE) != 0 && health.ready && !health.leader);
     check_int(health.leader_host, 2);
     check(metadata_space_refuses(w.c));
     w.report_answer = "{'no_creates':false,'reports':{'1':{}}}";
     passes(1000);
     check(!metadata_space_refuses(w.c));
     cluster_health(w.c, &health);
-    check(!health.cut);
+    check((health.flaws & FLAW_UNREACHABLE) == 0);
     service_close();
 }
 
@@ -172,7 +172,8 @@ static void hosts_take_data_by_their_disks_and_reports(void **state)
     told(3, "'draining':true");
     passes(1000);
     check_int(cluster_load_get(w.load, hosts), 3);
-    check_int(hosts[1].weight, 0);
+    check(!placement_is_open(&hosts[1]));
+    check_int(json_int(json_array_get(json_arr(w.hosts[2].answer, "hosts"), 1), "weight", -1), 0);
     check(hosts[1].up && !hosts[1].lost);
     check(!hosts[2].up && !hosts[2].lost);
     check_int(hosts[2].weight, 100);

@@ -102,10 +102,13 @@ static json_t *table_of_hosts(void)
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     json_t *out = json_array();
     for (size_t i = 0, n = cluster_load_get(w.load, hosts); i < n; i++) {
-        json_array_append_new(out, json_pack("[I,s,b,b,I,I]", (json_int_t)hosts[i].id,
-                                             hosts[i].zone, hosts[i].up, hosts[i].image_role,
-                                             (json_int_t)hosts[i].available_bytes,
-                                             (json_int_t)hosts[i].weight));
+        /* as older releases are told */
+        unsigned weight =
+            placement_is_last_choice(&hosts[i]) ? placement_is_open(&hosts[i]) : hosts[i].weight;
+        json_array_append_new(out,
+                              json_pack("[I,s,b,b,I,I]", (json_int_t)hosts[i].id, hosts[i].zone,
+                                        hosts[i].up, hosts[i].image_role,
+                                        (json_int_t)hosts[i].available_bytes, (json_int_t)weight));
     }
     return out;
 }
@@ -114,8 +117,9 @@ static json_t *health(void)
 {
     struct cluster_health h;
     cluster_health(w.c, &h);
-    return json_pack("{s:b,s:b,s:b,s:b,s:I,s:I,s:I,s:b,s:b}", "ready", h.ready, "cut", h.cut,
-                     "resting", h.in_maintenance, "leader", h.leader, "leader_host",
+    return json_pack("{s:b,s:b,s:b,s:b,s:I,s:I,s:I,s:b,s:b}", "ready", h.ready, "cut",
+                     (h.flaws & FLAW_UNREACHABLE) != 0, "resting",
+                     (h.flaws & FLAW_MAINTENANCE) != 0, "leader", h.leader, "leader_host",
                      (json_int_t)h.leader_host, "endpoint_host", (json_int_t)h.endpoint_host,
                      "endpoint_epoch", (json_int_t)h.endpoint_epoch, "endpoint", h.endpoint, "met",
                      h.met);

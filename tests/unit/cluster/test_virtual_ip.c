@@ -213,7 +213,7 @@ static void a_holder_that_cannot_commit_loses_the_role_once_a_grant_is_possible(
     passes(1000);
     check(command("endpoint.grant") == NULL);
     reports_commit(3, true);
-    passes(1000);
+    passes(1500);
     check_int(json_int(command("endpoint.grant"), "host", 0), 1);
     check_str(json_str(command("endpoint.grant"), "reason"),
               "moved because the holder cannot write changes");

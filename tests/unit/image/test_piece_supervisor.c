@@ -496,7 +496,7 @@ static void pieces_are_copied_when_a_host_returns_or_is_drained(void **state)
     virtual_sleep(&s.w.c.v, 70000);
     check_int(kept(), 4);
     size_t count = cluster_load_get(s.w.load, hosts);
-    hosts[0].weight = PLACEMENT_LAST_CHOICE;
+    hosts[0].flaws = FLAW_MAINTENANCE;
     cluster_load_set(s.w.load, hosts, count);
     virtual_sleep(&s.w.c.v, 1500);
     check_int(kept(), 6);

@@ -32,9 +32,10 @@ static void hosts_are(const char *states)
                                            .image_role = s != 'r',
                                            .available_bytes = s == 'f' ? 0 : INT64_C(1) << 30,
                                            .total_bytes = INT64_C(1) << 30,
-                                           .weight = s == 'n'   ? 0
-                                                     : s == 'l' ? PLACEMENT_LAST_CHOICE
-                                                                : 100};
+                                           .weight = 100,
+                                           .flaws = s == 'n'   ? FLAW_NO_IMAGE_DISK
+                                                    : s == 'l' ? FLAW_DRAINED
+                                                               : 0};
     }
     cluster_load_set(w.load, hosts, HOSTS);
 }

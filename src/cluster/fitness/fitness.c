@@ -1,0 +1,92 @@
+/* Which flaws matter for which duty. A flaw either excludes a host, or only demotes it. A demoted
+ * host does the duty unless another one ranks better, because a fault that all hosts share, such as
+ * the pause of a SAN, must not leave the duty to nobody.
+ *
+ * The conditions for the expiry of a lease, for fencing and for a takeover are not here. They are
+ * proofs, and these are preferences. */
+#include "tessera/cluster/fitness.h"
+
+#include "tessera/cluster.h"
+
+enum {
+    NO_SERVER = FLAW_DOWN | FLAW_WITNESS,
+    NO_CHANGES = FLAW_STOPPING | FLAW_NO_QUORUM | FLAW_NO_COMMIT | FLAW_BEHIND | FLAW_UNREACHABLE,
+};
+
+static const struct {
+    unsigned excluded;
+    unsigned demoted[FITNESS_EXCLUDED - 1]; /* from the least to the worst */
+} duties[DUTY_COUNT] = {
+    /* A failed image disk is no flaw here, because its host passes on the data of others. */
+    [DUTY_HOLD_ADDRESS] = {NO_SERVER | FLAW_UNHEARD,
+                           {FLAWS_GOING_AWAY, FLAW_ISOLATED, FLAWS_DISK_HANGS,
+                            FLAW_NO_COMMIT | FLAW_HALTED, FLAW_UNREACHABLE | FLAW_NO_ADDRESS}},
+    /* Clients do not talk to the leader, so their network does not matter. */
+    [DUTY_LEAD] = {FLAW_UNHEARD | FLAW_WITNESS | FLAW_REMOVED | FLAW_STOPPING | FLAW_NO_COMMIT |
+                       FLAW_SYSTEM_DISK_HANGS | FLAW_CUT_OFF,
+                   {FLAW_SLOW_LOG, FLAW_DAMAGED}},
+    [DUTY_COMMIT] = {FLAW_UNHEARD | FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS, {0}},
+    [DUTY_READY] = {NO_CHANGES | FLAW_MAINTENANCE | FLAW_DAMAGED, {FLAWS_DISK_HANGS}},
+    /* Only writes are known to hang, and a frozen disk still reads. */
+    [DUTY_READ] = {FLAW_STOPPING | FLAW_DAMAGED | FLAW_BEHIND, {0}},
+    [DUTY_WRITE] = {NO_CHANGES, {FLAW_ISOLATED, FLAWS_DISK_HANGS}},
+    [DUTY_STAY] = {FLAW_STOPPING | FLAW_MAINTENANCE, {0}},
+    /* The host that redirects can serve the download itself, so it takes no risk. */
+    [DUTY_TAKE_REDIRECTS] = {NO_SERVER | FLAW_STOPPING | FLAWS_GOING_AWAY | FLAW_NO_IMAGE_DISK |
+                                 FLAWS_DISK_HANGS | FLAW_UNREACHABLE | FLAW_API_MISSED |
+                                 FLAW_ISOLATED,
+                             {0}},
+    /* A cache finds out by itself which hosts it reaches. */
+    [DUTY_CACHE_DOWNLOADS] = {FLAW_NO_REPLICAS | FLAWS_DISK_HANGS, {0}},
+    [DUTY_CACHE_UPLOADS] = {FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS, {0}},
+    [DUTY_RUN_WORK] = {NO_SERVER | FLAW_NO_COMMIT | FLAW_ISOLATED, {FLAW_SYSTEM_DISK_HANGS}},
+    [DUTY_TAKE_PIECES] = {0, {FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_SYSTEM_DISK_HANGS}},
+    [DUTY_STORE] = {FLAW_NO_IMAGE_DISK, {FLAWS_GOING_AWAY | FLAW_SLOW_PEER}},
+};
+
+unsigned fitness_rank(enum duty duty, unsigned flaws)
+{
+    if ((flaws & duties[duty].excluded) != 0) {
+        return FITNESS_EXCLUDED;
+    }
+    unsigned rank = FITNESS_EXCLUDED - 1;
+    while (rank > 0 && (flaws & duties[duty].demoted[rank - 1]) == 0) {
+        rank--;
+    }
+    return rank;
+}
+
+unsigned fitness_objections(enum duty duty, unsigned flaws, bool outranked)
+{
+    unsigned counted = duties[duty].excluded;
+    for (unsigned i = 0; outranked && i < FITNESS_EXCLUDED - 1; i++) {
+        counted |= duties[duty].demoted[i];
+    }
+    return flaws & counted;
+}
+
+unsigned fitness_flaws(const struct placement_host *h)
+{
+    return h->flaws | (h->up ? 0 : FLAW_DOWN) | (h->image_role ? 0 : FLAW_WITNESS) |
+           (h->cannot.commit ? FLAW_NO_COMMIT : 0) | (h->cannot.serve ? FLAW_NO_REPLICAS : 0);
+}
+
+bool fitness_outranked(enum duty duty, unsigned flaws, const struct placement_host *hosts,
+                       size_t count)
+{
+    unsigned rank = fitness_rank(duty, flaws);
+    for (size_t i = 0; rank > 0 && i < count; i++) {
+        unsigned other = fitness_flaws(&hosts[i]);
+        if ((other & NO_SERVER) == 0 && fitness_rank(duty, other) < rank) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool fitness_suits(enum duty duty, const struct placement_host *h,
+                   const struct placement_host *hosts, size_t count)
+{
+    unsigned flaws = fitness_flaws(h);
+    return fitness_allows(duty, flaws) && !fitness_outranked(duty, flaws, hosts, count);
+}

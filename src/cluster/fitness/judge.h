@@ -1,0 +1,16 @@
+/* The flaws of each host, as this host sees them (judge.c). Private to cluster/; control loop. */
+#ifndef CLUSTER_FITNESS_JUDGE_H
+#define CLUSTER_FITNESS_JUDGE_H
+
+#include "cluster/internal.h"
+
+enum { SYNC_SLOW_MS = 250 }; /* a log write that takes this long is slow: half an election */
+
+/* Sets `cannot` and `flaws` of @h. @record is NULL if this host has none of it. */
+void judge_host(struct cluster *c, const struct host *record, struct placement_host *h);
+/* The flaws of one host now; 0 if it is not known. */
+unsigned judge_flaws(struct cluster *c, uint64_t host);
+/* Leader: the best host for the admin endpoint other than @avoid, or 0. */
+uint64_t judge_pick_holder(struct cluster *c, uint64_t avoid);
+
+#endif

@@ -1,0 +1,214 @@
+/* A move of the address cuts the transfers that run there, and a change of leader holds up all
+ * changes. So a move that nobody has asked for must help somebody:
+ *
+ *   - another host ranks better, and has fresh evidence that it lacks the flaw;
+ *   - that has been so for a while. Hosts notice a shared fault, and its end, seconds apart;
+ *   - transfers that make progress have had as much time as docs/guarantees.md leaves them;
+ *   - the move can be completed. The holder gives the address up before the grant is submitted, so
+ *     a trial must just have been committed.
+ *
+ * Invariant: one move is chosen at a time, and none while another one runs. The exception is a
+ * leader that stalls all changes: its grant would never end, so it hands over nevertheless. */
+#include "cluster/move_choice.h"
+
+#include "tessera/base/assert.h"
+
+enum {
+    MOMENT_MS = 1000, /* each host reports twice in this time */
+    /* By then a host on the same SAN reports the hang too, even if it is too old to tell doubts. */
+    HANG_LASTS_MS = 7000,
+    SHORT_WAIT_MS = 5000, /* for a fault that is found at once, and may cost clients 10 s */
+    LONG_WAIT_MS = 12000, /* for one that is found within 15 s, and may cost them 30 s */
+    STUCK_MS = 60000,
+    SLOWER_TIMES = 4,
+    LOG_WAITS = FLAW_SLOW_LOG | FLAW_SYSTEM_DISK_HANGS,
+    STALLS_CHANGES = LOG_WAITS | FLAW_NO_COMMIT | FLAW_CUT_OFF,
+};
+
+/* How the leader knows that a move can be completed. */
+enum proof {
+    BY_TRIAL,
+    BY_OTHERS, /* it cannot commit, but a majority can without it */
+    BY_NOTHING,
+};
+
+/* The first rule that is due wins. The probes of the networks have waited before they name a flaw,
+ * so those flaws need not last here. */
+static const struct rule {
+    enum duty duty;
+    unsigned flaw;               /* 0: the rule is about a borrower */
+    unsigned lasts_ms, waits_ms; /* the second applies while transfers make progress */
+    enum proof proof;
+    enum move_cause cause;
+    const char *why;
+} rules[] = {
+    {DUTY_LEAD, FLAW_CUT_OFF, 0, 0, BY_NOTHING,
+     .why = "this host cannot exchange data with most voters"},
+    {DUTY_LEAD, FLAW_NO_COMMIT, 0, 0, BY_OTHERS, .why = "this host's disk is full"},
+    {DUTY_LEAD, FLAW_SYSTEM_DISK_HANGS, MOMENT_MS, 0, BY_OTHERS, .why = "this host's disk hangs"},
+    {DUTY_LEAD, FLAW_SLOW_LOG, MOMENT_MS, 0, BY_OTHERS,
+     .why = "the disk of this host's log is slow"},
+    {DUTY_LEAD, FLAW_REMOVED, 0, 0, BY_NOTHING, .why = "this host was removed"},
+    {DUTY_LEAD, FLAW_DAMAGED, 0, 0, BY_NOTHING, .why = "the store of this host is damaged"},
+    {DUTY_HOLD_ADDRESS, 0, 0, 0, BY_NOTHING, .cause = MOVE_BORROWED},
+    {DUTY_HOLD_ADDRESS, FLAW_NO_ADDRESS, 0, SHORT_WAIT_MS, BY_TRIAL, .cause = MOVE_NO_ADDRESS},
+    {DUTY_HOLD_ADDRESS, FLAW_UNREACHABLE, 0, 0, BY_TRIAL, .cause = MOVE_OUT_OF_REACH},
+    {DUTY_HOLD_ADDRESS, FLAW_HALTED, 0, 0, BY_TRIAL, .cause = MOVE_NO_COMMIT},
+    {DUTY_HOLD_ADDRESS, FLAW_NO_COMMIT, MOMENT_MS, SHORT_WAIT_MS, BY_TRIAL,
+     .cause = MOVE_NO_COMMIT},
+    {DUTY_HOLD_ADDRESS, FLAWS_DISK_HANGS, HANG_LASTS_MS, LONG_WAIT_MS, BY_TRIAL,
+     .cause = MOVE_HUNG_DISK},
+    {DUTY_HOLD_ADDRESS, FLAW_ISOLATED, 0, LONG_WAIT_MS, BY_TRIAL, .cause = MOVE_ISOLATED},
+    {DUTY_HOLD_ADDRESS, FLAWS_GOING_AWAY, 0, 0, BY_NOTHING, .cause = MOVE_MAINTENANCE},
+    {DUTY_LEAD, FLAW_WITNESS, 0, 0, BY_TRIAL, .why = "this host is a witness"},
+};
+_Static_assert(array_len(rules) == MOVE_RULES, "each rule has its case in the memory");
+
+static const struct move_host *find(const struct move_view *v, uint64_t id)
+{
+    for (size_t i = 0; i < v->count; i++) {
+        if (v->hosts[i].id == id) {
+            return &v->hosts[i];
+        }
+    }
+    return NULL;
+}
+
+/* The silence of the others is the fault of a leader that is cut off. */
+static unsigned rank_of(const struct rule *r, const struct move_host *h)
+{
+    unsigned excused = r->flaw == FLAW_CUT_OFF && h->only_votes ? FLAW_UNHEARD : 0;
+    return fitness_rank(r->duty, h->flaws & ~excused);
+}
+
+static bool is_much_faster(const struct move_host *h, const struct move_host *than)
+{
+    return h->sync_ms * SLOWER_TIMES <= than->sync_ms;
+}
+
+static bool would_help(const struct move_view *v, const struct rule *r,
+                       const struct move_host *from, const struct move_host *to)
+{
+    if (r->flaw == 0) {
+        return to->borrows && rank_of(r, to) == 0;
+    }
+    bool about_disks = (r->flaw & (FLAWS_DISK_HANGS | FLAW_SLOW_LOG)) != 0;
+    if (rank_of(r, to) >= fitness_rank(r->duty, r->flaw) ||
+        (about_disks && (to->flaws & FLAW_DISK_IN_DOUBT) != 0)) {
+        return false;
+    }
+    if (r->duty == DUTY_HOLD_ADDRESS) { /* it must apply the grant, and stay */
+        return fitness_allows(DUTY_COMMIT, to->flaws) && (to->flaws & FLAW_STOPPING) == 0;
+    }
+    return to->voter && (r->flaw != FLAW_SLOW_LOG || is_much_faster(to, from)) &&
+           to->log_index >= v->commit_index;
+}
+
+static bool is_better(const struct rule *r, const struct move_host *a, const struct move_host *b)
+{
+    if (rank_of(r, a) != rank_of(r, b)) {
+        return rank_of(r, a) < rank_of(r, b);
+    }
+    if (r->duty == DUTY_LEAD && a->log_index != b->log_index) {
+        return a->log_index > b->log_index;
+    }
+    return a->id < b->id;
+}
+
+static uint64_t successor(const struct move_view *v, const struct rule *r,
+                          const struct move_host *from)
+{
+    const struct move_host *best = NULL;
+    for (size_t i = 0; i < v->count; i++) {
+        const struct move_host *h = &v->hosts[i];
+        if (h != from && would_help(v, r, from, h) && (best == NULL || is_better(r, h, best))) {
+            best = h;
+        }
+    }
+    return best != NULL ? best->id : 0;
+}
+
+/* A new leader needs a majority that stores its first entry. If that must include @from, as with
+ * two hosts, the election waits for the same disk. A backup's freeze would then leave the cluster
+ * without a leader, and get a host fenced. That is right only for a disk that is stuck. */
+static bool majority_can_commit(const struct move_view *v, const struct rule *r,
+                                const struct move_host *from)
+{
+    unsigned voters = 0, able = 0;
+    bool log_waits = r->proof == BY_OTHERS && (r->flaw & LOG_WAITS) != 0;
+    for (size_t i = 0; i < v->count; i++) {
+        const struct move_host *h = &v->hosts[i];
+        bool as_slow = log_waits && (h->flaws & FLAW_SLOW_LOG) != 0 && !is_much_faster(h, from);
+        voters += h->voter;
+        able += h->voter && fitness_allows(DUTY_COMMIT, h->flaws) && !as_slow &&
+                (h != from || r->proof == BY_TRIAL);
+    }
+    return able * 2 > voters || (log_waits && from->sync_ms >= STUCK_MS);
+}
+
+/* Whether the move would help now. A damaged store can only be rebuilt from another leader, so any
+ * voter will do for that. */
+static bool has_case(const struct move_view *v, const struct rule *r, const struct move_host *from,
+                     uint64_t *to_out)
+{
+    if (from == NULL || (r->flaw != 0 && (from->flaws & r->flaw) == 0)) {
+        return false;
+    }
+    *to_out = successor(v, r, from);
+    return (*to_out != 0 || r->flaw == FLAW_DAMAGED) &&
+           (r->proof == BY_NOTHING || majority_can_commit(v, r, from));
+}
+
+/* Transfers stand still while a link is down, but they outlast one that only blinks. */
+static bool is_due(const struct move_view *v, const struct rule *r, const struct move_host *from,
+                   const struct move_case *k)
+{
+    bool serving = from->serving || (r->flaw == FLAW_NO_ADDRESS && k->was_serving);
+    uint64_t age_ms = v->now_ms - k->since_ms;
+    if (age_ms < r->lasts_ms || (serving && age_ms < r->waits_ms) || v->leadership_moves) {
+        return false;
+    }
+    if (r->duty == DUTY_HOLD_ADDRESS) {
+        return !v->address_moves;
+    }
+    return !v->keeps_lead && (!v->address_moves || (r->flaw & STALLS_CHANGES) != 0);
+}
+
+/* A trial may have been committed just because the disk is back. So its host must say once more
+ * that it hangs. */
+static bool awaits_report(const struct move_view *v, const struct rule *r,
+                          const struct move_host *from)
+{
+    return r->flaw == FLAWS_DISK_HANGS && from->report_ms < v->proven_ms &&
+           (from->flaws & FLAW_UNHEARD) == 0;
+}
+
+struct move_choice move_choice_next(const struct move_view *view, struct move_memory *memory)
+{
+    struct move_choice choice = {.step = CHOICE_NOTHING};
+    bool proven = view->proven_ms != 0 && view->now_ms - view->proven_ms <= MOMENT_MS;
+    for (size_t i = 0; i < MOVE_RULES; i++) {
+        const struct rule *r = &rules[i];
+        bool leads = r->duty == DUTY_LEAD;
+        const struct move_host *from = find(view, leads ? view->leader : view->holder);
+        struct move_case *k = &memory->cases[i];
+        uint64_t to = 0;
+        if (!has_case(view, r, from, &to)) {
+            k->from = 0;
+            continue;
+        }
+        if (k->from != from->id) {
+            *k = (struct move_case){from->id, view->now_ms, from->serving};
+        }
+        if (choice.step > CHOICE_TRIAL_COMMIT || !is_due(view, r, from, k)) {
+            continue;
+        }
+        if (r->proof == BY_TRIAL && !proven) {
+            choice.step = CHOICE_TRIAL_COMMIT;
+        } else if (!awaits_report(view, r, from)) {
+            choice = (struct move_choice){leads ? CHOICE_LEADERSHIP : CHOICE_ADDRESS, to, r->flaw,
+                                          r->cause, r->why};
+        }
+    }
+    return choice;
+}

@@ -1,0 +1,50 @@
+/* Decides whether the admin endpoint or the leadership should leave a host that still runs
+ * (move_choice.c). Pure, and private to cluster/. */
+#ifndef CLUSTER_MOVE_CHOICE_H
+#define CLUSTER_MOVE_CHOICE_H
+
+#include "cluster/endpoint/move_cause.h"
+#include "tessera/cluster.h"
+
+struct move_host {
+    uint64_t id;
+    unsigned flaws;
+    uint64_t report_ms; /* when its last report came */
+    bool serving;       /* its transfers at the virtual IP make progress */
+    bool borrows;       /* it has the virtual IP without the role */
+    bool voter;
+    bool only_votes; /* it answers heartbeats, but nothing larger gets through */
+    uint64_t log_index, sync_ms;
+};
+
+/* What the leader knows. Times are on one monotonic clock, which does not show 0. */
+struct move_view {
+    const struct move_host *hosts;
+    size_t count;
+    uint64_t leader, holder, commit_index, now_ms;
+    uint64_t proven_ms; /* when the last trial was committed; 0: none was */
+    bool address_moves, leadership_moves;
+    bool keeps_lead; /* the members are changing, or a handover has just failed */
+};
+
+/* What one round passes on to the next. It begins as zeros. */
+enum { MOVE_RULES = 15 };
+struct move_memory {
+    struct move_case {
+        uint64_t from, since_ms; /* since then, leaving that host would have helped */
+        bool was_serving;        /* at that time */
+    } cases[MOVE_RULES];
+};
+
+struct move_choice {
+    enum { CHOICE_NOTHING, CHOICE_TRIAL_COMMIT, CHOICE_ADDRESS, CHOICE_LEADERSHIP } step;
+    uint64_t to;           /* for the leadership, 0 is any voter */
+    unsigned flaw;         /* for which it moves */
+    enum move_cause cause; /* for the address */
+    const char *why;       /* for the leadership */
+};
+
+/* The order of the hosts does not matter. */
+struct move_choice move_choice_next(const struct move_view *view, struct move_memory *memory);
+
+#endif

@@ -1,0 +1,81 @@
+/* The table of duties, flaw by flaw. */
+#include "tessera/base/assert.h"
+#include "tessera/cluster.h"
+#include "test.h"
+
+/* A rank for each duty, in the order of enum duty. x: excluded. */
+static const struct {
+    enum flaw flaw;
+    const char *ranks;
+} rows[] = {
+    {FLAW_DOWN, "x......x..x.."},
+    {FLAW_UNHEARD, "xxx.........."},
+    {FLAW_WITNESS, "xx.....x..x.."},
+    {FLAW_REMOVED, ".x..........."},
+    {FLAW_STOPPING, ".x.xxxxx....."},
+    {FLAW_MAINTENANCE, "1..x..xx....1"},
+    {FLAW_DRAINED, "1......x....1"},
+    {FLAW_NO_QUORUM, "...x.x......."},
+    {FLAW_BEHIND, "...xxx......."},
+    {FLAW_NO_COMMIT, "4xxx.x...xx1."},
+    {FLAW_HALTED, "4............"},
+    {FLAW_DAMAGED, ".2.xx........"},
+    {FLAW_SLOW_LOG, ".1..........."},
+    {FLAW_SYSTEM_DISK_HANGS, "3xx1.2.xxx11."},
+    {FLAW_IMAGE_DISK_HANGS, "3..1.2.xx...."},
+    {FLAW_DISK_IN_DOUBT, "............."},
+    {FLAW_NO_IMAGE_DISK, ".......x....x"},
+    {FLAW_NO_REPLICAS, "........x...."},
+    {FLAW_UNREACHABLE, "5..x.x.x....."},
+    {FLAW_API_MISSED, ".......x....."},
+    {FLAW_NO_ADDRESS, "5............"},
+    {FLAW_ISOLATED, "2....1.x..x1."},
+    {FLAW_CUT_OFF, ".x..........."},
+    {FLAW_SLOW_PEER, "............1"},
+};
+
+static unsigned rank_in(size_t row, enum duty duty)
+{
+    char cell = rows[row].ranks[duty];
+    return cell == 'x' ? FITNESS_EXCLUDED : cell == '.' ? 0 : (unsigned)(cell - '0');
+}
+
+static void the_worst_flaw_gives_the_rank(void **state)
+{
+    (void)state;
+    for (enum duty duty = 0; duty < DUTY_COUNT; duty++) {
+        check_int(fitness_rank(duty, 0), 0);
+        for (size_t a = 0; a < array_len(rows); a++) {
+            for (size_t b = 0; b < array_len(rows); b++) {
+                size_t worse = rank_in(a, duty) > rank_in(b, duty) ? a : b;
+                check_int(fitness_rank(duty, rows[a].flaw | rows[b].flaw), rank_in(worse, duty));
+            }
+        }
+    }
+}
+
+static void demotions_never_leave_a_duty_to_nobody(void **state)
+{
+    (void)state;
+    const size_t n = array_len(rows);
+    for (enum duty duty = 0; duty < DUTY_COUNT; duty++) {
+        for (size_t all = 0; all < n * n * n; all++) {
+            const size_t row[] = {all % n, all / n % n, all / n / n};
+            struct placement_host hosts[3];
+            bool allowed = false, suits = false;
+            for (size_t i = 0; i < 3; i++) {
+                hosts[i] = (struct placement_host){
+                    .up = true, .image_role = true, .flaws = rows[row[i]].flaw};
+            }
+            for (size_t i = 0; i < 3; i++) {
+                bool serves = (hosts[i].flaws & (FLAW_DOWN | FLAW_WITNESS)) == 0;
+                allowed = allowed || (serves && rank_in(row[i], duty) < FITNESS_EXCLUDED);
+                suits = suits || (serves && fitness_suits(duty, &hosts[i], hosts, 3));
+            }
+            check_int(suits, allowed);
+        }
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(the_worst_flaw_gives_the_rank),
+          cmocka_unit_test(demotions_never_leave_a_duty_to_nobody))

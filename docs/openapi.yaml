@@ -3825,6 +3825,8 @@ components:
             store: {type: boolean, description: Its disks do not keep it from taking new image data.}
             serve: {type: boolean, description: It can read its replicas.}
         version: {type: string}
+        system_disk_hangs: {type: boolean, description: A write to data_dir has failed or has not returned in time.}
+        disk_in_doubt: {type: boolean, description: A disk has kept its probe waiting for two seconds.}
         backup_timer: {type: boolean, description: The packaged timer of the nightly backup is set up on the host.}
         made_ms: {type: integer, description: 'When the report was made, on a clock of that host that only orders its reports.'}
         total_bytes: {type: integer}

@@ -111,6 +111,8 @@ struct chunks {
     struct write_probe probe; /* of a host's only disk; it holds like a turn while it runs */
     struct work probe_work;
     atomic_bool disk_hangs;
+    atomic_bool probe_queued; /* it waits for a thread */
+    uint64_t calls_ahead;     /* of the disk, when the probe was last seen to wait so */
     struct recall recall;
 
     /* NULL: the store is no set of disks. A survey and a tidy pass each hold like a turn. */

@@ -109,6 +109,7 @@ void disk_look(struct chunks *c)
 static void probe_run(struct work *work)
 {
     struct chunks *c = container_of(work, struct chunks, probe_work);
+    atomic_store(&c->probe_queued, false);
     if (disk_is_fine(c) && !chunks_several(c) && !atomic_load(&c->closing)) {
         file_store_test_writes(c->disks->blobs->store);
     }
@@ -124,7 +125,14 @@ void disk_probe(struct chunks *c, uint64_t passed_ms)
     if (c->disks == NULL || c->disks->options.threads == 0) {
         return; /* without threads, no call has a time limit */
     }
-    if (write_probe_tick(&c->probe, atomic_load(&c->written_bytes), passed_ms)) {
+    /* Each call brings the probe closer to a thread. Then only slow ones explain why it waits. */
+    struct fs_progress done = fs_guard_progress(c->disks->blobs->fs);
+    if (atomic_load(&c->probe_queued) || !atomic_load(&c->probe.running)) {
+        c->calls_ahead = done.calls;
+    }
+    if (write_probe_tick(&c->probe, atomic_load(&c->written_bytes),
+                         c->calls_ahead + done.slow_calls, passed_ms)) {
+        atomic_store(&c->probe_queued, true);
         atomic_fetch_add(&c->holders, HOLD_TURN);
         c->probe_work = (struct work){.run = probe_run};
         pool_submit(c->options.disk_pool, &c->probe_work);
@@ -134,6 +142,25 @@ void disk_probe(struct chunks *c, uint64_t passed_ms)
     if (hangs && disk_is_fine(c)) {
         note_disk(c, CHUNK_DISK_READONLY, loop_now_ms(c->loop));
     }
+}
+
+bool chunks_disk_in_doubt(struct chunks *c)
+{
+    return !chunks_several(c) && write_probe_in_doubt(&c->probe);
+}
+
+uint64_t chunks_slow_calls(struct chunks *c, uint64_t device)
+{
+    struct disk_group all = {.count = 0};
+    uint64_t sum = 0;
+    if (c->disks != NULL) {
+        disks_members(c->disks, &all);
+    }
+    for (size_t i = 0; i < all.count; i++) {
+        struct fs_progress done = fs_guard_progress(all.at[i]->fs);
+        sum += done.device == device ? done.slow_calls : 0;
+    }
+    return sum;
 }
 
 int64_t chunks_room(struct chunks *c)

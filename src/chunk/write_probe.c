@@ -1,9 +1,14 @@
 #include "tessera/chunk/write_probe.h"
 
-bool write_probe_tick(struct write_probe *p, uint64_t writes, uint64_t passed_ms)
+bool write_probe_tick(struct write_probe *p, uint64_t writes, uint64_t served, uint64_t passed_ms)
 {
-    p->quiet_ms = writes != p->writes ? 0 : p->quiet_ms + passed_ms;
+    if (atomic_load(&p->running)) {
+        p->quiet_ms = writes != p->writes || served != p->served ? 0 : p->quiet_ms + passed_ms;
+    } else { /* the write may have been right after the last tick */
+        p->quiet_ms = writes != p->writes ? passed_ms : p->quiet_ms + passed_ms;
+    }
     p->writes = writes;
+    p->served = served;
     if (p->quiet_ms < WRITE_PROBE_EVERY_MS || atomic_exchange(&p->running, true)) {
         return false;
     }

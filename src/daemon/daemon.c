@@ -145,6 +145,12 @@ static void leader_minute(void *arg)
     identity_duties(d->identity, d->control, cluster_all_know(d->load, ABILITY_CLOSED_KEYS));
 }
 
+static void on_report(void *d, json_t *report)
+{
+    backup_timer_report(d, report);
+    system_disk_report(d, report);
+}
+
 static int open_cluster(struct daemon *d, struct err *err)
 {
     struct cluster_options cluster = {
@@ -184,7 +190,7 @@ static int open_cluster(struct daemon *d, struct err *err)
         .built_us = built_s() * 1000000,
         .settings_user = &stored_user,
         .warn = notices_warn,
-        .on_report = backup_timer_report,
+        .on_report = on_report,
         .arg = d,
     };
     rejoin_times(d, &cluster);

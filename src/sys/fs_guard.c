@@ -18,7 +18,7 @@
 #include "tessera/base/str.h"
 #include "tessera/sys/file_cache.h"
 
-enum { COPY_MAX = 64 * 1024, WAIT_STEPS = 4 };
+enum { COPY_MAX = 64 * 1024, WAIT_STEPS = 4, SLOW_PART = 20 /* of the deadline */ };
 
 enum verb {
     OPEN,
@@ -69,7 +69,7 @@ struct guard {
     struct fs base, *inner;
     atomic_bool started, read_only, full;
     atomic_uint open_files;
-    uint64_t deadline_ms;
+    _Atomic uint64_t deadline_ms, calls, slow_calls, device;
     pthread_mutex_t lock; /* for all below, and the states of the lanes */
     pthread_cond_t lane_free, close_wanted, closed;
     struct lane *lanes;
@@ -127,12 +127,32 @@ static long perform(struct fs *fs, struct call *c)
     return TSR_EINVAL;
 }
 
+static uint64_t now_ms(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+static void note_success(struct guard *g, const struct call *c, uint64_t began_ms)
+{
+    if (c->verb == SPACE) {
+        g->device = ((const struct fs_space *)c->out)->device;
+    }
+    g->calls += c->verb == READ || c->verb == WRITE || c->verb == SYNC;
+    g->slow_calls += now_ms() - began_ms > g->deadline_ms / SLOW_PART;
+}
+
 /* Without the lock. Only errno tells some causes apart. */
 static long perform_and_note(struct guard *g, struct call *c)
 {
+    uint64_t began_ms = now_ms();
     errno = 0;
     long rv = perform(g->inner, c);
     int cause = errno;
+    if (rv >= 0) {
+        note_success(g, c, began_ms);
+    }
     if (rv == TSR_EIO) {
         g->read_only = cause == EROFS;
     }
@@ -313,7 +333,9 @@ static bool run_lane(struct guard *g, struct lane *lane)
     lane->state = RUNNING;
     pthread_cond_signal(&lane->changed);
     for (unsigned steps = 0; lane->state == RUNNING && steps < WAIT_STEPS && g->late == 0;) {
+        uint64_t slow_calls = g->slow_calls;
         steps += !wait_step(g, &lane->changed);
+        steps = g->slow_calls != slow_calls ? 0 : steps;
     }
     bool done = lane->state != RUNNING;
     if (!done) {
@@ -528,11 +550,11 @@ static bool spawn(struct guard *g, void *(*thread_main)(void *), void *arg)
 int fs_guard_start(struct fs *fs, unsigned threads, uint64_t deadline_ms)
 {
     struct guard *g = of(fs);
+    g->deadline_ms = deadline_ms;
     if (threads == 0 || g->started) {
         return 0;
     }
     pthread_mutex_lock(&g->lock);
-    g->deadline_ms = deadline_ms;
     bool good = g->lanes == NULL && (g->lanes = calloc(threads, sizeof(*g->lanes))) != NULL &&
                 spawn(g, closer_main, g);
     while (good && g->lane_count < threads) {
@@ -553,6 +575,12 @@ bool fs_guard_hung(struct fs *fs)
     bool hung = g->late > 0;
     pthread_mutex_unlock(&g->lock);
     return hung;
+}
+
+struct fs_progress fs_guard_progress(struct fs *fs)
+{
+    struct guard *g = of(fs);
+    return (struct fs_progress){g->calls, g->slow_calls, g->device};
 }
 
 bool fs_guard_read_only(struct fs *fs)

@@ -4,6 +4,9 @@
  * TSR_EIO, and the file system counts as hung: all calls fail at once until every late one has
  * returned. So a late rename or unlink never overtakes a later call. Closing a file never waits.
  *
+ * A disk that works off a long queue is busy, and not hung. So the deadline begins again whenever
+ * another slow call succeeds. Quick ones prove nothing, because the page cache may answer them.
+ *
  * A late read does not touch the caller's buffer. A late write may store wrong bytes, because large
  * buffers are not copied, so discard a file after a failed write. Thread: any. */
 #ifndef TESSERA_SYS_FS_GUARD_H
@@ -13,9 +16,16 @@
 
 /* Calls go straight to @inner until fs_guard_start. NULL: out of memory. */
 struct fs *fs_guard_new(struct fs *inner);
-/* Files that are open stay valid. Nothing happens without @threads, or a second time. */
+/* Files that are open stay valid. Without @threads, the deadline only says which calls are slow. */
 int fs_guard_start(struct fs *fs, unsigned threads, uint64_t deadline_ms);
 bool fs_guard_hung(struct fs *fs);
+/* What has succeeded so far. */
+struct fs_progress {
+    uint64_t calls;      /* reads, writes and syncs */
+    uint64_t slow_calls; /* of any kind, which took over a twentieth of the deadline */
+    uint64_t device;     /* as in the last fs_space; 0: unknown */
+};
+struct fs_progress fs_guard_progress(struct fs *fs);
 /* Whether the kernel gave EROFS for the last TSR_EIO. After an error, a file system can be
  * read-only without saying so to fs_space. */
 bool fs_guard_read_only(struct fs *fs);

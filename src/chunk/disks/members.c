@@ -23,6 +23,7 @@ static struct disk *disk_new(struct disks *set, const char *name)
     (void)disk_join(disk->path, o->data_dir, name);
     disk->is_blobs = strcmp(name, DISK_BLOBS) == 0;
     disk->fs = tsr_need(fs_guard_new(o->fs_of != NULL ? o->fs_of(o->arg, disk->path) : o->fs));
+    (void)fs_guard_start(disk->fs, 0, o->deadline_ms); /* without threads it cannot fail */
     disk->health = DISK_MISSING;
     disk->failed_at_ms = disks_now(set);
     return disk;

@@ -22,6 +22,7 @@ static struct {
     struct timer timer;
     struct write_probe probe;
     struct work work;
+    uint64_t device; /* images may be on it too, and keep it busy */
     /* the probe's thread sets these two */
     int status;
     bool read_only;
@@ -58,7 +59,8 @@ static void on_tick(struct timer *timer)
     timer_start(timer, TICK_MS);
     uint64_t applied = consensus_applied(d->consensus);
     the_disk.failed = the_disk.failed && applied == the_disk.probe.writes;
-    if (write_probe_tick(&the_disk.probe, applied, TICK_MS)) {
+    uint64_t served = d->chunks != NULL ? chunks_slow_calls(d->chunks, the_disk.device) : 0;
+    if (write_probe_tick(&the_disk.probe, applied, served, TICK_MS)) {
         the_disk.work = (struct work){.loop = d->control, .run = probe_run, .done = probe_done};
         pool_submit(the_disk.pool, &the_disk.work);
     }
@@ -70,19 +72,37 @@ int system_disk_watch(struct daemon *d, struct err *err)
     if (rv != 0) {
         return err_set(err, rv, "cannot start threads");
     }
+    struct fs_space space;
+    the_disk.device = fs_space(fs_real(), d->cfg.data_dir, &space) == 0 ? space.device : UINT64_MAX;
     the_disk.d = d;
     timer_init(&the_disk.timer, d->control, on_tick);
     timer_start(&the_disk.timer, TICK_MS);
     return 0;
 }
 
+static bool takes_no_writes(void)
+{
+    const struct daemon *d = the_disk.d;
+    return d != NULL && disk_wait_reason()[0] == '\0' &&
+           (the_disk.failed ||
+            write_probe_hangs(&the_disk.probe, (uint64_t)d->cfg.disk_timeout_ms));
+}
+
+void system_disk_report(struct daemon *d, json_t *report)
+{
+    if (takes_no_writes()) {
+        json_set_bool(report, "system_disk_hangs", true);
+    }
+    if (write_probe_in_doubt(&the_disk.probe) ||
+        (d->chunks != NULL && chunks_disk_in_doubt(d->chunks))) {
+        json_set_bool(report, "disk_in_doubt", true);
+    }
+}
+
 void system_disk_warn(json_t *list)
 {
     const struct daemon *d = the_disk.d;
-    if (d == NULL || disk_wait_reason()[0] != '\0') {
-        return;
-    }
-    if (the_disk.failed || write_probe_hangs(&the_disk.probe, (uint64_t)d->cfg.disk_timeout_ms)) {
+    if (takes_no_writes()) {
         const char *what = the_disk.failed
                                ? "a write to data_dir has failed, so changes cannot be stored there"
                                : "a write to data_dir has not returned within disk_timeout_ms, so "

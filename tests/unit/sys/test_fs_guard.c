@@ -52,4 +52,38 @@ static void a_late_call_fails_all_others_and_keeps_its_file(void **state)
     fs_guard_free(fs);
 }
 
-TEST_MAIN(cmocka_unit_test(a_late_call_fails_all_others_and_keeps_its_file))
+enum { DEADLINE_MS = 2000, QUEUED_READS = 20 };
+static struct fs *busy;
+
+static long slow_read(struct fs *fs, struct fs_file *f, void *data, size_t size, int64_t offset)
+{
+    (void)fs, (void)f, (void)offset;
+    clock_sleep_ms(DEADLINE_MS / 15);
+    memset(data, 'x', size);
+    return (long)size;
+}
+
+static int sync_behind_reads(struct fs *fs, struct fs_file *f)
+{
+    char byte;
+    (void)fs;
+    for (unsigned i = 0; i < QUEUED_READS; i++) {
+        (void)fs_pread(busy, f, &byte, 1, 0);
+    }
+    return 0;
+}
+
+static void a_call_that_waits_behind_slow_ones_is_not_late(void **state)
+{
+    (void)state;
+    static const struct fs_ops ops = {.pread = slow_read, .sync = sync_behind_reads};
+    static struct fs inner = {&ops};
+    busy = fs_guard_new(&inner);
+    check_ok(fs_guard_start(busy, 2, DEADLINE_MS));
+    check_ok(fs_sync(busy, NULL));
+    check_int(fs_guard_progress(busy).slow_calls, QUEUED_READS + 1);
+    fs_guard_free(busy);
+}
+
+TEST_MAIN(cmocka_unit_test(a_call_that_waits_behind_slow_ones_is_not_late),
+          cmocka_unit_test(a_late_call_fails_all_others_and_keeps_its_file))

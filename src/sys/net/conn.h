@@ -92,7 +92,7 @@ struct conn {
     int connect_status; /* told by the next kick */
     bool connect_failed, connect_refused;
     char *server_name;
-    uv_getaddrinfo_t resolver;
+    struct name *name; /* while it waits for the addresses of this name */
     union conn_address addresses[NET_ADDRESSES_MAX];
     socklen_t address_sizes[NET_ADDRESSES_MAX];
     unsigned address_count, address_next;

@@ -14,6 +14,7 @@
  * Closing closes the handles. After the last of them has called back, remaining writes get
  * TSR_ECANCELED, then the close callback runs, and then the memory is freed. */
 #include "sys/net/conn.h"
+#include "sys/net/names.h"
 
 #include <errno.h>
 #include <netinet/tcp.h>
@@ -156,7 +157,7 @@ void conn_close(struct conn *c, conn_close_cb cb, void *arg)
     }
     tls_unref(c->tls);
     c->tls = NULL;
-    uv_cancel((uv_req_t *)&c->resolver); /* its callback runs in any case */
+    names_release(c->name);
     conn_detach(c);
     uv_close((uv_handle_t *)&c->idle, idle_closed_cb);
 }

@@ -1,11 +1,10 @@
 /* Opening connections: addresses, names, connect, TLS handshake.
  *
- * The address is a literal or comes from the resolver. After connect, and the handshake if there is
+ * The address is a literal or comes from names.c. After connect, and the handshake if there is
  * TLS, the connect callback runs. All addresses of a name are tried in order, each with its share
  * of the time. After a failure the callback gets TSR_ECONNECT, TSR_ETIMEOUT, TSR_EPROTO (no TLS, or
  * an alert) or TSR_EUNAUTHORIZED (we do not trust the certificate). The owner must close the
- * connection in any case. Closing cancels the resolver, and closes the socket of an attempt under
- * way. */
+ * connection in any case. Closing also closes the socket of an attempt under way. */
 #include "sys/net/conn.h"
 
 #include <arpa/inet.h>
@@ -18,6 +17,7 @@
 
 #include <openssl/err.h>
 
+#include "sys/net/names.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/net.h"
 
@@ -258,9 +258,27 @@ bool conn_refused(const struct conn *c)
     return c->connect_refused;
 }
 
+static void await_name(struct conn *c)
+{
+    uint64_t wait_ms = 0;
+    if (names_fill(c->name, c, loop_now_ms(c->loop), &wait_ms)) {
+        names_release(c->name);
+        c->name = NULL;
+        connect_next(c);
+    } else if (time_left(c) == 0) {
+        finish_failed(c, TSR_ETIMEOUT);
+    } else {
+        timer_start(&c->timer, wait_ms);
+    }
+}
+
 static void connect_timer_cb(struct timer *timer)
 {
     struct conn *c = container_of(timer, struct conn, timer);
+    if (c->name != NULL) {
+        await_name(c);
+        return;
+    }
     if (c->state == CONN_CONNECTING && c->address_next < c->address_count) {
         conn_detach(c);
         connect_next(c);
@@ -294,40 +312,6 @@ void conn_handshake_step(struct conn *c)
     } else {
         finish_failed(c, status);
     }
-}
-
-/* --- names ---------------------------------------------------------------------------------- */
-
-static void resolved_cb(uv_getaddrinfo_t *request, int status, struct addrinfo *list)
-{
-    struct conn *c = request->data;
-    for (struct addrinfo *a = list; a != NULL && c->address_count < NET_ADDRESSES_MAX;
-         a = a->ai_next) {
-        if (a->ai_addrlen <= sizeof c->addresses[0]) {
-            memcpy(&c->addresses[c->address_count], a->ai_addr, a->ai_addrlen);
-            c->address_sizes[c->address_count++] = a->ai_addrlen;
-        }
-    }
-    uv_freeaddrinfo(list);
-    if (c->state == CONN_CONNECTING) {
-        if (status != 0) {
-            finish_failed(c, TSR_ECONNECT);
-        } else {
-            connect_next(c);
-        }
-    }
-    conn_handle_gone(c);
-}
-
-static int resolve_start(struct conn *c, const char *host, const char *port)
-{
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = AF_UNSPEC};
-    c->resolver.data = c;
-    if (uv_getaddrinfo(c->uv, &c->resolver, resolved_cb, host, port, &hints) != 0) {
-        return TSR_EINVAL;
-    }
-    c->handles++;
-    return 0;
 }
 
 /* --- open ----------------------------------------------------------------------------------- */
@@ -368,7 +352,8 @@ int conn_open(struct loop *loop, const char *address, struct tls *tls, const cha
     }
     timer_init(&c->timer, loop, connect_timer_cb);
     if (status == 0 && c->address_count == 0) {
-        status = resolve_start(c, host, port);
+        c->name = names_look_up(host, port, loop_now_ms(loop));
+        status = c->name != NULL ? 0 : TSR_ENOMEM;
     }
     if (status != 0) {
         conn_close(c, NULL, NULL);
@@ -382,7 +367,7 @@ int conn_open(struct loop *loop, const char *address, struct tls *tls, const cha
     if (c->address_count > 0) {
         connect_next(c);
     } else {
-        timer_start(&c->timer, timeout_ms);
+        await_name(c);
     }
     *conn_out = c;
     return 0;

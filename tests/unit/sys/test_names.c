@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -16,8 +17,10 @@
 
 enum { ADDRESSES_MAX = 9, WAITING = 4 };
 
-static int refusal;              /* what the resolver says instead; 0: nothing */
-static const char *const *known; /* the addresses of every name; the end has NULL */
+static atomic_bool stalls; /* the resolver answers only when this is over */
+static atomic_int lookups;
+static atomic_int refusal;               /* what the resolver says instead; 0: nothing */
+static const char *const *_Atomic known; /* the addresses of every name; the end has NULL */
 
 struct known_address {
     struct addrinfo info;
@@ -30,6 +33,10 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
     struct addrinfo **last = out;
     (void)name, (void)hints;
     *out = NULL;
+    lookups++;
+    while (stalls) {
+        (void)usleep(1000);
+    }
     if (refusal != 0) {
         errno = EACCES; /* counts for EAI_SYSTEM */
         return refusal;
@@ -109,6 +116,21 @@ static void end(struct loop *loop, struct conn *conn)
     test_run_until(loop, &over, 60000);
 }
 
+static int connects(struct loop *loop, const char *address, uint64_t timeout_ms)
+{
+    struct conn *conn = NULL;
+    int status = 1;
+    over = came = false;
+    check_ok(conn_open(loop, address, NULL, NULL, timeout_ms, on_connect, &status, &conn));
+    test_run_until(loop, &over, 120000);
+    end(loop, conn);
+    if (status == 0) {
+        test_run_until(loop, &came, 60000);
+        end(loop, accepted);
+    }
+    return status;
+}
+
 static void each_address_of_a_name_has_its_turn(void **state)
 {
     (void)state;
@@ -143,24 +165,47 @@ static void each_address_of_a_name_has_its_turn(void **state)
     check_ok(uv_loop_create("test", &loop));
     check_ok(listener_open(loop, "127.0.0.1:0", NULL, on_accept, NULL, &listener, &err));
     begin_silence(silent, listener_port(listener));
-    (void)snprintf(address, sizeof(address), "images.example.org:%u", listener_port(listener));
     for (size_t i = 0; i < array_len(rows); i++) {
-        struct conn *conn = NULL;
-        int status = 1;
+        (void)snprintf(address, sizeof(address), "%zu.example.org:%u", i, listener_port(listener));
         known = rows[i].addresses;
-        over = came = false;
-        check_ok(
-            conn_open(loop, address, NULL, NULL, rows[i].timeout_ms, on_connect, &status, &conn));
-        test_run_until(loop, &over, 120000);
-        check_code(status, rows[i].want);
-        end(loop, conn);
-        if (status == 0) {
-            test_run_until(loop, &came, 60000);
-            end(loop, accepted);
-        }
+        check_code(connects(loop, address, rows[i].timeout_ms), rows[i].want);
     }
     for (int i = 0; i <= WAITING; i++) {
         check(close(silent[i]) == 0);
+    }
+    listener_close(listener);
+    uv_loop_free(loop);
+}
+
+static void the_last_address_outlasts_the_name_servers(void **state)
+{
+    (void)state;
+    static const char *const right[] = {"127.0.0.1", NULL}, *const other[] = {"127.0.0.3", NULL};
+    struct loop *loop = NULL;
+    struct listener *listener = NULL;
+    struct err err = {0};
+    char address[64];
+    check_ok(uv_loop_create("test", &loop));
+    check_ok(listener_open(loop, "127.0.0.1:0", NULL, on_accept, NULL, &listener, &err));
+    (void)snprintf(address, sizeof(address), "kept.example.org:%u", listener_port(listener));
+    known = right;
+    stalls = true;
+    for (int i = 0; i < 3; i++) {
+        check_code(connects(loop, address, 20), TSR_ETIMEOUT);
+    }
+    check(lookups <= 1);
+    stalls = false;
+    check_ok(connects(loop, address, 60000));
+    refusal = EAI_AGAIN;
+    check_ok(connects(loop, address, 60000));
+    stalls = true;
+    check_ok(connects(loop, address, 60000));
+    known = other;
+    refusal = 0;
+    stalls = false;
+    for (int tries = 0; connects(loop, address, 60000) == 0; tries++) { /* it follows the change */
+        check(tries < 3000);
+        (void)usleep(10000);
     }
     listener_close(listener);
     uv_loop_free(loop);
@@ -192,6 +237,7 @@ static void a_name_to_listen_on_needs_an_address(void **state)
     refusal = 0;
 }
 
-TEST_MAIN(cmocka_unit_test(each_address_of_a_name_has_its_turn),
+TEST_MAIN(cmocka_unit_test(the_last_address_outlasts_the_name_servers),
+          cmocka_unit_test(each_address_of_a_name_has_its_turn),
           cmocka_unit_test(a_name_to_listen_on_needs_an_address),
           cmocka_unit_test(all_files_are_closed))

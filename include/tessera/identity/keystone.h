@@ -54,6 +54,7 @@ struct keystone_check {
     struct keystone *keystone;
     int status;
     unsigned lookups;
+    uint64_t serial; /* of the last answer that came before it began */
 };
 /* 0: the token is valid. TSR_EUNAUTHORIZED: it is not. TSR_EBUSY: too many checks are waiting.
  * These come at once, without cb. TSR_EAGAIN: Keystone is being asked, and cb gets one of these

@@ -44,15 +44,10 @@ void keystone_cache_free(struct known_tokens *known)
     map_free(&known->map);
 }
 
-const struct known_token *keystone_cache_get(struct known_tokens *known, const uint8_t digest[32],
-                                             uint64_t now_ms)
+const struct known_token *keystone_cache_get(struct known_tokens *known, const uint8_t digest[32])
 {
     struct known_token *token = map_get(&known->map, digest, 32);
     if (token == NULL) {
-        return NULL;
-    }
-    if (token->until_ms <= now_ms) {
-        drop(known, token);
         return NULL;
     }
     list_remove(&token->link);
@@ -78,4 +73,5 @@ void keystone_cache_put(struct known_tokens *known, struct known_token *token)
     }
     list_push(list, &token->link);
     (*count)++;
+    token->serial = ++known->last_serial;
 }

@@ -246,6 +246,9 @@ static char *login_answer(struct keystone *k, const struct http_client_reply *re
         int64_t life = caller.expires_us - loop_wall_us(k->o.loop);
         int64_t part = life / KEYSTONE_RENEW_PART;
         *renew_us = caller.expires_us - (part < KEYSTONE_RENEW_US ? part : KEYSTONE_RENEW_US);
+        if (life <= 0) { /* this host's clock is ahead, which must not cost a login for each call */
+            *renew_us = loop_wall_us(k->o.loop) + KEYSTONE_RENEW_US;
+        }
         pthread_mutex_lock(&k->lock);
         (void)str_copy(k->service_project, sizeof(k->service_project), caller.project_id);
         pthread_mutex_unlock(&k->lock);

@@ -43,6 +43,8 @@ struct known_token {
     uint8_t digest[32];
     bool good;
     uint64_t until_ms; /* of the loop's clock */
+    int64_t until_us;  /* of the time of day, because the other may stand still in a suspended VM */
+    uint64_t serial;   /* later answers have higher ones */
     struct caller caller;
     char *other_roles; /* text that the caller borrows */
     struct access_rules rules;
@@ -51,12 +53,12 @@ struct known_tokens {
     struct map map;
     struct list good, bad; /* the least recently used comes first */
     size_t good_count, bad_count;
+    uint64_t last_serial;
 };
 void keystone_cache_init(struct known_tokens *known);
 void keystone_cache_free(struct known_tokens *known);
-/* NULL if it is absent or has expired. */
-const struct known_token *keystone_cache_get(struct known_tokens *known, const uint8_t digest[32],
-                                             uint64_t now_ms);
+/* NULL if it is absent. It may have expired. */
+const struct known_token *keystone_cache_get(struct known_tokens *known, const uint8_t digest[32]);
 /* Takes @token and frees it later. A token with the same digest is replaced. */
 void keystone_cache_put(struct known_tokens *known, struct known_token *token);
 void keystone_cache_token_free(struct known_token *token);

@@ -20,6 +20,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
+#include "tessera/http/date.h"
 #include "tessera/identity/grant.h"
 
 enum lookup { LOOKUP_NONE, LOOKUP_USER, LOOKUP_SERVICE, LOOKUP_EXPIRED };
@@ -124,11 +125,20 @@ static void digest_token(const char *token, bool expired, uint8_t out[32])
     }
 }
 
-static const struct known_token *find(struct keystone *k, const char *token, bool expired)
+/* An answer that came while @c waited holds for it, even if it is not kept for later requests. */
+static const struct known_token *find(const struct keystone_check *c, const char *token,
+                                      bool expired)
 {
+    struct keystone *k = c->keystone;
     uint8_t digest[32];
     digest_token(token, expired, digest);
-    return keystone_cache_get(&k->known, digest, loop_now_ms(k->o.loop));
+    const struct known_token *known = keystone_cache_get(&k->known, digest);
+    if (known == NULL || known->serial > c->serial) {
+        return known;
+    }
+    bool kept = loop_now_ms(k->o.loop) < known->until_ms &&
+                (!known->good || loop_wall_us(k->o.loop) < known->until_us);
+    return kept ? known : NULL;
 }
 
 static bool is_service(const struct known_token *token)
@@ -150,9 +160,9 @@ static int take_caller(struct keystone_check *c, const struct known_token *token
 
 /* Decides from remembered answers: 0, TSR_EUNAUTHORIZED, or TSR_EAGAIN with the next look-up. Under
  * the lock. */
-static int decide(struct keystone *k, struct keystone_check *c, enum lookup *need)
+static int decide(struct keystone_check *c, enum lookup *need)
 {
-    const struct known_token *user = find(k, c->token, false), *service = NULL, *expired = NULL;
+    const struct known_token *user = find(c, c->token, false), *service = NULL, *expired = NULL;
     *need = LOOKUP_USER;
     if (user == NULL) {
         return TSR_EAGAIN;
@@ -165,7 +175,7 @@ static int decide(struct keystone *k, struct keystone_check *c, enum lookup *nee
         return TSR_EUNAUTHORIZED;
     }
     *need = LOOKUP_SERVICE;
-    service = find(k, c->service_token, false);
+    service = find(c, c->service_token, false);
     if (service == NULL) {
         return TSR_EAGAIN;
     }
@@ -176,7 +186,7 @@ static int decide(struct keystone *k, struct keystone_check *c, enum lookup *nee
         return take_caller(c, user, true);
     }
     *need = LOOKUP_EXPIRED;
-    expired = find(k, c->token, true);
+    expired = find(c, c->token, true);
     if (expired == NULL) {
         return TSR_EAGAIN;
     }
@@ -223,23 +233,33 @@ static int board(struct keystone *k, struct keystone_check *c, enum lookup need)
     return 0;
 }
 
-/* How long an answer is remembered. */
-static uint64_t good_for_ms(struct keystone *k, const struct flight *f, int64_t expires_us)
+/* Keystone's time at the latest, or 0. A Date is rounded down to the second. */
+static int64_t time_of(const struct http_client_reply *reply)
 {
-    int64_t left_ms = (expires_us - loop_wall_us(k->o.loop)) / 1000;
-    if (f->expired) {
-        left_ms += (int64_t)atomic_load(&k->allow_expired_ms);
-    }
-    return left_ms <= 0 ? 0 : (uint64_t)left_ms < k->o.cache_ms ? (uint64_t)left_ms : k->o.cache_ms;
+    char text[64];
+    int64_t seconds = 0;
+    bool dated =
+        http_client_header(reply, "Date", text, sizeof(text)) && http_date_parse(text, &seconds);
+    return dated ? (seconds + 1) * 1000000 : 0;
 }
 
-static void take_verdict(const struct flight *f, bool valid, struct known_token *out)
+/* This host's clock may be wrong. So if Keystone has checked the token's end itself, the token is
+ * good, and it is remembered only until it ends by either clock. @keystone_us: 0 if unknown. */
+static void take_verdict(const struct flight *f, bool valid, int64_t keystone_us,
+                         struct known_token *out)
 {
     struct keystone *k = f->k;
-    uint64_t good_ms = valid ? good_for_ms(k, f, out->caller.expires_us) : 0;
-    uint64_t bad_ms = KEYSTONE_BAD_MS < k->o.cache_ms ? KEYSTONE_BAD_MS : k->o.cache_ms;
-    out->good = good_ms > 0;
-    out->until_ms = loop_now_ms(k->o.loop) + (out->good ? good_ms : bad_ms);
+    bool end_checked = !f->expired && !keystone_is_grant(f->token);
+    int64_t now_us = loop_wall_us(k->o.loop);
+    if (end_checked && keystone_us > now_us) {
+        now_us = keystone_us;
+    }
+    int64_t window_us = f->expired ? (int64_t)atomic_load(&k->allow_expired_ms) * 1000 : 0;
+    out->until_us = out->caller.expires_us + window_us;
+    uint64_t left_ms = out->until_us > now_us ? (uint64_t)(out->until_us - now_us) / 1000 : 0;
+    out->good = valid && (end_checked || left_ms > 0);
+    uint64_t keep_ms = out->good ? left_ms : KEYSTONE_BAD_MS;
+    out->until_ms = loop_now_ms(k->o.loop) + (keep_ms < k->o.cache_ms ? keep_ms : k->o.cache_ms);
     keystone_note(k, true, "");
 }
 
@@ -276,13 +296,13 @@ static int read_answer(struct keystone *k, const struct flight *f,
         }
     }
     if (reply->status == 403 && is_dead_token(f)) {
-        take_verdict(f, false, out);
+        take_verdict(f, false, 0, out);
         return 0;
     }
     if (reply->status != 200 && reply->status != 404) {
         return keystone_note_failed_check(k, reply->status);
     }
-    take_verdict(f, reply->status == 200, out);
+    take_verdict(f, reply->status == 200, time_of(reply), out);
     return 0;
 }
 
@@ -309,7 +329,7 @@ static int ask_grant(const struct flight *f, struct known_token *out)
     if (rv == TSR_EUNAVAILABLE) {
         return rv;
     }
-    take_verdict(f, rv == 0, out);
+    take_verdict(f, rv == 0, 0, out);
     return 0;
 }
 
@@ -350,7 +370,7 @@ static void land(struct keystone *k, struct keystone_check *c, int status)
     enum lookup need = LOOKUP_NONE;
     k->waiting--;
     if (status == 0) {
-        status = decide(k, c, &need);
+        status = decide(c, &need);
     }
     if (status == TSR_EAGAIN) {
         status = c->lookups < LOOKUPS_MAX ? board(k, c, need) : TSR_EUNAVAILABLE;
@@ -396,7 +416,8 @@ static int check_start(struct keystone *k, struct keystone_check *check, bool is
         check->service_token = NULL;
     }
     pthread_mutex_lock(&k->lock);
-    int status = decide(k, check, &need);
+    check->serial = k->known.last_serial;
+    int status = decide(check, &need);
     if (status == TSR_EAGAIN) {
         status = board(k, check, need);
         status = status == 0 ? TSR_EAGAIN : status;

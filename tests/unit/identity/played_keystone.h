@@ -3,6 +3,8 @@
 #ifndef TEST_IDENTITY_PLAYED_KEYSTONE_H
 #define TEST_IDENTITY_PLAYED_KEYSTONE_H
 
+#include <time.h>
+
 #include <stdlib.h>
 
 #include "identity/keystone/internal.h"
@@ -27,6 +29,7 @@ static struct {
     unsigned logins, looked_up, changes;
     char secret[64];        /* of the last login */
     int64_t service_life_s; /* 0: SERVICE_LIFE_S */
+    int64_t ahead_s;        /* of the host's clock */
     json_t *tokens;         /* text -> {user, roles, expires_at, ...} */
     json_t *services, *endpoints, *roles, *regions, *registered, *limits;
     bool cuts;      /* its lists are not whole */
@@ -60,6 +63,11 @@ void http_client_reply_free(struct http_client_reply *reply)
 bool http_client_header(const struct http_client_reply *reply, const char *name, char *out,
                         size_t out_size)
 {
+    if (strcmp(name, "Date") == 0) {
+        time_t now = loop_wall_us(ks.loop) / 1000000 + ks.ahead_s;
+        struct tm parts;
+        return strftime(out, out_size, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now, &parts)) > 0;
+    }
     return reply->headers.size > 0 && strcmp(name, "X-Subject-Token") == 0 &&
            str_copy(out, out_size, reply->headers.data);
 }
@@ -92,7 +100,7 @@ static inline void says(struct http_client_reply *reply, int status, json_t *bod
 static inline char *time_in(int64_t seconds)
 {
     static char text[64];
-    time_t at = (time_t)(loop_wall_us(ks.loop) / 1000000 + seconds);
+    time_t at = (time_t)(loop_wall_us(ks.loop) / 1000000 + ks.ahead_s + seconds);
     struct tm tm;
     strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S.000000Z", gmtime_r(&at, &tm));
     return text;
@@ -143,7 +151,8 @@ static inline void looks_up(const char *path, const struct http_client_request *
         token = NULL;
     }
     if (token == NULL || time_parse(json_str_or(token, "expires_at", ""), &end) != 0 ||
-        (end <= loop_wall_us(ks.loop) && strstr(path, "allow_expired=1") == NULL)) {
+        (end <= loop_wall_us(ks.loop) + ks.ahead_s * 1000000 &&
+         strstr(path, "allow_expired=1") == NULL)) {
         says(reply, 404, NULL);
         return;
     }

@@ -168,6 +168,40 @@ static void a_token_is_not_remembered_past_its_end(void **state)
     check_int(ks.looked_up, 2);
 }
 
+static bool comes_with_service(const char *service)
+{
+    struct asked a = {.check = {.loop = loop,
+                                .token = "t",
+                                .service_token = service,
+                                .method = "GET",
+                                .path = "/v2/images",
+                                .asks_service = true,
+                                .cb = asked_cb,
+                                .arg = &a}};
+    check_ok(settle(&a, keystone_check(k, &a.check)));
+    return a.check.caller.with_service;
+}
+
+static void keystones_word_counts_if_this_clock_is_ahead(void **state)
+{
+    (void)state;
+    ks.ahead_s = -7200;
+    issue("t", "member", 10);
+    issue("svc", "service", 3600);
+    check_ok(answer("t", NULL));
+    check(comes_with_service("svc"));
+    check_int(ks.looked_up, 3);
+    check_int(ks.logins, 1);
+    sim_run_for(sim, 10000);
+    check_code(answer("t", NULL), TSR_EUNAUTHORIZED);
+}
+
+static void a_clock_that_is_behind_extends_no_token(void **state)
+{
+    ks.ahead_s = 36000;
+    a_token_is_not_remembered_past_its_end(state);
+}
+
 static void a_refusal_is_remembered_for_ten_seconds(void **state)
 {
     (void)state;
@@ -225,20 +259,6 @@ static void a_service_acts_with_a_token_that_has_ended_lately(void **state)
     check_code(answer("none", "svc"), TSR_EUNAUTHORIZED);
     sim_run_for(sim, ALLOW_EXPIRED_MS - 9000);
     check_code(answer("t", "svc"), TSR_EUNAUTHORIZED); /* longer ago than is allowed */
-}
-
-static bool comes_with_service(const char *service)
-{
-    struct asked a = {.check = {.loop = loop,
-                                .token = "t",
-                                .service_token = service,
-                                .method = "GET",
-                                .path = "/v2/images",
-                                .asks_service = true,
-                                .cb = asked_cb,
-                                .arg = &a}};
-    check_ok(settle(&a, keystone_check(k, &a.check)));
-    return a.check.caller.with_service;
 }
 
 static void a_service_token_is_looked_up_only_if_it_matters(void **state)
@@ -570,6 +590,8 @@ static void a_thousand_may_wait_and_no_more(void **state)
 #define with(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 TEST_MAIN(with(a_token_is_asked_about_once), with(a_token_of_any_length_is_asked_about_whole),
           with(a_token_is_not_remembered_past_its_end),
+          with(keystones_word_counts_if_this_clock_is_ahead),
+          with(a_clock_that_is_behind_extends_no_token),
           with(a_refusal_is_remembered_for_ten_seconds),
           with(who_asks_at_once_waits_for_one_answer),
           with(texts_that_are_no_tokens_are_refused_unasked),

@@ -86,7 +86,8 @@ struct clock_choice choice_of_time(const struct clock_question *q)
     struct clocks group = largest_group(possible);
     choice.time_us = median(group, q->used_us);
     if (2 * group.count <= q->host_count) {
-        choice.time_us = best_continuation(q, possible);
+        /* An only voter may be alone for weeks. It follows its clock, but that proves no leap. */
+        choice.time_us = q->only_voter ? choice.time_us : best_continuation(q, possible);
         choice.agreed = group.count == all.count && agree(group.us[0], q->agreed_us) &&
                         agree(choice.time_us, q->agreed_us);
         return choice;

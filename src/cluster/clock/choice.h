@@ -17,6 +17,7 @@ struct clock_question {
     /* That time is more than this host's guess after an outage of unknown length. So it is kept
      * rather than given up for a later clock that nothing confirms. */
     bool used_is_founded;
+    bool only_voter; /* this host is, and it hears no other clock */
 };
 
 struct clock_choice {

@@ -237,6 +237,18 @@ static size_t count_hosts(struct cluster *c)
     return count;
 }
 
+static unsigned count_voters(struct cluster *c)
+{
+    struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
+    unsigned voters = 0;
+    consensus_status(c->o.consensus, st);
+    for (unsigned i = 0; i < st->member_count; i++) {
+        voters += st->members[i].role == CONSENSUS_VOTER;
+    }
+    free(st);
+    return voters;
+}
+
 static size_t read_clocks(struct cluster *c, int64_t out_us[CLUSTER_HOSTS_MAX + 1])
 {
     struct cluster_clock *k = c->clock;
@@ -269,6 +281,7 @@ static void choose(struct cluster *c)
                                .agreed_us = k->agreed_base_us + running,
                                .used_us = k->time_base_us + running,
                                .used_is_founded = k->founded};
+    q.only_voter = c->leader && q.clock_count == 1 && count_voters(c) == 1;
     k->sole_host = c->leader && q.host_count == 1;
     if (c->leader && q.clock_count == 1 && q.host_count > 1 && awaits_reports(c)) {
         return;

@@ -101,5 +101,33 @@ static void one_wrong_clock_among_several_never_gets_its_time_agreed(void **stat
     }
 }
 
-TEST_MAIN(cmocka_unit_test(each_situation_has_its_time),
+static void an_only_voter_follows_its_clock_but_proves_no_leap(void **state)
+{
+    (void)state;
+    static const struct {
+        int64_t clock, time;
+        bool agreed;
+    } rows[] = {{SECOND, SECOND, true},
+                {DAY, DAY, false},
+                {-DAY, -DAY, false},
+                {IN_2040, IN_2040, false},
+                {IN_1970, 0, false}};
+    for (size_t i = 0; i < array_len(rows); i++) {
+        int64_t clock = AGREED + rows[i].clock;
+        struct clock_question q = {.clocks_us = &clock,
+                                   .clock_count = 1,
+                                   .host_count = 2,
+                                   .built_us = AGREED - 100 * DAY,
+                                   .agreed_us = AGREED,
+                                   .used_us = AGREED,
+                                   .used_is_founded = true,
+                                   .only_voter = true};
+        struct clock_choice choice = choice_of_time(&q);
+        check_int(choice.time_us - AGREED, rows[i].time);
+        check_int(choice.agreed, rows[i].agreed);
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(an_only_voter_follows_its_clock_but_proves_no_leap),
+          cmocka_unit_test(each_situation_has_its_time),
           cmocka_unit_test(one_wrong_clock_among_several_never_gets_its_time_agreed))

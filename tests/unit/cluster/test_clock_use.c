@@ -80,6 +80,13 @@ int hosts_read(struct cluster *cluster, struct hosts **out)
     return hosts_load(cluster->o.meta, out);
 }
 
+void consensus_status(struct consensus *consensus, struct consensus_status *out)
+{
+    (void)consensus;
+    out->member_count = 2;
+    out->members[0].role = out->members[1].role = CONSENSUS_VOTER;
+}
+
 static void corrected(void *arg, const struct clock_anchor *next)
 {
     check(arg == &told);

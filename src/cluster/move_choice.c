@@ -37,7 +37,7 @@ enum proof {
 static const struct rule {
     enum duty duty;
     unsigned flaw;               /* 0: the rule is about a borrower */
-    unsigned lasts_ms, waits_ms; /* the second applies while transfers make progress */
+    unsigned lasts_ms, waits_ms; /* the second applies while the move would cost clients */
     enum proof proof;
     enum move_cause cause;
     const char *why;
@@ -45,8 +45,9 @@ static const struct rule {
     {DUTY_LEAD, FLAW_CUT_OFF, 0, 0, BY_NOTHING,
      .why = "this host cannot exchange data with most voters"},
     {DUTY_LEAD, FLAW_NO_COMMIT, 0, 0, BY_OTHERS, .why = "this host's disk is full"},
-    {DUTY_LEAD, FLAW_SYSTEM_DISK_HANGS, MOMENT_MS, 0, BY_OTHERS, .why = "this host's disk hangs"},
-    {DUTY_LEAD, FLAW_SLOW_LOG, MOMENT_MS, 0, BY_OTHERS,
+    {DUTY_LEAD, FLAW_SYSTEM_DISK_HANGS, MOMENT_MS, HANG_LASTS_MS, BY_OTHERS,
+     .why = "this host's disk hangs"},
+    {DUTY_LEAD, FLAW_SLOW_LOG, MOMENT_MS, LONG_WAIT_MS + SHORT_WAIT_MS, BY_OTHERS,
      .why = "the disk of this host's log is slow"},
     {DUTY_LEAD, FLAW_REMOVED, 0, 0, BY_NOTHING, .why = "this host was removed"},
     {DUTY_LEAD, FLAW_DAMAGED, 0, 0, BY_NOTHING, .why = "the store of this host is damaged"},
@@ -159,13 +160,24 @@ static bool has_case(const struct move_view *v, const struct rule *r, const stru
            (r->proof == BY_NOTHING || majority_can_commit(v, r, from));
 }
 
-/* Transfers stand still while a link is down, but they outlast one that only blinks. */
+static bool costs_clients(const struct move_view *v, const struct rule *r,
+                          const struct move_host *from, const struct move_case *k)
+{
+    /* A host whose disk is frozen cannot store the next term. So it would not follow the next
+     * leader, and would lose its lease some seconds later. */
+    if (r->duty == DUTY_LEAD) {
+        return v->virtual_ip && from->id == v->holder;
+    }
+    /* Transfers stand still while a link is down, but they outlast one that only blinks. */
+    return from->serving || (r->flaw == FLAW_NO_ADDRESS && k->was_serving);
+}
+
 static bool is_due(const struct move_view *v, const struct rule *r, const struct move_host *from,
                    const struct move_case *k)
 {
-    bool serving = from->serving || (r->flaw == FLAW_NO_ADDRESS && k->was_serving);
     uint64_t age_ms = v->now_ms - k->since_ms;
-    if (age_ms < r->lasts_ms || (serving && age_ms < r->waits_ms) || v->leadership_moves) {
+    if (age_ms < r->lasts_ms || (costs_clients(v, r, from, k) && age_ms < r->waits_ms) ||
+        v->leadership_moves) {
         return false;
     }
     if (r->duty == DUTY_HOLD_ADDRESS) {

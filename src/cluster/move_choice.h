@@ -23,6 +23,7 @@ struct move_view {
     size_t count;
     uint64_t leader, holder, commit_index, now_ms;
     uint64_t proven_ms; /* when the last trial was committed; 0: none was */
+    bool virtual_ip;    /* the admin endpoint has one */
     bool address_moves, leadership_moves;
     bool keeps_lead; /* the members are changing, or a handover has just failed */
 };

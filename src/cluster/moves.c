@@ -203,6 +203,7 @@ void moves_duty(struct cluster *c)
                              .commit_index = st->commit_index,
                              .now_ms = cluster_now(c),
                              .proven_ms = moves->proven_ms,
+                             .virtual_ip = endpoint_in_use(c->o.endpoint),
                              .address_moves = lease_is_moving(c),
                              .leadership_moves = moves->hands_over_for != 0,
                              .keeps_lead = membership_is_changing(c) ||

@@ -3,41 +3,41 @@
 #include "tessera/cluster.h"
 #include "test.h"
 
-/* A rank for each duty, in the order of enum duty. x: excluded. */
+/* A rank for each duty, in the order of enum duty. A dot is 0, and a dash excludes. */
 static const struct {
     enum flaw flaw;
     const char *ranks;
 } rows[] = {
-    {FLAW_DOWN, "x......x..x.."},
-    {FLAW_UNHEARD, "xxx.........."},
-    {FLAW_WITNESS, "xx.....x..x.."},
-    {FLAW_REMOVED, ".x..........."},
-    {FLAW_STOPPING, ".x.xxxxx....."},
-    {FLAW_MAINTENANCE, "1..x..xx....1"},
-    {FLAW_DRAINED, "1......x....1"},
-    {FLAW_NO_QUORUM, "...x.x......."},
-    {FLAW_BEHIND, "...xxx......."},
-    {FLAW_NO_COMMIT, "4xxx.x...xx1."},
+    {FLAW_DOWN, "-......-..-.."},
+    {FLAW_UNHEARD, "---.........."},
+    {FLAW_WITNESS, "--.....-..-.."},
+    {FLAW_REMOVED, ".-..........."},
+    {FLAW_STOPPING, ".-.-----....."},
+    {FLAW_MAINTENANCE, "1..-..--....1"},
+    {FLAW_DRAINED, "1......-....1"},
+    {FLAW_NO_QUORUM, "...-.-......."},
+    {FLAW_BEHIND, "...---......."},
+    {FLAW_NO_COMMIT, "4---.-...--1."},
     {FLAW_HALTED, "4............"},
-    {FLAW_DAMAGED, ".2.xx........"},
+    {FLAW_DAMAGED, ".2.--........"},
     {FLAW_SLOW_LOG, ".1..........."},
-    {FLAW_SYSTEM_DISK_HANGS, "3xx1.2.xxx11."},
-    {FLAW_IMAGE_DISK_HANGS, "3..1.2.xx...."},
+    {FLAW_SYSTEM_DISK_HANGS, "3--1.2.---11."},
+    {FLAW_IMAGE_DISK_HANGS, "3..1.2.--...."},
     {FLAW_DISK_IN_DOUBT, "............."},
-    {FLAW_NO_IMAGE_DISK, ".......x....x"},
-    {FLAW_NO_REPLICAS, "........x...."},
-    {FLAW_UNREACHABLE, "5..x.x.x....."},
-    {FLAW_API_MISSED, ".......x....."},
+    {FLAW_NO_IMAGE_DISK, ".......-....-"},
+    {FLAW_NO_REPLICAS, "........-...."},
+    {FLAW_UNREACHABLE, "5..-.-.-....."},
+    {FLAW_API_MISSED, ".......-....."},
     {FLAW_NO_ADDRESS, "5............"},
-    {FLAW_ISOLATED, "2....1.x..x1."},
-    {FLAW_CUT_OFF, ".x..........."},
+    {FLAW_ISOLATED, "2....1.-..-1."},
+    {FLAW_CUT_OFF, ".-..........."},
     {FLAW_SLOW_PEER, "............1"},
 };
 
 static unsigned rank_in(size_t row, enum duty duty)
 {
     char cell = rows[row].ranks[duty];
-    return cell == 'x' ? FITNESS_EXCLUDED : cell == '.' ? 0 : (unsigned)(cell - '0');
+    return cell == '-' ? FITNESS_EXCLUDED : cell == '.' ? 0 : (unsigned)(cell - '0');
 }
 
 static void the_worst_flaw_gives_the_rank(void **state)

@@ -253,6 +253,28 @@ static void a_host_whose_disk_is_in_doubt_is_no_better(void **state)
     check_int(moves_after(), 7000);
 }
 
+static void a_frozen_leader_is_in_no_hurry_if_it_has_the_virtual_ip(void **state)
+{
+    (void)state;
+    static const struct {
+        uint64_t holder;
+        bool virtual_ip;
+        unsigned flaws;
+        int ms;
+    } rows[] = {{2, true, FLAW_SLOW_LOG, 1000},
+                {1, false, FLAW_SLOW_LOG, 1000},
+                {1, true, FLAW_SLOW_LOG, 17000},
+                {1, true, FLAW_SYSTEM_DISK_HANGS, 7000}};
+    for (size_t i = 0; i < array_len(rows); i++) {
+        begin(3, rows[i].holder);
+        commits = false;
+        view.virtual_ip = rows[i].virtual_ip;
+        hosts[0].flaws = rows[i].flaws;
+        hosts[0].sync_ms = 3000;
+        check_int(moves_after(), rows[i].ms);
+    }
+}
+
 static void a_flawless_borrower_gets_the_role(void **state)
 {
     (void)state;
@@ -288,5 +310,6 @@ TEST_MAIN(cmocka_unit_test(each_move_helps_and_none_is_undone),
           cmocka_unit_test(transfers_are_waited_for_but_not_for_ever),
           cmocka_unit_test(the_wait_ends_with_the_transfers_unless_the_link_has_stalled_them),
           cmocka_unit_test(a_host_whose_disk_is_in_doubt_is_no_better),
+          cmocka_unit_test(a_frozen_leader_is_in_no_hurry_if_it_has_the_virtual_ip),
           cmocka_unit_test(a_flawless_borrower_gets_the_role),
           cmocka_unit_test(the_next_leader_has_the_longest_log_and_all_that_is_committed))

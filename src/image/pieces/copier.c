@@ -89,7 +89,8 @@ static uint32_t stamp_hosts(struct image_ctx *ctx)
     uint32_t stamp = 0;
     for (size_t i = 0; i < count; i++) {
         const struct placement_host *h = &hosts[i];
-        const uint64_t facts[] = {h->id, h->up, h->weight, h->cannot.store, h->cannot.serve};
+        const uint64_t facts[] = {h->id, h->up, fitness_rank(DUTY_STORE, h->flaws), h->cannot.store,
+                                  h->cannot.serve};
         stamp = crc32c(stamp, facts, sizeof(facts));
     }
     return stamp;

@@ -105,7 +105,7 @@ static void a_changed_record_counts_at_once(void **state)
     check_int(cluster_load_get(w.load, hosts), 3);
     check_str(hosts[1].zone, "far");
     cluster_health(w.c, &health);
-    check(health.in_maintenance);
+    check((health.flaws & FLAW_MAINTENANCE) != 0);
     service_close();
 }
 

@@ -504,6 +504,20 @@ static bool check_joining_host(struct cluster_op *op, const struct hosts *hosts,
     return false;
 }
 
+/* The certificate names the host's id, which only the admission assigns, and the admission uses the
+ * token up. So this signs the request on trial, and discards the result. If that fails, it fails
+ * @op, and the token stays good. */
+static bool check_certificate_request(struct cluster_op *op)
+{
+    char_auto_t *cert = NULL, *ca = NULL;
+    struct err why = {0};
+    int rv = sign_host_certificate(op->c, op->args, 0, &cert, &ca, &why);
+    if (rv != 0) {
+        op_done(op, rv, NULL, &why);
+    }
+    return rv == 0;
+}
+
 /* Submits the admission. A host that the cluster already knows keeps its name, and also its role
  * unless the token names one. The `notes` are for the operator, and go into the reply. */
 static void admit(struct cluster_op *op, const char *id, const json_t *token,
@@ -575,7 +589,8 @@ void host_op_admit(struct cluster_op *op)
         op_fail(op, TSR_EFORBIDDEN,
                 "the join token is for caches: set role = cache on this machine, or make a token "
                 "for a host");
-    } else if (check_token(op, token) && check_joining_host(op, hosts, known)) {
+    } else if (check_token(op, token) && check_joining_host(op, hosts, known) &&
+               check_certificate_request(op)) {
         admit(op, id, token, known);
     }
 }

@@ -360,7 +360,25 @@ static void tokens_are_read_with_whatever_is_between_their_letters(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(a_token_works_once), cmocka_unit_test(a_full_cluster_says_so),
+static void a_malformed_request_leaves_the_token_good(void **state)
+{
+    (void)state;
+    struct join_token token;
+    char garbage[] = "no certificate request";
+    open_cluster(3);
+    check_ok(join_token_parse(token_new("{}"), &token));
+    char *good = csr;
+    csr = garbage;
+    check_code(admit(token.secret, "other", 9295), TSR_EINVAL);
+    csr = good;
+    check_str(last.why, "the certificate request is damaged");
+    check_ok(admit(token.secret, "new", 9294));
+    check_int(json_int(last.result, "host_id", 0), 4); /* so no other host was recorded */
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(a_malformed_request_leaves_the_token_good),
+          cmocka_unit_test(a_token_works_once), cmocka_unit_test(a_full_cluster_says_so),
           cmocka_unit_test(a_leader_that_loses_its_majority_says_how_to_go_on),
           cmocka_unit_test(a_token_ends), cmocka_unit_test(what_a_request_lacks_is_named),
           cmocka_unit_test(names_and_addresses_are_taken_by_one_host),

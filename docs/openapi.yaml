@@ -3463,6 +3463,9 @@ components:
               name: {type: [string, 'null']}
               size: {type: integer}
               visibility: {type: string}
+        truncated_at:
+          type: integer
+          description: Present if the order omits images with its tag. It covers the newest public ones up to this number, and as many of its project.
         done: {type: integer}
         running: {type: integer}
         failed: {type: integer}

@@ -26,6 +26,19 @@ void cache_print_order(const json_t *order, bool each)
     (void)fflush(stdout);
 }
 
+bool cache_warn_if_truncated(const json_t *order)
+{
+    int64_t limit = json_int(order, "truncated_at", 0);
+    if (limit > 0) {
+        (void)fprintf(
+            stderr,
+            "tessera: warning: order %s omits images, because a tag covers only the newest %lld "
+            "public images and as many of its project. Remove the tag from older images\n",
+            json_str_or(order, "id", "?"), (long long)limit);
+    }
+    return limit > 0;
+}
+
 static void describe_images(const json_t *order, struct buf *out)
 {
     const json_t *images = json_arr(order, "images");
@@ -60,6 +73,7 @@ static void print_orders(const json_t *orders)
         const json_t *order = json_array_get(orders, i);
         buf_auto_t images = {0}, caches = {0};
         char counts[array_len(states)][32];
+        (void)cache_warn_if_truncated(order);
         describe_images(order, &images);
         describe_caches(order, &caches);
         for (size_t k = 0; k < array_len(states); k++) {
@@ -85,6 +99,7 @@ int cmd_cache_orders(struct cli *cli)
         print_json(answer);
     } else if (rv == CLI_OK && cli->argc == 1) {
         cache_print_order(answer, true);
+        (void)cache_warn_if_truncated(answer);
     } else if (rv == CLI_OK) {
         print_orders(json_arr(answer, "orders"));
     }

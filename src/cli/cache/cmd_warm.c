@@ -123,7 +123,8 @@ static int report(const struct cli *cli, const json_t *order, bool waited)
     if (lacking != NULL) {
         (void)fprintf(stderr, "tessera: the order is in force, but covers no %s yet\n", lacking);
     }
-    return waited && (failed || lacking != NULL) ? CLI_FAILED : CLI_OK;
+    bool truncated = cache_warn_if_truncated(order);
+    return waited && (failed || truncated || lacking != NULL) ? CLI_FAILED : CLI_OK;
 }
 
 int cmd_cache_warm(struct cli *cli)

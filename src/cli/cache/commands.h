@@ -17,5 +17,7 @@ int cache_call(struct cli *cli, const char *method, const char *prefix, const ch
                json_t **out);
 /* Prints how far an order is: a row for each cache if @each, and the totals. */
 void cache_print_order(const json_t *order, bool each);
+/* Returns whether more images have the order's tag than it covers. */
+bool cache_warn_if_truncated(const json_t *order);
 
 #endif

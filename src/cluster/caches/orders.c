@@ -3,7 +3,8 @@
  * again finds the same order.
  *
  * Any user can tag an image, and must not be able to fill all hypervisors that way. So a tag covers
- * only public images, and those of the project that gave the order. */
+ * only public images, and those of the project that gave the order. Each report of a cache names
+ * all of its images, so their number is limited too. An order that leaves images out says so. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,34 +48,38 @@ static void add_image(json_t *images, const json_t *record)
     }
 }
 
-/* Adds at most TAGGED_MAX images with the tag: those of @owner, or the public ones if that is
- * NULL. */
-static int add_tagged(struct meta_view *view, const char *tag, const char *owner, json_t *images)
+/* Adds the newest TAGGED_MAX active images with the tag: those of @owner, or the public ones if
+ * that is NULL. Sets *@truncated if there are more. */
+static int add_tagged(struct meta_view *view, const char *tag, const char *owner, json_t *images,
+                      bool *truncated)
 {
+    const char *active = image_status_name(IMAGE_ACTIVE);
     const struct meta_filter filters[] = {
         {.field = "tag", .compare = CMP_EQ, .values = &tag, .value_count = 1},
+        {.field = "status", .compare = CMP_EQ, .values = &active, .value_count = 1},
         {.field = "owner", .compare = CMP_EQ, .values = &owner, .value_count = 1},
     };
     const struct meta_image_query query = {.admin = true,
                                            .visibility = owner != NULL ? "all" : "public",
                                            .filters = filters,
-                                           .filter_count = owner != NULL ? 2 : 1,
+                                           .filter_count = owner != NULL ? 3 : 2,
                                            .limit = TAGGED_MAX};
     json_auto_t *found = NULL;
     bool more = false;
     int rv = meta_image_list(view, &query, &found, &more);
+    *truncated = *truncated || more;
     for (size_t i = 0; i < json_array_size(found); i++) {
         add_image(images, json_array_get(found, i));
     }
     return rv;
 }
 
-static int add_images(struct meta_view *view, const json_t *order, json_t *images)
+static int add_images(struct meta_view *view, const json_t *order, json_t *images, bool *truncated)
 {
     const char *tag = json_str(order, "tag"), *owner = json_str(order, "owner");
     if (tag != NULL) {
-        int rv = add_tagged(view, tag, NULL, images);
-        return rv == 0 && owner != NULL ? add_tagged(view, tag, owner, images) : rv;
+        int rv = add_tagged(view, tag, NULL, images, truncated);
+        return rv == 0 && owner != NULL ? add_tagged(view, tag, owner, images, truncated) : rv;
     }
     json_auto_t *record = NULL;
     int rv = meta_image_get(view, json_str_or(order, "image", ""), &record);
@@ -85,10 +90,11 @@ static int add_images(struct meta_view *view, const json_t *order, json_t *image
 int caches_warm(struct meta_view *view, const json_t *cache, json_t **out)
 {
     json_auto_t *orders = NULL, *images = json_object();
+    bool truncated = false; /* the order shows that, and the cache need not know */
     int rv = meta_dir_list(view, DIR_CACHE_ORDER, "", "", SIZE_MAX, &orders);
     for (size_t i = 0; rv == 0 && i < json_array_size(orders); i++) {
         const json_t *order = json_array_get(orders, i);
-        rv = covers(order, cache) ? add_images(view, order, images) : 0;
+        rv = covers(order, cache) ? add_images(view, order, images, &truncated) : 0;
     }
     *out = rv == 0 ? json_incref(images) : NULL;
     return rv;
@@ -145,12 +151,16 @@ static int render(struct cluster *c, struct meta_view *view, const json_t *cache
     json_t *image;
     char time[TIME_TEXT];
     const char *id;
-    int rv = add_images(view, order, images);
+    bool truncated = false;
+    int rv = add_images(view, order, images, &truncated);
     bool image_inactive = json_str(order, "image") != NULL && json_object_size(images) == 0;
     time_format_seconds(json_int(order, "created_at", 0), time);
     (void)json_object_update_new(order, json_pack("{s:s,s:[],s:i,s:i,s:i}", "created_at", time,
                                                   "images", "done", 0, "running", 0, "failed", 0));
     (void)json_object_del(order, "owner");
+    if (truncated) {
+        json_set_int(order, "truncated_at", TAGGED_MAX);
+    }
     json_object_foreach(images, id, image)
     {
         (void)json_object_del(image, "manifest");

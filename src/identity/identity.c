@@ -24,6 +24,8 @@ int identity_new(const struct identity_options *options, struct identity **out)
     pthread_mutex_init(&id->checked_lock, NULL);
     pthread_mutex_init(&id->hashing_lock, NULL);
     pthread_mutex_init(&id->proven_lock, NULL);
+    pthread_mutex_init(&id->logins_lock, NULL);
+    list_init(&id->logins);
     list_init(&id->hashing_users);
     list_init(&id->hashing_clients);
     *out = id;
@@ -45,6 +47,7 @@ void identity_free(struct identity *id)
     pthread_mutex_destroy(&id->failure_lock);
     pthread_mutex_destroy(&id->checked_lock);
     pthread_mutex_destroy(&id->proven_lock);
+    pthread_mutex_destroy(&id->logins_lock);
     hashing_free(id);
     explicit_bzero(id, sizeof(*id));
     free(id);

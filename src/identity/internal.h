@@ -60,6 +60,8 @@ struct identity {
     bool proven_key_made;
     /* passwords that are hashed, or wait for it, by user and by client (hashing.c) */
     struct list hashing_users, hashing_clients;
+    pthread_mutex_t logins_lock;
+    struct list logins; /* whose hash is under way, and which equal ones can follow (login.c) */
     atomic_bool duties_busy;
     bool older_hosts; /* control: some host may ignore that a key is closed */
     /* control: up to where the leader has looked for what has ended */

@@ -6,6 +6,10 @@
  * have changed meanwhile. A token, or a secret that was right a moment ago, needs no pool, but the
  * callback still comes later.
  *
+ * A hundred jobs may log in at once with one password. That is more than may wait for the pool, and
+ * stock clients do not repeat a login. So a login follows an equal one whose hash is under way, and
+ * takes its result. This gives nobody a further guess, and each refusal still counts as a failure.
+ *
  * An unknown user or credential is compared with a hash that nothing matches. So every refusal of a
  * name, a password or a scope takes one scrypt and looks the same, and the reason is not revealed.
  * When the service closes, the pool finishes its works before the identity is freed. */
@@ -15,12 +19,15 @@
 #include "identity/login.h"
 #include "identity/token.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"
+
+enum { FOLLOWERS_MAX = 4096 };
 
 struct login {
     struct identity_login *req;
@@ -33,6 +40,10 @@ struct login {
     char stored[PASSWORD_TEXT_MAX]; /* "" = nobody */
     int status;
     struct err err;
+    /* Under logins_lock. A login is in identity.logins, or among the followers of one that is. */
+    struct list node, followers;
+    unsigned follower_count;
+    uint8_t attempt[32]; /* stands for the given secret together with the stored hash */
 };
 
 static struct login *login_of(struct work *work)
@@ -315,10 +326,20 @@ static void refused(const struct login *l)
              quote_log(n->id != NULL ? n->id : n->name, name, sizeof(name)));
 }
 
-static void hash_done(struct work *work)
+static int check_failures(struct login *l)
 {
-    struct login *l = login_of(work);
-    hashing_done(l->req->identity, &l->turn);
+    struct identity *id = l->req->identity;
+    uint64_t now = loop_now_ms(l->req->loop);
+    if (failures_exceeded(id, l->who_from, FAILURES_MAX, now) ||
+        failures_exceeded(id, l->who, FAILURES_ALL_MAX, now)) {
+        return err_set(&l->err, TSR_ETOOMANY, "Too many failed logins. Try again in a minute.");
+    }
+    return 0;
+}
+
+/* l->status has the result of the comparison. */
+static void conclude(struct login *l)
+{
     int status = l->status == 0 ? grant(l) : l->status;
     if (l->status == 0) {
         secret_cache_put(l->req->identity, l->ask.secret, l->stored, l->req->loop);
@@ -328,6 +349,64 @@ static void hash_done(struct work *work)
         log_error("identity", "a password cannot be checked error=%s", err_name(status));
     }
     login_finish(l, status);
+}
+
+static void follower_done(struct task *task)
+{
+    struct login *l = login_of(container_of(task, struct work, task));
+    int rv = l->status == TSR_EUNAUTHORIZED ? check_failures(l) : 0;
+    if (rv != 0) {
+        login_finish(l, rv);
+    } else {
+        conclude(l);
+    }
+}
+
+static void hash_done(struct work *work)
+{
+    struct login *l = login_of(work);
+    struct identity *id = l->req->identity;
+    hashing_done(id, &l->turn);
+    pthread_mutex_lock(&id->logins_lock);
+    list_remove(&l->node); /* so it gets no more followers */
+    pthread_mutex_unlock(&id->logins_lock);
+    for (struct list *node; (node = list_pop(&l->followers)) != NULL;) {
+        struct login *follower = container_of(node, struct login, node);
+        follower->status = l->status;
+        follower->req->work.task.run = follower_done;
+        loop_post(follower->req->loop, &follower->req->work.task);
+    }
+    conclude(l);
+}
+
+/* Under logins_lock. Returns false if there is no equal login that @l can follow. */
+static bool follow(struct identity *id, struct login *l)
+{
+    list_each(node, &id->logins)
+    {
+        struct login *first = container_of(node, struct login, node);
+        if (first->who == l->who && first->ask.method == l->ask.method &&
+            first->follower_count < FOLLOWERS_MAX &&
+            digest_compare(first->attempt, l->attempt, sizeof(l->attempt)) == 0) {
+            first->follower_count++;
+            list_push(&first->followers, &l->node);
+            return true;
+        }
+    }
+    return false;
+}
+
+static int follow_or_hash(struct identity *id, struct login *l)
+{
+    int rv = 0;
+    hmac_sha256(l->stored, sizeof(l->stored), l->ask.secret, strlen(l->ask.secret), l->attempt);
+    list_init(&l->followers);
+    pthread_mutex_lock(&id->logins_lock);
+    if (!follow(id, l) && (rv = hashing_submit(id, &l->turn, &l->req->work)) == 0) {
+        list_push(&id->logins, &l->node);
+    }
+    pthread_mutex_unlock(&id->logins_lock);
+    return rv;
 }
 
 static void answer_later(struct task *task)
@@ -364,7 +443,6 @@ static bool grant_proven(struct login *l)
 /* Decides what can be decided at once. 1: a hash is needed. */
 static int decide(struct login *l)
 {
-    struct identity *id = l->req->identity;
     int rv = login_parse(l->req->body, &l->ask, &l->err);
     if (rv != 0) {
         return rv;
@@ -376,10 +454,8 @@ static int decide(struct login *l)
         return TSR_EUNAUTHORIZED;
     }
     rv = find_subject(l);
-    uint64_t now = loop_now_ms(l->req->loop);
-    if (rv == 0 && (failures_exceeded(id, l->who_from, FAILURES_MAX, now) ||
-                    failures_exceeded(id, l->who, FAILURES_ALL_MAX, now))) {
-        rv = err_set(&l->err, TSR_ETOOMANY, "Too many failed logins. Try again in a minute.");
+    if (rv == 0) {
+        rv = check_failures(l);
     }
     return rv != 0 || grant_proven(l) ? rv : 1;
 }
@@ -404,7 +480,7 @@ void identity_login_start(struct identity *id, struct identity_login *req)
     req->work.run = run_hash;
     req->work.done = hash_done;
     l->turn = (struct hashing_turn){l->who_from, failure_key_from(0, req->client)};
-    rv = hashing_submit(id, &l->turn, &req->work);
+    rv = follow_or_hash(id, l);
     if (rv == TSR_EBUSY) {
         rv = err_set(&l->err, rv, "Too many logins at once. Try again.");
     }

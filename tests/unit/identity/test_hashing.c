@@ -120,6 +120,16 @@ static void a_full_pool_takes_no_more(void **state)
     check_nobody_waits();
 }
 
+static void guess(struct login_probe *probe, const char *user, size_t number)
+{
+    char text[300];
+    (void)snprintf(text, sizeof(text),
+                   "{'auth':{'identity':{'methods':['password'],'password':{'user':{"
+                   "'name':'%s','domain':{'id':'default'},'password':'wrong%zu'}}}}}",
+                   user, number);
+    login_begin(&w, probe, text);
+}
+
 /* The logins of a user are counted together, and those of a client. */
 static void logins_take_turns(void **state)
 {
@@ -129,13 +139,11 @@ static void logins_take_turns(void **state)
     struct login_probe own[4], others[array_len(clients)];
     w.client = clients[0];
     for (size_t i = 0; i < array_len(own); i++) {
-        login_begin(&w, &own[i], ADMIN_LOGIN);
+        guess(&own[i], "admin", i);
     }
     for (size_t i = 0; i < array_len(clients); i++) {
         w.client = clients[i];
-        login_begin(&w, &others[i],
-                    "{'auth':{'identity':{'methods':['password'],'password':{'user':{"
-                    "'name':'nobody','domain':{'id':'default'},'password':'x'}}}}}");
+        guess(&others[i], "nobody", i);
         check_int(w.pool.depth, depths[i]);
     }
     pump(&w);
@@ -144,7 +152,7 @@ static void logins_take_turns(void **state)
         json_decref(others[i].body);
     }
     for (size_t i = 0; i < array_len(own); i++) {
-        check_ok(own[i].status);
+        check_code(own[i].status, TSR_EUNAUTHORIZED);
         json_decref(own[i].body);
     }
 }
@@ -163,6 +171,47 @@ static int teardown(void **state)
     return 0;
 }
 
+static void equal_logins_share_one_hash(void **state)
+{
+    (void)state;
+    static struct login_probe jobs[3 * AUTH_QUEUE_MAX], wrong;
+    static char clients[array_len(jobs)][32];
+    for (size_t i = 0; i < array_len(jobs); i++) {
+        (void)snprintf(clients[i], sizeof(clients[i]), "192.0.2.%zu:1000", i % 2 * i);
+        w.client = clients[i];
+        login_begin(&w, &jobs[i], ADMIN_LOGIN);
+    }
+    guess(&wrong, "admin", 0);
+    check_int(w.pool.depth, 2);
+    pump(&w);
+    check_code(wrong.status, TSR_EUNAUTHORIZED);
+    json_decref(wrong.body);
+    for (size_t i = 0; i < array_len(jobs); i++) {
+        check_ok(jobs[i].status);
+        check(jobs[i].req.caller.user_id[0] != '\0');
+        json_decref(jobs[i].body);
+    }
+}
+
+/* It makes no difference whether the user exists. */
+static void equal_wrong_logins_each_count_as_a_failure(void **state)
+{
+    (void)state;
+    static const char *const users[] = {"admin", "nobody"};
+    static struct login_probe jobs[2 * AUTH_QUEUE_MAX];
+    for (size_t user = 0; user < array_len(users); user++) {
+        for (size_t i = 0; i < array_len(jobs); i++) {
+            guess(&jobs[i], users[user], 0);
+        }
+        pump(&w);
+        for (size_t i = 0; i < array_len(jobs); i++) {
+            check_code(jobs[i].status, i < FAILURES_MAX ? TSR_EUNAUTHORIZED : TSR_ETOOMANY);
+            json_decref(jobs[i].body);
+        }
+    }
+}
+
 #define with(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-TEST_MAIN(with(one_waits_for_a_few_hashes_of_others), with(users_of_one_client_take_turns),
+TEST_MAIN(with(equal_logins_share_one_hash), with(equal_wrong_logins_each_count_as_a_failure),
+          with(one_waits_for_a_few_hashes_of_others), with(users_of_one_client_take_turns),
           with(each_gets_its_turn), with(a_full_pool_takes_no_more), with(logins_take_turns))

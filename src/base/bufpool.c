@@ -22,13 +22,77 @@ enum { HUGE_PAGE = 2 * 1024 * 1024 };
 struct bufpool {
     struct bufpool_options options;
     size_t in_use;
-    size_t cached;
-    size_t idle;  /* of them, never taken since the last bufpool_shrink */
-    void **cache; /* cached_max places, the idle ones first */
+    struct buf_cache own_cache;
     struct list waiters;
     bool serving;
     atomic_bool starved;
 };
+
+/* --- the cache ------------------------------------------------------------------------------ */
+
+static void *cache_take(struct buf_cache *c)
+{
+    pthread_mutex_lock(&c->lock);
+    void *buffer = c->first;
+    if (buffer != NULL) {
+        c->first = *(void **)buffer;
+        c->count--;
+        c->idle = c->idle < c->count ? c->idle : c->count;
+    }
+    pthread_mutex_unlock(&c->lock);
+    return buffer;
+}
+
+/* False: the cache is full. */
+static bool cache_keep(struct buf_cache *c, void *buffer)
+{
+    pthread_mutex_lock(&c->lock);
+    bool kept = c->count < c->count_max;
+    if (kept) {
+        *(void **)buffer = c->first;
+        c->first = buffer;
+        c->count++;
+    }
+    pthread_mutex_unlock(&c->lock);
+    return kept;
+}
+
+/* With the lock. Unmaps all but the @keep buffers that were used last. */
+static void cache_trim(struct buf_cache *c, size_t keep)
+{
+    void **link = &c->first;
+    for (size_t i = 0; i < keep && *link != NULL; i++) {
+        link = *link;
+    }
+    while (*link != NULL) {
+        void *buffer = *link;
+        *link = *(void **)buffer;
+        c->count--;
+        tsr_assert(munmap(buffer, c->buffer_bytes) == 0);
+    }
+    c->idle = c->count;
+}
+
+static void cache_join(struct buf_cache *c, const struct bufpool_options *pool)
+{
+    pthread_mutex_lock(&c->lock);
+    tsr_assert(c->pools == 0 || c->buffer_bytes == pool->buffer_bytes);
+    c->buffer_bytes = pool->buffer_bytes;
+    c->count_max += pool->cached_max;
+    c->pools++;
+    pthread_mutex_unlock(&c->lock);
+}
+
+static void cache_leave(struct buf_cache *c, const struct bufpool_options *pool)
+{
+    pthread_mutex_lock(&c->lock);
+    c->count_max -= pool->cached_max;
+    c->pools--;
+    cache_trim(c, c->count_max);
+    pthread_mutex_unlock(&c->lock);
+}
+
+/* --- budgets and pools ---------------------------------------------------------------------- */
 
 void buf_budget_init(struct buf_budget *budget, size_t limit_bytes)
 {
@@ -36,6 +100,7 @@ void buf_budget_init(struct buf_budget *budget, size_t limit_bytes)
     atomic_init(&budget->used, 0);
     atomic_init(&budget->starved, 0);
     budget->count = 0;
+    budget->cache = (struct buf_cache){.lock = PTHREAD_MUTEX_INITIALIZER};
 }
 
 size_t buf_budget_used(struct buf_budget *budget)
@@ -112,13 +177,11 @@ int bufpool_new(const struct bufpool_options *options, struct bufpool **pool_out
         return TSR_ENOMEM;
     }
     p->options = *options;
-    p->cache = calloc(options->cached_max + 1, sizeof(*p->cache));
-    if (p->cache == NULL) {
-        free(p);
-        return TSR_ENOMEM;
-    }
+    p->own_cache = (struct buf_cache){.lock = PTHREAD_MUTEX_INITIALIZER};
+    p->options.cache = options->cache != NULL ? options->cache : &p->own_cache;
     size_t page = (size_t)sysconf(_SC_PAGESIZE);
     p->options.buffer_bytes = (options->buffer_bytes + page - 1) / page * page;
+    cache_join(p->options.cache, &p->options);
     list_init(&p->waiters);
     atomic_init(&p->starved, false);
     if (options->budget != NULL) {
@@ -146,13 +209,10 @@ void bufpool_free(struct bufpool *p)
     tsr_assert(p->in_use == 0);
     tsr_assert(list_empty(&p->waiters));
     set_starved(p, false);
-    while (p->cached > 0) {
-        tsr_assert(munmap(p->cache[--p->cached], p->options.buffer_bytes) == 0);
-    }
+    cache_leave(p->options.cache, &p->options);
     if (p->options.budget != NULL) {
         forget(p->options.budget, p);
     }
-    free(p->cache);
     free(p);
 }
 
@@ -214,11 +274,8 @@ static void *take(struct bufpool *p, bool *no_memory)
         !budget_take(p->options.budget, p->options.buffer_bytes)) {
         return NULL;
     }
-    void *buffer;
-    if (p->cached > 0) {
-        buffer = p->cache[--p->cached];
-        p->idle = p->idle < p->cached ? p->idle : p->cached;
-    } else {
+    void *buffer = cache_take(p->options.cache);
+    if (buffer == NULL) {
         buffer = map_for_io(p->options.buffer_bytes);
         if (buffer == NULL) {
             budget_return(p->options.budget, p, p->options.buffer_bytes);
@@ -234,9 +291,7 @@ static void give_back(struct bufpool *p, void *buffer)
 {
     tsr_assert(p->in_use > 0);
     p->in_use--;
-    if (p->cached < p->options.cached_max) {
-        p->cache[p->cached++] = buffer;
-    } else {
+    if (!cache_keep(p->options.cache, buffer)) {
         tsr_assert(munmap(buffer, p->options.buffer_bytes) == 0);
     }
     budget_return(p->options.budget, p, p->options.buffer_bytes);
@@ -307,12 +362,13 @@ void bufpool_unwait(struct bufpool *p, struct bufpool_waiter *waiter)
 
 void bufpool_shrink(struct bufpool *p)
 {
-    for (size_t i = 0; i < p->idle; i++) {
-        tsr_assert(munmap(p->cache[i], p->options.buffer_bytes) == 0);
+    struct buf_cache *c = p->options.cache;
+    pthread_mutex_lock(&c->lock);
+    if (++c->shrinks >= c->pools) { /* a round has one call for each pool */
+        c->shrinks = 0;
+        cache_trim(c, c->count - c->idle);
     }
-    p->cached -= p->idle;
-    memmove(p->cache, p->cache + p->idle, p->cached * sizeof(*p->cache));
-    p->idle = p->cached;
+    pthread_mutex_unlock(&c->lock);
 }
 
 void bufpool_poll(struct bufpool *p)

@@ -12,10 +12,10 @@
  * While chunks are waiting, some caller is hashing or has been woken. */
 #include <pthread.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "base/multi_buffer.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/cores.h"
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/list.h"
 
@@ -46,21 +46,6 @@ static struct {
     uint64_t done_ms; /* when a chunk was last finished */
 } queue = {.lock = PTHREAD_MUTEX_INITIALIZER, .waiting = {&queue.waiting, &queue.waiting}};
 
-static size_t core_count;
-
-static void count_cores(void)
-{
-    long online = sysconf(_SC_NPROCESSORS_ONLN);
-    core_count = online > 1 ? (size_t)online : 1;
-}
-
-static size_t cores(void)
-{
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    (void)pthread_once(&once, count_cores);
-    return core_count;
-}
-
 static uint64_t now_ms(void)
 {
     struct timespec now;
@@ -70,7 +55,7 @@ static uint64_t now_ms(void)
 
 static bool may_hash(void)
 {
-    size_t most = queue.streak > FEW ? 1 : cores() < FEW ? cores() : FEW;
+    size_t most = queue.streak > FEW ? 1 : cores_usable() < FEW ? cores_usable() : FEW;
     return queue.hashing < most || queue.waiting_count >= multi_buffer_width();
 }
 
@@ -157,7 +142,7 @@ void digest_batch_queue(const struct digest_input *inputs, size_t count)
 
 void digest_batch_of_few(const void *data, size_t size, uint8_t out[32])
 {
-    if (digest_batch_is_on() && cores() < FEW) {
+    if (digest_batch_is_on() && cores_usable() < FEW) {
         digest_batch_queue(&(struct digest_input){data, size, out}, 1);
     } else {
         digest_of(DIGEST_SHA256, data, size, out);

@@ -10,8 +10,10 @@ enum { POOLED_FROM = 1024 * 1024, CACHED_MAX = 8, COUNT_MAX = 1 << 16 };
 
 int payload_memory_init(struct payload_memory *m)
 {
+    static struct buf_cache of_all_loops = {.lock = PTHREAD_MUTEX_INITIALIZER};
     const struct bufpool_options options = {.buffer_bytes = PEER_BODY_MAX,
                                             .count_max = COUNT_MAX,
+                                            .cache = &of_all_loops,
                                             .cached_max = digest_batch_is_on() ? 2 * DIGEST_BATCH
                                                                                : CACHED_MAX};
     return bufpool_new(&options, &m->pool);

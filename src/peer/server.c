@@ -11,10 +11,10 @@
  * in a queue. Small calls never wait for memory. Each connection may have INFLIGHT_MAX open
  * requests, each until its reply is written.
  *
- * A host divides its memory among the servers of its loops. With many cores, that leaves each too
- * little for a batch of digests. So while batches are on, a server may exceed its limit up to
- * RUNS_BYTES, as long as all servers together stay within theirs. A connection that waits for that
- * memory has open requests, whose end wakes it.
+ * A host divides its memory among the servers of its loops. With many cores, that leaves each only
+ * enough for one chunk, so the disk would write one at a time. Therefore a server may exceed its
+ * limit up to RUNS_BYTES, as long as all servers together stay within theirs. A connection that
+ * waits for that memory has open requests, whose end wakes it.
  *
  * A cache is not trusted, and may have been removed. So it has few connections, each with few open
  * requests of PEER_HEAD_MAX bytes together. Only its reports may be large.
@@ -32,7 +32,6 @@
 #include "peer/frame.h"
 #include "peer/memory.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/digest_batch.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/list.h"
 #include "tessera/sys/net.h"
@@ -384,9 +383,6 @@ static bool link_full(const struct link *l)
 static bool has_memory(const struct peer_server *server, size_t cost)
 {
     size_t held = server->held + cost;
-    if (!digest_batch_is_on()) {
-        return held <= server->bound;
-    }
     return (held <= server->bound || held <= RUNS_BYTES) &&
            atomic_load(&all_held) + cost <= atomic_load(&all_bounds);
 }

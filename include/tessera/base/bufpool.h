@@ -6,12 +6,12 @@
  * that must continue queues a waiter.
  *
  * A pool has one owner (one loop). Pools of several loops may share a `struct buf_budget`. The
- * memory in use then never exceeds the budget's limit, and each cache never holds more than
- * cached_max buffers. Life: budget_init -> new (all pools, before threads start) -> get/put/wait ->
- * free. */
+ * memory in use then never exceeds the budget's limit. Life: budget_init -> new (all pools, before
+ * threads start) -> get/put/wait -> free. */
 #ifndef TESSERA_BASE_BUFPOOL_H
 #define TESSERA_BASE_BUFPOOL_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -23,6 +23,17 @@ struct bufpool;
 
 enum { BUDGET_POOLS_MAX = 256 };
 
+/* Free buffers of one size. If each of a hundred loops kept its own, they would add up to much more
+ * than was ever in use at once. So pools can share a cache, and then map a new buffer only if none
+ * of them has a free one. It begins as zeros, except for the lock. Thread: any. */
+struct buf_cache {
+    pthread_mutex_t lock;
+    void *first; /* each buffer begins with a pointer to the next one */
+    size_t buffer_bytes, count, count_max;
+    size_t idle; /* so many were not needed in this round of bufpool_shrink */
+    unsigned pools, shrinks;
+};
+
 /* Bytes that several pools share. Thread: any, except init and bufpool_new. */
 struct buf_budget {
     size_t limit;
@@ -30,6 +41,7 @@ struct buf_budget {
     atomic_uint starved; /* pools whose waiters only wait for the budget */
     unsigned count;
     struct bufpool *pools[BUDGET_POOLS_MAX];
+    struct buf_cache cache; /* for those of them that name it in their options */
 };
 void buf_budget_init(struct buf_budget *budget, size_t limit_bytes);
 size_t buf_budget_used(struct buf_budget *budget);
@@ -43,6 +55,7 @@ struct bufpool_options {
     size_t count_max;          /* buffers in use at once */
     size_t cached_max;         /* free buffers kept */
     struct buf_budget *budget; /* or NULL */
+    struct buf_cache *cache;   /* which grows by cached_max; NULL: the pool has its own */
     /* Called from any thread when the budget has room again for this pool's waiters. Make the
      * owner's thread call bufpool_poll, for example by posting a task. The pool may call it once
      * more before that has happened. Needed when several pools share a budget. */

@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "tessera/base/cores.h"
 #include "tessera/base/digest_batch.h"
 
 /* Some threads wait for the disk or the host, so there are more than cores. Each needs about
@@ -27,7 +28,7 @@ void backup_threads_run(void (*work)(void *arg), void *arg)
 {
     struct task_for_all t = {.work = work, .arg = arg};
     pthread_t threads[THREADS_MAX];
-    long wanted = sysconf(_SC_NPROCESSORS_ONLN) + THREADS_WAITING, count = 0;
+    long wanted = (long)cores_usable() + THREADS_WAITING, count = 0;
     digest_batch_setup();
     while (count < wanted && count < THREADS_MAX &&
            pthread_create(&threads[count], NULL, run_thread, &t) == 0) {

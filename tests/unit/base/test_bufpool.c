@@ -157,7 +157,31 @@ static void idle_buffers_go_back_to_the_system(void **state)
     bufpool_free(p);
 }
 
-TEST_MAIN(cmocka_unit_test_setup(idle_buffers_go_back_to_the_system, setup),
+static void many_pools_keep_no_more_than_was_in_use_at_once(void **state)
+{
+    (void)state;
+    struct buf_cache cache = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    const struct bufpool_options options = {
+        .buffer_bytes = 4096, .count_max = 2, .cached_max = 2, .cache = &cache};
+    struct bufpool *pools[64];
+    for (size_t i = 0; i < array_len(pools); i++) {
+        check_ok(bufpool_new(&options, &pools[i]));
+        void *one = bufpool_get(pools[i]), *two = bufpool_get(pools[i]);
+        bufpool_put(pools[i], one);
+        bufpool_put(pools[i], two);
+    }
+    for (size_t i = 0; i < 2 * array_len(pools); i++) { /* until they were idle for a whole round */
+        check_int(cache.count, 2);
+        bufpool_shrink(pools[i % array_len(pools)]);
+    }
+    check_int(cache.count, 0);
+    for (size_t i = 0; i < array_len(pools); i++) {
+        bufpool_free(pools[i]);
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(many_pools_keep_no_more_than_was_in_use_at_once),
+          cmocka_unit_test_setup(idle_buffers_go_back_to_the_system, setup),
           cmocka_unit_test_setup(buffers_are_page_aligned_and_bounded, setup),
           cmocka_unit_test_setup(large_buffers_begin_on_a_boundary_of_huge_pages, setup),
           cmocka_unit_test_setup(waiters_are_served_in_order_and_not_overtaken, setup),

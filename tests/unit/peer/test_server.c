@@ -255,7 +255,44 @@ static void connections_show_the_certificate_that_was_set_last(void **state)
     world_free(w);
 }
 
-TEST_MAIN(cmocka_unit_test(garbage_and_oversize_frames_end_the_connection),
+static void note_closed(void *closed)
+{
+    *(bool *)closed = true;
+}
+
+/* As on a host with so many workers that the share of each is one chunk. */
+static void a_busy_server_uses_the_memory_of_idle_ones(void **state)
+{
+    (void)state;
+    enum { CALLS = 8, ROOM = 6 };
+    struct world *w = world_new(CHUNK + 1000);
+    struct peer_server *idle;
+    struct probe p[CALLS];
+    bool closed = false;
+    check_ok(peer_server_new(w->loop, w->server_tls, CLUSTER, "127.0.0.1:0", &w->service,
+                             (size_t)(ROOM - 1) * CHUNK, &idle, NULL));
+    for (unsigned i = 0; i < CALLS; i++) {
+        probe_start(&p[i], w->net, 2, PEER_CHUNK_PUT, text("x"),
+                    (struct peer_bytes){w->chunk, CHUNK}, 20000);
+    }
+    run_until_held(w, ROOM);
+    run_for(w->loop, 50);
+    check_int(w->held_count, ROOM);
+    for (unsigned i = 0; i < CALLS; i++) {
+        run_until_held(w, 1);
+        answer_one(w);
+    }
+    for (unsigned i = 0; i < CALLS; i++) {
+        test_run_until(w->loop, &p[i].done, 5000);
+        check_ok(p[i].status);
+    }
+    peer_server_close(idle, note_closed, &closed);
+    test_run_until(w->loop, &closed, 5000);
+    world_free(w);
+}
+
+TEST_MAIN(cmocka_unit_test(a_busy_server_uses_the_memory_of_idle_ones),
+          cmocka_unit_test(garbage_and_oversize_frames_end_the_connection),
           cmocka_unit_test(a_connection_that_ends_in_mid_body_frees_its_memory),
           cmocka_unit_test(replies_come_in_any_order),
           cmocka_unit_test(bodies_held_stay_under_the_bound),

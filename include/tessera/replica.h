@@ -35,7 +35,8 @@ struct replica_spill {
 /* What one loop needs to move data. */
 struct replica_ctx {
     struct loop *loop;
-    struct chunks *chunks; /* NULL: this host stores no images (witness) */
+    struct chunks *chunks;       /* NULL: this host stores no images (witness) */
+    struct manifests *manifests; /* replica/manifests.h; NULL: each reader loads its own */
     struct peer_net *peers;
     struct pool *cpu_pool;
     uint64_t self;                  /* host id */

@@ -25,12 +25,14 @@
 #include "daemon/storage/image_store.h"
 #include "daemon/storage/scrub.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/cores.h"
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
 #include "tessera/cluster/probes.h"
 #include "tessera/consensus/rollback.h"
+#include "tessera/replica/manifests.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/digest_pool.h"
@@ -43,14 +45,15 @@ enum {
     BUFFERS_MIN = 4,
     RESOLVE_THREADS = 16, /* they mostly wait for name servers, some for 10 s and more */
     SPOOL_THREADS = 2,
+    MANIFESTS_BYTES = 32 * 1024 * 1024, /* enough for images of 4 TiB together */
 };
 
 /* --- sys ------------------------------------------------------------------------------------ */
 
 static unsigned cores_or(int64_t wanted)
 {
-    long n = wanted > 0 ? (long)wanted : sysconf(_SC_NPROCESSORS_ONLN);
-    return n < 1 ? 1 : n > WORKERS_MAX ? WORKERS_MAX : (unsigned)n;
+    int64_t n = wanted > 0 ? wanted : cores_usable();
+    return n > WORKERS_MAX ? WORKERS_MAX : (unsigned)n;
 }
 
 /* Transfers hold whole chunks in memory: with room for less than a few, none would ever begin. */
@@ -82,7 +85,8 @@ static int open_threads(struct daemon *d, struct err *err)
     }
     d->import_shares = import_shares_new((unsigned)d->cfg.import_threads);
     d->lookup_shares = import_shares_new(RESOLVE_THREADS);
-    if (d->import_shares == NULL || d->lookup_shares == NULL) {
+    d->manifests = manifests_new(MANIFESTS_BYTES);
+    if (d->manifests == NULL || d->import_shares == NULL || d->lookup_shares == NULL) {
         return err_set(err, TSR_ENOMEM, "%s", err_text(TSR_ENOMEM));
     }
     open_budget(d, &d->upload_budget, d->cfg.buffers_upload_bytes);
@@ -378,6 +382,7 @@ static void free_all(struct daemon *d)
     replica_serve_end(&d->service);
     image_pieces_serve_end(&d->service);
     pieces_supervisor_free(d->pieces_supervisor);
+    manifests_free(d->manifests);
     chunks_close(d->chunks);
     meta_close(d->meta);
     identity_free(d->identity);

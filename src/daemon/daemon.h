@@ -195,6 +195,7 @@ struct daemon {
     struct tls *api_tls;
     struct link_tls link_tls;
     struct buf_budget upload_budget, relay_budget, repair_budget;
+    struct manifests *manifests;
     struct meta *meta;
     struct chunk_home images;
     struct chunks *chunks;

@@ -15,6 +15,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
+#include "tessera/replica/manifests.h"
 
 /* --- where other hosts are ------------------------------------------------------------------ */
 
@@ -93,6 +94,7 @@ static void shrink(struct timer *timer)
     peer_client_shrink(w->peers);
     peer_server_shrink(w->peer_server);
     if (w->number == 0) {
+        manifests_shrink(w->d->manifests, loop_now_ms(w->loop));
         memory_shrink(w->d->cpu_pool);
     }
     if (w->lacks_socket && !atomic_load(&w->d->stopping)) {
@@ -119,6 +121,7 @@ static int open_pool(struct worker *w, struct buf_budget *budget, struct bufpool
         /* three pieces, or one and the check; idle ones are returned */
         .cached_max = digest_batch_is_on() ? 3 * DIGEST_BATCH : 12,
         .budget = budget,
+        .cache = &budget->cache,
         .nudge = nudge,
         .nudge_arg = w,
     };
@@ -240,6 +243,7 @@ static void describe_replica(const struct daemon *d, struct worker *w)
     w->replica = (struct replica_ctx){
         .loop = w->loop,
         .chunks = d->chunks,
+        .manifests = d->manifests,
         .write_replicas = &d->limits.write_replicas,
         .peers = peer_client_net(w->peers),
         .cpu_pool = d->cpu_pool,

@@ -14,7 +14,7 @@
  *
  * A slot that failed ends the reading there: everything before it was good, and nothing follows.
  * The reader can be closed at any time. Operations under way end by themselves and free it. */
-#include "replica/manifest_fetch.h"
+#include "replica/fetch.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +23,7 @@
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/list.h"
 #include "tessera/replica.h"
+#include "tessera/replica/manifests.h"
 
 enum {
     WINDOW = 5,
@@ -53,14 +54,14 @@ struct read_slot {
 
 struct replica_reader {
     struct replica_ctx *ctx;
-    struct chunk_id id; /* of the manifest, which is held here until the reader ends */
-    struct manifest manifest;
+    struct chunk_id id;       /* of the manifest, which is held here until the reader ends */
+    struct manifest manifest; /* borrowed from `shared` or from the supplier, until the close */
     bool have_manifest, here; /* the manifest is in our own store */
     uint64_t offset, end;     /* of the range, once the size is known */
     uint64_t length;
     bool want_files, no_files;
     struct source_set sources;
-    struct manifest_fetch *finding;
+    struct manifests_request *shared;
     struct replica_supplier *supplier; /* or NULL */
 
     struct list slots; /* in order; the first slot may be the one that the caller has */
@@ -100,9 +101,6 @@ static void maybe_free(struct replica_reader *r)
     }
     if (r->ctx->chunks != NULL) {
         chunk_manifest_release(r->ctx->chunks, &r->id);
-    }
-    if (r->supplier == NULL) {
-        manifest_free(&r->manifest);
     }
     free(r);
 }
@@ -518,10 +516,9 @@ static void begin(struct replica_reader *r)
     fill(r); /* read ahead while the head of the reply is made */
 }
 
-static void manifest_cb(void *arg, int status, struct manifest *manifest, bool here)
+static void manifest_cb(void *arg, int status, const struct manifest *manifest, bool here)
 {
     struct replica_reader *r = arg;
-    r->finding = NULL;
     if (status == 0) {
         r->manifest = *manifest;
         r->here = here;
@@ -576,8 +573,8 @@ int replica_reader_open(struct replica_ctx *ctx, const struct chunk_id *manifest
     r->open_cb = cb;
     r->open_arg = arg;
     sources_init(&r->sources, ctx->self, hosts, host_count);
-    r->finding = manifest_fetch_start(ctx, manifest, &r->sources, manifest_cb, r);
-    if (r->finding == NULL) {
+    r->shared = manifests_get(ctx, manifest, &r->sources, manifest_cb, r);
+    if (r->shared == NULL) {
         free(r);
         return TSR_ENOMEM;
     }
@@ -611,8 +608,8 @@ void replica_reader_close(struct replica_reader *r)
     if (r->waiting) {
         bufpool_unwait(r->ctx->relay_buffers, &r->waiter);
     }
-    if (r->finding != NULL) {
-        manifest_fetch_cancel(r->finding);
+    if (r->shared != NULL) {
+        manifests_release(r->shared);
     }
     list_each(node, &r->slots)
     {

@@ -228,7 +228,8 @@ static void serve_granted(void *arg, struct peer_request *req)
     if (rv != 0) {
         peer_reply(req, rv, nothing, nothing);
     } else if (req->type == PEER_CACHE_CHUNK) {
-        chunk_sender_send(s->sender, req, &terms.manifest, number, api->o.cache_serve_rate);
+        chunk_sender_send(s->sender, api->o.image->replica, req, &terms.manifest, number,
+                          api->o.cache_serve_rate);
     } else {
         serve_sources(
             (struct sources_call){

@@ -38,7 +38,8 @@ struct chunk_sender;
 struct chunk_sender *chunk_sender_new(struct chunks *chunks);
 void chunk_sender_free(struct chunk_sender *sender);
 /* Answers @req. @rate: bytes a second for all caches together; 0: no limit. */
-void chunk_sender_send(struct chunk_sender *sender, struct peer_request *req,
-                       const struct chunk_id *manifest, uint32_t number, int64_t rate);
+void chunk_sender_send(struct chunk_sender *sender, struct replica_ctx *ctx,
+                       struct peer_request *req, const struct chunk_id *manifest, uint32_t number,
+                       int64_t rate);
 
 #endif

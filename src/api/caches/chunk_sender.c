@@ -1,19 +1,19 @@
 /* CACHE_CHUNK on an image host.
  *
  * A thousand caches may ask at once, so nothing waits here. A call gets one of a few slots, which
- * it keeps until its reply is written, or the answer TSR_EBUSY. No cache gets all slots. Caches
- * name chunks by number, so the manifests that were last used stay in memory. */
+ * it keeps until its reply is written, or the answer TSR_EBUSY. No cache gets all slots. */
 #include <pthread.h>
 #include <stdlib.h>
 
 #include "api/caches/calls.h"
+#include "replica/fetch.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
+#include "tessera/replica/manifests.h"
 
 enum {
     SLOTS = 48,
     SLOTS_OF_ONE = 16,
-    MANIFESTS = 16,
     BURST_NS = 100 * 1000 * 1000, /* how far sending may be ahead of the rate */
 };
 
@@ -23,21 +23,15 @@ struct slot {
     struct peer_request *req;
     uint32_t number;
     int64_t rate;
-    struct chunk_manifest_get manifest;
+    struct source_set no_sources; /* the cache asks the other hosts itself */
+    struct manifests_request *manifest;
     struct chunk_get get;
-};
-
-struct kept {
-    struct chunk_id id;
-    struct manifest manifest;
 };
 
 struct chunk_sender {
     struct chunks *chunks; /* NULL on a witness */
     pthread_mutex_t lock;  /* for all below; of a slot only for `cache` */
     struct slot slots[SLOTS];
-    struct kept kept[MANIFESTS];
-    size_t oldest;
     uint64_t paid_ns; /* when the rate has paid for all that was sent */
 };
 
@@ -51,9 +45,6 @@ struct chunk_sender *chunk_sender_new(struct chunks *chunks)
 
 void chunk_sender_free(struct chunk_sender *s)
 {
-    for (size_t i = 0; i < MANIFESTS; i++) {
-        manifest_free(&s->kept[i].manifest);
-    }
     pthread_mutex_destroy(&s->lock);
     free(s);
 }
@@ -89,17 +80,6 @@ static void refuse(struct peer_request *req, int status)
     /* a damaged copy was quarantined, so the cache should ask another host */
     peer_reply(req, status == TSR_ECORRUPT ? TSR_ENOENT : status, (struct peer_bytes){0},
                (struct peer_bytes){0});
-}
-
-/* With the lock. */
-static const struct manifest *kept_manifest(const struct chunk_sender *s, const struct chunk_id *id)
-{
-    for (size_t i = 0; i < MANIFESTS; i++) {
-        if (chunk_id_equal(&s->kept[i].id, id)) {
-            return &s->kept[i].manifest;
-        }
-    }
-    return NULL;
 }
 
 /* Finds the chunk, and counts it against the rate. With the lock. */
@@ -149,26 +129,20 @@ static void chosen(struct slot *slot, int status)
     }
 }
 
-static void manifest_arrived(struct chunk_manifest_get *get, int status)
+static void manifest_arrived(void *arg, int status, const struct manifest *manifest, bool here)
 {
-    struct slot *slot = get->arg;
-    struct chunk_sender *s = slot->sender;
+    struct slot *slot = arg;
+    (void)here;
     if (status == 0) {
-        struct manifest surplus = get->manifest;
-        pthread_mutex_lock(&s->lock);
-        status = choose(slot, &get->manifest);
-        if (kept_manifest(s, &get->id) == NULL) {
-            surplus = s->kept[s->oldest].manifest;
-            s->kept[s->oldest] = (struct kept){get->id, get->manifest};
-            s->oldest = (s->oldest + 1) % MANIFESTS;
-        }
-        pthread_mutex_unlock(&s->lock);
-        manifest_free(&surplus);
+        pthread_mutex_lock(&slot->sender->lock);
+        status = choose(slot, manifest);
+        pthread_mutex_unlock(&slot->sender->lock);
     }
-    chosen(slot, status);
+    manifests_release(slot->manifest);
+    chosen(slot, status == TSR_EIO ? TSR_ENOENT : status); /* TSR_EIO: no source has it */
 }
 
-void chunk_sender_send(struct chunk_sender *s, struct peer_request *req,
+void chunk_sender_send(struct chunk_sender *s, struct replica_ctx *ctx, struct peer_request *req,
                        const struct chunk_id *manifest, uint32_t number, int64_t rate)
 {
     struct slot *slot = s->chunks != NULL ? slot_take(s, req->from_host) : NULL;
@@ -180,16 +154,8 @@ void chunk_sender_send(struct chunk_sender *s, struct peer_request *req,
     slot->number = number;
     slot->rate = rate;
     slot->get = (struct chunk_get){.loop = req->loop, .cb = chunk_arrived, .arg = slot};
-
-    pthread_mutex_lock(&s->lock);
-    const struct manifest *m = kept_manifest(s, manifest);
-    int status = m != NULL ? choose(slot, m) : TSR_EAGAIN;
-    pthread_mutex_unlock(&s->lock);
-    if (status != TSR_EAGAIN) {
-        chosen(slot, status);
-        return;
+    slot->manifest = manifests_get(ctx, manifest, &slot->no_sources, manifest_arrived, slot);
+    if (slot->manifest == NULL) {
+        chosen(slot, TSR_ENOMEM);
     }
-    slot->manifest = (struct chunk_manifest_get){
-        .loop = req->loop, .cb = manifest_arrived, .arg = slot, .id = *manifest};
-    chunk_manifest_get(s->chunks, &slot->manifest);
 }

@@ -134,7 +134,9 @@ static bool find_run(struct copying *c, struct item *item, struct run *out)
     for (; c->next < m->count && out->count < RUN_CHUNKS && out->count < RUN_BYTES / m->chunk_bytes;
          c->next++) {
         const struct chunk_id *id = &m->chunks[c->next];
-        bool wanted = !(c->next > 0 && chunk_id_equal(id, id - 1)) && is_wanted(c, id);
+        bool wanted = !(c->next > 0 && chunk_id_equal(id, id - 1)) &&
+                      !id_set_has(c->copy->present, id) && !id_set_has(&c->copy->written, id) &&
+                      is_wanted(c, id);
         if (!wanted && out->count > 0) {
             break;
         }
@@ -167,12 +169,23 @@ static bool take_run(struct copying *c, struct site_link *link, struct run *out)
 
 /* --- the threads ---------------------------------------------------------------------------- */
 
+static void note_written(struct copying *c, const struct chunk_id *id, int64_t file_size)
+{
+    (void)pthread_mutex_lock(&c->lock);
+    c->copy->chunks++;
+    c->copy->written_bytes += file_size;
+    if (id_set_add(&c->copy->written, id) != 0) {
+        tsr_out_of_memory();
+    }
+    (void)pthread_mutex_unlock(&c->lock);
+}
+
 static void copy_run(struct copying *c, struct site_link *link, const struct run *run, char *buffer)
 {
     const struct by_manifest from = {.link = link, .image = run->item->id, .for_backup = true};
     const struct manifest *m = &run->item->manifest;
     struct err unread = {0}, unwritten = {0};
-    int64_t chunks = 0, read_bytes = 0, written_bytes = 0;
+    int64_t read_bytes = 0;
     uint32_t good = 0;
     (void)by_manifest_read(&from, m, run->first, run->count, buffer, &good, &unread);
     for (uint32_t n = 0; n < good && unwritten.code == 0; n++) {
@@ -183,14 +196,13 @@ static void copy_run(struct copying *c, struct site_link *link, const struct run
             int64_t written =
                 backup_objects_put(c->copy->dir, BACKUP_CHUNK, id,
                                    buffer + (size_t)n * m->chunk_bytes, size, &unwritten);
-            written_bytes += written > 0 ? written : 0;
-            chunks += written > 0;
+            if (written > 0) {
+                note_written(c, id, written);
+            }
         }
     }
     (void)pthread_mutex_lock(&c->lock);
-    c->copy->chunks += chunks;
     c->copy->read_bytes += read_bytes;
-    c->copy->written_bytes += written_bytes;
     if (unwritten.code != 0) {
         fail_all(c, &unwritten);
     } else if (unread.code != 0) {

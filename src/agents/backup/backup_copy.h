@@ -3,16 +3,19 @@
 #define AGENTS_BACKUP_BACKUP_COPY_H
 
 #include "agents/backup/backup_dir.h"
+#include "tessera/base/id_set.h"
 #include "tessera/client.h"
 
 struct backup_copy {
     const struct backup_dir *dir;
     struct site *site;
     bool quiet;
+    const struct id_set *present; /* these chunks are neither looked for nor copied */
     /* The rest adds up over several runs. */
     json_t *reasons; /* an object of the caller: why an image could not be read, by its id */
     bool impatient;  /* data stayed unavailable once, so nobody waits for more of it */
     int64_t chunks, read_bytes, written_bytes;
+    struct id_set written; /* the chunks; the caller clears it */
 };
 
 /* An image that cannot be read is no failure, so survey the backup @file afterwards. It fails if

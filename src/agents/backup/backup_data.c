@@ -1,7 +1,12 @@
 /* A run holds the directory's lock. It fetches the metadata into a part, copies the data that the
  * part names, and then looks whether all of it is there. If not, an image may have been deleted
  * meanwhile, so it repeats that with newer metadata. Renaming the part is the commit, and nothing
- * is deleted before it. */
+ * is deleted before it.
+ *
+ * A library has millions of chunks, which many images share, and on a network file system each
+ * lookup is a round trip. So the first round copies by the names in the folders, and then looks at
+ * each file once. That look comes last, so that it also notices what was lost during the copy. What
+ * it finds damaged is copied by the next round. */
 #include "agents/backup/backup_data.h"
 
 #include <stdio.h>
@@ -28,9 +33,11 @@ struct data_run {
     struct backup_dir dir;
     struct site site;
     struct backup_copy copy;
-    json_t *lacking;      /* in the last round */
-    json_t *only_in_ceph; /* the same; NULL: none */
-    bool scanned, committed;
+    json_t *lacking;             /* in the last round */
+    json_t *only_in_ceph;        /* the same; NULL: none */
+    struct id_set present;       /* the chunks that this round need not look for */
+    struct backup_survey survey; /* of the last round */
+    bool committed;
     int64_t images, freed;
     struct err failure; /* why no backup was made, if that is known here */
 };
@@ -98,15 +105,16 @@ static int claim_directory(struct data_run *r, struct err *err)
 
 /* A file that another program has written since the last run may be cut off, as by an interrupted
  * copy. Reading all files would take too long, and is left to `backup verify`. */
-static int check_changed_files(struct data_run *r, struct err *err)
+static int check_changed_files(struct data_run *r, enum backup_kind kind, struct err *err)
 {
-    if (r->scanned) {
-        return 0;
-    }
-    r->scanned = true;
-    struct backup_scan scan = {.dir = &r->dir, .since_us = backup_dir_last_run_us(&r->dir)};
+    struct backup_scan scan = {
+        .dir = &r->dir, .since_us = backup_dir_last_run_us(&r->dir), .written = &r->copy.written};
+    scan.skips[kind == BACKUP_CHUNK ? BACKUP_MANIFEST : BACKUP_CHUNK] = true;
+    id_set_clear(&r->present);
     backup_scan_run(&scan, r->file->cli->quiet);
-    map_free(&scan.bad);
+    r->present = scan.good;
+    scan.good = (struct id_set){0};
+    backup_scan_free(&scan);
     if (scan.unlisted) {
         return err_set(err, TSR_EIO, "one of its folders cannot be listed");
     }
@@ -115,16 +123,50 @@ static int check_changed_files(struct data_run *r, struct err *err)
                : err_set(err, TSR_EIO, "it has files that cannot be read. Repair or delete them");
 }
 
+static int add_name(void *names, enum backup_kind kind, const struct chunk_id *id)
+{
+    (void)kind;
+    return id_set_add(names, id);
+}
+
+static int copy_first(struct data_run *r, const char *part, struct err *err)
+{
+    int rv = check_changed_files(r, BACKUP_MANIFEST, err);
+    if (rv != 0) {
+        return rv;
+    }
+    for (unsigned folder = 0; folder < BACKUP_FOLDERS; folder++) {
+        if (backup_objects_each(&r->dir, BACKUP_CHUNK, folder, add_name, &r->present) != 0) {
+            return err_set(err, TSR_EIO, "one of its folders cannot be listed");
+        }
+    }
+    rv = backup_copy_run(&r->copy, part, err);
+    return rv != 0 ? rv : check_changed_files(r, BACKUP_CHUNK, err);
+}
+
+/* A copy that writes chunks may take long, and what was seen before it counts no more. If it only
+ * finds that an image was deleted or cannot be read, nobody looks at all files again. */
+static int copy_again(struct data_run *r, const char *part, struct err *err)
+{
+    id_set_clear(&r->copy.written);
+    int rv = backup_copy_run(&r->copy, part, err);
+    if (r->copy.written.count > 0) {
+        id_set_clear(&r->present);
+    }
+    return rv;
+}
+
 static int fetch_data(struct data_run *r, json_t **lacking_out, struct err *err)
 {
-    backup_survey_auto_t survey = {.dir = &r->dir};
+    backup_survey_free(&r->survey);
+    r->survey = (struct backup_survey){.dir = &r->dir, .good = &r->present};
+    bool first = r->lacking == NULL;
     const char *part = name_of(r->file->to.part);
     int rv = claim_directory(r, err);
     if (rv != 0 || (rv = backup_objects_prepare(&r->dir, err)) != 0 ||
-        (rv = check_changed_files(r, err)) != 0 ||
-        (rv = backup_copy_run(&r->copy, part, err)) != 0 ||
+        (rv = first ? copy_first(r, part, err) : copy_again(r, part, err)) != 0 ||
         (rv = backup_objects_sync(&r->dir, err)) != 0 ||
-        (rv = backup_survey_lacking(&survey, part, lacking_out, err)) != 0) {
+        (rv = backup_survey_lacking(&r->survey, part, lacking_out, err)) != 0) {
         return rv;
     }
     for (size_t i = 0; i < json_array_size(*lacking_out); i++) {
@@ -179,8 +221,8 @@ static int run_round(struct data_run *r, bool last)
 static bool clean_up(struct data_run *r)
 {
     struct err err = {0};
-    backup_survey_auto_t survey = {.dir = &r->dir};
-    bool pruned = backup_prune_run(r->prune, r->dir.path, r->file->to.path, &survey);
+    bool pruned = backup_prune_run(r->prune, r->dir.path, r->file->to.path, &r->survey);
+    id_set_clear(&r->present); /* the collection needs as much memory again */
     int rv = backup_survey_collect(&r->dir, &r->freed, &err);
     if (rv == TSR_EAGAIN) {
         (void)fprintf(stderr,
@@ -300,12 +342,18 @@ int backup_data_create(struct backup_fetch *file, const char *path, bool init,
     json_auto_t *reasons = tsr_need(json_object());
     struct data_run r = {.file = file, .prune = prune};
     file->folder = path;
-    r.copy = (struct backup_copy){
-        .dir = &r.dir, .site = &r.site, .quiet = file->cli->quiet, .reasons = reasons};
+    r.copy = (struct backup_copy){.dir = &r.dir,
+                                  .site = &r.site,
+                                  .quiet = file->cli->quiet,
+                                  .present = &r.present,
+                                  .reasons = reasons};
     int opened = backup_dir_open(&r.dir, path, init ? BACKUP_DIR_INIT : BACKUP_DIR_WRITE, &err);
     int rv = opened == 0 ? run_locked(&r) : complain(&r, &err);
     backup_dir_close(&r.dir);
     report_end(&r, run, rv);
+    backup_survey_free(&r.survey);
+    id_set_clear(&r.present);
+    id_set_clear(&r.copy.written);
     json_decref(r.lacking);
     json_decref(r.only_in_ceph);
     return rv;

@@ -145,15 +145,25 @@ int backup_objects_check(const struct backup_dir *dir, enum backup_kind kind,
     return rv;
 }
 
-int64_t backup_objects_size(const struct backup_dir *dir, enum backup_kind kind,
-                            const struct chunk_id *id)
+/* A copy can keep the time of the last modification, but not that of the last change. */
+int64_t backup_objects_stat(const struct backup_dir *dir, enum backup_kind kind,
+                            const struct chunk_id *id, int64_t *changed_us_out)
 {
     char path[USER_FILE_ROOM];
     struct stat st;
+    *changed_us_out = INT64_MAX;
     if (stat(path_of(dir, kind, id, path), &st) != 0) {
         return err_from_errno(errno);
     }
+    *changed_us_out = backup_dir_time_us(&st.st_ctim);
     return S_ISREG(st.st_mode) && st.st_size > 0 ? st.st_size : TSR_ENOENT;
+}
+
+int64_t backup_objects_size(const struct backup_dir *dir, enum backup_kind kind,
+                            const struct chunk_id *id)
+{
+    int64_t changed_us;
+    return backup_objects_stat(dir, kind, id, &changed_us);
 }
 
 bool backup_objects_is_unreadable(const struct backup_dir *dir, enum backup_kind kind,
@@ -163,14 +173,20 @@ bool backup_objects_is_unreadable(const struct backup_dir *dir, enum backup_kind
     return access(damaged_path(dir, kind, id, unreadable_suffix, path), F_OK) == 0;
 }
 
-/* A copy can keep the time of the last modification, but not that of the last change. */
-bool backup_objects_changed(const struct backup_dir *dir, enum backup_kind kind,
-                            const struct chunk_id *id, int64_t since_us)
+static int add_unreadable(void *ids, const char *name, bool is_dir)
+{
+    struct chunk_id id;
+    (void)is_dir;
+    bool is_note = strlen(name) > HEX && strstr(name + HEX, unreadable_suffix) != NULL &&
+                   hex_decode(name, HEX, id.bytes, sizeof(id.bytes)) == 0;
+    return is_note ? id_set_add(ids, &id) : 0;
+}
+
+int backup_objects_list_unreadable(const struct backup_dir *dir, struct id_set *ids)
 {
     char path[USER_FILE_ROOM];
-    struct stat st;
-    return since_us == 0 || stat(path_of(dir, kind, id, path), &st) != 0 ||
-           backup_dir_time_us(&st.st_ctim) >= since_us;
+    int rv = fs_list(fs_real(), backup_dir_path(dir, "damaged", path), add_unreadable, ids);
+    return rv == TSR_ENOENT ? 0 : rv;
 }
 
 struct walk {

@@ -4,6 +4,7 @@
 #define AGENTS_BACKUP_BACKUP_OBJECTS_H
 
 #include "agents/backup/backup_dir.h"
+#include "tessera/base/id_set.h"
 #include "tessera/model/manifest.h"
 
 enum backup_kind { BACKUP_CHUNK, BACKUP_MANIFEST };
@@ -29,12 +30,14 @@ int backup_objects_check(const struct backup_dir *dir, enum backup_kind kind,
 /* Returns the size of the object's file without reading it. An empty file counts as missing. */
 int64_t backup_objects_size(const struct backup_dir *dir, enum backup_kind kind,
                             const struct chunk_id *id);
+/* The same, and tells when the file was last changed or moved. INT64_MAX: that is not known. */
+int64_t backup_objects_stat(const struct backup_dir *dir, enum backup_kind kind,
+                            const struct chunk_id *id, int64_t *changed_us_out);
 /* Whether its last check could not read the file. */
 bool backup_objects_is_unreadable(const struct backup_dir *dir, enum backup_kind kind,
                                   const struct chunk_id *id);
-/* False only if the file is known to be as it was before that time, in this place. */
-bool backup_objects_changed(const struct backup_dir *dir, enum backup_kind kind,
-                            const struct chunk_id *id, int64_t since_us);
+/* Adds the objects of both kinds for which that is so to @ids. */
+int backup_objects_list_unreadable(const struct backup_dir *dir, struct id_set *ids);
 
 /* The objects are spread over folders by the first byte of their names. This calls @fn for those in
  * one folder, until it does not return 0. Files with other names are left out. */

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agents/backup/backup_objects.h"
 #include "agents/backup/backup_threads.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -13,18 +12,33 @@ struct scanner {
     void *scratch;
 };
 
+static void note_good(struct backup_scan *s, enum backup_kind kind, const struct chunk_id *id)
+{
+    (void)pthread_mutex_lock(&s->lock);
+    if (kind == BACKUP_CHUNK && id_set_add(&s->good, id) != 0) {
+        tsr_out_of_memory();
+    }
+    (void)pthread_mutex_unlock(&s->lock);
+}
+
 /* A file that was not named by any backup is checked too, because the next one may rely on it. */
 static int check_object(void *arg, enum backup_kind kind, const struct chunk_id *id)
 {
     const struct scanner *t = arg;
     struct backup_scan *s = t->scan;
     struct err err = {0};
-    bool was_unreadable = backup_objects_is_unreadable(s->dir, kind, id);
-    if (!was_unreadable && !backup_objects_changed(s->dir, kind, id, s->since_us)) {
+    bool was_unreadable = (!s->knows_unreadable || id_set_has(&s->unreadable, id)) &&
+                          backup_objects_is_unreadable(s->dir, kind, id);
+    int64_t changed_us, size = backup_objects_stat(s->dir, kind, id, &changed_us);
+    bool trusted = changed_us < s->since_us || (kind == BACKUP_CHUNK && id_set_has(s->written, id));
+    if (trusted && !was_unreadable && size > 0) {
+        note_good(s, kind, id);
         return 0;
     }
-    int64_t size = backup_objects_size(s->dir, kind, id);
     int rv = backup_objects_check(s->dir, kind, id, t->scratch, &err);
+    if (rv == 0) {
+        note_good(s, kind, id);
+    }
     bool may_write = s->dir->cluster_id[0] != '\0';
     bool moved = rv == TSR_ECORRUPT && may_write && backup_objects_set_aside(s->dir, kind, id) == 0;
     bool noted =
@@ -62,16 +76,26 @@ static void scan_folders(void *arg)
         if (n >= 2 * BACKUP_FOLDERS) {
             return;
         }
-        rv = backup_objects_each(s->dir, n < BACKUP_FOLDERS ? BACKUP_CHUNK : BACKUP_MANIFEST,
-                                 n % BACKUP_FOLDERS, check_object, &t);
+        enum backup_kind kind = n < BACKUP_FOLDERS ? BACKUP_CHUNK : BACKUP_MANIFEST;
+        rv = s->skips[kind]
+                 ? 0
+                 : backup_objects_each(s->dir, kind, n % BACKUP_FOLDERS, check_object, &t);
     }
 }
 
 void backup_scan_run(struct backup_scan *s, bool quiet)
 {
     (void)pthread_mutex_init(&s->lock, NULL);
+    s->knows_unreadable = backup_objects_list_unreadable(s->dir, &s->unreadable) == 0;
     meter_start(&s->meter, "checked", 0, quiet);
     backup_threads_run(scan_folders, s);
     meter_end(&s->meter);
     (void)pthread_mutex_destroy(&s->lock);
+}
+
+void backup_scan_free(struct backup_scan *s)
+{
+    map_free(&s->bad);
+    id_set_clear(&s->good);
+    id_set_clear(&s->unreadable);
 }

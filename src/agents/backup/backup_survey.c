@@ -20,15 +20,20 @@ void backup_survey_free(struct backup_survey *s)
         free(verdict);
     }
     map_free(&s->manifests);
+    id_set_clear(&s->found);
 }
 
-static int check_chunk(const struct backup_survey *s, const struct chunk_id *id, struct err *err)
+static int check_chunk(struct backup_survey *s, const struct chunk_id *id, struct err *err)
 {
     char name[BACKUP_OBJECT_NAME];
+    if (id_set_has(s->good, id) || id_set_has(&s->found, id)) {
+        return 0;
+    }
     bool bad = (s->bad != NULL && map_get(s->bad, id, sizeof(*id)) != NULL) ||
                backup_objects_is_unreadable(s->dir, BACKUP_CHUNK, id);
     int64_t size = bad ? TSR_ECORRUPT : backup_objects_size(s->dir, BACKUP_CHUNK, id);
     if (size > 0) {
+        (void)id_set_add(&s->found, id); /* without memory it looks again */
         return 0;
     }
     return err_set(err, (int)size, "%s %s", backup_objects_name(BACKUP_CHUNK, id, name),
@@ -129,51 +134,10 @@ void backup_survey_print(const char *file, const json_t *lacking)
 
 /* --- what no backup needs ------------------------------------------------------------------- */
 
-/* A set of the first 8 bytes of ids, which takes at most 32 bytes for a chunk of 4 MiB. If two ids
- * share them, garbage stays, and nothing is lost. */
-struct marks {
-    uint64_t *slots; /* 0: free */
-    size_t count, room;
-};
-
-static uint64_t mark_of(const struct chunk_id *id)
-{
-    uint64_t mark;
-    memcpy(&mark, id->bytes, sizeof(mark));
-    return mark != 0 ? mark : 1;
-}
-
-static uint64_t *slot_of(const struct marks *m, uint64_t mark)
-{
-    size_t at = (size_t)(mark % m->room);
-    while (m->slots[at] != 0 && m->slots[at] != mark) {
-        at = (at + 1) % m->room;
-    }
-    return &m->slots[at];
-}
-
-static void add_mark(struct marks *m, const struct chunk_id *id)
-{
-    if (4 * m->count >= 3 * m->room) {
-        struct marks larger = {.count = m->count, .room = m->room > 0 ? 2 * m->room : 16};
-        larger.slots = tsr_need(calloc(larger.room, sizeof(*larger.slots)));
-        for (size_t i = 0; i < m->room; i++) {
-            if (m->slots[i] != 0) {
-                *slot_of(&larger, m->slots[i]) = m->slots[i];
-            }
-        }
-        free(m->slots);
-        *m = larger;
-    }
-    uint64_t *slot = slot_of(m, mark_of(id));
-    m->count += *slot == 0;
-    *slot = mark_of(id);
-}
-
 struct collection {
     const struct backup_dir *dir;
-    struct map manifests; /* exact, because a manifest that was left out would lose its chunks */
-    struct marks chunks;
+    struct map manifests;
+    struct id_set chunks;
     const char *file; /* that is being read */
     bool partial;
     int64_t freed;
@@ -193,7 +157,9 @@ static int mark_image(void *arg, const struct backup_image *image)
         return rv == TSR_ENOENT && c->partial ? 0 : err_wrap(c->err, rv, c->file);
     }
     for (uint32_t n = 0; n < m.count; n++) {
-        add_mark(&c->chunks, &m.chunks[n]);
+        if (id_set_add(&c->chunks, &m.chunks[n]) != 0) {
+            tsr_out_of_memory();
+        }
     }
     manifest_free(&m);
     rv = map_put(&c->manifests, id, sizeof(*id), c);
@@ -216,9 +182,8 @@ static int mark_all(struct collection *c)
 static int remove_unmarked(void *arg, enum backup_kind kind, const struct chunk_id *id)
 {
     struct collection *c = arg;
-    bool needed = kind == BACKUP_MANIFEST
-                      ? map_get(&c->manifests, id, sizeof(*id)) != NULL
-                      : c->chunks.room > 0 && *slot_of(&c->chunks, mark_of(id)) != 0;
+    bool needed = kind == BACKUP_MANIFEST ? map_get(&c->manifests, id, sizeof(*id)) != NULL
+                                          : id_set_has(&c->chunks, id);
     if (needed) {
         return 0;
     }
@@ -253,6 +218,6 @@ int backup_survey_collect(const struct backup_dir *dir, int64_t *freed, struct e
     }
     *freed += c.freed;
     map_free(&c.manifests);
-    free(c.chunks.slots);
+    id_set_clear(&c.chunks);
     return rv;
 }

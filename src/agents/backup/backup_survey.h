@@ -1,5 +1,6 @@
 /* Finds out which image data a directory has for its backups, and which of its files no backup
- * needs. It reads manifests, and looks at the names of chunks. Each manifest is read once. */
+ * needs. It reads manifests, and looks at the names of chunks. It looks at each file once, however
+ * many images share it. */
 #ifndef AGENTS_BACKUP_BACKUP_SURVEY_H
 #define AGENTS_BACKUP_BACKUP_SURVEY_H
 
@@ -9,9 +10,11 @@
 /* It begins as zeros, except for `dir`. */
 struct backup_survey {
     const struct backup_dir *dir;
-    const struct map *bad; /* ids of chunks whose files are of no use; may be NULL */
+    const struct map *bad;     /* ids of chunks whose files are of no use; may be NULL */
+    const struct id_set *good; /* chunks that the caller has just seen; may be NULL */
     /* private */
     struct map manifests;
+    struct id_set found;
 };
 void backup_survey_free(struct backup_survey *s);
 #define backup_survey_auto_t struct backup_survey __attribute__((cleanup(backup_survey_free)))

@@ -203,7 +203,7 @@ static int conclude(struct verification *v, const struct backup_scan *scan)
     const struct cli *cli = v->cli;
     const struct backup_dir *dir = scan->dir;
     json_auto_t *backups = NULL;
-    backup_survey_auto_t survey = {.dir = dir, .bad = &scan->bad};
+    backup_survey_auto_t survey = {.dir = dir, .bad = &scan->bad, .good = &scan->good};
     if (backup_order_list(dir->path, &backups, &v->failure) != 0) {
         return complain(v);
     }
@@ -257,7 +257,7 @@ static int verify(struct verification *v)
     v->checked_files = scan.files;
     v->bad_files = (int64_t)scan.bad.count;
     int rv = conclude(v, &scan);
-    map_free(&scan.bad);
+    backup_scan_free(&scan);
     return rv;
 }
 
@@ -320,7 +320,7 @@ int cmd_backup_verify_for_copy(const struct cli *cli, const struct backup_dir *d
     struct backup_scan scan = {.dir = dir, .since_us = last_run_began_us(dir)};
     backup_scan_run(&scan, cli->quiet);
     int rv = conclude(&v, &scan);
-    map_free(&scan.bad);
+    backup_scan_free(&scan);
     if (rv != CLI_OK) {
         return err_set(err, TSR_ECORRUPT, "%s", v.failure.msg);
     }

@@ -205,6 +205,7 @@ void chunk_pieces_drop(struct chunks *c, struct chunk_pieces_drop *req)
 
 struct piece_list {
     const uint8_t *upload;
+    uint32_t first, end;
     struct chunk_piece *items;
     size_t count, capacity;
 };
@@ -231,14 +232,17 @@ static int list_add(struct piece_list *list, const uint8_t *key, const struct pi
 static int walk(struct index *ix, struct piece_list *list)
 {
     struct kv_cursor *cursor;
-    struct kv_val key = kv_val_of(list->upload, SESSION_ID_SIZE), val;
+    uint8_t from[PIECE_KEY];
+    key_of(list->upload, list->first, from);
+    struct kv_val key = kv_val_of(from, sizeof(from)), val;
     int rv = kv_cursor_open(ix->kv, ix->txn, DB_PIECE, &cursor);
     if (rv != 0) {
         return rv;
     }
     rv = kv_cursor_move(ix->kv, cursor, KV_GE, &key, &val);
     while (rv == 0 && key.size == PIECE_KEY &&
-           memcmp(key.data, list->upload, SESSION_ID_SIZE) == 0) {
+           memcmp(key.data, list->upload, SESSION_ID_SIZE) == 0 &&
+           number_of(key.data) < list->end) {
         struct piece_row row;
         /* A row of another size is damaged, and the client must send its piece again. */
         if (val.size == sizeof(row)) {
@@ -257,7 +261,13 @@ static int walk(struct index *ix, struct piece_list *list)
 int chunk_pieces(struct chunks *c, const uint8_t upload[SESSION_ID_SIZE],
                  struct chunk_piece **pieces_out, size_t *count_out)
 {
-    struct piece_list list = {.upload = upload};
+    return chunk_pieces_range(c, upload, 0, UINT32_MAX, pieces_out, count_out);
+}
+
+int chunk_pieces_range(struct chunks *c, const uint8_t upload[SESSION_ID_SIZE], uint32_t first,
+                       uint32_t end, struct chunk_piece **pieces_out, size_t *count_out)
+{
+    struct piece_list list = {.upload = upload, .first = first, .end = end};
     struct kv_txn *txn;
     int rv = kv_begin(c->index, false, &txn);
     if (rv == 0) {

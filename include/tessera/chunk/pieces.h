@@ -39,6 +39,9 @@ void chunk_pieces_drop(struct chunks *c, struct chunk_pieces_drop *req);
 /* Lists all pieces of an upload, in order, malloc'ed. */
 int chunk_pieces(struct chunks *c, const uint8_t upload[SESSION_ID_SIZE],
                  struct chunk_piece **pieces_out, size_t *count_out);
+/* The same for those whose number is at least @first, and below @end. */
+int chunk_pieces_range(struct chunks *c, const uint8_t upload[SESSION_ID_SIZE], uint32_t first,
+                       uint32_t end, struct chunk_piece **pieces_out, size_t *count_out);
 /* Finds the next upload after @upload that has pieces here (zeros: the first one). TSR_ENOENT:
  * there are no more. */
 int chunk_piece_next(struct chunks *c, uint8_t upload[SESSION_ID_SIZE]);

@@ -15,6 +15,9 @@
  * Until the seal it changes nothing but the hosts' disks: the session begins before the first byte
  * if the upload is sealed already, and otherwise after the last one.
  *
+ * Until the seal it lists only a window of pieces around the next one, so that a late piece costs
+ * no more than an early one. The list after the seal has all, and shows whether any was replaced.
+ *
  * A failure leads to WAITING if it may pass, or if the upload is not sealed. Otherwise it leads to
  * RECORDING. The upload then says why, and its pieces stay, so that the client can remove the cause
  * or send some pieces again, and seal once more. */
@@ -42,6 +45,8 @@ enum {
     LOST_AFTER_MS = 60000, /* by then, restarted hosts have answered */
     IDLE_MS = 60000,       /* how long it polls for the next piece before it frees its memory */
     READ_ATTEMPTS = 4,     /* then the client must send the piece again */
+    WINDOW = 16,
+    WINDOW_BEHIND = 4, /* a client that repeats a piece usually does so at once */
 };
 
 enum assembly_state { WAITING, READING, POLLING, FINISHING, RECORDING };
@@ -67,6 +72,7 @@ struct assembly {
     struct pass pass;
     unsigned attempt;    /* of the activation */
     uint32_t min_pieces; /* how many must be there for a pass ahead of the seal */
+    uint32_t ready;      /* how many were there without a gap, as far as WAITING has looked */
     uint64_t active_ms;  /* when it was made, or began to read its last piece */
     uint64_t missing_ms; /* since when pieces are missing; 0: none are */
     uint64_t backoff_ms;
@@ -84,7 +90,8 @@ static bool is_sealed(const struct assembly *a)
 
 static bool has_piece(const struct piece_set *set, uint32_t number)
 {
-    return number < set->count && set->found[number].hosts != 0;
+    return number >= set->first && number - set->first < set->count &&
+           set->found[number - set->first].hosts != 0;
 }
 
 /* --- the end of a pass ----------------------------------------------------------------------- */
@@ -343,21 +350,32 @@ static void advance(struct assembly *a)
 
 /* --- POLLING --------------------------------------------------------------------------------- */
 
-/* Takes a new list of pieces. False: it has another version of one that was read. A piece that no
- * host has any more was read in time. */
-static bool adopt(struct pass *p, struct piece_set *set)
+/* Takes a new list of pieces. TSR_ECONFLICT: it has another version of one that was read. A piece
+ * that no host has any more was read in time. */
+static int adopt(struct pass *p, const struct piece_set *set)
 {
-    for (uint32_t i = 0; i < p->next; i++) {
-        if (has_piece(set, i) &&
-            !chunk_id_equal(&p->set.found[i].piece.manifest, &set->found[i].piece.manifest)) {
-            return false;
+    uint32_t end = set->first + set->count;
+    if (end > p->set.count) {
+        struct piece_found *found = realloc(p->set.found, end * sizeof(*found));
+        if (found == NULL) {
+            return TSR_ENOMEM;
         }
-        set->found[i] = p->set.found[i];
+        p->set.found = found;
     }
-    piece_set_free(&p->set);
-    p->set = *set;
-    set->found = NULL;
-    return true;
+    tsr_assert(set->first <= p->next);
+    for (uint32_t i = set->first; i < end; i++) {
+        const struct piece_found *listed = &set->found[i - set->first];
+        if (i >= p->next) {
+            p->set.found[i] = *listed;
+        } else if (listed->hosts != 0 &&
+                   !chunk_id_equal(&p->set.found[i].piece.manifest, &listed->piece.manifest)) {
+            return TSR_ECONFLICT;
+        }
+    }
+    memcpy(p->set.hosts, set->hosts, sizeof(set->hosts));
+    p->set.host_count = set->host_count;
+    p->set.count = end;
+    return 0;
 }
 
 static void on_polled(void *arg, int status, struct piece_set *set)
@@ -366,7 +384,8 @@ static void on_polled(void *arg, int status, struct piece_set *set)
     uint32_t next = a->pass.next, count = a->upload.count;
     bool may_come = !is_sealed(a) && loop_now_ms(a->ctx->loop) - a->active_ms <= IDLE_MS;
     a->pass.listing = NULL;
-    if (status == 0 && !adopt(&a->pass, set)) {
+    status = status != 0 ? status : adopt(&a->pass, set);
+    if (status == TSR_ECONFLICT) {
         log_info("image", "the check of upload id=%s begins again: a piece was replaced",
                  a->upload.id);
         retry(a);
@@ -434,7 +453,11 @@ static void begin_pass(struct assembly *a, struct piece_set *set)
                                        .arg = a};
     a->state = READING;
     a->missing_ms = 0;
-    (void)adopt(p, set);
+    a->ready = 0;
+    if (set->first == 0) { /* otherwise the pass lists its first pieces itself */
+        p->set = *set;
+        set->found = NULL;
+    }
     struct activation how = {
         .asker = pieces_asker(&a->upload), .key = a->upload.key, .attempt = a->attempt};
     p->pipeline = upload_session_new(a->ctx, o, how);
@@ -479,13 +502,16 @@ static bool acquire_slot(struct assembly *a)
 static void on_listed_ahead(void *arg, int status, struct piece_set *set)
 {
     struct assembly *a = arg;
-    uint32_t ready = 0;
     a->pass.listing = NULL;
-    while (status == 0 && has_piece(set, ready)) {
-        ready++;
+    while (status == 0 && has_piece(set, a->ready)) {
+        a->ready++;
     }
-    if (ready >= a->min_pieces && acquire_slot(a)) {
-        a->min_pieces = ready + 1;
+    if (status == 0 && a->ready == set->first + WINDOW) { /* there may be more */
+        timer_start(&a->timer, 0);
+        return;
+    }
+    if (status == 0 && a->ready >= a->min_pieces && acquire_slot(a)) {
+        a->min_pieces = a->ready + 1;
         begin_pass(a, set);
         return;
     }
@@ -499,12 +525,16 @@ static void on_listed_ahead(void *arg, int status, struct piece_set *set)
 static void on_timer(struct timer *timer)
 {
     struct assembly *a = container_of(timer, struct assembly, timer);
-    if (a->state == POLLING) {
+    if (a->state == POLLING && !is_sealed(a)) {
+        uint32_t first = a->pass.next > WINDOW_BEHIND ? a->pass.next - WINDOW_BEHIND : 0;
+        a->pass.listing = pieces_list_range(a->ctx, &a->upload, first, WINDOW, on_polled, a);
+    } else if (a->state == POLLING) {
         a->pass.listing = pieces_list(a->ctx, &a->upload, on_polled, a);
     } else if (was_activated(a)) {
         record(a, (struct pieces_transition){.state = PIECES_COMPLETE});
     } else if (!is_sealed(a)) {
-        a->pass.listing = pieces_list(a->ctx, &a->upload, on_listed_ahead, a);
+        a->pass.listing =
+            pieces_list_range(a->ctx, &a->upload, a->ready, WINDOW, on_listed_ahead, a);
     } else if (acquire_slot(a)) {
         a->pass.listing = pieces_list(a->ctx, &a->upload, on_listed_sealed, a);
     } else {

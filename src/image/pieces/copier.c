@@ -217,7 +217,7 @@ static void next_upload(struct piece_copier *c)
     struct chunks *chunks = c->ctx->replica->chunks;
     while (chunks != NULL && chunk_piece_next(chunks, c->key) == 0) {
         if (read_upload(c)) {
-            c->call = pieces_list(c->ctx, &c->upload, on_listed, c);
+            c->call = pieces_list_own(c->ctx, &c->upload, on_listed, c);
             return;
         }
     }

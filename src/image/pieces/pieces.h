@@ -134,9 +134,9 @@ struct piece_found {
 struct piece_set {
     uint64_t hosts[CLUSTER_HOSTS_MAX]; /* the hosts that answered without an error */
     size_t host_count;
-    uint64_t checked; /* the bytes that the check has read */
-    uint32_t count;
-    struct piece_found *found; /* by number */
+    uint64_t checked;          /* the bytes that the check has read */
+    uint32_t first, count;     /* `first` is 0, except after pieces_list_range */
+    struct piece_found *found; /* by number, from `first` on */
 };
 void piece_set_free(struct piece_set *set);
 /* Adds what host @id answered to PIECE_LIST. TSR_EPROTO: that is not valid, and adds nothing. */
@@ -161,6 +161,13 @@ typedef void (*piece_set_cb)(void *arg, int status, struct piece_set *set);
 /* Lists the pieces on all hosts that are up. One that does not answer counts as having none. */
 struct piece_fanout *pieces_list(struct image_ctx *ctx, const struct pieces_upload *u,
                                  piece_set_cb cb, void *arg);
+/* The same for at most @count pieces from @first on. Its cost does not grow with the upload. */
+struct piece_fanout *pieces_list_range(struct image_ctx *ctx, const struct pieces_upload *u,
+                                       uint32_t first, uint32_t count, piece_set_cb cb, void *arg);
+/* The same, but it may leave out the pieces that this host lacks. The hosts then exchange a bit for
+ * each piece instead of a row. */
+struct piece_fanout *pieces_list_own(struct image_ctx *ctx, const struct pieces_upload *u,
+                                     piece_set_cb cb, void *arg);
 /* No callback comes afterwards. Clears *@handle, which may be NULL or come from pieces_keep. */
 void pieces_list_cancel(struct piece_fanout **handle);
 /* Finds out which of @hosts take pieces. Those after the first @up_count are recorded as down. */

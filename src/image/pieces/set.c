@@ -23,10 +23,11 @@ static bool newer(const struct chunk_piece *a, const struct chunk_piece *b)
 
 static void add(struct piece_set *set, const struct chunk_piece *piece, size_t host)
 {
-    if (piece->number >= set->count || piece->size == 0) {
+    if (piece->number < set->first || piece->number - set->first >= set->count ||
+        piece->size == 0) {
         return;
     }
-    struct piece_found *f = &set->found[piece->number];
+    struct piece_found *f = &set->found[piece->number - set->first];
     if (f->piece.size == 0 || newer(piece, &f->piece)) {
         *f = (struct piece_found){.piece = *piece};
     }

@@ -25,6 +25,7 @@
 #include "cluster/clock/clock.h"
 #include "cluster/disks/disks.h"
 #include "cluster/health.h"
+#include "cluster/holdings.h"
 #include "cluster/imports.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/lease.h"
@@ -94,6 +95,7 @@ static void open_parts(struct cluster *c)
     c->settings = settings_in_use_new();
     c->noted_jobs = noted_jobs_new();
     c->health = health_new();
+    c->holdings = holdings_new(c->o.loop);
     c->volume_warnings = volume_warnings_new();
     c->caches = caches_new();
     c->members = members_parts_new();
@@ -109,7 +111,7 @@ static void free_parts(struct cluster *c)
     tsr_assert(c->closing && c->pending == 0);
     events_forget(c);
     free(c->state);
-    free(c->reports);
+    reports_free(c->reports);
     free(c->leading);
     free(c->lease);
     free(c->moves);
@@ -123,6 +125,7 @@ static void free_parts(struct cluster *c)
     free(c->noted_jobs);
     free(c->pair);
     health_free(c->health);
+    holdings_free(c->holdings);
     volume_warnings_free(c->volume_warnings);
     caches_free(c->caches);
     members_parts_free(c->members);

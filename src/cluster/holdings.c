@@ -15,11 +15,29 @@
 
 enum { BATCH_MS = 500 }; /* no further replica is begun after this time */
 
+enum { WALKS_MAX = 4, WALK_IDLE_MS = 30000 };
+
+/* What this host has found for the calls of one walk. */
+struct walk {
+    int64_t id; /* 0: the slot is free */
+    bool quick;
+    uint64_t troubles; /* troubles_so_far when `good` was empty */
+    struct id_set good;
+    unsigned batches; /* that are using it */
+    uint64_t used_ms;
+    struct timer idle;
+};
+
+struct holdings {
+    struct walk walks[WALKS_MAX];
+};
+
 struct batch {
     struct replica_verify check;
     struct chunk_check check_chunk;
     struct chunk_manifest_get get_manifest;
     struct cluster_op *op;
+    struct walk *walk; /* or NULL */
     uint64_t until_ms;
     uint32_t from;
     size_t count, done;
@@ -27,11 +45,87 @@ struct batch {
     char states[HOLDINGS_MAX + 1];
 };
 
+/* --- walks ---------------------------------------------------------------------------------- */
+
+static void walk_forget(struct timer *idle)
+{
+    struct walk *walk = container_of(idle, struct walk, idle);
+    tsr_assert(walk->batches == 0);
+    timer_stop(idle);
+    id_set_clear(&walk->good);
+    walk->id = 0;
+}
+
+struct holdings *holdings_new(struct loop *loop)
+{
+    struct holdings *holdings = tsr_need(calloc(1, sizeof(*holdings)));
+    for (size_t i = 0; i < WALKS_MAX; i++) {
+        timer_init(&holdings->walks[i].idle, loop, walk_forget);
+    }
+    return holdings;
+}
+
+void holdings_free(struct holdings *holdings)
+{
+    for (size_t i = 0; i < WALKS_MAX; i++) {
+        walk_forget(&holdings->walks[i].idle);
+    }
+    free(holdings);
+}
+
+/* Returns that walk, or else the slot that was idle for longest. NULL: all are in use. */
+static struct walk *walk_find(struct holdings *holdings, int64_t id, bool quick)
+{
+    struct walk *oldest = NULL;
+    for (struct walk *walk = holdings->walks; walk < holdings->walks + WALKS_MAX; walk++) {
+        if (walk->id == id && walk->quick == quick) {
+            return walk;
+        }
+        if (walk->batches == 0 && (oldest == NULL || walk->used_ms < oldest->used_ms)) {
+            oldest = walk;
+        }
+    }
+    if (oldest != NULL) {
+        walk_forget(&oldest->idle);
+        oldest->id = id;
+        oldest->quick = quick;
+    }
+    return oldest;
+}
+
+static void walk_join(struct batch *b)
+{
+    int64_t id = json_int(b->op->args, "walk", 0);
+    b->walk = id != 0 ? walk_find(b->op->c->holdings, id, b->check.quick) : NULL;
+    if (b->walk != NULL) {
+        b->walk->batches++;
+        timer_stop(&b->walk->idle);
+        b->check.good = &b->walk->good;
+    }
+}
+
+static void walk_leave(struct batch *b)
+{
+    if (b->walk != NULL && --b->walk->batches == 0) {
+        b->walk->used_ms = cluster_now(b->op->c);
+        timer_start(&b->walk->idle, WALK_IDLE_MS);
+    }
+}
+
+/* Grows whenever this host notices the loss of a chunk, or a change of its disks. */
+static uint64_t troubles_so_far(struct chunks *chunks)
+{
+    return chunks_losses(chunks) + chunks_disk_changes(chunks);
+}
+
+/* --- answers -------------------------------------------------------------------------------- */
+
 /* Answers the request, and adds whether a failed disk may hide data. Takes the reference to
  * @result, which is NULL after a failure. */
 static void finish(struct batch *b, int status, json_t *result)
 {
     struct cluster_op *op = b->op;
+    walk_leave(b);
     free(b);
     struct chunks *chunks = op->c->o.chunks;
     if (status == 0 && (chunks_partly_hidden(chunks) || chunks_withhold_files(chunks))) {
@@ -39,6 +133,8 @@ static void finish(struct batch *b, int status, json_t *result)
     }
     if (status == 0) {
         op_done(op, 0, result, NULL);
+    } else if (status == TSR_EAGAIN) {
+        op_done(op, 0, json_pack("{s:b}", "checking", true), NULL);
     } else {
         op_fail(op, status, "the image data cannot be read: %s", err_text(status));
     }
@@ -51,6 +147,17 @@ static void answer(struct batch *b, uint32_t next)
 
 /* --- replicas ------------------------------------------------------------------------------- */
 
+/* After any trouble, a chunk that was good earlier in the walk may be gone. */
+static void verify_replica(struct batch *b)
+{
+    uint64_t troubles = troubles_so_far(b->check.chunks);
+    if (b->walk != NULL && b->walk->troubles != troubles) {
+        b->walk->troubles = troubles;
+        id_set_clear(&b->walk->good);
+    }
+    replica_verify_start(&b->check);
+}
+
 /* A slice of a replica has been checked. If the replica is not finished, the answer says where the
  * asker should continue. Otherwise the next replica of the batch follows, as long as there is
  * time. */
@@ -58,6 +165,10 @@ static void replica_verified(struct replica_verify *check, int status)
 {
     struct batch *b = check->arg;
     bool hurt = check->bad + check->gone > 0;
+    if (status == TSR_EAGAIN && b->done > 0) { /* the asker keeps what is certain */
+        answer(b, 0);
+        return;
+    }
     if (status != 0) {
         finish(b, status, NULL);
         return;
@@ -75,7 +186,7 @@ static void replica_verified(struct replica_verify *check, int status)
     }
     check->manifest = b->ids[b->done];
     check->next = 0;
-    replica_verify_start(check);
+    verify_replica(b);
 }
 
 static void check_replicas(struct batch *b)
@@ -90,7 +201,8 @@ static void check_replicas(struct batch *b)
                                        .strict = true,
                                        .cb = replica_verified,
                                        .arg = b};
-    replica_verify_start(&b->check);
+    walk_join(b);
+    verify_replica(b);
 }
 
 /* --- single chunks -------------------------------------------------------------------------- */

@@ -16,6 +16,10 @@
  *       -> pieces: their manifests, or null after the last upload; upload, next: where to continue;
  *          image
  *
+ * Snapshots share most of their chunks. So the calls with `more` that belong to one walk over the
+ * images carry the same random number `walk`, and the host looks at each chunk once for them all.
+ *
+ * A host that cannot tell yet, because it is checking its index, answers only `checking: true`.
  * The answers to `list` and `ids` have `failed_disk` if the host may have more than it can read. */
 #ifndef CLUSTER_HOLDINGS_H
 #define CLUSTER_HOLDINGS_H
@@ -25,6 +29,9 @@
 
 enum { HOLDING_WHOLE = 'w', HOLDING_DAMAGED = 'd', HOLDING_ABSENT = 'a' };
 enum { HOLDINGS_MAX = 256, HOLDINGS_CHUNKS_MAX = 16 }; /* in one call */
+
+struct holdings *holdings_new(struct loop *loop);
+void holdings_free(struct holdings *holdings);
 
 /* Asks @host, which may be this one, and takes the reference to @args. @method is replica.check or
  * orphans.list. @cb runs later. */

@@ -36,6 +36,7 @@ struct cluster {
     struct noted_jobs *noted_jobs;       /* jobs/noted.c */
     struct pair *pair;                   /* members/pair.h */
     struct health *health;
+    struct holdings *holdings;
     struct volume_warnings *volume_warnings; /* disks/warnings.c */
     struct caches *caches;
     struct members_parts *members;

@@ -34,6 +34,7 @@
 #include "cluster/probes/belonging.h"
 #include "cluster/probes/reach.h"
 #include "cluster/report.h"
+#include "cluster/report_table.h"
 #include "cluster/placement/planner.h"
 #include "cluster/scrub.h"
 #include "cluster/send.h"
@@ -57,12 +58,21 @@ enum { BAD_TOLD_MS = 24 * 60 * 60 * 1000 };
 struct reports {
     bool sending;                /* this host's last report has not been answered yet */
     struct host_notes pulled_ms; /* leader: when it last asked each host for a report */
+    struct report_table sent;    /* leader */
+    struct report_table_copy received;
 };
 
 struct reports *reports_new(void)
 {
     struct reports *reports = tsr_need(calloc(1, sizeof(*reports)));
     return reports;
+}
+
+void reports_free(struct reports *reports)
+{
+    report_table_clear(&reports->sent);
+    report_table_forget(&reports->received);
+    free(reports);
 }
 
 /* --- this host's own report ----------------------------------------------------------------- */
@@ -277,7 +287,8 @@ static void report_done(struct cluster *c, void *arg, int status, json_t *result
     cluster_life_refused(c, status);
     if (status == 0 && json_arr(result, "addresses") != NULL) {
         directions_take(c, result); /* of a host that does not lead */
-    } else if (status == 0 && result != NULL) {
+    } else if (status == 0 && result != NULL &&
+               report_table_decode(&c->reports->received, result)) {
         take_answer(c, result);
         rejoin_answered(c, result);
         missed_answered(c, result);
@@ -350,7 +361,9 @@ void report_send(struct cluster *c)
         return;
     }
     c->reports->sending = true;
-    cluster_peer(c, leader, PEER_REPORT, json_incref(report), 1000, report_done, NULL);
+    json_t *request = tsr_need(json_copy(report));
+    (void)json_object_set_new(request, "has_table", report_table_known(&c->reports->received));
+    cluster_peer(c, leader, PEER_REPORT, request, 1000, report_done, NULL);
 }
 
 /* --- when reports do not arrive ------------------------------------------------------------- */
@@ -400,12 +413,27 @@ static bool answer_pull(struct cluster_op *op)
     return true;
 }
 
+/* Leaves out of @answer what the host has already. A host before 0.7.0 names no @known version. */
+static void shorten_table(struct cluster *c, const json_t *known, json_t *answer)
+{
+    struct report_table *sent = &c->reports->sent;
+    if (known == NULL) {
+        return;
+    }
+    if (sent->id == 0) {
+        sent->id = (int64_t)(loop_random_u64(c->o.loop) >> 12) + 1;
+    }
+    report_table_encode(sent, known, cluster_now(c), answer);
+}
+
 void report_received(struct cluster_op *op)
 {
     struct cluster *c = op->c;
     if (answer_pull(op)) {
         return;
     }
+    json_auto_t *known = json_incref(json_obj(op->args, "has_table"));
+    (void)json_object_del(op->args, "has_table"); /* it is no part of the report */
     int rv = belonging_check_member(c, op->from, (uint64_t)json_int(op->args, "raft_id", 0));
     if (rv != 0) {
         op_fail(op, rv, "%s",
@@ -445,5 +473,6 @@ void report_received(struct cluster_op *op)
         rejoin_answer(c, s, table);
     }
     missed_answer(c, op->args, table);
+    shorten_table(c, known, table);
     op_done(op, 0, table, NULL);
 }

@@ -7,7 +7,8 @@
 
 enum { REPORT_EVERY_MS = 500 };
 
-struct reports *reports_new(void);           /* release it with free() */
+struct reports *reports_new(void);
+void reports_free(struct reports *reports);
 void report_send(struct cluster *c);         /* every host, every REPORT_EVERY_MS */
 void report_received(struct cluster_op *op); /* leader */
 void report_pull(struct cluster *c);         /* leader: asks hosts whose reports do not arrive */

@@ -34,6 +34,9 @@ static bool take_result(struct replica_verify *v, const struct replica_verify_sl
         v->damaged = slot->req.id;
         return false;
     }
+    if (status == 0 && v->good != NULL && v->good->count < REPLICA_VERIFY_GOOD_MAX) {
+        (void)id_set_add(v->good, &slot->req.id); /* without memory it is checked again */
+    }
     return true;
 }
 
@@ -53,11 +56,13 @@ static void checked_cb(struct chunk_check *req, int status)
     verify_more(v);
 }
 
-/* Skips chunks of zeros. Returns whether another chunk is to be checked in this slice. */
+/* Skips zeros and what is known to be good. Returns whether another chunk is to be checked in this
+ * slice. */
 static bool has_more(struct replica_verify *v)
 {
     const struct manifest *m = &v->image;
-    while (v->ahead < m->count && chunk_id_is_zero(&m->chunks[v->ahead])) {
+    while (v->ahead < m->count &&
+           (chunk_id_is_zero(&m->chunks[v->ahead]) || id_set_has(v->good, &m->chunks[v->ahead]))) {
         v->ahead++;
     }
     return !v->stopped && v->ahead < m->count && loop_now_ms(v->loop) < v->until_ms;

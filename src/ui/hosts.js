@@ -8,11 +8,11 @@ const up = (h) => h.state === 'up';
 // ---- coming and going -------------------------------------------------------------------------
 
 /** The other hosts first read their replicas, which can take longer than one request may wait. */
-async function removeWhenChecked(name, more, now) {
+async function callWhenChecked(method, url, now, dialog) {
   now.checking = false;
   do {
     try {
-      return await call('DELETE', path(name, more), { ms: 20000 });
+      return await call(method, url, { ms: 20000 });
     } catch (error) {
       now.checking = error.reason === 'checking';
       if (!now.checking) {
@@ -21,7 +21,7 @@ async function removeWhenChecked(name, more, now) {
       update();
       await new Promise((resolve) => setTimeout(resolve, 500));
     }
-  } while (document.getElementById('removal')); // closing the dialog ends the attempts
+  } while (document.getElementById(dialog)); // closing the dialog ends the attempts
 }
 
 /** The hosts refuse to remove one that runs, in this cluster or in a separate one after a split. A drain ends with its own offer. */
@@ -37,7 +37,7 @@ export function removeHost(name, running = false) {
       ${now.checking ? html`<p role="status">The other hosts are reading their replicas to confirm them.</p>` : nothing}`,
     yes: `Remove ${name}`,
     bad: true,
-    run: () => removeWhenChecked(name, running ? '?force=true' : '', now).then(refreshHealth),
+    run: () => callWhenChecked('DELETE', path(name, running ? '?force=true' : ''), now, 'removal').then(refreshHealth),
   });
 }
 
@@ -173,10 +173,12 @@ function missed(check) {
 
 function rest(name) {
   let check = null;
-  call('GET', path(name, '/ok-to-stop')).then((c) => ((check = c), update()), () => {});
+  const now = { checking: false };
+  const waiting = html`<p role="status">The other hosts are still checking their replicas, so it is not known yet whether the cluster can do without it.</p>`;
+  callWhenChecked('GET', path(name, '/ok-to-stop'), now, 'maintenance-check').then((c) => ((check = c), update()), update);
   ask({
     title: `Put ${name} into maintenance?`,
-    text: () => html`${check ? missed(check) : nothing}<p>Clients and the admin endpoint go to other hosts, and nothing is copied in its place. End the maintenance when it is back.</p>`,
+    text: () => html`${check ? missed(check) : now.checking ? waiting : nothing}<p id="maintenance-check">Clients and the admin endpoint go to other hosts, and nothing is copied in its place. End the maintenance when it is back.</p>`,
     yes: 'Begin maintenance',
     run: () => setMaintenance(name, true),
   });

@@ -6,9 +6,13 @@
 #define TESSERA_REPLICA_VERIFY_H
 
 #include "tessera/base/digest_batch.h"
+#include "tessera/base/id_set.h"
 #include "tessera/chunk/verify.h"
 
-enum { REPLICA_VERIFY_SLOTS = DIGEST_BATCH };
+enum {
+    REPLICA_VERIFY_SLOTS = DIGEST_BATCH,
+    REPLICA_VERIFY_GOOD_MAX = 3000000, /* chunks of 12 TB, in 64 MiB */
+};
 struct replica_verify_slot { /* private */
     struct chunk_check req;
     uint32_t at;
@@ -28,6 +32,9 @@ struct replica_verify {
     uint32_t next; /* the first chunk to check; afterwards the one that follows the last */
     bool quick;    /* only check whether the chunks are there, and have their sizes */
     bool strict;   /* end at the first chunk that is bad or missing: `next` is that chunk */
+    /* For a series of equal checks of replicas that share chunks, or NULL. These chunks are
+     * skipped, and those that are found good are added, up to REPLICA_VERIFY_GOOD_MAX. */
+    struct id_set *good;
     replica_verify_cb cb;
     void *arg;
     /* out */

@@ -224,6 +224,8 @@ static void on_guard_timer(struct timer *timer)
         timer_start(timer, list_empty(&g->waiters) ? KEEP_MS : 0);
     } else if (rv != TSR_EAGAIN) {
         fail(g, rv);
+    } else if (g->check.pauses) {
+        timer_start(timer, GUARD_PAUSE_MS);
     } else if (g->check.open == 0) {
         timer_start(timer, g->check.host_count > 0 ? 1 : HOSTS_WAIT_MS);
     }

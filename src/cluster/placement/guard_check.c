@@ -112,6 +112,7 @@ void guard_check_walk_again(struct guard_check *k)
     k->last_page = host_set_size(k->idle) == k->subjects.count;
     k->walk_index = consensus_applied(k->c->o.consensus);
     k->walk_ms = cluster_now(k->c);
+    k->walk_id = (int64_t)(loop_random_u64(k->c->o.loop) >> 12) + 1;
     k->learned = false;
     k->walks++;
 }
@@ -197,8 +198,9 @@ static void batch_send(struct batch *b)
         }
     }
     holdings_ask(k->c, k->hosts[b->host].id, "replica.check",
-                 json_pack("{s:s,s:I,s:b,s:o}", "manifest", b->images[b->done]->manifest, "from",
-                           (json_int_t)b->from, "quick", quick, "more", more),
+                 json_pack("{s:s,s:I,s:b,s:o,s:I}", "manifest", b->images[b->done]->manifest,
+                           "from", (json_int_t)b->from, "quick", quick, "more", more, "walk",
+                           (json_int_t)k->walk_id),
                  quick ? GUARD_QUICK_MS : GUARD_READ_MS, batch_answered, b);
 }
 
@@ -276,7 +278,12 @@ static void batch_answered(struct cluster *c, void *arg, int status, json_t *res
     struct batch *b = arg;
     struct guard_check *k = b->k;
     (void)c;
-    if (k->canceled || status != 0 || !take_answer(b, result)) {
+    if (status == 0 && json_bool(result, "checking", false)) {
+        k->checking |= guard_bit(b->host);
+        for (size_t i = b->done; i < b->count; i++) {
+            b->images[i]->unasked |= guard_bit(b->host);
+        }
+    } else if (k->canceled || status != 0 || !take_answer(b, result)) {
         k->usable &= ~guard_bit(b->host);
     } else if (b->done < b->count) {
         batch_send(b);
@@ -324,7 +331,7 @@ static void ask_round(struct guard_check *k)
         unsigned count = host_set_size(image->whole);
         for (size_t turn = 0; turn < k->host_count && count < wanted && !image->spared; turn++) {
             size_t host = (i + turn) % k->host_count;
-            if ((image->unasked & k->usable & guard_bit(host)) != 0) {
+            if ((image->unasked & k->usable & ~k->checking & guard_bit(host)) != 0) {
                 image->unasked &= ~guard_bit(host);
                 batch_add(k, filling, host, image);
                 count++;
@@ -415,6 +422,11 @@ static int settle_image(struct guard_check *k, const struct guard_image *image)
 
 static int settle(struct guard_check *k, const struct guard_image *image)
 {
+    if ((image->unasked & k->usable & k->checking) != 0 && !image->spared &&
+        !is_confirmed(k, image)) {
+        k->pauses = true; /* the answer depends on a host that cannot tell yet */
+        return TSR_EAGAIN;
+    }
     if (image->piece) {
         settle_piece(k, image);
     } else if (image->id[0] == '\0') {
@@ -436,6 +448,10 @@ static void name_missed(struct guard_check *k)
 
 int guard_check_step(struct guard_check *k)
 {
+    if (k->pauses) {
+        k->pauses = false;
+        k->checking = 0;
+    }
     if (k->host_count == 0) {
         begin(k);
     }

@@ -10,7 +10,7 @@
 #include "tessera/base/map.h"
 #include "tessera/meta/walk.h"
 
-enum { GUARD_PAGE = 1024, GUARD_QUICK_MS = 4000, GUARD_READ_MS = 20000 };
+enum { GUARD_PAGE = 1024, GUARD_PAUSE_MS = 500, GUARD_QUICK_MS = 4000, GUARD_READ_MS = 20000 };
 
 /* A set of hosts has a bit for each index of guard_check.hosts. */
 _Static_assert(CLUSTER_HOSTS_MAX <= 64, "a set of hosts is one word");
@@ -60,6 +60,7 @@ struct guard_check {
     struct guard_hosts subjects; /* more than one only for GUARD_STOP */
     void (*on_answered)(struct guard_check *k);
     bool canceled; /* the owner waits only for the open questions */
+    bool pauses;   /* the next step should follow after GUARD_PAUSE_MS */
     unsigned open;
     struct guard_result result;
     /* private */
@@ -72,11 +73,13 @@ struct guard_check {
     bool away;      /* the only subject is to leave, and cannot be asked */
     /* sets: hosts that count and can be asked; that have confirmed something; that were missed */
     uint64_t usable, relied_on, missed;
+    uint64_t checking; /* those that could not tell yet, and are asked again after a pause */
     unsigned corrections, walks;
     struct map confirmed; /* manifest -> the set of hosts that have confirmed it */
     /* the present walk: the applied index and the time at its start; whether a host confirmed more
      */
     uint64_t walk_index, walk_ms;
+    int64_t walk_id; /* holdings.h */
     bool learned;
     struct meta_walk walk;
     char last_upload[UUID_TEXT + 1];

@@ -349,6 +349,12 @@ bool chunks_partly_hidden(struct chunks *chunks)
     return false;
 }
 
+uint64_t chunks_losses(struct chunks *chunks)
+{
+    (void)chunks;
+    return 0;
+}
+
 uint64_t chunks_disk_changes(struct chunks *chunks)
 {
     (void)chunks;

@@ -502,7 +502,34 @@ static void a_host_refuses_lists_that_it_cannot_use(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(a_missing_replica_on_a_failed_disk_may_be_the_last),
+static void a_host_that_is_still_checking_has_said_neither_yes_nor_no(void **state)
+{
+    (void)state;
+    for (int wiped = 0; wiped < 2; wiped++) {
+        begin();
+        w.hosts[3].check_answer = "{'checking':true}";
+        ask("host.stop_check", "{'host':'host2'}");
+        check_code(waited(), TSR_EAGAIN);
+        w.hosts[3].check_answer = NULL;
+        w.hosts[3].wiped = wiped;
+        check_int(may_stop(), !wiped);
+        service_close();
+    }
+}
+
+static void nobody_waits_for_a_checking_host_if_another_one_confirms(void **state)
+{
+    (void)state;
+    service_open(5, 5);
+    image_on(1, 1, "[2,3,4]");
+    w.hosts[3].check_answer = "{'checking':true}";
+    check(may_stop());
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(a_host_that_is_still_checking_has_said_neither_yes_nor_no),
+          cmocka_unit_test(nobody_waits_for_a_checking_host_if_another_one_confirms),
+          cmocka_unit_test(a_missing_replica_on_a_failed_disk_may_be_the_last),
           cmocka_unit_test(an_answer_tells_of_a_failed_disk_before_the_report_does),
           cmocka_unit_test(the_index_says_what_a_failed_disk_has_if_the_records_do_not),
           cmocka_unit_test(a_host_that_is_down_may_have_what_no_other_one_has),

@@ -68,6 +68,7 @@ static void lose(const char *kind, const struct chunk_id *name)
 
 static bool done;
 static int result;
+static struct id_set *good;
 
 static void checked(struct replica_verify *check, int status)
 {
@@ -85,6 +86,7 @@ static struct replica_verify checks(uint32_t next, bool quick, bool strict)
                                .next = next,
                                .quick = quick,
                                .strict = strict,
+                               .good = good,
                                .cb = checked,
                                .bytes = 5,
                                .bad = 5,
@@ -261,8 +263,25 @@ static void a_slow_disk_gets_no_batch(void **state)
     check_int(checks(0, false, false).next, 2);
 }
 
+static void a_series_of_checks_skips_only_what_it_has_found_good(void **state)
+{
+    (void)state;
+    struct id_set found = {0};
+    next_image();
+    struct chunk_id lost = chunk_id_of(4);
+    lose("chunks", &lost);
+    good = &found;
+    struct replica_verify first = checks(0, false, false), second = checks(0, false, false);
+    good = NULL;
+    check_int(first.bytes, STORED - TEST_CHUNK);
+    check_int(second.bytes, 0);
+    check_int(second.gone, 1);
+    id_set_clear(&found);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-TEST_MAIN(CASE(batches_count_each_chunk_once), CASE(batches_find_each_bad_chunk),
+TEST_MAIN(CASE(a_series_of_checks_skips_only_what_it_has_found_good),
+          CASE(batches_count_each_chunk_once), CASE(batches_find_each_bad_chunk),
           CASE(a_slow_disk_gets_no_batch), CASE(each_chunk_is_counted_once),
           CASE(what_is_damaged_is_counted_or_ends_the_check),
           CASE(a_strict_check_ends_at_the_first_of_two_bad_chunks),

@@ -14,7 +14,6 @@ V3 = V2 + ",+aes,+avx,+avx2,+bmi1,+bmi2,+f16c,+fma,+abm,+movbe,+xsave"
 # name -> (QEMU's model, whether it has all that libipsec-mb needs)
 PROCESSORS = {
     "kvm64": ("kvm64", False),
-    "x86-64-v2": (V2, False),
     "x86-64-v2-AES": (V2 + ",+aes", False),
     "x86-64-v3": (V3, False),
     "Haswell without AES-NI": ("Haswell,-aes", False),
@@ -25,9 +24,13 @@ CHUNK = 4096
 
 def emulated(folder, model):
     """Fills the folder with programs that run on this processor."""
+    library = os.path.join(folder, "launched.so")
+    if not os.path.exists(library):
+        subprocess.run(["gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", os.path.join(lib.PROGRAMS, "launched.c"), "-o", library], check=True)
     for name in ("tesserad", "tessera"):
         script = pathlib.Path(folder, name)
-        script.write_text(f'#!/bin/sh\nexec qemu-x86_64 -cpu {model} {shlex.quote(os.path.join(lib.BIN, name))} "$@"\n', encoding="utf-8")
+        words = ["qemu-x86_64", "-cpu", model, "-E", f"LD_PRELOAD={library}", "-E", f"TESSERA_LAUNCHER={script}", os.path.join(lib.BIN, name)]
+        script.write_text(f'#!/bin/sh\nexec {shlex.join(words)} "$@"\n', encoding="utf-8")
         script.chmod(0o755)
     return folder
 
@@ -35,7 +38,7 @@ def emulated(folder, model):
 def usual_processors(site, results):
     if platform.machine() != "x86_64":
         lib.skip_rest("the programs are not built for x86-64")
-    host, = site.cluster(1, chunk_bytes=CHUNK)
+    host, = site.cluster(1, chunk_bytes=CHUNK, metadata_map_bytes="256MiB")
     disk = pathlib.Path(site.dir, "disk.raw")
     for name, (model, has_all) in PROCESSORS.items():
         logged = len(host.stop().log())

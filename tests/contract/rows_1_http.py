@@ -1,4 +1,4 @@
-"""Section 1: discovery, the authentication layer, headers, errors, routing."""
+"""Discovery, the authentication layer, headers, errors, routing."""
 from contract import (ANY, NONE_GIVEN, OCTETS, PATCH_1, like, holds, length, one_of, row, section, without)
 
 VERSIONS = {"versions/0/status": "CURRENT", "versions/1/status": "SUPPORTED", "versions/0/links/0/rel": "self",

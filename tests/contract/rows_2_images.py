@@ -1,4 +1,4 @@
-"""Sections 2.1 to 2.4: images and their data; 3: create, fields, visibility."""
+"""Images and their data; create, fields, visibility."""
 from contract import (AN_ID, ANY, Chunked, NONE_GIVEN, OCTETS, PATCH_1, TIME, holds, like, one_of, row, section, upload)
 
 MD5_EMPTY = "d41d8cd98f00b204e9800998ecf8427e"

@@ -1,4 +1,4 @@
-"""Section 2.14: metadata definitions."""
+"""Metadata definitions."""
 from contract import ANY, Matcher, TIME, length, like, row, section
 
 NS = "/v2/metadefs/namespaces"

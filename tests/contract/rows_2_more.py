@@ -1,4 +1,4 @@
-"""Sections 2.5 to 2.13: import, stores, members, tags, actions, locations, schemas, tasks, cache."""
+"""Import, stores, members, tags, actions, locations, schemas, tasks, cache."""
 from contract import ANY, Matcher, NONE_GIVEN, OCTETS, PATCH_1, TIME, holds, length, like, row, section
 
 section("2.5 import")

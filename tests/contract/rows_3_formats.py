@@ -1,4 +1,4 @@
-"""Sections 3.5 to 3.7: status, formats, virtual size, safety: what is uploaded decides."""
+"""Status, formats, virtual size, safety: what is uploaded decides."""
 from contract import Chunked, File, OCTETS, like, row, section, upload
 
 REFUSED = {"status": "queued", "size": None, "virtual_size": None, "checksum": None, "os_hash_value": None}

@@ -1,4 +1,4 @@
-"""Section 4: listing. The rows look at the shelf (world.py), through the tag `shelf` that every image of it has; the librarian
+"""Listing. The rows look at the shelf (world.py), through the tag `shelf` that every image of it has; the librarian
 owns apple, banana (community), cherry (protected), date, elder (hidden), "fig, dried" and "grape:1"; poster is public; beta
 lends lent (accepted), offered (pending) and refused (rejected), and has common (community) and secret (private)."""
 from contract import ANY, length, row, section

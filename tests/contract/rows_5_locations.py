@@ -1,4 +1,4 @@
-"""Section 5.4: locations, where they are shown; rows_5_patch.py has them where they are not."""
+"""Locations, where they are shown; rows_5_patch.py has them where they are not."""
 import hashlib
 
 from contract import OCTETS, PATCH_0, PATCH_1, add, length, like, one_of, patch, remove, row, section, set_

@@ -1,4 +1,4 @@
-"""Section 5: PATCH, in both envelopes."""
+"""PATCH, in both envelopes."""
 from contract import PATCH_0, PATCH_1, OCTETS, TIME, add, holds, length, like, one_of, patch, remove, row, section, set_
 
 section("5.1 envelope")

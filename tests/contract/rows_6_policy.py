@@ -1,4 +1,4 @@
-"""Section 6: who may do what; one row a cell of the matrix. Section 7: the limits that are there by default."""
+"""Who may do what; one row a cell of the matrix. Also the limits that are there by default."""
 from contract import OCTETS, PATCH_1, Chunked, length, like, row, section, set_
 
 section("6 policy matrix")

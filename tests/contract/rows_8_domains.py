@@ -1,4 +1,4 @@
-"""Section 8: several domains, their administrators, service tokens, RC files."""
+"""Several domains, their administrators, service tokens, RC files."""
 from contract import HEX32, length, like, row, section
 
 V3 = "/identity/v3"

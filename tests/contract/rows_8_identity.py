@@ -1,4 +1,4 @@
-"""Section 8.1 to 8.3: the identity service."""
+"""The identity service."""
 from contract import ANY, HEX32, NONE_GIVEN, TEXT, TIME_SIX, holds, holds_one_with, length, like, one_of, row, section
 
 V3 = "/identity/v3"

@@ -1,4 +1,4 @@
-/* The schemas that clients build their models from (image-api section 2.11). */
+/* The schemas that clients build their models from. */
 #include "test.h"
 
 #include <stdlib.h>

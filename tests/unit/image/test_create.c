@@ -1,4 +1,4 @@
-/* Bodies of POST /v2/images: accepted, defaulted, refused (image-api sections 3.1 to 3.3). */
+/* Bodies of POST /v2/images: accepted, defaulted, refused. */
 #include "test.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* What images tell of where their data is, and patches of /locations (image-api section 5.4). */
+/* What images tell of where their data is, and patches of /locations. */
 #include "test.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Patches: the envelopes, what may change, what is refused (image-api section 5). */
+/* Patches: the envelopes, what may change, what is refused. */
 #include "test.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* The query of a listing: filters, operators, sorting, links (image-api section 4). */
+/* The query of a listing: filters, operators, sorting, links. */
 #include "test.h"
 
 #include <stdlib.h>

@@ -6,6 +6,7 @@
 
 #include "cli/cluster/commands.h"
 #include "tessera/base/str.h"
+#include "tessera/base/assert.h"
 
 enum { RESTART_WAIT_MS = 60000, POLL_MS = 100 };
 
@@ -161,10 +162,41 @@ int two_hosts_takeover(struct cli *cli)
 
 /* --- tessera doctor ------------------------------------------------------------------------- */
 
+static bool agent_is(const struct doctor *d, const char *prefix)
+{
+    const char *slash = strrchr(d->cfg.fence_hook, '/');
+    return d->cli->url == NULL && slash != NULL && str_starts(slash + 1, prefix);
+}
+
+/* Such an agent works for every other fault, so this is no finding, and the exit code stays. */
+static void note_bmc(const struct doctor *d)
+{
+    static const char *const agents[] = {"fence_ipmi", "fence_ilo",     "fence_idrac", "fence_drac",
+                                         "fence_imm",  "fence_redfish", "fence_amt"};
+    for (size_t i = 0; i < array_len(agents) && !d->cli->quiet && !d->cli->json; i++) {
+        if (agent_is(d, agents[i])) {
+            (void)fputs("tessera: note: fence_hook asks the other host's BMC, which loses its "
+                        "power with that host. After such a failure you must take over by hand. To "
+                        "avoid that, fence through a switched power strip, or add a witness.\n",
+                        stderr);
+        }
+    }
+}
+
+static const char *fence_remedy(const struct doctor *d)
+{
+    if (agent_is(d, "fence_sbd")) {
+        return "fence_sbd needs its shared devices, which the unit of tesserad hides. Allow them "
+               "in a drop-in (docs/reference/two-hosts.md), and check fence_options_file. Until "
+               "then this host cannot take over automatically.";
+    }
+    return "Correct fence_hook or fence_options_file (docs/two-hosts.md). Until then this host "
+           "cannot take over automatically.";
+}
+
 void two_hosts_check_fence(struct doctor *d)
 {
-    static const char remedy[] = "Correct fence_hook or fence_options_file (docs/two-hosts.md). "
-                                 "Until then this host cannot take over automatically.";
+    const char *remedy = fence_remedy(d);
     json_auto_t *answer = NULL;
     int http = cli_try(d->cli, "POST", "/v1/fence/status", NULL, &answer);
     const char *host = json_str_or(answer, "host", "?"), *power = json_str_or(answer, "power", "");
@@ -184,6 +216,9 @@ void two_hosts_check_fence(struct doctor *d)
         doctor_find(d, "FENCE_HOOK_FAILS", "Run `tessera doctor` again.",
                     "fence_hook could not be tried: %s",
                     json_str_or(json_obj(answer, "error"), "message", "the host does not answer"));
+    }
+    if (http == 200) {
+        note_bmc(d);
     }
     if (json_str(answer, "warning") != NULL) {
         doctor_find(d, "FENCE_TIMEOUT_SHORT", "Raise fence_timeout_ms, and restart this host.",

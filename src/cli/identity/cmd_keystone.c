@@ -76,6 +76,13 @@ int cmd_keystone_register(struct cli *cli)
         }
     }
     int rv = cli->argc == 0 ? cli_connect(cli) : CLI_USAGE;
+    if (rv == CLI_OK && !undo && !cli->quiet && !cli->json) {
+        (void)fputs("tessera: note: the control plane must reach Tessera, because nova-api and "
+                    "cinder-api read image records. If it runs outside your site, as Platform9's "
+                    "hosted one does, new servers and volumes will probably fail. `tessera "
+                    "keystone register --undo` restores the catalog.\n",
+                    stderr);
+    }
     if (rv == CLI_OK) {
         rv = cli_call(cli, "POST", undo ? "/v1/keystone/unregister" : "/v1/keystone/register", body,
                       &answer);

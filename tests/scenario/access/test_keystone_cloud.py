@@ -83,7 +83,9 @@ def test_mistakes(cluster, results):
     for run in ("first", "second"):
         text = said(*typo)
         results.check(f"the {run} run with a mistyped region warns", f"clients of region {REGION} still use https://pcd.invalid" in text, text)
-    results.equal("the advice ends the warnings", said(*typo, "--undo") + said("keystone", "register", "--region", REGION), "")
+    first, *rest = (said(*typo, "--undo") + said("keystone", "register", "--region", REGION)).splitlines()
+    results.check("it first says that the control plane must reach Tessera", "the control plane must reach Tessera" in first, first)
+    results.equal("the advice ends the warnings", rest, [])
     text = said("user", "list")
     results.check("`user list` refers to Keystone", "external Keystone manages" in text, text)
 

@@ -2,7 +2,11 @@
 cmake_minimum_required(VERSION 3.22)
 project(tessera VERSION 0.7.0 LANGUAGES C)
 
-option(TSR_WERROR "Treat warnings as errors" ON)
+if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
+    set(CMAKE_BUILD_TYPE Release CACHE STRING "Release or Debug" FORCE)
+endif()
+option(TSR_WERROR "Treat warnings as errors, as the presets do" OFF)
+option(TSR_IPSEC_MB "Hash with libipsec-mb on processors without SHA instructions, if its header is found" ON)
 option(TSR_FUZZ "Build fuzz targets with libFuzzer (clang)" OFF)
 set(TSR_SANITIZE "" CACHE STRING "Sanitizers, e.g. address,undefined or thread")
 option(TSR_COVERAGE "Instrument for coverage" OFF)

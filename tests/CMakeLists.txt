@@ -91,3 +91,15 @@ add_test(NAME tools/check_layers_can_fail
 set_tests_properties(tools/check_layers_can_fail PROPERTIES LABELS tools)
 add_test(NAME tools/mutants_can_build COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/mutants --self-test)
 set_tests_properties(tools/mutants_can_build PROPERTIES LABELS tools)
+
+# The scenarios of the main job, which need the stock clients. tools/test starts them through their own runner instead.
+if(NOT TSR_SANITIZE AND NOT TSR_FUZZ)
+    set(runner ${CMAKE_CURRENT_SOURCE_DIR}/scenario/run)
+    file(STRINGS ${runner} main_line REGEX "^MAIN = ")
+    string(REGEX MATCHALL "[a-z_]+" main_scenarios "${main_line}")
+    foreach(name IN LISTS main_scenarios)
+        add_test(NAME scenario/${name} COMMAND ${Python3_EXECUTABLE} ${runner} ${name})
+        set_tests_properties(scenario/${name} PROPERTIES LABELS scenario RUN_SERIAL ON
+            ENVIRONMENT "TESSERA_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+    endforeach()
+endif()

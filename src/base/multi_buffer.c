@@ -7,7 +7,7 @@
  * OpenSSL's. */
 #include "base/multi_buffer.h"
 
-#if defined(__x86_64__) && __has_include(<intel-ipsec-mb.h>)
+#ifdef TSR_IPSEC_MB
 #include <intel-ipsec-mb.h>
 #endif
 

@@ -7,6 +7,7 @@
 
 #include "daemon/daemon.h"
 #include "tessera/base/assert.h"
+#include "tessera/model/installed.h"
 
 enum { LOOK_MS = 1000 };
 static const char enabled_path[] = "/etc/systemd/system/timers.target.wants/tessera-backup.timer";
@@ -27,8 +28,9 @@ static void look_run(struct work *work)
     const char *slash = strrchr(config, '/');
     (void)snprintf(settings, sizeof(settings), "%.*sbackup.conf",
                    slash != NULL ? (int)(slash + 1 - config) : 0, config);
-    d->backup_timer.found = !is_missing(enabled_path) &&
-                            (!is_missing(settings) || !is_missing("/etc/tessera/backup.conf"));
+    d->backup_timer.found =
+        !is_missing(enabled_path) &&
+        (!is_missing(settings) || !is_missing(installed_unit_path(INSTALLED_BACKUP_SETTINGS)));
 }
 
 static void look_done(struct work *work)

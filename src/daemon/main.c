@@ -20,6 +20,7 @@
 #include "tessera/sys/inherited.h"
 #include "tessera/sys/output.h"
 #include "tessera/sys/signal.h"
+#include "tessera/model/installed.h"
 
 static const char usage[] =
     "usage: tesserad [--config FILE]   run this host's daemon in the foreground\n"
@@ -37,8 +38,6 @@ static const char usage[] =
     "                                  print what the settings need of the systemd unit\n"
     "       tesserad --version\n"
     "Settings: FILE, else /etc/tessera/tesserad.conf if it exists. See docs/settings.md.\n";
-
-static const char default_config[] = "/etc/tessera/tesserad.conf";
 
 static int print_sample(void)
 {
@@ -61,7 +60,7 @@ static int print_drop_in(const char *path)
     if (config_init_defaults(&cfg) != 0) {
         return EXIT_FAILURE;
     }
-    int rv = config_load(&cfg, path != NULL ? path : default_config, &err);
+    int rv = config_load(&cfg, path != NULL ? path : installed_path(INSTALLED_HOST_SETTINGS), &err);
     if (rv != 0) {
         (void)fprintf(stderr, "tesserad: %s\n", err.msg);
     }
@@ -127,7 +126,7 @@ static int read_config(struct daemon *d, const char *path)
     }
     bool given = path != NULL;
     if (!given) {
-        path = default_config;
+        path = installed_path(INSTALLED_HOST_SETTINGS);
     }
     if (given || access(path, R_OK) == 0) {
         d->config_path = path;

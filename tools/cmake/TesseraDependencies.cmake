@@ -1,4 +1,4 @@
-# The libraries that Tessera stands on. Each has one door in the source (docs/architecture.md).
+# The libraries that Tessera stands on. Each has one door in the source (docs/reference/dependencies.md).
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 find_package(OpenSSL 3.0 REQUIRED)
@@ -27,13 +27,23 @@ if(NOT LLHTTP_LIBRARY)
     set(LLHTTP_LIBRARY llhttp)
 endif()
 
-# libraft is linked statically: its versions differ in layout under one soname.
+# libraft is the fork cowsql/raft. It is linked statically: its versions differ in layout under one soname.
 find_file(RAFT_HEADER raft.h REQUIRED)
 find_library(RAFT_LIBRARY libraft.a REQUIRED)
 file(STRINGS ${RAFT_HEADER} raft_version_lines REGEX "#define RAFT_VERSION_(MINOR|RELEASE) ")
 string(REGEX REPLACE ".*RAFT_VERSION_MINOR ([0-9]+).*" "\\1" RAFT_MINOR "${raft_version_lines}")
 if(NOT RAFT_MINOR EQUAL 22)
-    message(FATAL_ERROR "libraft 0.22.0 or 0.22.1 is needed (found 0.${RAFT_MINOR}); run tools/install-deps")
+    message(FATAL_ERROR "libraft 0.22.0 or 0.22.1 from cowsql/raft is needed (found 0.${RAFT_MINOR}); run tools/install-deps")
+endif()
+
+# The programs load this library at run time, so the build needs only its header.
+include(CheckIncludeFile)
+check_include_file(intel-ipsec-mb.h HAVE_IPSEC_MB)
+if(TSR_IPSEC_MB AND HAVE_IPSEC_MB AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+    set_source_files_properties(src/base/multi_buffer.c PROPERTIES COMPILE_DEFINITIONS TSR_IPSEC_MB)
+    message(STATUS "Optional library libipsec-mb: found")
+else()
+    message(STATUS "Optional library libipsec-mb: not used, so OpenSSL computes all digests")
 endif()
 
 option(TSR_PORTABLE "Link programs that run on other distributions too (tools/package)" OFF)

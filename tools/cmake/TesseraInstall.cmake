@@ -3,6 +3,10 @@
 include(GNUInstallDirs)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
+# The programs look for their settings where the units do.
+set_property(SOURCE src/model/installed.c PROPERTY COMPILE_DEFINITIONS TSR_SYSCONFDIR="${CMAKE_INSTALL_FULL_SYSCONFDIR}"
+    TSR_DATADIR="${CMAKE_INSTALL_FULL_DATADIR}" TSR_UNITDIR="${CMAKE_INSTALL_PREFIX}/lib/systemd/system")
+
 # Man pages and completion say what the programs say of themselves.
 set(TSR_MANUAL ${CMAKE_BINARY_DIR}/manual)
 set(manual_files tessera.1 tesserad.8 tesserad.conf.5 tessera.bash _tessera)
@@ -58,7 +62,8 @@ install_daemon(tesserad tesserad.conf tessera-generator tessera-volumes.service 
     tessera-mirror.service tessera-mirror.timer tessera-ceph.service)
 install(FILES deploy/systemd/tessera-ceph.sysusers DESTINATION lib/sysusers.d RENAME tessera-ceph.conf)
 install(PROGRAMS deploy/os-brick-connector DESTINATION libexec/tessera)
-install(FILES conf/volumes.conf conf/backup.conf DESTINATION ${CMAKE_INSTALL_DATADIR}/tessera)
+install(FILES conf/volumes.conf conf/backup.conf deploy/prometheus/tessera.rules.yml DESTINATION ${CMAKE_INSTALL_DATADIR}/tessera)
+install(FILES deploy/grafana/tessera.json DESTINATION ${CMAKE_INSTALL_DATADIR}/tessera/grafana)
 install(FILES deploy/logrotate/tesserad DESTINATION ${CMAKE_INSTALL_FULL_SYSCONFDIR}/logrotate.d)
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME hypervisor)

@@ -65,6 +65,7 @@ nav:
       - Settings: reference/settings.md
       - Guarantees: guarantees.md
       - Packages, files and the log: reference/installation.md
+      - Dependencies: reference/dependencies.md
       - Rules for hosts: reference/hosts.md
       - Rules for two hosts: reference/two-hosts.md
       - Rules for the virtual IP: reference/endpoint.md

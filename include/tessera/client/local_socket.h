@@ -6,8 +6,6 @@
 
 enum { LOCAL_SOCKET = 1200 };
 
-extern const char local_settings[]; /* the file of the service */
-
 /* As @cfg says. */
 void local_socket_of(const struct config *cfg, char out[LOCAL_SOCKET]);
 /* The usual one. If it is not there, the one that the settings of a host or a cache name. */

@@ -10,6 +10,7 @@
 #include "tessera/base/need.h"
 #include "tessera/model/reason.h"
 #include "tessera/base/str.h"
+#include "tessera/model/installed.h"
 
 /* --- the daemon ----------------------------------------------------------------------------- */
 
@@ -159,7 +160,7 @@ int host_open(struct volume_host *h, struct cli *cli, const char *config, bool l
               struct err *err)
 {
     *h = (struct volume_host){.cli = cli, .lock = -1, .cinder.cloud_name = h->settings.cloud};
-    config = config != NULL ? config : volume_settings_file;
+    config = config != NULL ? config : installed_path(INSTALLED_VOLUME_SETTINGS);
     h->config = config;
     prefer_own_clouds(config);
     if (geteuid() != 0 || cli->url != NULL) {

@@ -13,8 +13,6 @@
 
 enum { FILE_BYTES_MAX = 1 << 20 };
 
-const char volume_settings_file[] = "/etc/tessera/volumes.conf";
-
 static const char comments[] = "#;";
 
 static const struct volume_settings defaults = {

@@ -10,8 +10,6 @@
 
 enum { VOLUME_TEXT = 256, VOLUME_PATH = 1024, VOLUME_COUNT_MAX = 16, GIB_SHIFT = 30 };
 
-extern const char volume_settings_file[];
-
 struct volume_settings {
     char cloud[VOLUME_TEXT], type[VOLUME_TEXT], zone[VOLUME_TEXT];
     char mount_dir[VOLUME_TEXT], connector[VOLUME_TEXT], lock_path[VOLUME_TEXT];

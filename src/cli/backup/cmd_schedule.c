@@ -17,11 +17,10 @@
 #include "tessera/base/str.h"
 #include "tessera/client/retry.h"
 #include "tessera/sys/fs.h"
+#include "tessera/model/installed.h"
 
 enum { SETTINGS_MAX = 1 << 20 };
 
-static const char settings_path[] = "/etc/tessera/backup.conf";
-static const char sample_path[] = "/usr/share/tessera/backup.conf";
 static const char ansible_mark[] = "/etc/systemd/system/tessera-backup.timer.d/ansible.conf";
 static const char timer[] = "tessera-backup.timer", service[] = "tessera-backup.service";
 static const char secrets_option[] = "--with-secrets";
@@ -120,7 +119,7 @@ static void print_schedule(const json_t *s)
 
 static int show(const struct cli *cli)
 {
-    char_auto_t *settings = read_settings(settings_path);
+    char_auto_t *settings = read_settings(installed_unit_path(INSTALLED_BACKUP_SETTINGS));
     if (settings == NULL) {
         return CLI_FAILED;
     }
@@ -218,7 +217,8 @@ static bool write_settings(struct change *c, const char *dir)
 {
     if (c->settings[0] == '\0') {
         free(c->settings);
-        c->settings = read_settings(sample_path); /* its comments explain the other settings */
+        c->settings = read_settings(
+            installed_path(INSTALLED_BACKUP_SAMPLE)); /* its comments explain the other settings */
     }
     if (c->settings == NULL) {
         return false;
@@ -236,7 +236,8 @@ static bool write_settings(struct change *c, const char *dir)
             set(c, rules[i].name, count);
         }
     }
-    return (c->at[0] == '\0' || write_time(c)) && systemd_write_file(settings_path, c->settings);
+    return (c->at[0] == '\0' || write_time(c)) &&
+           systemd_write_file(installed_unit_path(INSTALLED_BACKUP_SETTINGS), c->settings);
 }
 
 /* The unit itself makes it, which shows that the nightly runs will work. */
@@ -332,6 +333,14 @@ static int check_host(struct cli *cli, bool changes)
     return CLI_OK;
 }
 
+/* Under another prefix, an earlier release wrote its file where the timer does not look. */
+static char *read_former_settings(void)
+{
+    const char *path = installed_unit_path(INSTALLED_BACKUP_SETTINGS);
+    return read_settings(access(path, F_OK) == 0 ? path
+                                                 : installed_path(INSTALLED_BACKUP_SETTINGS));
+}
+
 static int change(struct change *c)
 {
     json_auto_t *status = NULL;
@@ -340,7 +349,7 @@ static int change(struct change *c)
         return rv;
     }
     c->status = status;
-    c->settings = read_settings(settings_path);
+    c->settings = read_former_settings();
     if (c->settings == NULL) {
         return CLI_FAILED;
     }

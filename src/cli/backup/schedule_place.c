@@ -15,6 +15,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/mounts.h"
+#include "tessera/model/installed.h"
 
 /* Follows the links in the part of the absolute @path that exists. The caller frees the result. */
 static char *resolve(const char *path)
@@ -89,7 +90,7 @@ static int check_apart(const json_t *status, const char *real, bool *shares_disk
     if (rv != 0) {
         return err_set(err, rv, "%s", err_text(rv));
     }
-    rv = config_load(&cfg, local_settings, err);
+    rv = config_load(&cfg, installed_path(INSTALLED_HOST_SETTINGS), err);
     if (rv == 0 || rv == TSR_ENOENT) {
         rv = check_outside(real, cfg.data_dir, shares_disk, err);
     }

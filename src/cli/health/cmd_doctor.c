@@ -16,6 +16,7 @@
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
+#include "tessera/model/installed.h"
 
 void doctor_find(struct doctor *d, const char *code, const char *remedy, const char *fmt, ...)
 {
@@ -192,7 +193,8 @@ static bool examine_settings(struct doctor *d)
         doctor_find(d, "NOT_A_HOST",
                     "Run this on a host, or log in and name a host with --url. If this host's "
                     "settings are elsewhere, name them with --config.",
-                    "this machine has neither %s nor the data of a host", local_settings);
+                    "this machine has neither %s nor the data of a host",
+                    installed_path(INSTALLED_HOST_SETTINGS));
         return false;
     }
     bool unreadable =
@@ -268,7 +270,6 @@ static int examine(struct doctor *d)
 
 int cmd_doctor(struct cli *cli)
 {
-    static const char cache_settings[] = "/etc/tessera/cache.conf";
     struct doctor d = {.cli = cli, .config_path = cli_option(cli, "--config")};
     if (cli->argc != 0) {
         return CLI_USAGE;
@@ -276,11 +277,11 @@ int cmd_doctor(struct cli *cli)
     if (cli->socket == NULL && cli->url == NULL && d.config_path == NULL) {
         cli->socket = clouds_getenv("TESSERA_SOCKET"); /* options go before the environment */
     }
-    if (d.config_path == NULL && access(local_settings, F_OK) == 0) {
-        d.config_path = local_settings;
+    if (d.config_path == NULL && access(installed_path(INSTALLED_HOST_SETTINGS), F_OK) == 0) {
+        d.config_path = installed_path(INSTALLED_HOST_SETTINGS);
     }
-    if (d.config_path == NULL && access(cache_settings, F_OK) == 0) {
-        d.config_path = cache_settings;
+    if (d.config_path == NULL && access(installed_path(INSTALLED_CACHE_SETTINGS), F_OK) == 0) {
+        d.config_path = installed_path(INSTALLED_CACHE_SETTINGS);
     }
     if (config_init_defaults(&d.cfg) != 0) {
         return CLI_FAILED;

@@ -18,6 +18,7 @@
 #include "tessera/base/str.h"
 #include "tessera/sys/owner.h"
 #include "tessera/model/reset.h"
+#include "tessera/model/installed.h"
 
 enum { POLL_MS = 100, CALL_MS = 15000, START_S = 10, RESTART_S = 60, HOSTS_FILE_MAX = 1 << 20 };
 
@@ -71,8 +72,9 @@ static int find_host(struct reset *r, const char *config_path)
     if (r->cli->socket == NULL && config_path == NULL && named != NULL && named[0] != '\0') {
         r->cli->socket = named;
     }
-    if (path == NULL && access(local_settings, r->cli->socket != NULL ? R_OK : F_OK) == 0) {
-        path = local_settings;
+    if (path == NULL && access(installed_path(INSTALLED_HOST_SETTINGS),
+                               r->cli->socket != NULL ? R_OK : F_OK) == 0) {
+        path = installed_path(INSTALLED_HOST_SETTINGS);
     }
     if (config_init_defaults(&cfg) != 0) {
         return CLI_FAILED;

@@ -12,6 +12,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
+#include "tessera/model/installed.h"
 
 static const char unit[] = "tesserad.service";
 /* It sorts before the operator's override.conf, which therefore wins. */
@@ -73,7 +74,7 @@ static bool can_restart(void)
     if (config_init_defaults(&cfg) != 0) {
         return false;
     }
-    int rv = config_load(&cfg, local_settings, &err);
+    int rv = config_load(&cfg, installed_path(INSTALLED_HOST_SETTINGS), &err);
     config_free(&cfg);
     if (rv != 0 && rv != TSR_ENOENT) {
         (void)fprintf(stderr,

@@ -17,9 +17,9 @@
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
+#include "tessera/model/installed.h"
 
 enum { JOBS = 4, RATE_MIN = 16 * 1024 };
-static const char unit_config[] = "/etc/tessera/mirror.yaml";
 static const int64_t delay_ms = INT64_C(7) * 24 * 3600 * 1000;
 
 /* --- the data ------------------------------------------------------------------------------- */
@@ -348,8 +348,9 @@ static void use_unit_config(const char *cloud)
         return;
     }
     json_auto_t *found = clouds_find(cloud, &ignored);
-    if (found == NULL && ignored.code == TSR_ENOENT && access(unit_config, F_OK) == 0) {
-        (void)setenv(variable, unit_config, 1);
+    if (found == NULL && ignored.code == TSR_ENOENT &&
+        access(installed_path(INSTALLED_MIRROR_CLOUDS), F_OK) == 0) {
+        (void)setenv(variable, installed_path(INSTALLED_MIRROR_CLOUDS), 1);
     }
 }
 

@@ -8,6 +8,7 @@
 #include "agents/volume/connector.h"
 #include "agents/volume/record.h"
 #include "tessera/base/str.h"
+#include "tessera/model/installed.h"
 
 static int check_connectors(const struct volume_settings *s, struct err *err)
 {
@@ -27,7 +28,8 @@ void doctor_volumes(struct doctor *d)
     struct volume_settings settings;
     struct err err = {0};
     (void)str_copy(beside, sizeof(beside),
-                   d->config_path != NULL ? d->config_path : volume_settings_file);
+                   d->config_path != NULL ? d->config_path
+                                          : installed_path(INSTALLED_VOLUME_SETTINGS));
     (void)snprintf(path, sizeof(path), "%.1000s/volumes.conf", dirname(beside));
     if (geteuid() != 0 || access(path, F_OK) != 0) {
         return;

@@ -6,9 +6,7 @@
 
 #include "tessera/base/err.h"
 #include "tessera/base/str.h"
-
-const char local_settings[] = "/etc/tessera/tesserad.conf";
-static const char cache_settings[] = "/etc/tessera/cache.conf";
+#include "tessera/model/installed.h"
 
 void local_socket_of(const struct config *cfg, char out[LOCAL_SOCKET])
 {
@@ -42,7 +40,8 @@ static bool absent(const char *path)
 
 bool local_socket_has_host(void)
 {
-    return !absent(local_settings) || !absent(cache_settings) || !absent("/var/lib/tessera") ||
+    return !absent(installed_path(INSTALLED_HOST_SETTINGS)) ||
+           !absent(installed_path(INSTALLED_CACHE_SETTINGS)) || !absent("/var/lib/tessera") ||
            !absent("/var/lib/tessera-cache");
 }
 
@@ -58,9 +57,9 @@ void local_socket_find(char out[LOCAL_SOCKET])
     if (access(out, F_OK) == 0) {
         return;
     }
-    bool host = socket_named_in(local_settings, out);
-    if (absent(out) && !absent(cache_settings)) {
-        (void)socket_named_in(cache_settings, cache);
+    bool host = socket_named_in(installed_path(INSTALLED_HOST_SETTINGS), out);
+    if (absent(out) && !absent(installed_path(INSTALLED_CACHE_SETTINGS))) {
+        (void)socket_named_in(installed_path(INSTALLED_CACHE_SETTINGS), cache);
         if (!host || !absent(cache)) { /* the tarball installs the settings of both */
             (void)str_copy(out, LOCAL_SOCKET, cache);
         }

@@ -69,6 +69,14 @@ BuildArch: noarch
 %{about}
 This package has the manual.
 
+%package dbg
+Summary: Debug symbols of the image library Tessera
+AutoReqProv: no
+
+%description dbg
+%{about}
+This package has the symbols that gdb and perf need for the programs of the same version.
+
 %post server
 systemd-sysusers tessera.conf tessera-ceph.conf || exit 1
 if [ "$1" = 1 ]; then
@@ -135,3 +143,5 @@ fi
 %files client -f tessera-client.list
 
 %files doc -f tessera-doc.list
+
+%files dbg -f tessera-dbg.list

@@ -48,7 +48,7 @@ def build(results, folder):
     with debian.System(BUILT_ON) as system:
         system.install("lintian", "ca-certificates")
         first, second = (digests(build_in(system, "HEAD", again)) for again in ("first", "second"))
-        results.check("two builds give the same bytes", len(first) == 9 and first == second, "" if first == second else f"{first}, {second}")
+        results.check("two builds give the same bytes", len(first) == 11 and first == second, "" if first == second else f"{first}, {second}")
         said = system.run("sh", "-c", "lintian --allow-root --fail-on error,warning /first/*.deb", check=False)
         results.check("lintian finds nothing", said.returncode == 0, said.stdout if said.returncode else "")
         files = [line for line in system.run("sh", "-c", "dpkg --contents /first/tessera-doc_*.deb").stdout.splitlines() if line.startswith("-")]

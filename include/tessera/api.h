@@ -68,6 +68,8 @@ void api_free(struct api *api); /* after its http_server is closed */
 /* http_handler_fn: for TCP listeners, and for the local socket, where root and the group need no
  * token. */
 void api_handle(void *api, struct http_req *req);
+/* http_handler_fn: answers with the metrics, and checks neither the path nor a token. */
+void api_scrape(void *api, struct http_req *req);
 
 /* Serves the peer calls of caches (cache/protocol.h), on the loops of all APIs. */
 struct api_caches_options {

@@ -6,6 +6,7 @@
 
 struct api {
     struct api_options o;
+    struct scrape *scrape; /* metrics.c: the requests that wait for a status, or NULL */
     struct api_turns turns;
     size_t live; /* requests whose memory is in use; some live longer than their connection */
 };

@@ -5,6 +5,8 @@
 #include <stdatomic.h>
 
 #include "daemon/backup_timer.h"
+#include "daemon/config/address_watch.h"
+#include "daemon/metrics_port.h"
 #include "tessera/api.h"
 #include "tessera/base/bufpool.h"
 #include "tessera/model/config.h"
@@ -89,6 +91,10 @@ int host_addresses_of(const struct config *cfg, struct host_addresses *out, stru
 /* If the interfaces decide, keeps the address under which the others know this host while the host
  * still has it. Logs the choice. */
 int host_addresses_keep(struct daemon *d, struct err *err);
+/* The address under @key in this host's record, without its port; "" if there is no record. */
+void host_known_address(const struct daemon *d, const char *key, char *out, size_t size);
+/* The machine's addresses, as in "eth0 10.0.0.5, virbr0 192.168.122.1". */
+void host_interfaces_text(char *out, size_t size);
 void admin_socket_group(const struct config *cfg);
 /* Names for the host's certificate: "DNS:..", "IP:.."; freed with json_decref. */
 json_t *host_alt_names(const struct config *cfg, const struct host_addresses *a);
@@ -260,6 +266,8 @@ struct daemon {
     atomic_bool draining, stopping;
     int exit_code;
 
+    struct metrics_port metrics; /* on the first worker */
+    struct address_watch address_watch;
     struct backup_timer backup_timer;
 };
 

@@ -101,6 +101,34 @@ static void warn_log(const struct daemon *d, json_t *list)
     }
 }
 
+static const char *listen_failure(int failure)
+{
+    switch (failure) {
+    case TSR_EEXIST:
+        return "the port is in use";
+    case TSR_EUNAVAILABLE:
+        return "this machine lacks the address";
+    case TSR_EINVAL:
+        return "this machine cannot use such an address";
+    default:
+        return err_text(failure);
+    }
+}
+
+static void warn_metrics(const struct daemon *d, json_t *list)
+{
+    int failure = atomic_load(&d->metrics.failure);
+    if (failure == 0) {
+        return;
+    }
+    char text[2 * ERR_MSG_SIZE];
+    char *value = config_text(&d->cfg, config_find("host_metrics_listen"));
+    (void)snprintf(text, sizeof(text), "it cannot listen at host_metrics_listen = %.200s: %s",
+                   value, listen_failure(failure));
+    free(value);
+    add(d, list, "METRICS_PORT_FAILS", text);
+}
+
 static void warn_webhook(const struct daemon *d, json_t *list)
 {
     char text[2 * ERR_MSG_SIZE];
@@ -135,6 +163,8 @@ void notices_warn(void *daemon, json_t *warnings)
     warn_disk(d, own);
     warn_name(d, own);
     warn_log(d, own);
+    warn_metrics(d, own);
+    address_watch_warn(d, own);
     warn_webhook(d, own);
     stored_warn(d, own);
     if (d->refused[0] != '\0') {
@@ -146,6 +176,7 @@ void notices_warn(void *daemon, json_t *warnings)
             (void)json_array_append(warnings, notice);
         }
     }
+    address_watch_explain(d, warnings);
 }
 
 /* A host that was rebuilt after damage says so for a minute (cluster/members/rejoin.c). Then it

@@ -83,6 +83,15 @@ static int listen_locally(struct worker *w, struct err *err)
     return rv == TSR_ENOSPC ? 0 : rv;
 }
 
+/* Images matter more than metrics. So a host that cannot bind their port warns of it (notices.c),
+ * and tries again later. */
+static void listen_for_prometheus(struct daemon *d)
+{
+    if (!atomic_load(&d->stopping)) {
+        (void)metrics_port_listen(&d->metrics, &d->cfg.host_metrics_listen, &(struct err){0});
+    }
+}
+
 /* Returns memory after large requests, until the worker closes. */
 static void shrink(struct timer *timer)
 {
@@ -96,6 +105,7 @@ static void shrink(struct timer *timer)
     if (w->number == 0) {
         manifests_shrink(w->d->manifests, loop_now_ms(w->loop));
         memory_shrink(w->d->cpu_pool);
+        listen_for_prometheus(w->d);
     }
     if (w->lacks_socket && !atomic_load(&w->d->stopping)) {
         (void)listen_locally(w, &(struct err){0});
@@ -196,6 +206,18 @@ static int open_api(struct worker *w)
     options.rules = d->rules.policy;
     options.properties = d->rules.properties;
     return api_new(&options, &w->api);
+}
+
+static int open_metrics(struct worker *w)
+{
+    const struct config *cfg = &w->d->cfg;
+    if (w->number != 0) {
+        return 0;
+    }
+    if (cfg->metrics_listen.count > 0 && cfg->host_metrics_listen.count == 0) {
+        log_warn("daemon", "metrics_listen is only for caches: on a host, set host_metrics_listen");
+    }
+    return metrics_port_init(&w->d->metrics, w->loop, api_scrape, w->api);
 }
 
 static int listen_all(struct worker *w, struct err *err)
@@ -304,6 +326,7 @@ int worker_open(struct daemon *d, unsigned number, struct worker *w, struct err 
         .connections_max = (size_t)(d->connections_max / d->worker_count + 1),
     };
     if ((rv = image_importer_new(&w->image, &w->importer)) != 0 || (rv = open_api(w)) != 0 ||
+        (rv = open_metrics(w)) != 0 ||
         (rv = http_server_new(w->loop, &http, api_handle, w->api, &w->http)) != 0) {
         return err_set(err, rv, "cannot create worker %u", number);
     }
@@ -357,10 +380,20 @@ static void importer_closed(void *arg)
 }
 
 /* Imports continue on another host, or here after the next start. */
-static void http_closed(void *arg)
+static void metrics_closed(void *arg)
 {
     struct worker *w = arg;
     image_importer_close(w->importer, importer_closed, w);
+}
+
+static void http_closed(void *arg)
+{
+    struct worker *w = arg;
+    if (w->number == 0) {
+        http_server_close(w->d->metrics.server, 0, metrics_closed, w);
+    } else {
+        metrics_closed(w);
+    }
 }
 
 static void close_run(struct task *task)

@@ -513,8 +513,13 @@ static size_t listen_addresses(const struct config *cfg, const char *out[], size
     for (size_t i = 0; i < cfg->api_listen_plain.count && n < max; i++) {
         out[n++] = cfg->api_listen_plain.items[i];
     }
-    for (size_t i = 0; i < cfg->metrics_listen.count && n < max; i++) {
-        out[n++] = cfg->metrics_listen.items[i];
+    /* A host may have both settings with one value, because it ignores the first. */
+    const struct config_list *metrics = &cfg->metrics_listen;
+    if (!config_is_cache(cfg) && cfg->host_metrics_listen.count > 0) {
+        metrics = &cfg->host_metrics_listen;
+    }
+    for (size_t i = 0; i < metrics->count && n < max; i++) {
+        out[n++] = metrics->items[i];
     }
     return n;
 }
@@ -619,15 +624,14 @@ static int check_endpoint(const char *name, const char *url, struct err *err)
 }
 
 /* Others than HTTP proxies are not what anybody has in front of a cloud. */
-static int check_proxy(const struct config *cfg, struct err *err)
+static int check_proxy(const char *name, const char *url, struct err *err)
 {
-    const char *url = cfg->import_proxy;
     bool good = (str_starts(url, "http://") || str_starts(url, "https://")) &&
                 strcspn(strstr(url, "://") + 3, "/:") > 0 && strpbrk(url, " \t\r\n\v\f?#") == NULL;
     return good || url[0] == '\0'
                ? 0
                : err_set(err, TSR_EINVAL,
-                         "import_proxy: this is not a URL such as http://proxy.example.org:3128");
+                         "%s: this is not a URL such as http://proxy.example.org:3128", name);
 }
 
 /* Nova compares the FSID as text, and the pool's name goes into URLs as it is. */
@@ -657,7 +661,8 @@ int config_check(const struct config *cfg, struct err *err)
 {
     int rv = check_listen(cfg, err);
     rv = rv != 0 ? rv : check_ceph(cfg, err);
-    rv = rv != 0 ? rv : check_proxy(cfg, err);
+    rv = rv != 0 ? rv : check_proxy("import_proxy", cfg->import_proxy, err);
+    rv = rv != 0 ? rv : check_proxy("keystone_proxy", cfg->keystone_proxy, err);
     rv = rv != 0 ? rv : check_endpoint("public_endpoint", cfg->public_endpoint, err);
     rv = rv != 0 ? rv : check_endpoint("internal_endpoint", cfg->internal_endpoint, err);
     rv = rv != 0 ? rv : check_keystone(cfg, err);

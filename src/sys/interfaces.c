@@ -169,6 +169,25 @@ void interface_of(const char *address, char out[16])
     freeifaddrs(all);
 }
 
+enum address_owner interfaces_owner(const char *address)
+{
+    struct ifaddrs *all = NULL;
+    uint8_t bytes[NETWORK_ADDRESS];
+    enum address_owner owner = ADDRESS_FOREIGN;
+    if (!network_address(address, bytes) || getifaddrs(&all) != 0) {
+        return ADDRESS_UNKNOWN;
+    }
+    for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
+        int near = nearness(i, bytes);
+        bool has_whole_network = (i->ifa_flags & IFF_LOOPBACK) != 0;
+        if (near == 2 || (near == 1 && has_whole_network)) {
+            owner = ADDRESS_OWN;
+        }
+    }
+    freeifaddrs(all);
+    return owner;
+}
+
 bool interface_has_link(const char *name)
 {
     struct ifaddrs *all = NULL;

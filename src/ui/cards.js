@@ -47,6 +47,8 @@ const table = {
   CLOCK_WRONG: [(h) => `Set the clock of ${h}`, clock],
   RELOAD_REFUSED: [(h) => `Correct the settings of ${h}`, 'tesserad --check-config'],
   LOG_FILE_FAILS: [(h) => `Make the log file of ${h} writable`, 'df -h /var/log/tessera'],
+  METRICS_PORT_FAILS: [(h) => `Free the metrics port of ${h}`, 'ss -ltnp'],
+  ADDRESS_LOST: [(h) => `Correct the address of ${h}`, 'ip address'],
   HOST_NAME_REFUSED: [(h) => `Set another host_name on ${h}`, restart],
   JOIN_UNHEARD: ['Let the other hosts reach the new one', doctor],
   HOST_TWICE: [(h) => `Stop the copy of ${h}`, 'systemctl stop tesserad'],

@@ -20,6 +20,7 @@ struct keystone_options {
     struct pool *pool;   /* a separate pool, because its threads wait for Keystone */
     const char *url;     /* "https://host:5000", with or without "/v3" */
     const char *ca_file; /* "": the system's authorities */
+    const char *proxy;   /* NULL: none */
     /* The service user, by password or by application credential. The files have the secret in
      * their first line and are read at each login, so a new secret needs no restart. */
     const char *username, *password_file, *user_domain, *project, *project_domain;

@@ -113,6 +113,8 @@ struct err;
       "URL of Keystone that clients without a valid token are sent to. Empty: keystone_url.") \
     X(keystone_ca_file, STRING, "", 0, 1024, "", HOST, RESTART, \
       "Certificate authorities (PEM) that may sign Keystone's certificate. Empty: the system's.") \
+    X(keystone_proxy, STRING, "", 0, 1024, "", HOST, RESTART, \
+      "Proxy through which this host reaches Keystone, like http://proxy.example.org:3128. Empty: none.") \
     X(keystone_username, STRING, "", 0, 255, "", FILES, RESTART, \
       "User that checks tokens. It needs the role service or admin on keystone_project. Keeping the catalog current requires admin.") \
     X(keystone_password_file, STRING, "", 0, 1024, "", HOST, RESTART, \
@@ -244,7 +246,9 @@ struct err;
     X(cache_report_ms, DURATION, "30s", 100, 10 * CONFIG_MINUTE, "time", HOST, LIVE, \
       "With role = cache, the time between two reports to the image hosts. The reply tells it what to warm and what to drop.") \
     X(metrics_listen, LIST, "", 0, 4, "addresses", HOST, RESTART, \
-      "With role = cache, where Prometheus reads /metrics, without TLS and without a token. Empty: nowhere.") \
+      "With role = cache, where Prometheus reads /metrics, without TLS and without a token. Empty: nowhere. Hosts and witnesses ignore it, and use host_metrics_listen.") \
+    X(host_metrics_listen, LIST, "", 0, 4, "addresses", HOST, RESTART, \
+      "Where Prometheus reads /metrics of this host or witness, without TLS and without a token. Empty: nowhere.") \
     X(cache_serve_rate, SIZE, "0", 0, CONFIG_TIB, "bytes", HOST, LIVE, \
       "How much image data this image host sends to all caches together in a second at most. 0: no limit.") \
     X(cache_grant_ms, DURATION, "1h", CONFIG_SECOND, CONFIG_DAY, "time", HOST, LIVE, \

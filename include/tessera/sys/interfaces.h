@@ -22,6 +22,10 @@ size_t interfaces_list(struct interface_address out[INTERFACES_MAX]);
 /* Finds the interface that has @address, or else one on its network, or else that of the default
  * route. @address may have a port, or be a name. @out is "" if there is none. */
 void interface_of(const char *address, char out[16]);
+/* Whether an interface of this machine has @address, even one that is switched off. That is unknown
+ * for a name. */
+enum address_owner { ADDRESS_UNKNOWN, ADDRESS_OWN, ADDRESS_FOREIGN };
+enum address_owner interfaces_owner(const char *address);
 /* False: the interface is gone, is switched off, or has no carrier. */
 bool interface_has_link(const char *name);
 

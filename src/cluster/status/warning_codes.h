@@ -125,6 +125,14 @@
       "A host cannot write its `log_file`. Until it can, its messages go to the journal or "       \
       "to standard error.",                                                                        \
       "Free up space on that disk, or correct the file's owner. The text says why it fails.")      \
+    X(METRICS_PORT_FAILS, WARNING,                                                                 \
+      "A host cannot listen at its `host_metrics_listen`. It serves its clients, and tries again " \
+      "every few seconds.",                                                                        \
+      "Free that port, or set another address and restart the host.")                              \
+    X(ADDRESS_LOST, WARNING,                                                                       \
+      "A host's machine no longer has the address under which the cluster knows it.",              \
+      "Give the machine that address again. Or correct any address in the host's settings, and "   \
+      "restart it. If most hosts have new addresses, see docs/network.md.")                        \
     X(HOST_NAME_REFUSED, WARNING,                                                                  \
       "`host_name` was changed on a host, and the cluster refuses the new name.",                  \
       "Set another `host_name`, and restart the host.")                                            \

@@ -1,5 +1,4 @@
-/* The port from which Prometheus reads a cache's metrics. It needs no token, because a cache cannot
- * check one, and so it serves nothing else. */
+/* What a cache tells Prometheus. */
 #include <string.h>
 
 #include "daemon/cache/role.h"
@@ -8,8 +7,6 @@
 #include "tessera/base/metric.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-
-enum { CONNECTIONS_MAX = 16, HEAD_MS = 5000 };
 
 /* The metrics of hosts are left out, because their alerts would take a cache for a host. */
 static bool is_of_a_cache(const char *line)
@@ -49,10 +46,6 @@ static int render(const struct cache_role *r, struct buf *out)
 
 static void handle(void *role, struct http_req *req)
 {
-    if (http_method(req) != HTTP_METHOD_GET || strcmp(http_path(req), "/metrics") != 0) {
-        role_reply_error(req, TSR_ENOENT, "This port serves only GET /metrics.");
-        return;
-    }
     buf_auto_t text = {0};
     int rv = render(role, &text);
     if (rv == 0) {
@@ -64,11 +57,6 @@ static void handle(void *role, struct http_req *req)
 
 int role_metrics_open(struct cache_role *r, struct err *err)
 {
-    const struct http_options options = {.head_timeout_ms = HEAD_MS,
-                                         .connections_max = CONNECTIONS_MAX};
-    int rv = http_server_new(r->loop, &options, handle, r, &r->metrics);
-    for (size_t i = 0; rv == 0 && i < r->cfg->metrics_listen.count; i++) {
-        rv = http_server_listen(r->metrics, r->cfg->metrics_listen.items[i], NULL, NULL, err);
-    }
-    return rv;
+    int rv = metrics_port_init(&r->metrics, r->loop, handle, r);
+    return rv != 0 ? rv : metrics_port_listen(&r->metrics, &r->cfg->metrics_listen, err);
 }

@@ -4,6 +4,7 @@
 #define DAEMON_CACHE_ROLE_H
 
 #include "daemon/daemon.h"
+#include "daemon/metrics_port.h"
 #include "tessera/base/list.h"
 #include "tessera/cache/cache.h"
 #include "tessera/cache/protocol.h"
@@ -62,7 +63,8 @@ struct cache_role {
     char cluster_id[UUID_TEXT + 1];
     struct tls *api_tls, *proxy_tls, *server_tls, *client_tls;
 
-    struct http_server *local, *front, *metrics;
+    struct http_server *local, *front;
+    struct metrics_port metrics;
     struct http_proxy *proxy;
     struct records records;
     struct uploads uploads;

@@ -92,7 +92,7 @@ static void metrics_closed(void *role)
 static void peers_closed(void *role)
 {
     struct cache_role *r = role;
-    http_server_close(r->metrics, LOCAL_DRAIN_MS, metrics_closed, r);
+    http_server_close(r->metrics.server, LOCAL_DRAIN_MS, metrics_closed, r);
 }
 
 static void cache_closed(void *role)

@@ -121,8 +121,7 @@ static const char *chosen_key(const struct config *cfg)
                                                                               : NULL;
 }
 
-/* The address under which the others know this host; "" if there is no record of it. */
-static void known_address(const struct daemon *d, const char *key, char *out, size_t size)
+void host_known_address(const struct daemon *d, const char *key, char *out, size_t size)
 {
     meta_view_auto_t *view = NULL;
     json_auto_t *record = NULL;
@@ -139,8 +138,7 @@ static void known_address(const struct daemon *d, const char *key, char *out, si
     }
 }
 
-/* "eth0 10.0.0.5, virbr0 192.168.122.1": what there was to choose from. */
-static void interfaces_text(char *out, size_t size)
+void host_interfaces_text(char *out, size_t size)
 {
     struct interface_address list[INTERFACES_MAX];
     size_t count = interfaces_list(list), used = 0;
@@ -160,11 +158,11 @@ int host_addresses_keep(struct daemon *d, struct err *err)
         return 0;
     }
     if (d->meta != NULL) {
-        known_address(d, key, known, sizeof(known));
+        host_known_address(d, key, known, sizeof(known));
     }
     choose_address(known, d->addresses.name, d->addresses.advertise,
                    sizeof(d->addresses.advertise));
-    interfaces_text(all, sizeof(all));
+    host_interfaces_text(all, sizeof(all));
     bool moves = known[0] != '\0' && strcmp(known, d->addresses.advertise) != 0;
     log_write(moves ? LOG_WARN : LOG_INFO, "daemon",
               "advertise_address is not set: others reach this host at %s%s%s (interfaces: %s)",

@@ -106,6 +106,7 @@ void settings_keystone(const struct config *cfg, struct keystone_options *out)
 {
     out->url = cfg->keystone_url;
     out->ca_file = cfg->keystone_ca_file;
+    out->proxy = cfg->keystone_proxy[0] != '\0' ? cfg->keystone_proxy : NULL;
     out->username = cfg->keystone_username;
     out->password_file = cfg->keystone_password_file;
     out->user_domain = cfg->keystone_user_domain;

@@ -161,6 +161,7 @@ static int exchange(struct keystone *k, const struct keystone_request *q, const 
         .stop = stopping,
         .arg = k,
         .ca_file = k->o.ca_file[0] != '\0' ? k->o.ca_file : NULL,
+        .proxy = k->o.proxy,
         .connect_timeout_ms = q->deadline_ms - now,
         .timeout_ms = q->deadline_ms - now,
         .reply_max = q->large ? LARGE_REPLY_MAX : REPLY_MAX,

@@ -1,25 +1,22 @@
 """deploy/prometheus and deploy/grafana with a real Prometheus on loopback. It gets the metrics of three hosts as docs/monitoring.md
-says, through node exporters. A host is killed: its alert fires, and no other. Every query of the dashboard has an answer."""
+says. A host is killed: its alert fires, and no other. Every query of the dashboard has an answer."""
 import contextlib
+import http.client
 import json
 import math
 import os
+import pathlib
 import re
-import shutil
+import socket
 import subprocess
-import tempfile
-import threading
 import urllib.parse
 import urllib.request
 
 import lib
+from lib import blame, machines
 
-LONG_ONLY = True
 DEPLOY = os.path.join(lib.ROOT, "deploy")
-CONFIG = """global: {{scrape_interval: 1s, evaluation_interval: 1s}}
-rule_files: [{rules}]
-scrape_configs: [{{job_name: node, static_configs: [{{targets: {targets}}}]}}]
-"""
+HASTE = "global: {scrape_interval: 1s, evaluation_interval: 1s}\n"
 
 
 @contextlib.contextmanager
@@ -31,21 +28,19 @@ def running(folder, *command):
             process.kill()
 
 
-def documented(socket, folder):
-    """The commands on the page that write the file for the node exporter, with the paths of this test."""
-    with open(os.path.join(lib.ROOT, "docs", "monitoring.md"), encoding="utf-8") as f:
-        text = "".join(re.findall(r"^    (.*tessera\.new.*\n)", f.read(), re.MULTILINE))
-    for old, new in (("/var/lib/tessera/admin.sock", socket), ("/var/lib/prometheus/node-exporter", folder)):
-        assert old in text, f"docs/monitoring.md does not name {old}"
-        text = text.replace(old, new)
+def documented(targets):
+    """The manual's configuration, with the addresses of this test."""
+    page = pathlib.Path(lib.ROOT, "docs", "monitoring.md").read_text(encoding="utf-8")
+    text, count = re.subn(r"targets: \[.*\]", f"targets: {json.dumps(targets)}", re.search(r"```yaml\n(rule_files.*?)```", page, re.DOTALL)[1])
+    assert count == 1
     return text
 
 
-def collect(scripts, ended):
-    """What a timer does on each host."""
-    while not ended.wait(1):
-        for script in scripts:
-            subprocess.run(["sh", "-c", script], stdin=subprocess.DEVNULL, timeout=30, check=False)
+def ask(address, path="/metrics", method="GET"):
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=30)) as connection:
+        connection.request(method, path)
+        reply = connection.getresponse()
+        return reply.status, reply.read().decode()
 
 
 class Prometheus:
@@ -69,66 +64,61 @@ def dashboard():
         return [(panel["title"], target["expr"]) for panel in json.load(f)["panels"] for target in panel["targets"]]
 
 
-def watch(cluster, results, prometheus):
-    names = cluster.names()
+def watch(hosts, results, prometheus):
+    one, two, _ = hosts
     results.check("Prometheus has the metrics of all hosts", lib.wait_until(lambda: prometheus.numbers("count(tessera_applied_index)") == [3], 60, 0.5))
-    with lib.Client(cluster, names[0]) as client:
-        image = client.create("watched").json()["id"]
-        client.upload(image, bytes(100000))
-        client.download(image)
-        client.list()
-    results.equal("no alert fires", prometheus.firing(), set())
-    leader = cluster.leader()
-    cluster.kill(next(n for n in names if n != leader))
+    one.serves(one.upload(seed=1))
+    one.call("GET", "/v2/images")
+    one.settle()
+    results.check("no alert fires", lib.wait_until(lambda: not prometheus.firing(), 30, 0.5))
+    two.kill()
     results.check("a host is killed: its alert fires, and no other", lib.wait_until(lambda: prometheus.firing() == {"TesseraHostDown"}, 60, 0.5),
-                  str(prometheus.get("alerts")))
+                  str(prometheus.firing()))
     results.check("the dead host gives no more metrics", lib.wait_until(lambda: prometheus.numbers("count(tessera_applied_index)") == [2], 30, 0.5))
     queries = dashboard()
     results.check("the dashboard has queries", len(queries) >= 8)
     for title, query in queries:
-        results.check(f"dashboard: {title}", lib.wait_until(lambda q=query: prometheus.numbers(q), 10, 0.5), query)
+        results.check(f"dashboard: {title}", lib.wait_until(lambda q=query: prometheus.numbers(q), 30, 0.5), query)
 
 
-def test(cluster, results):
-    port, ended = lib.free_port_base(4), threading.Event()
-    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
-        scripts, targets = [], []
-        for number, host in enumerate(cluster.hosts(), 1):
-            texts = os.path.join(folder, host["name"])
-            os.mkdir(texts)
-            scripts.append(documented(host["admin_socket"], texts))
-            targets.append(f"127.0.0.1:{port + number}")
-            stack.enter_context(running(folder, "prometheus-node-exporter", "--collector.disable-defaults", "--collector.textfile",
-                                        f"--collector.textfile.directory={texts}", f"--web.listen-address={targets[-1]}"))
-        with open(os.path.join(DEPLOY, "prometheus", "tessera.rules.yml"), encoding="utf-8") as f:
-            rules = f.read()
-        assert "for: 5m" in rules
-        with open(os.path.join(folder, "rules.yml"), "w", encoding="utf-8") as f:
-            f.write(rules.replace("for: 5m", "for: 2s"))
-        with open(os.path.join(folder, "prometheus.yml"), "w", encoding="utf-8") as f:
-            f.write(CONFIG.format(rules="rules.yml", targets=json.dumps(targets)))
-        stack.enter_context(running(folder, "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data",
-                                    f"--web.listen-address=127.0.0.1:{port}"))
-        collector = threading.Thread(target=collect, args=(scripts, ended))
-        collector.start()
-        try:
-            watch(cluster, results, Prometheus(port))
-        finally:
-            ended.set()
-            collector.join()
-        if results.failed:
-            with open(os.path.join(folder, "log"), encoding="utf-8", errors="replace") as f:
-                print(f.read()[-3000:])
+def scraped_cluster(site, results):
+    port = lib.free_port_base(4)
+    targets = [f"127.0.0.1:{port + number}" for number in (1, 2, 3)]
+    one, two, witness = hosts = [site.machine(host_metrics_listen=target).start() for target in targets]
+    one.must("cluster", "init")
+    two.join(one)
+    witness.join(one, "--role", "witness")
+    machines.await_voters(*hosts)
+    rules = pathlib.Path(DEPLOY, "prometheus", "tessera.rules.yml").read_text(encoding="utf-8")
+    assert "for: 5m" in rules
+    pathlib.Path(site.dir, "tessera.rules.yml").write_text(rules.replace("for: 5m", "for: 2s"), encoding="utf-8")
+    pathlib.Path(site.dir, "prometheus.yml").write_text(HASTE + documented(targets), encoding="utf-8")
+    with running(site.dir, "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data", f"--web.listen-address=127.0.0.1:{port}"):
+        watch(hosts, results, Prometheus(port))
+
+    for method, path in (("GET", "/"), ("GET", "/v1/status"), ("GET", "/v2/images"), ("POST", "/metrics")):
+        results.equal(f"the port refuses {method} {path}", ask(targets[0], path, method)[0], 404)
+    results.check("the metrics do not name the image", "image1" not in ask(targets[0])[1])
+    for _ in range(50):
+        with socket.create_connection(("127.0.0.1", port + 1)) as impatient, contextlib.suppress(OSError):
+            impatient.sendall(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n")
+    witness.kill()
+    results.check("the port answers without a quorum", lib.wait_until(lambda: re.search(r'code="NO_QUORUM".* 1\n', ask(targets[0])[1]), 60, 0.5))
 
 
-def main():
-    missing = [p for p in ("prometheus", "prometheus-node-exporter", "curl") if not shutil.which(p)]
-    if missing:
-        print(f"test_prometheus: not installed: {', '.join(missing)} (tools/install-deps --long)")
-        print("test_prometheus: 0 passed, 1 failed")
-        return 1
-    return lib.run_test("test_prometheus", test, settings={"down_ms": "3s"})
+def busy_port(site, results):
+    port = lib.free_port_base(1)
+    address = f"127.0.0.1:{port}"
+    host, = site.cluster(1, metrics_listen=address)
+    results.check("the caches' setting points to the right one", lib.wait_until(lambda: "set host_metrics_listen" in host.log(), 30))
+    with socket.create_server(("127.0.0.1", port)):  # which also shows that the caches' setting has opened no port
+        host.stop().configure(host_metrics_listen=address)
+        results.check("a host whose port is in use runs on", host.start().ready() and host.serves(host.upload(seed=1)))
+        blame.only(site, results, "a busy port", ["host1"], "METRICS_PORT_FAILS", besides={"FEW_IMAGE_HOSTS": "one host"})
+    results.check("it takes the port when that is free", lib.wait_until(lambda: ask(address)[0] == 200, 30, 0.5))
+    results.check("the warning ends", "METRICS_PORT_FAILS" not in host.warnings())
+    host.stop()
 
 
 if __name__ == "__main__":
-    raise SystemExit(main())
+    raise SystemExit(machines.run("prometheus", scraped_cluster, busy_port))

@@ -13,6 +13,7 @@
 #include "tessera/base/backoff.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
+#include "tessera/chunk/claims.h"
 
 enum { LOOK_MS = 250, AGAIN_MS = 2000, AGAIN_MAX_MS = 60000 };
 enum { FAILURES_MAX = 8 }; /* then an upload waits for the next pass */
@@ -156,6 +157,7 @@ static bool begin_copy(struct piece_copier *c, const struct piece_found *found)
     const struct replica_result source = {
         .manifest = found->piece.manifest, .sealed = {c->ctx->self}, .sealed_count = 1};
     pipeline_session_id(c->ctx, c->session);
+    claims_mark_piece_session(c->session); /* or a copy that ends after its seal is an orphan */
     if (replica_spread_start(c->ctx->replica, c->session, &source, target, on_sealed, c,
                              &c->spread) != 0) {
         return false;

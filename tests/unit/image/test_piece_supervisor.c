@@ -507,6 +507,40 @@ static void pieces_are_copied_when_a_host_returns_or_is_drained(void **state)
     check_int(kept(), 0);
 }
 
+static void refuse_to_keep(void *arg, struct peer_request *req)
+{
+    (void)arg;
+    peer_reply(req, TSR_EIO, (struct peer_bytes){0}, (struct peer_bytes){0});
+}
+
+/* The log knows no session of a piece, so it can never say that such a session has ended. */
+static void a_copy_that_ends_after_its_seal_is_no_orphan(void **state)
+{
+    (void)state;
+    struct upload_ids u = {0};
+    size_t sealed = 0;
+    two_pieces_with_one_copy(&u);
+    for (unsigned id = 2; id <= HOSTS; id++) {
+        s.w.c.services[id].handlers[PEER_PIECE_KEEP].fn = refuse_to_keep;
+    }
+    virtual_sleep(&s.w.c.v, 1500);
+    for (unsigned id = 2; id <= HOSTS; id++) {
+        struct chunk_list list = {0};
+        meta_view_auto_t *view = NULL;
+        check_ok(wait_call(&s.w.c.envs[id], chunk_manifest_list, &list));
+        check_ok(meta_view_open(s.ctx[id].meta, &view));
+        for (size_t i = 0; i < list.count; i++) {
+            struct manifest_reason reason;
+            check_ok(reason_find(s.w.c.envs[id].chunks, view, &list.ids[i], &reason));
+            check_int(reason.state, MANIFEST_ENDED);
+            reason_free(&reason);
+        }
+        sealed += list.count;
+        free(list.ids);
+    }
+    check(sealed >= 2);
+}
+
 static void has_left(void *arg)
 {
     *(bool *)arg = true;
@@ -559,5 +593,6 @@ TEST_MAIN(CASE(pieces_that_no_host_has_any_more_are_asked_for_again),
           CASE(sealed_uploads_wait_for_a_place), CASE(the_largest_cluster_takes_pieces),
           CASE(the_first_upload_waits_for_the_room_of_the_last),
           CASE(pieces_are_copied_when_a_host_returns_or_is_drained),
+          CASE(a_copy_that_ends_after_its_seal_is_no_orphan),
           CASE(a_host_that_stops_copies_its_last_copies_first),
           CASE(a_slow_copy_does_not_hold_up_a_stop))

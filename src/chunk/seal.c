@@ -30,6 +30,7 @@ static void seal_end(struct chunk_req *req, int status)
 {
     struct chunk_seal *seal = seal_of(req);
     manifest_free(&seal->manifest);
+    chunk_manifest_release(req->chunks, &seal->id);
     req_finish(req, status);
 }
 
@@ -373,6 +374,10 @@ void chunk_seal(struct chunks *c, struct chunk_seal *req)
     req->missing_count = 0;
     if (seal_begin(c, req)) {
         req->manifest = (struct manifest){0};
+        /* A reservation protects the manifest only once it has a row, and while the session lasts.
+         * A drop in the middle of the seal would take the file or the claims that the seal relies
+         * on. */
+        chunk_manifest_hold(c, &req->id);
         disk_step(&req->base, seal_check_run);
     }
 }

@@ -428,6 +428,59 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/certs/installed:
+    put:
+      operationId: installCertificate
+      tags: [Cluster]
+      summary: Install or renew the certificate for clients
+      description: Hosts present it for its DNS names. The list of certificates says which hosts have not followed yet.
+      x-access: admin
+      security:
+      - {token: [admin]}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [certificate, private_key]
+              properties:
+                certificate: {type: string, description: 'PEM, followed by the certificates of its issuers.'}
+                private_key: {type: string, description: PEM without a passphrase.}
+                dry_run: {type: boolean}
+              additionalProperties: false
+      responses:
+        '200':
+          description: The result of a dry run
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [certificate, names_taken_over, names_dropped]
+                properties:
+                  certificate: {$ref: '#/components/schemas/InstalledCertificate'}
+                  names_taken_over: {type: array, items: {type: string}, description: The cluster's authority serves these today.}
+                  names_dropped: {type: array, items: {type: string}, description: Only the certificate that it replaces has these.}
+        '204': {description: No content}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        default: {$ref: '#/components/responses/Failure'}
+    delete:
+      operationId: removeCertificate
+      tags: [Cluster]
+      summary: Remove the installed certificate
+      x-access: admin
+      security:
+      - {token: [admin]}
+      responses:
+        '204': {description: No content}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/certs/authority:
     post:
       operationId: rotateAuthority
@@ -3207,6 +3260,10 @@ paths:
         in: query
         schema: {type: string, enum: [public, internal, admin]}
       - {name: format, in: query, schema: {type: string, enum: [json]}}
+      - name: authority
+        in: query
+        description: On the local socket, whose certificates the file's user trusts. The file's URL then fits them.
+        schema: {type: string, enum: [cluster, operator]}
       responses:
         '200':
           description: OK
@@ -3563,6 +3620,26 @@ components:
               until: {type: string, format: date-time}
               days_left: {type: integer}
         change: {$ref: '#/components/schemas/AuthorityChange'}
+        installed:
+          type: object
+          required: [certificate, waits_for, away, overridden_by]
+          properties:
+            certificate: {$ref: '#/components/schemas/InstalledCertificate'}
+            waits_for: {type: array, items: {type: string}, description: Running hosts that have not followed the last change.}
+            away: {type: array, items: {type: string}, description: The same for hosts that are down.}
+            overridden_by: {type: array, items: {type: string}, description: Hosts with an `api_cert_file`.}
+    InstalledCertificate:
+      type: [object, 'null']
+      properties:
+        subject: {type: string}
+        issuer: {type: string}
+        chain_issuer: {type: string, description: 'The issuer of the last certificate of the chain, unless that is a root.'}
+        warning: {type: string, description: Why clients that verify strictly refuse it.}
+        fingerprint: {type: string}
+        names: {type: array, items: {type: string}}
+        from: {type: string, format: date-time}
+        until: {type: string, format: date-time}
+        days_left: {type: integer}
     Disk:
       type: object
       required: [path, state, id]

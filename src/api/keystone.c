@@ -1,5 +1,6 @@
 /* For an external Keystone: the step that finds out who asks, and the cluster API's calls about
  * Keystone's catalog. */
+#include "api/url_fit.h"
 #include "tessera/identity/keystone.h"
 
 #include <stdlib.h>
@@ -130,13 +131,18 @@ static int read_urls(struct registration *g, struct meta_view *view)
     if (rv == 0 || rv == TSR_ENOENT) {
         rv = meta_host_get(view, id, &host);
     }
-    const char *url = rv == 0 ? json_str_or(host, "api_url", "") : "";
+    url_fit_auto_t fit = {0};
+    if (rv != 0 || (rv = url_fit_open(g->r, view, &fit)) != 0) {
+        return rv;
+    }
+    const char *url = json_str_or(host, "api_url", "");
     const char *virtual = g->r->o->virtual_url;
     for (size_t i = 0; i < KEYSTONE_INTERFACES; i++) {
         (void)str_copy(g->urls[i], sizeof(g->urls[i]),
                        virtual != NULL && virtual[0] != '\0' ? virtual : url);
+        url_fit_endpoint(&fit, g->urls[i], sizeof(g->urls[i]));
     }
-    return rv;
+    return 0;
 }
 
 static bool take_url(struct api_req *r, const char *key, const char *setting, char *out,

@@ -29,6 +29,26 @@ int user_file_open(const char *path, int flags)
     return user_file_is_standard(path) ? dup(STDIN_FILENO) : open(path, flags | O_CLOEXEC);
 }
 
+int user_file_load(const char *path, size_t max, struct buf *out)
+{
+    char piece[4096];
+    int fd = user_file_open(path, O_RDONLY), error = 0;
+    if (fd < 0) {
+        return errno;
+    }
+    for (ssize_t n; error == 0 && (n = read(fd, piece, sizeof(piece))) != 0;) {
+        if (n < 0) {
+            error = errno;
+        } else if (buf_append(out, piece, (size_t)n) != 0) {
+            error = ENOMEM;
+        } else if (out->size > max) {
+            error = EFBIG;
+        }
+    }
+    (void)close(fd);
+    return error;
+}
+
 /* -1: unknown, as of pipes. */
 static int64_t size_of(int fd, const struct stat *st)
 {

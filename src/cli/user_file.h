@@ -22,6 +22,10 @@ int user_file_open(const char *path, int flags);
 /* Opens @path to read; -1: it cannot be read. *size_out: what there is to read, or -1 for a pipe,
  * and for devices other than disks. */
 int user_file_read(const char *path, int64_t *size_out);
+/* Appends all of a small file or a pipe to @out. Returns 0 or an errno value, which is EFBIG for
+ * more than @max bytes. Prints nothing. */
+struct buf;
+int user_file_load(const char *path, size_t max, struct buf *out);
 
 /* The JSON in a file that somebody may have edited, or NULL with the reason, which names neither
  * the file nor this program. @size_max: of the file. */

@@ -83,6 +83,8 @@ static const struct method {
     {"cert.list", certificates_op_list, 0},
     {"cert.renew", certificates_op_renew, 0},
     {"cert.rotate", rotation_op, ON_LEADER | HEARD},
+    {"cert.install", install_op, ON_LEADER | HEARD},
+    {"cert.remove", install_op_remove, ON_LEADER},
     {"token.create", token_op_create, 0},
     {"cache.token", token_op_create_cache, ON_LEADER | HEARD},
     {"cache.admit", caches_op_admit, OWN},

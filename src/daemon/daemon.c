@@ -367,6 +367,7 @@ static void on_reload(void *arg)
 static void free_all(struct daemon *d)
 {
     timer_stop(&d->certificate_timer);
+    installed_close(d);
     disk_wait_end();
     lost_folder_end();
     system_disk_end();

@@ -121,6 +121,16 @@ struct host_trust {
     int64_t version; /* of the authority's record; -1: not read yet */
     char *link, *known;
 };
+/* installed.c: the operator's certificate for the clients of all hosts. */
+struct installed {
+    json_t *record;  /* as it was last read, or NULL */
+    struct tls *tls; /* NULL: there is none */
+    struct meta_watch watch;
+};
+/* Reads its record. True: it has changed, and tls_due is set. */
+bool installed_follow(struct daemon *d);
+void installed_watch(struct daemon *d); /* puts each change in use from now on */
+void installed_close(struct daemon *d);
 /* host_tls.c */
 struct link_tls {
     struct tls *peer_server, *peer_client, *raft_server, *raft_client;
@@ -238,6 +248,7 @@ struct daemon {
     struct timer stop_timer, init_timer, certificate_timer, manager_timer;
     struct cert_uses certs; /* in use */
     struct host_trust trust;
+    struct installed installed;
     struct cert_store *cert_store;
     bool tls_due; /* the certificates in @files are not in use yet */
     bool telling; /* which they are */

@@ -11,9 +11,10 @@ const doctor = 'tessera doctor';
 const room = 'df -h /var/lib/tessera';
 const kernel = 'journalctl -k --since -1h';
 const log = 'journalctl -u tesserad --since -1h';
+const install = 'tessera cert install CHAIN KEY';
 const clock = 'timedatectl set-ntp true';
 /** A host's own certificate, that of the authority, or one in a file of the settings. */
-const renew = (w) => ({ host_certificate: `tessera cert renew ${w.host}`, ca_certificate: 'tessera cert rotate-ca' })[w.reason] ?? (w.host ? reload : doctor);
+const renew = (w) => ({ host_certificate: `tessera cert renew ${w.host}`, installed_certificate: install, ca_certificate: 'tessera cert rotate-ca' })[w.reason] ?? (w.host ? reload : doctor);
 const invite = ['Make a join token', joinToken];
 
 /**
@@ -42,7 +43,8 @@ const table = {
   VIRTUAL_IP_FAILS: [(h) => `Let ${h} take the virtual IP`, 'ip address show'],
   ENDPOINT_HOOK_FAILS: [(h) => `Correct the endpoint_hook of ${h}`, log],
   CERT_EXPIRES: ['Renew a certificate in time', renew],
-  CERT_INVALID: [(h) => `Replace the certificate of ${h}`, reload],
+  CERT_INVALID: [(h) => `Replace the certificate of ${h}`, (w) => (w.reason === 'installed_certificate' ? install : reload)],
+  CERT_MISSING: [(h) => `Give ${h} the certificate for clients`, (w) => (w.reason ? log : install)],
   CERT_REFUSED: [(h) => `Let ${h} join again`, '', () => invite],
   CLOCK_WRONG: [(h) => `Set the clock of ${h}`, clock],
   RELOAD_REFUSED: [(h) => `Correct the settings of ${h}`, 'tesserad --check-config'],

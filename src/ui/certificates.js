@@ -44,6 +44,7 @@ const row = (name, use, c, renewable) => html`<tr>
 /** A certificate that only clients see is the operator's own. */
 const rows = (all) => [
   ...all.authorities.map((c) => row(`${cap(c.state)} authority`, 'Signing', c, false)),
+  ...(all.installed?.certificate ? [row('Installed certificate', 'Clients', all.installed.certificate, false)] : []),
   ...all.certificates.map((c) => row(c.host, cap(c.for), c, c.for !== 'clients' && c.state === 'up')),
 ];
 

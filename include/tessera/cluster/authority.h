@@ -45,6 +45,8 @@ void authority_free(struct authority *a);
 /* Makes the record of a cluster's first authority: {cert, key}, with the key sealed. */
 int authority_record(const uint8_t cluster_key[32], const char *cert_pem, const char *key_pem,
                      json_t **out);
+/* Only the key of such a record, which the caller wipes and frees. */
+int authority_open_key(const json_t *record, const uint8_t cluster_key[32], char **key_pem_out);
 /* TSR_ECORRUPT: this key does not open it. The caller frees *out. */
 int authority_open(const json_t *record, const uint8_t cluster_key[32], struct authority *out);
 /* The same for the record in the store. TSR_ENOENT: there is none yet. */

@@ -16,6 +16,7 @@ enum ability {
     ABILITY_HANDS_OVER,    /* its vote: members/pair.c */
     ABILITY_ID_CHOSEN,     /* of image.create */
     ABILITY_IMAGE_REPLICAS,
+    ABILITY_INSTALLED_CERT,
     ABILITY_LEDGER, /* quota.check and image.stored */
     ABILITY_LINKS,
     ABILITY_LISTS_TRANSFERS,

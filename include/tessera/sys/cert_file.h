@@ -14,6 +14,7 @@ struct cert_facts {
     int64_t from_s, until_s; /* valid between these, in seconds since the epoch */
     char trouble[256];       /* why clients refuse it at any time, and what to do; or "" */
     bool mild;               /* not all clients do, so the host may use it all the same */
+    bool only_strict;        /* only those do that verify strictly, as Python 3.13 does */
     /* who signed the last certificate, if that certificate is not in the file; or "" */
     char issuer[96];
 };

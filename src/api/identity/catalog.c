@@ -4,12 +4,14 @@
  *   internal  internal_endpoint, else this host as the client named it
  *   admin     the virtual IP, else the host that holds the admin endpoint now; this host while
  *             there is none
+ * A URL that no setting gives must fit the certificate that the client trusts (api/url_fit.h).
  * Ids are digests of names: the same on every host and for ever. */
 #include "api/identity/face.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "api/url_fit.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/str.h"
@@ -91,10 +93,15 @@ static int find_origins(struct api_req *r, struct meta_view *view, struct origin
         rv = admin_origin(view, out->url[2]);
         rv = rv == TSR_ENOENT ? own_origin(r, view, out->url[2]) : rv;
     }
-    if (rv != 0) {
+    url_fit_auto_t fit = {0};
+    if (rv != 0 || (rv = url_fit_open(r, view, &fit)) != 0) {
         return rv;
     }
+    const char *const configured[INTERFACES] = {public, internal, NULL};
     for (size_t i = 0; i < INTERFACES; i++) {
+        if (configured[i] == NULL || configured[i][0] == '\0') {
+            url_fit_endpoint(&fit, out->url[i], ORIGIN_MAX);
+        }
         api_trim_slashes(out->url[i]);
     }
     return 0;

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/url_fit.h"
 #include "tessera/model/config.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
@@ -94,15 +95,18 @@ static bool find_target(const struct api_req *r, const json_t *record, char out[
     uint64_t ids[TRANSFERS_TARGETS_MAX];
     struct network ip;
     meta_view_auto_t *view = NULL;
+    url_fit_auto_t fit = {0};
     bool found = false;
     size_t count = transfers_targets(http_conn(r->http), ids, &ip);
-    if (count == 0 || !client_follows(r) || meta_view_open(r->o->meta, &view) != 0) {
+    if (count == 0 || !client_follows(r) || meta_view_open(r->o->meta, &view) != 0 ||
+        url_fit_open(r, view, &fit) != 0) {
         return false;
     }
     for (size_t i = 0; i < count && !found; i++) {
         json_auto_t *host = NULL;
         found = has_replica(record, ids[i]) && meta_host_get(view, ids[i], &host) == 0 &&
-                is_usable(r, host, &ip) && str_copy(out, URL_MAX, json_str(host, "api_url"));
+                is_usable(r, host, &ip) && url_fit_accepts(&fit, json_str(host, "api_url")) &&
+                str_copy(out, URL_MAX, json_str(host, "api_url"));
     }
     return found;
 }

@@ -10,6 +10,7 @@
 #include "api/face.h"
 #include "api/ui/sites.h"
 #include "api/ui/files.h"
+#include "api/url_fit.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -160,7 +161,11 @@ void api_ui_redirect(struct api_req *r)
  * connection shows it. */
 static void authority(struct api_req *r)
 {
-    if (!r->o->own_authority) {
+    url_fit_auto_t fit = {0};
+    if (!r->local && !url_fit_open_or_reply(r, &fit)) {
+        return;
+    }
+    if (!r->o->own_authority || fit.trusted == PRESENTED_INSTALLED) {
         api_errorf(r, TSR_ENOENT,
                    "The API uses the operator's own certificate, whose authority this host does "
                    "not have.");

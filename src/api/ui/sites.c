@@ -7,6 +7,7 @@
 #include <arpa/inet.h>
 #include <string.h>
 
+#include "api/url_fit.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/http_client.h"
@@ -123,10 +124,31 @@ static bool site_json(void *arg, const char *origin, const char *state)
     return false;
 }
 
+/* Where the browser would refuse the certificate, it gets the URL by which it came, once. */
+static void keep_accepted(const struct api_req *r, const struct url_fit *fit, json_t *list)
+{
+    char own[ORIGIN_SIZE];
+    size_t count = json_array_size(list);
+    size_t configured = r->o->public_endpoint != NULL && r->o->public_endpoint[0] != '\0';
+    for (size_t i = count; i > configured; i--) {
+        if (!url_fit_accepts(fit, json_str(json_array_get(list, i - 1), "url"))) {
+            (void)json_array_remove(list, i - 1);
+        }
+    }
+    if (json_array_size(list) < count && origin_of(fit->origin, own) && !api_site_known(r, own)) {
+        (void)json_array_append_new(list, json_pack("{s:s,s:s}", "url", own, "state", "up"));
+    }
+}
+
 static void endpoints(struct api_req *r)
 {
+    url_fit_auto_t fit = {0};
+    if (!r->local && !url_fit_open_or_reply(r, &fit)) {
+        return;
+    }
     json_t *list = json_array();
     (void)sites_find(r, site_json, list);
+    keep_accepted(r, &fit, list);
     api_json(r, 200, json_pack("{s:o}", "endpoints", list));
 }
 

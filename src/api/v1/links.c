@@ -9,6 +9,7 @@
 #include "api/v1/cluster.h"
 #include "api/image/face.h"
 #include "api/stale.h"
+#include "api/url_fit.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -164,6 +165,10 @@ static void base_url(struct api_req *r, struct meta_view *view, char *out, size_
     if (r->local && !configured && meta_host_get(view, r->o->self, &host) == 0) {
         (void)str_copy(out, size, json_str_or(host, "api_url", ""));
         api_trim_slashes(out);
+        url_fit_auto_t fit = {0};
+        if (url_fit_open(r, view, &fit) == 0) {
+            url_fit_endpoint(&fit, out, size);
+        }
     }
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/image/face.h"
+#include "api/url_fit.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/image/pieces.h"
@@ -25,6 +26,22 @@ static void refuse(struct api_req *r, int status, const struct err *err)
     api_error(r, status, err);
 }
 
+/* Clients send pieces to all `hosts`, whose order is that of `pieces`. So a URL whose certificate
+ * the client would refuse is replaced, and not left out. */
+static void reply_upload(struct api_req *r, int http, json_t *upload)
+{
+    url_fit_auto_t fit = {0};
+    json_t *urls = r->local ? NULL : json_arr(upload, "hosts");
+    if (urls != NULL && !url_fit_open_or_reply(r, &fit)) {
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(urls); i++) {
+        const char *url = json_string_value(json_array_get(urls, i));
+        (void)json_array_set_new(urls, i, json_string(url_fit_choose(&fit, url)));
+    }
+    api_json(r, http, json_incref(upload));
+}
+
 static void answer(struct api_req *r, int http, int status, json_t *result, const struct err *err)
 {
     if (api_release(r)) {
@@ -33,7 +50,7 @@ static void answer(struct api_req *r, int http, int status, json_t *result, cons
     if (status != 0) {
         refuse(r, status, err);
     } else {
-        api_json(r, http, json_incref(result));
+        reply_upload(r, http, result);
     }
 }
 

@@ -55,6 +55,11 @@ static const char *use_of(const json_t *cert)
     return strcmp(use, "hosts and clients") == 0 ? "all" : use;
 }
 
+static const json_t *installed_of(const json_t *all)
+{
+    return json_obj(json_obj(all, "installed"), "certificate");
+}
+
 static void print_table(const json_t *all)
 {
     static const char *const titles[] = {"HOST",  "FOR",  "STATE",      "FROM",
@@ -69,6 +74,9 @@ static void print_table(const json_t *all)
     json_array_foreach(json_arr(all, "certificates"), i, c)
     {
         add_row(t, json_str_or(c, "host", "?"), use_of(c), json_str_or(c, "state", "?"), c);
+    }
+    if (installed_of(all) != NULL) {
+        add_row(t, "-", "clients", "installed", installed_of(all));
     }
     table_print(t);
 }
@@ -108,6 +116,11 @@ static void print_details(const json_t *all)
                      : strcmp(signer, "old") == 0   ? "the old authority"
                                                     : json_str_or(c, "issuer", "?"));
         print_names(json_arr(c, "names"));
+    }
+    if (installed_of(all) != NULL) {
+        (void)printf("\nInstalled for clients, signed by %s:\n",
+                     json_str_or(installed_of(all), "issuer", "?"));
+        print_names(json_arr(installed_of(all), "names"));
     }
 }
 

@@ -58,17 +58,24 @@ void cli_print_notes(const json_t *answer)
 
 static void print_next_steps(struct cli *cli, const json_t *answer, const json_t *status)
 {
-    const char *url = json_str(answer, "api_url");
+    /* The admin endpoint is at the virtual IP if there is one, so its URL outlives this host. */
+    json_auto_t *endpoint = NULL;
+    (void)cli_try(cli, "GET", "/v1/admin-endpoint", NULL, &endpoint);
+    const char *url = json_str_or(endpoint, "url", json_str(answer, "api_url"));
     if (url != NULL && cli_try(cli, "GET", "/ui/", NULL, NULL) == 200) { /* it can be turned off */
         (void)printf("web UI: %s/ui/\n", url);
     }
     checklist_print(status);
-    (void)fputs("\nNext steps:\n"
-                "  Upload an image with `tessera image upload FILE`.\n"
-                "  To add a host, run `tessera cluster token create` here, and then\n"
-                "  `tessera cluster join TOKEN` on the new host.\n"
-                "  If this will be the only host, run `tessera config set replicas 1`.\n",
-                stdout);
+    /* An image without an owner cannot be shared. A host cannot look up the projects of a Keystone.
+     */
+    bool knows_projects =
+        cli_try(cli, "GET", "/identity/v3/projects?name=admin", NULL, NULL) == 200;
+    (void)printf("\nNext steps:\n"
+                 "  Upload an image with `tessera image upload FILE --owner %s`.\n"
+                 "  To add a host, run `tessera cluster token create` here, and then\n"
+                 "  `tessera cluster join TOKEN` on the new host.\n"
+                 "  If this will be the only host, run `tessera config set replicas 1`.\n",
+                 knows_projects ? "admin" : "PROJECT_ID");
 }
 
 /* --- the virtual IP ------------------------------------------------------------------------- */

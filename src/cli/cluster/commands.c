@@ -120,6 +120,22 @@ const struct cli_command cli_cluster_commands[] = {
         .run = cmd_cert_list,
     },
     {
+        .name = "cert install",
+        .args = "CHAIN [KEY] | --remove [--yes]",
+        .group = CLI_GROUP_CLUSTER,
+        .help = "Install or renew your own certificate on all hosts",
+        .details =
+            "CHAIN is a PEM file with the certificate, followed by those of its issuers. KEY "
+            "has the private key, unless that is in CHAIN too. Hosts present the certificate "
+            "for its DNS names, and keep their own for addresses. Hosts that join or return "
+            "later get it automatically.",
+        .options = CLI_OPTIONS({"--remove", "Remove the installed certificate"},
+                               {"--yes", "Do not ask for confirmation"}),
+        .examples = CLI_EXAMPLES("tessera cert install fullchain.pem privkey.pem",
+                                 "tessera cert install --remove"),
+        .run = cmd_cert_install,
+    },
+    {
         .name = "cert renew",
         .args = "HOST | --all",
         .group = CLI_GROUP_CLUSTER,

@@ -17,6 +17,7 @@ int cmd_config_unset(struct cli *cli);
 int cmd_config_adopt(struct cli *cli);
 int cmd_config_confirm(struct cli *cli);
 int cmd_cert_list(struct cli *cli);
+int cmd_cert_install(struct cli *cli);
 int cmd_cert_renew(struct cli *cli);
 int cmd_cert_rotate(struct cli *cli);
 int cmd_endpoint_show(struct cli *cli);

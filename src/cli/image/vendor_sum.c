@@ -66,26 +66,14 @@ bool vendor_sum_take(struct cli *cli, struct vendor_sum *out)
 
 static int read_list(const char *path, struct buf *out)
 {
-    char piece[4096];
-    int64_t size;
-    ssize_t n = 0;
-    int fd = user_file_read(path, &size);
-    if (fd < 0) {
-        return CLI_FAILED;
-    }
-    while (out->size <= CHECKSUMS_MAX && (n = read(fd, piece, sizeof(piece))) > 0) {
-        if (buf_append(out, piece, (size_t)n) != 0) {
-            tsr_out_of_memory();
-        }
-    }
-    if (n < 0) {
-        user_file_complain(path, errno);
-    } else if (out->size > CHECKSUMS_MAX) {
+    int error = user_file_load(path, CHECKSUMS_MAX, out);
+    if (error == EFBIG) {
         (void)fprintf(stderr, "tessera: %s is larger than 1 MiB, so it is no list of checksums\n",
                       path);
+    } else if (error != 0) {
+        user_file_complain(path, error);
     }
-    (void)close(fd);
-    return n == 0 && out->size <= CHECKSUMS_MAX ? CLI_OK : CLI_FAILED;
+    return error == 0 ? CLI_OK : CLI_FAILED;
 }
 
 /* One request. After a redirect, *@url is its target, and @out stays empty. The server is not the

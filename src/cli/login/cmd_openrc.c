@@ -4,10 +4,14 @@
 
 #include "cli/cli.h"
 #include "cli/login/commands.h"
+#include "cli/user_file.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
+#include "tessera/sys/cert_about.h"
+
+enum { CA_FILE_MAX = 4 * 1024 * 1024 };
 
 /* A value of the query; nothing for NULL. */
 static void put(char **path, const char *name, const char *value)
@@ -29,6 +33,22 @@ static void put_ca_file(const char *path)
     (void)fputs(line.data, stdout);
 }
 
+/* The cluster's name and its addresses may have certificates of different authorities, and the RC
+ * file's URL must fit its OS_CACERT. On the local socket only that file can tell which one is
+ * meant. NULL: it is unknown, as for a path on another machine. */
+static const char *authority_in_ca_file(struct cli *cli)
+{
+    buf_auto_t trusted = {0};
+    json_auto_t *all = NULL;
+    if (cli->socket == NULL || cli->ca_file == NULL ||
+        user_file_load(cli->ca_file, CA_FILE_MAX, &trusted) != 0 ||
+        cli_try(cli, "GET", "/v1/certs", NULL, &all) != 200) {
+        return NULL;
+    }
+    const char *own = json_str_or(json_array_get(json_arr(all, "authorities"), 0), "pem", "");
+    return cert_accepted(own, trusted.data, NULL) ? "cluster" : "operator";
+}
+
 int cmd_openrc(struct cli *cli)
 {
     const char *project = cli_option(cli, "--project"), *user = cli_option(cli, "--user");
@@ -44,6 +64,7 @@ int cmd_openrc(struct cli *cli)
     put(&path, "interface", interface);
     int rv = cli_connect(cli);
     if (rv == CLI_OK) {
+        put(&path, "authority", authority_in_ca_file(cli));
         rv = cli_call(cli, "GET", path, NULL, &answer);
     }
     if (rv == CLI_OK && cli->json) {

@@ -102,21 +102,31 @@ static char *known_of(const json_t *record)
     return joined(&text);
 }
 
-int authority_open(const json_t *record, const uint8_t cluster_key[32], struct authority *out)
+int authority_open_key(const json_t *record, const uint8_t cluster_key[32], char **key_pem_out)
 {
-    uint8_t sealed[8192], *key = NULL;
-    size_t key_size = 0;
     const char *text = json_str_or(record, "key", "");
-    *out = (struct authority){0};
-    long n = base64url_decode(text, strlen(text), sealed, sizeof(sealed));
+    size_t text_size = strlen(text), key_size = 0;
+    uint8_t *sealed = tsr_need(malloc(text_size + 1)), *key = NULL;
+    long n = base64url_decode(text, text_size, sealed, text_size);
     int rv = n < 0 ? TSR_ECORRUPT : seal_decrypt(cluster_key, sealed, (size_t)n, &key, &key_size);
+    free(sealed);
     if (rv != 0) {
         return rv;
     }
-    out->key = tsr_need(calloc(1, key_size + 1));
-    memcpy(out->key, key, key_size);
+    *key_pem_out = tsr_need(calloc(1, key_size + 1));
+    memcpy(*key_pem_out, key, key_size);
     explicit_bzero(key, key_size);
     free(key);
+    return 0;
+}
+
+int authority_open(const json_t *record, const uint8_t cluster_key[32], struct authority *out)
+{
+    *out = (struct authority){0};
+    int rv = authority_open_key(record, cluster_key, &out->key);
+    if (rv != 0) {
+        return rv;
+    }
     out->version = json_int(record, "version", 0);
     out->cert = copy(json_str_or(record, "cert", ""));
     out->trusted = authority_trusted(record);

@@ -19,6 +19,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/authority.h"
+#include "tessera/cluster/installed_cert.h"
 #include "tessera/sys/cert_about.h"
 
 enum { DAY_S = 86400, TOLD_MAX = 64 * 1024, RENEW_WAIT_MS = 7000 };
@@ -125,12 +126,44 @@ json_t *certificates_change(struct cluster *c, const struct hosts *hosts)
                      away);
 }
 
+json_t *certificates_installed(struct cluster *c, const json_t *record)
+{
+    if (record == NULL) {
+        return json_null();
+    }
+    json_t *out = json_pack("{s:s*,s:s*}", "chain_issuer", json_str(record, "chain_issuer"),
+                            "warning", json_str(record, "warning"));
+    describe(c, out, json_str_or(record, "cert", ""));
+    (void)json_object_set(out, "names", json_arr(record, "names")); /* without its addresses */
+    return out;
+}
+
+/* The installed certificate, and the hosts that present something else for its names. */
+static json_t *installed_state(struct cluster *c, const json_t *record, const struct hosts *hosts)
+{
+    json_t *waits = json_array(), *away = json_array(), *overriding = json_array();
+    hosts_each(h, hosts) {
+        if (installed_cert_is_behind(record, h)) {
+            (void)json_array_append_new(h->state == HOST_DOWN ? away : waits, json_string(h->name));
+        } else if (record != NULL && json_str(h->certificates, "api") != NULL) {
+            (void)json_array_append_new(overriding, json_string(h->name));
+        }
+    }
+    return json_pack("{s:o,s:o,s:o,s:o}", "certificate", certificates_installed(c, record),
+                     "waits_for", waits, "away", away, "overridden_by", overriding);
+}
+
 void certificates_op_list(struct cluster_op *op)
 {
     struct cluster *c = op->c;
     json_auto_t *record = authority_stored(c->o.meta);
     if (record == NULL) {
         op_fail(op, TSR_EUNAVAILABLE, "this host does not know the cluster's authority yet");
+        return;
+    }
+    json_auto_t *installed = NULL;
+    if (installed_cert_read(c->o.meta, &installed) != 0) {
+        op_fail(op, TSR_EUNAVAILABLE, "the record of the installed certificate cannot be read");
         return;
     }
     json_auto_t *shown = roster_read(c);
@@ -144,8 +177,9 @@ void certificates_op_list(struct cluster_op *op)
     add_authority(c, authorities, "next", json_str(json_obj(record, "next"), "cert"));
     add_authority(c, authorities, "old", json_str(record, "old"));
     op_done(op, 0,
-            json_pack("{s:o,s:o,s:o}", "authorities", authorities, "certificates",
-                      all_certs(c, record, hosts, shown), "change", certificates_change(c, hosts)),
+            json_pack("{s:o,s:o,s:o,s:o}", "authorities", authorities, "certificates",
+                      all_certs(c, record, hosts, shown), "change", certificates_change(c, hosts),
+                      "installed", installed_state(c, installed, hosts)),
             NULL);
 }
 

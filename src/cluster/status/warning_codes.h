@@ -96,15 +96,21 @@
       "Fix the program. The text includes its last message.")                                      \
     X(CERT_EXPIRES, WARNING,                                                                       \
       "A certificate has expired or expires within 30 days: a host's own, one that a setting "     \
-      "names, or that of the cluster's authority. The text says which.",                           \
-      "Put a new certificate into the file that the text names. A host renews its own "            \
+      "names, the installed one, or that of the cluster's authority. The text says which.",        \
+      "Install a new certificate, or put it into the file that the text names. A host renews its " \
+      "own "                                                                                       \
       "certificate automatically; if that fails, its log says why, and `tessera cert renew HOST` " \
       "tries again. To replace the authority, run `tessera cert rotate-ca`, give clients the new " \
       "`certs/ca.pem`, and run `tessera cert rotate-ca --finish`.")                                \
     X(CERT_INVALID, WARNING,                                                                       \
       "Clients refuse a certificate although it has not expired: one that a setting names, "       \
-      "or that of the cluster's authority. The text says why.",                                    \
+      "the installed one, or that of the cluster's authority. The text says why.",                 \
       "Replace the certificate as the text says, then reload the settings.")                       \
+    X(CERT_MISSING, WARNING,                                                                       \
+      "A host lacks the certificate that clients expect, so they will fail when it gets the "      \
+      "virtual IP or their requests.",                                                             \
+      "Give all hosts one certificate with `tessera cert install CHAIN KEY`. A host's own "        \
+      "`api_cert_file` overrides it, so correct or remove that.")                                  \
     X(CERT_REFUSED, ERROR,                                                                         \
       "A host and all others that it reaches refuse each other's certificates. The authority "     \
       "was replaced, and the host came back with an older disk.",                                  \

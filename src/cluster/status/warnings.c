@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cluster/caches/caches.h"
+#include "cluster/certificates/certificates.h"
 #include "cluster/disks/disks.h"
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/members/hosts.h"
@@ -275,6 +276,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
     endpoint_warnings(c, list, hosts);
     if (records != NULL) {
         pair_warnings(c, list, records);
+        coverage_warnings(c, list, records);
     }
     caches_warnings(c, list);
     add_runs(c, list, out);

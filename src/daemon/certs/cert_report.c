@@ -12,6 +12,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/meta.h"
 #include "tessera/sys/cert.h"
+#include "tessera/sys/tls_sni.h"
 
 enum { AGAIN_MS = 5000 /* there is no leader, or it runs an older version */ };
 
@@ -40,8 +41,9 @@ static json_t *facts(const struct daemon *d)
 {
     char_auto_t *api = tls_shown(d->api_tls);
     bool own = api != NULL && strcmp(api, d->files.cert_pem) != 0;
-    return json_pack("{s:s,s:s*,s:o}", "host", d->files.cert_pem, "api", own ? api : NULL,
-                     "trusted", fingerprints(d->files.ca_pem));
+    return json_pack("{s:s,s:s*,s:s*,s:o}", "host", d->files.cert_pem, "api", own ? api : NULL,
+                     "installed", tls_sni_fingerprint(d->api_tls), "trusted",
+                     fingerprints(d->files.ca_pem));
 }
 
 /* Whether the record says the same. Also true while this host has no record. */

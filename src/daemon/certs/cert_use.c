@@ -11,6 +11,7 @@
 #include "tessera/base/str.h"
 #include "tessera/model/warning.h"
 #include "tessera/sys/fs.h"
+#include "tessera/sys/tls_sni.h"
 
 enum { PEM_MAX = 1024 * 1024, DAY_S = 86400, SOON_DAYS = 30, NOW_DAYS = 7, TEXT = 480 };
 
@@ -100,6 +101,11 @@ int cert_uses_load(struct daemon *d, const struct config *cfg, struct cert_uses 
         return own ? err_set(err, rv, "api_cert_file %.80s: %.160s", out->list[0].path,
                              trouble[0] != '\0' ? trouble : why.msg)
                    : err_set(err, rv, "%s", why.msg);
+    }
+    if (!own && d->installed.tls != NULL && tls_sni_add(*api_tls, d->installed.tls) != 0) {
+        tls_unref(*api_tls);
+        *api_tls = NULL;
+        return err_set(err, TSR_ENOMEM, "out of memory");
     }
     if (!own) {
         struct cert_use *u = use_add(out, NULL, "", new_authority);

@@ -264,7 +264,7 @@ static void look(struct timer *timer)
     int64_t now = loop_wall_us(d->control) / 1000000;
     bool good = !d->certificate_due && is_fit(d, NULL, 0, now);
     bool is_due = !good && clock_plausible(d, now);
-    bool wanted = d->tls_due || authority_changed(d) || is_due;
+    bool wanted = installed_follow(d) || d->tls_due || authority_changed(d) || is_due;
     if (wanted && loop_now_ms(d->control) >= d->certificate_next_ms) {
         reload_certificate(d);
     }
@@ -280,6 +280,7 @@ static void look(struct timer *timer)
 
 void certificate_keep(struct daemon *d)
 {
+    installed_watch(d);
     timer_init(&d->certificate_timer, d->control, look);
     timer_start(&d->certificate_timer, 1);
 }

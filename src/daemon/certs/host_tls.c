@@ -88,6 +88,7 @@ void host_tls_close(struct daemon *d)
 /* The authority's key is in the store, which may need a connection to the others first (rejoin). */
 int host_tls_renew(struct daemon *d, struct err *err)
 {
+    (void)installed_follow(d);
     if (!certificate_renew(d, &d->cfg) && !d->tls_due) {
         return 0;
     }

@@ -314,12 +314,27 @@ static void note_acting_settings(const struct restore *r)
     }
 }
 
+/* A backup without secrets lacks the certificate, but the hosts' records show that there was one.
+ */
+static void note_installed_cert(const struct restore *r)
+{
+    hosts_each(h, r->hosts) {
+        if (json_str(h->certificates, "installed") != NULL) {
+            (void)json_array_append_new(
+                r->notes, json_string("The backup lacks the certificate for clients, so run "
+                                      "`tessera cert install CHAIN KEY` again."));
+            return;
+        }
+    }
+}
+
 /* Makes a new authority, a new key for tokens, and a password for admin, as for a new cluster. */
 static int add_secrets(struct restore *r, const char *password, json_t *commands)
 {
     json_auto_t *authority = NULL, *first = NULL;
     json_t *command;
     size_t i;
+    note_installed_cert(r);
     int rv = authority_record(r->files.cluster_key, r->files.ca_pem, r->ca_key, &authority);
     if (rv != 0) {
         return rv;

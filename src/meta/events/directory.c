@@ -180,8 +180,24 @@ static void tell_backup(const struct event_change *c)
 }
 
 /* The record of the cluster's authority (include/tessera/cluster/authority.h). */
+static void tell_installed_cert(const struct event_change *c)
+{
+    if (c->next != NULL) {
+        event_tell(c, "certificate.installed", &cluster_object,
+                   "The certificate %.12s was installed for clients.",
+                   json_str_or(c->next, "fingerprint", "?"));
+    } else {
+        event_tell(c, "certificate.removed", &cluster_object,
+                   "The installed certificate was removed.");
+    }
+}
+
 static void tell_authority(const struct event_change *c)
 {
+    if (strcmp(c->id, "clients") == 0) {
+        tell_installed_cert(c);
+        return;
+    }
     const char *before = json_str_or(c->old, "step", ""), *now = json_str_or(c->next, "step", "");
     if (strcmp(c->id, "ca") != 0 || c->old == NULL || c->next == NULL || strcmp(before, now) == 0) {
         return;

@@ -4,13 +4,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include "sys/keys/pem.h"
 #include "sys/keys/trust.h"
 #include "tessera/base/id.h"
+#include "tessera/base/network.h"
 #include "tessera/base/str.h"
 
 static X509 *first_in(const char *pem)
@@ -102,6 +105,78 @@ json_t *cert_about(const char *pem)
     X509_free(cert);
     ERR_clear_error();
     return out;
+}
+
+static const char *entry_at(const json_t *names, size_t index)
+{
+    const char *entry = json_string_value(json_array_get(names, index));
+    return entry != NULL ? entry : "";
+}
+
+const char *cert_names_at(const json_t *names, size_t index)
+{
+    const char *entry = entry_at(names, index), *colon = strchr(entry, ':');
+    return colon != NULL ? colon + 1 : entry;
+}
+
+static bool dns_name_covers(const char *pattern, const char *host)
+{
+    size_t label = strcspn(host, ".");
+    if (str_starts(pattern, "*.") && strchr(pattern + 2, '.') != NULL && label > 0) {
+        pattern++;
+        host += label;
+    }
+    size_t size = strlen(pattern);
+    return size > 0 && strncasecmp(pattern, host, size) == 0 &&
+           (host[size] == '\0' || strcmp(host + size, ".") == 0);
+}
+
+bool cert_names_cover(const json_t *names, const char *host)
+{
+    uint8_t wanted[NETWORK_ADDRESS], address[NETWORK_ADDRESS];
+    bool is_address = network_address(host, wanted);
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = cert_names_at(names, i);
+        if (!str_starts(entry_at(names, i), is_address ? "IP:" : "DNS:")) {
+            continue;
+        }
+        if (is_address
+                ? network_address(name, address) && memcmp(address, wanted, sizeof(wanted)) == 0
+                : dns_name_covers(name, host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool covers_any(const json_t *names, const json_t *hosts)
+{
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        if (cert_names_cover(names, cert_names_at(hosts, i))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool cert_names_overlap(const json_t *a, const json_t *b)
+{
+    return covers_any(a, b) || covers_any(b, a);
+}
+
+char *cert_chain_alone(const char *pem)
+{
+    STACK_OF(X509) *chain = NULL;
+    BIO *bio = BIO_new(BIO_s_mem());
+    bool good = bio != NULL && trust_read(pem, &chain) == 0;
+    for (int i = 0; good && i < sk_X509_num(chain); i++) {
+        good = PEM_write_bio_X509(bio, sk_X509_value(chain, i)) == 1;
+    }
+    char *text = good ? pem_of_bio(bio) : NULL;
+    BIO_free(bio);
+    sk_X509_pop_free(chain, X509_free);
+    ERR_clear_error();
+    return text;
 }
 
 bool cert_issued_by(const char *pem, const char *ca_pem)

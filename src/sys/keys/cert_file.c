@@ -243,7 +243,8 @@ static void check_verified(STACK_OF(X509) * chain, struct cert_facts *out)
     int at = 0, last = sk_X509_num(chain) - 1;
     int fault = find_fault(chain, 0, &at);
     const char *who = "clients refuse it";
-    if (fault == X509_V_OK) {
+    bool only_strict = fault == X509_V_OK;
+    if (only_strict) {
         who = "clients with Python 3.13 or later refuse it";
         fault = find_fault(chain, X509_V_FLAG_X509_STRICT, &at);
     }
@@ -254,6 +255,7 @@ static void check_verified(STACK_OF(X509) * chain, struct cert_facts *out)
     }
     if (fault != X509_V_OK) {
         out->mild = true;
+        out->only_strict = only_strict;
         name_text(X509_get_subject_name(sk_X509_value(chain, at)), name, sizeof(name));
         (void)snprintf(
             out->trouble, sizeof(out->trouble),

@@ -14,7 +14,10 @@
 #include "sys/keys/pem.h"
 #include "sys/keys/trust.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/cert_about.h"
+#include "tessera/sys/tls_sni.h"
 
 enum { TLS_ALPN_MAX = 64, TLS_CHAIN_MAX = 8 };
 
@@ -25,6 +28,8 @@ struct tls {
     unsigned char alpn[TLS_ALPN_MAX + 1]; /* length byte, then the name */
     unsigned alpn_size;                   /* with the length byte; 0 = none */
     STACK_OF(X509) * known;               /* peers that are accepted by themselves; NULL: none */
+    SSL_CTX *named;                       /* of tls_sni_add, or NULL */
+    json_t *about_named;                  /* its cert_about */
 };
 
 static void sigpipe_ignore_once(void)
@@ -234,6 +239,8 @@ void tls_unref(struct tls *tls)
     if (tls != NULL && atomic_fetch_sub(&tls->refs, 1) == 1) {
         SSL_CTX_free(tls->ctx);
         sk_X509_pop_free(tls->known, X509_free);
+        SSL_CTX_free(tls->named);
+        json_decref(tls->about_named);
         free(tls);
     }
 }
@@ -248,6 +255,42 @@ static bool address_literal(const char *name)
 {
     unsigned char bytes[16];
     return inet_pton(AF_INET, name, bytes) == 1 || inet_pton(AF_INET6, name, bytes) == 1;
+}
+
+/* Some clients send an address as the name, although RFC 6066 forbids it. */
+static int sni_select(SSL *ssl, int *alert, void *arg)
+{
+    const struct tls *tls = arg;
+    const char *name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+    if (name == NULL || address_literal(name) ||
+        !cert_names_cover(json_arr(tls->about_named, "names"), name)) {
+        return SSL_TLSEXT_ERR_NOACK;
+    }
+    if (SSL_set_SSL_CTX(ssl, tls->named) == NULL) {
+        *alert = SSL_AD_INTERNAL_ERROR;
+        return SSL_TLSEXT_ERR_ALERT_FATAL;
+    }
+    return SSL_TLSEXT_ERR_OK;
+}
+
+int tls_sni_add(struct tls *server, const struct tls *named)
+{
+    tsr_assert(server->role == TLS_SERVER && server->about_named == NULL);
+    tsr_assert(named->alpn_size == 0 && named->known == NULL); /* their callbacks point to @named */
+    char_auto_t *pem = tls_shown(named);
+    server->about_named = cert_about(pem);
+    if (server->about_named == NULL || SSL_CTX_up_ref(named->ctx) != 1) {
+        return TSR_ENOMEM;
+    }
+    server->named = named->ctx;
+    SSL_CTX_set_tlsext_servername_callback(server->ctx, sni_select);
+    SSL_CTX_set_tlsext_servername_arg(server->ctx, server);
+    return 0;
+}
+
+const char *tls_sni_fingerprint(const struct tls *server)
+{
+    return json_str(server->about_named, "fingerprint");
 }
 
 static bool expect_name(SSL *ssl, const char *name)

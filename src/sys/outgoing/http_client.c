@@ -223,9 +223,23 @@ static int pin_check_cb(X509_STORE_CTX *ctx, void *arg)
     return 0;
 }
 
+/* For its DNS name a host may present the operator's certificate, which the pinned authority has
+ * not signed. Asked for no name, it presents its own. libcurl has no option for that. */
+static void omit_server_name_cb(const SSL *ssl, int where, int result)
+{
+    (void)result;
+    if ((where & SSL_CB_HANDSHAKE_START) != 0) {
+        (void)SSL_set_tlsext_host_name((SSL *)(uintptr_t)ssl, NULL);
+    }
+}
+
 static CURLcode pin_setup_cb(CURL *curl, void *ssl_ctx, void *arg)
 {
+    const struct call *call = arg;
     (void)curl;
+    if (call->request->pin_root_sha256 != NULL) {
+        SSL_CTX_set_info_callback(ssl_ctx, omit_server_name_cb);
+    }
     SSL_CTX_set_verify(ssl_ctx, SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_cert_verify_callback(ssl_ctx, pin_check_cb, arg);
     return CURLE_OK;

@@ -12,7 +12,7 @@ import jsonschema
 import yaml
 
 import lib
-from lib import caches
+from lib import caches, company
 
 ROUTE = re.compile(r'\{HTTP_METHOD_(\w+),\s*"(/v1/[^"]*)",\s*\w+,([^}]*)\}')
 ACCESS = {"API_LOCAL": "local", "API_ADMIN": "admin", "API_OPEN": "open", "API_TICKET": "open"}
@@ -218,6 +218,9 @@ def administration(api):
     api("checkHostsStop", hosts="host1,host2")
     api("removeListedOrphans", listing=api("listOrphans", after="")["listing"])
     api("getOpenrc", format="json")
+    chain, key = (pathlib.Path(path).read_text(encoding="utf-8") for path in company.Company(api.cluster.dir).issue())
+    for dry_run in True, False:
+        api("installCertificate", {"certificate": chain, "private_key": key, "dry_run": dry_run})
     api("rotateAuthority", {"step": "begin"})
     api("updateHost", {"maintenance": True})
     for name, operation in api.operations.items():
@@ -225,6 +228,7 @@ def administration(api):
             api(name)
     api("deleteQuota")
     api("removeOrphans")
+    api("removeCertificate")
     api("renewCertificate", {"host": "host3"})
     api("startRebalance", {"version": api("getRebalance")["version"]})
 

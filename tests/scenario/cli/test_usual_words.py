@@ -27,7 +27,7 @@ WITH_JSON = """whoami; openrc; version; help; status; event list; job list; conf
 
 # The other commands need the local socket, or more than this cluster has. They get as far as they can, and may fail, but must print nothing except JSON.
 WITHOUT_SUCCESS = """keystone register; job show 1; job pause 1; job resume 1; job cancel 1; run forget none; cluster init; cluster join none;
-    cluster takeover; config adopt; config confirm; ok-to-stop host2; drain host2; host remove host1; host allow-virtual-ip; host reset --config none.conf;
+    cluster takeover; cert install --remove; config adopt; config confirm; ok-to-stop host2; drain host2; host remove host1; host allow-virtual-ip; host reset --config none.conf;
     doctor --config none.conf; disk add none; disk drain none; disk remove none; disk refetch none; disk adopt none; volume sync --config none.conf;
     volume list --config none.conf; volume grow --config none.conf; volume retire none --config none.conf; volume adopt none --config none.conf;
     ceph sync; ceph list; ceph check; cache warm i --all; cache cancel none; cache remove none; backup schedule; restore b;

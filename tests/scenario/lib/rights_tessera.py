@@ -82,6 +82,8 @@ DELETE /v1/cache-orders/none         | cluster        | 404
 GET    /v1/certs                     | cluster        | 200
 POST   /v1/certs/renew <empty>       | cluster        | -
 POST   /v1/certs/authority <empty>   | cluster        | 400
+PUT    /v1/certs/installed <empty>   | cluster        | 400
+DELETE /v1/certs/installed           | cluster        | 404
 GET    /v1/backup                    | cluster        | 200
 POST   /v1/runs <empty>              | cluster        | 400
 DELETE /v1/runs/none                 | cluster        | 404

@@ -141,6 +141,8 @@ static const struct {
     {"POST", "/v1/certs/renew", "{'host':'a','x':1}", 400, NULL},
     {"POST", "/v1/certs/authority", "{'step':'begin'}", 204, "cert.rotate {'step':'begin'}"},
     {"POST", "/v1/certs/authority", "{'host':'a'}", 400, NULL},
+    {"PUT", "/v1/certs/installed", "{'certificate':'c'}", 400, NULL},
+    {"PUT", "/v1/certs/installed", "{'certificate':'c','private_key':'k','dry_run':1}", 400, NULL},
     {"POST", "/v1/scrub", NULL, 204, "scrub.start {}"},
     {"DELETE", "/v1/orphans", NULL, 204, "orphans.remove {}"},
     {"DELETE", "/v1/orphans?hosts=", NULL, 204, "orphans.remove {'hosts':[]}"},

@@ -108,6 +108,10 @@ static const struct {
      "A backup of the cluster was sent, with its secrets."},
     {"{'op':'dir.delete','kind':'backup','id':'b'}", NULL, NULL},
 
+    {"{'op':'dir.put','kind':'secret','id':'clients','value':{'fingerprint':'0123456789abcdef'}}",
+     "certificate.installed", "The certificate 0123456789ab was installed for clients."},
+    {"{'op':'dir.delete','kind':'secret','id':'clients'}", "certificate.removed",
+     "The installed certificate was removed."},
     {"{'op':'dir.put','kind':'secret','id':'ca','value':{}}", NULL, NULL},
     {"{'op':'dir.put','kind':'secret','id':'ca','value':{'step':'trust'}}",
      "authority.change_started", "A new certificate authority was created: hosts trust both."},

@@ -195,6 +195,14 @@ static bool awaits_report(const struct move_view *v, const struct rule *r,
            (from->flaws & FLAW_UNHEARD) == 0;
 }
 
+/* An idle log goes on looking slow after a freeze has ended. So while the leader waits, it commits
+ * a trial in each round, which measures all logs again. */
+static bool measures_again(const struct move_view *v, const struct rule *r)
+{
+    return r->flaw == FLAW_SLOW_LOG && !v->keeps_lead && !v->leadership_moves &&
+           v->now_ms - v->proven_ms >= MOMENT_MS / 10;
+}
+
 struct move_choice move_choice_next(const struct move_view *view, struct move_memory *memory)
 {
     struct move_choice choice = {.step = CHOICE_NOTHING};
@@ -212,12 +220,13 @@ struct move_choice move_choice_next(const struct move_view *view, struct move_me
         if (k->from != from->id) {
             *k = (struct move_case){from->id, view->now_ms, from->serving};
         }
-        if (choice.step > CHOICE_TRIAL_COMMIT || !is_due(view, r, from, k)) {
+        if (choice.step > CHOICE_TRIAL_COMMIT) {
             continue;
         }
-        if (r->proof == BY_TRIAL && !proven) {
+        bool due = is_due(view, r, from, k);
+        if (due ? r->proof == BY_TRIAL && !proven : measures_again(view, r)) {
             choice.step = CHOICE_TRIAL_COMMIT;
-        } else if (!awaits_report(view, r, from)) {
+        } else if (due && !awaits_report(view, r, from)) {
             choice = (struct move_choice){leads ? CHOICE_LEADERSHIP : CHOICE_ADDRESS, to, r->flaw,
                                           r->cause, r->why};
         }

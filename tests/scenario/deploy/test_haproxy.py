@@ -100,6 +100,9 @@ def test(cluster, results):
         results.check("without a majority, changes are refused", lib.wait_until(lambda: client.create("never").status == 503, 20))
         results.check("and images are served", lib.wait_until(lambda: client.download(slow)[:2] == (200, body.sha256), 20))
         client.close()
+        time.sleep(3)  # two checks of the proxy take the last writer out
+        with proxy.client(cluster, names[0]) as client:
+            results.equal("a login still gets to a host, which judges it", client.call("POST", "/identity/v3/auth/tokens", {}, token=False).status, 400)
 
 
 if __name__ == "__main__":

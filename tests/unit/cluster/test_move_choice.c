@@ -275,6 +275,19 @@ static void a_frozen_leader_is_in_no_hurry_if_it_has_the_virtual_ip(void **state
     }
 }
 
+static void a_slow_log_is_measured_again_before_it_costs_the_leadership(void **state)
+{
+    (void)state;
+    begin(3, 2);
+    hosts[0].flaws = FLAW_SLOW_LOG;
+    hosts[0].sync_ms = 3000;
+    for (unsigned round = 0; round < 4; round++) {
+        check_int(round_after(ROUND_MS).step, CHOICE_NOTHING);
+        check_int(view.proven_ms, view.now_ms);
+    }
+    check_int(round_after(ROUND_MS).step, CHOICE_LEADERSHIP);
+}
+
 static void a_flawless_borrower_gets_the_role(void **state)
 {
     (void)state;
@@ -311,5 +324,6 @@ TEST_MAIN(cmocka_unit_test(each_move_helps_and_none_is_undone),
           cmocka_unit_test(the_wait_ends_with_the_transfers_unless_the_link_has_stalled_them),
           cmocka_unit_test(a_host_whose_disk_is_in_doubt_is_no_better),
           cmocka_unit_test(a_frozen_leader_is_in_no_hurry_if_it_has_the_virtual_ip),
+          cmocka_unit_test(a_slow_log_is_measured_again_before_it_costs_the_leadership),
           cmocka_unit_test(a_flawless_borrower_gets_the_role),
           cmocka_unit_test(the_next_leader_has_the_longest_log_and_all_that_is_committed))

@@ -231,6 +231,7 @@ struct consensus_read;
 typedef void (*consensus_read_cb)(struct consensus_read *req, int status);
 struct consensus_read {
     uint64_t timeout_ms; /* 0 = 1 s */
+    bool confirm_only;   /* it ends when a majority has confirmed the leader, whatever is applied */
     consensus_read_cb cb;
     void *arg;
     void *state[8];

@@ -83,6 +83,13 @@ uint64_t lease_holder(struct cluster *c)
     return atomic_load(&c->lease->recorded_host);
 }
 
+uint64_t lease_patience_ms(struct cluster *c)
+{
+    uint64_t holder = lease_holder(c);
+    bool busy = holder != c->o.self && endpoint_had_transfers(c->o.endpoint, holder);
+    return busy ? LEASE_PATIENCE_MS : LEASE_EXPIRY_MS;
+}
+
 void lease_publish(struct cluster *c)
 {
     struct lease *lease = c->lease;
@@ -149,7 +156,7 @@ bool lease_held(struct cluster *c)
 }
 
 struct renewal {
-    uint64_t sent_ms, epoch;
+    uint64_t sent_ms, epoch, leader;
     bool handed_over; /* the previous holder has given the address up by itself */
 };
 
@@ -172,58 +179,73 @@ static void lease_extend(struct cluster *c, const struct renewal *r)
     }
 }
 
-static void renewal_settle(struct cluster *c, struct renewal *r, int status)
+static void renewal_answered(struct cluster *c, void *arg, int status, json_t *result)
 {
     struct lease *lease = c->lease;
-    lease->renewing = false;
-    if (status == 0 && r->epoch > lease->released_epoch) {
+    struct renewal *r = arg;
+    if (r->leader == lease->asked && r->sent_ms == lease->asked_ms) {
+        lease->renewing = false;
+    }
+    /* The answers of an old and a new leader may overtake each other. */
+    if (status == 0 && r->epoch > lease->released_epoch && r->sent_ms >= lease->granted_ms) {
         lease->granted_ms = r->sent_ms;
+        r->handed_over = r->handed_over && json_bool(result, "prompt", false);
         lease_extend(c, r);
     }
     free(r);
 }
 
-static void renewal_answered(struct cluster *c, void *arg, int status, json_t *result)
-{
-    (void)result;
-    renewal_settle(c, arg, status);
-}
-
 static void renewal_local(struct cluster_op *op, int status, json_t *result, const struct err *err)
 {
-    (void)result;
     (void)err;
-    renewal_settle(op->c, op->arg, status);
+    renewal_answered(op->c, op->arg, status, result);
+}
+
+bool lease_awaits_answer(struct cluster *c)
+{
+    const struct lease *lease = c->lease;
+    return lease->granted_ms < lease->asked_ms &&
+           cluster_now(c) - lease->granted_ms < LEASE_PATIENCE_MS &&
+           atomic_load(&lease->recorded_epoch) > lease->released_epoch;
+}
+
+bool lease_has_new_leader(struct cluster *c)
+{
+    return lease_awaits_answer(c) && cluster_leader_host(c) != c->lease->asked;
 }
 
 void lease_renew(struct cluster *c)
 {
     struct lease *lease = c->lease;
     endpoint_follow(c);
-    endpoint_borrow(c);
     json_auto_t *endpoint = lease_record(c);
     uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
     uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
-    bool handed_over =
-        move_cause_handed_over(json_str_or(endpoint, "reason", "")) && !endpoint_may_be_lent(c);
     uint64_t leader = cluster_leader_host(c);
     if (holder != c->o.self || epoch <= lease->released_epoch || c->stopping) {
         return;
     }
-    struct renewal now = {.sent_ms = cluster_now(c), .epoch = epoch, .handed_over = handed_over};
+    struct renewal now = {.sent_ms = cluster_now(c), .epoch = epoch, .leader = leader};
     if (epoch == lease->epoch && pair_keeps_endpoint(c, lease->granted_ms)) {
         lease_extend(c, &now);
     }
-    if (leader == 0 || lease->renewing) {
+    if (lease->renewing && leader == lease->asked) {
+        return;
+    }
+    lease->asked = leader;
+    lease->asked_ms = now.sent_ms;
+    lease->renewing = leader != 0;
+    if (leader == 0) {
         return;
     }
     struct renewal *r = tsr_need(malloc(sizeof(*r)));
     *r = now;
+    r->handed_over = move_cause_handed_over(json_str_or(endpoint, "reason", ""));
     json_t *args = json_pack("{s:I}", "epoch", (json_int_t)epoch);
     duplicate_process_tell(c, args);
-    lease->renewing = true;
     if (leader != c->o.self) {
-        cluster_peer(c, leader, PEER_LEASE, args, 1500, renewal_answered, r);
+        cluster_peer(c, leader, PEER_LEASE, args, LEASE_VALID_MS - LEASE_RENEW_MS, renewal_answered,
+                     r);
         return;
     }
     struct cluster_op *op = tsr_need(calloc(1, sizeof(*op)));
@@ -265,6 +287,8 @@ void lease_on_release(struct cluster_op *op)
 void lease_on_leader(struct cluster *c)
 {
     c->lease->granting = false; /* grants contain their term, so one from an earlier term is void */
+    c->lease->grant_failed = false;
+    c->lease->prompt_ms = 0;
     c->lease->answered_ms = cluster_now(c); /* the last answer of the previous leader is unknown */
 }
 
@@ -287,7 +311,16 @@ bool lease_is_moving(struct cluster *c)
 struct confirm {
     struct consensus_read read;
     struct cluster_op *op;
+    uint64_t term;
 };
+
+/* A leader has applied the first entry of its term, and with it all grants of earlier leaders.
+ * Later ones can only be its own. So unless one of those is in doubt, its store names the holder,
+ * however many other entries wait for a slow disk. */
+static bool knows_all_grants(const struct cluster *c, uint64_t term)
+{
+    return c->leader && c->leader_term == term && !c->lease->granting && !c->lease->grant_failed;
+}
 
 /* A majority has said whether this host still leads. The renewal is answered only if it does, if
  * the asker is still the recorded holder, and if no move has begun meanwhile. */
@@ -296,18 +329,19 @@ static void confirm_cb(struct consensus_read *read, int status)
     struct confirm *f = read->arg;
     struct cluster_op *op = f->op;
     struct cluster *c = op->c;
+    bool informed = !read->confirm_only || knows_all_grants(c, f->term);
     free(f);
     uint64_t epoch = (uint64_t)json_int(op->args, "epoch", 0);
     json_auto_t *endpoint = lease_record(c);
     bool current = endpoint != NULL && (uint64_t)json_int(endpoint, "epoch", 0) == epoch &&
                    (uint64_t)json_int(endpoint, "host", 0) == op->from;
-    if (status != 0 || !c->leader || !current || c->lease->granting) {
+    if (status != 0 || !c->leader || !informed || !current || c->lease->granting) {
         op_fail(op, status != 0 ? status : TSR_ECONFLICT, "not renewed");
         cluster_unpend(c);
         return;
     }
-    c->lease->answered_ms = cluster_now(c);
-    op_done(op, 0, json_object(), NULL);
+    c->lease->answered_ms = c->lease->renewed_ms = cluster_now(c);
+    op_done(op, 0, json_pack("{s:b}", "prompt", cluster_now(c) < c->lease->prompt_ms), NULL);
     cluster_unpend(c);
 }
 
@@ -319,7 +353,8 @@ void lease_on_renew(struct cluster_op *op)
     }
     struct confirm *f = tsr_need(calloc(1, sizeof(*f)));
     f->op = op;
-    f->read.timeout_ms = 1000;
+    f->term = c->leader_term;
+    f->read.confirm_only = knows_all_grants(c, f->term);
     f->read.cb = confirm_cb;
     f->read.arg = f;
     cluster_pend(c);
@@ -359,6 +394,7 @@ static void granted(struct cluster *c, void *arg, int status, json_t *result, co
     }
     if (same) {
         c->lease->granting = false;
+        c->lease->grant_failed = status != 0;
         c->lease->answered_ms = cluster_now(c); /* the new holder gets the full time */
     }
     if (g->op != NULL) {
@@ -385,6 +421,7 @@ void lease_grant(struct cluster *c, uint64_t host, uint64_t epoch, const char *r
     log_info("cluster", "admin endpoint to host %llu epoch=%llu reason=%s",
              (unsigned long long)host, (unsigned long long)epoch, reason);
     struct grant *g = tsr_need(calloc(1, sizeof(*g)));
+    c->lease->prompt_ms = c->lease->renewed_ms + LEASE_EXPIRY_MS;
     g->op = op;
     g->term = c->leader_term;
     g->command = tsr_need(json_pack("{s:s,s:I,s:I,s:s,s:s,s:I}", "op", "endpoint.grant", "host",
@@ -403,7 +440,7 @@ void lease_duty(struct cluster *c)
     uint64_t host = (uint64_t)json_int(endpoint, "host", 0);
     uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
 #ifndef TSR_BREAK_LEASE_WAIT
-    if (lease_unrenewed_ms(c) < LEASE_EXPIRY_MS) {
+    if (lease_unrenewed_ms(c) < lease_patience_ms(c)) {
         return;
     }
 #else

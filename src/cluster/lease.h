@@ -13,6 +13,8 @@ enum {
     LEASE_VALID_MS = 2000,
     /* The leader grants the role again when it has answered no renewal for this long. */
     LEASE_EXPIRY_MS = 3000,
+    /* A move would cut the holder's transfers, so it gets this long to come back if it had any. */
+    LEASE_PATIENCE_MS = 5000,
 };
 
 struct lease *lease_new(void); /* release it with free() */
@@ -23,11 +25,14 @@ uint64_t lease_holder(struct cluster *c); /* according to that record; 0: there 
 bool lease_held(struct cluster *c);       /* whether this host may act as the admin endpoint now */
 void lease_publish(struct cluster *c);    /* brings the answer of lease_health up to date */
 void lease_health(struct cluster *c, struct cluster_health *out); /* its fields; any thread */
+uint64_t lease_patience_ms(struct cluster *c); /* for how long a silent holder is waited for */
 void lease_op_show(struct cluster_op *op);
 
 /* The holder. */
 void lease_renew(struct cluster *c);          /* every LEASE_RENEW_MS */
 void lease_on_release(struct cluster_op *op); /* the leader asks for the role back */
+bool lease_awaits_answer(struct cluster *c);  /* a recent renewal is open, or has failed */
+bool lease_has_new_leader(struct cluster *c); /* that renewal did not go to the present leader */
 
 /* The leader. */
 void lease_on_leader(struct cluster *c); /* this host has just become the leader */

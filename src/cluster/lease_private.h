@@ -6,13 +6,17 @@
 
 struct lease {
     /* On the holder. */
-    bool renewing;           /* a renewal is on its way */
-    uint64_t sent_ms, epoch; /* of the last renewal that extended the lease; 0: there was none */
-    uint64_t granted_ms;     /* as sent_ms, without renewals that one of two voters gave itself */
-    uint64_t released_epoch; /* this host has given that epoch back, and never uses it again */
+    uint64_t asked, asked_ms; /* the leader at the last renewal, or 0; and when that was */
+    bool renewing;            /* that renewal is on its way */
+    uint64_t sent_ms, epoch;  /* of the last renewal that extended the lease; 0: there was none */
+    uint64_t granted_ms;      /* as sent_ms, without renewals that one of two voters gave itself */
+    uint64_t released_epoch;  /* this host has given that epoch back, and never uses it again */
 
     /* On the leader. */
     uint64_t answered_ms;  /* when it last answered a renewal */
+    uint64_t renewed_ms;   /* the same, but neither pauses, elections nor grants move it */
+    uint64_t prompt_ms;    /* until then, the previous holder cannot have borrowed the address */
+    bool grant_failed;     /* the last grant of this term, which may be committed nevertheless */
     bool granting;         /* the role is being moved, so no renewal is answered */
     uint64_t away_next_ms; /* before this time, it does not try again to find a better holder */
 

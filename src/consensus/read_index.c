@@ -301,7 +301,7 @@ void read_pump(struct consensus *c)
     }
     list_each(link, &r->waiting)
     {
-        if (private_of(read_of(link))->index <= c->applied) {
+        if (read_of(link)->confirm_only || private_of(read_of(link))->index <= c->applied) {
             list_remove(link);
             list_push(&r->failed, link); /* ended, with status 0 */
         }

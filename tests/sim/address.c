@@ -59,6 +59,9 @@ static int address_set(struct virtual_ip_net *net, const struct network *ip,
     if (!address_here(h)) {
         world_note(h->w, "host %u takes the virtual IP", h->n);
     }
+    if (h->w->transfer_at != NULL && h->w->transfer_at != h) {
+        world_fail(h->w, "host %u takes the virtual IP from a running transfer", h->n);
+    }
     h->ip_until_ms = world_ms(h->w) + seconds * 1000 + world_below(h->w, LATE_MS);
     return 0;
 }
@@ -71,12 +74,26 @@ static void address_announce(struct virtual_ip_net *net, const struct network *i
     (void)place;
 }
 
-static int address_drop(struct virtual_ip_net *net, const struct network *ip, struct err *err)
+static int address_withdraw(struct virtual_ip_net *net, const struct network *ip, struct err *err)
 {
     (void)ip;
     (void)err;
     host_of(net)->ip_until_ms = 0;
     return 0;
+}
+
+static bool address_has_transfers(struct virtual_ip_net *net, uint64_t age_ms)
+{
+    (void)age_ms;
+    return host_of(net)->w->transfer_at == host_of(net);
+}
+
+static int address_drop(struct virtual_ip_net *net, const struct network *ip, struct err *err)
+{
+    if (address_has_transfers(net, 0)) {
+        world_fail(host_of(net)->w, "host %u resets a running transfer", host_of(net)->n);
+    }
+    return address_withdraw(net, ip, err);
 }
 
 bool address_here(const struct sim_host *h)
@@ -98,7 +115,9 @@ void address_make(struct sim_host *h)
                                               .probe = address_probe,
                                               .set = address_set,
                                               .announce = address_announce,
-                                              .drop = address_drop};
+                                              .drop = address_drop,
+                                              .withdraw = address_withdraw,
+                                              .has_transfers = address_has_transfers};
     h->ip_net.ops = &ops;
     if (has_virtual_ip(h->w)) {
         h->ip_pool = sim_pool_new(h->w->sim, h->n, 1, 20, 3000);

@@ -417,7 +417,10 @@ struct world {
     uint64_t cut_ms[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1]; /* when messages could last get lost */
     size_t size_max[SIM_HOSTS_MAX + 1]; /* larger messages from or to that host are lost; 0: none */
     unsigned loss_per_mille;
-    bool ports_blocked; /* pair.c */
+    bool ports_blocked;           /* pair.c */
+    bool hooks_hang;              /* no fence device answers */
+    uint64_t hook_ends_ms;        /* when the last such call times out */
+    struct sim_host *transfer_at; /* it has a transfer at the virtual IP that must not be cut */
     uint64_t delay_min_us, delay_max_us;
 
     /* clients */
@@ -572,8 +575,10 @@ void blind_spots_end(struct world *w); /* in place of the checks at the end */
 
 /* pair.c */
 bool pair_apart(const struct world *w, unsigned a, unsigned b); /* their generations differ */
-void pair_open(struct sim_host *h);                             /* with its process */
-void pair_stop(struct sim_host *h); /* in order; the process ends a little later */
+uint64_t pair_fence_calls(const struct world *w);
+uint64_t pair_first_turn_ms(const struct world *w); /* after so much silence, a host may fence */
+void pair_open(struct sim_host *h);                 /* with its process */
+void pair_stop(struct sim_host *h);                 /* in order; the process ends a little later */
 void pair_fork(struct sim_host *h); /* completes a takeover, and closes consensus again */
 void pair_faults_start(struct world *w);
 void pair_promises(struct world *w); /* on a cluster that has come to rest */

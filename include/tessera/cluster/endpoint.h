@@ -53,9 +53,6 @@ const json_t *endpoint_heard_clients(const struct endpoint *e);
 /* Takes that result from the process before a restart. It ignores what it cannot use. */
 void endpoint_inherit_clients(struct endpoint *e, json_t *heard);
 
-/* Another host may have announced the address, so this one repeats its announcement for a while. */
-void endpoint_contested(struct endpoint *e);
-
 /* The URL of the virtual IP, or "". @e may be NULL. */
 const char *endpoint_url(const struct endpoint *e);
 /* Can clients find this host, as far as the address is concerned? Thread: any. True for NULL. */

@@ -7,7 +7,8 @@
 
 /* What a host can do that those of some earlier release cannot. */
 enum ability {
-    ABILITY_ADDRESS_RANKS, /* it demands a borrowed virtual IP: endpoint/borrow.c */
+    ABILITY_ADDRESS_RANKS,    /* it demands a borrowed virtual IP: endpoint/holding.c */
+    ABILITY_ADDRESS_RECLAIMS, /* it also asks after a late grant, and repeats its announcement */
     ABILITY_CACHES,
     ABILITY_CERTIFICATES,  /* it says which it uses, and takes up a new authority */
     ABILITY_CHUNK_DIGESTS, /* of pieces: image/pieces/record.c */

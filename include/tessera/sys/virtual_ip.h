@@ -88,8 +88,12 @@ struct virtual_ip_ops {
     /* Resets this process's connections at @ip, and removes it wherever it has the mark. Returns 0
      * even if it is set nowhere. */
     int (*drop)(struct virtual_ip_net *net, const struct network *ip, struct err *err);
+    /* Only removes @ip. Its connections go on when it is set again, or end with a drop. */
+    int (*withdraw)(struct virtual_ip_net *net, const struct network *ip, struct err *err);
 
-    /* The following three are NULL in a network without connections. */
+    /* The following four are NULL in a network without connections. */
+    /* Whether a transfer has been running at a virtual IP for @age_ms. It does not block. */
+    bool (*has_transfers)(struct virtual_ip_net *net, uint64_t age_ms);
     /* Prepares a drop: new connections to @ips get no answer until these are set again. Waits until
      * the requests that have begun there lately have ended, for @limit_ms at most. */
     void (*finish)(struct virtual_ip_net *net, const struct network *ips, size_t count,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/endpoint/holding.h"
 #include "cluster/internal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
@@ -91,11 +92,11 @@ void clients_read(struct clients *k, struct virtual_ip_net *net)
     k->read_count = k->was_read ? net->ops->clients(net, k->read, CLIENTS_MAX) : 0;
 }
 
-void clients_job_done(struct clients *k, bool dropped, uint64_t now_ms)
+void clients_job_done(struct clients *k, bool reset, uint64_t now_ms)
 {
     bool was_read = k->was_read;
     k->was_read = false;
-    if (!was_read || (dropped && k->read_count == 0)) { /* a drop may be tried several times */
+    if (!was_read || (reset && k->read_count == 0)) { /* a drop may be tried several times */
         return;
     }
     json_decref(k->present);
@@ -105,7 +106,7 @@ void clients_job_done(struct clients *k, bool dropped, uint64_t now_ms)
         (void)json_array_append_new(k->present,
                                     json_pack("[s,s]", k->read[i].local, k->read[i].peer));
     }
-    if (dropped) {
+    if (reset) {
         json_decref(k->former);
         k->former = json_incref(k->present);
     }
@@ -114,7 +115,7 @@ void clients_job_done(struct clients *k, bool dropped, uint64_t now_ms)
 /* The report gets a copy, because other threads read it as a part of the status. */
 void clients_report(const struct clients *k, uint64_t now_ms, json_t *report)
 {
-    if (json_array_size(k->present) > 0 && now_ms - k->read_ms < CLIENTS_REPORTED_MS) {
+    if (json_array_size(k->present) > 0 && now_ms - k->read_ms < HOLDING_KEEP_MS) {
         (void)json_object_set_new(report, "clients", json_deep_copy(k->present));
     }
 }

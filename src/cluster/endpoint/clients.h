@@ -13,13 +13,12 @@ enum {
     /* A new holder reminds clients the first so many times that it sets the address. Packets get
      * lost, and the last report of the previous holder may come a second late. */
     CLIENTS_REMINDERS = 8,
-    CLIENTS_REPORTED_MS = 30000, /* after this host had the address */
 };
 
 /* It starts as zeros. The lists in JSON are [[local, peer], ...], or NULL. */
 struct clients {
     json_t *present; /* the clients at read_ms */
-    json_t *former;  /* those that this host had when it dropped the address, which may return */
+    json_t *former;  /* those that this host had when it reset them, which they may have missed */
     /* {host id: list}: what the other hosts reported last. A new leader forgets their reports. */
     json_t *heard;
     uint64_t read_ms;
@@ -39,9 +38,9 @@ void clients_job_start(struct clients *k, unsigned sets);
 /* A job calls these two. */
 void clients_remind(struct clients *k, const struct endpoint_options *o);
 void clients_read(struct clients *k, struct virtual_ip_net *net);
-void clients_job_done(struct clients *k, bool dropped, uint64_t now_ms);
+void clients_job_done(struct clients *k, bool reset, uint64_t now_ms);
 
-/* Adds "clients" to the endpoint's part of this host's report, if there are any. */
+/* Adds "clients" to the endpoint's part of this host's report, if it has had any lately. */
 void clients_report(const struct clients *k, uint64_t now_ms, json_t *report);
 void clients_close(struct clients *k);
 

@@ -24,8 +24,7 @@
 _Static_assert((int)ENDPOINT_IPS <= (int)VIRTUAL_IPS_MAX, "the network follows each address");
 
 enum {
-    NEW_MS = 3000,        /* all hosts have reported on a new address by then */
-    CONTESTED_MS = 10000, /* a borrower has noticed the holder and yielded by then */
+    NEW_MS = 3000,     /* all hosts have reported on a new address by then */
     TAKEN_REPORTED = 3 /* after so many times in a row, it is certainly not the previous holder */
 };
 
@@ -45,6 +44,7 @@ struct endpoint {
     struct timer timer;
     struct hook hook;
     struct clients clients;
+    uint64_t busy_holder;   /* the holder, if its last report had transfers; otherwise 0 */
     struct waiter *waiters; /* callers that wait until the address is gone */
     void (*changed)(void *arg);
     void *changed_arg;
@@ -59,8 +59,9 @@ struct endpoint {
     enum holding_job job;
     /* the address is set before the first time, and gone by the second */
     uint64_t until_ms, end_ms;
-    uint64_t grace_ms; /* a drop waits for running requests until then */
-    bool announce;
+    uint64_t grace_ms;    /* a drop waits for running requests until then */
+    uint64_t announce_ms; /* it is announced only before then, while it is certainly set */
+    bool reset;
     struct virtual_ip_question question;
     bool unasked; /* an interface has no neighbours, so their silence means nothing */
     int status;
@@ -85,7 +86,7 @@ static int ip_set(struct endpoint *e, const struct network *ip, const struct vir
     }
     int rv = net->ops->set(net, ip, at, HOLDING_LIFE_S, err);
     if (rv == 0 && loop_now_ms(e->o.loop) >= e->end_ms) {
-        (void)net->ops->drop(net, ip, NULL);
+        (void)net->ops->withdraw(net, ip, NULL);
         return TSR_ETIMEOUT;
     }
     return rv;
@@ -96,7 +97,7 @@ static int ip_job(struct endpoint *e, const struct network *ip, struct virtual_i
 {
     struct virtual_ip_net *net = e->o.net;
     if (e->job == HOLDING_DROP) {
-        return net->ops->drop(net, ip, err);
+        return e->reset ? net->ops->drop(net, ip, err) : net->ops->withdraw(net, ip, err);
     }
     if (e->o.never) {
         return TSR_ENOENT;
@@ -139,8 +140,9 @@ static void job_run(struct work *work)
             (void)err_set(&e->err, rv, "%s: %.200s", text, err.msg);
         }
     }
+    bool announce = e->status == 0 && loop_now_ms(e->o.loop) < e->announce_ms;
     /* After all are set, because this takes the kernel some time. */
-    for (size_t i = 0; i < e->o.ip_count && e->announce && e->status == 0; i++) {
+    for (size_t i = 0; i < e->o.ip_count && announce; i++) {
         e->o.net->ops->announce(e->o.net, &e->o.ips[i], &places[i]);
     }
     if (e->job == HOLDING_SET && e->status == 0) {
@@ -175,7 +177,7 @@ static void note_loan(struct endpoint *e)
         log_warn(
             "cluster",
             "this host borrows the virtual IP, because %s and no machine answers for the address",
-            e->h.loan_rank == VIRTUAL_IP_LAST_RESORT ? "it has no quorum"
+            e->h.loan_rank == VIRTUAL_IP_LAST_RESORT ? "no quorum confirms a holder"
                                                      : "the other host is silent");
     } else if (e->was_borrowed && !e->h.on) {
         bool forced = e->h.taken > 0 || e->h.trouble != 0;
@@ -206,9 +208,9 @@ static void job_done(struct work *work)
     unsigned taken = e->h.taken;
     holding_done(&e->h, loop_now_ms(e->o.loop), e->status);
     if (e->unasked) {
-        e->h.unanswered_ms = 0;
+        holding_unheard(&e->h);
     }
-    clients_job_done(&e->clients, e->job == HOLDING_DROP, loop_now_ms(e->o.loop));
+    clients_job_done(&e->clients, e->reset, loop_now_ms(e->o.loop));
     if (e->status != 0 && e->status != TSR_ETIMEOUT) {
         (void)str_copy(e->trouble, sizeof(e->trouble), e->err.msg);
     }
@@ -226,11 +228,13 @@ static void job_start(struct endpoint *e, enum holding_job job)
     e->until_ms = e->h.sent_ms + HOLDING_FRESH_MS;
     e->end_ms = e->h.sent_ms + LEASE_VALID_MS;
     e->grace_ms = holding_grace_end(&e->h, loop_now_ms(e->o.loop));
-    e->announce = job == HOLDING_SET && e->h.announces;
+    uint64_t kept_ms = job == HOLDING_SET ? e->end_ms : e->h.kept_ms;
+    e->announce_ms = e->h.announces ? kept_ms : 0;
+    e->reset = e->h.resets;
     e->question = holding_question(&e->h);
     e->question.port = e->port;
     if (job == HOLDING_SET) {
-        clients_job_start(&e->clients, e->h.announced);
+        clients_job_start(&e->clients, e->h.sets);
     }
     e->work = (struct work){.loop = e->o.loop, .run = job_run, .done = job_done};
     pool_submit(e->o.pool, &e->work);
@@ -279,10 +283,10 @@ static void use_wanted(struct endpoint *e)
 static void endpoint_step(struct endpoint *e)
 {
     uint64_t wait = UINT64_MAX;
-    if (e->h.outdated && !e->h.set && e->h.job == HOLDING_IDLE) {
+    if (e->h.outdated && !e->closing && holding_is_clear(&e->h)) {
         use_wanted(e);
     }
-    bool rests = (e->closing || !endpoint_in_use(e)) && !e->h.set;
+    bool rests = (e->closing || !endpoint_in_use(e)) && holding_is_clear(&e->h);
     enum holding_job job =
         rests ? HOLDING_IDLE : holding_next(&e->h, loop_now_ms(e->o.loop), &wait);
     timer_stop(&e->timer);
@@ -293,7 +297,7 @@ static void endpoint_step(struct endpoint *e)
         timer_start(&e->timer, wait);
     }
     waiters_run(e);
-    if (e->closing && !e->h.set && e->h.job == HOLDING_IDLE && hook_close(&e->hook)) {
+    if (e->closing && holding_is_clear(&e->h) && hook_close(&e->hook)) {
         close_finish(e);
     }
 }
@@ -353,7 +357,7 @@ void endpoint_reconfigure(struct endpoint *e, const struct endpoint_options *opt
     e->port = api_port(options);
     atomic_store(&e->a_kept_ms, 0);
     atomic_store(&e->a_has_ips, options->ip_count > 0);
-    e->h.outdated = true;
+    holding_outdate(&e->h);
     e->new_until_ms = loop_now_ms(e->o.loop) + NEW_MS;
     endpoint_step(e);
 }
@@ -392,37 +396,29 @@ void endpoint_renewed(struct endpoint *e, uint64_t epoch, uint64_t sent_ms, bool
 
 void endpoint_lost(struct endpoint *e)
 {
-    if (e != NULL && e->h.sent_ms != 0 && !e->h.loan) {
-        e->h.sent_ms = 0;
+    if (e != NULL && !e->closing) {
+        holding_lose(&e->h);
         endpoint_step(e);
     }
 }
 
-void endpoint_alone(struct endpoint *e, struct endpoint_alone alone)
+void endpoint_consider(struct endpoint *e, const struct holding_facts *facts)
 {
-    if (e == NULL || e->closing || e->o.ip_count == 0) {
-        return;
+    if (!e->closing) {
+        holding_consider(&e->h, facts, loop_now_ms(e->o.loop));
+        endpoint_step(e);
     }
-    e->h.watching = alone.watches;
-    e->h.stagger_ms = alone.stagger_ms;
-    if (alone.borrows) {
-        holding_borrow(&e->h, loop_now_ms(e->o.loop), alone.rank);
-    } else {
-        holding_end_loan(&e->h);
-    }
-    endpoint_step(e);
 }
 
-uint64_t endpoint_unanswered_ms(const struct endpoint *e)
+bool endpoint_has_transfers(const struct endpoint *e, uint64_t age_ms)
 {
-    return e != NULL ? holding_unanswered_ms(&e->h, loop_now_ms(e->o.loop)) : 0;
+    return e != NULL && e->h.connected && e->o.net->ops->has_transfers != NULL &&
+           e->o.net->ops->has_transfers(e->o.net, age_ms);
 }
 
-void endpoint_contested(struct endpoint *e)
+bool endpoint_had_transfers(const struct endpoint *e, uint64_t host)
 {
-    if (e != NULL) {
-        e->h.contested_ms = loop_now_ms(e->o.loop) + CONTESTED_MS;
-    }
+    return e != NULL && host != 0 && e->busy_holder == host;
 }
 
 enum address_state endpoint_seen(const struct endpoint *e)
@@ -448,8 +444,7 @@ void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg),
     struct waiter *w = tsr_need(malloc(sizeof(*w)));
     *w = (struct waiter){.next = e->waiters, .cb = cb, .arg = arg};
     e->waiters = w;
-    e->h.released = epoch > e->h.released ? epoch : e->h.released;
-    holding_end_loan(&e->h);
+    holding_release(&e->h, epoch);
     endpoint_step(e);
 }
 
@@ -564,7 +559,8 @@ void endpoint_close(struct endpoint *e, void (*cb)(void *arg), void *arg)
     e->closing = true;
     e->close_cb = cb;
     e->close_arg = arg;
-    e->h.sent_ms = 0;
+    holding_lose(&e->h);
+    holding_outdate(&e->h);
     endpoint_step(e);
 }
 
@@ -580,8 +576,13 @@ struct finish *endpoint_finish(struct endpoint *e)
 
 void endpoint_heard(struct endpoint *e, uint64_t host, const json_t *report)
 {
-    if (e != NULL) {
-        clients_heard(&e->clients, host, json_obj(report, "endpoint"));
+    const json_t *part = json_obj(report, "endpoint");
+    if (e == NULL || part == NULL) {
+        return;
+    }
+    clients_heard(&e->clients, host, part);
+    if (host == e->record.holder) { /* the last report of an earlier one may still be passed on */
+        e->busy_holder = json_bool(part, "transfers", false) ? host : 0;
     }
 }
 
@@ -614,7 +615,10 @@ json_t *endpoint_trouble(const struct endpoint *e)
     bool unfit = e->h.trouble != 0;
     json_t *out = tsr_need(json_object());
     json_set_bool(out, "unfit", unfit);
-    if (endpoint_seen(e) == ADDRESS_BORROWED && !e->h.watching) { /* the quorum is back */
+    if (endpoint_has_transfers(e, LEASE_RENEW_MS)) { /* a shorter one is over before it is known */
+        json_set_bool(out, "transfers", true);
+    }
+    if (holding_awaits_role(&e->h, loop_now_ms(e->o.loop))) {
         json_set_bool(out, "borrowed", true);
     }
     bool taken = e->h.taken >= TAKEN_REPORTED && !e->h.loan; /* a borrower expects the holder */

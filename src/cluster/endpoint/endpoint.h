@@ -10,6 +10,7 @@
 struct cluster;
 struct cluster_op;
 struct config_list;
+struct holding_facts;
 struct host;
 struct hosts;
 
@@ -19,7 +20,7 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder);
  * IP. */
 bool lease_target_unfit(const struct cluster_op *op, const struct hosts *hosts);
 
-/* follow.c: from @c's first renewal on, the virtual IP follows the host's lease and its record. */
+/* follow.c: the virtual IP follows the host's situation. It runs before each renewal. */
 void endpoint_follow(struct cluster *c);
 
 /* Where the virtual IP is, as far as this host can tell. */
@@ -32,21 +33,13 @@ enum address_state {
     ADDRESS_GONE,
 };
 
-/* borrow.c: renews or ends this host's loan. It runs before each renewal of the lease. */
-void endpoint_borrow(struct cluster *c);
-/* Whether the other of two hosts may have borrowed the address lately. */
-bool endpoint_may_be_lent(struct cluster *c);
-
-/* The state of follow.c and borrow.c. */
+/* The state of follow.c. */
 struct endpoint_record {
     struct meta *meta; /* NULL: it has not begun */
     struct meta_watch watch;
-    uint64_t changed_ms;
+    uint64_t holder, changed_ms;
     struct timer again;
     struct cluster *c;
-    uint64_t looked_ms;   /* when endpoint_borrow last ran */
-    uint64_t apart_ms;    /* when it last found that this host had been without a quorum */
-    uint64_t survivor_ms; /* when it last found this host to be the survivor */
 };
 struct endpoint_record *endpoint_record(struct endpoint *e);
 
@@ -63,15 +56,11 @@ void endpoint_start(struct endpoint *e, void (*changed)(void *arg), void *arg);
  * the role back. */
 void endpoint_renewed(struct endpoint *e, uint64_t epoch, uint64_t sent_ms, bool handed_over);
 void endpoint_lost(struct endpoint *e); /* the lease; it may return */
-/* What a host does about the address without a quorum. A loan must be renewed like a lease. */
-struct endpoint_alone {
-    bool watches, borrows;
-    enum virtual_ip_rank rank; /* of the loan */
-    uint64_t stagger_ms; /* differs between the hosts, so that two borrowers do not meet again */
-};
-void endpoint_alone(struct endpoint *e, struct endpoint_alone alone);
-/* For how long this host has watched the address, and nobody has answered for it. */
-uint64_t endpoint_unanswered_ms(const struct endpoint *e);
+void endpoint_consider(struct endpoint *e, const struct holding_facts *facts); /* not for NULL */
+/* Whether a transfer has been running at this host's virtual IP for at least @age_ms. */
+bool endpoint_has_transfers(const struct endpoint *e, uint64_t age_ms);
+/* Whether the last report of @host, which is another one, said so. It outlasts an election. */
+bool endpoint_had_transfers(const struct endpoint *e, uint64_t host);
 /* What this host's own interface and its last question to the neighbours show. */
 enum address_state endpoint_seen(const struct endpoint *e);
 /* Gives up @epoch for good. @cb runs when this host no longer has the address, which may be inside
@@ -89,8 +78,8 @@ void endpoint_probe_new(struct endpoint *e, const struct config_list *ips, endpo
 /* Another host's report has arrived, directly or through the leader. */
 void endpoint_heard(struct endpoint *e, uint64_t host, const json_t *report);
 
-/* report.c: {unfit, borrowed, text, hook, clients}, for the host's report to the leader. The
- * texts say what is wrong. */
+/* report.c: {unfit, borrowed, transfers, text, hook, clients}, for the host's report to the leader.
+ * The texts say what is wrong. */
 json_t *endpoint_trouble(const struct endpoint *e); /* NULL without a virtual IP */
 void endpoint_report(struct cluster *c, json_t *report);
 /* Like endpoint_seen, but with a quorum it also uses the holder's report. */

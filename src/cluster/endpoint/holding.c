@@ -5,23 +5,126 @@
 #include "tessera/base/assert.h"
 
 enum {
-    TAKEN_QUICK = 5, /* so often in a row, the previous holder may still have it for a moment */
-    TAKEN_QUICK_MS = 300,
-    TAKEN_SLOW_MS = 2000,
+    APART_MS = 1500,        /* without a quorum for longer than an election takes */
+    LAST_HOLDER_MS = 4000,  /* a majority has usually moved the address so long after the lease */
+    LAST_RESORT_MS = 15000, /* every failover is quicker */
+    LINGER_MS = 8000, /* after the hosts have met, the leader can try two moves in this time */
+    RETRY_MS = 300,   /* after a job has failed, while clients wait */
+    TAKEN_QUICK = 5,  /* so often in a row, the previous holder may still have it for a moment */
     /* The hosts may have just met. A borrower with transfers then keeps the address until it gets
      * the role. The holder's quick probes give it the time to notice that, and demand nothing. */
     TAKEN_DEMAND = TAKEN_QUICK - 1,
-    YIELD_MS = TAKEN_SLOW_MS + 1000, /* the host that demanded it takes the address by then */
-    WATCH_BREAK_MS = 3 * HOLDING_LOOK_MS,
-    DROP_AGAIN_MS = 100,
-    /* the kernel checks for expired addresses once a second */
-    GONE_MS = HOLDING_LIFE_S * 1000 + 1000,
 };
+
+_Static_assert(LEASE_EXPIRY_MS >= (HOLDING_LIFE_S + 1) * 1000,
+               "the kernel checks for expired addresses once a second");
+_Static_assert(LAST_HOLDER_MS > LEASE_EXPIRY_MS + HOLDING_FRESH_MS,
+               "a grantee that does not ask first must come before any loan");
+
+/* --- the right to the address --------------------------------------------------------------- */
 
 bool holding_held(const struct holding *h, uint64_t now_ms)
 {
     return h->sent_ms != 0 && (h->loan || h->epoch > h->released) &&
            now_ms < h->sent_ms + LEASE_VALID_MS;
+}
+
+static bool is_apart(const struct holding *h)
+{
+    return h->facts.silent_ms >= APART_MS;
+}
+
+/* Only a host with a quorum can trust a record that names another one. */
+static bool role_is_elsewhere(const struct holding *h)
+{
+    return !h->facts.named && !is_apart(h);
+}
+
+static bool has_borrowed(const struct holding *h, uint64_t now_ms)
+{
+    return h->loan && h->on && now_ms < h->kept_ms;
+}
+
+bool holding_awaits_role(const struct holding *h, uint64_t now_ms)
+{
+    return has_borrowed(h, now_ms) && role_is_elsewhere(h);
+}
+
+/* Hosts that want to borrow at the same moment would keep yielding to each other. */
+static uint64_t stagger_ms(const struct holding *h)
+{
+    return (uint64_t)h->facts.position * HOLDING_LOOK_MS;
+}
+
+/* In a longer break between two questions, another host may have taken the address. */
+static bool silence_lasts(const struct holding *h, uint64_t now_ms)
+{
+    return h->unanswered_ms != 0 && now_ms - h->answer_ms < LEASE_EXPIRY_MS;
+}
+
+static bool is_last_resort(const struct holding *h, uint64_t now_ms)
+{
+    const struct holding_facts *f = &h->facts;
+    bool as_holder = f->named && f->all_reclaim, as_partner = is_apart(h) && f->partner_demands;
+    if (!f->may_stand_in || !(as_holder || as_partner)) {
+        return false;
+    }
+    /* It has had the address last, or has yielded to a borrower that yielded at the same moment. */
+    bool resumes = h->kept_ms != 0 && now_ms < h->kept_ms + HOLDING_KEEP_MS &&
+                   (as_holder || (h->loan && h->loan_rank == VIRTUAL_IP_LAST_RESORT));
+    uint64_t wait_ms = resumes ? LAST_HOLDER_MS : LAST_RESORT_MS;
+    if (!resumes || h->displaced) {
+        wait_ms += stagger_ms(h);
+    }
+    return has_borrowed(h, now_ms) ||
+           (silence_lasts(h, now_ms) && h->answer_ms - h->unanswered_ms >= wait_ms);
+}
+
+/* The rank with which a host without the lease may borrow; VIRTUAL_IP_ONLOOKER: it may not. */
+static enum virtual_ip_rank loan_rank(const struct holding *h, uint64_t now_ms)
+{
+    const struct holding_facts *f = &h->facts;
+    bool borrowed = has_borrowed(h, now_ms);
+    if (f->stopping) {
+        return VIRTUAL_IP_ONLOOKER;
+    }
+    if (f->survivor && is_apart(h)) {
+        bool due = borrowed || f->silent_ms >= f->patience_ms + stagger_ms(h);
+        return due ? VIRTUAL_IP_SURVIVOR : VIRTUAL_IP_ONLOOKER;
+    }
+    /* The hosts have met. Yielding would cut the transfers, so the survivor waits for the role. */
+    if (borrowed && f->kept_rights && f->has_transfers && now_ms - h->survivor_ms < LINGER_MS) {
+        return VIRTUAL_IP_HOLDER;
+    }
+    return is_last_resort(h, now_ms) ? VIRTUAL_IP_LAST_RESORT : VIRTUAL_IP_ONLOOKER;
+}
+
+static void end_loan(struct holding *h)
+{
+    if (h->loan) {
+        h->sent_ms = 0;
+    }
+}
+
+void holding_consider(struct holding *h, const struct holding_facts *facts, uint64_t now_ms)
+{
+    h->facts = *facts;
+    if (facts->survivor && is_apart(h)) {
+        h->survivor_ms = now_ms;
+    }
+    enum virtual_ip_rank rank = loan_rank(h, now_ms);
+    if (rank == VIRTUAL_IP_ONLOOKER) {
+        end_loan(h);
+        return;
+    }
+    /* After a pause, the kernel has dropped the address and another host may have it. So a loan
+     * that has run out is not renewed, but begins anew with a drop and a probe. */
+    if (holding_held(h, now_ms) ? h->loan : !h->set) {
+        h->loan = true;
+        h->loan_rank = rank;
+        h->sent_ms = now_ms;
+        h->handed_over = false;
+    }
 }
 
 void holding_renew(struct holding *h, uint64_t epoch, uint64_t sent_ms, bool handed_over)
@@ -30,46 +133,45 @@ void holding_renew(struct holding *h, uint64_t epoch, uint64_t sent_ms, bool han
     h->sent_ms = sent_ms;
     h->handed_over = handed_over;
     h->loan = false;
+    h->facts.named = true;
 }
 
-/* After a pause, the kernel has dropped the address and another host may have it. So a loan that
- * has run out is not renewed, but begins anew with a drop and a probe. */
-void holding_borrow(struct holding *h, uint64_t now_ms, enum virtual_ip_rank rank)
+void holding_lose(struct holding *h)
 {
-    bool held = holding_held(h, now_ms);
-    if (held ? !h->loan : h->set) {
-        return;
-    }
-    h->loan_rank = rank;
-    h->sent_ms = now_ms;
-    h->handed_over = false;
-    h->loan = true;
-}
-
-void holding_end_loan(struct holding *h)
-{
-    if (h->loan) {
+    if (!h->loan) {
         h->sent_ms = 0;
     }
 }
 
+void holding_release(struct holding *h, uint64_t epoch)
+{
+    h->released = epoch > h->released ? epoch : h->released;
+    end_loan(h);
+}
+
+void holding_outdate(struct holding *h)
+{
+    h->outdated = true;
+}
+
+bool holding_is_clear(const struct holding *h)
+{
+    return !h->set && !h->connected && h->job == HOLDING_IDLE;
+}
+
 void holding_start_over(struct holding *h)
 {
-    tsr_assert(!h->set && h->job == HOLDING_IDLE);
+    tsr_assert(holding_is_clear(h));
     *h = (struct holding){
         .epoch = h->epoch,
         .sent_ms = h->loan ? 0 : h->sent_ms,
         .released = h->released,
-        .set_epoch =
-            h->epoch, /* no previous holder vouches for it, so neighbours are asked first */
+        .facts = h->facts,
+        .set_epoch = h->epoch, /* nobody has handed it over, so neighbours are asked first */
     };
 }
 
-uint64_t holding_unanswered_ms(const struct holding *h, uint64_t now_ms)
-{
-    bool watched = h->unanswered_ms != 0 && now_ms - h->answer_ms < WATCH_BREAK_MS;
-    return watched ? h->answer_ms - h->unanswered_ms : 0;
-}
+/* --- the next job --------------------------------------------------------------------------- */
 
 struct virtual_ip_question holding_question(const struct holding *h)
 {
@@ -88,7 +190,7 @@ struct virtual_ip_question holding_question(const struct holding *h)
 uint64_t holding_grace_end(const struct holding *h, uint64_t now_ms)
 {
     bool gives_back = h->loan || h->outdated || (h->released == h->set_epoch && h->sent_ms != 0);
-    if (!gives_back || h->trouble != 0 || h->taken != 0 || h->drop_ms != 0) {
+    if (!h->set || !gives_back || h->trouble != 0 || h->taken != 0 || h->drop_ms != 0) {
         return 0;
     }
     uint64_t end = now_ms + VIRTUAL_IP_GRACE_MS;
@@ -102,17 +204,24 @@ static bool is_free(const struct holding *h)
     return h->handed_over && h->set_epoch != h->epoch && h->taken == 0;
 }
 
+/* TCP outlasts a gap, so connections wait for as long as the address may return. */
+static bool connections_are_lost(const struct holding *h, uint64_t now_ms)
+{
+    return h->displaced || role_is_elsewhere(h) || h->outdated || h->facts.stopping ||
+           now_ms >= h->kept_ms + HOLDING_KEEP_MS;
+}
+
 /* Chooses the next job, and when it is due. */
 static enum holding_job choose(const struct holding *h, uint64_t now_ms, uint64_t *at_out)
 {
-    bool may = holding_held(h, now_ms) && h->trouble == 0 && !h->outdated;
-    if (h->set && (!may || h->taken > 0)) {
+    bool held = holding_held(h, now_ms), may = held && h->trouble == 0 && !h->outdated;
+    if (h->set ? !may || h->displaced : h->connected && connections_are_lost(h, now_ms)) {
         *at_out = h->drop_ms;
         return HOLDING_DROP;
     }
     if (!may) {
         *at_out = h->look_ms;
-        return h->watching ? HOLDING_WATCH : HOLDING_LOOK;
+        return held || role_is_elsewhere(h) ? HOLDING_LOOK : HOLDING_WATCH;
     }
     if (!h->set && !h->probed && !is_free(h)) {
         *at_out = h->probe_ms;
@@ -122,7 +231,7 @@ static enum holding_job choose(const struct holding *h, uint64_t now_ms, uint64_
         *at_out = now_ms;
         return HOLDING_SET;
     }
-    if (h->on && (!h->probed || (h->loan && now_ms >= h->probe_ms))) {
+    if (h->on && (!h->probed || now_ms >= h->probe_ms)) {
         *at_out = now_ms;
         return HOLDING_PROBE;
     }
@@ -130,15 +239,21 @@ static enum holding_job choose(const struct holding *h, uint64_t now_ms, uint64_
     return HOLDING_IDLE;
 }
 
-static void set_begins(struct holding *h, uint64_t now_ms)
+/* Later announcements follow an unanswered probe, or they could take another machine's clients. */
+static void job_begins(struct holding *h, enum holding_job job, uint64_t now_ms)
 {
-    bool repeats = now_ms < h->contested_ms && now_ms >= h->announce_ms;
-    h->set = true;
-    h->set_for_ms = h->sent_ms;
-    h->set_epoch = h->epoch;
-    h->announces = h->announced < HOLDING_ANNOUNCES || repeats;
-    if (h->announces) {
-        h->announce_ms = now_ms + HOLDING_REPEAT_MS;
+    h->job = job;
+    h->resets = job == HOLDING_DROP && connections_are_lost(h, now_ms);
+    h->announces = job == HOLDING_SET ? h->sets < HOLDING_ANNOUNCES && h->taken == 0
+                                      : job == HOLDING_PROBE && h->on && now_ms >= h->announce_ms;
+    if (job == HOLDING_SET) {
+        h->set = h->connected = true;
+        h->displaced = false;
+        h->set_for_ms = h->sent_ms;
+        h->set_epoch = h->epoch;
+    } else if (job == HOLDING_DROP && h->set) {
+        h->on = false;
+        h->unanswered_ms = 0;
     }
 }
 
@@ -159,48 +274,59 @@ enum holding_job holding_next(struct holding *h, uint64_t now_ms, uint64_t *wait
         *wait_out = at > now_ms ? at - now_ms : 1;
         return HOLDING_IDLE;
     }
-    if (job == HOLDING_SET) {
-        set_begins(h, now_ms);
-    } else if (job == HOLDING_DROP) {
-        h->on = false;
-    }
-    h->job = job;
+    job_begins(h, job, now_ms);
     return job;
+}
+
+/* --- what a job has found ------------------------------------------------------------------- */
+
+/* A holder that was there first keeps the address, because a borrower is about to yield. */
+static bool stands_firm(const struct holding *h)
+{
+    return h->on && h->probed && !h->loan;
 }
 
 static void note_answer(struct holding *h, uint64_t now_ms, int status)
 {
     if (status != 0) {
         h->unanswered_ms = 0;
-    } else if (h->unanswered_ms == 0 || now_ms - h->answer_ms >= WATCH_BREAK_MS) {
+    } else if (!silence_lasts(h, now_ms)) {
         h->unanswered_ms = now_ms;
     }
     h->answer_ms = now_ms;
     if (status == TSR_EEXIST) {
         h->answer = NEIGHBOURS_ANSWER;
         h->trouble = 0;
+        h->displaced = !stands_firm(h);
         return;
     }
     h->answer = status == 0 ? NEIGHBOURS_SILENT : NEIGHBOURS_UNASKED;
     h->trouble = status;
 }
 
-static uint64_t next_probe_ms(const struct holding *h, uint64_t now_ms)
+static uint64_t probe_pause_ms(const struct holding *h)
 {
     if (h->probed) {
-        return h->loan ? now_ms + HOLDING_REPEAT_MS : 0;
+        return h->loan || h->taken > 0 ? HOLDING_LOOK_MS : HOLDING_REPEAT_MS;
     }
-    uint64_t pause_ms = h->taken < TAKEN_QUICK ? TAKEN_QUICK_MS : TAKEN_SLOW_MS;
-    return now_ms + pause_ms + (h->loan ? h->stagger_ms : 0);
+    return (h->taken < TAKEN_QUICK ? RETRY_MS : HOLDING_REPEAT_MS) + (h->loan ? stagger_ms(h) : 0);
 }
 
 static void probe_done(struct holding *h, uint64_t now_ms, int status)
 {
     bool outranked = status == TSR_ECANCELED;
     status = outranked ? TSR_EEXIST : status;
-    h->probed = status == 0;
+    if (status != 0 && status != TSR_EEXIST && stands_firm(h)) {
+        /* A full queue may refuse the question. The next set notices a lost link. */
+        h->probe_ms = now_ms + HOLDING_LOOK_MS;
+        return;
+    }
+    h->probed = status == 0 || stands_firm(h);
     h->taken = status == TSR_EEXIST ? h->taken + 1 : 0;
-    h->probe_ms = next_probe_ms(h, now_ms) + (outranked ? YIELD_MS : 0);
+    h->probe_ms = now_ms + probe_pause_ms(h);
+    if (outranked) { /* the host that demands the address needs another probe to take it */
+        h->probe_ms += HOLDING_REPEAT_MS + HOLDING_LOOK_MS;
+    }
     note_answer(h, now_ms, status);
 }
 
@@ -212,18 +338,20 @@ static void set_done(struct holding *h, uint64_t now_ms, int status)
     h->trouble = status;
     if (status == 0) {
         h->on = true;
-        h->announced++;
+        h->sets++;
         h->kept_ms = h->set_for_ms + HOLDING_LIFE_S * UINT64_C(1000);
-        h->gone_ms = now_ms + GONE_MS;
+        h->gone_ms = now_ms + LEASE_EXPIRY_MS;
     }
 }
 
 static void drop_done(struct holding *h, uint64_t now_ms, int status)
 {
-    h->drop_ms = now_ms + DROP_AGAIN_MS;
+    h->drop_ms = now_ms + RETRY_MS;
     if (status == 0 || now_ms >= h->gone_ms) {
         h->set = h->probed = false;
-        h->announced = 0;
+        h->connected = h->connected && !h->resets;
+        h->sets = 0;
+        h->probe_ms = h->taken > 0 ? h->probe_ms : 0; /* only a conflict calls for a pause */
         h->drop_ms = h->set_for_ms = 0;
     }
 }
@@ -233,7 +361,11 @@ void holding_done(struct holding *h, uint64_t now_ms, int status)
     enum holding_job job = h->job;
     tsr_assert(job != HOLDING_IDLE);
     h->job = HOLDING_IDLE;
-    h->look_ms = now_ms + HOLDING_LOOK_MS;
+    bool awaits_link = status == TSR_EUNAVAILABLE && job == HOLDING_LOOK && h->connected;
+    h->look_ms = now_ms + (awaits_link ? RETRY_MS : HOLDING_LOOK_MS);
+    if (h->announces && status == 0) {
+        h->announce_ms = now_ms + HOLDING_REPEAT_MS;
+    }
     if (job == HOLDING_LOOK) {
         h->trouble = status;
         h->answer = NEIGHBOURS_UNASKED;
@@ -247,4 +379,9 @@ void holding_done(struct holding *h, uint64_t now_ms, int status)
     } else {
         drop_done(h, now_ms, status);
     }
+}
+
+void holding_unheard(struct holding *h)
+{
+    h->unanswered_ms = 0;
 }

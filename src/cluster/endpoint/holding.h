@@ -1,4 +1,15 @@
-/* Decides what to do next with the virtual IP. It has no side effects; endpoint.c does the work. */
+/* Decides whether this host has the virtual IP, and when its connections there end
+ * (docs/adr/0004-admin-endpoint-lease.md). Nothing else does. It has no side effects: lease.c and
+ * follow.c bring the facts, and endpoint.c does the work.
+ *
+ *             lease or loan, and
+ *             nobody answers          lease, loan or link lost
+ *   away ───────────────────────► set ────────────────────────► withdrawn
+ *    ▲                             ▲                              │   │
+ *    │                             └── back, and nobody answers ──┘   │
+ *    └── the address is elsewhere, or time is up: connections reset ──┘
+ *
+ * Invariant: the address is only set within HOLDING_FRESH_MS of a renewal of the lease or loan. */
 #ifndef CLUSTER_ENDPOINT_HOLDING_H
 #define CLUSTER_ENDPOINT_HOLDING_H
 
@@ -11,76 +22,92 @@ enum {
     /* the kernel removes the address after so many seconds, unless it is set again */
     HOLDING_LIFE_S = 2,
     HOLDING_FRESH_MS = 500, /* the address is only set within this time after a renewal was sent */
-    /* time between two checks of the interface while the address is not set */
-    HOLDING_LOOK_MS = 1000,
+    HOLDING_LOOK_MS = 1000, /* between the looks or questions of a host without the lease */
+    HOLDING_REPEAT_MS = 2000, /* between the holder's questions, and between announcements */
+    HOLDING_KEEP_MS = 30000,  /* connections wait so long for the address to return */
     HOLDING_QUESTIONS = 3, /* so often neighbours are asked whether one of them has the address */
-    HOLDING_ANNOUNCES = 4, /* how often the neighbours are told */
-    HOLDING_REPEAT_MS = 1000, /* between a borrower's probes, and between repeated announcements */
+    HOLDING_ANNOUNCES = 4, /* how often the neighbours are told at first */
 };
 
-/*            lease, no trouble                      renewed
- *   away ───────────────────────► asked ───► set ◄───────────┐
- *    ▲ │ looks at the interface     │          │ └───────────┘
- *    │ └─ every second              │ taken    │ lease or link lost, given back
- *    └──────────────────────────────┴──────────┘ dropped
- *
- * A loan takes the place of the lease on a host without a quorum (borrow.c). Nothing keeps the
- * other host away then, so the borrower goes on asking while the address is set, and yields if
- * another machine has it or a higher rank demands it. */
+/* What the cluster service knows about this host. */
+struct holding_facts {
+    bool named; /* the record of the admin endpoint names it */
+    bool stopping;
+    uint64_t silent_ms;   /* since its last proof of a quorum */
+    uint64_t patience_ms; /* for how long a silent holder is waited for */
+    unsigned position;    /* how many image hosts have a lower id */
+    bool survivor;        /* it serves as the survivor of two hosts */
+    bool kept_rights;     /* as pair_kept_rights says */
+    bool has_transfers;   /* at the virtual IP */
+    bool may_stand_in;    /* it is an image host that may serve public images without a quorum */
+    bool partner_demands; /* there is exactly one other image host, which demands a loan back */
+    bool all_reclaim;     /* all other image hosts do so, and then win the clients back */
+};
+
 enum holding_job {
     HOLDING_IDLE,
     HOLDING_LOOK,  /* can this host set the address? */
     HOLDING_PROBE, /* does another machine have it? */
     HOLDING_SET,
     HOLDING_DROP,
-    HOLDING_WATCH, /* a look that also asks the neighbours, only for the status */
+    HOLDING_WATCH, /* a look that also asks the neighbours, for the status and before a loan */
 };
 
 enum neighbours_answer { NEIGHBOURS_UNASKED, NEIGHBOURS_SILENT, NEIGHBOURS_ANSWER };
 
+/* It starts as zeros. Others may read it, and only holding.c changes it. */
 struct holding {
-    /* the lease */
+    /* the lease or loan */
     uint64_t epoch, sent_ms; /* of the last renewal that was answered; sent_ms 0: there is none */
     uint64_t released;       /* this epoch was given back */
-    bool handed_over;        /* the previous holder had the address, and has removed it */
+    bool handed_over;        /* the previous holder has removed the address a moment ago */
     bool loan;               /* sent_ms is that of a loan, which has no epoch */
     enum virtual_ip_rank loan_rank;
-    uint64_t stagger_ms; /* a borrower adds it to its pause after a conflict */
+    struct holding_facts facts;
+    uint64_t survivor_ms; /* when they last showed this host as the survivor */
     /* the neighbours */
-    bool watching;                 /* no leader tells this host where the address is */
     enum neighbours_answer answer; /* to the last probe or watch */
     uint64_t answer_ms;            /* when that ended */
     uint64_t unanswered_ms;        /* since when nobody answers; 0: somebody may have */
-    uint64_t contested_ms;         /* until then they may know the address at another host */
     uint64_t announce_ms;          /* the earliest time to tell them again */
-    bool announces;                /* the job that runs now tells them */
+    /* the job that runs now */
+    enum holding_job job;
+    bool announces; /* if it succeeds, it tells the neighbours */
+    bool resets;    /* it is a drop that also ends the connections */
     /* the address */
-    bool outdated;                       /* the settings name another one, so it must go */
-    enum holding_job job;                /* the job that runs now */
+    bool outdated;                       /* the settings name another one, or the process ends */
     bool set;                            /* the address may be on the interface */
     bool on;                             /* it was set, and not dropped since */
-    bool probed;                         /* a moment ago no other machine had it */
+    bool connected;                      /* clients may have connections to it on this host */
+    bool displaced;                      /* another machine has it instead of this one */
+    bool probed;                         /* no other machine had it when this host took it */
     unsigned taken;                      /* how often in a row another machine had it */
     uint64_t set_for_ms;                 /* the renewal (its sent_ms) after which it was last set */
     uint64_t set_epoch;                  /* the epoch in which it was last set */
     uint64_t kept_ms;                    /* until then the kernel certainly keeps it */
     uint64_t gone_ms;                    /* by then the kernel has certainly removed it */
-    unsigned announced;                  /* how often the neighbours were told since it was set */
+    unsigned sets;                       /* how often it was set since the last drop */
     int trouble;                         /* why this host cannot set it; 0: it can */
     uint64_t look_ms, probe_ms, drop_ms; /* the earliest time of the next job of that kind */
 };
 
 /* The lease was renewed by a call that was sent at @sent_ms. It replaces a loan. */
 void holding_renew(struct holding *h, uint64_t epoch, uint64_t sent_ms, bool handed_over);
-/* Begins or renews a loan, unless this host has the lease. */
-void holding_borrow(struct holding *h, uint64_t now_ms, enum virtual_ip_rank rank);
-void holding_end_loan(struct holding *h);
+void holding_lose(struct holding *h);                    /* the lease; it may return */
+void holding_release(struct holding *h, uint64_t epoch); /* for good; it also ends a loan */
+/* Begins, renews or ends a loan. A loan runs out like a lease unless this is called as often. */
+void holding_consider(struct holding *h, const struct holding_facts *facts, uint64_t now_ms);
+/* The address must go, with its connections. */
+void holding_outdate(struct holding *h);
+/* Whether that is done: nothing is set, no connection is left, and no job runs. */
+bool holding_is_clear(const struct holding *h);
 /* The settings name another address, of which nothing is known. The old one must be gone. */
 void holding_start_over(struct holding *h);
+
 /* Whether a lease or a loan is valid. */
 bool holding_held(const struct holding *h, uint64_t now_ms);
-/* For how long this host has been asking for the address, without a break and without an answer. */
-uint64_t holding_unanswered_ms(const struct holding *h, uint64_t now_ms);
+/* Whether this host has borrowed the address, has a quorum again, and waits for the role. */
+bool holding_awaits_role(const struct holding *h, uint64_t now_ms);
 /* How the job that runs now asks the neighbours. The port is left to the caller. */
 struct virtual_ip_question holding_question(const struct holding *h);
 /* Until when a drop that begins now may wait for running requests; 0: not at all. */
@@ -91,5 +118,7 @@ enum holding_job holding_next(struct holding *h, uint64_t now_ms, uint64_t *wait
 /* The job has ended with @status. TSR_ETIMEOUT: it was too late to set the address. TSR_EEXIST:
  * another machine has it. TSR_ECANCELED: a higher rank demands it. */
 void holding_done(struct holding *h, uint64_t now_ms, int status);
+/* The interface of that job has no neighbours, so their silence means nothing. */
+void holding_unheard(struct holding *h);
 
 #endif

@@ -6,6 +6,7 @@
 
 static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_ADDRESS_RANKS] = "address_ranks",
+    [ABILITY_ADDRESS_RECLAIMS] = "address_reclaims",
     [ABILITY_CACHES] = "caches",
     [ABILITY_CERTIFICATES] = "certificates",
     [ABILITY_CHUNK_DIGESTS] = "chunk_digests",

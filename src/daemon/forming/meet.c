@@ -198,9 +198,6 @@ static struct stranger *note_stranger(struct daemon *d, const struct generation_
     uint64_t now = loop_now_ms(d->control);
     s->first_ms = s->last_ms != 0 && now - s->last_ms < FORGET_MS ? s->first_ms : now;
     s->last_ms = now;
-    if (s->first_ms == now && received->authentic) {
-        endpoint_contested(d->endpoint); /* that host may have borrowed the virtual IP */
-    }
     s->branch = received->branch;
     return s;
 }

@@ -1,6 +1,6 @@
-/* TCP connections that were accepted at a virtual IP. They cannot outlive the address on this
- * machine, and a client that only receives would never notice that. So they are reset before the
- * address goes, and the kernel resets them when the process is killed.
+/* TCP connections that were accepted at a virtual IP. They cannot follow the address to another
+ * machine, and a client that only receives would never notice that. So they are reset when the
+ * address has gone for good, and the kernel resets them when the process is killed.
  *
  * Before a planned move, the listeners ignore new connections, and recent requests may finish.
  *

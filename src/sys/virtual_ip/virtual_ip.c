@@ -16,6 +16,7 @@
 #include "sys/virtual_ip/moving.h"
 #include "sys/virtual_ip/rtnetlink.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/transfers.h"
 
 enum {
     V4_AT = 12,
@@ -257,21 +258,16 @@ static void system_announce(struct virtual_ip_net *net, const struct network *ip
                             const struct virtual_ip_place *place)
 {
     (void)net;
-    if (place->ethernet) { /* a neighbour that does not hear it asks within a minute */
+    if (place->ethernet) { /* the caller repeats it */
         (void)ethernet_announce(ip, place);
     }
 }
 
-static int system_drop(struct virtual_ip_net *net, const struct network *ip, struct err *err)
+static int system_withdraw(struct virtual_ip_net *net, const struct network *ip, struct err *err)
 {
     struct scan s;
     (void)net;
     int rv = scan_all(ip, 0, &s, err);
-    if (rv == 0 && s.foreign.index != 0) {
-        moving_stays(ip);
-    } else {
-        moving_leaves(ip);
-    }
     for (int i = 0; i < TRIES && rv == 0 && s.ours.index != 0; i++) {
         s.ours.life_s = 0;
         rv = rtnl_change(&s.ours, NULL, err);
@@ -279,8 +275,27 @@ static int system_drop(struct virtual_ip_net *net, const struct network *ip, str
             rv = scan_all(ip, 0, &s, err);
         }
     }
-    (void)rtnl_route_replies(ip, 0, NULL); /* without the address, no packet takes that route */
     return rv;
+}
+
+static int system_drop(struct virtual_ip_net *net, const struct network *ip, struct err *err)
+{
+    struct scan s;
+    if (scan_all(ip, 0, &s, NULL) == 0 && s.foreign.index != 0) {
+        moving_stays(ip);
+    } else {
+        moving_leaves(ip);
+    }
+    int rv = system_withdraw(net, ip, err);
+    (void)rtnl_route_replies(ip, 0, NULL); /* the resets were the last packets on that route */
+    return rv;
+}
+
+static bool system_has_transfers(struct virtual_ip_net *net, uint64_t age_ms)
+{
+    struct transfer oldest;
+    (void)net;
+    return transfers_list(true, &oldest, 1) > 0 && oldest.age_ms >= age_ms;
 }
 
 static void system_finish(struct virtual_ip_net *net, const struct network *ips, size_t count,
@@ -343,6 +358,8 @@ struct virtual_ip_net *virtual_ip_system(void)
                                               .set = system_set,
                                               .announce = system_announce,
                                               .drop = system_drop,
+                                              .withdraw = system_withdraw,
+                                              .has_transfers = system_has_transfers,
                                               .finish = system_finish,
                                               .clients = system_clients,
                                               .remind = system_remind,

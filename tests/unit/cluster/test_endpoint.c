@@ -105,18 +105,17 @@ static void the_addresses_are_there_while_the_lease_is(void **state)
     check_int(kernel.questions, HOLDING_QUESTIONS);
     holds(1, 10000);
     check_int(there(), IPS);
-    check_int(kernel.probes, IPS);
-    check_int(kernel.announces, IPS * HOLDING_ANNOUNCES);
     check_int(kernel.drops, 0);
     endpoint_lost(e);
     check(!endpoint_on(e));
     sim_run_for(sim, 10);
     check_int(there(), 0);
     check_int(kernel.drops, IPS);
+    kernel.probes = 0;
     renew(2, true); /* the one before gave it back: clients wait, so the questions come later */
     sim_run_for(sim, 10);
     check_int(there(), IPS);
-    check_int(kernel.probes, 2 * IPS);
+    check_int(kernel.probes, IPS);
     sim_run_for(sim, 3000); /* nobody renews it */
     check_int(there(), 0);
     check(!endpoint_on(e));
@@ -145,10 +144,11 @@ static void a_changed_address_is_given_up_and_the_new_one_is_asked_for(void **st
     holds(1, 1000);
     check_int(kernel.drops, 0);
     both.ip_count = 1;
+    kernel.probes = 0;
     endpoint_reconfigure(e, &both);
     holds(1, 1000);
     check_int(there(), 1);
-    check_int(kernel.probes, IPS + 1);
+    check_int(kernel.probes, 1);
     endpoint_reconfigure(e, &options);
     holds(1, 1000);
     check_int(there(), 0);
@@ -201,8 +201,9 @@ static void a_host_that_gets_the_address_back_reminds_its_own_clients(void **sta
     holds(1, 1000);
     check_int(reported(), CLIENTS_MAX);
     connected = 3;
+    endpoint_consider(e, &(struct holding_facts){.named = false});
     endpoint_lost(e);
-    sim_run_for(sim, CLIENTS_REPORTED_MS - 1000);
+    sim_run_for(sim, HOLDING_KEEP_MS - 1000);
     check_int(reported(), 3);
     sim_run_for(sim, 2000);
     check_int(reported(), 0);
@@ -620,13 +621,17 @@ static void a_program_that_hangs_is_ended(void **state)
 
 /* --- a loan --------------------------------------------------------------------------------- */
 
-static void borrows(uint64_t ms)
+static void considers(struct holding_facts facts, uint64_t ms)
 {
     for (uint64_t at = 0; at < ms; at += LEASE_RENEW_MS) {
-        endpoint_alone(e, (struct endpoint_alone){
-                              .watches = true, .borrows = true, .rank = VIRTUAL_IP_SURVIVOR});
+        endpoint_consider(e, &facts);
         sim_run_for(sim, LEASE_RENEW_MS);
     }
+}
+
+static void borrows(uint64_t ms)
+{
+    considers((struct holding_facts){.silent_ms = 60000, .survivor = true}, ms);
 }
 
 static void a_loan_gives_the_addresses_and_not_the_role(void **state)
@@ -667,7 +672,7 @@ static void a_host_that_may_not_borrow_still_sees_where_the_address_is(void **st
     (void)state;
     begin("");
     start();
-    endpoint_alone(e, (struct endpoint_alone){.watches = true});
+    endpoint_consider(e, &(struct holding_facts){.silent_ms = 60000});
     sim_run_for(sim, 1500);
     check_int(endpoint_seen(e), ADDRESS_GONE);
     kernel.probe_status = TSR_EEXIST;
@@ -700,25 +705,82 @@ static void only_unbroken_silence_of_real_neighbours_counts(void **state)
     (void)state;
     begin("");
     start();
-    endpoint_alone(e, (struct endpoint_alone){.watches = true});
-    sim_run_for(sim, 10000);
-    check(endpoint_unanswered_ms(e) >= 7000 && endpoint_unanswered_ms(e) <= 10000);
+    struct holding_facts alone = {
+        .silent_ms = 60000, .may_stand_in = true, .partner_demands = true};
+    considers(alone, 10000);
     check_int(kernel.question.rank, VIRTUAL_IP_ONLOOKER);
     kernel.probe_status = TSR_EEXIST;
-    sim_run_for(sim, 1500);
-    check_int(endpoint_unanswered_ms(e), 0);
+    considers(alone, 1500);
     kernel.probe_status = 0;
-    sim_run_for(sim, 5000);
+    considers(alone, 10000);
     sim_group_pause(sim, 1, sim_now_ms(sim) + 20000);
-    sim_run_for(sim, 21500);
-    check(endpoint_unanswered_ms(e) <= 1500);
+    sim_run_for(sim, 20000);
+    considers(alone, 10000);
     kernel.tunnel = true;
-    sim_run_for(sim, 5000);
-    check_int(endpoint_unanswered_ms(e), 0);
+    considers(alone, 20000);
+    check_int(kernel.sets, 0);
+    kernel.tunnel = false;
+    considers(alone, 18000);
+    check_int(there(), IPS);
     end();
 }
 
-TEST_MAIN(cmocka_unit_test(a_borrower_asks_again_after_a_pause),
+/* --- connections and announcements ---------------------------------------------------------- */
+
+static void connections_end_only_when_the_address_is_elsewhere_or_stays_away(void **state)
+{
+    enum ending { ANSWERED, GRANTED, TIME_IS_UP, ENDINGS };
+    (void)state;
+    for (enum ending ending = 0; ending < ENDINGS; ending++) {
+        begin("");
+        start();
+        holds(1, 1000);
+        kernel.find_status = TSR_EUNAVAILABLE;
+        holds(1, 3000);
+        check_int(there(), 0);
+        kernel.find_status = 0;
+        holds(1, 1000);
+        check_int(there(), IPS);
+        sim_run_for(sim, 20000); /* without a renewal */
+        check_int(there(), 0);
+        check_int(kernel.resets, 0);
+
+        kernel.probe_status = ending == ANSWERED ? TSR_EEXIST : 0;
+        considers((struct holding_facts){.named = ending != GRANTED},
+                  ending == TIME_IS_UP ? 13000 : 1500);
+        check_int(kernel.resets, IPS);
+        end();
+    }
+}
+
+static void the_holder_repeats_its_announcement_unless_another_machine_answers(void **state)
+{
+    (void)state;
+    begin("");
+    options.ip_count = 1;
+    start();
+    holds(1, 5000);
+    kernel.announces = kernel.probes = 0;
+    holds(1, 60000);
+    check(kernel.announces >= 20);
+    check(kernel.announces + kernel.probes * HOLDING_QUESTIONS <= 2 * 60);
+    kernel.probe_status = TSR_EEXIST;
+    kernel.announces = 0;
+    holds(1, 10000);
+    check_int(kernel.announces, 0);
+    check_str(trouble(), "{\"text\":\"10.0.0.10: TSR_EEXIST\",\"unfit\":false}");
+    kernel.probe_status = TSR_EUNAVAILABLE; /* the question finds the interface's queue full */
+    holds(1, 3000);
+    kernel.probe_status = 0;
+    holds(1, 2000);
+    check_int(kernel.announces, 1);
+    check_int(kernel.drops, 0);
+    end();
+}
+
+TEST_MAIN(cmocka_unit_test(connections_end_only_when_the_address_is_elsewhere_or_stays_away),
+          cmocka_unit_test(the_holder_repeats_its_announcement_unless_another_machine_answers),
+          cmocka_unit_test(a_borrower_asks_again_after_a_pause),
           cmocka_unit_test(only_unbroken_silence_of_real_neighbours_counts),
           cmocka_unit_test(a_loan_gives_the_addresses_and_not_the_role),
           cmocka_unit_test(a_conflict_about_one_address_ends_the_loan_of_both),

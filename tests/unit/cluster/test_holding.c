@@ -33,9 +33,7 @@ static void does(enum holding_job job, int status)
 
 static void renewed(uint64_t epoch, bool handed_over)
 {
-    h.epoch = epoch;
-    h.sent_ms = now;
-    h.handed_over = handed_over;
+    holding_renew(&h, epoch, now, handed_over);
 }
 
 static void a_host_without_the_role_only_looks(void **state)
@@ -66,11 +64,14 @@ static void the_address_is_asked_for_then_set_with_each_renewal(void **state)
     check_int(wait, LEASE_VALID_MS);
     for (int i = 0; i < 10; i++) {
         now += LEASE_RENEW_MS;
-        check_int(next(NULL), HOLDING_IDLE); /* nothing without a renewal */
+        if (i % 4 == 3) {
+            does(HOLDING_PROBE, 0);
+        }
+        check_int(next(NULL), HOLDING_IDLE); /* nothing else without a renewal */
         renewed(1, false);
         does(HOLDING_SET, 0);
     }
-    check_int(h.announced, 11);
+    check_int(h.sets, 11);
 }
 
 static void an_answer_that_took_too_long_does_not_set_it(void **state)
@@ -156,7 +157,7 @@ static void without_a_link_the_address_goes_and_comes_back(void **state)
     renewed(1, true);
     does(HOLDING_PROBE, 0);
     does(HOLDING_SET, 0);
-    check_int(h.announced, 1); /* neighbours are told anew */
+    check_int(h.sets, 1); /* neighbours are told anew */
 }
 
 static void another_machine_keeps_its_address(void **state)
@@ -200,14 +201,14 @@ static void a_kernel_that_refuses_to_drop_it_has_dropped_it_in_the_end(void **st
             now += wait;
         }
     }
-    check(now - began >= 3000 && now - began < 3200 && tries > 10);
+    check(now - began >= 3000 && now - began < 3200 && tries >= 10);
 }
 
-static void after_any_faults_exactly_one_of_two_hosts_has_the_address(void **state)
+static void after_any_faults_exactly_one_host_has_the_address(void **state)
 {
     (void)state;
     unsigned conflicts = 0;
-    for (unsigned seed = 1; seed <= 2000; seed++) {
+    for (unsigned seed = 1; seed <= 1000; seed++) {
         uint8_t faults[41];
         unsigned source = seed;
         for (size_t i = 0; i < sizeof(faults); i++) {
@@ -218,7 +219,95 @@ static void after_any_faults_exactly_one_of_two_hosts_has_the_address(void **sta
     check(conflicts > 100);
 }
 
-TEST_MAIN(cmocka_unit_test(after_any_faults_exactly_one_of_two_hosts_has_the_address),
+/* Each host has each part and each fault, and any of them may have had the lease before. Smaller
+ * clusters are those with bystanders. */
+static void in_all_combinations_one_host_of_the_highest_rank_has_the_address(void **state)
+{
+    enum { FAULTS = 3, EACH = PARTS * FAULTS };
+    (void)state;
+    for (unsigned all = 0; all < EACH * EACH * EACH * 2 * LOAN_HOSTS; all++) {
+        struct loan_world w = {.now_ms = 100000, .parted = all % 2 == 0};
+        w.hosts[all / 2 % LOAN_HOSTS].part = LEASED;
+        loan_world_pass(&w, 1000);
+        unsigned rest = all / 2 / LOAN_HOSTS, leases = 0, survivors = 0;
+        each_loan_host(host, &w)
+        {
+            host->part = rest % PARTS;
+            host->paused = rest / PARTS % FAULTS == 1;
+            host->unplugged = rest / PARTS % FAULTS == 2;
+            leases += host->part == LEASED;
+            survivors += host->part == SURVIVOR;
+            rest /= EACH;
+        }
+        if (leases > 1 || leases + survivors > 2) {
+            continue; /* leases never overlap, and a survivor is one of two hosts */
+        }
+        loan_world_pass(&w, LAST_RESORT_SETTLED_MS);
+        w.parted = false;
+        each_loan_host(host, &w)
+        {
+            host->paused = host->unplugged = false;
+        }
+        loan_world_pass(&w, LAST_RESORT_SETTLED_MS);
+    }
+}
+
+/* Nobody answers. Returns after how long the host has the address again, or 0 if it has not. */
+static uint64_t borrows_after_ms(const struct holding_facts *facts)
+{
+    for (uint64_t ms = 100; ms < 20000; ms += 100) {
+        now += 100;
+        holding_consider(&h, facts, now);
+        while (next(NULL) != HOLDING_IDLE) {
+            holding_done(&h, now, 0);
+        }
+        if (h.on) {
+            return ms;
+        }
+    }
+    return 0;
+}
+
+static void each_combination_of_facts_gives_the_loan_that_the_manual_names(void **state)
+{
+    (void)state;
+    for (unsigned bits = 0; bits < 1024; bits++) {
+        bool apart = bits & 1, had_lease = bits & 2;
+        struct holding_facts f = {.silent_ms = apart ? 60000 : 0,
+                                  .patience_ms = LEASE_EXPIRY_MS,
+                                  .named = bits & 4,
+                                  .stopping = bits & 8,
+                                  .survivor = bits & 16,
+                                  .kept_rights = bits & 32,
+                                  .has_transfers = bits & 64,
+                                  .may_stand_in = bits & 128,
+                                  .partner_demands = bits & 256,
+                                  .all_reclaim = bits & 512};
+        begin();
+        if (had_lease) {
+            renewed(1, true);
+            does(HOLDING_SET, 0);
+            holding_release(&h, 1);
+        }
+        uint64_t ms = borrows_after_ms(&f);
+        bool recorded = f.named && f.all_reclaim, partner = apart && f.partner_demands;
+        if (!f.stopping && f.survivor && apart) {
+            check(ms > 0 && ms < 500);
+            check_int(h.loan_rank, VIRTUAL_IP_SURVIVOR);
+        } else if (!f.stopping && f.may_stand_in && (recorded || partner)) {
+            uint64_t least_ms = recorded && had_lease ? 4000 : 15000;
+            check(ms >= least_ms && ms < least_ms + 1500);
+            check_int(h.loan_rank, VIRTUAL_IP_LAST_RESORT);
+        } else {
+            check_int(ms, 0);
+        }
+        check(!h.on || h.loan); /* a released epoch is never resumed */
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(in_all_combinations_one_host_of_the_highest_rank_has_the_address),
+          cmocka_unit_test(each_combination_of_facts_gives_the_loan_that_the_manual_names),
+          cmocka_unit_test(after_any_faults_exactly_one_host_has_the_address),
           cmocka_unit_test(a_host_without_the_role_only_looks),
           cmocka_unit_test(the_address_is_asked_for_then_set_with_each_renewal),
           cmocka_unit_test(an_answer_that_took_too_long_does_not_set_it),

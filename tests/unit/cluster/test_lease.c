@@ -216,20 +216,9 @@ void endpoint_follow(struct cluster *cluster)
     (void)cluster;
 }
 
-void endpoint_borrow(struct cluster *cluster)
-{
-    (void)cluster;
-}
-
 void endpoint_put_address(struct cluster *cluster, json_t *record, const struct host *holder)
 {
     (void)cluster, (void)record, (void)holder;
-}
-
-bool endpoint_may_be_lent(struct cluster *cluster)
-{
-    (void)cluster;
-    return false;
 }
 
 bool endpoint_borrowed_by(struct cluster *cluster, uint64_t host)
@@ -345,6 +334,47 @@ static void an_answer_that_comes_too_late_gives_no_lease(void **state)
     lease_renew(&c);
     answer_call(TSR_ETIMEOUT);
     check(!lease_held(&c));
+    store_close(&s);
+}
+
+static void a_renewal_does_not_wait_for_the_answer_of_a_former_leader(void **state)
+{
+    (void)state;
+    open_cluster(SELF, OTHER);
+    lease_renew(&c);
+    answer_call(0);
+    now_ms += LEASE_RENEW_MS;
+    lease_renew(&c);
+    cluster_peer_cb late = call.cb;
+    void *late_arg = call.arg;
+    call.cb = NULL;
+    now_ms += 700;
+    check(!lease_has_new_leader(&c));
+    leader_host = HOSTS;
+    check(lease_has_new_leader(&c));
+    lease_renew(&c);
+    answer_call(0);
+    late(&c, late_arg, 0, NULL);
+    check_int(atomic_load(&lease.until_ms), now_ms + LEASE_VALID_MS);
+    check(!lease_awaits_answer(&c));
+    store_close(&s);
+}
+
+static void a_renewal_waits_for_the_store_only_if_a_grant_may_be_unapplied(void **state)
+{
+    (void)state;
+    open_cluster(OTHER, SELF);
+    renewal_arrives(OTHER, 1);
+    check(confirmation->confirm_only);
+    now_ms += LEASE_EXPIRY_MS;
+    lease_duty(&c);
+    answer_grant(TSR_EIO);
+    answer_confirmation(0);
+    check_code(outcome, TSR_ECONFLICT);
+    renewal_arrives(OTHER, 1);
+    check(!confirmation->confirm_only);
+    answer_confirmation(0);
+    check_ok(outcome);
     store_close(&s);
 }
 
@@ -529,6 +559,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lease_counts_from_the_moment_at_which_its_renewal_was_sent),
         cmocka_unit_test(an_answer_that_comes_too_late_gives_no_lease),
+        cmocka_unit_test(a_renewal_does_not_wait_for_the_answer_of_a_former_leader),
+        cmocka_unit_test(a_renewal_waits_for_the_store_only_if_a_grant_may_be_unapplied),
         cmocka_unit_test(a_lease_ends_with_its_epoch),
         cmocka_unit_test(a_leader_answers_only_what_a_majority_confirmed),
         cmocka_unit_test(a_leader_grants_only_what_surely_ended),

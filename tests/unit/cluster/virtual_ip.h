@@ -15,7 +15,7 @@ static struct kernel {
     struct loop *loop;
     struct network ips[IPS];
     uint64_t until_ms[IPS]; /* the address is there before that time */
-    unsigned finds, probes, sets, drops, announces, questions;
+    unsigned finds, probes, sets, drops, resets, announces, questions;
     int find_status, probe_status, set_status, drop_status;
     unsigned fails_for; /* the ip that the statuses are for; IPS: for all */
     uint64_t late_ms;   /* the process stands still for so long while it sets the address */
@@ -116,7 +116,8 @@ static inline void kernel_announce(struct virtual_ip_net *net, const struct netw
     kernel.announces++;
 }
 
-static inline int kernel_drop(struct virtual_ip_net *net, const struct network *ip, struct err *err)
+static inline int kernel_withdraw(struct virtual_ip_net *net, const struct network *ip,
+                                  struct err *err)
 {
     (void)net;
     kernel.drops++;
@@ -125,6 +126,12 @@ static inline int kernel_drop(struct virtual_ip_net *net, const struct network *
         kernel.until_ms[ip_of(ip)] = 0;
     }
     return rv;
+}
+
+static inline int kernel_drop(struct virtual_ip_net *net, const struct network *ip, struct err *err)
+{
+    kernel.resets++;
+    return kernel_withdraw(net, ip, err);
 }
 
 /* How many of the addresses are there. */
@@ -170,7 +177,8 @@ static inline struct endpoint_options kernel_open(struct sim *sim, struct loop *
                                               .probe = kernel_probe,
                                               .set = kernel_set,
                                               .announce = kernel_announce,
-                                              .drop = kernel_drop};
+                                              .drop = kernel_drop,
+                                              .withdraw = kernel_withdraw};
     kernel = (struct kernel){.net = {.ops = &ops}, .loop = loop, .fails_for = IPS};
     program = (struct program){0};
     check(network_parse("10.0.0.10/24", &kernel.ips[0]));

@@ -310,7 +310,7 @@ static int open_services(struct sim_host *h)
         .cluster_key = cluster_key,
         .suspect_ms = SIM_SUSPECT_MS,
         .down_ms = SIM_DOWN_MS,
-        .stale = {.reads.max_ms = h->w->pair ? 24 * 60 * 60 * 1000 : 0},
+        .stale = {.reads.max_ms = 24 * 60 * 60 * 1000},
         .contact_age_ms = h->w->pair, /* what the daemon notes in hosts.json; any age will do */
         .repair_after_ms = h->w->repair_after_ms,
         .replicas = (unsigned)h->w->limits.replicas,

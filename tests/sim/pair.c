@@ -36,7 +36,27 @@ static bool has_hook(const struct sim_host *h)
     if (h->w->story != NULL && h->w->story->survivor) {
         return false;
     }
+    if (h->w->story != NULL && h->w->story->virtual_ip) {
+        return true;
+    }
     return h->w->seed % 5 != 0 && (h->w->seed % 5 != 1 || h->n == 2);
+}
+
+/* In two of three runs, one host fences like a release before 0.7.0. */
+static bool fences_early(const struct sim_host *h)
+{
+    return h->w->seed % 3 == h->n && (h->w->story == NULL || !h->w->story->upgraded);
+}
+
+uint64_t pair_first_turn_ms(const struct world *w)
+{
+    return fences_early(&w->hosts[1]) || fences_early(&w->hosts[2]) ? 4000 : 12000;
+}
+
+uint64_t pair_fence_calls(const struct world *w)
+{
+    return w->pair_events[PAIR_hook_works] + w->pair_events[PAIR_hook_fails] +
+           w->pair_events[PAIR_hook_hangs];
 }
 
 bool pair_apart(const struct world *w, unsigned a, unsigned b)
@@ -86,6 +106,11 @@ static void fence(void *arg, struct fence_call *call)
         return;
     }
     unsigned way = w->calm ? 3 : (unsigned)world_below(w, 8);
+    if (w->hooks_hang) {
+        story_expect(w, world_ms(w) > w->hook_ends_ms);
+        w->hook_ends_ms = world_ms(w) + call->timeout_ms;
+        way = 0;
+    }
     uint64_t ms = way == 0 ? call->timeout_ms : fault_between(w, 10, FENCE_WORKS_MS);
     call->status = way == 0 ? TSR_ETIMEOUT : way <= 2 ? TSR_EIO : 0;
     call->is_off = call->status == 0;
@@ -210,6 +235,7 @@ void pair_open(struct sim_host *h)
 {
     struct pair_options options = {.fence = has_hook(h) ? fence : NULL,
                                    .fence_timeout_ms = FENCE_TIMEOUT_MS,
+                                   .fences_early = fences_early(h),
                                    .take_over = take_over,
                                    .arg = h};
     h->boots += h->last_crash != SIM_FS_KILL;
@@ -482,7 +508,8 @@ static void promise_after_crash(struct world *w, struct sim_host *dead)
         (void)fault_order(h, "takeover", json_object());
     }
     uint64_t turn_ms = first ? 0 : FENCE_TIMEOUT_MS + 5000;
-    if (!world_wait(w, one_serves_alone, 50, 6500 + FENCE_WORKS_MS + turn_ms)) {
+    uint64_t wait_ms = has_hook(h) ? pair_first_turn_ms(w) + 2500 : 6500;
+    if (!world_wait(w, one_serves_alone, 50, wait_ms + FENCE_WORKS_MS + turn_ms)) {
         world_fail(w, "host %u does not take over in time", h->n);
     }
 }

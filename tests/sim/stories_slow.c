@@ -213,19 +213,13 @@ static bool may_fence(struct world *w)
     return !w->pair || (pair_in_step(w->hosts[1].cluster) && pair_in_step(w->hosts[2].cluster));
 }
 
-static uint64_t fence_calls(const struct world *w)
-{
-    return w->pair_events[PAIR_hook_works] + w->pair_events[PAIR_hook_fails] +
-           w->pair_events[PAIR_hook_hangs];
-}
-
 /* The leader dies, or hands over if it is one of two. Its successor must write a vote and wait for
  * others to write theirs. */
 void story_slow_election(struct world *w)
 {
     story_expect(w, world_wait(w, may_fence, LOOK_MS, WORK_MS));
     struct sim_host *leader = host_leader(w);
-    uint64_t ms = fault_between(w, 400, 1000), fenced = fence_calls(w), leaders = w->leaders;
+    uint64_t ms = fault_between(w, 400, 1000), fenced = pair_fence_calls(w), leaders = w->leaders;
     for (unsigned n = 1; n <= w->host_count; n++) {
         if (w->pair || world_below(w, 4) > 0) {
             fault_sync_takes(&w->hosts[n], w->pair ? 1000 : ms);
@@ -237,7 +231,7 @@ void story_slow_election(struct world *w)
         host_crash(leader, SIM_FS_RANDOM);
     }
     world_for(w, FAILOVER_MS);
-    if (fence_calls(w) != fenced) {
+    if (pair_fence_calls(w) != fenced) {
         world_fail(w, "slow work fails: a host is fenced while it votes");
     }
     if (host_leader(w) == NULL || w->leaders == leaders) {
@@ -272,12 +266,12 @@ void story_frozen_disk(struct world *w)
 {
     story_expect(w, world_wait(w, may_fence, LOOK_MS, WORK_MS));
     struct sim_host *h = world_below(w, 3) > 0 ? host_leader(w) : host_any(w);
-    uint64_t ms = fault_between(w, 4000, 15000), fenced = fence_calls(w);
+    uint64_t ms = fault_between(w, 4000, 15000), fenced = pair_fence_calls(w);
     json_auto_t *body = json_pack("{s:s}", "name", "frozen");
     fault_freeze(h, ms);
     image_create(&another_host(h)->image, sim_caller(), body, NULL, changed, NULL);
     for (uint64_t end_ms = world_ms(w) + ms + 3000; world_ms(w) < end_ms; world_for(w, 500)) {
-        if (fence_calls(w) != fenced || !is_recorded_up(h)) {
+        if (pair_fence_calls(w) != fenced || !is_recorded_up(h)) {
             world_fail(w, "slow work fails: host %u is given up while its disk is frozen", h->n);
         }
     }
@@ -302,7 +296,7 @@ void story_frozen_election(struct world *w)
 {
     story_expect(w, world_wait(w, may_fence, LOOK_MS, WORK_MS));
     struct sim_host *h = host_any(w);
-    uint64_t ms = fault_between(w, 5000, 30000), fenced = fence_calls(w);
+    uint64_t ms = fault_between(w, 5000, 30000), fenced = pair_fence_calls(w);
     json_auto_t *body = json_pack("{s:s}", "name", "frozen");
     if (world_below(w, 3) == 0) {
         (void)fault_order(host_leader(w), "leader.transfer", json_object());
@@ -317,7 +311,7 @@ void story_frozen_election(struct world *w)
     world_for(w, world_below(w, 2) == 0 ? 0 : world_below(w, 2500));
     fault_freeze(h, ms);
     world_for(w, ms + 10000);
-    if (fence_calls(w) != fenced) {
+    if (pair_fence_calls(w) != fenced) {
         world_fail(w, "slow work fails: a host is fenced while the disk of host %u is frozen",
                    h->n);
     }
@@ -329,12 +323,12 @@ void story_hung_election(struct world *w)
 {
     story_expect(w, world_wait(w, may_fence, LOOK_MS, WORK_MS));
     struct sim_host *leader = host_leader(w);
-    uint64_t fenced = fence_calls(w);
+    uint64_t fenced = pair_fence_calls(w);
     fault_freeze(&w->hosts[1], WORK_MS);
     (void)fault_order(leader, "leader.transfer", json_object());
-    world_for(w, 75000);
+    world_for(w, 71000 + pair_first_turn_ms(w));
     bool has_hooks = w->seed % 5 != 0; /* see pair.c */
-    story_expect(w, fence_calls(w) > fenced || !has_hooks);
+    story_expect(w, pair_fence_calls(w) > fenced || !has_hooks);
 }
 
 /* --- the log over a thin link --------------------------------------------------------------- */

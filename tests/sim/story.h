@@ -15,6 +15,7 @@ struct story {
     unsigned hosts;
     bool virtual_ip;
     bool fencing;                  /* two hosts, with the fence devices of pair.c */
+    bool upgraded;                 /* neither of them plays an older release */
     bool survivor;                 /* two hosts without fence devices */
     bool full_size;                /* as much of the log may be under way as on a real host */
     void (*tell)(struct world *w); /* begins when the cluster has formed */
@@ -37,6 +38,12 @@ void story_thin_catch_up(struct world *w);
 
 #define story_expect(w, condition) \
     ((condition) ? (void)0 : world_fail(w, "%s:%d: %s", __FILE__, __LINE__, #condition))
+
+/* stories_address.c */
+void story_harmless(struct world *w);
+void story_late_grant(struct world *w);
+void story_last_holder(struct world *w);
+void story_fencing_turns(struct world *w);
 
 /* stories_survivor.c */
 void story_survivor_gaps(struct world *w);

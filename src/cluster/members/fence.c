@@ -11,6 +11,11 @@
  * pass if the other host's comes later. It still takes the next one, because a direct cable also
  * loses its carrier when the other host loses its power.
  *
+ * A host that was only paused may be back before the two have elected a leader. So a turn begins
+ * with a last look, and passes if the other host has just begun to answer again. One that has
+ * answered all along cannot vote, and is fenced. What only one host sees lets a turn pass, and
+ * never shifts it, or the turns of the two could meet.
+ *
  * The hook's "off" is only believed once the other host gives no sign of life. */
 #include <stdio.h>
 #include <string.h>
@@ -26,18 +31,19 @@
 #include "tessera/base/raft_id.h"
 
 enum {
-    FIRST_MS = 4000,     /* a process that has crashed is usually back sooner */
-    MARGIN_MS = 5000,    /* the hosts notice the silence at different times */
-    QUESTION_MS = 20000, /* `tessera doctor` waits for the answer */
-    RETRY_MS = 30000,    /* between status calls, while the hook is known to fail */
-    RECHECK_MS = 60000,  /* between status calls, while it works */
-    WATCH_MS = 1000,     /* between looks at its files; a change causes a status call */
-    PROBE_MS = 500, /* between probes of the links and the other host, while there is no leader */
-    PING_MS = 1000,
+    FIRST_MS = 12000,      /* a migrated VM, a bond or a restarted process is back sooner */
+    EARLY_FIRST_MS = 4000, /* releases before 0.7.0 count from here */
+    MARGIN_MS = 5000,      /* the hosts notice the silence at different times */
+    QUESTION_MS = 20000,   /* `tessera doctor` waits for the answer */
+    RETRY_MS = 30000,      /* between status calls, while the hook is known to fail */
+    RECHECK_MS = 60000,    /* between status calls, while it works */
+    /* between looks at the hook's files, the links and the other host; and the limit of a ping */
+    LOOK_MS = 1000,
     UNANSWERED_MIN = 2,
     DISK_STANDS_MS = 500, /* a write that takes longer may be what holds up the election */
     DISK_PATIENCE_MS = 60000,
-    FADE_MS = 15000, /* after "off", the signs of life must end within this time */
+    TRANSFERS_MS = 45000, /* since the leader was lost; changes must be back within a minute */
+    FADE_MS = 15000,      /* after "off", the signs of life must end within this time */
 };
 
 static uint64_t turn_ms(const struct pair *p)
@@ -51,11 +57,17 @@ static bool is_first(const struct pair *p)
     return !p->other.fences || p->c->o.self < raft_id_host(p->now.other);
 }
 
+/* Both hosts must count alike. */
+static uint64_t first_ms(const struct pair *p)
+{
+    return p->other.fences_late && !p->o.fences_early ? FIRST_MS : EARLY_FIRST_MS;
+}
+
 /* After how much silence this host's next turn begins. */
 static uint64_t due_ms(const struct pair *p)
 {
     uint64_t turns = p->other.fences ? 2 * p->fencing.turn + !is_first(p) : p->fencing.turn;
-    return FIRST_MS + turns * turn_ms(p);
+    return first_ms(p) + turns * turn_ms(p);
 }
 
 static uint64_t silence_ms(const struct pair *p)
@@ -108,6 +120,15 @@ static bool is_silent(const struct pair *p)
            (p->c->o.probe == NULL || reach_missed(p->c, raft_id_host(p->now.other)));
 }
 
+/* A takeover restarts this host, which would cut its transfers. So those that ran before the hook
+ * get as long as changes would have waited if this host were the second one to fence. */
+static bool awaits_transfers(const struct pair *p)
+{
+    uint64_t now = cluster_now(p->c);
+    return now - p->led_ms < TRANSFERS_MS &&
+           endpoint_has_transfers(p->c->o.endpoint, now - p->fencing.confirmed_ms);
+}
+
 /* The hook has ended. After its "off", this runs again at each tick until it has decided. */
 static void conclude(struct pair *p)
 {
@@ -120,6 +141,9 @@ static void conclude(struct pair *p)
     } else if (f->call.status != 0) {
         note_failed_off(p, f->call.err.msg);
     } else if (is_silent(p)) {
+        if (awaits_transfers(p)) {
+            return;
+        }
         log_warn("cluster", "fence_hook has switched host %s off", f->call.host);
         takeover_begin(p->c, true);
     } else if (cluster_now(p->c) - f->confirmed_ms < FADE_MS) {
@@ -236,7 +260,7 @@ static void try_hook(struct pair *p)
     if (f->tried_for != raft_id_host(p->now.other) ||
         now - f->called_ms >= (f->broken ? RETRY_MS : RECHECK_MS)) {
         ask_status(p, 0);
-    } else if (f->stamp != 0 && now - f->watch_ms >= WATCH_MS) {
+    } else if (f->stamp != 0 && now - f->watch_ms >= LOOK_MS) {
         ask_status(p, f->stamp);
     }
 }
@@ -299,7 +323,7 @@ static void ask_disk_wait(struct pair *p)
         p->fencing.asking_disk = true;
         cluster_peer(p->c, raft_id_host(p->now.other), PEER_CONTROL,
                      json_pack("{s:s,s:o}", "method", "fence.disk_wait", "args", own_disk_wait(p)),
-                     PING_MS, disk_wait_told, p);
+                     LOOK_MS, disk_wait_told, p);
     }
 }
 
@@ -313,9 +337,20 @@ static void probe_ended(void *arg, int answer)
     cluster_unpend(p->c);
 }
 
+static void note_ping(struct pair *p, int status)
+{
+    struct fencing *f = &p->fencing;
+    if (status == 0 && f->missed && !f->heard) {
+        f->back_ms = cluster_now(p->c);
+    }
+    f->heard = f->heard || status == 0;
+    f->missed = f->missed || status != 0;
+}
+
 static void pinged(struct cluster *c, void *arg, int status, json_t *result)
 {
     (void)result;
+    note_ping(arg, status);
     if (status == 0 || c->closing) {
         probe_ended(arg, TSR_EEXIST);
     } else {
@@ -327,19 +362,19 @@ static void probe_links_and_other(struct pair *p)
 {
     struct fencing *f = &p->fencing;
     uint64_t now = cluster_now(p->c);
-    if (now - f->probed_ms < PROBE_MS) {
+    if (now - f->probed_ms < LOOK_MS) {
         return;
     }
     enum link_loss link = p->o.link_loss != NULL ? p->o.link_loss(p->o.arg) : LINK_LOST_NONE;
     f->probed_ms = now;
-    f->link_back_ms = link < f->link ? now : f->link_back_ms;
+    f->back_ms = link < f->link ? now : f->back_ms;
     f->link = link;
     f->worst_link = link > f->worst_link ? link : f->worst_link;
     ask_disk_wait(p);
     if (!f->probing) {
         f->probing = true;
         cluster_pend(p->c);
-        cluster_peer(p->c, raft_id_host(p->now.other), PEER_PING, json_object(), PING_MS, pinged,
+        cluster_peer(p->c, raft_id_host(p->now.other), PEER_PING, json_object(), LOOK_MS, pinged,
                      p);
     }
 }
@@ -349,13 +384,53 @@ static void probe_links_and_other(struct pair *p)
 static bool lets_turn_pass(const struct pair *p)
 {
     const struct fencing *f = &p->fencing;
-    if (f->link_back_ms != 0 && cluster_now(p->c) - f->link_back_ms < FIRST_MS) {
+    if (f->back_ms != 0 && cluster_now(p->c) - f->back_ms < MARGIN_MS) {
         return true; /* the hosts are probably about to meet */
     }
     return f->turn == 0 && f->worst_link >= (is_first(p) ? LINK_LOST_PEER : LINK_LOST_CLIENTS);
 }
 
 /* --- turns ---------------------------------------------------------------------------------- */
+
+static void looked(struct cluster *c, void *arg, int status, json_t *result)
+{
+    (void)result;
+    note_ping(arg, status);
+    c->pair->fencing.looking = false;
+}
+
+/* Returns whether the look is over. It takes only a part of the margin between the turns. */
+static bool look_again(struct pair *p)
+{
+    struct fencing *f = &p->fencing;
+    if (f->last_look_ms == 0) {
+        f->last_look_ms = cluster_now(p->c);
+        f->looking = true;
+        cluster_peer(p->c, raft_id_host(p->now.other), PEER_PING, json_object(), LOOK_MS, looked,
+                     p);
+    }
+    return !f->looking || cluster_now(p->c) - f->last_look_ms >= LOOK_MS / 2;
+}
+
+static void take_turn(struct pair *p, uint64_t silent_ms)
+{
+    struct fencing *f = &p->fencing;
+    bool late = p->other.fences && silent_ms > due_ms(p) + MARGIN_MS / 2;
+    bool passes = lets_turn_pass(p);
+    f->turn++;
+    if (passes) {
+        log_warn("cluster",
+                 "this host %s, so it waits another %llu s before it switches the other host off",
+                 f->worst_link != LINK_LOST_NONE ? "lost a network link" : "gets answers again",
+                 (unsigned long long)((due_ms(p) > silent_ms ? due_ms(p) - silent_ms : 0) / 1000));
+    } else if (!late) { /* otherwise the call could reach into the other host's turn */
+        f->calling = true;
+        f->term = p->now.term;
+        call_start(p, &f->call, p->o.fence_timeout_ms, 0, fenced);
+        log_warn("cluster", "host %s has been silent for %llu s: fence_hook switches it off",
+                 f->call.host, (unsigned long long)(silent_ms / 1000));
+    }
+}
 
 void fence_tick(struct cluster *c)
 {
@@ -364,10 +439,11 @@ void fence_tick(struct cluster *c)
     if (p->now.leader != 0) {
         f->failed = false;
         f->link = f->worst_link = LINK_LOST_NONE;
-        f->link_back_ms = 0;
+        f->back_ms = 0;
+        f->missed = f->heard = false;
         f->unanswered = 0;
     }
-    if (silence_ms(p) < FIRST_MS) {
+    if (silence_ms(p) < first_ms(p)) {
         f->turn = 0;
     }
     try_hook(p);
@@ -385,22 +461,12 @@ void fence_tick(struct cluster *c)
     }
     uint64_t silent_ms = silence_ms(p);
     if (p->o.fence == NULL || silent_ms < due_ms(p) || !may_fence(c)) {
+        f->last_look_ms = 0;
         return;
     }
-    bool late = p->other.fences && silent_ms > due_ms(p) + MARGIN_MS / 2;
-    bool passes = lets_turn_pass(p);
-    f->turn++;
-    if (passes) {
-        log_warn("cluster",
-                 "this host lost a network link, so it waits another %llu s before it "
-                 "switches the other host off",
-                 (unsigned long long)((due_ms(p) > silent_ms ? due_ms(p) - silent_ms : 0) / 1000));
-    } else if (!late) { /* otherwise the call could reach into the other host's turn */
-        f->calling = true;
-        f->term = p->now.term;
-        call_start(p, &f->call, p->o.fence_timeout_ms, 0, fenced);
-        log_warn("cluster", "host %s has been silent for %llu s: fence_hook switches it off",
-                 f->call.host, (unsigned long long)(silent_ms / 1000));
+    if (look_again(p)) {
+        f->last_look_ms = 0;
+        take_turn(p, silent_ms);
     }
 }
 

@@ -73,6 +73,7 @@ static void note_other(struct pair *p)
         p->other.survives = report->able[ABILITY_SURVIVES];
         p->other.knows_records = report->able[ABILITY_SURVIVOR_RECORD];
         p->other.fences = report->fences;
+        p->other.fences_late = json_bool(report->json, "fences_late", false);
         p->other.may_kill = report->fences && !json_bool(report->json, "fence_cuts_power", false);
         p->other.fence_timeout_ms = timeout_ms > 0 ? (uint64_t)timeout_ms : 0;
     }
@@ -444,6 +445,9 @@ void pair_report(struct cluster *c, json_t *report)
 {
     struct pair *p = pair_refresh(c);
     json_set_bool(report, "in_step", p->in_step_ms != 0);
+    if (p->now.other != 0) {
+        json_set_bool(report, "fences_late", !p->o.fences_early);
+    }
     if (p->o.fence != NULL) {
         json_set_bool(report, "fences", true);
         json_set_bool(report, "fence_cuts_power", p->o.fence_cuts_power);

@@ -7,7 +7,7 @@
 /* What the other host reported last. It is kept while there is no leader to pass reports on. */
 struct pair_other {
     uint64_t raft_id;
-    bool hands_over, survives, knows_records, fences;
+    bool hands_over, survives, knows_records, fences, fences_late;
     bool may_kill; /* its hook may end this process, and leave the machine running */
     uint64_t fence_timeout_ms;
 };
@@ -28,8 +28,11 @@ struct fencing {
     char off_failure[ERR_MSG_SIZE];
     /* in the present silence */
     enum link_loss link, worst_link; /* at the last probe; at any probe */
-    uint64_t link_back_ms;           /* when a link came back; 0: none did */
-    uint64_t probed_ms;              /* when the last probe of the links and the other host began */
+    uint64_t back_ms;                /* when a link or the other host came back; 0: neither did */
+    bool missed, heard;    /* the other host has failed to answer a ping; it has answered one */
+    uint64_t last_look_ms; /* when the ping before this turn's call was sent; 0: it was not */
+    bool looking;          /* that ping is on its way */
+    uint64_t probed_ms;    /* when the last probe of the links and the other host began */
     bool probing, asking_disk;
     uint64_t excused_ms;   /* when both hosts last answered while one waited for its disk */
     unsigned unanswered;   /* probes in a row that found no sign of the other host */

@@ -223,6 +223,7 @@ def bad_hooks(site, results):
     for way, text in (("fails", "no route to the BMC"), ("hangs", "longer than 4 s")):
         mark(agent, way)
         two.kill()
+        lib.wait_at_most(lambda: "FENCE_FAILED" in one.warnings(), 60, 0.3)
         results.check(f"a hook that {way} means no takeover", text in one.warns("FENCE_FAILED") and not one.generation().get("id"),
                       str(one.warnings()))
         blame.only(site, results, "no takeover", [one.name], "FENCE_FAILED", follows={"NO_QUORUM": "host2 is dead"},
@@ -240,10 +241,10 @@ def bad_hooks(site, results):
     two.kill()
     time.sleep(2.5)
     os.kill(one.process.pid, signal.SIGCONT)
-    time.sleep(6)
+    time.sleep(14)
     results.equal("a host that was paused does not fence", calls(agent), before)
     one.kill().start()
-    time.sleep(6)
+    time.sleep(14)
     results.equal("nor does one that was restarted", calls(agent), before)
 
 

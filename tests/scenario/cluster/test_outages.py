@@ -2,9 +2,10 @@
 
 usage: tests/scenario/run outages -- [WORD...]
 
-It runs the rows that have all these words, such as `witness hang`; without words two rows, or all with LONG=1. Each row has a cluster and a
+It runs the rows that have all these words, such as `witness hang`; without words three rows, or all with LONG=1. Each row has a cluster and a
 process of its own. Every second, a new client tries each column. A cell is the longest time without a success, and its limit comes from the
-table in docs/guarantees.md. The holder has formed the cluster and is the first to fence, so its loss is the slowest case."""
+table in docs/guarantees.md. The holder has formed the cluster and is the first to fence, so its loss is the slowest case.
+A long download and a long upload run through each fault, and that page also says which of them must finish."""
 import concurrent.futures
 import contextlib
 import itertools
@@ -20,7 +21,7 @@ import time
 import urllib.parse
 
 import lib
-from lib import blame, caches, debian, loop_disk, netlab, pair_lab, remedy, small_disks
+from lib import blame, caches, debian, loop_disk, netlab, pair_lab, remedy, small_disks, vip_transfers
 from lib.fake_keystone import FakeKeystone, token_body
 from lib.vip_watch import IP4, Watch
 
@@ -33,13 +34,14 @@ DISK_MIB = 400
 LAYOUTS = {"two": "two hosts", "hook": "two with a `fence_hook`", "witness": "two with a witness", "three": "three hosts"}
 
 
-class Lab(pair_lab.Lab):
+class Lab(vip_transfers.LargeImage, pair_lab.Lab):
     def __init__(self, layout, fault, victim):
         super().__init__(2 if layout in ("two", "hook") else 3)
         self.layout, self.fault, self.victim = layout, fault, "host1" if victim == "holder" else "host2"
         self.witnesses = ["host3"] if layout == "witness" else []
         self.started, self.images = contextlib.ExitStack(), []
         self.system_disk = self.image_disk = self.cache = self.keystone = None
+        self.shared_disks, self.transfers, self.must_survive = {}, {}, ()
 
     def form(self):
         self.agent, self.settings = os.path.join(self.dir, "agent"), {"virtual_ip": f"{IP4}/24"}
@@ -49,6 +51,8 @@ class Lab(pair_lab.Lab):
             self.settings["fence_hook"] = self.agent
         if self.fault.endswith("_disk"):
             self.mount_disks(self.host(self.victim)["data_dir"])
+        if self.fault.endswith("_san"):
+            self.mount_san()
         if self.fault == "large_packets_lost":
             self.use_jumbo_frames()
         if self.fault in ("outdated_password", "disabled_trustor", "keystone_route_lost"):
@@ -70,6 +74,13 @@ class Lab(pair_lab.Lab):
         self.image_disk.path = os.path.join(data_dir, "blobs")
         os.mkdir(self.image_disk.path)
         self.started.enter_context(self.image_disk)
+
+    def mount_san(self):
+        for name in set(self.names()) - set(self.witnesses):
+            data_dir = self.host(name)["data_dir"]
+            os.rmdir(data_dir)
+            self.shared_disks[name] = self.started.enter_context(loop_disk.FaultyDisk(data_dir, DISK_MIB))
+            os.chmod(data_dir, 0o700)
 
     def use_jumbo_frames(self):
         for member in self.members:
@@ -98,7 +109,7 @@ class Lab(pair_lab.Lab):
         return token, self.keystone.tokens[token]
 
     def close(self):
-        for disk in (self.system_disk, self.image_disk):
+        for disk in (self.system_disk, self.image_disk, *self.shared_disks.values()):
             if isinstance(disk, loop_disk.FaultyDisk):
                 disk.heal()  # a process that waits for a disk cannot be killed
         for member in self.members:
@@ -272,16 +283,21 @@ def works(column, lab):
     return False
 
 
+def table_of(corner):
+    """{row: {column: cell}} of the table in the manual whose first cell is that."""
+    text = pathlib.Path(lib.ROOT, "docs", "guarantees.md").read_text(encoding="utf-8")
+    head, _, *rows = (line.strip("| ").split(" | ") for line in text[text.index(f"\n| {corner} |") + 1:].split("\n\n")[0].splitlines())
+    return {cells[0]: dict(zip(head, cells)) for cells in rows}
+
+
 def promised(layout, fault):
     """{column: the longest wait in seconds, or None if it does not work}, as the manual says."""
-    lines = pathlib.Path(lib.ROOT, "docs", "guarantees.md").read_text(encoding="utf-8").splitlines()
-    rows = {cells[0]: cells for cells in (line.strip("| ").split(" | ") for line in lines if line.count("|") == len(LAYOUTS) + 2)}
-    cell = rows[{**FAULTS, **HIDDEN_FAULTS, **SECOND_FAULTS}[fault]][rows["one host"].index(LAYOUTS[layout])]
+    cell = table_of("one host")[{**FAULTS, **HIDDEN_FAULTS, **SECOND_FAULTS}[fault]][LAYOUTS[layout]]
     reading, changing = (None if word in ("takeover", "repair") else int(word) for word in cell.split(" / "))
     return {login: reading, download: reading, put: changing, snapshot: changing}
 
 
-def longest_waits(lab, limits):
+def longest_waits(lab, limits, seconds=WATCH_SECONDS):
     """{column: seconds, or None if it has never worked}"""
     began, successes = time.monotonic(), {column: [] for column in COLUMNS}
     free = {column: threading.Semaphore(TRIES_AT_ONCE) for column in COLUMNS}
@@ -294,14 +310,45 @@ def longest_waits(lab, limits):
     def is_steady(now):
         return all(sum(when > now - 5 for when in successes[column]) >= 3 for column in COLUMNS if limits[column])
 
-    now, end = 0, WATCH_SECONDS + 2 * max(limit or 0 for limit in limits.values())
-    while now < WATCH_SECONDS or (now < end and not is_steady(now)):
+    now, end = 0, seconds + 2 * max(limit or 0 for limit in limits.values())
+    while now < seconds or (now < end and not is_steady(now)):
         for column in COLUMNS:
             if free[column].acquire(blocking=False):
                 threading.Thread(target=attempt, args=(column,), daemon=True).start()
         time.sleep(1)
         now = time.monotonic() - began
     return {column: max(b - a for a, b in zip([0, *times], [*times, now])) if times else None for column, times in successes.items()}
+
+
+# ---- running transfers -------------------------------------------------------------------------------
+
+def start_transfers(lab, promise):
+    lab.transfers = {"download": vip_transfers.Download(lab, step=16 << 10), "upload": vip_transfers.Upload(lab)}
+    lab.must_survive = {"both": ("download", "upload"), "download": ("download",), "none": ()}[promise]
+    time.sleep(2)  # they are old enough to be reported to the other hosts
+
+
+def strike(lab, fault):
+    row = table_of("the host that")[{**FAULTS, **HIDDEN_FAULTS}[fault]]
+    start_transfers(lab, row["is the holder" if lab.victim == "host1" else LAYOUTS[lab.layout]])
+    fault(lab)
+    if lab.layout == "hook" and lab.must_survive == ("download",):  # it outlasts the hook, and ends in time for the takeover
+        ending = threading.Timer(25, lab.transfers["download"].hurry.set)
+        ending.daemon = True
+        ending.start()
+
+
+def check_transfers(lab, results):
+    transfers, lab.transfers = lab.transfers, {}
+    for transfer in transfers.values():
+        transfer.hurry.set()
+    for kind, transfer in transfers.items():
+        if kind in lab.must_survive:
+            results.check(f"the running {kind} survives", transfer.finish())
+        else:
+            transfer.thread.join(2)
+    if transfers:
+        print("survived:", ", ".join(kind for kind, transfer in transfers.items() if transfer.good) or "none")
 
 
 # ---- rows --------------------------------------------------------------------------------------------
@@ -329,9 +376,10 @@ def fault_row(lab, results, fault):
     limits = promised(lab.layout, fault)
     if lab.layout == "hook" and fault in (hang, cut_from_hosts):
         lab.expected_down.add(lab.victim if fault is hang else "host2")
-    fault(lab)
+    strike(lab, fault)
     waits = longest_waits(lab, limits)
     check_cells(lab, results, limits, waits)
+    check_transfers(lab, results)
     check_status(lab, results, {"address": ["yes"], **{COLUMNS[column]: ["yes" if wait else "no"] for column, wait in waits.items()}})
     results.equal("each acknowledged upload can be read", [image for image, digest in list(lab.images) if not reads(lab, image, digest)], [])
 
@@ -376,11 +424,13 @@ def second_fault_row(lab, results, fault):
     """The cells count from the end of the second fault."""
     survivor, limits = lab.member("host2" if lab.victim == "host1" else "host1"), promised(lab.layout, fault)
     public = store_public(lab)
+    start_transfers(lab, "download" if fault is paused_survivor and survivor.name == "host1" else "none")
     crash(lab)
     lib.wait_for(lambda: lab.status(survivor.name)["stale_seconds"] > 10 and works(login, lab), 60, 0.5)
     fault(lab, survivor)
     waits = longest_waits(lab, limits)
     check_cells(lab, results, limits, waits)
+    check_transfers(lab, results)
     results.check("a public image is served at the virtual IP", lib.wait_until(lambda: reads(lab, *public), 30, 0.5))
     check_status(lab, results, {"address": ["yes"], "login": ["yes" if waits[login] else "no"], "download": ["yes" if waits[download] else "partly"],
                                 "upload": ["no"]})
@@ -405,13 +455,14 @@ def crash_in_maintenance(lab, results):
     public = store_public(lab)
     lab.must("host1", "host", "maintenance", "host2", "on", "--wait")
     lib.wait_for(lambda: "ONE_VOTER" in str(lab.status("host2")["warnings"]), 30, 0.2)
-    crash(lab)
+    strike(lab, crash)
     check_last_resort(lab, results, public)
     results.check("the status names the takeover", "tessera cluster takeover --accept-loss" in remedy.of(lab, "host2", "NO_QUORUM"))
 
 
 def witness_dies_too(lab, results):
     public = store_public(lab)
+    start_transfers(lab, "none")
     lab.kill("host3")
     crash(lab)
     check_last_resort(lab, results, public)
@@ -425,6 +476,7 @@ def witness_dies_too(lab, results):
 
 def only_replica(lab, results):
     """The image is uploaded while the other image host is down."""
+    start_transfers(lab, "none")
     lab.kill("host1")
     lib.wait_for(lambda: works(put, lab), 60, 0.5)
     image, digest = lab.images.pop()
@@ -511,8 +563,9 @@ def hidden_fault_row(lab, results, fault):
     limits = promised(lab.layout, fault)
     if lab.status("host1")["leader"] != "host1":
         lab.must("host1", "leader", "transfer", "host1")
-    fault(lab)
+    strike(lab, fault)
     check_promised(results, limits, longest_waits(lab, limits))
+    check_transfers(lab, results)
     if lab.layout == "hook" and (fault in (large_packets_lost, failed_only_disk) or (fault is hung_only_disk and lab.victim == "host1")):
         check_fencing(lab, results)
     else:
@@ -529,6 +582,7 @@ def check_row_as_it_is(lab, results):
 def crash_after_config_set(lab, results):
     """host2 gets the entry, which is the first large packet. It gets nothing after that, so it never hears of the commit."""
     lab.settle()
+    start_transfers(lab, "none")
     rule = ("iptables", "-w", "-A", "INPUT", "-p", "tcp", "--dport", "9294")
     lab.member("host2").inside(*rule, "-m", "recent", "--name", "told", "--rcheck", "-j", "DROP")
     lab.member("host2").inside(*rule, "-m", "length", "--length", "231:", "-m", "recent", "--name", "told", "--set")
@@ -547,6 +601,7 @@ def data_port_both_ways(lab, results):
     if lab.status("host1")["leader"] != "host1":
         lab.must("host1", "leader", "transfer", "host1")
     lab.settle()
+    start_transfers(lab, "download")
     for name, source in (("host1", "host2"), ("host2", "host1")):
         drop_from_hosts(lab, name, [source], "-p", "tcp", "--dport", "9293")
     results.equal("host2 counts as down", warning_of(lab, "host1", "HOST_DOWN").get("host"), "host2")
@@ -564,6 +619,7 @@ def data_port_both_ways(lab, results):
 
 def api_ports_both_ways(lab, results):
     """Nobody reaches the holder's API, and the holder does not reach the other one's. Nothing shows which host is at fault."""
+    start_transfers(lab, "none")
     lab.member("host2").inside("iptables", "-w", "-A", "INPUT", "-s", lab.member("host1").client_ip, "-p", "tcp", "--dport", "9292", "-j", "DROP")
     api_port_dropped(lab)
     check_row_as_it_is(lab, results)
@@ -576,9 +632,9 @@ def api_ports_both_ways(lab, results):
 
 
 def while_idle(lab, results, fault, upload):
-    """No client has tried anything since the fault, so only a probe can have found it."""
+    """No client has sent a whole chunk or a change since the fault, so only a probe can have found it."""
     lab.settle()
-    fault(lab)
+    strike(lab, fault)
     results.equal("the good host names the disk", warning_of(lab, others_of(lab)[0], "DISK_ERRORS").get("host"), lab.victim)
     check_status(lab, results, {"upload": [upload]})
     results.equal("a client gets the same", bool(check_row_as_it_is(lab, results)[put]), upload == "yes")
@@ -602,6 +658,7 @@ def idle_hung_only_disk(lab, results):
 
 def keystone_route_lost(lab, results):
     """Each login is a new token, which the holder must check."""
+    start_transfers(lab, "download")
     lab.member(lab.victim).inside("iptables", "-w", "-A", "OUTPUT", "-p", "tcp", "--dport", str(urllib.parse.urlparse(lab.keystone.url).port), "-j", "DROP")
     results.equal("no new token is accepted", check_row_as_it_is(lab, results)[login], None)
     results.equal("the status names the host", warning_of(lab, "host2", "KEYSTONE_UNREACHABLE").get("host"), lab.victim)
@@ -609,6 +666,7 @@ def keystone_route_lost(lab, results):
 
 
 def outdated_password(lab, results):
+    start_transfers(lab, "both")
     lab.set_password(lab.victim, "former")
     lab.kill(lab.victim)
     lab.start(lab.victim)
@@ -621,6 +679,7 @@ def outdated_password(lab, results):
 
 
 def disabled_trustor(lab, results):
+    start_transfers(lab, "both")
     lab.keystone.validate = lambda request: (403, {}, b"{}") if request.headers["X-Subject-Token"] == "dead-trust" else None
     with lab.client() as client:
         results.equal("the trust's token is refused", client.call("GET", "/v2/images", token="dead-trust").status, 401)
@@ -629,16 +688,108 @@ def disabled_trustor(lab, results):
     check_status_agrees(lab, results)
 
 
+# ---- events that cut no transfer ---------------------------------------------------------------------
+
+def forward(members, nets, on):
+    """The switches pass these hosts' frames on, or drop them while the links stay up."""
+    for member, net in itertools.product(members, nets):
+        netlab.run("ip", "link", "set", f"{net[0]}{member.number}", *([netlab.BRIDGE, net] if on else ["no" + netlab.BRIDGE]))
+
+
+def leader_crashes(lab):
+    crash(lab)
+
+
+def links_blink(lab):
+    lab.links(lab.victim, "down")
+    time.sleep(3)
+    lab.links(lab.victim, "up")
+
+
+def live_migration(lab):
+    member = lab.member(lab.victim)
+    hang(lab)
+    forward([member], ("peers", "clients"), False)
+    time.sleep(3)
+    forward([member], ("peers", "clients"), True)
+    member.process.send_signal(signal.SIGCONT)
+
+
+def stand_still(disks, seconds):
+    for disk in disks:
+        disk.hang()
+    time.sleep(seconds)
+    for disk in disks:
+        disk.heal()
+
+
+def backup_on_san(lab):
+    stand_still([lab.shared_disks[lab.victim]], 6)
+
+
+def paused_san(lab):
+    stand_still(lab.shared_disks.values(), 30)
+
+
+def slow_san(lab):
+    for _ in range(30):
+        stand_still(lab.shared_disks.values(), 0.8)
+        time.sleep(0.15)
+
+
+def hosts_switch_reboots(lab):
+    forward(lab.members, ["peers"], False)
+    time.sleep(40)
+    forward(lab.members, ["peers"], True)
+
+
+def clients_switch_reboots(lab):
+    """The ports get their links back before they forward, so the first announcements are lost."""
+    forward(lab.members, ["clients"], False)
+    for up, seconds in ((False, 7), (True, 8)):
+        for name in lab.names():
+            lab.client_port(name, up)
+        time.sleep(seconds)
+    forward(lab.members, ["clients"], True)
+
+
+EVENTS = {  # the row in the manual, and for how many seconds it lasts
+    leader_crashes: ("The leader, which is not the holder, crashes.", 0), links_blink: ("A host's links blink for three seconds.", 3),
+    live_migration: ("A host stands still for three seconds, as in a live migration.", 3),
+    backup_on_san: ("A backup freezes a host's disk for six seconds.", 6), paused_san: ("The disks of all hosts stand still for 30 seconds.", 30),
+    slow_san: ("The disks of all hosts are slow.", 30), hosts_switch_reboots: ("The switch between the hosts reboots for 40 seconds.", 40),
+    clients_switch_reboots: ("The clients' switch reboots for 15 seconds.", 15)}
+
+
+def event_row(lab, results, event):
+    row, seconds = EVENTS[event]
+    limits = {**dict.fromkeys(COLUMNS), download: int(table_of("event")[row]["wait"])}
+    if lab.status("host1")["leader"] != lab.victim:
+        lab.must("host1", "leader", "transfer", lab.victim)
+    start_transfers(lab, "both")
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        happening = pool.submit(event, lab)
+        check_promised(results, limits, longest_waits(lab, limits, seconds + WATCH_SECONDS))
+        happening.result()
+    results.check("everything works afterwards", lib.wait_until(lambda: all(works(column, lab) for column in COLUMNS), 30, 0.5))
+    results.check("the address has stayed", lab.holder() is lab.members[0])
+    results.check("nobody was fenced", not os.path.exists(lab.agent + ".log"))
+
+
 # ---- the table ---------------------------------------------------------------------------------------
 
 ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("holder", "other")),
         *itertools.product(LAYOUTS, (fault.__name__ for fault in HIDDEN_FAULTS), ("holder", "other")),
         *itertools.product(["two"], (fault.__name__ for fault in SECOND_FAULTS), ("holder", "other")),
+        *itertools.product(LAYOUTS, ("links_blink", "live_migration", "backup_on_san"), ("holder", "other")),
+        *itertools.product(LAYOUTS, ("paused_san", "slow_san", "clients_switch_reboots"), ["holder"]),
+        *itertools.product(("two", "witness", "three"), ["hosts_switch_reboots"], ["holder"]),
+        *itertools.product(("witness", "three"), ["leader_crashes"], ["other"]),
         ("two", "crash_in_maintenance", "holder"), ("witness", "witness_dies_too", "holder"), ("witness", "only_replica", "other"),
         ("two", "crash_after_config_set", "holder"), ("three", "outdated_password", "other"), ("three", "disabled_trustor", "holder"),
         ("witness", "data_port_both_ways", "other"), ("two", "api_ports_both_ways", "holder"), ("three", "keystone_route_lost", "holder"),
         ("two", "idle_failed_only_disk", "other"), ("two", "idle_failed_image_disk", "other"), ("two", "idle_hung_only_disk", "other")]
-USUAL_ROWS = [("two", "crash", "holder"), ("witness", "cut_from_clients", "holder")]
+USUAL_ROWS = [("two", "crash", "holder"), ("witness", "cut_from_clients", "holder"), ("witness", "leader_crashes", "other")]
 
 
 def run_row(lab, results):
@@ -646,18 +797,22 @@ def run_row(lab, results):
     if lab.holder().name != "host1":
         lab.must("host1", "admin-endpoint", "move", "host1")
     lib.wait_for(lambda: all(works(column, lab) for column in (login, put, download, snapshot)) and lab.is_settled(), 60, 0.5)
+    lab.store_large()
     results.check("host1 is the holder", Watch.has(lab.members[0])[0])
     stories = (crash_in_maintenance, witness_dies_too, only_replica, crash_after_config_set, data_port_both_ways, outdated_password, disabled_trustor,
                api_ports_both_ways, keystone_route_lost, idle_failed_only_disk, idle_failed_image_disk, idle_hung_only_disk)
-    case = next(case for case in (*FAULTS, *HIDDEN_FAULTS, *SECOND_FAULTS, *stories) if case.__name__ == lab.fault)
+    case = next(case for case in (*FAULTS, *HIDDEN_FAULTS, *SECOND_FAULTS, *EVENTS, *stories) if case.__name__ == lab.fault)
     if case in FAULTS:
         fault_row(lab, results, case)
     elif case in SECOND_FAULTS:
         second_fault_row(lab, results, case)
     elif case in HIDDEN_FAULTS:
         hidden_fault_row(lab, results, case)
+    elif case in EVENTS:
+        event_row(lab, results, case)
     else:
         case(lab, results)
+    check_transfers(lab, results)
 
 
 def run_table(rows):
@@ -667,10 +822,10 @@ def run_table(rows):
                               stderr=subprocess.STDOUT, text=True, check=False)
 
     results = lib.Results("outages")
-    print(" " * 44, *(f"{column.__name__:>9}" for column in COLUMNS))
+    print(" " * 44, *(f"{column.__name__:>9}" for column in COLUMNS), "survived")
     with concurrent.futures.ThreadPoolExecutor(ROWS_AT_ONCE) as pool:
         for row, done in zip(rows, pool.map(in_process, rows)):
-            cells = "".join(re.findall(r"^cells:(.*)", done.stdout, re.M))
+            cells = "".join(re.findall(r"^(?:cells|survived):(.*)", done.stdout, re.M))
             right = cells and not re.search(r"^(FAIL (?!\(late\))|Traceback|SKIP)", done.stdout, re.M)
             if not results.timely(f"{row[0]:9}{row[1]:24}{row[2]:6}{cells}", done.returncode == 0, right=right):
                 print(*(f"     {line}" for line in done.stdout.splitlines() if not line.startswith(("ok", "outages:"))), sep="\n")
@@ -679,13 +834,13 @@ def run_table(rows):
 
 def main(words):
     rows = [row for row in ROWS if set(words) <= set(row)] if words or lib.LONG else USUAL_ROWS
-    why = netlab.unavailable() or (any(row[1].endswith("_disk") for row in rows) and loop_disk.FaultyDisk.unavailable())
+    why = netlab.unavailable() or (any(row[1].endswith(("_disk", "_san")) for row in rows) and loop_disk.FaultyDisk.unavailable())
     if why:
         return lib.skip_all("outages", why)
     if len(rows) != 1:
         return run_table(rows)
     layout, fault, victim = rows[0]
-    if fault.endswith("_disk"):
+    if fault.endswith(("_disk", "_san")):
         debian.own_mounts()
     return lib.run_test("outages", run_row, Lab, layout=layout, fault=fault, victim=victim)
 

@@ -19,7 +19,27 @@ AGENT = """#!/bin/sh
 """
 
 
-class Lab(netlab.NetCluster):
+class LargeImage:
+    """What a cluster needs for a Download or an Upload."""
+
+    def store_large(self):
+        self.key = self.token("host1")
+        with lib.Client(self, "host1") as client:
+            self.image = client.create("large").json()["id"]
+            assert client.upload(self.image, DATA).status == 204
+        self.path = f"/v2/images/{self.image}/file"
+
+    def ask(self, path, headers=None, method="GET", address=IP4, timeout=30):
+        with contextlib.closing(http.client.HTTPSConnection(address, 9292, timeout=timeout, context=self.tls())) as connection:
+            connection.request(method, path, headers={"X-Auth-Token": self.key, **(headers or {})})
+            reply = connection.getresponse()
+            return lib.Reply(reply.status, reply.headers, reply.read())
+
+    def first_bytes(self, headers=None, **more):
+        return self.ask(self.path, {"Range": "bytes=0-9", **(headers or {})}, **more)
+
+
+class Lab(LargeImage, netlab.NetCluster):
     def form(self):
         self.agent = os.path.join(self.dir, "agent")
         with open(self.agent, "w", encoding="utf-8") as f:
@@ -27,11 +47,7 @@ class Lab(netlab.NetCluster):
         os.chmod(self.agent, 0o755)
         self.settings = {"virtual_ip": f"{IP4}/24", "fence_hook": self.agent, "fence_timeout_ms": "2s"} if self.count == 2 else {"virtual_ip": f"{IP4}/24"}
         super().form()
-        self.key = self.token("host1")
-        with lib.Client(self, "host1") as client:
-            self.image = client.create("large").json()["id"]
-            assert client.upload(self.image, DATA).status == 204
-        self.path = f"/v2/images/{self.image}/file"
+        self.store_large()
 
     def holders(self):
         return [member for member in self.members if IP4 in member.inside("ip", "-o", "addr", "show", "dev", "clients")]
@@ -44,15 +60,6 @@ class Lab(netlab.NetCluster):
         if self.await_ready(60) is None or not lib.wait_until(lambda: self.status("host1") and whole(), 60):
             raise lib.ClusterFailure("no host answers at the virtual IP")
         return self.holders()[0]
-
-    def ask(self, path, headers=None, method="GET", address=IP4, timeout=30):
-        with contextlib.closing(http.client.HTTPSConnection(address, 9292, timeout=timeout, context=self.tls())) as connection:
-            connection.request(method, path, headers={"X-Auth-Token": self.key, **(headers or {})})
-            reply = connection.getresponse()
-            return lib.Reply(reply.status, reply.headers, reply.read())
-
-    def first_bytes(self, headers=None, **more):
-        return self.ask(self.path, {"Range": "bytes=0-9", **(headers or {})}, **more)
 
     def command(self, *words, member=None):
         """Through the local socket of a host, or else at the virtual IP."""
@@ -95,15 +102,32 @@ class Transfer:
 
 
 class Download(Transfer):
-    def __init__(self, lab, size=SIZE):
+    def __init__(self, lab, size=SIZE, step=1024):
         lib.wait_for(lambda: lab.first_bytes().status == 206, 30)  # the redirects of an earlier wait last for some seconds
         super().__init__(lab, f"GET {lab.path} HTTP/1.1\r\nRange: bytes=0-{size - 1}")
-        self.size, self.got = size, bytearray(self.socket.recv(20))
+        self.size, self.step, self.got = size, step, bytearray(self.socket.recv(20))
         assert b" 307 " not in self.got
         self.thread.start()
 
     def run(self):
-        while piece := self.socket.recv(1 << 20 if self.hurry.is_set() else 1024):
+        while piece := self.socket.recv(1 << 20 if self.hurry.is_set() else self.step):
             self.got += piece
             self.hurry.wait(0.25)
         return self.got.endswith(DATA[:self.size])
+
+
+class Upload(Transfer):
+    def __init__(self, lab):
+        with lib.Client(lab, "host1") as client:
+            self.image = client.create("snapshot").json()["id"]
+            super().__init__(lab, f"PUT /v2/images/{self.image}/file HTTP/1.1\r\nContent-Type: application/octet-stream\r\nContent-Length: {lib.MIB}")
+            self.thread.start()
+            assert lib.wait_until(lambda: client.show(self.image).json()["status"] == "saving", 30)
+
+    def run(self):
+        sent = 0
+        while not self.hurry.wait(0.25):
+            self.socket.sendall(DATA[sent:sent + 100])
+            sent += 100
+        self.socket.sendall(DATA[sent:lib.MIB])
+        return b" 204 " in self.socket.recv(20)

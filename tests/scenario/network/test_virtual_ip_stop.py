@@ -14,7 +14,7 @@ import lib
 from lib import netlab, privileges
 from lib.image_modules import CONFIGS, Service
 from lib.real_keystone import PYTHON
-from lib.vip_transfers import DATA, IP4, SIZE, URL, WAITS, Download, Lab, Transfer, log_of
+from lib.vip_transfers import DATA, IP4, SIZE, URL, WAITS, Download, Lab, Upload, log_of
 
 SLOW = True
 PAST_GRACE_S = 3  # longer than the grace for short requests, and than the host waits for a client to close
@@ -34,23 +34,6 @@ def reload(member, **settings):
 
 def ends(process):
     return bool(lib.wait_until(lambda: process.poll() is not None, 60)) and process.returncode == 0
-
-
-class Upload(Transfer):
-    def __init__(self, lab):
-        with lib.Client(lab, "host1") as client:
-            self.image = client.create("snapshot").json()["id"]
-            super().__init__(lab, f"PUT /v2/images/{self.image}/file HTTP/1.1\r\nContent-Type: application/octet-stream\r\nContent-Length: {lib.MIB}")
-            self.thread.start()
-            assert lib.wait_until(lambda: client.show(self.image).json()["status"] == "saving", 30)
-
-    def run(self):
-        sent = 0
-        while not self.hurry.wait(0.25):
-            self.socket.sendall(DATA[sent:sent + 100])
-            sent += 100
-        self.socket.sendall(DATA[sent:lib.MIB])
-        return b" 204 " in self.socket.recv(20)
 
 
 def stop(holder):

@@ -99,6 +99,13 @@ static unsigned own_flaws(struct cluster *c, const struct consensus_status *st, 
            (is_cut_off(c, st) ? FLAW_CUT_OFF : 0) | (rejoin_needs_leader(c) ? FLAW_DAMAGED : 0);
 }
 
+/* Without a link no transfer makes progress, and a new leader has not seen that it did before. */
+static bool is_serving(const struct host_report *report)
+{
+    return report->serving ||
+           (report->endpoint_unfit && json_bool(report->endpoint, "transfers", false));
+}
+
 /* @out has room for the hosts, and for members whose host has left or has a new incarnation. */
 static size_t describe(struct cluster *c, const struct consensus_status *st,
                        const struct hosts *records, struct move_host *out)
@@ -111,7 +118,7 @@ static size_t describe(struct cluster *c, const struct consensus_status *st,
         out[i] = (struct move_host){.id = id,
                                     .flaws = fitness_flaws(&places[i]),
                                     .report_ms = seen != NULL ? seen->report_ms : 0,
-                                    .serving = health_report(c, id)->serving,
+                                    .serving = is_serving(health_report(c, id)),
                                     .borrows = endpoint_borrowed_by(c, id),
                                     .sync_ms = (uint64_t)health_report(c, id)->sync_ms};
     }

@@ -26,7 +26,8 @@ bool endpoint_unfit(struct cluster *c, uint64_t host)
     if (report->endpoint == NULL && endpoint_is_new(c->o.endpoint)) {
         return false;
     }
-    return endpoint_in_use(c->o.endpoint) && report->json != NULL && report->endpoint_unfit;
+    /* A new leader's note about a host that has not reported yet says nothing about this. */
+    return endpoint_in_use(c->o.endpoint) && report->own && report->endpoint_unfit;
 }
 
 bool endpoint_borrowed_by(struct cluster *c, uint64_t host)

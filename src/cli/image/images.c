@@ -224,7 +224,8 @@ static int find_unlisted(struct cli *cli, const char *word, json_t *found, json_
 {
     json_auto_t *all = json_array();
     int rv = find_by_name(cli, COMMUNITY, word, all);
-    bool is_admin = directory_has_role(cli, "admin");
+    /* A fixed token shows no roles, and may be a tenant's. */
+    bool is_admin = cli->socket != NULL || (cli->login != NULL && directory_has_role(cli, "admin"));
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *image = json_array_get(all, i);
         bool counts = is_admin || json_str(image, "owner") == NULL;

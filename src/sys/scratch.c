@@ -8,6 +8,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "tessera/base/sparse.h"
+
 enum { BLOCK = 4096 };
 
 const char *scratch_user_dir(void)
@@ -31,6 +33,18 @@ int scratch_open(const char *dir)
     return fd;
 }
 
+static int write_at(int fd, const char *data, size_t size, off_t at)
+{
+    for (size_t done = 0; done < size;) {
+        ssize_t n = pwrite(fd, data + done, size - done, at + (off_t)done);
+        if (n < 0 && errno != EINTR) {
+            return err_from_errno(errno);
+        }
+        done += n > 0 ? (size_t)n : 0;
+    }
+    return 0;
+}
+
 int scratch_append(int fd, const void *data, size_t size, uint64_t keep_free)
 {
     struct statvfs space;
@@ -38,14 +52,15 @@ int scratch_append(int fd, const void *data, size_t size, uint64_t keep_free)
         (uint64_t)space.f_bavail * space.f_frsize < keep_free + size) {
         return TSR_ENOSPC;
     }
-    for (size_t done = 0; done < size;) {
-        ssize_t n = write(fd, (const char *)data + done, size - done);
-        if (n < 0 && errno != EINTR) {
-            return err_from_errno(errno);
-        }
-        done += n > 0 ? (size_t)n : 0;
+    off_t end = lseek(fd, 0, SEEK_END);
+    if (end < 0 || ftruncate(fd, end + (off_t)size) != 0) {
+        return err_from_errno(errno);
     }
-    return 0;
+    int rv = 0;
+    for (size_t at = 0, run = 0; rv == 0 && sparse_next(data, size, &at, &run); at += run) {
+        rv = write_at(fd, (const char *)data + at, run, end + (off_t)at);
+    }
+    return rv;
 }
 
 long scratch_consume(int fd, void *data, size_t size, uint64_t offset)

@@ -12,7 +12,8 @@
 const char *scratch_user_dir(void);
 /* Returns the descriptor of a new, empty file in @dir, or an error. */
 int scratch_open(const char *dir);
-/* Appends all of @data. TSR_ENOSPC also if less than @keep_free bytes would be left for others. */
+/* Appends all of @data, with holes for its zeros. TSR_ENOSPC also if less than @keep_free bytes
+ * would be left for others. */
 int scratch_append(int fd, const void *data, size_t size, uint64_t keep_free);
 /* Reads up to @size bytes at @offset, and frees their space if the file system can. Call it for the
  * file's parts in their order. Returns how many were read, or an error. */

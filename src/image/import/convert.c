@@ -17,6 +17,7 @@
 
 #include "image/import/job.h"
 #include "tessera/base/log.h"
+#include "tessera/base/sparse.h"
 #include "tessera/base/str.h"
 #include "tessera/chunk/trash.h"
 #include "tessera/sys/fs.h"
@@ -156,7 +157,12 @@ static int append_piece(struct import_convert *c)
     if (disk_is_full(c)) {
         return TSR_ENOSPC;
     }
-    return fs_pwrite(fs_real(), c->file, c->piece.data, c->piece.size, c->offset);
+    const struct buf *p = &c->piece; /* its zeros stay holes */
+    int rv = fs_truncate(fs_real(), c->file, c->offset + (int64_t)p->size);
+    for (size_t at = 0, run = 0; rv == 0 && sparse_next(p->data, p->size, &at, &run); at += run) {
+        rv = fs_pwrite(fs_real(), c->file, p->data + at, run, c->offset + (int64_t)at);
+    }
+    return rv;
 }
 
 /* Blocking. */

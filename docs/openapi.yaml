@@ -2830,6 +2830,31 @@ paths:
         '413': {$ref: '#/components/responses/TooLarge'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/uploads/check:
+    post:
+      operationId: checkUpload
+      tags: [Uploads]
+      summary: Ask whether rights, quota and the size limit would allow an upload
+      description: It creates and reserves nothing. A refusal is the one that creating the images or sending their data would get.
+      x-access: user
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [image, sizes]
+              properties:
+                image: {type: object, additionalProperties: true, description: The body that would create an image.}
+                sizes: {type: array, items: {type: integer}, description: The bytes of each image.}
+      responses:
+        '204': {description: Nothing speaks against it at present.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/uploads/{upload}:
     parameters:
     - {name: upload, in: path, required: true, schema: {type: string}}

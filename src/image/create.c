@@ -90,9 +90,7 @@ static int check_properties(const json_t *image, const struct caller *caller, st
     return 0;
 }
 
-/* The image as the store would make it (meta/apply/image.c). Otherwise a client could get around a
- * rule by leaving a field out. NULL: out of memory. */
-static json_t *as_stored(json_t *given)
+json_t *create_as_stored(json_t *given)
 {
     json_t *image = json_pack("{s:s,s:s,s:b,s:b,s:i,s:i}", "status",
                               image_status_name(IMAGE_QUEUED), "visibility", "shared", "protected",
@@ -109,7 +107,7 @@ static int check_rights(const json_t *body, json_t *given, const struct caller *
 {
     enum image_action right;
     bool has_rules = caller->rules != NULL || caller->properties != NULL;
-    json_auto_t *image = has_rules ? as_stored(given) : json_incref(given);
+    json_auto_t *image = has_rules ? create_as_stored(given) : json_incref(given);
     int rv = image != NULL ? check_properties(image, caller, err) : TSR_ENOMEM;
     if (rv != 0) {
         return rv;

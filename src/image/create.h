@@ -10,6 +10,9 @@
 int create_evaluate(const json_t *body, const struct caller *caller,
                     const struct image_limits *limits, const char *random_id, json_t **image_out,
                     struct err *err);
+/* That image as the store would make it (meta/apply/image.c), for the policy. Otherwise a client
+ * could get around a rule by leaving a field out. NULL: out of memory. */
+json_t *create_as_stored(json_t *given);
 /* Whether a visibility needs a right of its own, in *action_out. */
 bool create_visibility_right(const char *visibility, enum image_action *action_out);
 

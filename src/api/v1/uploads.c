@@ -10,6 +10,7 @@
 #include "api/url_fit.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/image/forecast.h"
 #include "tessera/image/pieces.h"
 #include "tessera/image/stream.h"
 
@@ -112,6 +113,27 @@ static void list(struct api_req *r)
         api_error(r, rv, NULL);
     } else {
         api_json(r, 200, out);
+    }
+}
+
+static void check(struct api_req *r)
+{
+    struct err err = {0};
+    const json_t *image = json_obj(r->body, "image"), *sizes = json_arr(r->body, "sizes");
+    if (image == NULL || sizes == NULL) {
+        api_errorf(r, TSR_EINVAL, "The body must be {\"image\": {...}, \"sizes\": [BYTES, ...]}.");
+        return;
+    }
+    struct meta_view *view = api_view(r);
+    if (view == NULL) {
+        return;
+    }
+    int rv = image_forecast(r->o->image, view, &r->caller, image, sizes, &err);
+    meta_view_close(view);
+    if (rv != 0) {
+        api_error(r, rv, &err);
+    } else {
+        api_empty(r, 204);
     }
 }
 
@@ -420,6 +442,7 @@ static void stream_delete(struct api_req *r)
 const struct api_route api_uploads_routes[] = {
     {HTTP_METHOD_GET, "/v1/uploads", list, API_READ | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/uploads", start, API_READ | API_JSON},
+    {HTTP_METHOD_POST, "/v1/uploads/check", check, API_READ | API_JSON},
     {HTTP_METHOD_GET, "/v1/uploads/{}", show, API_READ | API_NO_BODY},
     {HTTP_METHOD_DELETE, "/v1/uploads/{}", give_up, API_READ | API_NO_BODY},
     {HTTP_METHOD_GET, "/v1/uploads/{}/pieces", digests, API_READ | API_NO_BODY},

@@ -128,6 +128,7 @@ def images(api):
     api.words["upload"] = api("startUpload", {"image": image, "size": 10}, keep_image="true")["id"]
     api("putPiece", b"0123456789", {"X-Tessera-Piece": "0"})
     api("listUploads")
+    api("checkUpload", {"image": {"name": "planned"}, "sizes": [10]})
     api("listPieces")
     api("sealUpload")
     assert lib.wait_until(lambda: api("getUpload")["state"] == "complete", 60)

@@ -18,6 +18,7 @@ BODIES = {
     "<pause>": {"paused": True},
     "<raw>": {"disk_format": "raw"},
     "<upload>": {"image": "{id}", "size": 10},
+    "<planned>": {"image": {"name": "planned"}, "sizes": [10]},
     "<data>": b"0123456789",
     "<piece>": b"0123456789",
     "<grant>": None,
@@ -172,6 +173,7 @@ PATCH  /v1/jobs/{{task}} <pause>     | token          | 409 admin or project == 
 DELETE /v1/jobs/{{task}}             | token          | 409 admin or project == 'alpha'; 404
 GET    /v1/uploads                   | token          | 200
 POST   /v1/uploads <upload>          | upload_image   | - queued; 409
+POST   /v1/uploads/check <planned>   | add_image      | 204
 GET    {UPLOAD}                      | token          | 200 {ITS}; 404
 GET    {UPLOAD}/pieces               | token          | 200 {ITS}; 404
 PUT    {UPLOAD}/pieces <data>        | token          | - {ITS}; 404

@@ -9,7 +9,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
-enum { MEMBERS_MAX = 10000, DESCRIPTORS_MAX = 16, TEXTS_MAX = 16 << 20 };
+enum { DESCRIPTORS_MAX = 16 };
 /* For a large disk that no manifest has listed before: the sums of its joined and unpacked form. */
 enum { USUAL_SUMS = 1 << SUM_SHA1 | 1 << SUM_SHA256 };
 
@@ -79,8 +79,7 @@ static int refuse_choice(const struct contents *c, struct err *err)
                            wants_any(c) ? "no such disk" : "more than one disk", list.data);
 }
 
-/* After a descriptor. */
-static int find_described(struct contents *c, struct err *err)
+int contents_find_described(struct contents *c, struct err *err)
 {
     const struct ovf *o = &c->ovf;
     if (o->disk_count == 0) {
@@ -218,13 +217,13 @@ int contents_check_room(const struct contents *c, uint64_t size, struct err *err
 
 static int make_room(struct contents *c, struct err *err)
 {
-    if (c->count == MEMBERS_MAX) {
+    if (c->count == CONTENTS_MEMBERS_MAX) {
         return refuse_limit(c, "it has more than 10000 files", err);
     }
     if (c->count < c->capacity) {
         return 0;
     }
-    size_t capacity = c->count < MEMBERS_MAX / 4 ? 2 * c->count + 8 : MEMBERS_MAX;
+    size_t capacity = c->count < CONTENTS_MEMBERS_MAX / 4 ? 2 * c->count + 8 : CONTENTS_MEMBERS_MAX;
     struct member *more = realloc(c->members, capacity * sizeof(*more));
     if (more == NULL) {
         return no_memory(err);
@@ -298,6 +297,9 @@ int contents_begin(struct contents *c, const char *path, const char *link, const
     m->sibling = *use_out == CONTENTS_SKIP && is_sibling(c);
     /* Looking into a compressed file may have cost as much as unpacking a whole head. */
     c->other_bytes += !c->in_disk && m->compression != UNPACK_NONE ? MEMBER_HEAD : 0;
+    if (m->sibling && c->leaves_siblings && c->described != NULL) {
+        return 0;
+    }
     unsigned lasting = size == MEMBER_HEAD ? lasting_sums(c, m, &m->name, SUMS_COMMON) : SUMS_ALL;
     lasting = m->sibling ? 0 : lasting; /* a large one is verified when it is taken itself */
     return sums_begin(&c->summing, lasting) == 0 ? 0 : no_memory(err);
@@ -329,7 +331,7 @@ int contents_write(struct contents *c, const void *data, size_t size, struct err
         c->text_bytes += size;
         ova_manifest_write(&c->manifest, data, size);
     }
-    if (c->text_bytes > TEXTS_MAX) {
+    if (c->text_bytes > CONTENTS_TEXTS_MAX) {
         return refuse_limit(c, "its descriptors and manifests have more than 16 MiB", err);
     }
     return contents_check_room(c, 0, err);
@@ -350,7 +352,7 @@ int contents_end(struct contents *c, struct err *err)
     if (trouble != NULL) {
         return contents_refuse(err, "%s", trouble);
     }
-    return m->role == MEMBER_OVF ? find_described(c, err) : 0;
+    return m->role == MEMBER_OVF ? contents_find_described(c, err) : 0;
 }
 
 void contents_write_unpacked(struct contents *c, const void *data, size_t size)

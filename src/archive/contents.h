@@ -28,6 +28,7 @@ struct wanted_disk {
 /* It begins as zeros. */
 struct contents {
     struct wanted_disk wanted;
+    bool leaves_siblings;             /* see unpack_leave_siblings */
     const struct ovf_disk *described; /* NULL: no descriptor says which file is the disk */
     struct member *members;
     size_t count, capacity;
@@ -45,7 +46,7 @@ struct contents {
     struct summing summing;
 };
 
-enum { CONTENTS_OTHERS_MAX = 1 << 30 };
+enum { CONTENTS_OTHERS_MAX = 1 << 30, CONTENTS_MEMBERS_MAX = 10000, CONTENTS_TEXTS_MAX = 16 << 20 };
 
 enum contents_use {
     CONTENTS_SKIP,
@@ -57,6 +58,8 @@ enum contents_use {
 
 /* Before the first file. @disk: see unpack_choose. */
 void contents_want(struct contents *c, const char *disk);
+/* After a descriptor: sets `described` to the wanted disk, or refuses the choice. */
+int contents_find_described(struct contents *c, struct err *err);
 /* Begins a file. The arguments are as for member_identify, and @path must last until its end. */
 int contents_begin(struct contents *c, const char *path, const char *link, const void *head,
                    size_t size, enum contents_use *use_out, struct err *err);

@@ -39,7 +39,7 @@ struct extents extents_read(const char *path, const char *text, size_t size)
 {
     struct extents e = {0};
     size_t count = 0;
-    bool flat = false, parent = false;
+    bool flat = false, parent = false, elsewhere = false;
     for (size_t at = 0, length = 0; at < size; at += length + 1) {
         char line[LINE_BYTES];
         const char *end = memchr(text + at, '\n', size - at);
@@ -51,11 +51,13 @@ struct extents extents_read(const char *path, const char *text, size_t size)
         parent = parent || strncasecmp(word, "parentFileNameHint", 18) == 0;
         if (take_word(&word, "RW") || take_word(&word, "RDONLY") || take_word(&word, "NOACCESS")) {
             flat = count++ == 0 && take_flat(&e, path, word);
+            elsewhere = elsewhere || strpbrk(word, "/\\:") != NULL;
         }
     }
     e.trouble = parent  ? "its disk has only the changes to another disk"
                 : !flat ? "its VMDK is split into several files. Unpack it, and join them with "
                           "qemu-img convert"
                         : NULL;
+    e.all_beside = count > 0 && !parent && !elsewhere;
     return e;
 }

@@ -9,6 +9,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <archive.h>
 #include <archive_entry.h>
@@ -17,6 +18,7 @@
 #include "archive/trailer.h"
 #include "archive/verdict.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
@@ -437,6 +439,11 @@ void extract_choose(struct extract *x, const char *disk)
     contents_want(&x->contents, disk);
 }
 
+void extract_leave_siblings(struct extract *x)
+{
+    x->contents.leaves_siblings = true;
+}
+
 int extract_step(struct extract *x, const void **in, size_t *in_size, bool last, void *out,
                  size_t *out_size, struct err *err)
 {
@@ -496,4 +503,44 @@ json_t *extract_properties(const struct extract *x, const json_t *given)
 char *extract_disks(const struct extract *x)
 {
     return report_disks(&x->contents, NULL);
+}
+
+void extract_digest_files(const struct extract *x, struct digest *d)
+{
+    for (size_t n = 0; n < x->contents.count; n++) {
+        const struct member *m = &x->contents.members[n];
+        digest_update(d, m->name.shown, strlen(m->name.shown) + 1);
+        digest_update(d, m->sums.values, sizeof(m->sums.values));
+    }
+}
+
+/* --- a tar in a file ------------------------------------------------------------------------ */
+
+void extract_list_tar(int fd,
+                      void (*each)(void *arg, const char *path, const struct file_range *file),
+                      void *arg)
+{
+    enum { TAR_BLOCK = 512 };
+    struct file_range file = {.fd = fd};
+    struct archive *archive = tsr_need(archive_read_new());
+    bool opened = fstat(fd, &file.was) == 0 && lseek(fd, 0, SEEK_SET) == 0 &&
+                  archive_read_support_format_tar(archive) == ARCHIVE_OK &&
+                  archive_read_open_fd(archive, fd, TAR_BLOCK) == ARCHIVE_OK;
+    for (size_t n = 0; opened && n < CONTENTS_MEMBERS_MAX; n++) {
+        struct archive_entry *entry;
+        int rv = archive_read_next_header(archive, &entry);
+        if (rv != ARCHIVE_OK && rv != ARCHIVE_WARN) { /* it warns of a name's unknown encoding */
+            break;
+        }
+        const char *path = archive_entry_pathname(entry);
+        file.offset = archive_filter_bytes(archive, 0);
+        file.size = archive_entry_size(entry);
+        bool in_place =
+            archive_entry_sparse_count(entry) == 0 && file.size <= file.was.st_size - file.offset;
+        if (path != NULL && file.size > 0 && archive_entry_filetype(entry) == AE_IFREG &&
+            !str_starts(name_base(path), "._")) {
+            each(arg, path, in_place ? &file : NULL);
+        }
+    }
+    (void)archive_read_free(archive);
 }

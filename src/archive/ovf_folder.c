@@ -51,8 +51,7 @@ static int file_error(const char *name, struct err *err)
     return err_set(err, err_from_errno(errno), "%s: %s", name, strerror(errno));
 }
 
-/* Returns the open file, or an error. */
-static int open_file(const struct ovf_folder *f, const char *name, struct err *err)
+int ovf_folder_open_file(const struct ovf_folder *f, const char *name, struct err *err)
 {
     int fd = openat(f->folder, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW);
     if (fd < 0 && errno == ELOOP) {
@@ -128,7 +127,7 @@ static int read_names(const struct ovf_folder *f, const char *name, struct conte
                       struct err *err)
 {
     char_auto_t *text = tsr_need(malloc(TEXT_MAX));
-    int fd = open_file(f, name, err);
+    int fd = ovf_folder_open_file(f, name, err);
     if (fd < 0) {
         return fd;
     }
@@ -248,6 +247,11 @@ const char *ovf_folder_descriptor(const struct ovf_folder *f)
     return f->files[0];
 }
 
+const char *ovf_folder_file(const struct ovf_folder *f, size_t index)
+{
+    return index < f->file_count ? f->files[index] : NULL;
+}
+
 void ovf_folder_close(struct ovf_folder *f)
 {
     if (f == NULL) {
@@ -299,7 +303,7 @@ static void add_header(struct buf *out, char type, uint64_t size)
 static int begin_file(struct ovf_folder *f, struct err *err)
 {
     const char *name = f->files[f->next++];
-    int fd = open_file(f, name, err);
+    int fd = ovf_folder_open_file(f, name, err);
     if (fd < 0) {
         return fd;
     }

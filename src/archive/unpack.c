@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "archive/extents.h"
 #include "archive/extract.h"
 #include "archive/rewrite.h"
 #include "archive/decompress.h"
@@ -135,6 +136,11 @@ void unpack_choose(struct unpack *u, const char *disk)
     }
 }
 
+void unpack_leave_siblings(struct unpack *u)
+{
+    extract_leave_siblings(u->extract);
+}
+
 int unpack_rewrite_vmdk(struct unpack *u, struct unpack_rewrite *plan)
 {
     u->rewrite = rewrite_new(plan, u->size_max);
@@ -205,6 +211,22 @@ void unpack_add_note(json_t *properties, const char *line)
 char *unpack_disks(const struct unpack *u)
 {
     return archive_of(u) != NULL ? extract_disks(archive_of(u)) : NULL;
+}
+
+void unpack_digest_files(const struct unpack *u, struct digest *d)
+{
+    extract_digest_files(u->extract, d);
+}
+
+enum unpack_extents unpack_extents_of(const char *text, size_t size, const char *flat)
+{
+    struct extents e = extents_read("", text, size);
+    struct name name = name_of("", flat, strlen(flat));
+    if (!e.all_beside || (size >= 4 && memcmp(text, "KDMV", 4) == 0)) { /* that has its data */
+        return UNPACK_EXTENTS_NONE;
+    }
+    bool is_flat = e.trouble == NULL && name_likeness(&e.file, &name) >= LIKE_BASE;
+    return is_flat ? UNPACK_EXTENTS_FLAT : UNPACK_EXTENTS_OTHER;
 }
 
 /* A step of this layer alone. */

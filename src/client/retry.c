@@ -47,9 +47,14 @@ static const struct rule {
     /* clang-format on */
 };
 
+bool retry_is_timeout(int status)
+{
+    return status == 408 || status == 499 || status == 504 || status == 524;
+}
+
 bool retry_is_busy(int status)
 {
-    return status == 429 || status == 502 || status == 503 || status == 504;
+    return status == 429 || status == 502 || status == 503 || retry_is_timeout(status);
 }
 
 static bool lacks_leader(int status, const struct http_client_reply *reply)

@@ -18,6 +18,10 @@ bool ovf_folder_is_descriptor(const char *path);
 int ovf_folder_open(const char *path, struct ovf_folder **out, struct err *err);
 /* The descriptor's name, without the folder. */
 const char *ovf_folder_descriptor(const struct ovf_folder *f);
+/* The name of a file of the tar, or NULL behind the last. */
+const char *ovf_folder_file(const struct ovf_folder *f, size_t index);
+/* Returns that file, which the caller closes, or an error. */
+int ovf_folder_open_file(const struct ovf_folder *f, const char *name, struct err *err);
 /* Returns the number of bytes, 0 at the end, or an error. A file that changes meanwhile is one. */
 long ovf_folder_read(struct ovf_folder *f, void *data, size_t size, struct err *err);
 /* After the end: the next read begins the same tar again. */

@@ -14,6 +14,7 @@
 #include "tessera/inspect.h"
 #include "tessera/inspect/vmdk.h"
 
+struct digest;
 struct unpack;
 
 enum unpack_kind {
@@ -46,6 +47,9 @@ void unpack_limit(struct unpack *u, uint64_t size_max);
 /* Before the first step: takes @disk from an archive that may have several. It is the name of a
  * file or a number, and "1" is the disk that boots. */
 void unpack_choose(struct unpack *u, const char *disk);
+/* Before the first step of a tar or zip: the descriptor's other disks are not hashed, because each
+ * has an unpacker of its own that gets the same data. */
+void unpack_leave_siblings(struct unpack *u);
 
 /* Nova and Cinder refuse most exported VMDKs as they are, so a few bytes at their beginning are
  * rewritten (archive/rewrite.c). That needs the footer at their end, and therefore either a
@@ -91,5 +95,16 @@ json_t *unpack_properties(const struct unpack *u, const json_t *given);
 void unpack_add_note(json_t *properties, const char *line);
 /* After a refusal: the value for UNPACK_DISKS, which the caller frees, or NULL. */
 char *unpack_disks(const struct unpack *u);
+/* After the last step of a tar or zip: adds the names of its files to @d, and the checksums that
+ * were computed of them. Those cover everything but the other disks. */
+void unpack_digest_files(const struct unpack *u, struct digest *d);
+
+/* Where the descriptor of a VMDK has its data. */
+enum unpack_extents {
+    UNPACK_EXTENTS_NONE,  /* it is no descriptor of a whole disk whose files are all beside it */
+    UNPACK_EXTENTS_FLAT,  /* the file @flat is the disk, in the format raw */
+    UNPACK_EXTENTS_OTHER, /* qemu-img can make one file of it */
+};
+enum unpack_extents unpack_extents_of(const char *text, size_t size, const char *flat);
 
 #endif

@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "tessera/sys/file_view.h"
+
 enum { PIECE_DATA_PARTS = 128, PIECE_DATA_HEADER = 32 + PIECE_DATA_PARTS * 22 };
 
 struct piece_data_part {
@@ -17,10 +19,9 @@ struct piece_data {
     size_t count;
     int64_t bytes; /* in all of them */
 };
-/* False also if the file system cannot tell. */
-bool piece_data_is_hole(int fd, int64_t from, int64_t to);
 /* Of the bytes from @from to before @to of a file. */
-void piece_data_find(int fd, int64_t from, int64_t to, struct piece_data *out);
+void piece_data_find(const struct file_view *file, int64_t from, int64_t to,
+                     struct piece_data *out);
 /* Adds a part behind the others. Parts that touch become one. */
 void piece_data_add(struct piece_data *d, int64_t from, int64_t to);
 /* As if there were no zeros. */

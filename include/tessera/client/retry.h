@@ -37,5 +37,8 @@ void retry_pause(int64_t ms);
 
 /* Whether this HTTP status means that the service, or a proxy before it, may answer later. */
 bool retry_is_busy(int status);
+/* Those of them with which a proxy ends a request that takes too long. Beside the two standard
+ * ones, Traefik has 499, and Cloudflare 524. */
+bool retry_is_timeout(int status);
 
 #endif

@@ -2,12 +2,26 @@
 
 #include <string.h>
 
+#include "cli/image/local_export.h"
+#include "cli/image/send.h"
+#include "cli/image/unfinished.h"
+#include "cli/image/upload_run.h"
+#include "cli/terminal/interrupt.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/archive/unpack.h"
 
 enum { STEM_MAX = 240 }; /* the name of an image has at most 255 characters */
+
+struct appliance {
+    struct cli *cli;
+    const struct upload_options *o;
+    appliance_step *upload;
+    struct local_export local;
+    json_t *images; /* the records of the disks that have arrived */
+    json_t *own;    /* the ids of those that this run has made */
+};
 
 static void print_notes(const struct cli *cli, const json_t *image)
 {
@@ -32,76 +46,154 @@ static void print_disks(const json_t *disks, const json_t *images)
     }
 }
 
-/* Each step changes its fields and its checksum, so it gets copies. */
-static int add_image(struct cli *cli, struct upload_options o, const json_t *fields,
-                     appliance_step *upload, json_t *images)
+static bool is_marked(const struct appliance *a)
 {
-    char id[CLI_IMAGE_ID] = "", path[128];
+    return a->local.digest[0] != '\0';
+}
+
+static int read_image(struct cli *cli, const char *id, json_t **image_out)
+{
+    char path[128];
+    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
+    int rv = cli_call(cli, "GET", path, NULL, image_out);
+    if (rv != CLI_OK) {
+        (void)fprintf(stderr, "tessera: the upload has made image %s\n", id);
+    }
+    return rv;
+}
+
+/* Each step changes its fields and its checksum, so it gets copies. */
+static int add_image(struct appliance *a, struct upload_options o, const json_t *fields)
+{
+    char id[CLI_IMAGE_ID] = "";
     struct vendor_sum sum = *o.sum;
+    size_t index = json_array_size(a->images);
     json_auto_t *own = tsr_need(json_deep_copy(fields));
     json_auto_t *image = NULL;
     o.sum = &sum;
-    int rv = upload(cli, &o, own, id);
-    if (rv != CLI_OK) {
+    o.verified = index < a->local.count ? &a->local.disks[index] : NULL;
+    o.run->inherited = o.run->continuable = false;
+    o.marked = is_marked(a);
+    if (o.marked) {
+        unfinished_mark(own, &o, a->local.digest);
+        interrupt_say("\n" SEND_GOES_ON);
+    }
+    int rv = a->upload(a->cli, &o, own, id);
+    if (rv != CLI_OK || (rv = read_image(a->cli, id, &image)) != CLI_OK) {
         return rv;
     }
-    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    rv = cli_call(cli, "GET", path, NULL, &image);
-    if (rv != CLI_OK) {
-        (void)fprintf(stderr, "tessera: the upload has made image %s\n", id);
-        return rv;
+    (void)json_array_append(a->images, image);
+    if (!o.run->inherited) {
+        (void)json_array_append_new(a->own, json_string(id));
     }
-    (void)json_array_append(images, image);
     if (json_object_get(fields, UNPACK_NOTES) == NULL) {
-        print_notes(cli, image);
+        print_notes(a->cli, image);
     }
     return CLI_OK;
 }
 
-static int add_other_disk(struct cli *cli, struct upload_options o, const json_t *fields,
-                          appliance_step *upload, json_t *images)
+static int add_other_disk(struct appliance *a, const json_t *fields)
 {
     char number[24], name[STEM_MAX + 32];
-    const char *first = json_str_or(json_array_get(images, 0), "name", "");
+    const char *first = json_str_or(json_array_get(a->images, 0), "name", "");
     size_t stem = strnlen(first, STEM_MAX);
     while (!utf8_valid(first, stem)) {
         stem--;
     }
-    (void)snprintf(number, sizeof(number), "%zu", json_array_size(images) + 1);
+    (void)snprintf(number, sizeof(number), "%zu", json_array_size(a->images) + 1);
     (void)snprintf(name, sizeof(name), "%.*s-disk%s", (int)stem, first, number);
+    struct upload_options o = *a->o;
     o.disk = number;
     o.name = name;
     json_auto_t *own = tsr_need(json_deep_copy(fields));
     (void)json_object_del(own, "min_disk"); /* these two are about the server that boots */
     (void)json_object_del(own, "min_ram");
-    return add_image(cli, o, own, upload, images);
+    return add_image(a, o, own);
 }
 
-int appliance_upload(struct cli *cli, const struct upload_options *o, const json_t *fields,
-                     appliance_step *upload, json_t *images)
+/* A disk behind the first has failed with the exit code @rv. */
+static void give_up(const struct appliance *a, int rv)
 {
-    struct upload_options first = *o;
-    bool takes_all = o->unpack && o->disk == NULL && o->repeatable;
-    first.disk = takes_all ? "1" : o->disk;
-    int rv = add_image(cli, first, fields, upload, images);
-    if (rv != CLI_OK || !takes_all || json_object_get(fields, UNPACK_DISKS) != NULL) {
+    size_t failed = json_array_size(a->images) + 1;
+    bool passing = a->o->run->continuable || rv == CLI_UNAVAILABLE || interrupt_came();
+    if (is_marked(a) && (passing || json_array_size(a->own) == 0)) {
+        (void)fprintf(stderr,
+                      "tessera: disk %zu has not arrived. The images of the disks before it stay, "
+                      "and the same command continues with them\n",
+                      failed);
+        return;
+    }
+    (void)fprintf(stderr,
+                  "tessera: disk %zu has failed, so the images that this run has made of the "
+                  "others are deleted. --disk takes a single one\n",
+                  failed);
+    for (size_t n = 0; n < json_array_size(a->own); n++) {
+        const char *id = json_string_value(json_array_get(a->own, n));
+        /* Without its mark, it is the result of a second run that has completed the export. */
+        if (!is_marked(a) || unfinished_is_marked(a->cli, id)) {
+            cli_discard_image(a->cli, id);
+        }
+    }
+}
+
+/* All disks have arrived. The records are read again, because they are printed, and because
+ * somebody may have deleted the first image while the last was sent. */
+static int remove_marks(struct appliance *a)
+{
+    interrupt_catch(); /* with half of the marks, the next run would make the other images again */
+    for (size_t n = 0; n < json_array_size(a->images); n++) {
+        const char *id = json_str_or(json_array_get(a->images, n), "id", "");
+        json_t *image = NULL;
+        unfinished_unmark(a->cli, id);
+        int rv = read_image(a->cli, id, &image);
+        if (rv != CLI_OK) {
+            return rv;
+        }
+        (void)json_array_set_new(a->images, n, image);
+    }
+    return CLI_OK;
+}
+
+static int add_disks(struct appliance *a, const json_t *fields)
+{
+    struct upload_options first = *a->o;
+    bool takes_all = first.unpack && first.disk == NULL && first.repeatable;
+    first.disk = takes_all ? "1" : first.disk;
+    first.name = a->local.name != NULL ? a->local.name : first.name;
+    int rv = add_image(a, first, fields);
+    if (rv != CLI_OK) {
         return rv;
     }
-    const char *list = json_str_or(json_array_get(images, 0), UNPACK_DISKS, "[]");
-    json_auto_t *disks = json_parse(list, strlen(list));
-    while (rv == CLI_OK && json_array_size(images) < json_array_size(disks)) {
-        rv = add_other_disk(cli, *o, fields, upload, images);
+    json_auto_t *disks = NULL;
+    if (takes_all && json_object_get(fields, UNPACK_DISKS) == NULL) {
+        /* An image of an earlier run may have lost the list. */
+        const json_t *lister =
+            a->local.count > 0 ? a->local.disks[0].properties : json_array_get(a->images, 0);
+        const char *list = json_str_or(lister, UNPACK_DISKS, "[]");
+        disks = json_parse(list, strlen(list));
     }
-    if (rv != CLI_OK) {
-        (void)fprintf(stderr,
-                      "tessera: disk %zu has failed, so the images of the others are "
-                      "deleted. --disk takes a single one\n",
-                      json_array_size(images) + 1);
-        for (size_t n = 0; n < json_array_size(images); n++) {
-            cli_discard_image(cli, json_str_or(json_array_get(images, n), "id", ""));
+    while (json_array_size(a->images) < json_array_size(disks)) {
+        if ((rv = add_other_disk(a, fields)) != CLI_OK) {
+            give_up(a, rv);
+            return rv;
         }
-    } else if (json_array_size(images) > 1) {
-        print_disks(disks, images);
     }
+    rv = is_marked(a) ? remove_marks(a) : CLI_OK;
+    if (rv == CLI_OK && json_array_size(a->images) > 1) {
+        print_disks(disks, a->images);
+    }
+    return rv;
+}
+
+int appliance_upload(struct cli *cli, const struct upload_options *o, json_t *fields,
+                     appliance_step *upload, json_t *images)
+{
+    json_auto_t *own = tsr_need(json_array());
+    struct appliance a = {.cli = cli, .o = o, .upload = upload, .images = images, .own = own};
+    int rv = local_export_open(cli, o, fields, &a.local);
+    if (rv == CLI_OK) {
+        rv = add_disks(&a, fields);
+    }
+    local_export_close(&a.local);
     return rv;
 }

@@ -10,8 +10,8 @@ typedef int appliance_step(struct cli *cli, const struct upload_options *o, json
                            char id_out[CLI_IMAGE_ID]);
 
 /* Appends the records of the new images to @images, first the one that boots. If one disk fails,
- * the images of the others are deleted. */
-int appliance_upload(struct cli *cli, const struct upload_options *o, const json_t *fields,
+ * the images that this run has made of the others are deleted, unless the next run can continue. */
+int appliance_upload(struct cli *cli, const struct upload_options *o, json_t *fields,
                      appliance_step *upload, json_t *images);
 
 #endif

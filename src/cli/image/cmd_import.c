@@ -45,6 +45,23 @@ static int refused(const struct cli *cli, int status, const json_t *answer)
     return CLI_UNAVAILABLE;
 }
 
+/* Only the member itself or an administrator may answer an offer, so for a tenant it stays open. */
+static int restore_answer(struct cli *cli, const char *id, const char *member, const char *status)
+{
+    char path[700];
+    json_auto_t *body = json_pack("{s:s}", "status", status), *answer = NULL;
+    (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members/%.255s", id, member);
+    int got = cli_try(cli, "PUT", path, body, &answer);
+    if (got == 403) {
+        char_auto_t *project = print_safe(member), *answered = print_safe(status);
+        (void)fprintf(stderr,
+                      "tessera: project %s had %s the image, and is now pending, because you "
+                      "cannot answer for it. Its users can run `tessera image accept %s`\n",
+                      project, answered, id);
+    }
+    return got == 200 || got == 403 ? CLI_OK : refused(cli, got, answer);
+}
+
 /* Members that are there already are of an import that ended early. */
 static int add_members(struct cli *cli, const char *id, const json_t *members)
 {
@@ -61,10 +78,7 @@ static int add_members(struct cli *cli, const char *id, const json_t *members)
         rv = got == 200 || got == 409 ? CLI_OK : refused(cli, got, answer);
         json_decref(body);
         if (rv == CLI_OK && strcmp(status, "pending") != 0) {
-            (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members/%.255s", id, member);
-            body = json_pack("{s:s}", "status", status);
-            rv = cli_call(cli, "PUT", path, body, NULL);
-            json_decref(body);
+            rv = restore_answer(cli, id, member, status);
         }
     }
     return rv;
@@ -140,11 +154,12 @@ static bool is_still_checked(struct cli *cli, struct exported *files)
 static bool send_in_pieces(struct cli *cli, const char *id, const struct import_source *from,
                            int *rv_out)
 {
+    struct file_range file = {
+        .fd = from->files->fd, .size = FILE_RANGE_ALL, .was = from->files->was};
     struct pieces p = {.cli = cli,
-                       .fd = from->files->fd,
+                       .file = {.ranges = &file, .count = 1},
                        .path = from->files->path,
                        .size = from->files->sum.size,
-                       .was = from->files->was,
                        .keeps = !from->new_id,
                        .undone = from->new_id};
     bool useless = false;

@@ -104,7 +104,7 @@ static int inspect_file(struct cli *cli, const char *path, const char *format)
     int64_t virtual_size = -1;
     int fd = open_file(path, &size, &err);
     struct inspect *i = tsr_need(inspect_new(format, "bare"));
-    int rv = fd >= 0 ? file_format_inspect(fd, size, i, &err) : TSR_EIO;
+    int rv = fd >= 0 ? file_format_inspect(FILE_VIEW_OF(fd), size, i, &err) : TSR_EIO;
     if (rv == 0) {
         rv = inspect_finish(i, size, &virtual_size, &err);
     }

@@ -12,7 +12,6 @@
 
 #include "cli/image/wrong_format.h"
 #include "cli/terminal/interrupt.h"
-#include "client/transfer/pieces.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/archive/converter.h"
@@ -28,9 +27,29 @@ struct input {
     bool has_obstacle; /* Nova or Cinder would refuse it as it is */
 };
 
-/* The functions below return 0, or an error that s->err describes. */
+struct convert_result convert_foresee_stream(const struct upload_options *o, const char *format,
+                                             int64_t size)
+{
+    format = o->format != NULL ? o->format : format;
+    if (o->convert != NULL && strcmp(format, "iso") != 0) {
+        return (struct convert_result){o->convert, 1};
+    }
+    return (struct convert_result){format, size >= 0 ? size : 1};
+}
 
-static int find_qemu(struct source *s)
+struct convert_result convert_foresee(const struct upload_options *o, const struct file_view *file,
+                                      int64_t size)
+{
+    int64_t virtual_size;
+    const char *found = file_format(file, (uint64_t)size, &virtual_size);
+    struct convert_result result = convert_foresee_stream(o, found, size);
+    if (o->convert != NULL && strcmp(result.format, "raw") == 0 && virtual_size >= 0) {
+        result.least_size = virtual_size;
+    }
+    return result;
+}
+
+int convert_check_program(void)
 {
     static const char *const argv[] = {"qemu-img", "--version", NULL};
     struct process_options o = {.argv = argv,
@@ -39,27 +58,35 @@ static int find_qemu(struct source *s)
                                 .memory_max = UINT64_MAX,
                                 .timeout_ms = TIME_MAX_MS,
                                 .stop = interrupt_stops};
-    int rv = process_run(&o, &s->err);
-    if (rv == TSR_ENOENT) {
-        return err_set(&s->err, rv,
-                       "--convert needs qemu-img on this machine. Install the package qemu-utils, "
-                       "which some systems call qemu-img");
+    struct err err = {0};
+    int rv = process_run(&o, &err);
+    if (rv != 0) {
+        (void)fprintf(
+            stderr, "tessera: %s\n",
+            rv != TSR_ENOENT
+                ? err.msg
+                : "--convert needs qemu-img on this machine. Install the package qemu-utils, "
+                  "which some systems call qemu-img");
     }
-    return rv;
+    return rv == 0 ? CLI_OK : CLI_FAILED;
 }
+
+/* The static functions below return 0, or an error that s->err describes. */
 
 /* From now on the source is the temporary file @fd. */
 static int replace_file(struct source *s, int fd)
 {
-    if (s->fd >= 0) {
-        (void)close(s->fd);
+    if (s->file.fd >= 0) {
+        (void)close(s->file.fd);
     }
-    s->fd = fd;
+    s->file.fd = fd;
+    s->disk = NULL;
+    s->view = (struct file_view){.ranges = &s->file, .count = 1};
     s->begin = lseek(fd, 0, SEEK_SET);
-    if (s->begin != 0 || fstat(fd, &s->was) != 0) {
+    if (s->begin != 0 || fstat(fd, &s->file.was) != 0) {
         return scratch_explain(&s->err, TSR_EIO, scratch_user_dir());
     }
-    s->size = s->was.st_size;
+    s->size = s->file.was.st_size;
     return 0;
 }
 
@@ -114,7 +141,7 @@ static int check_verdict(struct source *s, const struct inspect *i, bool guessed
     struct data_type is = v->data_is;
     char advice[160] = "leave --disk-format out";
     if (guessed && is.kind == DATA_UNREMARKABLE && strcmp(inspect_found_name(i), "raw") == 0 &&
-        !file_format_begins_as_disk(s->fd)) {
+        !file_format_begins_as_disk(s->file.fd)) {
         is = inspect_other_by_ending(s->path);
     }
     if (is.kind != DATA_UNREMARKABLE) {
@@ -135,9 +162,9 @@ static int inspect_input(struct source *s, const char *declared, struct input *o
 {
     uint64_t size = (uint64_t)s->size;
     int64_t virtual_size = -1;
-    const char *format = declared != NULL ? declared : file_format(s->fd, size);
+    const char *format = declared != NULL ? declared : file_format(&s->view, size, &virtual_size);
     struct inspect *i = tsr_need(inspect_new(format, "bare"));
-    int rv = file_format_inspect(s->fd, size, i, &s->err);
+    int rv = file_format_inspect(&s->view, size, i, &s->err);
     if (rv == 0) {
         rv = inspect_finish(i, size, &virtual_size, &s->err);
     }
@@ -159,14 +186,14 @@ static int convert(struct source *s, const struct input *in, const char *target)
                                   .to = target,
                                   .virtual_size = in->virtual_size,
                                   .process = {.dir = "/",
-                                              .input_fd = s->fd,
+                                              .input_fd = s->file.fd,
                                               .output_fd = fd,
                                               .urgent = true,
                                               .file_max = UINT64_MAX,
                                               .timeout_ms = TIME_MAX_MS,
                                               .stop = interrupt_stops}};
     int rv = converter_run(&o, &s->err);
-    if (rv == 0 && pieces_file_changed(&(struct pieces){.fd = s->fd, .was = s->was})) {
+    if (rv == 0 && file_view_change(&s->view) >= FILE_MODIFIED) {
         rv = err_set(&s->err, TSR_EIO, "it changed while it was converted: start again");
     } else if (rv == TSR_EIO && scratch_append(fd, "", 1, PIECE) == TSR_ENOSPC) {
         rv = scratch_explain(&s->err, TSR_ENOSPC, scratch_user_dir());
@@ -183,12 +210,16 @@ static int convert(struct source *s, const struct input *in, const char *target)
     return replace_file(s, fd);
 }
 
-int convert_source(const struct cli *cli, struct source *s, const json_t *fields,
-                   const char *target, const char **format)
+int convert_prepare(const struct cli *cli, struct source *s, const json_t *fields)
+{
+    bool is_file = s->size >= 0 && s->disk == NULL;
+    return is_file || make_seekable(s, fields, cli->quiet) == 0 ? CLI_OK : source_failed(s);
+}
+
+int convert_source(const struct cli *cli, struct source *s, const char *target, const char **format)
 {
     struct input in;
-    if (find_qemu(s) != 0 || (s->size < 0 && make_seekable(s, fields, cli->quiet) != 0) ||
-        inspect_input(s, *format, &in) != 0) {
+    if (inspect_input(s, *format, &in) != 0) {
         return source_failed(s);
     }
     if (strcmp(in.format, "iso") == 0) {

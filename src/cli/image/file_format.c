@@ -10,14 +10,15 @@
 
 enum { PIECE = 1 << 16 };
 
-int file_format_inspect(int fd, uint64_t size, struct inspect *i, struct err *err)
+int file_format_inspect(const struct file_view *file, uint64_t size, struct inspect *i,
+                        struct err *err)
 {
     static unsigned char piece[PIECE];
     int rv = 0;
     for (uint64_t at; rv == 0 && (at = inspect_wants(i, size)) < size;) {
         inspect_skip(i, at);
         size_t want = size - at < PIECE ? (size_t)(size - at) : PIECE;
-        ssize_t n = pread(fd, piece, want, (off_t)at);
+        long n = file_view_read(file, piece, want, (int64_t)at);
         rv = n > 0 ? inspect_write(i, piece, (size_t)n, err)
                    : err_set(err, TSR_EIO, "the file cannot be read");
     }
@@ -67,18 +68,18 @@ const char *file_format_of_head(const void *data, size_t size)
     return format;
 }
 
-const char *file_format(int fd, uint64_t size)
+const char *file_format(const struct file_view *file, uint64_t size, int64_t *virtual_size_out)
 {
     struct err err = {0};
-    int64_t virtual_size;
+    *virtual_size_out = -1;
     struct inspect *i = inspect_new("", "bare");
     if (i == NULL) {
         return "raw";
     }
     /* An unsafe file is declared in its real format, too. The service then explains why it refuses
      * it. */
-    if (file_format_inspect(fd, size, i, &err) == 0) {
-        (void)inspect_finish(i, size, &virtual_size, &err);
+    if (file_format_inspect(file, size, i, &err) == 0) {
+        (void)inspect_finish(i, size, virtual_size_out, &err);
     }
     const char *format = inspect_disk_format(i);
     inspect_free(i);

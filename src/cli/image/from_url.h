@@ -16,6 +16,11 @@ struct upload_options {
     bool unpack, strict;
     bool folder;     /* the source is an exported folder, or its descriptor */
     bool repeatable; /* the source can be read more than once */
+    /* Only for local data: */
+    bool rewrites; /* an exported VMDK is made fit for Nova and Cinder */
+    bool marked;   /* the command has given the fields a mark (unfinished.h) */
+    struct upload_run *run;
+    struct verified_disk *verified; /* the disk, if its export was read ahead; or NULL */
 };
 
 bool from_url_is_web(const char *word);

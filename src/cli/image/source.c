@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/image/verified.h"
 #include "cli/image/wrong_format.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/user_file.h"
@@ -87,12 +88,12 @@ static int verdict_of_file(struct source *s, const char *format)
 {
     struct err err = {0};
     char doubt[DOUBT_TEXT] = "";
-    bool inspected = s->guessed && strcmp(format, "raw") == 0;
-    int rv = file_format_inspect(s->fd, (uint64_t)s->size, s->inspect, &err);
+    bool inspected = s->guessed && s->disk == NULL && strcmp(format, "raw") == 0;
+    int rv = file_format_inspect(&s->view, (uint64_t)s->size, s->inspect, &err);
     bool good = verdict_take(s, rv, &err, s->size);
     bool plain = inspected && rv == 0 && s->verdict.data_is.kind == DATA_UNREMARKABLE;
     struct data_type named = inspect_other_by_ending(s->path);
-    if (plain && named.kind != DATA_UNREMARKABLE && !file_format_begins_as_disk(s->fd)) {
+    if (plain && named.kind != DATA_UNREMARKABLE && !file_format_begins_as_disk(s->file.fd)) {
         s->verdict.data_is = named;
         s->fragment = true;
         good = false;
@@ -101,7 +102,7 @@ static int verdict_of_file(struct source *s, const char *format)
         source_print_verdict(s, NULL);
     }
     if (plain && !s->fragment) {
-        file_format_doubt(s->fd, (uint64_t)s->size, (struct data_type){0}, doubt);
+        file_format_doubt(s->file.fd, (uint64_t)s->size, (struct data_type){0}, doubt);
     }
     if (doubt[0] != 0) {
         (void)fprintf(stderr, "tessera: warning: %s is stored as raw, and %s\n", s->path, doubt);
@@ -111,9 +112,24 @@ static int verdict_of_file(struct source *s, const char *format)
 
 /* --- reading -------------------------------------------------------------------------------- */
 
+/* No digests of pieces tie these bytes to the verified ones, so the last of them leave only if
+ * nothing has touched the export since. */
+static long read_disk(struct source *s, void *data, size_t size)
+{
+    long n = file_view_read(&s->view, data, size, s->position);
+    if (n < 0) {
+        return err_set(&s->err, (int)n, "%s", err_text((int)n));
+    }
+    s->position += n;
+    if ((n == 0 || s->position == s->size) && file_view_change(&s->view) != FILE_SAME) {
+        return err_set(&s->err, TSR_EIO, "it changed while it was read: start again");
+    }
+    return n;
+}
+
 static long read_plain(struct source *s, void *data, size_t size)
 {
-    ssize_t n = read(s->fd, data, size);
+    ssize_t n = read(s->file.fd, data, size);
     if (n > 0 && s->sum.digest != NULL) {
         digest_update(s->sum.digest, data, (size_t)n);
     }
@@ -125,6 +141,9 @@ long source_read_data(struct source *s, void *data, size_t size)
 {
     if (s->err.code != 0) {
         return s->err.code;
+    }
+    if (s->disk != NULL) {
+        return read_disk(s, data, size);
     }
     long n = s->unpacked != NULL ? unpacked_read(s->unpacked, data, size, &s->err)
                                  : read_plain(s, data, size);
@@ -147,7 +166,9 @@ long source_read_body(void *arg, void *data, size_t size)
     if (interrupt_came() || n < 0) {
         return interrupt_came() ? TSR_ECANCELED : n;
     }
-    digest_update(s->sha512, data, (size_t)n);
+    if (s->sha512 != NULL) {
+        digest_update(s->sha512, data, (size_t)n);
+    }
     s->sent += n;
     if (s->probe != NULL && inspect_write(s->probe, data, (size_t)n, &(struct err){0}) != 0) {
         inspect_free(s->probe);
@@ -170,26 +191,24 @@ int source_failed(struct source *s)
 
 /* --- opening -------------------------------------------------------------------------------- */
 
-bool source_open(struct source *s, const char *path)
+static bool open_file(struct source *s, const char *path)
 {
     bool standard = strcmp(path, "-") == 0;
     s->path = standard ? "standard input" : path;
     s->size = -1; /* A part of standard input may have been read already. */
-    s->fd = standard ? dup(0) : user_file_read(path, &s->size);
-    if (s->fd >= 0 && fstat(s->fd, &s->was) != 0) {
+    s->file.fd = standard ? dup(0) : user_file_read(path, &s->size);
+    if (s->file.fd >= 0 && fstat(s->file.fd, &s->file.was) != 0) {
         user_file_complain(s->path, errno);
-        (void)close(s->fd);
         return false;
     }
-    bool is_file = s->fd >= 0 && (S_ISREG(s->was.st_mode) || S_ISBLK(s->was.st_mode));
-    s->begin = is_file ? lseek(s->fd, 0, SEEK_CUR) : -1;
-    return s->fd >= 0;
+    bool is_file =
+        s->file.fd >= 0 && (S_ISREG(s->file.was.st_mode) || S_ISBLK(s->file.was.st_mode));
+    s->begin = is_file ? lseek(s->file.fd, 0, SEEK_CUR) : -1;
+    return s->file.fd >= 0;
 }
 
-bool source_open_folder(struct source *s, const char *path)
+static bool open_folder(struct source *s, const char *path)
 {
-    s->path = path;
-    s->size = s->begin = -1;
     if (ovf_folder_open(path, &s->folder, &s->err) != 0) {
         (void)fprintf(stderr, "tessera: %s: %s\n", path, s->err.msg);
         return false;
@@ -197,8 +216,54 @@ bool source_open_folder(struct source *s, const char *path)
     return true;
 }
 
-/* The disk_format of a pipe. An error of reading it comes again when the data is sent. */
-static const char *look_at_head(struct source *s)
+bool source_open(struct source *s, const struct upload_options *o)
+{
+    *s = (struct source){.file = {.fd = -1, .size = FILE_RANGE_ALL},
+                         .view = {.ranges = &s->file, .count = 1},
+                         .path = o->source,
+                         .size = -1,
+                         .begin = -1,
+                         .strict = o->strict};
+    if (o->verified != NULL && o->verified->view.count > 0) {
+        s->disk = o->verified;
+        s->view = s->disk->view;
+        s->size = s->disk->size;
+        s->properties = tsr_need(json_copy(s->disk->properties));
+        return true;
+    }
+    bool nameless = user_file_is_standard(o->source) && o->name != NULL;
+    if (vendor_sum_look_up(o->sum, nameless ? o->name : o->source) != CLI_OK) {
+        return false;
+    }
+    s->sum = *o->sum;
+    return o->folder ? open_folder(s, o->source) : open_file(s, o->source);
+}
+
+char *source_name(const struct source *s, const struct upload_options *o)
+{
+    const char *name = o->name;
+    size_t ending = 0;
+    if (name == NULL) {
+        name = s->folder != NULL ? ovf_folder_descriptor(s->folder) : basename(s->path);
+        ending = s->folder != NULL ? strlen(".ovf") : 0;
+    }
+    if (!utf8_valid(name, strlen(name))) { /* file names may have any bytes */
+        (void)fprintf(stderr, "tessera: %s is not UTF-8 text: name the image with --name\n", name);
+        return NULL;
+    }
+    return tsr_need(strndup(name, strlen(name) - ending));
+}
+
+void source_complete_body(json_t *body, const struct upload_options *o, const char *format,
+                          json_t *fields)
+{
+    (void)json_set_str(body, "name", o->name);
+    (void)json_set_str(body, "disk_format", format);
+    (void)json_set_str(body, "container_format", o->container != NULL ? o->container : "bare");
+    (void)json_object_update(body, fields);
+}
+
+const char *source_look_at_head(struct source *s)
 {
     long n = 1;
     while (n > 0 && s->head_size < sizeof(s->head)) {
@@ -214,10 +279,10 @@ int source_describe(struct source *s, const char *name, const char *format, cons
     bool find = format == NULL;
     s->guessed = find;
     if (s->size < 0 && (find || s->unpacked != NULL)) {
-        const char *found = look_at_head(s);
+        const char *found = source_look_at_head(s);
         format = find ? found : format;
     } else if (find) {
-        format = file_format(s->fd, (uint64_t)s->size);
+        format = file_format(&s->view, (uint64_t)s->size, &(int64_t){0});
     }
     s->bare = strcmp(container, "bare") == 0;
     if (s->err.code == 0 && !s->bare && s->unpacked != NULL && unpacked_was_packed(s->unpacked)) {
@@ -246,9 +311,9 @@ int source_describe(struct source *s, const char *name, const char *format, cons
 void source_unpack(struct source *s, const char *disk)
 {
     bool sole = disk == NULL || unpack_check_sole(disk, &(struct err){0}) == 0;
-    if (s->size < 0 || !sole || !unpacked_is_plain_file(s->fd, s->size)) {
+    if (s->size < 0 || !sole || !unpacked_is_plain_file(s->file.fd, s->size)) {
         vendor_sum_begin(&s->sum);
-        s->unpacked = unpacked_new(s->fd, s->folder, s->sum.digest, disk);
+        s->unpacked = unpacked_new(s->file.fd, s->folder, s->sum.digest, disk);
         s->size = s->begin = -1;
     }
 }
@@ -256,7 +321,7 @@ void source_unpack(struct source *s, const char *disk)
 int source_check_sum(const struct cli *cli, struct source *s)
 {
     if (s->size >= 0) {
-        return vendor_sum_check_file(&s->sum, s->fd, s->size, s->path, cli->quiet);
+        return vendor_sum_check_file(&s->sum, s->file.fd, s->size, s->path, cli->quiet);
     }
     if (s->unpacked == NULL) {
         vendor_sum_begin(&s->sum);
@@ -272,7 +337,7 @@ void source_close(struct source *s)
     unpacked_free(s->unpacked);
     ovf_folder_close(s->folder);
     digest_free(s->sum.digest);
-    if (s->fd >= 0) {
-        (void)close(s->fd);
+    if (s->file.fd >= 0) {
+        (void)close(s->file.fd);
     }
 }

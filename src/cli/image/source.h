@@ -1,5 +1,5 @@
-/* The local data of `image upload`: a file, a pipe or an exported folder. It is inspected here as
- * the service does it, so that warnings and --strict work with any service.
+/* The local data of `image upload`: a file, a pipe, an exported folder, or a disk in an export. It
+ * is inspected here as the service does it, so that warnings and --strict work with any service.
  *
  * Lifetime: open; unpack if the user wants that; check_sum; convert (convert.h) likewise; describe;
  * read, unless the file is sent in pieces; close. Calls that return an exit code or false print the
@@ -10,13 +10,17 @@
 #include <sys/stat.h>
 
 #include "cli/image/file_format.h"
+#include "cli/image/from_url.h"
 #include "cli/image/unpacked.h"
 #include "cli/image/vendor_sum.h"
 #include "cli/terminal/meter.h"
 #include "client/transfer/stall.h"
 
 struct source {
-    int fd; /* -1: it is a folder */
+    struct file_range file;     /* its fd is -1 for a folder, and for a `disk` */
+    struct verified_disk *disk; /* the data lies in its ranges; or NULL */
+    struct file_view view;      /* of the file or the disk */
+    int64_t position;           /* of the next read in the disk */
     struct ovf_folder *folder;
     const char *path;
     int64_t size; /* -1: not known */
@@ -30,28 +34,32 @@ struct source {
     struct err finding;        /* in an image that is not bare */
     struct inspect *probe;     /* of a stream that is taken for raw until its end is known */
     struct unpacked *unpacked; /* NULL: the data is sent as it is */
-    json_t *properties;        /* that a conversion has led to, or NULL */
+    json_t *properties;        /* that an export or a conversion has led to, or NULL */
     struct vendor_sum sum;
-    struct stat was;        /* the file, before anything was read */
     struct err err;         /* why the data cannot be read or must not be stored */
     char head[FORMAT_HEAD]; /* of a pipe: what was read to find the format, and is sent first */
     size_t head_size, head_sent;
     off_t begin;           /* where the data begins in its file; -1: it cannot be read twice */
     struct digest *sha512; /* of what one request has sent */
     int64_t sent;
-    struct stall stall;
     struct meter meter;
 };
 
-/* @s must be zeroed, but for `fd`, which is -1, and the user's options. */
-bool source_open(struct source *s, const char *path);
-bool source_open_folder(struct source *s, const char *path);
+/* Close @s in either case. */
+bool source_open(struct source *s, const struct upload_options *o);
 void source_close(struct source *s);
+/* The name for the image, which the caller frees. NULL: it cannot be used, as it says. */
+char *source_name(const struct source *s, const struct upload_options *o);
+/* Adds the name, the formats and the user's @fields to the properties in @body. */
+void source_complete_body(json_t *body, const struct upload_options *o, const char *format,
+                          json_t *fields);
 
 /* Unpacks the data from now on, if it is packed. @disk: see unpack_choose; may be NULL. */
 void source_unpack(struct source *s, const char *disk);
 /* A plain file is compared with its vendor's checksum now, and a stream while it is read. */
 int source_check_sum(const struct cli *cli, struct source *s);
+/* The disk_format of a stream. An error of reading it comes again when the data is sent. */
+const char *source_look_at_head(struct source *s);
 /* Finds the format, unless @format is given, and makes the body that creates the image. */
 int source_describe(struct source *s, const char *name, const char *format, const char *container,
                     json_t **body_out);

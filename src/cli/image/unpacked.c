@@ -1,3 +1,7 @@
+/* A disk must not end before the rest of its archive has been verified, and that rest may be other
+ * disks that take an hour to read. Hosts and proxies end a request that is silent for so long. So
+ * the newest bytes of the disk are kept in reserve, and leave one by one while nothing else does.
+ */
 #include "cli/image/unpacked.h"
 
 #include <errno.h>
@@ -14,7 +18,10 @@
 #include "tessera/base/scoped.h"
 #include "tessera/archive/ovf_folder.h"
 #include "tessera/archive/plain.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/scratch.h"
+
+enum { BLOCK = 1 << 18, RESERVE = 1 << 19, DRIP_MS = 250 }; /* the reserve lasts for 36 hours */
 
 struct unpacked {
     int fd;
@@ -30,7 +37,10 @@ struct unpacked {
     struct unpack_rewrite rewrite;
     off_t start;        /* where the data begins in a file that may be read again */
     struct meter meter; /* of the search for a footer */
-    char input[1 << 18];
+    bool complete;      /* all output was made and verified */
+    size_t from, to;    /* what `output` has for the caller */
+    uint64_t given_ms;  /* when the caller last got something */
+    char input[BLOCK], output[8 * RESERVE];
 };
 
 struct unpacked *unpacked_new(int fd, struct ovf_folder *folder, struct digest *digest,
@@ -41,17 +51,21 @@ struct unpacked *unpacked_new(int fd, struct ovf_folder *folder, struct digest *
     u->folder = folder;
     u->disk = disk != NULL ? disk : "";
     u->digest = digest;
+    u->given_ms = clock_now_ms();
     return u;
 }
 
 /* Files are read twice, which needs no room. Only a pipe needs a temporary copy. */
-void unpacked_rewrite_vmdk(struct unpacked *u, bool quiet)
+void unpacked_rewrite_vmdk(struct unpacked *u, const struct unpack_rewrite *known, bool quiet)
 {
     struct stat st;
     bool is_file =
         u->folder == NULL && fstat(u->fd, &st) == 0 && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode));
     u->start = is_file ? lseek(u->fd, 0, SEEK_CUR) : -1;
     u->rewrites = true;
+    if (known != NULL) {
+        u->rewrite = *known;
+    }
     u->rewrite.can_repeat = u->folder != NULL || u->start >= 0;
     u->rewrite.scratch_dir = u->rewrite.can_repeat ? NULL : scratch_user_dir();
     meter_start(&u->meter, "read", 0, quiet);
@@ -93,11 +107,7 @@ int unpacked_settle(struct cli *cli, const struct unpacked *u, const json_t *giv
             image_patch_add(changes, "remove", key, NULL);
         }
     }
-    int rv = image_patch_call(cli, id, changes);
-    if (rv != CLI_OK) {
-        cli_discard_image(cli, id); /* its guests might not boot */
-    }
-    return rv;
+    return image_patch_call(cli, id, changes);
 }
 
 bool unpacked_was_packed(const struct unpacked *u)
@@ -174,35 +184,21 @@ static int fill(struct unpacked *u, struct err *err)
     return rv == 0 && u->ended ? plain_end(&u->plain, err) : rv;
 }
 
+static bool is_searching(const struct unpacked *u)
+{
+    return !u->rewrite.searched && unpack_withheld(u->unpack) > VMDK_HEADER;
+}
+
 /* The search for a VMDK's footer gives nothing for a long time, so it shows its own progress. */
 static int step(struct unpacked *u, void *data, size_t *size, struct err *err)
 {
     int rv = unpack_step(u->unpack, &u->next, &u->left, u->ended, data, size, err);
-    if (rv != 0 || u->rewrite.searched || unpack_withheld(u->unpack) <= VMDK_HEADER) {
+    if (rv != 0 || !is_searching(u)) {
         return rv;
     }
     int64_t total = unpack_size(u->unpack);
     meter_set(&u->meter, (int64_t)unpack_withheld(u->unpack), total > 0 ? total : 0);
     return interrupt_came() ? err_set(err, TSR_ECANCELED, "interrupted") : 0;
-}
-
-static long read_once(struct unpacked *u, void *data, size_t size, struct err *err)
-{
-    for (;;) {
-        int rv = u->left == 0 ? fill(u, err) : 0;
-        size_t made = size, had = u->left;
-        if (rv == 0 && u->unpack != NULL) {
-            rv = step(u, data, &made, err);
-        } else if (rv == 0) {
-            made = u->left < size ? u->left : size;
-            memcpy(data, u->next, made);
-            u->next = (const char *)u->next + made;
-            u->left -= made;
-        }
-        if (rv != 0 || made > 0 || (u->ended && had == 0 && !unpack_paused(u->unpack))) {
-            return rv != 0 ? rv : (long)made;
-        }
-    }
 }
 
 /* The vendor's checksum begins anew too, so that it covers the very bytes that are sent. */
@@ -222,13 +218,72 @@ static int start_over(struct unpacked *u, struct err *err)
     return 0;
 }
 
+/* Does one short step, which may add to the output. That has no more than the reserve now. */
+static int produce(struct unpacked *u, struct err *err)
+{
+    if (sizeof(u->output) - u->to < BLOCK) {
+        memmove(u->output, u->output + u->from, u->to - u->from);
+        u->to -= u->from;
+        u->from = 0;
+    }
+    int rv = u->left == 0 ? fill(u, err) : 0;
+    if (rv != 0) {
+        return rv;
+    }
+    size_t made = BLOCK, had = u->left;
+    if (u->unpack == NULL) {
+        memcpy(u->output + u->to, u->next, had);
+        made = had;
+        u->left = 0;
+    } else if ((rv = step(u, u->output + u->to, &made, err)) != 0) {
+        return rv;
+    }
+    u->to += made;
+    if (made > 0 || !u->ended || had > 0 || unpack_paused(u->unpack)) {
+        return 0;
+    }
+    u->complete = !unpack_must_repeat(u->unpack);
+    return u->complete ? 0 : start_over(u, err);
+}
+
+int unpacked_find_disk(struct unpacked *u, struct err *err)
+{
+    int rv = 0;
+    while (rv == 0 && u->to == 0 && !u->complete && !is_searching(u)) {
+        rv = produce(u, err);
+    }
+    meter_end(&u->meter);
+    return rv != 0 ? rv : is_searching(u);
+}
+
+/* How many bytes the caller may have now. */
+static size_t spare(const struct unpacked *u)
+{
+    size_t have = u->to - u->from;
+    if (u->complete || u->unpack == NULL) {
+        return have;
+    }
+    if (have > RESERVE) {
+        return have - RESERVE;
+    }
+    uint64_t due = (clock_now_ms() - u->given_ms) / DRIP_MS;
+    return due < have ? (size_t)due : have;
+}
+
 long unpacked_read(struct unpacked *u, void *data, size_t size, struct err *err)
 {
-    long n = read_once(u, data, size, err);
-    meter_end(&u->meter);
-    if (n != 0 || !unpack_must_repeat(u->unpack)) {
-        return n;
+    int rv = 0;
+    size_t n = 0;
+    while (rv == 0 && (n = spare(u)) == 0 && !u->complete) {
+        rv = produce(u, err);
     }
-    int rv = start_over(u, err);
-    return rv != 0 ? rv : read_once(u, data, size, err);
+    meter_end(&u->meter);
+    if (rv != 0) {
+        return rv;
+    }
+    n = n < size ? n : size;
+    memcpy(data, u->output + u->from, n);
+    u->from += n;
+    u->given_ms = clock_now_ms();
+    return (long)n;
 }

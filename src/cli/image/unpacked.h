@@ -16,9 +16,13 @@ struct unpacked;
 struct unpacked *unpacked_new(int fd, struct ovf_folder *folder, struct digest *digest,
                               const char *disk);
 /* Before the first read: an exported VMDK is made fit for Nova and Cinder. The first read may then
- * take as long as reading all data, and shows its progress unless @quiet. */
-void unpacked_rewrite_vmdk(struct unpacked *u, bool quiet);
+ * take as long as reading all data, and shows its progress unless @quiet. @known: what an earlier
+ * reading has found, or NULL. */
+void unpacked_rewrite_vmdk(struct unpacked *u, const struct unpack_rewrite *known, bool quiet);
 void unpacked_free(struct unpacked *u); /* NULL is fine */
+/* Before the first read: reads up to the beginning of the disk. Returns 1 if the long search for a
+ * VMDK's footer comes next, 0 if not, or an error. */
+int unpacked_find_disk(struct unpacked *u, struct err *err);
 /* Returns the number of bytes; 0 at the end, when all data was verified; or an error code, with the
  * cause in @err. */
 long unpacked_read(struct unpacked *u, void *data, size_t size, struct err *err);
@@ -27,7 +31,7 @@ json_t *unpacked_properties(const struct unpacked *u, const json_t *given);
 /* See unpack_size. */
 int64_t unpacked_size(const struct unpacked *u);
 /* After the upload: corrects the @early result of unpacked_properties, with which the image was
- * created, by what the rest of the archive has shown. If that fails, the image is deleted. */
+ * created, by what the rest of the archive has shown. */
 int unpacked_settle(struct cli *cli, const struct unpacked *u, const json_t *given, json_t *early,
                     const char *id);
 /* This is known after the first read. */

@@ -194,7 +194,7 @@ int vendor_sum_check_file(const struct vendor_sum *v, int fd, int64_t size, cons
         return CLI_OK;
     }
     meter_start(&meter, "checked", 0, quiet);
-    int rv = range_digest(fd, 0, size, kind_of(v), &meter, hex);
+    int rv = range_digest(FILE_VIEW_OF(fd), 0, size, kind_of(v), &meter, hex);
     meter_end(&meter);
     if (rv == 0 && compare(v, hex, &err) == 0) {
         return CLI_OK;

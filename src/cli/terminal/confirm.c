@@ -1,10 +1,12 @@
 #include "cli/terminal/confirm.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "tessera/base/str.h"
 
 static FILE *questions;
 
@@ -46,4 +48,28 @@ int cli_confirm_loss(bool yes, const char *what)
     }
     (void)fprintf(cli_confirm_stream(), "%s\n", what);
     return cli_confirm(false);
+}
+
+bool confirm_can_offer(void)
+{
+    pid_t foreground = tcgetpgrp(STDIN_FILENO); /* -1: it is not the controlling terminal */
+    return isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1 &&
+           (foreground < 0 || foreground == getpgrp());
+}
+
+bool confirm_offer(const char *question, int wait_ms)
+{
+    char answer[256];
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    (void)printf("%s [Y/n] ", question);
+    (void)fflush(stdout);
+    ssize_t size =
+        poll(&input, 1, wait_ms) == 1 ? read(STDIN_FILENO, answer, sizeof(answer) - 1) : 0;
+    if (size <= 0) {
+        (void)puts("\nThere was no answer, which counts as no.");
+        return false;
+    }
+    answer[size] = '\0';
+    answer[strcspn(answer, "\r\n")] = '\0';
+    return answer[0] == '\0' || str_ieq(answer, "y") || str_ieq(answer, "yes");
 }

@@ -15,4 +15,10 @@ int cli_confirm(bool yes);
  * without a terminal they go on. @what: a sentence that says what will happen. */
 int cli_confirm_loss(bool yes, const char *what);
 
+/* Whether a person is there: standard input and output are terminals, and the command is not in the
+ * background, where reading would stop it. */
+bool confirm_can_offer(void);
+/* Asks a @question to which Enter means yes. No answer within @wait_ms means no. */
+bool confirm_offer(const char *question, int wait_ms);
+
 #endif

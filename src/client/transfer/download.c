@@ -174,7 +174,7 @@ static bool log_in_again(struct download *d)
 /* A broken connection, a busy host and an expired login say nothing about the data. */
 static bool may_pass(int status)
 {
-    return status < 0 || status >= 500 || status == 401 || status == 408 || status == 429;
+    return status < 0 || status >= 500 || status == 401 || retry_is_busy(status);
 }
 
 static bool has_ended(const struct download *d)

@@ -17,6 +17,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/model/reason.h"
 
 enum { ASK_MS = 20000, LOOK_MS = 200, PAUSE_MS = 1000 };
 enum { CHECK_FIRST_MS = 20, CHECK_STEP_MS = 5 };
@@ -116,7 +117,7 @@ static int wait_for_hosts(struct pieces *p)
 /* No host did what was asked, and asking again may help. */
 static bool is_trouble(int status)
 {
-    return status < 0 || status >= 500 || status == 429;
+    return status < 0 || status >= 500 || retry_is_busy(status);
 }
 
 static void note_trouble(struct pieces *p, int status, const json_t *answer)
@@ -334,6 +335,7 @@ int pieces_send(struct pieces *p, bool *useless_out)
 {
     struct meter checking;
     int rv = CLI_OK;
+    stall_flows(&p->stall); /* the time of the hashing was no waiting */
     p->cli->timeout_ms = ASK_MS;
     p->cli->look = look;
     p->cli->look_arg = p;
@@ -359,7 +361,7 @@ int pieces_begin(struct pieces *p)
 {
     json_t *body = json_pack("{s:s, s:I}", "image", p->image, "size", (json_int_t)p->size);
     json_t *answer = NULL;
-    char path[160];
+    char path[160], other[ERR_ID_SIZE];
     int rv = pieces_hash(p, PIECES_USUAL, p->offered_chunk_bytes), status = 0;
     const char *keep = p->keeps ? "" : "keep_image=false&";
     (void)snprintf(path, sizeof(path), "/v1/uploads?%s%sfingerprint=%s", keep,
@@ -370,12 +372,17 @@ int pieces_begin(struct pieces *p)
     p->upload = NULL;
     p->cli->look = look;
     p->cli->look_arg = p;
-    while (rv == CLI_OK && p->upload == NULL) {
+    stall_flows(&p->stall);
+    while (rv == CLI_OK && p->upload == NULL && !p->resumed) {
         json_decref(answer);
         answer = NULL;
         status = cli_try_with(p->cli, RETRY_UPLOAD_START, "POST", path, body, &answer);
         if (status == 201) {
             rv = take_upload(p, answer);
+            (void)str_copy(p->id, sizeof(p->id), json_str_or(answer, "id", ""));
+        } else if (p->joins && reason_of_reply(status, answer) == REASON_UPLOAD_EXISTS &&
+                   reason_upload_of_reply(answer, other)) {
+            rv = pieces_join(p, other);
         } else if (upload_lacks_room(status, answer)) {
             stall_fails(&p->stall, STALL_FULL, json_str(json_obj(answer, "error"), "message"));
             rv = wait_for_hosts(p);
@@ -386,7 +393,6 @@ int pieces_begin(struct pieces *p)
     p->cli->look = NULL;
     json_decref(answer);
     json_decref(body);
-    (void)str_copy(p->id, sizeof(p->id), json_str_or(p->upload, "id", ""));
     return rv;
 }
 

@@ -4,9 +4,8 @@
 #ifndef CLIENT_TRANSFER_PIECES_H
 #define CLIENT_TRANSFER_PIECES_H
 
-#include <sys/stat.h>
-
 #include "cli/cli.h"
+#include "client/transfer/send_limit.h"
 #include "client/transfer/stall.h"
 #include "client/transfer/pieces_sums.h"
 
@@ -16,19 +15,21 @@ enum { PIECES_USUAL = 32 * 1024 * 1024 }; /* the size of the pieces in a fingerp
 /* An upload into one image. */
 struct pieces {
     struct cli *cli;
-    int fd;
+    struct file_view file;
     const char *path;
     int64_t size;
     char id[64], image[64];
-    json_t *upload;  /* as the service last told it; NULL: that is still to be asked */
-    bool sealed;     /* by this run */
-    bool keeps;      /* the image stays if nobody continues the upload */
-    bool undone;     /* what ends early is not continued: the caller deletes the image, also after a
-                        signal (interrupt_catch) */
-    unsigned looks;  /* at its check */
-    struct stat was; /* the file, when this run began */
+    json_t *upload; /* as the service last told it; NULL: that is still to be asked */
+    bool sealed;    /* by this run */
+    bool keeps;     /* the image stays if nobody continues the upload */
+    bool undone;    /* what ends early is not continued: the caller deletes the image, also after a
+                       signal (interrupt_catch) */
+    unsigned looks; /* at its check */
+    struct send_limit limit;
     struct stall stall;
     struct piece_sums sums;
+    bool verified; /* the caller has brought the sums, of bytes that have passed its checks */
+    bool joins;    /* an earlier run has made the image, and perhaps begun its upload */
     int64_t
         offered_chunk_bytes; /* with which the service offers digests by chunks; 0: it does not */
     int64_t confirmed;       /* bytes of pieces whose digest a host has confirmed to this run */
@@ -46,10 +47,12 @@ enum pieces_found { PIECES_FOUND, PIECES_NONE, PIECES_NOT_TAKEN, PIECES_NO_ANSWE
  * PIECES_NOT_TAKEN: the service does not accept pieces; PIECES_NO_ANSWER: nobody can tell, and the
  * reason is printed. */
 enum pieces_found pieces_find(struct pieces *p, const json_t *image);
+/* Whether the image @have is as a command would make it that asks for the fields @want. */
+bool pieces_image_has_fields(const json_t *have, const json_t *want);
 /* Makes p->sums those of pieces of this size, by chunks unless @chunk_bytes is 0. Prints the reason
  * for a failure, once. */
 int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes);
-/* A new one, into p->image. */
+/* A new one, into p->image. With p->joins, it may be the one that the image has already. */
 int pieces_begin(struct pieces *p);
 /* Sends what is missing, and waits until the image is active. CLI_OK: the image has exactly the
  * file. Prints the reason for a failure. *useless_out: nobody can use the image. */
@@ -61,6 +64,8 @@ void pieces_free(struct pieces *p);
  * the HTTP status, or a negative code. */
 int pieces_ask(struct pieces *p, const char *method, const char *more, const json_t *body,
                json_t **out);
+/* Continues the upload @id if it is of this file, and otherwise fails with p->foreign. */
+int pieces_join(struct pieces *p, const char *id);
 /* Sends everything that is missing once. CLI_OK: ask again. *moved_out: some pieces arrived. */
 int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out);
 /* Reports a refusal, and what helps. Returns the exit code. */

@@ -7,16 +7,9 @@
 
 /* --- the file ------------------------------------------------------------------------------- */
 
-static bool same_time(struct timespec a, struct timespec b)
-{
-    return a.tv_sec == b.tv_sec && a.tv_nsec == b.tv_nsec;
-}
-
 bool pieces_file_changed(const struct pieces *p)
 {
-    struct stat now;
-    return fstat(p->fd, &now) != 0 || now.st_size != p->was.st_size ||
-           !same_time(now.st_mtim, p->was.st_mtim);
+    return file_view_change(&p->file) >= FILE_MODIFIED;
 }
 
 int pieces_changed(struct pieces *p)
@@ -42,7 +35,7 @@ static int read_sums(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes,
 {
     struct meter meter;
     meter_start(&meter, "read", 0, p->cli->quiet);
-    int rv = piece_sums_read(p->fd, p->size, piece_bytes, chunk_bytes, &meter, out);
+    int rv = piece_sums_read(&p->file, p->size, piece_bytes, chunk_bytes, &meter, out);
     meter_end(&meter);
     return rv == 0 ? CLI_OK : pieces_unreadable(p, rv);
 }
@@ -51,8 +44,12 @@ int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes)
 {
     if (!p->hash_failed &&
         (p->sums.piece_bytes != piece_bytes || p->sums.chunk_bytes != chunk_bytes)) {
+        struct piece_sums sums = {0};
+        /* New sums stand for verified bytes only if the file still has the old ones. */
+        p->hash_failed = read_sums(p, piece_bytes, chunk_bytes, &sums) != CLI_OK ||
+                         (p->verified && pieces_compare_file(p) != CLI_OK);
         piece_sums_free(&p->sums);
-        p->hash_failed = read_sums(p, piece_bytes, chunk_bytes, &p->sums) != CLI_OK;
+        p->sums = sums;
     }
     return p->hash_failed ? CLI_FAILED : CLI_OK;
 }
@@ -62,19 +59,19 @@ int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes)
 int pieces_compare_file(struct pieces *p)
 {
     struct piece_sums again = {0};
-    struct stat now;
-    if (fstat(p->fd, &now) != 0 || now.st_size != p->was.st_size) {
+    enum file_change change = file_view_change(&p->file);
+    if (change == FILE_RESIZED) {
         return pieces_changed(p);
     }
-    if (S_ISREG(now.st_mode) ? same_time(now.st_ctim, p->was.st_ctim) : p->read_twice) {
+    if (S_ISREG(p->file.ranges[0].was.st_mode) ? change == FILE_SAME : p->read_twice) {
         return CLI_OK;
     }
+    file_view_accept_touch(&p->file);
     int rv = read_sums(p, p->sums.piece_bytes, p->sums.chunk_bytes, &again);
     if (rv == CLI_OK && strcmp(again.digest, p->sums.digest) != 0) {
         rv = pieces_changed(p);
     }
     piece_sums_free(&again);
-    p->was.st_ctim = now.st_ctim;
     p->read_twice = true;
     return rv;
 }
@@ -110,7 +107,7 @@ static int compare_sha512(struct pieces *p, const char *of_image)
     char own[DIGEST_TEXT];
     struct meter meter;
     meter_start(&meter, "compared", 0, p->cli->quiet);
-    int rv = range_digest(p->fd, 0, p->size, DIGEST_SHA512, &meter, own);
+    int rv = range_digest(&p->file, 0, p->size, DIGEST_SHA512, &meter, own);
     meter_end(&meter);
     if (rv != 0) {
         return pieces_unreadable(p, rv);

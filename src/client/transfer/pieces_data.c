@@ -1,31 +1,22 @@
 /* Finds out which parts of a piece have data. Holes of the file are skipped unread. Elsewhere the
  * first bytes of a block nearly always show that it has data, so little is read twice. */
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "tessera/base/sparse.h"
 #include "tessera/client/pieces_data.h"
 
 enum { FIRST = 4096, BLOCK_MIN = 64 * 1024 };
 
-bool piece_data_is_hole(int fd, int64_t from, int64_t to)
-{
-    off_t data = lseek(fd, (off_t)from, SEEK_DATA);
-    return data >= (off_t)to || (data < 0 && errno == ENXIO);
-}
-
 /* Returns false also if the file cannot be read. The sender then meets the same error, and tells
  * the user. */
-static bool reads_zero(int fd, int64_t from, int64_t to)
+static bool reads_zero(const struct file_view *file, int64_t from, int64_t to)
 {
     char data[1 << 16];
     size_t most = FIRST;
     while (from < to) {
         size_t want = to - from < (int64_t)most ? (size_t)(to - from) : most;
-        ssize_t n = pread(fd, data, want, (off_t)from);
+        long n = file_view_read(file, data, want, from);
         if (n <= 0 || !sparse_is_zero(data, (size_t)n)) {
             return false;
         }
@@ -45,18 +36,18 @@ void piece_data_add(struct piece_data *d, int64_t from, int64_t to)
     d->bytes += to - from;
 }
 
-void piece_data_find(int fd, int64_t from, int64_t to, struct piece_data *out)
+void piece_data_find(const struct file_view *file, int64_t from, int64_t to, struct piece_data *out)
 {
     /* so large that there are never too many parts */
     int64_t block = (to - from + 2 * PIECE_DATA_PARTS - 1) / (2 * PIECE_DATA_PARTS);
     block = block < BLOCK_MIN ? BLOCK_MIN : block;
     *out = (struct piece_data){0};
-    if (piece_data_is_hole(fd, from, to)) {
+    if (file_view_is_hole(file, from, to)) {
         return;
     }
     for (int64_t at = from; at < to; at += block) {
         int64_t end = at + block < to ? at + block : to;
-        if (!piece_data_is_hole(fd, at, end) && !reads_zero(fd, at, end)) {
+        if (!file_view_is_hole(file, at, end) && !reads_zero(file, at, end)) {
             piece_data_add(out, at, end);
         }
     }

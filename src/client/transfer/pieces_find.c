@@ -20,7 +20,7 @@ static bool has_tag(const json_t *image, const json_t *tag)
 }
 
 /* An upload that was begun with --public is not continued by a command without it. */
-static bool has_fields(const json_t *have, const json_t *want)
+bool pieces_image_has_fields(const json_t *have, const json_t *want)
 {
     const char *key, *visibility = json_str_or(have, "visibility", "");
     json_t *value;
@@ -44,7 +44,8 @@ static bool image_fits(struct pieces *p, const char *id, const json_t *image)
     char path[128];
     json_t *have = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    bool fits = cli_try(p->cli, "GET", path, NULL, &have) == 200 && has_fields(have, image);
+    bool fits =
+        cli_try(p->cli, "GET", path, NULL, &have) == 200 && pieces_image_has_fields(have, image);
     json_decref(have);
     return fits;
 }
@@ -93,7 +94,7 @@ static bool find_among(struct pieces *p, const json_t *uploads, const json_t *im
     json_array_foreach(uploads, i, upload)
     {
         const char *id = json_str_or(upload, "id", ""), *into = json_str_or(upload, "image", "");
-        if (!image_fits(p, into, image)) {
+        if (json_bool(upload, "stage", false) || !image_fits(p, into, image)) {
             continue;
         }
         if (json_int(upload, "size", -1) == p->size && upload_fits(p, upload)) {
@@ -114,7 +115,7 @@ static bool find_among(struct pieces *p, const json_t *uploads, const json_t *im
 enum pieces_found pieces_find(struct pieces *p, const json_t *image)
 {
     json_t *answer = NULL;
-    int status = cli_try(p->cli, "GET", "/v1/uploads", NULL, &answer);
+    int status = cli_try_with(p->cli, RETRY_ELECTION, "GET", "/v1/uploads", NULL, &answer);
     const json_t *uploads = json_arr(answer, "uploads");
     enum pieces_found found = PIECES_NOT_TAKEN;
     if (status == 200 && uploads != NULL) {
@@ -126,4 +127,17 @@ enum pieces_found pieces_find(struct pieces *p, const json_t *image)
     }
     json_decref(answer);
     return found;
+}
+
+int pieces_join(struct pieces *p, const char *id)
+{
+    json_auto_t *upload = NULL;
+    (void)str_copy(p->id, sizeof(p->id), id);
+    int status = pieces_ask(p, "GET", "", NULL, &upload);
+    if (status != 200) {
+        return pieces_refused(p, status, upload);
+    }
+    p->resumed = json_int(upload, "size", -1) == p->size && upload_fits(p, upload);
+    p->foreign = !p->resumed && !p->hash_failed;
+    return p->resumed ? CLI_OK : CLI_FAILED;
 }

@@ -1,9 +1,8 @@
-/* One round of sending pieces. Three threads send what is missing, to the hosts that send_hosts.h
- * chooses. A host that does not answer is left out for the rest of the round. A thread sends a
- * piece elsewhere if its host was silent or slow, because a firewall or NAT may hide all addresses
- * but the user's own. Any other piece that did not arrive is missing in the next round, and an
- * expired token ends the round for a new login. */
-#include <errno.h>
+/* One round of sending pieces. Up to three threads (send_limit.h) send what is missing, to the
+ * hosts that send_hosts.h chooses. A host that does not answer is left out for the rest of the
+ * round. A thread sends a piece elsewhere if its host was silent or slow, because a firewall or NAT
+ * may hide all addresses but the user's own. Any other piece that did not arrive is missing in the
+ * next round, and an expired token ends the round for a new login. */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +20,7 @@
 #include "tessera/sys/clock.h"
 #include "tessera/sys/loop.h"
 
-enum { SENDERS = 3, CONNECT_MS = 5000, LOOK_MS = 200, END_MS = 10 };
+enum { SENDERS = SEND_LIMIT_MAX, CONNECT_MS = 5000, LOOK_MS = 200, END_MS = 10 };
 enum {
     SENT_MS = 20000,        /* a host that confirms nothing for so long is gone */
     STALLED_MS = 5 * 60000, /* a slow line takes minutes for what the system has taken at once */
@@ -39,6 +38,9 @@ struct round {
     atomic_size_t next;     /* of missing */
     atomic_uint ended;      /* threads that are done */
     atomic_llong sent;      /* bytes of pieces that arrived */
+    atomic_size_t stored;   /* how many arrived */
+    atomic_size_t passed;   /* those of them that were mostly data, and so have tested the line */
+    atomic_int cut;         /* HTTP status or code that ended a piece on its way; 0: none */
     atomic_int refused;     /* HTTP status that ends the upload, or 401; 0: none */
     json_t *_Atomic answer; /* with it */
     atomic_bool changed;    /* the file */
@@ -50,6 +52,7 @@ struct round {
 struct sender {
     struct work work;
     struct round *round;
+    unsigned number;       /* from 0 */
     atomic_llong sending;  /* of the piece under way */
     char sha256[SUM_TEXT]; /* which that piece must have */
     int64_t from, at, end;
@@ -71,9 +74,9 @@ static long read_piece(void *arg, void *out, size_t size)
     const struct piece_data_part *part = &s->data.parts[s->part];
     s->at = s->at < part->from ? part->from : s->at;
     size_t left = (size_t)(part->to - s->at);
-    ssize_t n = pread(s->round->p->fd, out, size < left ? size : left, (off_t)s->at);
+    long n = file_view_read(&s->round->p->file, out, size < left ? size : left, s->at);
     if (n <= 0) { /* 0: the file is shorter than it was */
-        atomic_store(&s->round->unreadable, n == 0 ? TSR_EEOF : err_from_errno(errno));
+        atomic_store(&s->round->unreadable, n == 0 ? TSR_EEOF : (int)n);
         return TSR_EIO;
     }
     s->at += n;
@@ -120,12 +123,28 @@ static void leave_out(struct round *r, unsigned host, int status, json_t *why)
     json_decref(atomic_exchange(&r->why, json_incref(why)));
 }
 
-/* No room. A proxy's refusal of large requests looks the same, but has no id of ours, and stays. */
-static bool is_full(const struct http_client_reply *reply)
+/* A reply of a proxy has no id of ours. */
+static bool is_from_host(const struct http_client_reply *reply)
 {
     char id[128];
-    return reply->status == 413 &&
-           http_client_header(reply, "X-Openstack-Request-Id", id, sizeof(id));
+    return http_client_header(reply, "X-Openstack-Request-Id", id, sizeof(id));
+}
+
+/* No room. A proxy's refusal of large requests looks the same, and stays. */
+static bool is_full(const struct http_client_reply *reply)
+{
+    return reply->status == 413 && is_from_host(reply);
+}
+
+/* The connection has failed with @code, or a proxy has ended it with that status. */
+static void note_broken(struct sender *s, unsigned host, int code, const char *message)
+{
+    json_auto_t *why = json_pack("{s:{s:s}}", "error", "message", message);
+    leave_out(s->round, host, code < 0 ? code : TSR_EEOF, why);
+    s->unanswered = true;
+    if (atomic_load(&s->sending) > 0) {
+        atomic_store(&s->round->cut, code);
+    }
 }
 
 /* Whether the host got other bytes than the file had when it was hashed. */
@@ -140,7 +159,7 @@ static void find_change(struct sender *s, unsigned host, json_t *answer)
 {
     struct round *r = s->round;
     char now[DIGEST_TEXT];
-    int rv = piece_sums_read_one(&r->p->sums, r->p->fd, s->from, s->end, now);
+    int rv = piece_sums_read_one(&r->p->sums, &r->p->file, s->from, s->end, now);
     if (rv != 0) {
         atomic_store(&r->unreadable, rv);
     } else if (strcmp(now, s->sha256) != 0) {
@@ -161,6 +180,10 @@ static bool take_reply(struct sender *s, const struct http_client_reply *reply, 
     } else if (reply->status == 200) {
         s->stored = true;
         atomic_fetch_add(&r->sent, s->end - s->from);
+        atomic_fetch_add(&r->stored, 1);
+        atomic_fetch_add(&r->passed, s->data.bytes > r->piece_bytes / 2 ? 1 : 0);
+    } else if (retry_is_timeout(reply->status) || (reply->status == 502 && !is_from_host(reply))) {
+        note_broken(s, host, reply->status, "a proxy has ended the request");
     } else if (reply->status == 400 && s->data.bytes < s->end - s->from) {
         understood = false;
     } else if (reply->status >= 500 || reply->status == 429 || reply->status == 404 ||
@@ -215,11 +238,7 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
         understood = take_reply(s, &reply, host);
         http_client_reply_free(&reply);
     } else if (atomic_load(&r->unreadable) == 0 && !s->taken_back) {
-        json_t *why = json_pack("{s:{s:s}}", "error", "message",
-                                rv == TSR_ECANCELED ? "it accepts no more data" : err.msg);
-        leave_out(r, host, rv, why);
-        s->unanswered = true;
-        json_decref(why);
+        note_broken(s, host, rv, rv == TSR_ECANCELED ? "it accepts no more data" : err.msg);
     }
     atomic_store(&s->sending, 0);
     return understood;
@@ -233,7 +252,7 @@ static void send_piece(struct sender *s, struct http_client_session *session, ui
     s->end = s->from + r->piece_bytes < r->p->size ? s->from + r->piece_bytes : r->p->size;
     piece_sums_text(&r->p->sums, number, s->sha256);
     if (!atomic_load(&r->wants_zeros[host])) {
-        piece_data_find(r->p->fd, s->from, s->end, &s->data);
+        piece_data_find(&r->p->file, s->from, s->end, &s->data);
         if (send_data(s, session, number, host)) {
             return;
         }
@@ -249,13 +268,26 @@ static bool round_continues(struct round *r)
            atomic_load(&r->unreadable) == 0 && atomic_load(&r->trouble) != 413 && !interrupt_came();
 }
 
+/* Waits until the limit allows this sender. False: the round has come to its end meanwhile. */
+static bool await_turn(const struct sender *s)
+{
+    struct round *r = s->round;
+    while (s->number >= send_limit_now(&r->p->limit, atomic_load(&r->passed))) {
+        if (atomic_load(&r->ended) > 0) {
+            return false;
+        }
+        retry_pause(END_MS);
+    }
+    return true;
+}
+
 static void sender_run(struct work *work)
 {
     struct sender *s = container_of(work, struct sender, work);
     struct round *r = s->round;
     struct http_client_session *session = http_client_session_new();
     size_t n = 0;
-    while (round_continues(r)) {
+    while (await_turn(s) && round_continues(r)) {
         n = s->taken_back || s->unanswered ? n : atomic_fetch_add(&r->next, 1);
         if (n >= r->missing_count || !send_hosts_begin(&r->choice, clock_now_ms(), &s->attempt)) {
             break;
@@ -318,9 +350,13 @@ static int64_t bytes_there(const struct round *r)
 static void watch(struct round *r, struct sender *senders, struct meter *meter)
 {
     struct stall *stall = &r->p->stall;
-    int64_t there = bytes_there(r), before = there;
+    int64_t there = bytes_there(r), before = there, arrived = there;
     while (atomic_load(&r->ended) < SENDERS) {
         int64_t done = there + atomic_load(&r->sent);
+        if (done > arrived) {
+            arrived = done;
+            stall_arrived(stall);
+        }
         for (unsigned i = 0; i < SENDERS; i++) {
             done += atomic_load(&senders[i].sending);
         }
@@ -349,6 +385,7 @@ static int round_run(struct round *r, struct meter *meter)
     int rv = thread_pool_new("send", SENDERS, &pool);
     for (unsigned i = 0; rv == 0 && i < SENDERS; i++) {
         senders[i].round = r;
+        senders[i].number = i;
         senders[i].work.run = sender_run;
         pool_submit(pool, &senders[i].work);
     }
@@ -358,6 +395,23 @@ static int round_run(struct round *r, struct meter *meter)
     }
     send_hosts_close(&r->choice);
     return rv;
+}
+
+/* Pieces were cut off on their way, and no other host has taken them. */
+static void slow_down(struct pieces *p, int cause, bool moved)
+{
+    if (send_limit_cut(&p->limit)) {
+        if (retry_is_timeout(cause) && !p->cli->quiet) {
+            (void)fprintf(stderr,
+                          "tessera: a request took too long for a proxy (HTTP %d), so fewer pieces "
+                          "are sent at once\n",
+                          cause);
+        }
+    } else if (!moved) { /* data that only flows must not keep the command going for ever */
+        stall_fails(&p->stall, STALL_REFUSED,
+                    "even a single piece is cut off on its way; a proxy may have to allow more "
+                    "time for a request");
+    }
 }
 
 /* One round of sending. CLI_OK: ask again. *moved_out: some pieces arrived. */
@@ -382,6 +436,11 @@ int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out)
         enum stall_kind answered = trouble == 413 ? STALL_FULL : STALL_REFUSED;
         stall_fails(&p->stall, trouble < 0 ? STALL_SILENT : answered,
                     json_str(json_obj(atomic_load(&r.why), "error"), "message"));
+    }
+    p->limit.passed += atomic_load(&r.passed);
+    if (atomic_load(&r.cut) != 0 && atomic_load(&r.stored) < r.missing_count &&
+        round_continues(&r)) {
+        slow_down(p, atomic_load(&r.cut), *moved_out);
     }
     if (run != 0) {
         (void)fprintf(stderr, "tessera: %s\n", err_text(run));

@@ -1,10 +1,8 @@
 #include "client/transfer/pieces_sums.h"
 
-#include <errno.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cli/terminal/interrupt.h"
 #include "tessera/base/assert.h"
@@ -13,7 +11,6 @@
 #include "tessera/base/id.h"
 #include "tessera/model/manifest.h"
 #include "tessera/base/sparse.h"
-#include "tessera/client/pieces_data.h"
 #include "tessera/sys/loop.h"
 
 enum { THREADS = 3, BLOCK = 1 << 16 };
@@ -28,18 +25,18 @@ static size_t block_of(int64_t left)
 
 /* Adds a range to @d. Zeros are only added when data follows them, so a range of nothing but zeros
  * adds nothing. *zeros_out: how many are left over. */
-static int add_range(struct digest *d, int fd, int64_t from, int64_t to, struct meter *meter,
-                     int64_t *zeros_out)
+static int add_range(struct digest *d, const struct file_view *file, int64_t from, int64_t to,
+                     struct meter *meter, int64_t *zeros_out)
 {
     uint8_t data[BLOCK];
-    int64_t at = piece_data_is_hole(fd, from, to) ? to : from, zeros = at - from;
+    int64_t at = file_view_is_hole(file, from, to) ? to : from, zeros = at - from;
     while (at < to) {
-        ssize_t n = pread(fd, data, block_of(to - at), (off_t)at);
+        long n = file_view_read(file, data, block_of(to - at), at);
         if (interrupt_came()) {
             return TSR_ECANCELED;
         }
         if (n <= 0) {
-            return n == 0 ? TSR_EEOF : err_from_errno(errno);
+            return n == 0 ? TSR_EEOF : (int)n;
         }
         if (sparse_is_zero(data, (size_t)n)) {
             zeros += n;
@@ -55,16 +52,16 @@ static int add_range(struct digest *d, int fd, int64_t from, int64_t to, struct 
     }
     *zeros_out = zeros;
     /* Whatever is behind the end of a file looks like a hole. */
-    return to > from && pread(fd, data, 1, (off_t)to - 1) == 0 ? TSR_EEOF : 0;
+    return to > from && file_view_read(file, data, 1, to - 1) == 0 ? TSR_EEOF : 0;
 }
 
-int range_digest(int fd, int64_t from, int64_t to, enum digest_kind kind, struct meter *meter,
-                 char out[DIGEST_TEXT])
+int range_digest(const struct file_view *file, int64_t from, int64_t to, enum digest_kind kind,
+                 struct meter *meter, char out[DIGEST_TEXT])
 {
     uint8_t sum[DIGEST_MAX];
     int64_t zeros = 0;
     struct digest *d = digest_new(kind);
-    int rv = d != NULL ? add_range(d, fd, from, to, meter, &zeros) : TSR_ENOMEM;
+    int rv = d != NULL ? add_range(d, file, from, to, meter, &zeros) : TSR_ENOMEM;
     if (rv == 0) {
         digest_add_zeros(d, (uint64_t)zeros);
         digest_final(d, sum);
@@ -90,15 +87,15 @@ static int batch_init(struct batch *b, int64_t chunk_bytes)
 }
 
 /* Returns 1 if the chunk has data, 0 if it has only zeros, or an error. */
-static int read_chunk(int fd, int64_t from, size_t size, uint8_t *data)
+static int read_chunk(const struct file_view *file, int64_t from, size_t size, uint8_t *data)
 {
-    if (piece_data_is_hole(fd, from, from + (int64_t)size)) { /* so is all behind the file's end */
-        return pread(fd, data, 1, (off_t)(from + (int64_t)size - 1)) == 0 ? TSR_EEOF : 0;
+    if (file_view_is_hole(file, from, from + (int64_t)size)) { /* so is all behind the file's end */
+        return file_view_read(file, data, 1, from + (int64_t)size - 1) == 0 ? TSR_EEOF : 0;
     }
     for (size_t at = 0; at < size;) {
-        ssize_t n = pread(fd, data + at, size - at, (off_t)(from + (int64_t)at));
+        long n = file_view_read(file, data + at, size - at, from + (int64_t)at);
         if (n <= 0) {
-            return n == 0 ? TSR_EEOF : err_from_errno(errno);
+            return n == 0 ? TSR_EEOF : (int)n;
         }
         at += (size_t)n;
     }
@@ -106,7 +103,8 @@ static int read_chunk(int fd, int64_t from, size_t size, uint8_t *data)
 }
 
 /* Reads one batch from *@at on, and adds the names of its chunks to @d. */
-static int add_batch(struct digest *d, struct batch *b, int fd, int64_t *at, int64_t to)
+static int add_batch(struct digest *d, struct batch *b, const struct file_view *file, int64_t *at,
+                     int64_t to)
 {
     uint8_t names[DIGEST_BATCH][SUM_BYTES] = {0}; /* a chunk of zeros keeps this name */
     struct digest_input inputs[DIGEST_BATCH];
@@ -114,7 +112,7 @@ static int add_batch(struct digest *d, struct batch *b, int fd, int64_t *at, int
     for (; count < b->count && *at < to; count++) {
         size_t size = to - *at < (int64_t)b->chunk_bytes ? (size_t)(to - *at) : b->chunk_bytes;
         uint8_t *data = b->data + input_count * b->chunk_bytes;
-        int rv = read_chunk(fd, *at, size, data);
+        int rv = read_chunk(file, *at, size, data);
         if (rv < 0 || interrupt_came()) {
             return interrupt_came() ? TSR_ECANCELED : rv;
         }
@@ -128,29 +126,29 @@ static int add_batch(struct digest *d, struct batch *b, int fd, int64_t *at, int
     return 0;
 }
 
-static int sum_by_chunks(struct digest *d, struct batch *b, int fd, int64_t from, int64_t to,
-                         uint8_t out[SUM_BYTES])
+static int sum_by_chunks(struct digest *d, struct batch *b, const struct file_view *file,
+                         int64_t from, int64_t to, uint8_t out[SUM_BYTES])
 {
     int rv = 0;
     digest_reset(d);
     while (rv == 0 && from < to) {
-        rv = add_batch(d, b, fd, &from, to);
+        rv = add_batch(d, b, file, &from, to);
     }
     digest_final(d, out);
     return rv;
 }
 
-int piece_sums_read_one(const struct piece_sums *sums, int fd, int64_t from, int64_t to,
-                        char out[DIGEST_TEXT])
+int piece_sums_read_one(const struct piece_sums *sums, const struct file_view *file, int64_t from,
+                        int64_t to, char out[DIGEST_TEXT])
 {
     if (sums->chunk_bytes == 0) {
-        return range_digest(fd, from, to, DIGEST_SHA256, NULL, out);
+        return range_digest(file, from, to, DIGEST_SHA256, NULL, out);
     }
     struct batch b;
     uint8_t sum[SUM_BYTES];
     struct digest *d = digest_new(DIGEST_SHA256);
     int rv = batch_init(&b, sums->chunk_bytes) == 0 && d != NULL ? 0 : TSR_ENOMEM;
-    if (rv == 0 && (rv = sum_by_chunks(d, &b, fd, from, to, sum)) == 0) {
+    if (rv == 0 && (rv = sum_by_chunks(d, &b, file, from, to, sum)) == 0) {
         hex_encode(sum, SUM_BYTES, out);
     }
     digest_free(d);
@@ -161,7 +159,7 @@ int piece_sums_read_one(const struct piece_sums *sums, int fd, int64_t from, int
 /* --- all pieces ----------------------------------------------------------------------------- */
 
 struct reading {
-    int fd;
+    const struct file_view *file;
     int64_t size;
     struct piece_sums sums;
     atomic_size_t next;
@@ -183,10 +181,10 @@ static int hash_piece(struct hasher *h, struct digest *d, size_t number)
     int64_t bytes = r->sums.piece_bytes, from = (int64_t)number * bytes, zeros = 0;
     int64_t to = r->size - from < bytes ? r->size : from + bytes;
     if (r->sums.chunk_bytes > 0) {
-        return sum_by_chunks(d, &h->batch, r->fd, from, to, r->sums.sha256[number]);
+        return sum_by_chunks(d, &h->batch, r->file, from, to, r->sums.sha256[number]);
     }
     digest_reset(d);
-    int rv = add_range(d, r->fd, from, to, NULL, &zeros);
+    int rv = add_range(d, r->file, from, to, NULL, &zeros);
     if (rv != 0) {
         return rv;
     }
@@ -226,14 +224,21 @@ static void hasher_run(struct work *work)
     digest_free(d);
 }
 
-int piece_sums_read(int fd, int64_t size, int64_t piece_bytes, int64_t chunk_bytes,
-                    struct meter *meter, struct piece_sums *out)
+static void complete_digest(struct piece_sums *sums)
+{
+    uint8_t sum[DIGEST_MAX];
+    digest_of(DIGEST_SHA256, sums->sha256, sums->count * SUM_BYTES, sum);
+    hex_encode(sum, SUM_BYTES, sums->digest);
+}
+
+int piece_sums_read(const struct file_view *file, int64_t size, int64_t piece_bytes,
+                    int64_t chunk_bytes, struct meter *meter, struct piece_sums *out)
 {
     struct hasher hashers[THREADS] = {{.meter = meter}};
-    struct reading r = {
-        .fd = fd, .size = size, .sums = {.piece_bytes = piece_bytes, .chunk_bytes = chunk_bytes}};
+    struct reading r = {.file = file,
+                        .size = size,
+                        .sums = {.piece_bytes = piece_bytes, .chunk_bytes = chunk_bytes}};
     struct pool *pool = NULL;
-    uint8_t sum[DIGEST_MAX];
     if (size <= 0 || piece_bytes <= 0 || chunk_bytes < 0 || chunk_bytes > CHUNK_BYTES_MAX) {
         return TSR_EINVAL;
     }
@@ -260,9 +265,34 @@ int piece_sums_read(int fd, int64_t size, int64_t piece_bytes, int64_t chunk_byt
         piece_sums_free(&r.sums);
         return rv;
     }
-    digest_of(DIGEST_SHA256, r.sums.sha256, r.sums.count * SUM_BYTES, sum);
-    hex_encode(sum, SUM_BYTES, r.sums.digest);
+    complete_digest(&r.sums);
     *out = r.sums;
+    return 0;
+}
+
+int piece_sums_add(struct piece_sums *sums, const void *piece, size_t size, bool last)
+{
+    const struct file_view memory = {.head = piece, .head_size = size};
+    char text[DIGEST_TEXT];
+    if (sums->chunk_bytes < 0 || sums->chunk_bytes > CHUNK_BYTES_MAX) {
+        return TSR_EINVAL;
+    }
+    if (sums->chunk_bytes > 0 && sums->count == 0) {
+        digest_batch_setup();
+    }
+    void *more = reallocarray(sums->sha256, sums->count + 1, SUM_BYTES);
+    if (more == NULL) {
+        return TSR_ENOMEM;
+    }
+    sums->sha256 = more;
+    int rv = piece_sums_read_one(sums, &memory, 0, (int64_t)size, text);
+    if (rv != 0) {
+        return rv;
+    }
+    (void)hex_decode(text, SUM_TEXT - 1, sums->sha256[sums->count++], SUM_BYTES);
+    if (last) {
+        complete_digest(sums);
+    }
     return 0;
 }
 

@@ -8,6 +8,7 @@
 #include "cli/terminal/meter.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/json.h"
+#include "tessera/sys/file_view.h"
 
 enum { SUM_BYTES = 32, SUM_TEXT = 2 * SUM_BYTES + 1, DIGEST_TEXT = 2 * DIGEST_MAX + 1 };
 
@@ -23,15 +24,18 @@ struct piece_sums {
 /* The digest of the bytes from @from to before @to, in hexadecimal. Returns 0, TSR_EEOF if the file
  * is shorter, TSR_ECANCELED after a signal (interrupt.h), or why it cannot be read. @meter may be
  * NULL. */
-int range_digest(int fd, int64_t from, int64_t to, enum digest_kind kind, struct meter *meter,
-                 char out[DIGEST_TEXT]);
+int range_digest(const struct file_view *file, int64_t from, int64_t to, enum digest_kind kind,
+                 struct meter *meter, char out[DIGEST_TEXT]);
 /* Reads the first @size bytes of a file on several threads, and skips pieces that are holes.
  * Returns as range_digest. After 0, free @out with piece_sums_free. */
-int piece_sums_read(int fd, int64_t size, int64_t piece_bytes, int64_t chunk_bytes,
-                    struct meter *meter, struct piece_sums *out);
+int piece_sums_read(const struct file_view *file, int64_t size, int64_t piece_bytes,
+                    int64_t chunk_bytes, struct meter *meter, struct piece_sums *out);
 /* Reads the piece from @from to before @to again, and writes its sum as @sums would have it. */
-int piece_sums_read_one(const struct piece_sums *sums, int fd, int64_t from, int64_t to,
-                        char out[DIGEST_TEXT]);
+int piece_sums_read_one(const struct piece_sums *sums, const struct file_view *file, int64_t from,
+                        int64_t to, char out[DIGEST_TEXT]);
+/* For data that streams by: adds the sum of the next piece to @sums, which begin with only their
+ * two sizes. The @last piece completes the digest. */
+int piece_sums_add(struct piece_sums *sums, const void *piece, size_t size, bool last);
 void piece_sums_free(struct piece_sums *sums);
 void piece_sums_text(const struct piece_sums *sums, size_t number, char out[SUM_TEXT]);
 /* Whether each of @pieces, [{"piece", "sha256"}], is that piece of the file. */

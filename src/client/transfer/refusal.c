@@ -41,6 +41,13 @@ bool upload_lacks_room(int status, const json_t *answer)
 
 int upload_refused(int status, const json_t *answer)
 {
+    if (retry_is_timeout(status)) {
+        (void)fprintf(stderr,
+                      "tessera: upload failed: the request took too long (HTTP %d). A proxy in "
+                      "between may have to allow more time for it\n",
+                      status);
+        return CLI_UNAVAILABLE;
+    }
     enum reason reason = reason_of_reply(status, answer);
     int rv = cli_fail(status, answer);
     for (size_t i = 0; i < array_len(advices); i++) {

@@ -19,9 +19,10 @@ def descriptor(raw, extent, more=""):
             f'RDONLY {len(raw) // SECTOR} SPARSE "{extent}"\n\n# The Disk Data Base\n#DDB\n\nddb.adapterType = "lsilogic"\n{more}').encode()
 
 
-def stream_vmdk(raw, text, overhead=128, counts=True, spare=False):
-    """A stream-optimized VMDK of up to 32 MiB, whose tables follow the data, so that only a footer says where they are.
-    @overhead: the sectors before the first grain. @counts: markers say how many sectors follow them. @spare: all tables are there twice."""
+def stream_vmdk(raw, text, overhead=128, counts=True, spare=False, level=1):
+    """A stream-optimized VMDK whose tables follow the data, so that only a footer says where they are.
+    @overhead: the sectors before the first grain. @counts: markers say how many sectors follow them. @spare: all tables are there twice.
+    @level: of the compression."""
     def header(directory, spare_directory=0):
         return padded(struct.pack("<4sIIQQQQIQQQB4sH", b"KDMV", 3, 0x30001 + 2 * spare, len(raw) // SECTOR, GRAIN // SECTOR, 1, len(padded(text)) // SECTOR,
                                   IN_TABLE, spare_directory, directory, overhead, 0, b"\n \r\n", 1))
@@ -31,12 +32,13 @@ def stream_vmdk(raw, text, overhead=128, counts=True, spare=False):
         out.extend(padded(struct.pack("<QII", len(padded(data)) // SECTOR * counts, 0, kind)) + padded(data))
         return (len(out) - len(padded(data))) // SECTOR
 
-    out, table = bytearray((header(AT_END) + padded(text)).ljust(overhead * SECTOR, b"\0")), [0] * IN_TABLE
+    out, table = bytearray((header(AT_END) + padded(text)).ljust(overhead * SECTOR, b"\0")), [0] * IN_TABLE * -(-len(raw) // (IN_TABLE * GRAIN))
     for at in range(0, len(raw), GRAIN):
         if raw[at:at + GRAIN].strip(b"\0"):
-            table[at // GRAIN], packed = len(out) // SECTOR, zlib.compress(raw[at:at + GRAIN], 1)
+            table[at // GRAIN], packed = len(out) // SECTOR, zlib.compress(raw[at:at + GRAIN], level)
             out.extend(padded(struct.pack("<QI", at // SECTOR, len(packed)) + packed))
-    directories = [append(DIRECTORY, struct.pack("<I", append(TABLE, struct.pack(f"<{IN_TABLE}I", *table)))) for _ in range(1 + spare)]
+    tables = [struct.pack(f"<{IN_TABLE}I", *table[at:at + IN_TABLE]) for at in range(0, len(table), IN_TABLE)]
+    directories = [append(DIRECTORY, b"".join(struct.pack("<I", append(TABLE, one)) for one in tables)) for _ in range(1 + spare)]
     append(FOOTER, header(*reversed(directories)))
     return bytes(out) + bytes(SECTOR)
 

@@ -14,34 +14,39 @@ enum { PIECE = 2 * 65536, SIZE = 9 * PIECE + 17 };
 
 static uint8_t data[SIZE];
 static struct cli cli = {.quiet = true};
+static struct file_range file;
 static struct pieces p;
 
 static int file_open(void **state)
 {
     char path[] = "/tmp/tessera-sums-XXXXXX";
     (void)state;
-    p = (struct pieces){.cli = &cli, .fd = mkstemp(path), .path = "the file", .size = SIZE};
+    file = (struct file_range){.fd = mkstemp(path), .size = FILE_RANGE_ALL};
+    p = (struct pieces){
+        .cli = &cli, .file = {.ranges = &file, .count = 1}, .path = "the file", .size = SIZE};
     memset(data, 0, sizeof(data));
-    return p.fd >= 0 && unlink(path) == 0 && ftruncate(p.fd, SIZE) == 0 ? fstat(p.fd, &p.was) : -1;
+    return file.fd >= 0 && unlink(path) == 0 && ftruncate(file.fd, SIZE) == 0
+               ? fstat(file.fd, &file.was)
+               : -1;
 }
 
 static int file_close(void **state)
 {
     (void)state;
     pieces_free(&p);
-    return close(p.fd);
+    return close(file.fd);
 }
 
 /* Writes one byte, and puts the time of modification back. */
 static void poke(size_t at, uint8_t byte)
 {
-    const struct timespec times[] = {p.was.st_atim, p.was.st_mtim};
+    const struct timespec times[] = {file.was.st_atim, file.was.st_mtim};
     struct stat now;
     data[at] = byte;
-    check_int(pwrite(p.fd, &byte, 1, (off_t)at), 1);
+    check_int(pwrite(file.fd, &byte, 1, (off_t)at), 1);
     do { /* the clock of the file system is coarse */
-        check(futimens(p.fd, times) == 0 && fstat(p.fd, &now) == 0);
-    } while (memcmp(&now.st_ctim, &p.was.st_ctim, sizeof(now.st_ctim)) == 0);
+        check(futimens(file.fd, times) == 0 && fstat(file.fd, &now) == 0);
+    } while (memcmp(&now.st_ctim, &file.was.st_ctim, sizeof(now.st_ctim)) == 0);
 }
 
 static void hex_digest(enum digest_kind kind, const void *bytes, size_t size, char *out)
@@ -72,7 +77,7 @@ static void the_sums_are_those_of_the_bytes_however_they_are_stored(void **state
                       sums[count++]);
         }
         hex_digest(DIGEST_SHA256, sums, count * SUM_BYTES, want);
-        check_ok(piece_sums_read(p.fd, (int64_t)size, PIECE, 0, NULL, &got));
+        check_ok(piece_sums_read(&p.file, (int64_t)size, PIECE, 0, NULL, &got));
         check_int(got.count, count);
         check_mem(got.sha256, sums, count * SUM_BYTES);
         check_str(got.digest, want);
@@ -103,7 +108,7 @@ static void sums_by_chunks_are_the_same_with_and_without_batches(void **state)
         struct piece_sums got;
         size_t size = SIZE - draw(SIZE);
         (void)digest_batch_force(round % 2 == 0);
-        check_ok(piece_sums_read(p.fd, (int64_t)size, PIECE, CHUNK, NULL, &got));
+        check_ok(piece_sums_read(&p.file, (int64_t)size, PIECE, CHUNK, NULL, &got));
         for (size_t at = 0; at < size; at += PIECE) {
             size_t end = size - at < PIECE ? size : at + PIECE;
             uint8_t want[SUM_BYTES];
@@ -111,7 +116,7 @@ static void sums_by_chunks_are_the_same_with_and_without_batches(void **state)
             sum_by_chunks(data + at, end - at, want);
             check_mem(got.sha256[at / PIECE], want, SUM_BYTES);
             piece_sums_text(&got, at / PIECE, text);
-            check_ok(piece_sums_read_one(&got, p.fd, (int64_t)at, (int64_t)end, again));
+            check_ok(piece_sums_read_one(&got, &p.file, (int64_t)at, (int64_t)end, again));
             check_str(again, text);
         }
         piece_sums_free(&got);
@@ -121,18 +126,60 @@ static void sums_by_chunks_are_the_same_with_and_without_batches(void **state)
     }
 }
 
+/* Ranges anywhere in a file with holes, behind a head of any length. */
+static void ranges_have_the_sums_of_their_bytes_as_a_stream(void **state)
+{
+    (void)state;
+    static uint8_t joined[SIZE];
+    for (unsigned round = 0; round < 60; round++) {
+        struct file_range ranges[4];
+        struct file_view view = {.ranges = ranges, .count = 1 + draw(4), .head = joined};
+        size_t size = 0;
+        for (size_t n = 0; n < view.count; n++) {
+            size_t bytes = 1 + draw(SIZE / 4), at = draw(SIZE - bytes);
+            ranges[n] =
+                (struct file_range){.fd = file.fd, .offset = (int64_t)at, .size = (int64_t)bytes};
+            memcpy(joined + size, data + at, bytes);
+            size += bytes;
+        }
+        view.head_size = draw(2) * draw(size / 4 + 1);
+        memset(joined, 'h', view.head_size);
+        struct piece_sums got,
+            want = {.piece_bytes = PIECE, .chunk_bytes = round % 2 == 0 ? CHUNK : 0};
+        for (size_t at = 0; at < size; at += PIECE) {
+            check_ok(piece_sums_add(&want, joined + at, size - at < PIECE ? size - at : PIECE,
+                                    at + PIECE >= size));
+        }
+        check_ok(piece_sums_read(&view, (int64_t)size, PIECE, want.chunk_bytes, NULL, &got));
+        check_str(got.digest, want.digest);
+        piece_sums_free(&got);
+        piece_sums_free(&want);
+        poke(draw(SIZE), 1);
+    }
+}
+
+static void verified_bytes_get_other_sums_only_if_they_are_unchanged(void **state)
+{
+    (void)state;
+    check_int(pieces_hash(&p, PIECE, 0), CLI_OK);
+    p.verified = true;
+    check_int(pieces_hash(&p, PIECE, CHUNK), CLI_OK);
+    poke(PIECE, 1);
+    check_int(pieces_hash(&p, PIECE, 0), CLI_FAILED);
+}
+
 static void a_file_that_is_too_short_or_unreadable_has_no_sums(void **state)
 {
     (void)state;
     struct piece_sums got = {0};
-    check_code(piece_sums_read(p.fd, SIZE + 1, PIECE, 0, NULL, &got),
+    check_code(piece_sums_read(&p.file, SIZE + 1, PIECE, 0, NULL, &got),
                TSR_EEOF); /* ends in a hole */
-    check_code(piece_sums_read(p.fd, SIZE + 1, PIECE, CHUNK, NULL, &got), TSR_EEOF);
+    check_code(piece_sums_read(&p.file, SIZE + 1, PIECE, CHUNK, NULL, &got), TSR_EEOF);
     poke(SIZE - 1, 1);
-    check_code(piece_sums_read(p.fd, SIZE + 1, PIECE, CHUNK, NULL, &got), TSR_EEOF);
-    check_code(piece_sums_read(p.fd, SIZE + 1, PIECE, 0, NULL, &got), TSR_EEOF);
-    check_code(piece_sums_read(p.fd, SIZE, 0, 0, NULL, &got), TSR_EINVAL);
-    check(piece_sums_read(-1, SIZE, PIECE, 0, NULL, &got) < 0);
+    check_code(piece_sums_read(&p.file, SIZE + 1, PIECE, CHUNK, NULL, &got), TSR_EEOF);
+    check_code(piece_sums_read(&p.file, SIZE + 1, PIECE, 0, NULL, &got), TSR_EEOF);
+    check_code(piece_sums_read(&p.file, SIZE, 0, 0, NULL, &got), TSR_EINVAL);
+    check(piece_sums_read(FILE_VIEW_OF(-1), SIZE, PIECE, 0, NULL, &got) < 0);
     check(got.sha256 == NULL);
 }
 
@@ -151,7 +198,7 @@ static void one_other_byte_in_any_piece_that_has_arrived_is_found(void **state)
     for (size_t n = 0; n < p.sums.count; n++) {
         struct piece_sums nearly;
         poke(n * PIECE + 16, 1);
-        check_ok(piece_sums_read(p.fd, SIZE, PIECE, 0, NULL, &nearly));
+        check_ok(piece_sums_read(&p.file, SIZE, PIECE, 0, NULL, &nearly));
         check(!piece_sums_match(&nearly, arrived));
         piece_sums_free(&nearly);
         poke(n * PIECE + 16, 0);
@@ -178,9 +225,9 @@ static void the_data_decides_whether_a_file_has_changed(void **state)
 static void a_disk_is_read_again_although_its_times_are_the_same(void **state)
 {
     (void)state;
-    check_ok(close(p.fd));
-    p.fd = open("/dev/urandom", O_RDONLY); /* a device whose data is never the same */
-    check_ok(fstat(p.fd, &p.was));
+    check_ok(close(file.fd));
+    file.fd = open("/dev/urandom", O_RDONLY); /* a device whose data is never the same */
+    check_ok(fstat(file.fd, &file.was));
     check_int(pieces_hash(&p, PIECE, 0), CLI_OK);
     check_int(pieces_compare_file(&p), CLI_FAILED);
     check(p.changed);
@@ -220,6 +267,8 @@ static void only_an_image_with_the_bytes_of_the_file_is_a_success(void **state)
 
 TEST_MAIN(CASE(the_sums_are_those_of_the_bytes_however_they_are_stored),
           CASE(sums_by_chunks_are_the_same_with_and_without_batches),
+          CASE(ranges_have_the_sums_of_their_bytes_as_a_stream),
+          CASE(verified_bytes_get_other_sums_only_if_they_are_unchanged),
           CASE(a_file_that_is_too_short_or_unreadable_has_no_sums),
           CASE(one_other_byte_in_any_piece_that_has_arrived_is_found),
           CASE(the_data_decides_whether_a_file_has_changed),

@@ -84,7 +84,12 @@ static int send_piece(struct filling *f, int64_t number, int64_t piece_bytes, ch
     piece_data_header(&found, 0, parts);
     struct http_client_request request = {
         .headers = headers, .header_count = 2, .body = data, .body_size = (size_t)found.bytes};
-    int rv = mirror_put(f->here, path, &request, err);
+    /* A proxy may also end a request by closing the connection, and a piece can be repeated. */
+    struct retry retry = retry_begin(RETRY_BROKEN_DATA);
+    int rv;
+    do {
+        rv = mirror_put(f->here, path, &request, err);
+    } while (retry_again(&retry, rv));
     if (rv == 0) {
         gather_release(&f->gather, offset, size);
         progress_show(f->mi->m.cli, &f->mi->progress, f->mi->images_left,

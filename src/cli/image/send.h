@@ -1,0 +1,17 @@
+/* Makes an active image of local data. Large files and the disks of exports are sent in pieces, if
+ * the service supports that, so that the same command can continue after an interruption.
+ * Everything else goes in one request, and so does data that is unpacked on its way. */
+#ifndef CLI_IMAGE_SEND_H
+#define CLI_IMAGE_SEND_H
+
+#include "cli/image/source.h"
+
+#define SEND_GOES_ON "tessera: interrupted. Run the same command again within a day to continue\n"
+
+/* @body creates the image, and @fields are the part of it that the user has asked for. If they have
+ * a mark (unfinished.h), the image may be that of an earlier run. Returns an exit code, prints why
+ * it failed, and notes the outcome in o->run. */
+int send_image(struct cli *cli, const struct upload_options *o, struct source *s,
+               const json_t *body, const json_t *fields, char id_out[CLI_IMAGE_ID]);
+
+#endif

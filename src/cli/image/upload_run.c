@@ -1,0 +1,76 @@
+#include "cli/image/upload_run.h"
+
+#include "cli/image/fields.h"
+#include "cli/image/unfinished.h"
+#include "cli/login/connect.h"
+#include "cli/terminal/interrupt.h"
+#include "client/transfer/refusal.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
+
+enum { FRESH_MS = 5000 }; /* a login costs the service a password hash */
+
+static int log_in(struct cli *cli, struct upload_run *run, json_t *fields)
+{
+    int rv = cli_connect_image(cli);
+    if (rv != CLI_OK || (rv = fields_resolve(cli, fields)) != CLI_OK) {
+        return rv;
+    }
+    const char *own = json_str_or(json_obj(cli->login, "project"), "id", "");
+    (void)str_copy(run->owner, sizeof(run->owner), json_str_or(fields, "owner", own));
+    run->login_ms = clock_now_ms();
+    return CLI_OK;
+}
+
+/* The first host may have died since, so the login is renewed at the one that is in use now. If
+ * that fails, the old token may still do, and otherwise the next call says what is wrong. */
+void upload_run_renew(struct cli *cli, struct upload_run *run)
+{
+    if (clock_now_ms() - run->login_ms > FRESH_MS && !interrupt_came()) {
+        json_auto_t *why = NULL;
+        (void)connect_login_renew(cli, &why);
+        run->login_ms = clock_now_ms();
+    }
+}
+
+int upload_run_connect(struct cli *cli, struct upload_run *run, json_t *fields)
+{
+    if (run->login_ms == 0) {
+        return log_in(cli, run, fields);
+    }
+    upload_run_renew(cli, run);
+    if (json_str(fields, "owner") != NULL) {
+        (void)json_set_str(fields, "owner", run->owner);
+    }
+    return CLI_OK;
+}
+
+/* Returns the status of a refusal of the images, or 0. A proxy may refuse the question itself,
+ * which says nothing about the upload. */
+static int ask(struct cli *cli, json_t *body, json_t *sizes, json_t **answer_out)
+{
+    json_auto_t *question = tsr_need(json_pack("{s:O, s:O}", "image", body, "sizes", sizes));
+    int status = cli_try_with(cli, RETRY_NEVER, "POST", "/v1/uploads/check", question, answer_out);
+    bool explained = json_str(json_obj(*answer_out, "error"), "message") != NULL;
+    return explained && (status == 400 || status == 403 || status == 413) ? status : 0;
+}
+
+int upload_run_check(struct cli *cli, const struct upload_run *run, json_t *body, json_t *sizes)
+{
+    json_auto_t *answer = NULL;
+    int status = ask(cli, body, sizes, &answer);
+    /* What an earlier run has begun counts against the quota already. Whether this run continues it
+     * is known only after the hashing. */
+    if (status == 0 ||
+        (status == 413 && unfinished_may_exist(cli, run->owner, json_str_or(body, "name", "")))) {
+        return CLI_OK;
+    }
+    return upload_refused(status, answer);
+}
+
+bool upload_run_forbids(struct cli *cli, json_t *body)
+{
+    json_auto_t *answer = NULL, *none = tsr_need(json_array());
+    return ask(cli, body, none, &answer) == 403;
+}

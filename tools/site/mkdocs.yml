@@ -54,6 +54,7 @@ nav:
           - Replicas: replicas.md
           - Clocks: clocks.md
       - Protect and recover:
+          - Cleaning up: cleanup.md
           - Undelete: undelete.md
           - Back up: backup.md
           - Off-site copies: offsite.md

@@ -1,4 +1,4 @@
-/* tessera image set | unset | delete | deactivate | reactivate */
+/* tessera image set | unset | delete | undelete | purge | deactivate | reactivate */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,7 +7,9 @@
 #include "cli/image/fields.h"
 #include "cli/image/image_patch.h"
 #include "cli/image/images.h"
+#include "cli/image/kind.h"
 #include "cli/image/nova_values.h"
+#include "cli/image/selection.h"
 #include "cli/login/connect.h"
 #include "cli/terminal/confirm.h"
 #include "tessera/base/buf.h"
@@ -102,7 +104,6 @@ struct verb {
     const char *method, *before, *after; /* the path has the image's id between them */
     const char *done;
     int (*read)(struct cli *cli, const char *word, json_t **image_out);
-    int (*confirm)(struct cli *cli, json_t *images); /* NULL: it does not ask */
     void (*advise)(struct cli *cli, const char *id); /* after a success; may be NULL */
 };
 
@@ -116,41 +117,6 @@ static int read_all(struct cli *cli, const struct verb *verb, json_t *images)
         (void)json_object_set_new(images, json_str(image, "id"), image);
     }
     return rv;
-}
-
-static int confirm_loss(const char *what, json_t *images)
-{
-    buf_auto_t text = {0};
-    const char *id;
-    json_t *image;
-    (void)buf_append_str(&text, what);
-    json_object_foreach(images, id, image)
-    {
-        /* As JSON, a name cannot move the cursor. */
-        char_auto_t *name = json_dumps(json_object_get(image, "name"), JSON_ENCODE_ANY);
-        (void)buf_printf(&text, "\n  %s  %s", id, name != NULL ? name : "");
-    }
-    return cli_confirm_loss(false, tsr_need(text.data));
-}
-
-static int confirm_deletion(struct cli *cli, json_t *images)
-{
-    bool kept = deleted_delay(cli) > 0;
-    const char *id;
-    json_t *image;
-    json_object_foreach(images, id, image)
-    {
-        kept = kept && image_status_in(image, IMAGE_COMPLETE);
-    }
-    return confirm_loss(kept ? "This deletes, and can be undone for a while:"
-                             : "This deletes, and cannot be undone:",
-                        images);
-}
-
-static int confirm_purge(struct cli *cli, json_t *images)
-{
-    (void)cli;
-    return confirm_loss("This purges, and cannot be undone:", images);
 }
 
 /* Only administrators can read the mark, and only they can promote. */
@@ -203,40 +169,132 @@ static int run_verb(struct cli *cli, const struct verb *verb)
 {
     json_auto_t *images = json_object();
     int rv = read_all(cli, verb, images);
-    if (rv == CLI_OK && verb->confirm != NULL) {
-        rv = verb->confirm(cli, images);
+    return rv == CLI_OK ? apply_to_each(cli, verb, images) : rv;
+}
+
+int cmd_image_undelete(struct cli *cli)
+{
+    return run_verb(cli, &(struct verb){"POST", "/v1/deleted-images", "/undelete", "was undeleted",
+                                        deleted_read, advise_promotion});
+}
+
+int cmd_image_deactivate(struct cli *cli)
+{
+    return run_verb(cli, &(struct verb){"POST", "/v2/images", "/actions/deactivate",
+                                        "is deactivated", images_read, NULL});
+}
+
+int cmd_image_reactivate(struct cli *cli)
+{
+    return run_verb(cli, &(struct verb){"POST", "/v2/images", "/actions/reactivate", "is active",
+                                        images_read, NULL});
+}
+
+/* --- delete and purge ----------------------------------------------------------------------- */
+
+static const struct verb deletion = {"DELETE",      "/v2/images",          "",
+                                     "was deleted", images_read_to_delete, NULL};
+static const struct verb purge = {"DELETE",     "/v1/deleted-images", "",
+                                  "was purged", deleted_read,         NULL};
+
+static const char *consequence(struct cli *cli, const struct verb *verb, json_t *images)
+{
+    if (verb == &purge) {
+        return "This purges, and cannot be undone:";
+    }
+    bool kept = deleted_delay(cli) > 0;
+    const char *id;
+    json_t *image;
+    json_object_foreach(images, id, image)
+    {
+        kept = kept && image_status_in(image, IMAGE_COMPLETE);
+    }
+    return kept ? "This deletes, and can be undone for a while:"
+                : "This deletes, and cannot be undone:";
+}
+
+static int confirm_named(struct cli *cli, const struct verb *verb, json_t *images)
+{
+    buf_auto_t text = {0};
+    const char *id;
+    json_t *image;
+    (void)buf_append_str(&text, consequence(cli, verb, images));
+    json_object_foreach(images, id, image)
+    {
+        /* As JSON, a name cannot move the cursor. */
+        char_auto_t *name = json_dumps(json_object_get(image, "name"), JSON_ENCODE_ANY);
+        (void)buf_printf(&text, "\n  %s  %s", id, name != NULL ? name : "");
+        if (kind_is_shelved(image)) {
+            (void)buf_append_str(&text, "\n    Warning: this is probably the only disk of a "
+                                        "shelved server, which cannot be unshelved without it.");
+        }
+    }
+    return cli_confirm_loss(false, tsr_need(text.data));
+}
+
+static int read_filtered(struct cli *cli, const struct filter *f, json_t *images)
+{
+    if (cli->argc > 0) {
+        (void)fputs("tessera: give either images or filters, and each filter only once\n", stderr);
+        return CLI_USAGE;
+    }
+    int rv = filter_check_narrow(f) ? cli_connect_image(cli) : CLI_USAGE;
+    return rv == CLI_OK ? selection_make(cli, f, images) : rv;
+}
+
+static void preview(struct cli *cli, const struct verb *verb, json_t *images)
+{
+    if (json_object_size(images) == 0) {
+        (void)fputs("No image is selected.\n", cli_confirm_stream());
+        return;
+    }
+    (void)fprintf(cli_confirm_stream(), "%s\n", consequence(cli, verb, images));
+    selection_print(cli, images);
+}
+
+static int end_dry_run(const struct cli *cli, json_t *images)
+{
+    (void)fputs("Nothing was changed, because of --dry-run.\n", cli_confirm_stream());
+    if (cli->json) {
+        json_auto_t *records = selection_images(images);
+        print_json(records);
+    }
+    return CLI_OK;
+}
+
+static int run_removal(struct cli *cli, const struct verb *verb)
+{
+    json_auto_t *fields = json_object(), *images = json_object();
+    struct filter f;
+    int words = cli->argc;
+    if (!filter_take(cli, fields, &f)) {
+        return CLI_USAGE;
+    }
+    bool filtered = cli->argc < words;
+    bool yes = cli_flag(cli, "--yes"), dry_run = cli_flag(cli, "--dry-run");
+    f.deleted = verb == &purge;
+    int rv = filtered ? read_filtered(cli, &f, images) : read_all(cli, verb, images);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (filtered || dry_run) {
+        preview(cli, verb, images);
+    }
+    if (dry_run) {
+        return end_dry_run(cli, images);
+    }
+    if (!yes && json_object_size(images) > 0) {
+        rv = filtered ? cli_confirm(false) : confirm_named(cli, verb, images);
     }
     return rv == CLI_OK ? apply_to_each(cli, verb, images) : rv;
 }
 
 int cmd_image_delete(struct cli *cli)
 {
-    return run_verb(cli,
-                    &(struct verb){"DELETE", "/v2/images", "", "was deleted", images_read_to_delete,
-                                   cli_flag(cli, "--yes") ? NULL : confirm_deletion, NULL});
-}
-
-int cmd_image_undelete(struct cli *cli)
-{
-    return run_verb(cli, &(struct verb){"POST", "/v1/deleted-images", "/undelete", "was undeleted",
-                                        deleted_read, NULL, advise_promotion});
+    return run_removal(cli, &deletion);
 }
 
 int cmd_image_purge(struct cli *cli)
 {
-    return run_verb(cli,
-                    &(struct verb){"DELETE", "/v1/deleted-images", "", "was purged", deleted_read,
-                                   cli_flag(cli, "--yes") ? NULL : confirm_purge, NULL});
-}
-
-int cmd_image_deactivate(struct cli *cli)
-{
-    return run_verb(cli, &(struct verb){"POST", "/v2/images", "/actions/deactivate",
-                                        "is deactivated", images_read, NULL, NULL});
-}
-
-int cmd_image_reactivate(struct cli *cli)
-{
-    return run_verb(cli, &(struct verb){"POST", "/v2/images", "/actions/reactivate", "is active",
-                                        images_read, NULL, NULL});
+    return run_removal(cli, &purge);
 }

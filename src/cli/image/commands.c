@@ -1,29 +1,43 @@
 #include "cli/image/commands.h"
 
+/* What list, delete and purge share (filter.h). */
+#define FILTER_ARGS                                                                              \
+    "[--search TEXT] [--name NAME] [--status STATUS] [--disk-format F] [--tag TAG] [--property " \
+    "KEY=VALUE] [--owner PROJECT] [--kind KIND] [--older-than AGE] [--public] [--community] "    \
+    "[--shared] [--private] [--hidden]"
+#define FILTER_OPTIONS                                                                             \
+    {"--search TEXT", "Match a part of the name, in any letter case"},                             \
+        {"--name NAME", "Match the whole name"},                                                   \
+        {"--status STATUS", "Match a status, such as active, queued or failed"},                   \
+        {"--disk-format F", "Match a disk format"}, {"--tag TAG", "Match a tag; can be repeated"}, \
+        {"--property KEY=VALUE", "Match a property; can be repeated"},                             \
+        {"--owner PROJECT", "Match only the images of this project"},                              \
+        {"--kind KIND", "Match a kind: Nova's snapshot or backup, or image for all others"},       \
+        {"--older-than AGE", "Match an age such as 90d; of deleted images, since the deletion"},   \
+        {"--public", "Match only public images"}, {"--community", "Match only community images"},  \
+        {"--shared", "Match only shared images"}, {"--private", "Match only private images"},      \
+    {                                                                                              \
+        "--hidden", "Match only hidden images"                                                     \
+    }
+#define REMOVAL_OPTIONS                                               \
+    {"--limit N", "Take only the first N images that match"},         \
+        {"--dry-run", "Show the images, and change nothing"},         \
+    {                                                                 \
+        "--yes", "Do not ask; a filter needs this without a terminal" \
+    }
+
 const struct cli_command cli_image_commands[] = {
     {
         .name = "image list",
-        .args = "[--search TEXT] [--name NAME] [--status STATUS] [--disk-format F] [--tag TAG] "
-                "[--property KEY=VALUE] [--owner PROJECT] [--public] [--community] [--shared] "
-                "[--private] [--hidden] [--pending] [--all] [--deleted] [--wrong-format] [--sort "
-                "KEYS] [--limit N]",
+        .args = FILTER_ARGS
+        " [--pending] [--all] [--deleted] [--wrong-format] [--sort KEYS] [--limit N]",
         .group = CLI_GROUP_IMAGES,
         .help = "List images",
         .details = "An image must match all filters. A narrow terminal shows the end of each ID, "
                    "which all commands accept. The newest images come first. You can sort by name, "
                    "created, updated, size, status, owner, format, visibility and id.",
         .options = CLI_OPTIONS(
-            {"--search TEXT", "Match a part of the name, in any letter case"},
-            {"--name NAME", "Match the whole name"},
-            {"--status STATUS", "Match a status, such as active, queued or failed"},
-            {"--disk-format F", "Match a disk format"},
-            {"--tag TAG", "Match a tag; can be repeated"},
-            {"--property KEY=VALUE", "Match a property; can be repeated"},
-            {"--owner PROJECT", "List only the images of this project"},
-            {"--public", "List only public images"}, {"--community", "List only community images"},
-            {"--shared", "List only shared images"}, {"--private", "List only private images"},
-            {"--hidden", "List only hidden images"},
-            {"--pending", "List images that wait for you to accept them"},
+            FILTER_OPTIONS, {"--pending", "List images that wait for you to accept them"},
             {"--all", "Include hidden and community images"},
             {"--deleted", "List deleted images that can still be undeleted"},
             {"--wrong-format", "List images that no guest can boot, with the remedy"},
@@ -137,13 +151,20 @@ const struct cli_command cli_image_commands[] = {
     },
     {
         .name = "image delete",
-        .args = "IMAGE... [--yes]",
+        .args = "[IMAGE...] " FILTER_ARGS
+                " [--all] [--wrong-format] [--sort KEYS] [--limit N] [--dry-run] [--yes]",
         .group = CLI_GROUP_IMAGES,
         .help = "Delete images",
         .details = "IMAGE is a name, an ID, or the last or first six or more characters of an ID. "
-                   "Nothing is deleted unless all images are found.",
-        .options = CLI_OPTIONS({"--yes", "Do not ask on a terminal"}),
-        .examples = CLI_EXAMPLES("tessera image delete debian-11 debian-12"),
+                   "Nothing is deleted unless all images are found. In place of images you can "
+                   "give the filters of `tessera image list`. They leave out protected images, and "
+                   "the snapshots of shelved servers.",
+        .options = CLI_OPTIONS(FILTER_OPTIONS, {"--all", "Include hidden and community images"},
+                               {"--wrong-format", "Match images that no guest can boot"},
+                               {"--sort KEYS", "Sort by these keys before the limit applies"},
+                               REMOVAL_OPTIONS),
+        .examples = CLI_EXAMPLES("tessera image delete debian-11 debian-12",
+                                 "tessera image delete --kind snapshot --older-than 90d --dry-run"),
         .run = cmd_image_delete,
     },
     {
@@ -158,12 +179,15 @@ const struct cli_command cli_image_commands[] = {
     },
     {
         .name = "image purge",
-        .args = "IMAGE... [--yes]",
+        .args = "[IMAGE...] " FILTER_ARGS " [--limit N] [--dry-run] [--yes]",
         .group = CLI_GROUP_IMAGES,
         .help = "End the delay of deleted images, and free their space",
-        .details = "IMAGE is one of those that `tessera image list --deleted` shows.",
-        .options = CLI_OPTIONS({"--yes", "Do not ask on a terminal"}),
-        .examples = CLI_EXAMPLES("tessera image purge debian-11"),
+        .details =
+            "IMAGE is one of those that `tessera image list --deleted` shows. In place of images "
+            "you can give its filters. They leave out the snapshots of shelved servers.",
+        .options = CLI_OPTIONS(FILTER_OPTIONS, REMOVAL_OPTIONS),
+        .examples = CLI_EXAMPLES("tessera image purge debian-11",
+                                 "tessera image purge --older-than 2d --dry-run"),
         .run = cmd_image_purge,
     },
     {
@@ -311,6 +335,17 @@ const struct cli_command cli_image_commands[] = {
                                {"--yes", "Do not ask on a terminal"}),
         .examples = CLI_EXAMPLES("tessera metadef load /etc/glance/metadefs"),
         .run = cmd_metadef_load,
+    },
+    {
+        .name = "usage",
+        .args = "",
+        .group = CLI_GROUP_IMAGES,
+        .help = "List projects by the size of their images",
+        .details = "Administrators see all projects, and other users see their own. The sizes are "
+                   "those of the images, before replicas and deduplication. Deleted images that "
+                   "are still kept are not a part of SIZE.",
+        .examples = CLI_EXAMPLES("tessera usage"),
+        .run = cmd_usage,
     },
     {0},
 };

@@ -15,6 +15,7 @@ int cmd_image_unset(struct cli *cli);
 int cmd_image_delete(struct cli *cli);
 int cmd_image_undelete(struct cli *cli);
 int cmd_image_purge(struct cli *cli);
+int cmd_usage(struct cli *cli);
 int cmd_image_deactivate(struct cli *cli);
 int cmd_image_reactivate(struct cli *cli);
 int cmd_image_share(struct cli *cli);

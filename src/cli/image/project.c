@@ -135,7 +135,7 @@ json_t *project_names(const struct cli *cli, const json_t *images)
     json_auto_t *all = NULL;
     json_auto_t *own = NULL;
     add_name(names, json_obj(cli->login, "project"));
-    if (names_all_owners(names, images)) {
+    if (images != NULL && names_all_owners(names, images)) {
         return names;
     }
     struct cli identity = identity_of(cli);

@@ -14,8 +14,8 @@ bool project_has_form_of_id(const char *word);
 int project_resolve(struct cli *cli, const char *word, char id_out[PROJECT_ID_TEXT]);
 /* The same for a project that is to get access. It warns of an id that the user cannot check. */
 int project_resolve_member(struct cli *cli, const char *word, char id_out[PROJECT_ID_TEXT]);
-/* The names of the owners of @images by id, as far as the login may look them up. It prints
- * nothing, and returns a new object. */
+/* The names of the owners of @images by id, or with NULL of all projects, as far as the login may
+ * look them up. It prints nothing, and returns a new object. */
 json_t *project_names(const struct cli *cli, const json_t *images);
 /* The id of the login's project. */
 int project_own(const struct cli *cli, char id_out[PROJECT_ID_TEXT]);

@@ -1,0 +1,16 @@
+/* What Nova has made an image for, as far as its record shows that. */
+#ifndef CLI_IMAGE_KIND_H
+#define CLI_IMAGE_KIND_H
+
+#include "tessera/base/json.h"
+
+enum kind { KIND_IMAGE, KIND_SNAPSHOT, KIND_BACKUP, KIND_COUNT };
+
+/* KIND_COUNT: none has this name. */
+enum kind kind_named(const char *name);
+enum kind kind_of_image(const json_t *image);
+/* Nova keeps the only disk of a shelved server as a snapshot, which differs from others by its name
+ * alone. */
+bool kind_is_shelved(const json_t *image);
+
+#endif

@@ -1,0 +1,91 @@
+#include "cli/image/selection.h"
+
+#include <string.h>
+
+#include "cli/identity/directory.h"
+#include "cli/image/kind.h"
+#include "cli/image/project.h"
+#include "cli/terminal/confirm.h"
+#include "cli/terminal/table.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+
+static int list_matching(struct cli *cli, const struct filter *f, json_t *images)
+{
+    if (f->deleted) {
+        json_auto_t *entries = tsr_need(json_array());
+        int rv = filter_choose_deleted(cli, f, entries);
+        for (size_t n = 0; n < json_array_size(entries); n++) {
+            (void)json_array_append(images, json_obj(json_array_get(entries, n), "image"));
+        }
+        return rv;
+    }
+    int rv = filter_choose(cli, f, images);
+    json_auto_t *names = order_uses(&f->order, ORDER_OWNER) ? project_names(cli, images) : NULL;
+    filter_arrange(f, names, images);
+    return rv;
+}
+
+/* NULL: the image is taken. A tenant's list also has the public images of others. */
+static const char *why_left_out(const struct cli *cli, const struct filter *f, const json_t *image)
+{
+    const char *own = json_str_or(json_obj(cli->login, "project"), "id", "");
+    if (!directory_has_role(cli, "admin") &&
+        strcmp(json_str_or(image, "owner", ""), json_str_or(f->fields, "owner", own)) != 0) {
+        return "it belongs to another project";
+    }
+    if (kind_is_shelved(image)) {
+        return "it is probably the only disk of a shelved server. If that server is gone, give the "
+               "ID in place of the filter";
+    }
+    return !f->deleted && json_bool(image, "protected", false) ? "it is protected" : NULL;
+}
+
+int selection_make(struct cli *cli, const struct filter *f, json_t *selection)
+{
+    json_auto_t *images = tsr_need(json_array());
+    int rv = list_matching(cli, f, images);
+    for (size_t n = 0; rv == CLI_OK && n < json_array_size(images); n++) {
+        json_t *image = json_array_get(images, n);
+        const char *id = json_str_or(image, "id", ""), *why = why_left_out(cli, f, image);
+        if (why == NULL) {
+            (void)json_object_set(selection, id, image);
+            continue;
+        }
+        char_auto_t *name = print_safe(json_str(image, "name"));
+        (void)fprintf(stderr, "tessera: %s (%s) is left out, because %s\n", name, id, why);
+    }
+    return rv;
+}
+
+json_t *selection_images(json_t *selection)
+{
+    json_t *images = tsr_need(json_array()), *image;
+    const char *id;
+    json_object_foreach(selection, id, image)
+    {
+        (void)json_array_append(images, image);
+    }
+    return images;
+}
+
+void selection_print(const struct cli *cli, json_t *selection)
+{
+    json_auto_t *images = selection_images(selection), *names = project_names(cli, images);
+    char size[32], count[COUNT_TEXT];
+    int64_t bytes = 0;
+    for (size_t n = 0; n < json_array_size(images); n++) {
+        const json_t *image = json_array_get(images, n);
+        const char *owner_id = json_str_or(image, "owner", "-");
+        char_auto_t *owner = print_safe(json_str_or(names, owner_id, owner_id));
+        char_auto_t *name = print_safe(json_str(image, "name"));
+        bytes += json_int(image, "size", 0);
+        format_bytes(json_int(image, "size", -1), size);
+        (void)fprintf(cli_confirm_stream(), "  %s  %10s  %-12s  %s\n", json_str_or(image, "id", ""),
+                      size, owner, name);
+    }
+    format_bytes(bytes, size);
+    (void)fprintf(cli_confirm_stream(), "In all: %s with %s.\n",
+                  str_count(count, (int64_t)json_array_size(images), "image"), size);
+}

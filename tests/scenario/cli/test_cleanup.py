@@ -1,0 +1,94 @@
+"""An operator finds what takes the room, and deletes and purges it by filters, which take nothing by accident."""
+import json
+import os
+import pty
+import subprocess
+
+import lib
+from lib.tenant_shell import Shell
+
+SNAPSHOT = {"image_type": "snapshot"}
+
+
+def add(client, name, kib, **fields):
+    image = client.create(name, **fields).json()["id"]
+    assert client.upload(image, os.urandom(kib * 1024)).status == 204
+
+
+def asked(shell, line, answer, meanwhile=lambda: None):
+    """Runs it at a terminal, and returns the question."""
+    keyboard, terminal = pty.openpty()
+    with subprocess.Popen(line.split(), env=shell.environment, stdin=terminal, stdout=subprocess.PIPE) as command:
+        question = b""
+        while b"[y/N]" not in question and (more := command.stdout.read1()):
+            question += more
+        meanwhile()
+        os.write(keyboard, answer)
+        command.communicate(timeout=60)
+    os.close(keyboard)
+    os.close(terminal)
+    return question.decode()
+
+
+def usage(shell):
+    return [(row["name"], row["images"], *(row[f"{part}_bytes"] // 1024 for part in ("size", "snapshot", "backup", "deleted")))
+            for row in json.loads(shell("tessera usage --json"))]
+
+
+def kept(shell):
+    return sorted(entry["image"]["name"] for entry in json.loads(shell("tessera image list --deleted --json")))
+
+
+def mistakes(admin, verb):
+    for empty in ("--search ''", "--name=", "--owner ''", "--tag ' '", "--disk-format ''", "--property a="):
+        admin.refused(f"tessera image {verb} --kind snapshot {empty} --yes", 2, "empty value")
+    for words, reason in (("--kind ''", "--kind takes"), ("--status ''", "--status takes"), ("--older-than ''", "90d"), ("--older-than 90", "90d"),
+                          ("--older-than 6m", "90d"), ("--limit 9", "select nothing"), ("--all --sort size", "--all"), ("", "usage"),
+                          ("base --kind snapshot", "either"), ("--kind image --kind backup", "only once")):
+        admin.refused(f"tessera image {verb} {words} --yes", 2, reason)
+    admin.refused(f"tessera image {verb} --kind snapshot", 2, "add --yes")
+
+
+def deleting(results, admin, user, client):
+    before = admin.names("--all")
+    mistakes(admin, "delete")
+    admin("tessera image delete --older-than 1h --yes; tessera image delete base --dry-run")
+    done = user.run("tessera image delete --kind snapshot --older-than 0s --dry-run --yes --json")
+    results.equal("a dry run shows the selection", sorted(image["name"] for image in json.loads(done.stdout)), ["monday", "tuesday"])
+    for reason in ("shelved server", "is protected", "another project"):
+        results.check(f"and what is left out: {reason}", reason in done.stderr)
+    results.check("the question for a single disk of a shelved server warns", "unshelved" in asked(user, "tessera image delete erp-shelved", b"n\n"))
+    results.equal("nothing was deleted so far", admin.names("--all"), before)
+    question = asked(admin, "tessera image delete --owner demo --kind snapshot", b"y\n", lambda: add(client, "late", 1, **SNAPSHOT))
+    results.check("the question has owners and the size", " demo " in question and "2 images with 6.0 KiB" in question, question)
+    results.equal("only what was shown is deleted", kept(admin), ["monday", "tuesday"])
+    user("tessera image delete erp-shelved; tessera image delete --older-than 0s --all --sort size:desc --limit 1 --yes")
+    results.equal("a name needs no --yes, and a limit follows the order", kept(admin), ["erp-shelved", "monday", "nightly", "tuesday"])
+
+
+def purging(results, admin):
+    mistakes(admin, "purge")
+    admin("tessera image purge --older-than 1h --yes; tessera image purge --owner demo --dry-run")
+    results.equal("the usage shows what is kept", usage(admin)[0], ("demo", 3, 18, 17, 0, 46))
+    admin("tessera image purge --kind snapshot --older-than 0s --yes")
+    results.equal("a purge leaves other kinds, and the disk of a shelved server", kept(admin), ["erp-shelved", "nightly"])
+
+
+def body(cluster, results):
+    user, admin = (Shell(cluster, results, cluster.environment("host1", account)) for account in ("demo", "admin"))
+    admin("tessera config set delete_delay 1d; tessera project create idle")
+    with lib.Client(cluster, "host1", "admin") as client:
+        add(client, "golden", 3, visibility="public", **SNAPSHOT)
+    with lib.Client(cluster, "host1", "demo") as client:
+        for name, kib, fields in (("base", 1, {}), ("monday", 2, SNAPSHOT), ("tuesday", 4, SNAPSHOT), ("erp-shelved", 8, SNAPSHOT),
+                                  ("precious", 16, {"protected": True, **SNAPSHOT}), ("nightly", 32, {"image_type": "backup", "os_hidden": True})):
+            add(client, name, kib, **fields)
+        results.equal("projects are listed by their usage", usage(admin)[:3], [("demo", 6, 63, 30, 32, 0), ("admin", 1, 3, 3, 0, 0), ("idle", 0, 0, 0, 0, 0)])
+        results.equal("a tenant sees only the own project", usage(user), [("demo", 6, 63, 30, 32, 0)])
+        results.equal("backups are a kind of their own", [user.names(f"--all --kind {kind}") for kind in ("image", "backup")], [["base"], ["nightly"]])
+        deleting(results, admin, user, client)
+    purging(results, admin)
+
+
+if __name__ == "__main__":
+    raise SystemExit(lib.run_test("cleanup", body, hosts=1))

@@ -27,6 +27,7 @@
 #include "tessera/client/metadata.h"
 
 #define GOES_ON "tessera: interrupted. Run the same command again to continue\n"
+#define STORED_BEFORE "tessera_stored_before"
 
 /* Where the images are: the catalog says it, where there is a login. */
 static void image_url(const struct cli *cli, const char *id, const char *rest, char out[1400])
@@ -409,6 +410,26 @@ static int create(struct cli *cli, struct import_source *from, const json_t *bod
     return rv;
 }
 
+/* Releases before 0.7 did not inspect the container ovf, and what they stored must be able to come
+ * back. A property tells the hosts so. */
+static bool was_not_inspected(const struct import_source *from)
+{
+    return from->files->fd >= 0 &&
+           strcmp(json_str_or(from->record, "container_format", ""), "ovf") == 0;
+}
+
+/* A host removes that property when it activates the image, unless it is of such a release. */
+static void remove_stored_before(struct cli *cli, const char *id)
+{
+    json_auto_t *image = try_image(cli, id);
+    if (json_str(image, STORED_BEFORE) != NULL) {
+        json_t *changes = json_array();
+        image_patch_add(changes, "remove", STORED_BEFORE, NULL);
+        (void)image_patch_send(cli, id, changes,
+                               "warning: the image keeps the property " STORED_BEFORE);
+    }
+}
+
 /* Gives the image all that it needs before it can be used. */
 static int fill(struct cli *cli, const char *id, const struct import_source *from)
 {
@@ -450,6 +471,9 @@ static int import_image(struct cli *cli, struct import_source *from)
     } else if (cli->socket == NULL) {
         (void)json_object_del(body, "owner");
     }
+    if (was_not_inspected(from)) {
+        (void)json_set_str(body, STORED_BEFORE, "true");
+    }
     interrupt_catch(); /* before there is an image to delete */
     int rv = create(cli, from, body, &image);
     if (rv != CLI_OK) {
@@ -457,6 +481,9 @@ static int import_image(struct cli *cli, struct import_source *from)
     }
     const char *id = json_str_or(image, "id", "");
     rv = metadata_has_data(image) ? CLI_OK : fill(cli, id, from);
+    if (rv == CLI_OK && was_not_inspected(from)) {
+        remove_stored_before(cli, id);
+    }
     if (rv == CLI_OK) {
         rv = deactivate(cli, id, from->record);
     }

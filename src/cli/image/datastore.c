@@ -54,31 +54,44 @@ static void add(struct buf *line, const char *words, const char *value)
     }
 }
 
+/* The arguments that upload @file as the user has asked. The caller frees them. */
+static char *upload_words(const struct upload_options *o, const char *file, const char *format)
+{
+    buf_auto_t words = {0};
+    add(&words, "", file);
+    add(&words, " --disk-format ", format);
+    add(&words, " --convert ", o->convert);
+    add(&words, " --name ", o->name);
+    return tsr_need(words.failed ? NULL : strdup(words.data));
+}
+
+/* The result goes to the current folder, as a datastore is often mounted only for reading. */
+static void advise_joining(const struct upload_options *o, const char *stem, const char *descriptor)
+{
+    char_auto_t *joined = with_ending(basename(stem), "-joined.qcow2");
+    char_auto_t *words = upload_words(o, joined, NULL);
+    buf_auto_t files = {0};
+    add(&files, "", descriptor);
+    add(&files, " ", joined);
+    (void)fprintf(stderr,
+                  "tessera: this VMDK consists of several files. To upload the whole disk, run "
+                  "`qemu-img convert -f vmdk -O qcow2 %s && tessera image upload %s`\n",
+                  (char *)tsr_need(files.failed ? NULL : files.data), words);
+}
+
 void datastore_advise(const struct upload_options *o)
 {
     char_auto_t *stem = tsr_need(strndup(o->source, stem_of(o->source)));
     char_auto_t *descriptor = with_ending(stem, ".vmdk"), *flat = with_ending(stem, "-flat.vmdk");
     enum unpack_extents kind =
         stem[0] != 0 ? read_descriptor(descriptor, flat) : UNPACK_EXTENTS_NONE;
-    if (kind == UNPACK_EXTENTS_NONE) {
-        return;
-    }
-    buf_auto_t line = {0};
     if (kind == UNPACK_EXTENTS_FLAT) {
-        add(&line, "tessera image upload ", flat);
-        add(&line, " --disk-format ", "raw");
-    } else {
-        /* The result goes to the current folder, as a datastore is often mounted only for reading.
-         */
-        char_auto_t *joined = with_ending(basename(stem), "-joined.qcow2");
-        add(&line, "qemu-img convert -f vmdk -O qcow2 ", descriptor);
-        add(&line, " ", joined);
-        add(&line, " && tessera image upload ", joined);
+        char_auto_t *words = upload_words(o, flat, "raw");
+        (void)fprintf(stderr,
+                      "tessera: this VMDK has its data in a flat file. To upload the disk, run "
+                      "`tessera image upload %s`\n",
+                      words);
+    } else if (kind == UNPACK_EXTENTS_OTHER) {
+        advise_joining(o, stem, descriptor);
     }
-    add(&line, " --convert ", o->convert);
-    add(&line, " --name ", o->name);
-    (void)fprintf(
-        stderr,
-        "tessera: this VMDK consists of several files. To upload the whole disk, run `%s`\n",
-        (char *)tsr_need(line.failed ? NULL : line.data));
 }

@@ -1,5 +1,8 @@
 """The command sends the disks of an export in pieces, and ends with one image for each, whatever is killed on the way.
-With LONG=1 the export has 4 GiB of data, and the test needs about 30 GiB of room."""
+With LONG=1 the export has 4 GiB of data, and the test needs about 30 GiB of room.
+
+usage: tests/scenario/run exports -- [STEP...]     only these steps
+"""
 import contextlib
 import gzip
 import json
@@ -11,16 +14,18 @@ import re
 import signal
 import socket
 import subprocess
+import sys
 import tarfile
 import threading
 import time
 
 import lib
-from lib import archives, producers
+from lib import archives, producers, remedy
 from lib.gated_command import TESSERA, Gate
 from lib.line import Line
 from lib.tenant_shell import Shell
 
+SLOW = True
 MARK = "tessera_unfinished_upload"
 LARGE = [1024] * 4 if lib.LONG else [2, 34, 2, 2]  # MiB
 
@@ -67,6 +72,8 @@ class Export:
 
 
 class User(Shell):
+    type_remedy = Shell.run
+
     def upload(self, *words, faults=(), killed_at=None):
         """Returns the IDs, and notes what the command has said, read and sent."""
         def kill():
@@ -100,8 +107,7 @@ class User(Shell):
             self.results.check(f"{name}: the guest sees {raw.name}", done.returncode == 0, done.stdout + done.stderr)
 
 
-def large_export(cluster, results, user):
-    export = Export(user.home, "large", LARGE)
+def large_export(results, cluster, user, export):
     user.has_exactly("calm", user.upload(export.ova, "--unpack", "--name", "calm"), export)
     results.check("the file is read at most three times", user.read <= 3 * export.size, f"{user.read / export.size:.2f}")
     results.check("and sent once", export.size * 0.9 < user.sent <= 1.1 * export.size, f"{user.sent / export.size:.2f}")
@@ -217,7 +223,7 @@ class ImpatientProxy(Gate):
         super().connect(command)
 
 
-def proxy_timeouts(cluster, results, admin):
+def proxy_timeouts(results, cluster, admin):
     admin("for at in 0 32 64; do dd if=small-0.raw of=three.raw bs=1M seek=$at count=1; done")
     for status in (499, 504):
         proxy = ImpatientProxy(os.path.join(cluster.dir, f"proxy{status}"), cluster.host("host1")["admin_socket"])
@@ -232,7 +238,7 @@ def offer(results, user):
     for number, (typed, more, count) in enumerate(cases + [(b"", (), 1)] * lib.LONG):
         keyboard, terminal = pty.openpty()
         os.write(keyboard, typed)
-        subprocess.run([TESSERA, "image", "upload", user.home / "other.ova", "--name", f"asked{number}", *more], env=user.environment,
+        subprocess.run([TESSERA, "image", "upload", user.home / "small.ova", "--name", f"asked{number}", *more], env=user.environment,
                        stdin=terminal, stdout=terminal, stderr=subprocess.DEVNULL, timeout=120, check=True)
         os.close(keyboard)
         os.close(terminal)
@@ -242,35 +248,45 @@ def offer(results, user):
 def datastore_files(results, user):
     user("mkdir 'data store'")
     for kind, part, more in (("monolithicFlat", "", ""), ("twoGbMaxExtentFlat", "", "--convert raw"), ("twoGbMaxExtentSparse", "-s001", "")):
-        user(f"qemu-img convert -f raw -O vmdk -o subformat={kind} other-1.raw 'data store/{kind}.vmdk'")
-        said = user.refused(f"tessera image upload 'data store/{kind}{part}.vmdk' --name {kind} {more}", 3, "consists of several files")
-        done = user.run(f"{said.split('`')[-2]}; tessera image download {kind} --file got --yes; qemu-img compare got other-1.raw")
+        user(f"qemu-img convert -f raw -O vmdk -o subformat={kind} small-1.raw 'data store/{kind}.vmdk'")
+        said = user.refused(f"tessera image upload 'data store/{kind}{part}.vmdk' --name {kind} {more}", 3, "this VMDK")
+        if kind == "monolithicFlat":
+            remedy.follow(user, results, "has its data in a flat file", said, "host1")
+        else:
+            user(said.split("`")[-2])
+        done = user.run(f"tessera image download {kind} --file got --yes; qemu-img compare got small-1.raw")
         results.check(f"{kind}: the advised line uploads the disk", done.returncode == 0, done.stderr)
 
 
 def accepted_member(results, user, admin):
-    image, = user.upload("other-1.raw")
+    image, = user.upload("small-1.raw")
     project = json.loads(admin("tessera project show --json"))["id"]
     user(f"tessera image share {image} {project}")
     admin(f"tessera image accept {image}")
     done = user.run(f"tessera image export {image} accepted >&2; tessera image import accepted --new-id")
     results.check("a tenant imports an image that was accepted", done.returncode == 0 and "is now pending" in done.stderr, done.stderr)
     results.equal("and it is offered again", [i["id"] for i in json.loads(admin("tessera image list --pending --json"))], done.stdout.split())
+    remedy.follow(admin, results, "you cannot answer for it", done.stderr, "host1")
+
+
+def stored_before(results, user):
+    """Releases before 0.7 have stored a part of a VHD, if it had the container ovf."""
+    user("qemu-img convert -f raw -O vpc small-0.raw part.vhd; truncate -s 1M part.vhd")
+    image, = user.upload("part.vhd", "--disk-format", "vhd", "--container-format", "ova")
+    user(f"""tessera image export {image} part; sed -i 's/"ova"/"ovf"/' part/image.json""")
+    again = user("tessera image import part --new-id").strip()
+    results.equal("it can still be imported", user.fields(again, "status", "container_format", "tessera_stored_before"), ["active", "ovf", None])
 
 
 def body(cluster, results):
     user, admin = (User(cluster, results, cluster.environment("host1", account)) for account in ("demo", "admin"))
     small = Export(user.home, "small", [2, 2])
-    large_export(cluster, results, user)
-    every_source_continues(results, user, admin, small)
-    only_the_same_upload_continues(results, user, admin, small)
-    damage(results, user, small)
-    early_refusals(results, user, admin, small)
-    silent_stream(results, user, small)
-    proxy_timeouts(cluster, results, admin)
-    offer(results, user)
-    datastore_files(results, user)
-    accepted_member(results, user, admin)
+    large = Export(user.home, "large", LARGE)
+    for step, *needs in ((large_export, cluster, user, large), (every_source_continues, user, admin, small), (only_the_same_upload_continues, user, admin, small),
+                         (damage, user, small), (early_refusals, user, admin, small), (silent_stream, user, small), (proxy_timeouts, cluster, admin),
+                         (offer, user), (datastore_files, user), (accepted_member, user, admin), (stored_before, user)):
+        if step.__name__ in sys.argv[1:] or not sys.argv[1:]:
+            step(results, *needs)
 
 
 if __name__ == "__main__":

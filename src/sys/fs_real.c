@@ -10,11 +10,13 @@
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "tessera/base/err.h"
 #include "tessera/sys/file_cache.h"
 #include "tessera/sys/fs.h"
+#include "tessera/sys/mounts.h"
 
 enum { INODES_MIN = 256 /* with fewer inodes there is no room, however many blocks are free */ };
 
@@ -263,6 +265,33 @@ static int op_list(struct fs *fs, const char *path, fs_list_cb cb, void *arg)
     return rv;
 }
 
+/* The space is asked for with each chunk, and the table of mounts may be long. So each thread
+ * remembers its answers. Device numbers are used again after an unmount, but @fsid is not. */
+static uint64_t pool_of(const char *path, dev_t device, unsigned long fsid)
+{
+    enum { KNOWN_MAX = 32 };
+    static _Thread_local struct {
+        uint64_t device, fsid, pool;
+    } known[KNOWN_MAX];
+    if (major(device) != 0) {
+        return 0; /* it has a block device to itself */
+    }
+    size_t at = minor(device) % KNOWN_MAX;
+    if (known[at].device != device || known[at].fsid != fsid) {
+        struct mount mount;
+        char *real = realpath(path, NULL);
+        bool found = real != NULL && mounts_find(real, &mount) == 0;
+        free(real);
+        if (!found) {
+            return 0;
+        }
+        known[at].device = device;
+        known[at].fsid = fsid;
+        known[at].pool = mount.pool;
+    }
+    return known[at].pool;
+}
+
 static int op_space(struct fs *fs, const char *path, struct fs_space *out)
 {
     (void)fs;
@@ -272,6 +301,7 @@ static int op_space(struct fs *fs, const char *path, struct fs_space *out)
     }
     struct stat file;
     out->device = stat(path, &file) == 0 ? file.st_dev : 0;
+    out->pool = pool_of(path, out->device, st.f_fsid);
     /* 0: the file system creates inodes as needed */
     bool files_left = st.f_files == 0 || st.f_favail >= INODES_MIN;
     out->total = (int64_t)(st.f_blocks * st.f_frsize);

@@ -36,6 +36,23 @@ static bool take_word(const char *p, char *out, size_t size)
     return n > 0;
 }
 
+/* Each subvolume of btrfs has a device number of its own in stat(2), but not in this table. The
+ * source of a ZFS dataset is "pool/name". The result is an FNV-1a hash of what they share. */
+static uint64_t pool_of(const struct mount *m, const char *type_and_source)
+{
+    const char *name = m->device;
+    uint64_t hash = 0xcbf29ce484222325;
+    if (strncmp(type_and_source, "zfs ", 4) == 0) {
+        name = type_and_source + 4;
+    } else if (strcmp(m->type, "btrfs") != 0) {
+        return 0;
+    }
+    for (size_t i = 0, size = strcspn(name, "/ \n"); i < size; i++) {
+        hash = (hash ^ (uint8_t)name[i]) * 0x100000001b3;
+    }
+    return hash;
+}
+
 /* "36 35 98:0 /root /mount/point options [more ...] - type source options" */
 bool mounts_parse(const char *line, struct mount *out)
 {
@@ -47,11 +64,13 @@ bool mounts_parse(const char *line, struct mount *out)
         }
         words[i] = blank + 1;
     }
-    return type != NULL && words[4] < type && words[4][0] == '/' &&
-           take_word(words[2], out->device, sizeof(out->device)) &&
-           take_word(words[3], out->root, sizeof(out->root)) &&
-           take_word(words[4], out->path, sizeof(out->path)) &&
-           take_word(type + 3, out->type, sizeof(out->type));
+    bool valid = type != NULL && words[4] < type && words[4][0] == '/' &&
+                 take_word(words[2], out->device, sizeof(out->device)) &&
+                 take_word(words[3], out->root, sizeof(out->root)) &&
+                 take_word(words[4], out->path, sizeof(out->path)) &&
+                 take_word(type + 3, out->type, sizeof(out->type));
+    out->pool = valid ? pool_of(out, type + 3) : 0;
+    return valid;
 }
 
 bool mounts_below(const char *path, const char *mount)

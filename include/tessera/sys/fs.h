@@ -35,6 +35,8 @@ struct fs_stat {
 struct fs_space {
     int64_t total, available; /* bytes for an unprivileged user; 0 if no more files can be made */
     uint64_t device;          /* equal for paths on the same file system; 0: unknown */
+    /* equal for subvolumes or datasets that share their free space; 0: it is neither */
+    uint64_t pool;
     bool read_only;
     bool no_inodes;  /* hardly any file can be made, however many bytes are free */
     bool few_inodes; /* that is so, or will be after a few hundred more files */

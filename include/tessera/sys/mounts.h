@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 enum { MOUNT_PATH = 1200 };
 struct mount {
@@ -11,6 +12,7 @@ struct mount {
     char root[MOUNT_PATH]; /* which directory of the file system is mounted there */
     char device[32];       /* "8:1" */
     char type[32];         /* "ext4" */
+    uint64_t pool;         /* equal for the mounts of one btrfs or of one ZFS pool; otherwise 0 */
 };
 
 /* Parses one line of /proc/self/mountinfo (proc(5)). False: it is not such a line, or too long for

@@ -153,6 +153,7 @@ static struct finding identify(struct disks *set, struct disk *disk, uint64_t fo
     disk->total = space.total;
     disk->available = file_store_available(&space, disk_trash_bytes(set, disk, space.device));
     disk->device = space.device;
+    disk->pool = space.pool;
     disk->inode = dir.inode;
     return space.read_only ? (struct finding){DISK_READ_ONLY, "its file system is read-only"}
                            : finding_of(disk, 0);

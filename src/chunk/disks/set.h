@@ -48,7 +48,7 @@ struct disk {
     atomic_ullong inode;      /* of its directory; 0: unknown */
     atomic_uint writing;      /* puts of chunks that are under way */
     atomic_llong total, available;
-    atomic_ullong device, failed_at_ms, counts[2], errors, scrubbed_chunks, scrubbed_bytes;
+    atomic_ullong device, pool, failed_at_ms, counts[2], errors, scrubbed_chunks, scrubbed_bytes;
     uint64_t write_probe_ms;     /* with `changing`: when the next one is due */
     struct fs_refusals refusals; /* with `changing`: those that still hold */
     uint64_t no_files_ms;        /* with `changing`: when that was last seen */

@@ -477,14 +477,19 @@ static int set_each(struct chunk_store *s, chunk_store_each_cb cb, void *arg)
     return rv;
 }
 
-static bool shares_device(const struct disk_group *group, const struct disk *disk)
+/* Disks that share their free space count once. A quota may leave one of them less, so the one with
+ * the most stands for all. */
+static void count_once(struct disk_group *counted, struct disk *disk)
 {
-    for (size_t i = 0; i < group->count; i++) {
-        if (disk->device != 0 && group->at[i]->device == disk->device) {
-            return true;
+    for (size_t i = 0; i < counted->count; i++) {
+        struct disk *other = counted->at[i];
+        if ((disk->device != 0 && other->device == disk->device) ||
+            (disk->pool != 0 && other->pool == disk->pool)) {
+            counted->at[i] = disk->available > other->available ? disk : other;
+            return;
         }
     }
-    return false;
+    counted->at[counted->count++] = disk;
 }
 
 /* Each disk keeps its reserve. The sum includes one of them, which the caller subtracts. */
@@ -506,13 +511,16 @@ static int set_stats(struct chunk_store *s, struct chunk_store_stats *out)
         } else if (disk->health == DISK_READ_ONLY && out->disk == CHUNK_DISK_GONE) {
             out->disk = CHUNK_DISK_READONLY;
         }
-        if (disk_takes(of(s), disk, CHUNK_DATA) && !shares_device(&counted, disk)) {
-            int64_t available = disk->available, kept = available < reserve ? available : reserve;
-            counted.at[counted.count++] = disk;
-            out->total_bytes += disk->total;
-            out->available_bytes += available - kept;
-            largest_kept = kept > largest_kept ? kept : largest_kept;
+        if (disk_takes(of(s), disk, CHUNK_DATA)) {
+            count_once(&counted, disk);
         }
+    }
+    for (size_t i = 0; i < counted.count; i++) {
+        int64_t available = counted.at[i]->available,
+                kept = available < reserve ? available : reserve;
+        out->total_bytes += counted.at[i]->total;
+        out->available_bytes += available - kept;
+        largest_kept = kept > largest_kept ? kept : largest_kept;
     }
     out->available_bytes += largest_kept;
     out->total_bytes = counted.count > 0 ? out->total_bytes : any_total; /* full, and not unknown */

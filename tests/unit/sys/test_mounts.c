@@ -34,6 +34,25 @@ static void lines_of_the_kernel_are_understood(void **state)
     }
 }
 
+static uint64_t pool_in(const char *line)
+{
+    struct mount m;
+    assert_true(mounts_parse(line, &m));
+    return m.pool;
+}
+
+static void subvolumes_and_datasets_name_their_pool(void **state)
+{
+    (void)state;
+    uint64_t btrfs = pool_in("3 1 0:40 /a /a rw - btrfs /dev/sdb rw");
+    uint64_t tank = pool_in("4 1 0:50 / /tank rw - zfs tank rw");
+    check(pool_in("5 1 0:40 /b /b rw - btrfs /dev/sdb rw") == btrfs);
+    check(pool_in("6 1 0:41 /a /c rw - btrfs /dev/sdc rw") != btrfs);
+    check(pool_in("7 1 0:51 / /d rw - zfs tank/images/d rw") == tank);
+    check(pool_in("8 1 0:52 / /e rw - zfs tank2/e rw") != tank);
+    check(pool_in("9 1 0:53 / /f rw - tmpfs tmpfs rw") == 0);
+}
+
 static void what_is_no_such_line_is_refused(void **state)
 {
     (void)state;
@@ -140,6 +159,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lines_of_the_kernel_are_understood),
+        cmocka_unit_test(subvolumes_and_datasets_name_their_pool),
         cmocka_unit_test(what_is_no_such_line_is_refused),
         cmocka_unit_test(a_word_has_room_or_the_line_is_refused),
         cmocka_unit_test(any_text_is_safe),

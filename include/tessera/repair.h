@@ -32,6 +32,9 @@ void replicator_set_rate(struct replicator *r, uint64_t bytes_per_second);
 /* While @yielding, drains and rebalances work only part of the time, unless a rate is set. Images
  * with fewer than @replicas replicas, or than their own number, never wait. Any thread. */
 void replicator_set_yielding(struct replicator *r, bool yielding, unsigned replicas);
+/* Names the running hosts that cannot read their disks. The records still list their replicas,
+ * but those are no good copies. Any thread. */
+void replicator_set_unreadable(struct replicator *r, const uint64_t *hosts, size_t count);
 /* The state at most a second ago. Any thread, until the replicator is closed. */
 void replicator_stats(const struct replicator *r, struct replicator_stats *out);
 void replicator_close(struct replicator *r, void (*cb)(void *arg), void *arg);

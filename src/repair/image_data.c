@@ -169,7 +169,7 @@ bool image_data_manifest(const struct image_data *image, struct chunk_id *out)
     return image->has_manifest && hex_decode(hex, strlen(hex), out->bytes, sizeof(out->bytes)) == 0;
 }
 
-static bool contains(const struct image_hosts *hosts, uint64_t id)
+bool image_hosts_contain(const struct image_hosts *hosts, uint64_t id)
 {
     for (size_t i = 0; i < hosts->count; i++) {
         if (hosts->ids[i] == id) {
@@ -181,12 +181,12 @@ static bool contains(const struct image_hosts *hosts, uint64_t id)
 
 bool image_data_is_placed(const struct image_data *image, uint64_t host)
 {
-    return contains(&image->placement, host);
+    return image_hosts_contain(&image->placement, host);
 }
 
 bool image_data_is_present(const struct image_data *image, uint64_t host)
 {
-    return contains(&image->present, host);
+    return image_hosts_contain(&image->present, host);
 }
 
 struct scan {

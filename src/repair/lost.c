@@ -130,7 +130,7 @@ static void publish_stats(struct replicator *r)
             store_name(r->published.incomplete_names[incomplete++], key);
         }
         lost += b->lost;
-        no_room += b->lacking > (uint64_t)chunks_room(r->ctx->chunks);
+        no_room += b->lacking > repair_room(r->ctx->chunks, b->stops_at_line);
     }
     atomic_store(&r->published.orphans, r->orphans.count);
     atomic_store(&r->published.no_room, no_room);

@@ -1,6 +1,6 @@
 /* A pass checks everything: at the start, after a snapshot, every ten minutes, and after a chunk
- * was found to be lost. First it walks all images, in slices with one view each, and rests while
- * many jobs wait. Then it looks at each manifest on disk for replicas to drop. After a pass, the
+ * was found to be lost. First it walks all images, in slices with one view each.
+ * Then it looks at each manifest on disk for replicas to drop. After a pass, the
  * next one waits at least nineteen times as long as the pass worked, so that a large library takes
  * at most a twentieth of a loop's time. The single checks continue between the slices. */
 #include "repair/private.h"
@@ -16,7 +16,6 @@ static void pass_end(struct replicator *r)
 {
     uint64_t now = replicator_now(r);
     r->pass = PASS_NONE;
-    r->ahead = AHEAD_NOT_YET;
     free(r->local);
     r->local = NULL;
     map_free(&r->local_set);
@@ -64,29 +63,7 @@ static bool audit_record(struct replicator *r, const struct meta_text *record, s
     return true;
 }
 
-static bool consider_ahead(void *arg, const struct meta_text *record)
-{
-    struct found found;
-    (void)audit_record(arg, record, &found);
-    return true;
-}
-
-/* A host that has lost its disk needs hours to fetch everything, and the walk pauses whenever the
- * queue is full. The records must not claim for all that time that the host has the images which
- * the walk has not reached. So a second walk runs ahead, and only reports the replicas that are
- * missing. */
-static void ahead_slice(struct replicator *r)
-{
-    int rv = meta_walk_step(&r->ahead_walk, r->meta, WALK_SLICE, consider_ahead, r);
-    if (rv != 0 || r->ahead_walk.ended) {
-        r->ahead = rv != 0 ? AHEAD_NOT_YET : AHEAD_DONE;
-    }
-    replicator_audit_next(r);
-    replicator_step_soon(r);
-}
-
-/* Queues a repair if the image is placed here and its replica may be lacking. Returns false when
- * the queue is full, which pauses the walk. */
+/* Queues a repair if the image is placed here and its replica may be lacking. */
 static bool consider(void *arg, const struct meta_text *record)
 {
     struct replicator *r = arg;
@@ -99,7 +76,7 @@ static bool consider(void *arg, const struct meta_text *record)
     if (!found.recorded || !found.here || stats.lost_count > 0) {
         replicator_add_job(r, &found.manifest, &found.image, r->walk.index, found.recorded);
     }
-    return r->queued < QUEUE_MAX;
+    return true;
 }
 
 static void walk_slice(struct replicator *r)
@@ -109,16 +86,11 @@ static void walk_slice(struct replicator *r)
         pass_break(r, rv);
         return;
     }
-    if (r->walk.ended && r->queued < QUEUE_MAX) {
+    if (r->walk.ended) {
         r->pass = PASS_DROP;
     }
     replicator_audit_next(r);
     replicator_start_jobs(r);
-    r->walk_paused = r->pass == PASS_WALK && r->queued >= QUEUE_MAX;
-    if (r->walk_paused && r->ahead == AHEAD_NOT_YET) {
-        r->ahead = AHEAD_RUNS;
-        r->ahead_walk = r->walk;
-    }
     replicator_step_soon(r);
 }
 
@@ -172,10 +144,8 @@ static void pass_slice(struct replicator *r)
 
 void replicator_pass_step(struct replicator *r)
 {
-    if ((r->pass == PASS_WALK && !r->walk_paused) || r->pass == PASS_DROP) {
+    if (r->pass == PASS_WALK || r->pass == PASS_DROP) {
         pass_slice(r);
-    } else if (r->ahead == AHEAD_RUNS) {
-        ahead_slice(r);
     }
 }
 

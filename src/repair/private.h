@@ -8,6 +8,7 @@
 #include "repair/lost.h"
 #include "repair/pin_rules.h"
 #include "repair/repair.h"
+#include "repair/urgency.h"
 #include "repair/wanted.h"
 #include "replica/wire.h"
 #include "tessera/base/list.h"
@@ -24,7 +25,6 @@ enum {
     CHECK_SLICE = 16,
     /* for a manifest that was busy, and for a seal, whose image is activated soon */
     AGAIN_AFTER_MS = 5000,
-    QUEUE_MAX = 512,
     SETTLING_MAX = 512, /* changes of claims that wait for the index */
     RUNNING_MAX = 2,
     TICK_MS = 1000,
@@ -59,7 +59,8 @@ struct job {
     uint64_t hosts[REPLICA_HOSTS_MAX];
     size_t host_count, others; /* others: how many of the last hosts the placement does not name */
     bool recorded, pinned, lost;
-    bool urgent;      /* it does more than move a replica */
+    bool suspended; /* it is giving its place to a more urgent one */
+    struct urgency urgency;
     uint64_t lacking; /* how much room was missing */
     struct repair_kept kept;
     struct repair *repair;
@@ -70,6 +71,7 @@ struct backoff {
     unsigned count;
     uint64_t due_ms;
     uint64_t lacking, room_ms;
+    bool stops_at_line;
     struct repair_kept kept;
     bool lost; /* no host has all of it, until it is repaired or nobody wants it */
 };
@@ -146,8 +148,10 @@ struct replicator {
     bool checks_dropped; /* something was dropped, so collect when the checks are done */
     _Atomic uint64_t rate;
     atomic_bool yielding;
-    atomic_uint replicas; /* the cluster's number; 0: not known yet */
-    size_t urgent_jobs;
+    atomic_uint replicas;                              /* the cluster's number; 0: not known yet */
+    _Atomic uint64_t unreadable[IMAGE_DATA_HOSTS_MAX]; /* hosts, and then zeros */
+    struct urgency_facts facts;
+    atomic_bool facts_fresh; /* no host has changed since they were read */
 
     enum pass pass;
     uint64_t pass_work_ns, earliest_ms, next_full_ms, retry_ms;
@@ -156,10 +160,6 @@ struct replicator {
     size_t local_count, drop_at;
     struct map local_set;
     struct meta_walk walk;
-    /* While the walk rests, the audit continues behind it, from this image on. */
-    enum { AHEAD_NOT_YET, AHEAD_RUNS, AHEAD_DONE } ahead;
-    struct meta_walk ahead_walk;
-    bool walk_paused;     /* the walk waits until the queue is shorter */
     bool doubted;         /* something was kept only because of the present state of the hosts */
     bool disk_bad;        /* at the last check */
     uint64_t disks_seen;  /* chunks_disk_changes at the last check */
@@ -180,8 +180,8 @@ struct replicator {
     struct session_sweep *session_sweep; /* the present check (sessions.c) */
     uint64_t sessions_next_ms;
 
-    struct list queue, running;
-    unsigned queued, running_count;
+    struct list queues[URGENCY_RANKS], running;
+    unsigned running_count;
     struct pace paces[RUNNING_MAX];
     struct map jobs;     /* manifest -> job */
     struct map backoffs; /* manifest -> backoff */
@@ -214,8 +214,9 @@ static inline uint64_t replicator_now(const struct replicator *r)
 /* replicator.c */
 void replicator_step_soon(struct replicator *r);  /* schedules the next slice of work */
 void replicator_start_jobs(struct replicator *r); /* starts queued repairs, two at a time */
-/* Queues the repair of a replica, unless it is queued already or has just failed. @image has the
- * data, as of @index of the log. @recorded: its record says that this host has the replica. */
+/* Queues the repair of a replica, unless it has just failed. A job that exists is brought up to
+ * date. @image has the data, as of @index of the log. @recorded: its record says that this host has
+ * the replica. */
 void replicator_add_job(struct replicator *r, const struct chunk_id *id,
                         const struct image_data *image, uint64_t index, bool recorded);
 /* The same for a pinned image, whose replica is fetched but not reported. */
@@ -230,6 +231,16 @@ void replicator_end_useless(struct replicator *r);
 /* Nobody wants it any more, so the data that was fetched for it can be deleted. */
 void replicator_forget_failure(struct replicator *r, const struct chunk_id *id);
 void replicator_maybe_free(struct replicator *r);
+
+/* queue.c */
+void queue_add(struct job *job);
+void queue_rank(struct job *job, struct urgency urgency);
+struct job *queue_first(struct replicator *r);   /* NULL: none waits */
+bool queue_has_only_moves(struct replicator *r); /* among the running jobs, too */
+/* Has all jobs ranked again if the hosts have changed. Not within a view of the store. */
+void queue_follow_hosts(struct replicator *r);
+/* Once a tick: suspends a running job if a more urgent one waits. */
+void queue_make_way(struct replicator *r);
 
 /* pass.c: begins a pass if one is due; does its next slice, if there is one. */
 void replicator_pass_if_due(struct replicator *r);

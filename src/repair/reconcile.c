@@ -138,7 +138,7 @@ void replicator_check_slice(struct replicator *r)
     struct meta_view *view = NULL;
     struct chunk_id id;
     int rv = meta_view_open(r->meta, &view);
-    for (unsigned n = 0; rv == 0 && n < CHECK_SLICE && !r->dropping && r->queued < QUEUE_MAX; n++) {
+    for (unsigned n = 0; rv == 0 && n < CHECK_SLICE && !r->dropping; n++) {
         if (!check_set_next(&r->checks, replicator_now(r), &id)) {
             break;
         }

@@ -28,6 +28,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/trash.h"
+#include "tessera/repair/room.h"
 
 enum {
     LANES = 4,                    /* chunks under way at a time */
@@ -52,7 +53,7 @@ struct repair {
     struct repair_options o;
     struct source_set sources;
     uint8_t session[SESSION_ID_SIZE];
-    bool session_used, canceled, here;
+    bool session_used, canceled, suspended, here;
     int status;
 
     struct manifest_fetch *finding;
@@ -157,7 +158,7 @@ static void end(struct repair *r, int status)
         *r->o.lacking = bytes + bytes / 8;
     }
     struct repair_kept *kept = r->o.kept;
-    bool keep = status != 0 && status != TSR_ENOSPC && status != TSR_ECANCELED;
+    bool keep = status != 0 && status != TSR_ENOSPC && (status != TSR_ECANCELED || r->suspended);
     if (keep && r->session_used) {
         memcpy(kept->session, r->session, SESSION_ID_SIZE);
         kept->is = true;
@@ -264,11 +265,19 @@ static bool waits_for_disk(struct repair *r)
     return chunks_await_disk(chunks) && chunk_manifest_here(chunks, &r->o.manifest);
 }
 
+uint64_t repair_room(struct chunks *chunks, bool stops_at_line)
+{
+    struct chunks_stats stats;
+    int64_t room = chunks_room(chunks);
+    chunks_stats(chunks, &stats);
+    return (uint64_t)(stops_at_line ? room_before_line(room, stats.total_bytes) : room);
+}
+
 /* Whether all missing chunks fit, beside what other repairs will need. Their exact size takes work
  * to find, so that is only done if full chunks would not fit. */
 static bool has_room(struct repair *r)
 {
-    uint64_t room = (uint64_t)chunks_room(r->o.ctx->chunks);
+    uint64_t room = repair_room(r->o.ctx->chunks, r->o.stops_at_line);
     room -= *r->o.claimed < room ? *r->o.claimed : room;
     if (room / r->o.ctx->chunk_bytes >= r->missing_count) {
         return true; /* surely */
@@ -662,6 +671,17 @@ int repair_start(const struct repair_options *options, struct repair **out)
     chunk_manifest_has(r->o.ctx->chunks, &r->has);
     *out = r;
     return 0;
+}
+
+bool repair_has_fetched(const struct repair *r)
+{
+    return r->fetched_any;
+}
+
+void repair_suspend(struct repair *r)
+{
+    r->suspended = true;
+    repair_cancel(r);
 }
 
 void repair_cancel(struct repair *r)

@@ -27,6 +27,7 @@ struct repair_options {
     size_t others;             /* how many of the last hosts may only have some of it by chance */
     bool recorded;             /* the log says that the replica is present here */
     bool pinned;               /* kept on request, so the log is not told that it is present */
+    bool stops_at_line;        /* tessera/repair/room.h */
     uint64_t bytes_per_second; /* 0 = no limit */
     uint64_t *next_ns; /* when the limit allows the next chunk, also after the repair before */
     uint64_t (*pause_ms)(void *arg); /* before the next chunk, if there is no limit */
@@ -43,5 +44,11 @@ struct repair_options {
 int repair_start(const struct repair_options *options, struct repair **out);
 /* The callback still runs, perhaps inside this call. */
 void repair_cancel(struct repair *r);
+/* As repair_cancel, but what was fetched stays under the session in `kept`. */
+void repair_suspend(struct repair *r);
+/* Whether it has stored a chunk. One that was always suspended before that would never end. */
+bool repair_has_fetched(const struct repair *r);
+/* How many bytes a repair may still store on this host. */
+uint64_t repair_room(struct chunks *chunks, bool stops_at_line);
 
 #endif

@@ -3,9 +3,9 @@
  * It checks manifests one by one: those whose images' data changed, which the store tells; those
  * that were sealed here a while ago, because an upload that failed leaves no other trace; and,
  * again, those that failed before. If the placement names this host and the replica is not recorded
- * here, it becomes a job (repair.c), and two jobs run at a time. If a manifest is on disk and no
- * image wants it here, it is dropped if there is a reason. So the cost of a change depends on what
- * it changed, however large the library is.
+ * here, it becomes a job (repair.c), and two jobs run at a time, the most urgent first (queue.c).
+ * If a manifest is on disk and no image wants it here, it is dropped if there is a reason. So the
+ * cost of a change depends on what it changed, however large the library is.
  *
  * From time to time a pass checks everything (pass.c).
  * A replica that is recorded and not here is reported at once, wanted or not (audit.c).
@@ -50,7 +50,6 @@ static void forget_job(struct job *job)
 {
     map_del(&job->r->jobs, job->manifest.bytes, 32);
     list_remove(&job->node);
-    job->r->urgent_jobs -= job->urgent;
     free(job);
 }
 
@@ -106,6 +105,7 @@ static void note_failure(struct replicator *r, const struct job *job, uint64_t l
     }
     b->due_ms = replicator_now(r) + backoff_after(b->count++, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
     b->lacking = lacking;
+    b->stops_at_line = job->urgency.stops_at_line;
     b->kept = job->kept;
     replicator_note_lost(b, job);
     b->room_ms = replicator_now(r) + ROOM_AGAIN_MS;
@@ -152,6 +152,17 @@ static void note_whole(struct replicator *r, const struct chunk_id *id)
     }
 }
 
+/* The job has given way. It is the next of its rank, so that few replicas are half made. */
+static void requeue(struct job *job)
+{
+    struct replicator *r = job->r;
+    job->suspended = false;
+    job->repair = NULL;
+    list_remove(&job->node);
+    list_insert_before(r->queues[job->urgency.rank].next, &job->node);
+    replicator_start_jobs(r);
+}
+
 static void repaired_cb(void *arg, int status)
 {
     struct job *job = arg;
@@ -160,6 +171,10 @@ static void repaired_cb(void *arg, int status)
     hex_encode(job->manifest.bytes, 32, hex);
     r->running_count--;
     job->pace->used = false;
+    if (job->suspended && status == TSR_ECANCELED && !job->canceled && !r->closing) {
+        requeue(job);
+        return;
+    }
     bool had_failures = r->backoffs.count > 0;
     if (status == 0) {
         free(map_del(&r->backoffs, job->manifest.bytes, 32));
@@ -204,10 +219,13 @@ void replicator_forget_job(struct replicator *r, const struct chunk_id *id)
     }
     if (job->repair != NULL) {
         job->useless = true;
-    } else {
-        r->queued--;
-        forget_job(job);
+        return;
     }
+    if (job->kept.is) {
+        note_failure(r, job, 0);
+        replicator_forget_failure(r, id); /* with the data that came */
+    }
+    forget_job(job);
 }
 
 static struct job *next_useless(struct replicator *r)
@@ -259,8 +277,8 @@ static uint64_t pause_of_job(void *arg)
 
 void replicator_start_jobs(struct replicator *r)
 {
-    while (r->running_count < RUNNING_MAX && !list_empty(&r->queue) && disk_is_fine(r)) {
-        struct job *job = container_of(list_pop(&r->queue), struct job, node);
+    struct job *job;
+    while (r->running_count < RUNNING_MAX && (job = queue_first(r)) != NULL && disk_is_fine(r)) {
         job->pace = pace_take(r);
         struct repair_options o = {
             .ctx = r->ctx,
@@ -272,6 +290,7 @@ void replicator_start_jobs(struct replicator *r)
             .others = job->others,
             .recorded = job->recorded,
             .pinned = job->pinned,
+            .stops_at_line = job->urgency.stops_at_line,
             .bytes_per_second = r->rate / RUNNING_MAX,
             .next_ns = &job->pace->next_ns,
             .pause_ms = pause_of_job,
@@ -284,7 +303,7 @@ void replicator_start_jobs(struct replicator *r)
             .cb = repaired_cb,
             .arg = job,
         };
-        r->queued--;
+        list_remove(&job->node);
         list_push(&r->running, &job->node);
         if (repair_start(&o, &job->repair) != 0) {
             job->pace->used = false;
@@ -294,11 +313,6 @@ void replicator_start_jobs(struct replicator *r)
         }
         r->running_count++;
     }
-    if (r->queued < QUEUE_MAX / 2 &&
-        (r->walk_paused || check_set_has_due(&r->checks, replicator_now(r)))) {
-        r->walk_paused = false;
-        replicator_step_soon(r);
-    }
 }
 
 /* --- an image ------------------------------------------------------------------------------- */
@@ -307,7 +321,7 @@ bool replicator_waits(struct replicator *r, const struct backoff *b)
 {
     uint64_t now = replicator_now(r);
     return now < b->due_ms ||
-           (now < b->room_ms && b->lacking > (uint64_t)chunks_room(r->ctx->chunks));
+           (now < b->room_ms && b->lacking > repair_room(r->ctx->chunks, b->stops_at_line));
 }
 
 /* A repair that has failed is not repeated at once. Returns whether that of @id must still wait. If
@@ -325,17 +339,13 @@ static bool postpone_after_failure(struct replicator *r, const struct chunk_id *
     return true;
 }
 
-static void add_job(struct replicator *r, const struct chunk_id *id, const struct image_data *image,
-                    uint64_t index, bool recorded, bool pinned)
+static struct job *job_new(struct replicator *r, const struct chunk_id *id)
 {
-    if (map_get(&r->jobs, id->bytes, 32) != NULL || postpone_after_failure(r, id)) {
-        return;
-    }
     struct job *job = calloc(1, sizeof *job);
     if (job == NULL || map_put(&r->jobs, id->bytes, 32, job) != 0) {
         free(job);
         r->dirty = true;
-        return;
+        return NULL;
     }
     const struct backoff *before = map_get(&r->backoffs, id->bytes, 32);
     if (before != NULL) {
@@ -343,17 +353,37 @@ static void add_job(struct replicator *r, const struct chunk_id *id, const struc
     }
     job->r = r;
     job->manifest = *id;
+    queue_add(job);
+    return job;
+}
+
+static void add_job(struct replicator *r, const struct chunk_id *id, const struct image_data *image,
+                    uint64_t index, bool recorded, bool pinned)
+{
+    bool damaged = recorded || chunk_manifest_here(r->ctx->chunks, id);
+    struct urgency urgency =
+        pinned ? (struct urgency){.rank = URGENCY_PIN} : urgency_of(&r->facts, image, damaged);
+    struct backoff *before = map_get(&r->backoffs, id->bytes, 32);
+    struct job *job = map_get(&r->jobs, id->bytes, 32);
+    if (before != NULL) {
+        before->stops_at_line = urgency.stops_at_line;
+    }
+    bool is_new = job == NULL;
+    if (is_new && (postpone_after_failure(r, id) || (job = job_new(r, id)) == NULL)) {
+        return;
+    }
+    queue_rank(job, urgency);
+    if (job->repair != NULL) {
+        return;
+    }
     job->claim = reason_claim_of(image, index);
-    job->recorded = recorded;
+    job->recorded = recorded && (is_new || job->recorded); /* by all images with this data */
     job->pinned = pinned;
-    job->urgent = recorded || pinned || !wanted_enough_recorded(image, r->replicas);
-    r->urgent_jobs += job->urgent;
     job->host_count = wanted_sources(image, job->hosts, REPLICA_HOSTS_MAX);
+    job->others = 0;
     if (before != NULL) {
         replicator_other_hosts(r, job);
     }
-    list_push(&r->queue, &job->node);
-    r->queued++;
 }
 
 void replicator_add_job(struct replicator *r, const struct chunk_id *id,
@@ -380,7 +410,7 @@ static void step_task(struct task *task)
         replicator_maybe_free(r);
     } else if (r->dropping || r->settling >= SETTLING_MAX) {
         return; /* their end starts the next step */
-    } else if (check_set_has_due(&r->checks, replicator_now(r)) && r->queued < QUEUE_MAX) {
+    } else if (check_set_has_due(&r->checks, replicator_now(r))) {
         replicator_check_slice(r);
     } else if (r->checks_dropped && r->pass != PASS_DROP && r->pass != PASS_LIST) {
         replicator_collect(r);
@@ -420,6 +450,8 @@ static void tick(struct timer *timer)
     struct replicator *r = container_of(timer, struct replicator, timer);
     timer_start(&r->timer, TICK_MS);
     notice_disk_changes(r);
+    queue_follow_hosts(r);
+    queue_make_way(r);
     replicator_publish(r);
     replicator_check_sealed(r);
     replicator_check_failed(r, false);
@@ -439,6 +471,10 @@ static void tick(struct timer *timer)
 static void changed_cb(struct meta_watch *watch, unsigned kinds)
 {
     struct replicator *r = watch->arg;
+    if ((kinds & META_HOSTS) != 0) {
+        r->facts_fresh = false;
+        queue_follow_hosts(r);
+    }
     if (watch->manifests_all) {
         r->dirty = true;
         replicator_pass_if_due(r);
@@ -486,7 +522,9 @@ int replicator_new(struct replica_ctx *ctx, struct meta *meta, struct replicator
     check_set_init(&r->checks);
     check_set_init(&r->audit.suspects);
     replicator_keepers_init(r);
-    list_init(&r->queue);
+    for (unsigned rank = 0; rank < URGENCY_RANKS; rank++) {
+        list_init(&r->queues[rank]);
+    }
     list_init(&r->running);
     timer_init(&r->timer, ctx->loop, tick);
     timer_start(&r->timer, 0);
@@ -510,8 +548,8 @@ void replicator_close(struct replicator *r, void (*cb)(void *arg), void *arg)
     r->close_arg = arg;
     timer_stop(&r->timer);
     meta_watch_remove(r->meta, &r->watch);
-    while (!list_empty(&r->queue)) {
-        forget_job(container_of(r->queue.next, struct job, node));
+    for (struct job *job; (job = queue_first(r)) != NULL;) {
+        forget_job(job);
     }
     r->busy++; /* keep it until all are canceled, and at least until this call ends */
     list_each(node, &r->running)

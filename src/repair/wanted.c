@@ -4,12 +4,6 @@
 
 #include "tessera/base/id.h"
 
-bool wanted_enough_recorded(const struct image_data *image, unsigned usual)
-{
-    unsigned wanted = image->replicas_wanted != 0 ? image->replicas_wanted : usual;
-    return wanted > 0 && image->present.count >= wanted;
-}
-
 size_t wanted_sources(const struct image_data *image, uint64_t *out, size_t max)
 {
     size_t count = 0;

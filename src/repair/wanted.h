@@ -6,9 +6,6 @@
 #include "tessera/meta.h"
 #include "tessera/repair/image_data.h"
 
-/* Whether the image has its own number of replicas, or else @usual, on whichever hosts. During a
- * move its placement names more hosts than that. */
-bool wanted_enough_recorded(const struct image_data *image, unsigned usual);
 /* Hosts that may have the data: first those with a recorded replica, and then the rest of the
  * placement, which may have it without having reported it. */
 size_t wanted_sources(const struct image_data *image, uint64_t *out, size_t max);

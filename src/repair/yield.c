@@ -12,11 +12,10 @@ void replicator_set_yielding(struct replicator *r, bool yielding, unsigned repli
 }
 
 /* Nothing pauses if an operator has set a rate, or while a replica is really lacking. Such an
- * urgent job may be queued behind a move, or need the room that a drop would free. */
+ * urgent job may need the room that a drop would free. */
 uint64_t replicator_pause_ms(struct replicator *r)
 {
-    /* An urgent job may wait for a move's place, or for the room of a surplus replica. */
-    if (!r->yielding || r->rate > 0 || r->urgent_jobs > 0) {
+    if (!r->yielding || r->rate > 0 || !queue_has_only_moves(r)) {
         return 0;
     }
     uint64_t phase_ms = (uint64_t)loop_wall_us(r->ctx->loop) / 1000 % PERIOD_MS;

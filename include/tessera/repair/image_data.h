@@ -49,6 +49,7 @@ struct image_data {
 int image_data_decode(const struct meta_text *record, struct image_data *out);
 /* False: the image has no data. */
 bool image_data_manifest(const struct image_data *image, struct chunk_id *out);
+bool image_hosts_contain(const struct image_hosts *hosts, uint64_t id);
 bool image_data_is_placed(const struct image_data *image, uint64_t host);
 bool image_data_is_present(const struct image_data *image, uint64_t host);
 

@@ -1,5 +1,6 @@
 /* Tells this host's replicator when drains and rebalances should yield to downloads. The sources of
- * a move are other hosts, so the downloads of all hosts count. */
+ * a move are other hosts, so the downloads of all hosts count. It also tells whose replicas cannot
+ * be read. */
 #include <stdlib.h>
 
 #include "cluster/health.h"
@@ -31,6 +32,8 @@ void client_load_tick(struct cluster *c)
     struct client_load *load = c->placement->client_load;
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = health_hosts(c, hosts);
+    uint64_t unreadable[CLUSTER_HOSTS_MAX];
+    size_t unreadable_count = 0;
     int64_t sent = 0;
     bool degraded = false; /* recorded replicas may be lost, so what looks like a move is urgent */
     for (size_t i = 0; i < count; i++) {
@@ -47,11 +50,15 @@ void client_load_tick(struct cluster *c)
         }
         *noted = (uint64_t)total;
         degraded = degraded || !hosts[i].up || hosts[i].cannot.serve;
+        if (hosts[i].cannot.serve) {
+            unreadable[unreadable_count++] = hosts[i].id;
+        }
     }
     if (sent >= BUSY_BYTES) {
         load->yield_until_ms = cluster_now(c) + YIELD_MS;
     }
     if (c->o.replicator != NULL && *c->o.replicator != NULL) {
+        replicator_set_unreadable(*c->o.replicator, unreadable, unreadable_count);
         replicator_set_yielding(*c->o.replicator,
                                 !degraded && cluster_now(c) < load->yield_until_ms,
                                 cluster_replicas(c->o.meta, c->o.replicas));

@@ -411,6 +411,13 @@ void replicator_set_yielding(struct replicator *r, bool yielding, unsigned repli
     w.yielding = yielding;
 }
 
+void replicator_set_unreadable(struct replicator *r, const uint64_t *hosts, size_t count)
+{
+    (void)r;
+    (void)hosts;
+    (void)count;
+}
+
 void replicator_stats(const struct replicator *r, struct replicator_stats *out)
 {
     (void)r;

@@ -180,27 +180,26 @@ static void two_passes_never_run_at_once(void **state)
     }
 }
 
-/* A pass finds more than may wait, and goes on when some are done. */
-static void a_bounded_number_of_repairs_waits(void **state)
+static void the_last_image_of_a_long_pass_may_be_repaired_first(void **state)
 {
     (void)state;
-    enum { IMAGES = QUEUE_MAX + 40 };
+    enum { IMAGES = 2 * WALK_SLICE + 40 };
     static struct chunk_id ids[IMAGES + 1];
-    unsigned most = 0;
+    uint64_t earlier = 0;
     for (unsigned n = 1; n <= IMAGES; n++) {
         saving(n);
         for (unsigned host = 1; host <= 2; host++) {
             check_ok(env_put(&c.envs[host], n, n));
             check_ok(env_seal(&c.envs[host], n, &n, 1, &ids[n]));
         }
-        activate(n, &ids[n], "[1,2]", "[1,2,3]");
+        activate(n, &ids[n], n < IMAGES ? "[1,2]" : "[1]", "[1,2,3]");
     }
     start(3);
     for (unsigned n = 0; n < 200000 && stats(3).present < IMAGES; n++) {
         virtual_step(&c.v, UINT64_MAX);
-        most = replicators[3]->queued > most ? replicators[3]->queued : most;
+        earlier = chunk_manifest_here(c.envs[3].chunks, &ids[IMAGES]) ? earlier : stats(3).present;
     }
-    check_int(most, QUEUE_MAX);
+    assert_in_range(earlier, 0, 2 * RUNNING_MAX);
     for (unsigned n = 1; n <= IMAGES; n++) {
         check_ok(env_manifest_has(&c.envs[3], &ids[n]));
     }
@@ -210,6 +209,7 @@ static void a_bounded_number_of_repairs_waits(void **state)
 TEST_MAIN(CASE(everything_is_checked_every_ten_minutes),
           CASE(a_lost_chunk_is_looked_for_soon_and_once),
           CASE(while_chunks_keep_getting_lost_they_are_looked_for_ever_more_rarely),
-          CASE(two_passes_never_run_at_once), CASE(a_bounded_number_of_repairs_waits),
+          CASE(two_passes_never_run_at_once),
+          CASE(the_last_image_of_a_long_pass_may_be_repaired_first),
           CASE(a_pass_takes_a_twentieth_of_the_time),
           CASE(while_the_disk_is_away_nothing_is_checked_or_fetched))

@@ -32,6 +32,7 @@ struct placement_host {
     bool lost;
     struct host_work cannot;
     int64_t available_bytes, total_bytes; /* -1 = unknown */
+    int64_t coming_bytes;                 /* see cluster_load_expect */
     unsigned weight;                      /* of its record; 100 is normal */
     unsigned flaws; /* besides those that the fields above stand for: see fitness_flaws */
 };
@@ -60,13 +61,17 @@ size_t placement_needed(const struct placement_host *hosts, size_t count, size_t
  * *total_out: the disk size of the host that sets the limit. -1: unknown. */
 int64_t placement_room(const struct placement_host *hosts, size_t count, size_t replicas,
                        int64_t *total_out);
-/* Chooses @replicas hosts for an image of @size bytes (-1 unknown). @prefer comes first if it can
- * store the image (it is the receiving host). Then come hosts in unused zones, and then the order
- * of a rendezvous hash of (image, host), weighted by free space. Hosts of last choice come at the
- * end. Hosts that are not up or have no room are left out. Returns the count (<= replicas). Same
- * input, same output. */
+/* Chooses @replicas hosts for an image of @size bytes (-1 unknown), by the rule of repair/room.h.
+ * Among hosts that are about equally full, @prefer comes first (it is the receiving host). Hosts of
+ * last choice come at the end. Hosts that are not up or have no room are left out. Returns the
+ * count (<= replicas). Same input, same output. */
 size_t placement_choose(const struct placement_host *hosts, size_t count, const char *image_id,
                         int64_t size, uint64_t prefer, size_t replicas, uint64_t *out);
+/* The same for the pieces of an upload, which should meet on the same hosts while those fill up.
+ * @prefer comes first if it has room, and the others hardly depend on how full they are. */
+size_t placement_choose_stable(const struct placement_host *hosts, size_t count,
+                               const char *image_id, int64_t size, uint64_t prefer, size_t replicas,
+                               uint64_t *out);
 /* The placement of an image that was just sealed on @have. It keeps every holder that belongs to
  * the cluster, and adds hosts while fewer than @replicas of them are up or were up lately. A lost
  * holder stays, but does not count. Returns the new count. */
@@ -111,6 +116,10 @@ void cluster_load_free(struct cluster_load *load);
 void cluster_load_set(struct cluster_load *load, const struct placement_host *hosts, size_t count);
 /* Copies a consistent state, and returns the count. Any thread. */
 size_t cluster_load_get(struct cluster_load *load, struct placement_host out[CLUSTER_HOSTS_MAX]);
+/* Reports show an upload only after its data has arrived, so uploads that begin together would all
+ * choose the same hosts. This adds @bytes to the `coming_bytes` of @host. They go away as that host
+ * fills up, or else within some seconds. Any thread. */
+void cluster_load_expect(struct cluster_load *load, uint64_t host, int64_t bytes);
 /* Bytes that uploads to this host announced and that have not arrived yet. Any thread. */
 void cluster_load_claim(struct cluster_load *load, int64_t more);
 int64_t cluster_load_claimed(struct cluster_load *load);

@@ -16,7 +16,8 @@ struct cluster_load {
     atomic_int know[ABILITY_COUNT]; /* enum hosts_know */
     atomic_llong claimed;
     _Atomic uint64_t
-        unanswered[CLUSTER_HOSTS_MAX]; /* hosts may share an entry: the last one wins */
+        unanswered[CLUSTER_HOSTS_MAX];         /* hosts may share an entry: the last one wins */
+    _Atomic int64_t coming[CLUSTER_HOSTS_MAX]; /* by the position in the table */
     /* Words, so that a copy that runs into a write only makes atomic loads. */
     _Atomic uint64_t words[CLUSTER_HOSTS_MAX * sizeof(struct placement_host) / 8 + 1];
 };
@@ -34,11 +35,40 @@ void cluster_load_free(struct cluster_load *load)
     free(load);
 }
 
+void cluster_load_expect(struct cluster_load *load, uint64_t host, int64_t bytes)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX] = {0};
+    size_t count = cluster_load_get(load, hosts);
+    for (size_t i = 0; i < count; i++) {
+        if (hosts[i].id == host) {
+            atomic_fetch_add(&load->coming[i], bytes);
+        }
+    }
+}
+
+/* Zeros, known chunks and failed uploads never arrive, so a part expires with each new table. */
+static void reduce_coming(struct cluster_load *load, const struct placement_host *now, size_t count)
+{
+    enum { EXPIRING_PART = 16 };
+    struct placement_host old[CLUSTER_HOSTS_MAX] = {0};
+    (void)cluster_load_get(load, old);
+    for (size_t i = 0; i < count; i++) {
+        int64_t coming = atomic_load(&load->coming[i]), gone = coming / EXPIRING_PART + 1;
+        bool same = old[i].id == now[i].id && now[i].available_bytes >= 0;
+        if (same && old[i].available_bytes > now[i].available_bytes) {
+            int64_t arrived = old[i].available_bytes - now[i].available_bytes;
+            gone = arrived > gone ? arrived : gone;
+        }
+        atomic_fetch_sub(&load->coming[i], same && gone < coming ? gone : coming);
+    }
+}
+
 void cluster_load_set(struct cluster_load *load, const struct placement_host *hosts, size_t count)
 {
     if (count > CLUSTER_HOSTS_MAX) {
         count = CLUSTER_HOSTS_MAX;
     }
+    reduce_coming(load, hosts, count);
     unsigned s = atomic_load_explicit(&load->sequence, memory_order_relaxed);
     atomic_store_explicit(&load->sequence, s + 1, memory_order_relaxed);
     atomic_thread_fence(memory_order_seq_cst);
@@ -68,6 +98,9 @@ size_t cluster_load_get(struct cluster_load *load, struct placement_host out[CLU
         }
         atomic_thread_fence(memory_order_seq_cst);
         if (atomic_load_explicit(&load->sequence, memory_order_relaxed) == s) {
+            for (size_t i = 0; i < count; i++) {
+                out[i].coming_bytes = atomic_load(&load->coming[i]);
+            }
             return count;
         }
     }

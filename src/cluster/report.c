@@ -125,6 +125,7 @@ static json_t *make_report(struct cluster *c)
     orphans_report(c, r);
     disks_report(c, r);
     job_report(c, r);
+    planner_report(c, r);
     history_report(r);
     if (c->o.on_report != NULL) {
         c->o.on_report(c->o.arg, r);

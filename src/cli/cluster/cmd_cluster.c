@@ -10,6 +10,7 @@
 #include "cli/health/checklist.h"
 #include "cli/host/sandbox.h"
 #include "tessera/model/reason.h"
+#include "tessera/base/hosts.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
@@ -131,24 +132,68 @@ static int set_virtual_ip(struct cli *cli, const char *address)
     return CLI_FAILED;
 }
 
-/* Only the join shows whether the cluster has a virtual IP. A cache has no checklist. */
+static const json_t *setting_named(const json_t *settings, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(settings); i++) {
+        const json_t *setting = json_array_get(settings, i);
+        if (strcmp(json_str_or(setting, "name", ""), name) == 0) {
+            return setting;
+        }
+    }
+    return NULL;
+}
+
+static bool keeps_images(const json_t *host)
+{
+    const json_t *roles = json_arr(host, "roles");
+    for (size_t i = 0; i < json_array_size(roles); i++) {
+        const char *role = json_string_value(json_array_get(roles, i));
+        if (role != NULL && strcmp(role, "image") == 0) {
+            return !hosts_left(host) && !json_bool(host, "drain", false);
+        }
+    }
+    return false;
+}
+
+/* Whoever adds a third host may expect more room from it. Nobody expects that of the second. */
+static void advise_on_room(const json_t *status, int64_t replicas)
+{
+    const json_t *hosts = json_arr(status, "hosts");
+    const char *self = json_str_or(status, "answered_by", "");
+    int64_t count = 0;
+    bool is_one = false;
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i);
+        if (keeps_images(host)) {
+            count++;
+            is_one = is_one || strcmp(json_str_or(host, "name", "?"), self) == 0;
+        }
+    }
+    if (is_one && count > 2 && count <= replicas) {
+        (void)fprintf(stderr,
+                      "tessera: `replicas` is %lld, so this host gets a replica of every image: it "
+                      "adds safety, but no room\n",
+                      (long long)replicas);
+    }
+}
+
+/* Only the join shows the cluster's settings. A cache has no checklist, and gets no advice. */
 static void advise_joined(struct cli *cli)
 {
     json_auto_t *status = NULL, *answer = NULL;
     enum sandbox_state state = sandbox_look(cli);
-    if ((state != SANDBOX_NO_UNIT && state != SANDBOX_CONTAINER) ||
-        cli_try(cli, "GET", "/v1/status", NULL, &status) != 200 ||
+    if (cli_try(cli, "GET", "/v1/status", NULL, &status) != 200 ||
         json_arr(status, "setup") == NULL ||
         cli_try(cli, "GET", "/v1/settings", NULL, &answer) != 200) {
         return;
     }
     const json_t *settings = json_arr(answer, "settings");
-    for (size_t i = 0; i < json_array_size(settings); i++) {
-        const json_t *setting = json_array_get(settings, i);
-        if (strcmp(json_str_or(setting, "name", ""), "virtual_ip") == 0 &&
-            json_str_or(setting, "value", "")[0] != '\0') {
-            sandbox_advise(state);
-        }
+    if ((state == SANDBOX_NO_UNIT || state == SANDBOX_CONTAINER) &&
+        json_str_or(setting_named(settings, "virtual_ip"), "value", "")[0] != '\0') {
+        sandbox_advise(state);
+    }
+    if (!cli->json) {
+        advise_on_room(status, json_int(setting_named(settings, "replicas"), "value", 0));
     }
 }
 

@@ -344,7 +344,7 @@ static void drain_shown(struct ask *ask, int status)
     json_set_int(out, "images_left", load != NULL ? (int64_t)load->held : 0);
     json_set_int(out, "bytes_left", load != NULL ? load->held_bytes : 0);
     json_set_int(out, "copies", (int64_t)ask->copies);
-    json_set_int(out, "bytes", ask->bytes);
+    json_set_int(out, "bytes", plan_on_disk(plan, ask->bytes));
     json_set_int(out, "room_bytes", room);
     json_set_int(out, "images_without_room", (int64_t)ask->without_room);
     json_set_int(out, "replicas", planner_replicas(ask->c));

@@ -1,15 +1,20 @@
 /* Which hosts store an image. These are pure functions of what is known about the hosts.
  *
- * A host's score for an image is a weighted rendezvous hash (-w / ln u, with u from the SHA-256 of
- * image and host). The same input gives the same choice everywhere. A host that joins or leaves
- * moves only its own share, and a host with more room gets more. A host in a zone that is not used
- * yet comes before all hosts in used zones. */
+ * Replicas go to the least full hosts, by the rule of repair/room.h. Taken strictly, that would
+ * send all uploads of a moment to the same hosts for the sake of a few bytes. So among hosts that
+ * are about equally full, the receiving one comes first, which saves a transfer, and then a score
+ * decides. That is a weighted rendezvous hash (-w / ln u, with u from the SHA-256 of image and
+ * host), so the same input gives the same choice everywhere. Pieces go by the score alone. */
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "tessera/base/digest.h"
 #include "tessera/cluster.h"
+#include "tessera/repair/room.h"
+
+/* Hosts whose fullness differs by less count as about equally full. */
+static const double about_equal = 0.01;
 
 /* -1: unknown. */
 static int64_t usable_bytes(const struct placement_host *h)
@@ -147,50 +152,107 @@ static bool zone_used(const struct placement_host *hosts, size_t count, const ui
 
 typedef bool (*fits_fn)(const struct placement_host *h, int64_t size);
 
+struct choice {
+    const struct placement_host *hosts;
+    size_t count;
+    const char *image_id;
+    int64_t size;
+    uint64_t prefer;
+    size_t replicas;
+    bool stable; /* how full the hosts are does not count */
+};
+
+/* A host that has not reported its space counts as the average of those that have. The image counts
+ * half, because the host will be as far below its share without it as above with it. */
+static double fullness(const struct choice *c, const struct placement_host *h)
+{
+    bool known = h->total_bytes > 0 && h->available_bytes >= 0;
+    const struct placement_host *from = known ? h : c->hosts;
+    double used = 0, total = 0;
+    for (size_t i = 0; i < (known ? 1 : c->count); i++) {
+        if (from[i].total_bytes > 0 && from[i].available_bytes >= 0) {
+            used += (double)(from[i].total_bytes - from[i].available_bytes) +
+                    (double)from[i].coming_bytes + (c->size > 0 ? (double)c->size / 2 : 0);
+            total += (double)from[i].total_bytes;
+        }
+    }
+    return total > 0 ? used / total : 0;
+}
+
+/* From 0 for the highest score to 1 for the lowest, and -1 for the preferred host. */
+static double handicap(const struct choice *c, const struct placement_host *h)
+{
+    enum { USUAL_SCORE = 100 };
+    return h->id == c->prefer ? -1 : USUAL_SCORE / (USUAL_SCORE + score(h, c->image_id));
+}
+
+/* A host holds at most one replica of an image. So if it has more than one replica's share of all
+ * room, each image that leaves it out uses up the others, and makes a part of its room useless.
+ * Returns that share, of the hosts that are not chosen yet. */
+static double room_share(const struct choice *c, const uint64_t *chosen, size_t n, fits_fn fits)
+{
+    size_t candidates = 0, left = c->replicas > n ? c->replicas - n : 1;
+    double room = 0;
+    for (const struct placement_host *h = c->hosts; h < c->hosts + c->count; h++) {
+        if (fits(h, c->size) && !hosts_contain(chosen, n, h->id)) {
+            room += h->available_bytes >= 0 ? (double)h->available_bytes : HUGE_VAL;
+            candidates++;
+        }
+    }
+    return candidates > left && !c->stable ? room / (double)left : HUGE_VAL;
+}
+
 /* The best host that is not chosen yet, or NULL. */
-static const struct placement_host *best(const struct placement_host *hosts, size_t count,
-                                         const char *image_id, int64_t size, const uint64_t *chosen,
-                                         size_t n, fits_fn fits)
+static const struct placement_host *best(const struct choice *c, const uint64_t *chosen, size_t n,
+                                         fits_fn fits)
 {
     const struct placement_host *pick = NULL;
-    double pick_score = 0;
-    bool pick_new_zone = false;
-    for (size_t i = 0; i < count; i++) {
-        if (!fits(&hosts[i], size) || hosts_contain(chosen, n, hosts[i].id)) {
+    struct room_rank pick_rank = {0};
+    double share = room_share(c, chosen, n, fits);
+    for (const struct placement_host *h = c->hosts; h < c->hosts + c->count; h++) {
+        if (!fits(h, c->size) || hosts_contain(chosen, n, h->id)) {
             continue;
         }
-        double s = score(&hosts[i], image_id);
-        bool new_zone = !zone_used(hosts, count, chosen, n, hosts[i].zone);
-        bool last = placement_is_last_choice(&hosts[i]),
+        struct room_rank rank = {.new_zone = !zone_used(c->hosts, c->count, chosen, n, h->zone),
+                                 .fullness = (c->stable ? 0 : fullness(c, h)) +
+                                             about_equal * handicap(c, h)};
+        if ((double)h->available_bytes > share) {
+            rank.fullness = -1; /* before an empty one */
+        }
+        bool last = placement_is_last_choice(h),
              pick_last = pick != NULL && placement_is_last_choice(pick);
-        if (pick == NULL || (pick_last && !last) ||
-            (last == pick_last &&
-             ((new_zone && !pick_new_zone) || (new_zone == pick_new_zone && s > pick_score)))) {
-            pick = &hosts[i];
-            pick_score = s;
-            pick_new_zone = new_zone;
+        if (pick == NULL ||
+            (last != pick_last ? pick_last : room_rank_is_better(rank, pick_rank))) {
+            pick = h;
+            pick_rank = rank;
         }
     }
     return pick;
 }
 
-size_t placement_choose(const struct placement_host *hosts, size_t count, const char *image_id,
-                        int64_t size, uint64_t prefer, size_t replicas, uint64_t *out)
+static size_t choose(const struct choice *c, uint64_t *out)
 {
+    const struct placement_host *h;
     size_t n = 0;
-    const struct placement_host *first = find(hosts, count, prefer);
-    if (replicas > 0 && first != NULL && can_take(first, size) &&
-        !placement_is_last_choice(first)) {
-        out[n++] = prefer;
-    }
-    while (n < replicas) {
-        const struct placement_host *h = best(hosts, count, image_id, size, out, n, can_take);
-        if (h == NULL) {
-            break;
-        }
+    while (n < c->replicas && (h = best(c, out, n, can_take)) != NULL) {
         out[n++] = h->id;
     }
     return n;
+}
+
+size_t placement_choose(const struct placement_host *hosts, size_t count, const char *image_id,
+                        int64_t size, uint64_t prefer, size_t replicas, uint64_t *out)
+{
+    const struct choice c = {hosts, count, image_id, size, prefer, replicas, .stable = false};
+    return choose(&c, out);
+}
+
+size_t placement_choose_stable(const struct placement_host *hosts, size_t count,
+                               const char *image_id, int64_t size, uint64_t prefer, size_t replicas,
+                               uint64_t *out)
+{
+    const struct choice c = {hosts, count, image_id, size, prefer, replicas, .stable = true};
+    return choose(&c, out);
 }
 
 static bool can_take_now(const struct placement_host *h, int64_t size)
@@ -209,6 +271,8 @@ size_t placement_repair(const struct placement_host *hosts, size_t count, const 
                         int64_t size, const uint64_t *have, size_t have_count, size_t replicas,
                         uint64_t *out, size_t out_max)
 {
+    const struct choice c = {
+        .hosts = hosts, .count = count, .image_id = image_id, .size = size, .replicas = replicas};
     size_t n = 0, counted = 0;
     for (size_t i = 0; i < have_count && n < out_max; i++) {
         const struct placement_host *h = find(hosts, count, have[i]);
@@ -220,7 +284,7 @@ size_t placement_repair(const struct placement_host *hosts, size_t count, const 
     static const fits_fn order[] = {can_take_now, may_take_later};
     for (size_t o = 0; o < 2; o++) {
         while (counted < replicas && n < out_max) {
-            const struct placement_host *h = best(hosts, count, image_id, size, out, n, order[o]);
+            const struct placement_host *h = best(&c, out, n, order[o]);
             if (h == NULL) {
                 break;
             }

@@ -65,6 +65,8 @@ void plan_begin(struct plan *p, const struct plan_host *hosts, size_t count, uns
     unsigned stay = 0;
     memset(p, 0, sizeof(*p));
     p->balance = balance;
+    p->least = least;
+    p->density = 1;
     p->count = count < PLAN_HOSTS_MAX ? count : PLAN_HOSTS_MAX;
     for (size_t i = 0; i < p->count; i++) {
         size_t at = slot_of(hosts[i].id);
@@ -106,6 +108,43 @@ bool plan_follow(struct plan *p, const struct plan_host *hosts, size_t count)
     return true;
 }
 
+/* --- what the disks hold -------------------------------------------------------------------- */
+
+static int64_t stored_on(const struct plan *p, size_t host)
+{
+    int64_t stored = p->hosts[host].stored, recorded = p->loads[host].recorded;
+    return stored > 0 && stored < recorded ? stored : recorded;
+}
+
+static void density_set(struct plan *p)
+{
+    double stored = 0, recorded = 0;
+    for (size_t i = 0; i < p->count; i++) {
+        if (p->hosts[i].stored > 0) {
+            stored += (double)stored_on(p, i);
+            recorded += (double)p->loads[i].recorded;
+        }
+    }
+    p->density = recorded > 0 ? stored / recorded : 1;
+}
+
+int64_t plan_on_disk(const struct plan *p, int64_t bytes)
+{
+    return (int64_t)((double)bytes * p->density);
+}
+
+int64_t plan_on_host(const struct plan *p, size_t host, int64_t bytes)
+{
+    int64_t recorded = p->loads[host].recorded;
+    if (p->hosts[host].stored <= 0) {
+        return plan_on_disk(p, bytes);
+    }
+    if (bytes >= recorded) {
+        return stored_on(p, host) + plan_on_disk(p, bytes - recorded);
+    }
+    return (int64_t)((double)stored_on(p, host) / (double)recorded * (double)bytes);
+}
+
 /* --- shares --------------------------------------------------------------------------------- */
 
 /* Works out how many of @bytes each host should hold, in proportion to its share. A very large host
@@ -144,6 +183,7 @@ void plan_counted(struct plan *p)
         p->loads[i].before = p->loads[i].used;
         bytes += p->loads[i].shares ? (double)p->loads[i].used : 0;
     }
+    density_set(p);
     targets_set(p, bytes);
     for (size_t i = 0; i < p->count; i++) {
         double away = (double)p->loads[i].used - p->loads[i].target;

@@ -8,6 +8,9 @@
  * old one, and an image never has fewer good replicas because of a move. A lost host keeps its
  * place in the list. When it comes back, the replicas that were made in its place are deleted.
  *
+ * Images share chunks, so the sum of their sizes may be far more than a disk holds. The plan counts
+ * in those sizes, and converts them by what the hosts report wherever the disks matter.
+ *
  * Use: plan_begin, plan_count for each image, plan_counted, plan_next for each image. The first
  * round is enough if plan_count returned false for all images. Images may be added and deleted in
  * between. */
@@ -41,6 +44,7 @@ struct plan_host {
     bool full;              /* replicas are waiting there for room */
     bool left_out;          /* the plan of the running rebalance gave it no replicas */
     int64_t room, capacity; /* bytes free for replicas, and of the disk; -1 = unknown */
+    int64_t stored;         /* its replicas take at most so many bytes of its disks; 0 = unknown */
 };
 
 struct plan_copy {
@@ -64,12 +68,15 @@ struct plan_change {
     bool solid;      /* as many replicas as wanted exist, without those on leaving hosts */
     bool short_of;   /* no other host can take one */
     bool roomless;   /* the cause is a lack of room, and not that hosts are away or closed */
+    bool at_line;    /* a replica is not made because of the near-full line (repair/room.h) */
+    bool replaces;   /* a lost host has a replica */
 };
 
 /* The replicas that a host has and keeps. */
 struct plan_load {
     int64_t before, used; /* as counted, and with the changes since */
     int64_t coming;       /* the part of `used` that must still be fetched */
+    int64_t recorded;     /* all replicas that it has now, including those that it gives up */
     uint64_t held;        /* images that a leaving host must keep for now */
     int64_t held_bytes;
     uint64_t waiting;     /* those of the held images that wait for other hosts, or for upgrades */
@@ -85,6 +92,9 @@ struct plan {
     size_t count;
     unsigned replicas; /* how many are wanted, as far as there are hosts */
     unsigned most;     /* how many an image can have that wants more */
+    unsigned least;    /* write_replicas */
+    bool line_unknown; /* the hosts' room is outdated, so nothing that stops at the line is added */
+    double density;    /* bytes on the disks for each byte of a replica, on average */
     bool balance;      /* a rebalance was ordered: fill the hosts alike */
     bool uneven;       /* and there is something to move */
     int64_t image_bytes, lacking_bytes;
@@ -108,6 +118,10 @@ void plan_counted(struct plan *p);
 void plan_next(struct plan *p, const struct plan_image *image, struct plan_change *out);
 /* How many replicas this image should have, as far as there are hosts. */
 unsigned plan_wanted(const struct plan *p, const struct plan_image *image);
+/* After the first round: about how much of the disks new replicas of @bytes take. */
+int64_t plan_on_disk(const struct plan *p, int64_t bytes);
+/* The same for the host with index @host, if its replicas had @bytes in all. */
+int64_t plan_on_host(const struct plan *p, size_t host, int64_t bytes);
 /* The index of a host in p->hosts, or -1. */
 int plan_find(const struct plan *p, uint64_t id);
 

@@ -21,6 +21,31 @@ int64_t planner_room(int64_t available_bytes)
     return available_bytes > HOST_RESERVE_BYTES ? available_bytes - HOST_RESERVE_BYTES : 0;
 }
 
+/* A witness may lead, and has no chunk store to ask. 0: the record cannot be read. */
+static int64_t read_chunk_bytes(struct cluster *c)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *record = NULL;
+    if (meta_view_open(c->o.meta, &view) != 0 || meta_cluster_get(view, &record) != 0) {
+        return 0;
+    }
+    return json_int(record, "chunk_bytes", 0);
+}
+
+/* The used space includes other files, and a chunk may be short. So both figures are too high, and
+ * the lower one is the better. */
+int64_t planner_stored(struct cluster *c, const struct host_report *report)
+{
+    if (report->available_bytes < 0 || report->total_bytes < report->available_bytes ||
+        report->chunks <= 0) {
+        return 0;
+    }
+    int64_t used = report->total_bytes - report->available_bytes;
+    int64_t chunk_bytes = read_chunk_bytes(c);
+    return chunk_bytes > 0 && report->chunks <= used / chunk_bytes ? report->chunks * chunk_bytes
+                                                                   : used;
+}
+
 static void read_host(struct cluster *c, const struct placement_host *known,
                       const struct host *record, struct plan_host *out)
 {
@@ -37,6 +62,7 @@ static void read_host(struct cluster *c, const struct placement_host *known,
     out->steady = out->sure = heard && report->disk == REPORT_DISK_OK && !in_maintenance;
     out->blind = failed_disks_any(report);
     out->full = report->replicas_no_room > 0;
+    out->stored = out->blind ? 0 : planner_stored(c, report);
     out->capacity = known->total_bytes;
     out->room = known->cannot.commit ? 0 : planner_room(known->available_bytes);
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cluster/placement/plan.h"
+#include "tessera/repair/room.h"
 
 /* A host that matters for the image. */
 struct spot {
@@ -21,7 +22,9 @@ struct draft {
     struct plan *p;
     int64_t size;
     unsigned want, stay, count;
-    bool ordered; /* the order of the placement decides who stays */
+    unsigned good;         /* replicas on hosts that are not lost */
+    bool replaces, drains; /* a lost host has a replica; a leaving one has, or may have */
+    bool ordered;          /* the order of the placement decides who stays */
     struct spot spots[PLAN_COPIES_MAX + 2 * REPLICA_HOSTS_MAX];
 };
 
@@ -33,6 +36,19 @@ static bool is_unseen(const struct draft *d, const struct spot *s)
 
 /* --- who stays ------------------------------------------------------------------------------ */
 
+static bool stops_at_line(const struct draft *d, unsigned copies)
+{
+    return !d->drains && room_stops_at_line(copies, d->p->least);
+}
+
+/* Whether the host was to replace a lost replica, and has reached its near-full line first. */
+static bool has_stopped_at_line(const struct draft *d, const struct spot *s)
+{
+    const struct plan_host *h = &d->p->hosts[s->host];
+    return !s->present && h->full && d->replaces && stops_at_line(d, d->good) && h->room >= 0 &&
+           room_before_line(h->room, h->capacity) < d->size;
+}
+
 /* Whether the host can be one of those that keep the image. It cannot if it is lost or being
  * drained. Nor can it if it has yet to fetch the replica and has no room for it, because another
  * host may have room. */
@@ -40,7 +56,7 @@ static bool can_stay(const struct draft *d, const struct spot *s)
 {
     const struct plan_host *h = &d->p->hosts[s->host];
     bool stuck = !s->present && h->full && h->room >= 0 && h->room < d->size;
-    return !h->lost && !h->leaving && !stuck;
+    return !h->lost && !h->leaving && !stuck && !has_stopped_at_line(d, s);
 }
 
 /* The lower the rank, the sooner a host is chosen to stay. Normally placed replicas that exist come
@@ -104,6 +120,19 @@ unsigned plan_wanted(const struct plan *p, const struct plan_image *image)
     return want < REPLICA_HOSTS_MAX ? want : REPLICA_HOSTS_MAX;
 }
 
+static void count_copies(struct draft *d)
+{
+    d->good = 0;
+    d->replaces = d->drains = false;
+    for (unsigned i = 0; i < d->count; i++) {
+        const struct spot *s = &d->spots[i];
+        const struct plan_host *h = &d->p->hosts[s->host];
+        d->good += s->present && !h->lost;
+        d->replaces = d->replaces || (s->present && h->lost);
+        d->drains = d->drains || (h->leaving && (s->present || is_unseen(d, s)));
+    }
+}
+
 /* Makes the spots, and chooses who stays. If the image has more hosts than it needs and too few
  * zones, a move into another zone may be under way. The order of the placement is then tried, and
  * used if it gives more zones. */
@@ -120,6 +149,7 @@ static void draft_begin(struct draft *d, struct plan *p, const struct plan_image
                 .host = host, .placed = i < image->placed, .present = image->copies[i].present};
         }
     }
+    count_copies(d);
     pick_holders(d, p->balance);
     if (!p->balance && d->count > d->stay && lacks_zones(d)) {
         unsigned zones = zones_used(d, -1, -1);
@@ -152,10 +182,19 @@ static bool is_spot(const struct draft *d, int host)
     return false;
 }
 
+/* Many replicas take about as much room as the average says, but a single one may share nothing. */
 static bool has_room(const struct draft *d, int host)
 {
     const struct plan_host *h = &d->p->hosts[host];
-    return h->room < 0 || h->room - d->p->loads[host].coming >= d->size;
+    return h->room < 0 || h->room - plan_on_disk(d->p, d->p->loads[host].coming) >= d->size;
+}
+
+/* This counts the full sizes. If the replicas turn out smaller, a later walk adds more. */
+static bool has_room_before_line(const struct draft *d, int host)
+{
+    const struct plan_host *h = &d->p->hosts[host];
+    int64_t room = room_before_line(h->room, h->capacity);
+    return room < 0 || (!d->p->line_unknown && room - d->p->loads[host].coming >= d->size);
 }
 
 static double fullness(const struct draft *d, int host)
@@ -163,23 +202,26 @@ static double fullness(const struct draft *d, int host)
     return (double)(d->p->loads[host].used + d->size) / d->p->loads[host].share;
 }
 
-/* The best host that has nothing of the image. A host in an unused zone comes first, and then the
- * emptiest one. @up: only a host that can begin at once. */
-static int best_new(const struct draft *d, bool up)
+/* The best host that has nothing of the image, or -1. @up: only a host that can begin at once.
+ * @line: only one that has room before its near-full line. */
+static int best_new(const struct draft *d, bool up, bool line)
 {
     int best = -1;
-    unsigned best_zones = 0;
+    unsigned zones = zones_used(d, -1, -1);
+    struct room_rank best_rank = {0};
     for (int i = 0; i < (int)d->p->count; i++) {
         const struct plan_host *h = &d->p->hosts[i];
-        if (h->lost || h->leaving || h->closed || (up && !h->up) || !has_room(d, i) ||
-            is_spot(d, i)) {
+        bool fits = line ? has_room_before_line(d, i) : has_room(d, i);
+        if (h->lost || h->leaving || h->closed || (up && !h->up) || !fits || is_spot(d, i)) {
             continue;
         }
-        unsigned zones = zones_used(d, -1, i);
-        if (best < 0 || zones > best_zones ||
-            (zones == best_zones && fullness(d, i) < fullness(d, best))) {
+        const struct plan_load *load = &d->p->loads[i];
+        struct room_rank rank = {
+            .new_zone = zones_used(d, -1, i) > zones,
+            .fullness = (double)plan_on_host(d->p, (size_t)i, load->used + d->size) / load->share};
+        if (best < 0 || room_rank_is_better(rank, best_rank)) {
             best = i;
-            best_zones = zones;
+            best_rank = rank;
         }
     }
     return best;
@@ -196,10 +238,9 @@ static void load_add(struct draft *d, int host, bool present)
  * Such a host is marked as one that a drain waits for. */
 static bool lacks_only_room(const struct draft *d)
 {
-    bool roomless = false, awaited = false, drained = false;
+    bool roomless = false, awaited = false;
     for (unsigned i = 0; i < d->count; i++) {
         const struct plan_host *h = &d->p->hosts[d->spots[i].host];
-        drained = drained || (h->leaving && (d->spots[i].present || is_unseen(d, &d->spots[i])));
         roomless = roomless || (!d->spots[i].stays && !h->lost && !h->leaving);
     }
     for (int i = 0; i < (int)d->p->count; i++) {
@@ -210,9 +251,22 @@ static bool lacks_only_room(const struct draft *d)
         bool fits = h->lost || has_room(d, i);
         roomless = roomless || !fits;
         awaited = awaited || fits;
-        d->p->loads[i].awaited = d->p->loads[i].awaited || (fits && drained && !h->steady);
+        d->p->loads[i].awaited = d->p->loads[i].awaited || (fits && d->drains && !h->steady);
     }
     return roomless && !awaited;
+}
+
+/* Whether the image has lost no host, but one of its hosts lacks the replica and has no room for
+ * it, as after the failure of a disk. */
+static bool may_mend_damage(const struct draft *d)
+{
+    for (unsigned i = 0; i < d->count && !d->replaces; i++) {
+        const struct plan_host *h = &d->p->hosts[d->spots[i].host];
+        if (!h->lost && !h->leaving && !can_stay(d, &d->spots[i])) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Gives an image with too few hosts new ones. If not enough are found, placed hosts that have no
@@ -220,9 +274,11 @@ static bool lacks_only_room(const struct draft *d)
 static void add_hosts(struct draft *d, struct plan_change *out)
 {
     while (d->stay < d->want) {
-        int host = best_new(d, true);
-        host = host >= 0 ? host : best_new(d, false); /* it fetches its replica when it is back */
+        bool line = stops_at_line(d, d->stay) && !may_mend_damage(d);
+        int host = best_new(d, true, line);
+        host = host >= 0 ? host : best_new(d, false, line); /* it fetches when it is back */
         if (host < 0) {
+            out->at_line = line && best_new(d, false, false) >= 0;
             break;
         }
         d->spots[d->count++] = (struct spot){.host = host, .stays = true};
@@ -236,7 +292,8 @@ static void add_hosts(struct draft *d, struct plan_change *out)
         /* there is no room anywhere, so the replica may wait where it is */
         struct spot *s = &d->spots[i];
         const struct plan_host *h = &d->p->hosts[s->host];
-        if (!s->stays && s->placed && !s->present && !h->lost && !h->leaving) {
+        if (!s->stays && s->placed && !s->present && !h->lost && !h->leaving &&
+            !has_stopped_at_line(d, s)) {
             s->stays = true;
             d->stay++;
         }
@@ -437,6 +494,7 @@ bool plan_count(struct plan *p, const struct plan_image *image)
     bool moving = false;
     for (unsigned i = 0; i < d.count; i++) {
         struct plan_load *load = &p->loads[d.spots[i].host];
+        load->recorded += d.spots[i].present ? d.size : 0;
         if (d.spots[i].stays) {
             moving = moving || !d.spots[i].present;
             load_add(&d, d.spots[i].host, d.spots[i].present);
@@ -456,7 +514,8 @@ void plan_next(struct plan *p, const struct plan_image *image, struct plan_chang
     struct draft d;
     draft_begin(&d, p, image);
     out->copies = 0;
-    out->short_of = out->roomless = false;
+    out->short_of = out->roomless = out->at_line = false;
+    out->replaces = d.replaces;
     out->solid = is_solid(&d);
     if (!out->solid) {
         add_hosts(&d, out);

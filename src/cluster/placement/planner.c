@@ -28,7 +28,8 @@ enum {
     INFLIGHT_MAX = 32,
     EVERY_MS = 30000,
     SOON_MS = 250,
-    SHARE = 20, /* a walk may take a twentieth of the loop's time */
+    REPORTED_MS = 3000, /* until the hosts have reported the room that new replicas took */
+    SHARE = 20,         /* a walk may take a twentieth of the loop's time */
 };
 
 struct planner {
@@ -41,6 +42,9 @@ struct planner {
     bool saw_moves;         /* the last walk moved replicas, or found some on their way */
     uint64_t asked_index;   /* the applied index at the last planner_catch_up */
     uint64_t next_ms;       /* when a walk begins although nobody wants one */
+    bool copied, met_line;  /* this walk has added replicas; it has left some out at the line */
+    uint64_t at_line, at_line_before; /* see planner_report: of this walk, and of the last one */
+    uint64_t line_known_ms;           /* see finish() */
 };
 
 struct planner *planner_new(void)
@@ -75,6 +79,14 @@ bool planner_saw_moves(const struct cluster *c)
     return c->placement->planner->saw_moves;
 }
 
+void planner_report(struct cluster *c, json_t *report)
+{
+    uint64_t count = c->placement->planner->at_line_before;
+    if (c->leader && count > 0) {
+        json_set_int(report, "replicas_at_line", (int64_t)count);
+    }
+}
+
 void planner_end(struct cluster *c)
 {
     struct planner *planner = c->placement->planner;
@@ -105,6 +117,10 @@ static void placed(struct cluster *c, void *arg, int status, json_t *result, con
 static bool place(void *arg, const struct plan_record *record, const struct plan_change *change)
 {
     struct cluster *c = arg;
+    struct planner *planner = c->placement->planner;
+    planner->copied = planner->copied || change->copies > 0;
+    planner->met_line = planner->met_line || change->at_line;
+    planner->at_line += change->at_line && change->replaces;
     if (!change->changed) {
         return true;
     }
@@ -112,7 +128,6 @@ static bool place(void *arg, const struct plan_record *record, const struct plan
     for (size_t i = 0; i < change->count; i++) {
         json_array_append_new(ids, json_integer((json_int_t)change->placement[i]));
     }
-    struct planner *planner = c->placement->planner;
     tsr_assert(planner->walking && planner->in_flight < INFLIGHT_MAX);
     planner->changes++;
     planner->in_flight++;
@@ -180,7 +195,9 @@ static bool begin(struct cluster *c, const struct plan_host *hosts, size_t count
     json_auto_t *order = planner_order(c);
     plan_walk_begin(planner->walk, hosts, count, planner_replicas(c), planner_least(c),
                     planner_is_running(order));
-    planner->changes = 0;
+    planner->walk->plan.line_unknown = cluster_now(c) < planner->line_known_ms;
+    planner->changes = planner->at_line = 0;
+    planner->copied = planner->met_line = false;
     planner->walking = true;
     return true;
 }
@@ -194,7 +211,13 @@ static void finish(struct cluster *c)
     if (plan->balance && !moving) {
         end_order(c);
     }
-    planner->saw_moves = moving;
+    /* A replica is recorded before its host reports less room. In between, the next walk would give
+     * the room before the line away a second time. */
+    if (planner->copied && planner->met_line && !plan->line_unknown) {
+        planner->line_known_ms = cluster_now(c) + REPORTED_MS;
+    }
+    planner->at_line_before = planner->at_line;
+    planner->saw_moves = moving || plan->line_unknown;
     planner_end(c);
 }
 

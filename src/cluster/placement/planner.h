@@ -22,6 +22,11 @@ size_t planner_hosts(struct cluster *c, struct plan_host out[CLUSTER_HOSTS_MAX])
 json_t *planner_outdated(struct cluster *c, const struct hosts *hosts);
 /* How much of a host's free space replicas may take; -1: it is not known. */
 int64_t planner_room(int64_t available_bytes);
+/* How much of a host's disks its image data takes at most; 0: none, or it is not known. */
+int64_t planner_stored(struct cluster *c, const struct host_report *report);
+/* The leader adds `replicas_at_line` to its report: the number of images whose lost replica is not
+ * replaced because of the near-full line. */
+void planner_report(struct cluster *c, json_t *report);
 /* How many replicas are wanted, according to the cluster's setting or else this host's. */
 unsigned planner_replicas(struct cluster *c);
 /* How many hosts must be left after a drain. */

@@ -82,12 +82,14 @@ static json_t *show_hosts(const struct hosts *hosts, const struct plan *plan, in
     for (size_t i = 0; i < plan->count; i++) {
         const struct plan_load *load = &plan->loads[i];
         const struct host *host = hosts_by_id(hosts, plan->hosts[i].id);
-        json_array_append_new(
-            list, json_pack("{s:s?,s:I,s:I,s:I,s:I}", "host", host != NULL ? host->name : NULL,
-                            "bytes_before", (json_int_t)load->before, "bytes_after",
-                            (json_int_t)load->used, "bytes_to_fetch", (json_int_t)load->coming,
-                            "total_bytes", (json_int_t)plan->hosts[i].capacity));
-        *most_out = load->coming > *most_out ? load->coming : *most_out;
+        int64_t coming = plan_on_disk(plan, load->coming);
+        json_t *row = json_pack("{s:s?}", "host", host != NULL ? host->name : NULL);
+        json_set_int(row, "bytes_before", plan_on_host(plan, i, load->before));
+        json_set_int(row, "bytes_after", plan_on_host(plan, i, load->used));
+        json_set_int(row, "bytes_to_fetch", coming);
+        json_set_int(row, "total_bytes", plan->hosts[i].capacity);
+        json_array_append_new(list, row);
+        *most_out = coming > *most_out ? coming : *most_out;
     }
     return list;
 }
@@ -108,7 +110,7 @@ static void show_plan(struct cluster_op *op, const struct ask *ask)
     json_set_int(out, "images", (int64_t)ask->images);
     json_set_int(out, "images_moving", (int64_t)ask->walk.plan.moving);
     json_set_int(out, "copies", (int64_t)ask->copies);
-    json_set_int(out, "bytes", ask->bytes);
+    json_set_int(out, "bytes", plan_on_disk(&ask->walk.plan, ask->bytes));
     json_object_set_new(out, "hosts", show_hosts(hosts, &ask->walk.plan, &most));
     json_object_set_new(out, "waits_for_upgrade", planner_outdated(ask->c, hosts));
     json_set_int(out, "seconds", most / usual_rate);

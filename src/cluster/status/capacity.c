@@ -7,6 +7,10 @@
 #include "cluster/members/hosts.h"
 #include "cluster/placement/planner.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/model/warning.h"
+#include "tessera/repair/room.h"
 
 static int largest_first(const void *a, const void *b)
 {
@@ -72,4 +76,81 @@ json_t *capacity_render(struct capacity capacity)
     json_set_int(out, "free_bytes", capacity.free_bytes);
     json_set_int(out, "replicas", capacity.replicas);
     return out;
+}
+
+/* --- the loss of a host --------------------------------------------------------------------- */
+
+struct spaces {
+    const char *names[CLUSTER_HOSTS_MAX];
+    int64_t limits[CLUSTER_HOSTS_MAX]; /* how much image data each would hold when repairs stop */
+    int64_t stored;                    /* on all of them */
+    size_t count;
+};
+
+/* False: a host is down, is being drained or has not reported, so the sums would mislead. */
+static bool read_spaces(struct cluster *c, const struct hosts *records, bool line,
+                        struct spaces *out)
+{
+    hosts_each(host, records) {
+        const struct host_report *report = health_report(c, host->id);
+        if (host->role != HOST_IMAGE || out->count == CLUSTER_HOSTS_MAX) {
+            continue;
+        }
+        if (host->state != HOST_UP || host->leaving || !knows_space(report)) {
+            return false;
+        }
+        int64_t stored = planner_stored(c, report), room = planner_room(report->available_bytes);
+        out->stored += stored;
+        out->names[out->count] = host->name;
+        out->limits[out->count++] =
+            stored + (line ? room_before_line(room, report->total_bytes) : room);
+    }
+    return true;
+}
+
+void capacity_note(struct cluster *c, const struct hosts *records, json_t *notes)
+{
+    struct spaces s = {0};
+    buf_auto_t names = {0};
+    size_t named = 0;
+    unsigned replicas = planner_replicas(c);
+    /* A single replica leaves nothing to copy, and with one on each host there is nowhere to. */
+    if (records == NULL || replicas < 2 ||
+        !read_spaces(c, records, room_stops_at_line(replicas - 1, planner_least(c)), &s) ||
+        s.count <= replicas) {
+        return;
+    }
+    for (size_t i = 0; i < s.count; i++) {
+        int64_t limit = s.limits[i];
+        s.limits[i] = 0;
+        if (capacity_usable(s.limits, s.count, replicas) < s.stored / replicas) {
+            (void)buf_printf(&names, "%s%s", named++ > 0 ? " or " : "", s.names[i]);
+        }
+        s.limits[i] = limit;
+    }
+    if (names.data != NULL) {
+        warning_add(notes, (struct warning){.code = "NO_ROOM_TO_REPLACE"},
+                    "if %s is lost, its replicas would not all fit on the other hosts, so some "
+                    "images would have one fewer until you add a disk or a host",
+                    named == s.count ? "a host" : names.data);
+    }
+}
+
+void capacity_warnings(const struct hosts *hosts, json_t *list)
+{
+    hosts_each(host, hosts) {
+        int64_t count = json_int(host->report.json, "replicas_at_line", 0);
+        char images[COUNT_TEXT];
+        if (!host->leader || count <= 0) {
+            continue;
+        }
+        json_t *warning = warning_add(
+            list, (struct warning){.code = "REPLICAS_LOW", .reason = "near_full"},
+            "the lost replicas of %s are not replaced: repair stops at the near-full line, so that "
+            "there is still room for uploads",
+            str_count(images, count, "image"));
+        json_set_int(warning, "count", count);
+        json_set_str(warning, "remedy",
+                     "Bring the lost host back, add a disk or a host, or delete images.");
+    }
 }

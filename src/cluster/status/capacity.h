@@ -16,4 +16,10 @@ struct capacity capacity_read(struct cluster *c);
 /* Returns the member `capacity` of a status, as a new reference. */
 json_t *capacity_render(struct capacity capacity);
 
+struct hosts;
+/* Adds a note if the other hosts have no room to replace the replicas of a host that fails. */
+void capacity_note(struct cluster *c, const struct hosts *records, json_t *notes);
+/* Adds a warning if that has happened, and repairs have stopped at the near-full line. */
+void capacity_warnings(const struct hosts *hosts, json_t *list);
+
 #endif

@@ -17,6 +17,7 @@
 #include "tessera/base/str.h"
 #include "tessera/model/warning.h"
 #include "tessera/meta/soft_delete.h"
+#include "tessera/repair/room.h"
 
 struct lacking {
     uint64_t count;
@@ -97,12 +98,13 @@ static void add_images(struct cluster *c, struct lacking *l, json_t *parts)
     }
 }
 
-/* The hosts that have reported less room than @bytes. */
+/* The hosts that have reported less room than @bytes before their near-full line. */
 static uint64_t too_small(struct cluster *c, const struct tolerance *t, int64_t bytes)
 {
     uint64_t set = 0;
     for (size_t i = 0; i < t->count; i++) {
-        int64_t room = planner_room(health_report(c, t->hosts[i].id)->available_bytes);
+        const struct host_report *report = health_report(c, t->hosts[i].id);
+        int64_t room = room_before_line(planner_room(report->available_bytes), report->total_bytes);
         set |= room >= 0 && room < bytes ? host_set_of(i) : 0;
     }
     return set;

@@ -138,6 +138,7 @@ void status_op(struct cluster_op *op)
         json_object_set_new(out, "deleted_images", render_deleted(view));
         meta_view_close(view);
         survivor_note(c, json_arr(out, "notes"));
+        capacity_note(c, records, json_arr(out, "notes"));
     }
     json_object_set_new(out, "admin_endpoint", endpoint != NULL ? endpoint : json_null());
     json_set_str(out, "answered_by", name_of(records, c->o.self));

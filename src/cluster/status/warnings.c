@@ -15,6 +15,7 @@
 #include "cluster/origins.h"
 #include "cluster/probes/belonging.h"
 #include "cluster/state.h"
+#include "cluster/status/capacity.h"
 #include "cluster/status/ceph.h"
 #include "cluster/probes/data_path.h"
 #include "cluster/status/evidence.h"
@@ -273,6 +274,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
         warn_maintenance(c, list, host);
     }
     lost_warnings(c, list, hosts);
+    capacity_warnings(hosts, list);
     endpoint_warnings(c, list, hosts);
     if (records != NULL) {
         pair_warnings(c, list, records);

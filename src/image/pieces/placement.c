@@ -84,7 +84,7 @@ uint64_t pieces_checker(struct image_ctx *ctx, const struct pieces_upload *u,
     if (set != NULL && set->checked < (uint64_t)u->size / 2) {
         demote_slow(ctx, hosts, count);
     }
-    (void)placement_choose(hosts, count, u->image, 0, 0, 1, &best);
+    (void)placement_choose_stable(hosts, count, u->image, 0, 0, 1, &best);
     return best;
 }
 
@@ -186,15 +186,16 @@ static void choose(struct choice *c)
     }
     demote_slow(ctx, hosts, count);
     size_t usable = placement_needed(hosts, count, want, ctx->limits->strict_write_replicas);
-    size_t up = placement_choose(hosts, count, image, c->size, ctx->self, want, c->hosts.ids);
+    size_t up =
+        placement_choose_stable(hosts, count, image, c->size, ctx->self, want, c->hosts.ids);
     c->hosts.count = up;
     c->hosts.spare_count = 0;
     upload_hosts_add_spares(&c->hosts, hosts, count, image, c->size);
     for (size_t i = 0; i < count; i++) {
         hosts[i].up = !hosts[i].up;
     }
-    size_t down =
-        placement_choose(hosts, count, image, c->size, ctx->self, want - up, c->hosts.ids + up);
+    size_t down = placement_choose_stable(hosts, count, image, c->size, ctx->self, want - up,
+                                          c->hosts.ids + up);
     c->hosts.count = up + down;
     upload_hosts_add_spares(&c->hosts, hosts, count, image, c->size);
     c->hosts.seals_min = usable + down < want ? usable + down : want;

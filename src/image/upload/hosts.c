@@ -51,25 +51,43 @@ static bool is_last_choice(const struct placement_host *hosts, size_t count, uin
     return false;
 }
 
-/* The host that gets the data before all others: the one that receives it. But if its length is
- * unknown, it may be more than that host can store. The upload goes on until its last host is full,
- * so the one with the most room has to be among them. */
-static uint64_t first_host(const struct image_ctx *ctx, const struct placement_host *hosts,
-                           size_t count, int64_t size)
+/* Data of unknown length may be more than the @n chosen hosts can store. The upload goes on until
+ * its last host is full, so one with about the most room has to be among them. Returns the host
+ * that is missing for that, or NULL. */
+static const struct placement_host *roomier_host(const struct image_ctx *ctx,
+                                                 const struct placement_host *hosts, size_t count,
+                                                 const uint64_t *chosen, size_t n)
 {
     enum { LIKE_PERCENT = 90 }; /* such differences are no reason to send the data elsewhere */
     const struct placement_host *most = NULL;
-    int64_t own = 0;
+    int64_t room = 0, cap = ctx->limits->image_size_cap;
     for (size_t i = 0; i < count; i++) {
         const struct placement_host *h = &hosts[i];
         bool takes = h->up && h->image_role && !h->cannot.store && !placement_is_last_choice(h);
         if (takes && (most == NULL || h->available_bytes > most->available_bytes)) {
             most = h;
         }
-        own = takes && h->id == ctx->self ? h->available_bytes : own;
+        if (hosts_contain(chosen, n, h->id)) {
+            if (placement_has_room(h, cap > 0 ? cap : INT64_MAX)) {
+                return NULL;
+            }
+            room = h->available_bytes > room ? h->available_bytes : room;
+        }
     }
-    bool like = most == NULL || own < 0 || own >= most->available_bytes / 100 * LIKE_PERCENT;
-    return size >= 0 || like ? ctx->self : most->id;
+    return most == NULL || room >= most->available_bytes / 100 * LIKE_PERCENT ? NULL : most;
+}
+
+/* Puts @host in the place of the worst chosen one of its zone, or else of the worst of all. */
+static void swap_in(const struct placement_host *host, const struct placement_host *hosts,
+                    size_t count, uint64_t *chosen, size_t n)
+{
+    size_t at = n - 1;
+    for (size_t k = 0; k < n; k++) {
+        for (size_t i = 0; i < count; i++) {
+            at = hosts[i].id == chosen[k] && strcmp(hosts[i].zone, host->zone) == 0 ? k : at;
+        }
+    }
+    chosen[at] = host->id;
 }
 
 /* Chooses hosts for the image. Zeros take no room, and how many zeros there are is only known at
@@ -80,8 +98,12 @@ static size_t choose(struct image_ctx *ctx, const struct placement_host *hosts, 
 {
     uint64_t any[REPLICA_HOSTS_MAX];
     size_t replicas = replicas_wanted(ctx, image_id);
-    uint64_t first = first_host(ctx, hosts, count, size);
-    size_t n = placement_choose(hosts, count, image_id, size, first, replicas, out);
+    size_t n = placement_choose(hosts, count, image_id, size, ctx->self, replicas, out);
+    const struct placement_host *roomier =
+        size < 0 && n > 0 ? roomier_host(ctx, hosts, count, out, n) : NULL;
+    if (roomier != NULL) {
+        swap_in(roomier, hosts, count, out, n);
+    }
     while (n > seals && is_last_choice(hosts, count, out[n - 1])) {
         n--; /* it would soon have to give its replica to another host */
     }
@@ -156,6 +178,20 @@ int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t siz
      * that. So an upload survives the loss of any host except the one that receives it. */
     out->seals_min = ctx->limits->strict_write_replicas ? seals : 1;
     return 0;
+}
+
+void upload_hosts_expect(struct image_ctx *ctx, const struct upload_hosts *chosen, int64_t size)
+{
+    enum { GUESSED_PART = 1000 }; /* of a disk, for data of unknown length */
+    if (size < 0) {
+        struct placement_host hosts[CLUSTER_HOSTS_MAX];
+        int64_t total = 0;
+        (void)placement_room(hosts, cluster_load_get(ctx->load, hosts), 1, &total);
+        size = total / GUESSED_PART;
+    }
+    for (size_t i = 0; i < chosen->count; i++) {
+        cluster_load_expect(ctx->load, chosen->ids[i], size);
+    }
 }
 
 int upload_hosts_suffice(const struct image_ctx *ctx, const struct upload_hosts *chosen,

@@ -22,6 +22,8 @@ int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t siz
  */
 void upload_hosts_add_spares(struct upload_hosts *chosen, const struct placement_host *hosts,
                              size_t count, const char *image_id, int64_t size);
+/* The upload begins. Those that choose their hosts next allow for its @size (-1: unknown). */
+void upload_hosts_expect(struct image_ctx *ctx, const struct upload_hosts *chosen, int64_t size);
 /* Returns TSR_ENOSPC if fewer hosts were chosen than the image needs, because the others have no
  * room, so that no client sends its data in vain. */
 int upload_hosts_suffice(const struct image_ctx *ctx, const struct upload_hosts *chosen,

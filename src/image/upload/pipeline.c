@@ -456,6 +456,7 @@ static int find_room(struct pipeline *p, const struct pipeline_image *image, int
     if (rv != 0) {
         return rv;
     }
+    upload_hosts_expect(p->ctx, &p->hosts, size);
     /* A raw disk claims nothing, because its zeros take no room. */
     bool claims = size > 0 && strcmp(image->declared.disk_format, "raw") != 0;
     return claims ? room_claim(&p->claim, p->ctx, size, err) : 0;

@@ -27,7 +27,7 @@ static bool has(const uint64_t *ids, size_t n, uint64_t id)
     return false;
 }
 
-static void the_receiving_host_comes_first(void **state)
+static void the_receiving_host_comes_first_among_equals(void **state)
 {
     (void)state;
     struct placement_host hosts[] = {host(1, "", true), host(2, "", true), host(3, "", true),
@@ -83,6 +83,63 @@ static void the_largest_image_is_what_enough_hosts_have_room_for(void **state)
     assert_int_equal(placement_room(hosts + 3, 1, 2, &total), -1);
 }
 
+/* A small host receives all uploads, and 50 of them begin between two reports. */
+static void unequal_hosts_fill_evenly(void **state)
+{
+    (void)state;
+    enum { HOSTS = 8, GIB = 1 << 30 };
+    struct cluster_load *load = cluster_load_new();
+    struct placement_host hosts[HOSTS], known[CLUSTER_HOSTS_MAX];
+    for (unsigned i = 0; i < HOSTS; i++) {
+        hosts[i] = host(i + 1, "", true);
+        hosts[i].available_bytes = hosts[i].total_bytes = (int64_t)(i < 4 ? 150 : 600) * GIB;
+    }
+    for (int i = 0; i < 500; i++) {
+        char image[32];
+        uint64_t out[3];
+        if (i % 50 == 0) {
+            cluster_load_set(load, hosts, HOSTS);
+        }
+        (void)snprintf(image, sizeof(image), "image-%d", i);
+        check_int(placement_choose(known, cluster_load_get(load, known), image, GIB, 1, 3, out), 3);
+        for (size_t k = 0; k < 3; k++) {
+            cluster_load_expect(load, out[k], GIB);
+            hosts[out[k] - 1].available_bytes -= GIB;
+        }
+    }
+    for (unsigned i = 0; i < HOSTS; i++) {
+        assert_in_range(hosts[i].available_bytes * 100 / hosts[i].total_bytes, 47, 52);
+    }
+    cluster_load_free(load);
+}
+
+static void data_that_never_arrives_is_forgotten(void **state)
+{
+    (void)state;
+    struct cluster_load *load = cluster_load_new();
+    struct placement_host one = host(1, "", true), known[CLUSTER_HOSTS_MAX];
+    cluster_load_set(load, &one, 1);
+    cluster_load_expect(load, 1, 1000);
+    for (int i = 0; i < 100; i++) {
+        cluster_load_set(load, &one, 1);
+    }
+    check_int(cluster_load_get(load, known), 1);
+    check_int(known[0].coming_bytes, 0);
+    cluster_load_free(load);
+}
+
+static void small_hosts_are_not_used_up_beside_a_large_one(void **state)
+{
+    (void)state;
+    struct placement_host hosts[] = {host(1, "", true), host(2, "", true), host(3, "", true)};
+    uint64_t out[2];
+    for (size_t i = 0; i < 2; i++) {
+        hosts[i].available_bytes = hosts[i].total_bytes = 1 << 30;
+    }
+    check_int(placement_choose(hosts, 3, "i", 1000, 1, 2, out), 2);
+    check(has(out, 2, 3));
+}
+
 static void replicas_are_spread_over_zones(void **state)
 {
     (void)state;
@@ -98,7 +155,7 @@ static void replicas_are_spread_over_zones(void **state)
     }
 }
 
-static void a_host_with_more_room_gets_more(void **state)
+static void a_host_with_more_room_gets_more_pieces(void **state)
 {
     (void)state;
     struct placement_host hosts[] = {host(1, "", true), host(2, "", true)};
@@ -109,7 +166,7 @@ static void a_host_with_more_room_gets_more(void **state)
         char image[32];
         uint64_t out[1];
         (void)snprintf(image, sizeof(image), "image-%d", i);
-        assert_int_equal(placement_choose(hosts, 2, image, 1, 0, 1, out), 1);
+        assert_int_equal(placement_choose_stable(hosts, 2, image, 1, 0, 1, out), 1);
         second += out[0] == 2;
     }
     assert_in_range(second, 780, 950);
@@ -269,11 +326,14 @@ static void a_join_token_is_read_back_or_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_receiving_host_comes_first),
+        cmocka_unit_test(the_receiving_host_comes_first_among_equals),
         cmocka_unit_test(hosts_that_are_down_full_or_witnesses_are_left_out),
         cmocka_unit_test(the_largest_image_is_what_enough_hosts_have_room_for),
+        cmocka_unit_test(unequal_hosts_fill_evenly),
+        cmocka_unit_test(data_that_never_arrives_is_forgotten),
+        cmocka_unit_test(small_hosts_are_not_used_up_beside_a_large_one),
         cmocka_unit_test(replicas_are_spread_over_zones),
-        cmocka_unit_test(a_host_with_more_room_gets_more),
+        cmocka_unit_test(a_host_with_more_room_gets_more_pieces),
         cmocka_unit_test(the_choice_is_repeatable_and_stable_when_a_host_is_added),
         cmocka_unit_test(repair_keeps_holders_and_adds_what_lacks),
         cmocka_unit_test(repair_drops_hosts_that_left_and_counts_on_those_that_are_away),

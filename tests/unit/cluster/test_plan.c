@@ -219,6 +219,77 @@ static void the_replicas_made_for_a_lost_host_go_when_it_is_back(void **state)
     check_int(m->copied, GIB);
 }
 
+/* Hosts 1 to 3 have 20 images. Each other one has room for 25, of which 10 lie behind its line. */
+static struct model *nearly_full(size_t hosts)
+{
+    struct model *m = begin(1, hosts, 3);
+    for (size_t i = 0; i < hosts; i++) {
+        m->hosts[i].capacity = INT64_C(100) * GIB;
+        m->hosts[i].room = INT64_C(25) * GIB;
+    }
+    for (int i = 0; i < 20; i++) {
+        add_image(m, GIB, 3, 3);
+    }
+    return m;
+}
+
+static void lose(struct plan_host *host)
+{
+    host->up = host->sure = false;
+    host->lost = true;
+}
+
+static void only_last_copies_are_replaced_behind_the_line(void **state)
+{
+    (void)state;
+    struct model *m = nearly_full(4);
+    lose(host_of(m, 1));
+    (void)settle(m, 5);
+    check_int(count_of(m, 4), 15);
+    lose(host_of(m, 2));
+    (void)settle(m, 5);
+    check_int(count_of(m, 4), 20);
+}
+
+static void a_last_copy_gets_no_third_one_behind_the_line(void **state)
+{
+    (void)state;
+    struct model *m = nearly_full(5);
+    host_of(m, 4)->room = host_of(m, 5)->room = INT64_C(10) * GIB;
+    lose(host_of(m, 1));
+    lose(host_of(m, 2));
+    (void)settle(m, 5);
+    for (size_t i = 0; i < m->image_count; i++) {
+        check_int(good_replicas(m, &m->images[i]), 2);
+    }
+}
+
+static void replacements_are_called_off_if_uploads_take_their_room(void **state)
+{
+    (void)state;
+    struct model *m = nearly_full(4);
+    lose(host_of(m, 1));
+    check_int(plan_all(m).copies, 15);
+    host_of(m, 4)->room = INT64_C(10) * GIB;
+    host_of(m, 4)->full = true;
+    (void)settle(m, 5);
+    check_int(count_of(m, 4), 0);
+}
+
+static void a_drain_passes_the_line_and_counts_shared_chunks_once(void **state)
+{
+    (void)state;
+    struct model *m = nearly_full(4);
+    for (uint64_t id = 1; id <= 3; id++) {
+        host_of(m, id)->stored = INT64_C(5) * GIB;
+    }
+    host_of(m, 4)->room = INT64_C(6) * GIB;
+    host_of(m, 1)->leaving = host_of(m, 1)->closed = true;
+    check_int(plan_all(m).copies, 20);
+    check_int(plan_on_host(&m->plan, 1, m->plan.loads[1].before), INT64_C(5) * GIB);
+    check_int(plan_on_host(&m->plan, 3, m->plan.loads[3].used), INT64_C(5) * GIB);
+}
+
 static void fewer_wanted_replicas_free_room_on_all_hosts_alike(void **state)
 {
     (void)state;
@@ -488,6 +559,10 @@ static void no_replica_is_given_up_early_and_all_comes_to_rest(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(the_replicas_made_for_a_lost_host_go_when_it_is_back),
+          cmocka_unit_test(only_last_copies_are_replaced_behind_the_line),
+          cmocka_unit_test(a_last_copy_gets_no_third_one_behind_the_line),
+          cmocka_unit_test(replacements_are_called_off_if_uploads_take_their_room),
+          cmocka_unit_test(a_drain_passes_the_line_and_counts_shared_chunks_once),
           cmocka_unit_test(fewer_wanted_replicas_free_room_on_all_hosts_alike),
           cmocka_unit_test(an_image_has_as_many_replicas_as_it_should_have_itself),
           cmocka_unit_test(nothing_goes_while_a_replica_that_stays_is_in_doubt),

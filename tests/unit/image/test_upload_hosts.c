@@ -116,7 +116,7 @@ static void a_long_image_goes_to_hosts_with_any_room(void **state)
     check(got.ids[1] == 2 || got.ids[1] == 3);
 }
 
-/* Host 1 receives the data. */
+/* Host 1 receives the data, and all hosts are half full. */
 static void data_of_unknown_length_goes_where_most_room_is(void **state)
 {
     (void)state;
@@ -138,11 +138,12 @@ static void data_of_unknown_length_goes_where_most_room_is(void **state)
                                                .up = true,
                                                .image_role = true,
                                                .available_bytes = room < 0 ? -1 : room << 20,
-                                               .total_bytes = INT64_C(2000) << 20,
+                                               .total_bytes = room < 0 ? -1 : 2 * room << 20,
                                                .weight = 100};
         }
         cluster_load_set(w.load, hosts, HOSTS);
         w.limits.replicas = w.limits.write_replicas = 1;
+        w.limits.image_size_cap = INT64_C(1) << 40;
         check_ok(upload_hosts_choose(&w.ctx, "i", rows[i].size, &got, &err));
         check_int(got.count, 1);
         check_int(got.ids[0], rows[i].first);

@@ -59,20 +59,39 @@ static bool origin_of(const char *url, char out[ORIGIN_SIZE])
     return true;
 }
 
-/* Calls @each with the origin and the state of each host, and of public_endpoint and the virtual
- * IP, until it returns true. */
-static bool sites_find(const struct api_req *r,
-                       bool (*each)(void *arg, const char *origin, const char *state), void *arg)
-{
+struct site {
     char origin[ORIGIN_SIZE];
+    const char *path; /* at which a proxy serves the API; other paths there are not Tessera's */
+    size_t path_size;
+    const char *state;
+};
+typedef bool site_fn(void *arg, const struct site *site);
+
+/* Returns what @each does, or false if @url is NULL or has no origin. */
+static bool visit(const char *url, const char *state, site_fn *each, void *arg)
+{
+    struct site site = {.state = state};
+    if (url == NULL || !origin_of(url, site.origin)) {
+        return false;
+    }
+    const char *host = url + strcspn(url, "/") + strlen("//");
+    site.path = host + strcspn(host, "/?#");
+    site.path_size = strcspn(site.path, "?#");
+    while (site.path_size > 0 && site.path[site.path_size - 1] == '/') {
+        site.path_size--;
+    }
+    return each(arg, &site);
+}
+
+/* Calls @each for public_endpoint, the virtual IP and each host, until it returns true. */
+static bool sites_find(const struct api_req *r, site_fn *each, void *arg)
+{
     struct meta_view *view = NULL;
     json_auto_t *hosts = NULL;
     json_t *h;
     size_t i;
-    bool found = r->o->public_endpoint != NULL && origin_of(r->o->public_endpoint, origin) &&
-                 each(arg, origin, "up");
-    found = found || (r->o->virtual_url != NULL && origin_of(r->o->virtual_url, origin) &&
-                      each(arg, origin, "up"));
+    bool found =
+        visit(r->o->public_endpoint, "up", each, arg) || visit(r->o->virtual_url, "up", each, arg);
     if (found || r->o->meta == NULL || meta_view_open(r->o->meta, &view) != 0) {
         return found;
     }
@@ -80,18 +99,16 @@ static bool sites_find(const struct api_req *r,
     meta_view_close(view);
     json_array_foreach(hosts, i, h)
     {
-        const char *state = json_str_or(h, "state", "");
-        if (!found && !hosts_left(h) && origin_of(json_str_or(h, "api_url", ""), origin)) {
-            found = each(arg, origin, state);
+        if (!found && !hosts_left(h)) {
+            found = visit(json_str(h, "api_url"), json_str_or(h, "state", ""), each, arg);
         }
     }
     return found;
 }
 
-static bool site_is(void *arg, const char *origin, const char *state)
+static bool site_is(void *arg, const struct site *site)
 {
-    (void)state;
-    return strcmp(arg, origin) == 0;
+    return strcmp(arg, site->origin) == 0;
 }
 
 bool api_site_known(const struct api_req *r, const char *origin)
@@ -100,9 +117,9 @@ bool api_site_known(const struct api_req *r, const char *origin)
     return str_copy(wanted, sizeof(wanted), origin) && sites_find(r, site_is, wanted);
 }
 
-static bool site_append(void *arg, const char *origin, const char *state)
+static bool site_append(void *arg, const struct site *site)
 {
-    (void)state;
+    const char *origin = site->origin;
     const char *address = strstr(origin, "://[");
     if (address == NULL) {
         (void)buf_printf(arg, " %s", origin);
@@ -118,9 +135,10 @@ void api_sites_text(const struct api_req *r, struct buf *out)
     (void)sites_find(r, site_append, out);
 }
 
-static bool site_json(void *arg, const char *origin, const char *state)
+static bool site_json(void *arg, const struct site *site)
 {
-    (void)json_array_append_new(arg, json_pack("{s:s,s:s}", "url", origin, "state", state));
+    (void)json_array_append_new(arg, json_pack("{s:s+%,s:s}", "url", site->origin, site->path,
+                                               site->path_size, "state", site->state));
     return false;
 }
 

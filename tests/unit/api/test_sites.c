@@ -55,6 +55,8 @@ static void hosts_are_named_as_browsers_do(void **state)
     const json_t *list = json_arr(a->body, "endpoints");
     check_int(json_array_size(list), 5);
     check_str(json_str(json_array_get(list, 3), "url"), "https://[fd00::1]:9292");
+    check_str(json_str(json_array_get(list, 1), "url"), "https://images.example.org");
+    check_str(json_str(json_array_get(list, 4), "url"), "https://192.0.2.1:9292/v2");
 }
 
 int main(void)

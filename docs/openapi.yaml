@@ -2368,6 +2368,9 @@ paths:
                   import_failure:
                     type: [string, 'null']
                     description: Why the last import failed. An owner who may not read the task gets a text that does not name the source. Other projects get null.
+                  upload_failure:
+                    type: [string, 'null']
+                    description: Why the last upload to a queued image failed. Only its owner and administrators get it.
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         default: {$ref: '#/components/responses/Failure'}
@@ -2777,6 +2780,11 @@ paths:
       tags: [Uploads]
       summary: List the project's unfinished uploads
       x-access: user
+      parameters:
+      - name: can_stage
+        in: query
+        description: With true, the reply has the field of this name.
+        schema: {type: boolean}
       responses:
         '200':
           description: OK
@@ -2788,6 +2796,7 @@ paths:
                 properties:
                   uploads: {type: array, items: {$ref: '#/components/schemas/Upload'}}
                   digest_chunk_bytes: {type: integer, description: What a new upload with chunk_digests would get.}
+                  can_stage: {type: boolean, description: 'Whether uploads take stage, and imports staged_image.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         default: {$ref: '#/components/responses/Failure'}
     post:
@@ -2800,6 +2809,10 @@ paths:
       - name: keep_image
         in: query
         description: With false, the image is deleted if the upload expires.
+        schema: {type: boolean}
+      - name: stage
+        in: query
+        description: With true, the data is staged for imports. Hosts before 0.7 ignore it, so ask for can_stage first.
         schema: {type: boolean}
       - name: fingerprint
         in: query
@@ -4182,6 +4195,7 @@ components:
         error: {type: [string, 'null']}
         error_reason: {type: [string, 'null']}
         fingerprint: {type: [string, 'null']}
+        stage: {type: boolean}
         digest: {type: [string, 'null']}
         digest_chunk_bytes: {type: integer, description: The digest of a piece is made of those of its chunks of this size.}
         error_status: {type: [integer, 'null']}

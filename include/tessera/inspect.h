@@ -40,6 +40,9 @@ void inspect_refuse_cut_off(struct inspect *i);
 /* For the copy of an image that another service has accepted: plain data is not refused for having
  * been declared as another format, and inspect_nova reports that. */
 void inspect_keep_odd(struct inspect *i);
+/* For a container that may or may not be a plain disk: only data that has the signature of its
+ * declared format is judged. All other data is accepted without a verdict. */
+void inspect_only_if_declared(struct inspect *i);
 /* The image may have no data at all. */
 void inspect_may_be_empty(struct inspect *i);
 

@@ -107,7 +107,13 @@ void abilities_publish(struct cluster *c)
     hosts_auto_t *hosts = NULL;
     bool read = hosts_read(c, &hosts) == 0;
     for (enum ability ability = 0; ability < ABILITY_COUNT; ability++) {
-        cluster_hosts_know_set(c->o.load, ability, known_by(c, read ? hosts : NULL, ability));
+        enum hosts_know know = known_by(c, read ? hosts : NULL, ability);
+        /* An export must go on when a host dies, also under a leader that has never heard it. */
+        if (ability == ABILITY_STAGED_ARCHIVES && know == HOSTS_UNHEARD && read &&
+            hosts->record_count > 0 && find_unknown(c, hosts) == NULL) {
+            know = HOSTS_KNOW;
+        }
+        cluster_hosts_know_set(c->o.load, ability, know);
     }
 }
 

@@ -7,6 +7,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/str.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/pieces.h"
 #include "tessera/chunk/verify.h"
@@ -288,6 +289,7 @@ static int read_unfinished(struct cluster *c, const char *id, json_t **out)
         meta_view_close(view);
     }
     const char *state = json_str_or(*out, "state", "");
+    state += str_starts(state, "stage_") ? strlen("stage_") : 0; /* see image/pieces/record.c */
     if (strcmp(state, "uploading") != 0 && strcmp(state, "checking") != 0) {
         json_decref(*out);
         *out = NULL;

@@ -144,6 +144,41 @@ static void lost_imports(struct cluster *c, struct meta_view *view)
     }
 }
 
+/* Whether the import of another image reads the staged data of @id, or may do so. */
+static bool is_being_read(struct meta_view *view, const char *id)
+{
+    json_auto_t *images = json_array();
+    if (meta_images_by_status(view, image_status_name(IMAGE_IMPORTING), images) != 0) {
+        return true;
+    }
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        const char *task_id = json_str(json_obj(json_array_get(images, i), "session"), "task");
+        json_auto_t *task = NULL;
+        int rv = task_id != NULL ? meta_dir_get(view, DIR_TASK, task_id, &task) : TSR_ENOENT;
+        const json_t *method = json_obj(json_obj(json_obj(task, "input"), "import_req"), "method");
+        if ((rv != 0 && rv != TSR_ENOENT) ||
+            strcmp(json_str_or(method, "staged_image", ""), id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An image that was made only to hold an archive is deleted with that. The batch fails as a whole
+ * if the image has got other data meanwhile. */
+static json_t *unstage_command(const json_t *image, int64_t at)
+{
+    const char *id = json_str_or(image, "id", "");
+    json_t *unstage =
+        json_pack("{s:s,s:s,s:I}", "op", "image.unstage", "id", id, "at", (json_int_t)at);
+    if (json_str(json_obj(image, "props"), "tessera_staging_only") == NULL ||
+        json_bool(image, "protected", false)) {
+        return unstage;
+    }
+    return json_pack("{s:s,s:[o,{s:s,s:s}]}", "op", "batch", "commands", unstage, "op",
+                     "image.delete", "id", id);
+}
+
 /* Deletes staged data that nobody has imported within stage_life_ms. A wrong wall clock must not
  * delete it early, so its age is how long this leader has seen it (staged.h). */
 static void old_staged(struct cluster *c, struct meta_view *view)
@@ -160,10 +195,9 @@ static void old_staged(struct cluster *c, struct meta_view *view)
         const char *id = json_str_or(image, "id", "");
         if (at >= 0 &&
             staged_ages_due(&imports->staged, id, at, leading_ms(c), c->o.stage_life_ms) &&
-            imports->in_flight < IMPORT_INFLIGHT_MAX) {
+            imports->in_flight < IMPORT_INFLIGHT_MAX && !is_being_read(view, id)) {
             log_info("cluster", "staged data of image=%s was not imported in time", id);
-            send(c,
-                 json_pack("{s:s,s:s,s:I}", "op", "image.unstage", "id", id, "at", (json_int_t)at));
+            send(c, unstage_command(image, at));
         }
     }
     staged_ages_end(&imports->staged);

@@ -77,6 +77,12 @@ void inspect_keep_odd(struct inspect *i)
     i->keep_odd = true;
 }
 
+void inspect_only_if_declared(struct inspect *i)
+{
+    i->only_if_declared = true;
+    i->on = i->on && inspect_is_disk_format(i->declared);
+}
+
 void inspect_may_be_empty(struct inspect *i)
 {
     i->may_be_empty = true;
@@ -196,8 +202,9 @@ static bool declared_in_sector(const struct inspect *i)
 bool inspect_knows_rest(const struct inspect *i)
 {
     bool partitions = declared_is(i, "gpt"); /* the data of a partition may begin like a disk */
-    return i->on && (declared_is(i, "iso") || declared_is(i, "vhd") ||
-                     (declared_in_sector(i) && !partitions));
+    return i->on && !i->only_if_declared &&
+           (declared_is(i, "iso") || declared_is(i, "vhd") ||
+            (declared_in_sector(i) && !partitions));
 }
 
 static bool declared_plain(const struct inspect *i)
@@ -504,6 +511,28 @@ static int look(struct inspect *i, struct err *err)
     return rv == 0 && i->extent.no_memory ? err_set(err, TSR_ENOMEM, "out of memory") : rv;
 }
 
+static bool has_declared_signature(const struct inspect *i)
+{
+    for (unsigned f = INSPECT_QCOW2; f < INSPECT_FORMAT_COUNT; f++) {
+        if (inspect_found(i, f) && declared_is(i, format_names[f])) {
+            return true;
+        }
+    }
+    return i->fixed_vhd;
+}
+
+/* At a refusal or at the end: drops all findings if the data is not to be judged, and says so. */
+static bool abstain(struct inspect *i)
+{
+    if (!i->only_if_declared || has_declared_signature(i)) {
+        return false;
+    }
+    i->on = false;
+    i->nova = NULL;
+    i->verdict = (struct inspect_verdict){0};
+    return true;
+}
+
 int inspect_write(struct inspect *i, const void *data, size_t size, struct err *err)
 {
     const uint8_t *p = data;
@@ -515,7 +544,7 @@ int inspect_write(struct inspect *i, const void *data, size_t size, struct err *
         p += n;
         size -= n;
     }
-    return rv;
+    return rv == TSR_EMEDIA && abstain(i) ? 0 : rv;
 }
 
 static int finish_vmdk(struct inspect *i, struct err *err)
@@ -569,7 +598,7 @@ static int finish_verdict(struct inspect *i, uint64_t size, struct err *err)
                    inspect_found_name(i), (unsigned long long)v->missing_bytes));
 }
 
-int inspect_finish(struct inspect *i, uint64_t size, int64_t *virtual_size_out, struct err *err)
+static int finish(struct inspect *i, uint64_t size, int64_t *virtual_size_out, struct err *err)
 {
     int rv = 0;
     *virtual_size_out = -1;
@@ -608,6 +637,16 @@ int inspect_finish(struct inspect *i, uint64_t size, int64_t *virtual_size_out, 
     }
     rv = finish_verdict(i, size, err);
     *virtual_size_out = rv == 0 ? i->virtual_size : -1;
+    return rv;
+}
+
+int inspect_finish(struct inspect *i, uint64_t size, int64_t *virtual_size_out, struct err *err)
+{
+    int rv = finish(i, size, virtual_size_out, err);
+    if (abstain(i)) {
+        *virtual_size_out = -1;
+        return 0;
+    }
     return rv;
 }
 

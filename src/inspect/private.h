@@ -104,7 +104,7 @@ struct inspect_extent {
 struct inspect {
     bool on;    /* false: the container format is not `bare`, and nothing is inspected */
     bool ended; /* nothing more is needed from the middle of the stream */
-    bool raw_strict, nova_strict, may_be_empty, refuse_cut_off, keep_odd;
+    bool raw_strict, nova_strict, may_be_empty, refuse_cut_off, keep_odd, only_if_declared;
     bool nova_seen;
     const char *nova;               /* why Nova refuses the image; NULL: no reason is known */
     enum inspect_obstacle obstacle; /* becomes `nova` at the end */

@@ -45,8 +45,10 @@ for declared in ("qcow2", "vmdk", "iso", "vhdx"):
            then=REFUSED, has={"error/message": like("no data in it")})
 upload("nothing, declared raw, is active", b"", 204, given="queued", headers={"Content-Length": "0"}, then={"status": "active", "size": 0})
 for container in ("ovf", "ova", "docker", "compressed", "ami", "ari", "aki"):
-    upload(f"in container {container} nothing is inspected", File("raw"), 204, given=f"queued format:qcow2 container:{container}",
+    upload(f"in container {container} other data is not inspected", File("raw"), 204, given=f"queued format:qcow2 container:{container}",
            then={"status": "active", "virtual_size": None, "size": 1 << 20})
+upload("in container ovf a disk in its declared format is inspected", File("qcow2 with backing file"), 415,
+       given="queued format:qcow2 container:ovf", then=REFUSED)
 upload("a second upload after a refusal", File("qcow2"), 204, given="queued format:qcow2",
        before=[("member", "GET /v2/images/<id>")], then={"status": "active"})
 

@@ -25,9 +25,11 @@ enum ability {
     ABILITY_MIRRORS,  /* mirrored images are read-only: origins.c */
     ABILITY_ORIGINS,  /* of images: origins.c */
     ABILITY_REASONS,  /* it deletes no data without one */
+    ABILITY_REFUSALS, /* of image.abort */
     ABILITY_REQUEUE,  /* of empty images: origins.c */
     ABILITY_SETTINGS, /* it follows all stored settings: settings/change.c */
     ABILITY_SOFT_DELETE,
+    ABILITY_STAGED_ARCHIVES, /* staging in pieces, and imports from another image's staged data */
     ABILITY_STREAMS,
     ABILITY_SURVIVES,        /* it follows survivor_serves: members/survivor.c */
     ABILITY_VERIFIED_DROPS,  /* placement/plan_hosts.c */

@@ -115,6 +115,9 @@ void image_import_cancel(struct image_ctx *ctx, const struct caller *caller, con
 /* What the task of such an import says. */
 #define IMAGE_IMPORT_CANCELED "The import was canceled."
 
+/* Whether clients can stage data in pieces, and import it into other images of the project. */
+bool image_import_stages_archives(const struct image_ctx *ctx);
+
 /* The record of a task in API form. @full: with input, result and message. A new reference. */
 json_t *image_task_render(const json_t *task, bool full);
 /* The last 1000 tasks of an image, oldest first. */

@@ -46,6 +46,7 @@ struct pieces_host {
 enum {
     PIECES_KEEP_IMAGE = 1,    /* without it, the image is deleted if the upload expires */
     PIECES_CHUNK_DIGESTS = 2, /* the client accepts digests by chunks (docs/uploads.md) */
+    PIECES_STAGE = 4, /* the data is staged for imports, and the image does not become active */
 };
 /* The size of the chunks if this host would give a new upload digests by chunks, and otherwise 0.
  */

@@ -1,5 +1,6 @@
 /* A project may not look up other projects, nor read their tasks. But it must know who offers it an
- * image, and why an operator's import into its own image has failed. */
+ * image, and why an operator's import into its own image has failed. The Image API has no place for
+ * why an upload was refused, either. */
 #include "api/ui/about.h"
 
 #include <string.h>
@@ -12,6 +13,11 @@
 static bool is(const char *a, const char *b)
 {
     return a != NULL && strcmp(a, b) == 0;
+}
+
+static bool owns(const struct caller *caller, const json_t *image)
+{
+    return caller->project_id[0] != '\0' && is(json_str(image, "owner"), caller->project_id);
 }
 
 /* Sharing tells the members who the owner is. Publishing does not tell everybody. */
@@ -42,8 +48,7 @@ static int add_import_failure(struct meta_view *view, const struct caller *calle
     }
     const json_t *last = json_array_get(tasks, json_array_size(tasks) - 1);
     bool whole = image_task_visible(caller, last);
-    bool owns = caller->project_id[0] != '\0' && is(json_str(image, "owner"), caller->project_id);
-    if (!is(json_str(last, "status"), "failure") || (!whole && !owns)) {
+    if (!is(json_str(last, "status"), "failure") || (!whole && !owns(caller, image))) {
         return 0;
     }
     if (!whole) {
@@ -57,6 +62,19 @@ static int add_import_failure(struct meta_view *view, const struct caller *calle
     return json_set_str(out, "import_failure", json_str_or(task, "message", ""));
 }
 
+/* The reason may have the figures of the owner's quota. An import that begins later removes it. */
+static int add_upload_failure(const struct caller *caller, const json_t *image, json_t *out)
+{
+    if (!image_status_in(image, IMAGE_QUEUED) ||
+        !(owns(caller, image) || caller_is_admin(caller))) {
+        return 0;
+    }
+    bool broke_off = json_obj(image, "cut") != NULL && json_str(out, "import_failure") == NULL;
+    const char *why = json_str_or(
+        image, "refusal", broke_off ? "The connection ended before all data had arrived." : NULL);
+    return why != NULL ? json_set_str(out, "upload_failure", why) : 0;
+}
+
 static int describe(const struct api_req *r, struct meta_view *view, json_t *out, struct err *err)
 {
     json_auto_t *image = NULL;
@@ -64,13 +82,14 @@ static int describe(const struct api_req *r, struct meta_view *view, json_t *out
     if (rv != 0 || (rv = add_owner_name(view, image, out)) != 0) {
         return rv;
     }
-    return add_import_failure(view, &r->caller, image, out);
+    rv = add_import_failure(view, &r->caller, image, out);
+    return rv != 0 ? rv : add_upload_failure(&r->caller, image, out);
 }
 
 void about_image(struct api_req *r)
 {
     struct err err = {0};
-    json_auto_t *out = json_pack("{s:n,s:n}", "owner_name", "import_failure");
+    json_auto_t *out = json_pack("{s:n,s:n,s:n}", "owner_name", "import_failure", "upload_failure");
     struct meta_view *view = api_view(r);
     if (view == NULL) {
         return;

@@ -11,6 +11,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/image/forecast.h"
+#include "tessera/image/import.h"
 #include "tessera/image/pieces.h"
 #include "tessera/image/stream.h"
 
@@ -76,20 +77,35 @@ static bool accepts_chunk_digests(struct api_req *r)
     return value != NULL && strcmp(value, "true") == 0;
 }
 
+/* Sets or clears @flag as the parameter @name says, if it is given. False: it was refused. */
+static bool read_flag(struct api_req *r, const char *name, unsigned flag, unsigned *flags)
+{
+    const char *value = api_param(r, name);
+    if (value == NULL) {
+        return true;
+    }
+    if (strcmp(value, "true") != 0 && strcmp(value, "false") != 0) {
+        api_errorf(r, TSR_EINVAL, "%s must be true or false.", name);
+        return false;
+    }
+    *flags = strcmp(value, "true") == 0 ? *flags | flag : *flags & ~flag;
+    return true;
+}
+
+/* The options are parameters, because older hosts refuse a body with other members. */
 static void start(struct api_req *r)
 {
     const char *image = json_str(r->body, "image");
     json_t *size = json_object_get(r->body, "size");
-    const char *keep = api_param(r, "keep_image"); /* no member: older hosts refuse others */
     if (image == NULL || !json_is_integer(size) || json_object_size(r->body) != 2) {
         api_errorf(r, TSR_EINVAL, "The body must be {\"image\": ID, \"size\": BYTES}.");
         return;
     }
-    if (keep != NULL && strcmp(keep, "true") != 0 && strcmp(keep, "false") != 0) {
-        api_errorf(r, TSR_EINVAL, "keep_image must be true or false.");
+    unsigned flags = PIECES_KEEP_IMAGE;
+    if (!read_flag(r, "keep_image", PIECES_KEEP_IMAGE, &flags) ||
+        !read_flag(r, "stage", PIECES_STAGE, &flags)) {
         return;
     }
-    unsigned flags = keep == NULL || strcmp(keep, "true") == 0 ? PIECES_KEEP_IMAGE : 0;
     flags |= accepts_chunk_digests(r) ? PIECES_CHUNK_DIGESTS : 0;
     api_hold(r);
     image_pieces_start(r->o->image, &r->caller, image, json_integer_value(size), flags,
@@ -98,6 +114,10 @@ static void start(struct api_req *r)
 
 static void list(struct api_req *r)
 {
+    unsigned asked = 0;
+    if (!read_flag(r, "can_stage", PIECES_STAGE, &asked)) {
+        return;
+    }
     json_t *out = NULL;
     struct meta_view *view = api_view(r);
     if (view == NULL) {
@@ -108,6 +128,9 @@ static void list(struct api_req *r)
     uint32_t chunk_bytes = image_pieces_digest_chunk_bytes(r->o->image);
     if (rv == 0 && chunk_bytes > 0) { /* it is only advice, so it may be left out */
         (void)json_set_int(out, "digest_chunk_bytes", chunk_bytes);
+    }
+    if (rv == 0 && asked != 0) {
+        (void)json_set_bool(out, "can_stage", image_import_stages_archives(r->o->image));
     }
     if (rv != 0) {
         api_error(r, rv, NULL);

@@ -191,6 +191,15 @@ static void print_import(const json_t *image, const json_t *task, const json_t *
     (void)putchar('\n');
 }
 
+static void print_upload(const json_t *about)
+{
+    if (json_str(about, "upload_failure") != NULL) {
+        (void)fputs("\nupload: failed: ", stdout);
+        print_text(json_str(about, "upload_failure"));
+        (void)putchar('\n');
+    }
+}
+
 static void print_advice(const json_t *image)
 {
     struct data_type is = wrong_format(image);
@@ -246,6 +255,7 @@ static void print_image(struct cli *cli, json_t *image, const json_t *task, cons
     print_properties(image);
     print_advice(image);
     print_import(image, task, about);
+    print_upload(about);
     print_members(cli, json_str_or(image, "id", ""), names);
     for (size_t i = 0; i < json_array_size(replicas); i++) {
         const json_t *r = json_array_get(replicas, i);
@@ -279,6 +289,10 @@ int cmd_image_show(struct cli *cli)
         (void)json_object_set(image, "task", task);
         if (ceph != NULL) {
             (void)json_object_set(image, "ceph", ceph);
+        }
+        json_auto_t *about = image_status_in(image, IMAGE_QUEUED) ? images_about(cli, image) : NULL;
+        if (json_str(about, "upload_failure") != NULL) {
+            (void)json_set_str(image, "upload_failure", json_str(about, "upload_failure"));
         }
         print_json(image);
     } else {

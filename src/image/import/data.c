@@ -147,9 +147,10 @@ static int open_input(struct import_job *job, bool guessed, struct err *err)
 {
     struct pipeline_image image = job->image;
     image.declared.guessed = guessed;
+    image.declared.stored_before |= job->kind == IMPORT_REMOTE;
     int rv = import_convert_open(job, &image.declared);
     job->spooling = job->convert != NULL;
-    job->in_place = job->kind == IMPORT_DIRECT && !job->spooling;
+    job->in_place = import_staged_is_own(job) && !job->spooling;
     return rv != 0 ? rv : replace_pipeline(job, &image, &job->digests, err);
 }
 

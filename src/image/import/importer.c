@@ -114,7 +114,9 @@ static int read_task(struct import_job *job, struct meta_view *view, const struc
     const json_t *method = json_obj(json_obj(input, "import_req"), "method");
     const char *url = json_str_or(input, "import_from", json_str(input, "loc_url"));
     bool remote = strcmp(json_str_or(method, "name", ""), "glance-download") == 0;
-    job->kind = !s->downloads ? IMPORT_DIRECT : remote ? IMPORT_REMOTE : IMPORT_WEB;
+    bool staged = !s->downloads ||
+                  (url == NULL && strcmp(json_str_or(method, "name", ""), "glance-direct") == 0);
+    job->kind = staged ? IMPORT_DIRECT : remote ? IMPORT_REMOTE : IMPORT_WEB;
     (void)str_copy(job->task, sizeof(job->task), s->task);
     (void)str_copy(job->request, sizeof(job->request), json_str_or(task, "request_id", ""));
     return import_job_configure(job, json_str_or(method, "uri", url), method,

@@ -31,6 +31,7 @@ struct import_request {
     enum import_kind kind;
     const char *region, *remote_id;
     const char *remote_error; /* why glance-download will fail: a static text, or NULL */
+    const char *staged_image; /* IMPORT_DIRECT: another image that has the data, or NULL */
     bool all_stores;
     const char *checksum_url;  /* NULL: none */
     struct checksum checksum;  /* algo NULL: none */
@@ -87,6 +88,7 @@ struct import_source {
 };
 
 struct import_staged {
+    char image[UUID_TEXT + 1]; /* that has the data; "": the one that is imported into */
     struct chunk_id manifest;
     struct upload_hosts holders;
     struct replica_reader *reader;
@@ -235,6 +237,12 @@ void import_job_end(struct import_job *job);
 void import_job_unref(void *arg);
 
 /* --- the sources: staged.c, download.c, remote.c and convert.c ------------------------------ */
+/* TSR_ECONFLICT with the reason, unless image_import_stages_archives. */
+int import_staged_check_hosts(const struct image_ctx *ctx, struct err *err);
+/* Whether the staged data of the record @source may be imported into the record @image. */
+int import_staged_check_source(const json_t *source, const json_t *image, struct err *err);
+/* Whether the job imports data that was staged in its own image. */
+bool import_staged_is_own(const struct import_job *job);
 int import_staged_begin(struct import_job *job, const json_t *record, struct err *err);
 import_step import_download_begin, import_remote_begin;
 /* Downloads into the pipeline, or if @buffered a small document into job->download.body. */

@@ -116,7 +116,22 @@ static int disk_check(const json_t *method, struct err *err)
                : err_set(err, TSR_EINVAL, "'disk' needs the data to be unpacked.");
 }
 
-/* Our own members of "method": checksum, checksum_url, unpack, disk and detect_format. */
+static int staged_image_parse(const json_t *method, struct import_request *out, struct err *err)
+{
+    if (json_object_get(method, "staged_image") == NULL) {
+        return 0;
+    }
+    out->staged_image = json_str_or(method, "staged_image", "");
+    if (out->kind != IMPORT_DIRECT || out->uri != NULL || !uuid_valid(out->staged_image)) {
+        return err_set(
+            err, TSR_EINVAL,
+            "'staged_image' must be the id of an image, and is for glance-direct without 'uri'.");
+    }
+    return 0;
+}
+
+/* Our own members of "method": checksum, checksum_url, staged_image, unpack, disk and
+ * detect_format. */
 static int options_parse(const json_t *method, struct import_request *out, struct err *err)
 {
     const json_t *value = json_object_get(method, "checksum");
@@ -135,7 +150,7 @@ static int options_parse(const json_t *method, struct import_request *out, struc
                        "as in 'sha256:9f86...'.");
     }
     int rv = disk_check(method, err);
-    if (rv != 0) {
+    if (rv != 0 || (rv = staged_image_parse(method, out, err)) != 0) {
         return rv;
     }
     rv = flag_check(method, "unpack", err);
@@ -223,7 +238,7 @@ int import_request_parse(const struct import_rules *rules, const json_t *body,
 int import_request_check(const struct import_request *q, const json_t *image, struct err *err)
 {
     const char *status = json_str_or(image, "status", "");
-    enum image_status want = methods[q->kind].status;
+    enum image_status want = q->staged_image != NULL ? IMAGE_QUEUED : methods[q->kind].status;
     if (image_status_in(image, IMAGE_IMPORTING)) {
         return err_set(err, TSR_ECONFLICT, "Another import of this image is running.");
     }
@@ -232,7 +247,7 @@ int import_request_check(const struct import_request *q, const json_t *image, st
                        "Image needs to be in '%s' state to use %s method, it is '%s'.",
                        image_status_name(want), q->method, status);
     }
-    if (q->kind == IMPORT_DIRECT && json_obj(image, "staged") == NULL) {
+    if (want == IMAGE_UPLOADING && json_obj(image, "staged") == NULL) {
         return err_set(err, TSR_ECONFLICT, "The data of the image is still being staged.");
     }
     if (json_str(image, "container_format") == NULL || json_str(image, "disk_format") == NULL) {

@@ -1,7 +1,14 @@
-/* The source of glance-direct: reads the staged data from the hosts that have it. */
+/* The source of glance-direct: reads the staged data from the hosts that have it.
+ *
+ * An export with several disks is staged once, in an image of its own, and each disk's import names
+ * that as `staged_image`. To the log such an import is a download: it begins with a `queued` image,
+ * stores its own copy, and leaves the source as it is. */
 #include <string.h>
 
+#include "image/change.h"
 #include "image/import/job.h"
+#include "tessera/cluster.h"
+#include "tessera/model/image_status.h"
 
 enum { READ_ATTEMPTS = 5, READ_AGAIN_MS = 3000 };
 
@@ -85,7 +92,47 @@ static int read_begin(struct import_job *job, struct err *err)
     return rv != 0 ? rv : reader_open(job, err);
 }
 
-int import_staged_begin(struct import_job *job, const json_t *record, struct err *err)
+int import_staged_check_hosts(const struct image_ctx *ctx, struct err *err)
+{
+    if (!import_rules_method(ctx->import, "glance-direct")) {
+        return err_blame(
+            err, "import_methods",
+            err_set(err, TSR_ECONFLICT,
+                    "Staging is not enabled: glance-direct is not an import method here."));
+    }
+    if (!cluster_all_know(ctx->load, ABILITY_STAGED_ARCHIVES)) {
+        return err_set(
+            err, TSR_ECONFLICT,
+            "Staging in pieces and 'staged_image' need version 0.7 or later on all hosts.");
+    }
+    return 0;
+}
+
+bool image_import_stages_archives(const struct image_ctx *ctx)
+{
+    struct err unused = {0};
+    return import_staged_check_hosts(ctx, &unused) == 0;
+}
+
+int import_staged_check_source(const json_t *source, const json_t *image, struct err *err)
+{
+    if (strcmp(json_str_or(source, "owner", ""), json_str_or(image, "owner", "")) != 0) {
+        return err_set(err, TSR_EFORBIDDEN,
+                       "Staged data can only be imported into images of the same project.");
+    }
+    if (!image_status_in(source, IMAGE_UPLOADING) || json_obj(source, "staged") == NULL) {
+        return err_set(err, TSR_ECONFLICT, "Image %s has no staged data.",
+                       json_str_or(source, "id", ""));
+    }
+    return 0;
+}
+
+bool import_staged_is_own(const struct import_job *job)
+{
+    return job->kind == IMPORT_DIRECT && job->staged.image[0] == '\0';
+}
+
+static int begin_with(struct import_job *job, const json_t *record, struct err *err)
 {
     static const struct import_source source = {
         .resume = resume, .stop = stop, .again = reader_open};
@@ -98,4 +145,21 @@ int import_staged_begin(struct import_job *job, const json_t *record, struct err
     job->total = json_int(record, "size", -1);
     job->source = &source;
     return read_begin(job, err);
+}
+
+/* A host may take the import over long after the request, so the source is checked again. */
+int import_staged_begin(struct import_job *job, const json_t *record, struct err *err)
+{
+    if (import_staged_is_own(job)) {
+        return begin_with(job, record, err);
+    }
+    json_auto_t *source = NULL;
+    int rv = change_read(job->ctx, job->staged.image, &source);
+    if (rv == TSR_ENOENT) {
+        return err_set(err, rv, "Image %s was deleted with its staged data.", job->staged.image);
+    }
+    if (rv != 0 || (rv = import_staged_check_source(source, record, err)) != 0) {
+        return rv;
+    }
+    return begin_with(job, source, err);
 }

@@ -59,7 +59,7 @@ static json_t *start_command(const struct import_job *job, const struct image_im
                              json_t *input)
 {
     const char *project = o->caller->project_id, *user = o->caller->user_id;
-    const char *method = job->kind == IMPORT_DIRECT ? "glance-direct" : "web-download";
+    const char *method = import_staged_is_own(job) ? "glance-direct" : "web-download";
     json_t *task =
         json_pack("{s:s, s:s, s:s?, s:s?, s:s, s:o}", "id", job->task, "type", o->task_type,
                   "owner", project[0] != 0 ? project : NULL, "user_id", user[0] != 0 ? user : NULL,
@@ -125,7 +125,34 @@ static int size_check(const struct image_import_options *o, struct err *err)
                          REQUEST_MAX);
 }
 
-/* In this order: form, visibility, status, formats, store, rights, URL. */
+/* Only a caller who could import the staged data into its own image may import it elsewhere. */
+static int staged_image_check(struct image_ctx *ctx, const struct caller *caller, const char *id,
+                              const json_t *image, struct err *err)
+{
+    json_auto_t *source = NULL;
+    int rv = import_staged_check_hosts(ctx, err);
+    if (rv != 0 || (rv = change_find(ctx, caller, id, ACT_SHOW, NULL, err)) != 0 ||
+        (rv = change_find(ctx, caller, id, ACT_UPLOAD, &source, err)) != 0) {
+        return rv;
+    }
+    return import_staged_check_source(source, image, err);
+}
+
+static int source_check(struct image_ctx *ctx, const struct caller *caller,
+                        const struct import_request *q, const json_t *image,
+                        struct http_client_url *url, struct err *err)
+{
+    if (q->staged_image != NULL) {
+        return staged_image_check(ctx, caller, q->staged_image, image, err);
+    }
+    int rv = q->checksum_url != NULL ? import_rules_url(ctx->import, q->checksum_url, url, err) : 0;
+    if (rv != 0) {
+        return err_wrap(err, rv, "checksum_url");
+    }
+    return q->kind == IMPORT_WEB ? import_rules_url(ctx->import, q->uri, url, err) : 0;
+}
+
+/* In this order: form, visibility, status, formats, store, rights, source. */
 static int start_checks(struct image_ctx *ctx, const struct image_import_options *o,
                         struct import_request *q, struct http_client_url *url, struct err *err)
 {
@@ -173,17 +200,7 @@ static int start_checks(struct image_ctx *ctx, const struct image_import_options
     if (ctx->importer->closing) {
         return err_set(err, TSR_ECANCELED, "%s", err_text(TSR_ECANCELED));
     }
-    if (q->checksum_url != NULL &&
-        (rv = import_rules_url(ctx->import, q->checksum_url, url, err)) != 0) {
-        (void)err_wrap(err, rv, "checksum_url");
-    }
-    if (rv != 0) {
-        return rv;
-    }
-    if (q->kind == IMPORT_WEB) {
-        rv = import_rules_url(ctx->import, q->uri, url, err);
-    }
-    return rv;
+    return source_check(ctx, o->caller, q, image, url, err);
 }
 
 /* All stores have the image, so there is nothing to copy. A client that waits for the end looks for

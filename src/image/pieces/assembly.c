@@ -163,7 +163,8 @@ static bool has_stale_session(const struct assembly *a)
 {
     json_t *image = NULL;
     int rv = change_read(a->ctx, a->upload.image, &image);
-    bool saving = image_status_in(image, IMAGE_SAVING);
+    bool saving = image_status_in(image, a->upload.stages ? IMAGE_UPLOADING : IMAGE_SAVING) &&
+                  json_obj(image, "session") != NULL;
     json_decref(image);
     return rv == 0 ? saving : rv != TSR_ENOENT;
 }
@@ -211,7 +212,7 @@ static void advance(struct assembly *a);
 static int on_begun(void *arg, const struct pipeline_image *image, struct err *err)
 {
     struct assembly *a = arg;
-    if (!pipeline_image_equal(image, a->pass.image)) {
+    if (!a->upload.stages && !pipeline_image_equal(image, a->pass.image)) {
         return err_set(err, TSR_EUNAVAILABLE, "The image was changed while its data was checked.");
     }
     a->pass.owns_image = true;
@@ -414,7 +415,7 @@ static int read_image(struct assembly *a, struct pipeline_image *out, struct err
     json_t *image = NULL;
     int rv;
     if ((rv = change_read(a->ctx, a->upload.image, &image)) == 0 &&
-        (rv = upload_check_record(image, false, err)) == 0 &&
+        (rv = upload_check_record(image, a->upload.stages, err)) == 0 &&
         (rv = upload_check_cap(a->ctx, (uint64_t)a->upload.size, err)) == 0) {
         rv = pipeline_image_of(a->ctx, image, out, err);
     }
@@ -435,7 +436,7 @@ static int open_pipeline(struct assembly *a, struct err *err)
         (rv = pipeline_place(p->pipeline, p->image, 0, err)) != 0) {
         return rv;
     }
-    return pipeline_open(p->pipeline, p->image, NULL);
+    return pipeline_open(p->pipeline, a->upload.stages ? NULL : p->image, NULL);
 }
 
 /* The right to upload was checked when the client sealed the upload. */
@@ -443,7 +444,7 @@ static void begin_pass(struct assembly *a, struct piece_set *set)
 {
     struct pass *p = &a->pass;
     struct err err = {0};
-    const struct pipeline_options o = {.data = PIPELINE_IMAGE,
+    const struct pipeline_options o = {.data = a->upload.stages ? PIPELINE_STAGED : PIPELINE_IMAGE,
                                        .image_id = a->upload.image,
                                        .on_drain = on_drain,
                                        .on_full = waits_for_room,

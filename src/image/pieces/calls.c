@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "image/change.h"
+#include "image/import/job.h"
 #include "image/pieces/pieces.h"
 #include "image/upload/ledger.h"
 #include "tessera/model/image_status.h"
@@ -279,10 +280,24 @@ static void create(void *arg, int status, struct piece_set *set)
     meta_submit(c->ctx->meta, &c->submit);
 }
 
-/* Whether @size bytes may be uploaded into @image, and the hosts can store them. */
-static int check_start(struct call *c, const char *image_id, const json_t *image, int64_t size)
+/* Like all pieces, these reserve the quota for images, which the imports will need. The log
+ * enforces the limit for staged data only after the last piece, so that is checked ahead. */
+static int check_staging(struct call *c, const json_t *image, int64_t size)
 {
-    const struct image_upload_options o = {.content_length = size, .size_header = -1};
+    int rv = import_staged_check_hosts(c->ctx, &c->err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = quota_check(c->ctx, json_str_or(image, "id", ""), size, &c->err);
+    return rv != 0 ? rv : quota_check_staged(c->ctx, json_str(image, "owner"), size, &c->err);
+}
+
+/* Whether @size bytes may be uploaded into @image, and the hosts can store them. */
+static int check_start(struct call *c, const char *image_id, const json_t *image, int64_t size,
+                       bool stage)
+{
+    const struct image_upload_options o = {
+        .content_length = size, .size_header = -1, .stage = stage};
     struct upload_hosts hosts;
     int rv = upload_check(c->ctx, image, &o, &c->err);
     if (rv != 0) {
@@ -291,6 +306,9 @@ static int check_start(struct call *c, const char *image_id, const json_t *image
     if (size <= 0) {
         return err_set(&c->err, TSR_EINVAL,
                        "'size' must be the number of bytes to come, at least 1.");
+    }
+    if (stage && (rv = check_staging(c, image, size)) != 0) {
+        return rv;
     }
     if ((rv = pieces_check_count(c->ctx, json_str_or(image, "owner", ""), &c->err)) != 0 ||
         (rv = upload_hosts_choose(c->ctx, image_id, size, &hosts, &c->err)) != 0) {
@@ -309,10 +327,13 @@ void image_pieces_start(struct image_ctx *ctx, const struct caller *caller, cons
     int rv;
     if ((rv = parse_digest("fingerprint", fingerprint, lower, &c->err)) == 0 &&
         (rv = change_find(ctx, caller, image_id, ACT_UPLOAD, &image, &c->err)) == 0 &&
-        (rv = check_start(c, image_id, image, size)) == 0) {
+        (rv = check_start(c, image_id, image, size, (flags & PIECES_STAGE) != 0)) == 0) {
         rv = pieces_new(ctx, caller, image_id, json_str_or(image, "owner", ""), size,
                         (flags & PIECES_KEEP_IMAGE) != 0, fingerprint != NULL ? lower : NULL,
                         &c->upload);
+    }
+    if (rv == 0 && (flags & PIECES_STAGE) != 0) {
+        rv = pieces_make_staging(&c->upload);
     }
     if (rv == 0 && (flags & PIECES_CHUNK_DIGESTS) != 0) {
         rv = pieces_offer_chunk_digests(ctx, &c->upload);

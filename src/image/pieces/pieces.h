@@ -40,6 +40,7 @@ struct pieces_upload {
     bool chunk_digests; /* the digest of a piece is made of those of its chunks */
     uint64_t host;      /* the host that checks */
     bool keep_image;    /* the image stays when the upload expires */
+    bool stages;        /* the pieces become staged data */
     bool expired;       /* it only waits until its image is deleted */
     const char *error;  /* may be NULL */
     const char *digest; /* while checking, of the seal; when complete, of the pieces; or NULL */
@@ -58,6 +59,8 @@ int pieces_new(struct image_ctx *ctx, const struct caller *caller, const char *i
                struct pieces_upload *out);
 /* Gives an upload that is not stored yet digests by chunks, if this host offers them. */
 int pieces_offer_chunk_digests(const struct image_ctx *ctx, struct pieces_upload *u);
+/* Lets an upload that is not stored yet stage its data. TSR_ENOMEM. */
+int pieces_make_staging(struct pieces_upload *u);
 /* Turns an upload that is not stored yet into a stream. */
 int pieces_make_stream(struct image_ctx *ctx, struct pieces_upload *u, const char *id,
                        int64_t length, bool open);

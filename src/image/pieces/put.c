@@ -346,7 +346,7 @@ static bool host_full(void *arg)
 static int open_pipeline(struct image_piece *p)
 {
     struct pipeline_image image;
-    bool first = p->piece.number == 0;
+    bool first = p->piece.number == 0 && !p->upload.stages; /* an import inspects staged data */
     int rv = first ? pipeline_image_read(p->ctx, p->upload.image, &image, NULL) : 0;
     if (rv != 0 && rv != TSR_EINVAL) { /* the signature is for the whole image */
         return rv == TSR_EGONE ? TSR_ENOENT : rv;

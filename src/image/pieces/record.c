@@ -9,6 +9,7 @@
  *   digest       the digest of the pieces that became the image, from the check that read them
  *   unreadable   {number: at_us} of pieces that hosts list and cannot deliver
  *   digest_chunk_bytes  the digest of a piece is made of those of its chunks, of this size
+ *   stage        the pieces become staged data
  *   stream       see stream.c
  *   expired      the version with which the upload expired. The mark ends with any later change,
  *                which only an older version makes. */
@@ -33,6 +34,18 @@ static const char *const names[] = {[PIECES_UPLOADING] = "uploading",
                                     [PIECES_CHECKING] = "checking",
                                     [PIECES_COMPLETE] = "complete",
                                     [PIECES_FAILED] = "failed"};
+
+/* A release before 0.7 would make an active image of pieces that are to be staged. So such an
+ * upload has states that it does not know, and it leaves the upload alone. */
+static const char *const staging_names[] = {[PIECES_UPLOADING] = "stage_uploading",
+                                            [PIECES_CHECKING] = "stage_checking",
+                                            [PIECES_COMPLETE] = "complete",
+                                            [PIECES_FAILED] = "stage_failed"};
+
+static const char *stored_name(const struct pieces_upload *u, enum pieces_state state)
+{
+    return u->stages ? staging_names[state] : names[state];
+}
 
 const char *pieces_state_name(enum pieces_state state)
 {
@@ -73,6 +86,7 @@ struct pieces_upload pieces_parse(json_t *record)
                               .expired = json_int(record, "expired", -1) == version,
                               .fingerprint = json_str(record, "fingerprint"),
                               .chunk_digests = json_int(record, "digest_chunk_bytes", 0) > 0,
+                              .stages = json_bool(record, "stage", false),
                               .streamed = stream != NULL,
                               .open = json_bool(stream, "open", false),
                               .length = json_int(stream, "length", -1),
@@ -85,7 +99,7 @@ struct pieces_upload pieces_parse(json_t *record)
     u.piece_bytes = (uint32_t)bytes;
     u.count = (uint32_t)((u.size - 1) / bytes + 1);
     const char *state = json_str_or(record, "state", "");
-    while (u.state < PIECES_UNKNOWN && strcmp(state, names[u.state]) != 0) {
+    while (u.state < PIECES_UNKNOWN && strcmp(state, stored_name(&u, u.state)) != 0) {
         u.state++;
     }
     if (u.state == PIECES_CHECKING || u.state == PIECES_COMPLETE) {
@@ -141,6 +155,13 @@ int pieces_offer_chunk_digests(const struct image_ctx *ctx, struct pieces_upload
     uint32_t bytes = image_pieces_digest_chunk_bytes(ctx);
     u->chunk_digests = bytes > 0;
     return bytes > 0 ? json_set_int(u->record, "digest_chunk_bytes", bytes) : 0;
+}
+
+int pieces_make_staging(struct pieces_upload *u)
+{
+    u->stages = true;
+    int rv = json_set_bool(u->record, "stage", true);
+    return rv != 0 ? rv : json_set_str(u->record, "state", stored_name(u, u->state));
 }
 
 /* Its pieces are smaller, because their sender keeps them in memory. */
@@ -217,15 +238,16 @@ json_t *pieces_render(const struct pieces_upload *u)
     if (u->state >= PIECES_UNKNOWN) {
         return NULL;
     }
-    return json_pack("{s:s, s:s, s:I, s:I, s:I, s:s, s:s?, s:O?, s:s?, s:o, s:o, s:s?, s:s?, s:O*}",
-                     "id", u->id, "image", u->image, "size", (json_int_t)u->size, "piece_bytes",
-                     (json_int_t)u->piece_bytes, "piece_count", (json_int_t)u->count, "state",
-                     names[u->state], "error", u->error, "error_status",
-                     json_object_get(u->record, "error_status"), "error_reason",
-                     json_str(u->record, "error_reason"), "created_at", time_json(u->created_at),
-                     "expires_at", time_json(u->expires_at), "fingerprint", u->fingerprint,
-                     "digest", json_str(u->record, "digest"), "digest_chunk_bytes",
-                     json_object_get(u->record, "digest_chunk_bytes"));
+    return json_pack(
+        "{s:s, s:s, s:I, s:I, s:I, s:s, s:s?, s:O?, s:s?, s:o, s:o, s:s?, s:s?, s:O*, s:O*}", "id",
+        u->id, "image", u->image, "size", (json_int_t)u->size, "piece_bytes",
+        (json_int_t)u->piece_bytes, "piece_count", (json_int_t)u->count, "state", names[u->state],
+        "error", u->error, "error_status", json_object_get(u->record, "error_status"),
+        "error_reason", json_str(u->record, "error_reason"), "created_at", time_json(u->created_at),
+        "expires_at", time_json(u->expires_at), "fingerprint", u->fingerprint, "digest",
+        json_str(u->record, "digest"), "digest_chunk_bytes",
+        json_object_get(u->record, "digest_chunk_bytes"), "stage",
+        json_object_get(u->record, "stage"));
 }
 
 /* --- lookups --------------------------------------------------------------------------------- */
@@ -371,14 +393,14 @@ json_t *pieces_change(struct image_ctx *ctx, const struct pieces_upload *u,
     unsigned life_part = to.drop ? PIECES_NO_ROOM_PART : complete ? COMPLETE_PART : 1;
     bool brief = u->streamed && to.state != PIECES_CHECKING;
     int64_t expiry = brief ? pieces_stream_expiry(ctx) : pieces_expiry(ctx, life_part);
-    json_t *value =
-        json_pack("{s:s, s:I, s:s?, s:o?, s:s?, s:o?, s:I, s:s*, s:o*}", "state", names[to.state],
-                  "host", (json_int_t)to.host, "error", e != NULL ? e->msg : NULL, "error_status",
-                  e != NULL ? json_integer(err_http_status(e->code)) : NULL, "error_reason",
-                  e != NULL ? reason_name(reason_of(e->code, e)) : NULL, "dropped_at",
-                  to.drop ? json_integer(loop_wall_us(ctx->loop)) : NULL, "expires_at",
-                  (json_int_t)expiry, complete ? "digest" : "seal_digest", to.digest, "unreadable",
-                  to.unreadable != NULL ? unreadable_with(u, to.unreadable) : NULL);
+    json_t *value = json_pack(
+        "{s:s, s:I, s:s?, s:o?, s:s?, s:o?, s:I, s:s*, s:o*}", "state", stored_name(u, to.state),
+        "host", (json_int_t)to.host, "error", e != NULL ? e->msg : NULL, "error_status",
+        e != NULL ? json_integer(err_http_status(e->code)) : NULL, "error_reason",
+        e != NULL ? reason_name(reason_of(e->code, e)) : NULL, "dropped_at",
+        to.drop ? json_integer(loop_wall_us(ctx->loop)) : NULL, "expires_at", (json_int_t)expiry,
+        complete ? "digest" : "seal_digest", to.digest, "unreadable",
+        to.unreadable != NULL ? unreadable_with(u, to.unreadable) : NULL);
     json_t *command = update(u, value);
     if (complete || to.digest == NULL) {
         (void)json_object_del(json_obj(command, "value"), "seal_digest");

@@ -8,6 +8,9 @@
 #include "tessera/base/str.h"
 #include "tessera/image/examine.h"
 
+/* `tessera image import` sets this property, which lasts until the image has its data. */
+static const char stored_before_mark[] = "tessera_stored_before";
+
 void inspection_declared_of(const json_t *record, struct declared *out)
 {
     const json_t *props = json_obj(record, "props");
@@ -20,7 +23,9 @@ void inspection_declared_of(const json_t *record, struct declared *out)
     out->may_be_empty = json_object_get(props, "block_device_mapping") != NULL ||
                         strcmp(json_str_or(props, "image_type", ""), "snapshot") == 0;
     out->copied = json_str(record, "origin") != NULL || json_obj(record, "mirror") != NULL;
-    out->marked = json_object_get(props, IMAGE_DATA_IS) != NULL ||
+    bool says_so = json_object_get(props, stored_before_mark) != NULL;
+    out->stored_before = says_so || out->copied;
+    out->marked = says_so || json_object_get(props, IMAGE_DATA_IS) != NULL ||
                   json_object_get(props, IMAGE_MISSING_BYTES) != NULL ||
                   json_object_get(props, IMAGE_UNBOOTABLE) != NULL;
 }
@@ -29,9 +34,16 @@ int inspection_begin(struct inspection *s, const struct image_ctx *ctx,
                      const struct declared *declared)
 {
     s->declared = *declared;
-    s->inspect = inspect_new(s->declared.disk_format, s->declared.container_format);
+    /* Horizon declares every VHD with the container `ovf`, although it is a plain disk. Releases
+     * before 0.7 did not inspect that container, and what they stored must be able to come back. */
+    bool may_be_plain = strcmp(declared->container_format, "ovf") == 0 && !declared->stored_before;
+    s->inspect =
+        inspect_new(declared->disk_format, may_be_plain ? "bare" : declared->container_format);
     if (s->inspect == NULL) {
         return TSR_ENOMEM;
+    }
+    if (may_be_plain) {
+        inspect_only_if_declared(s->inspect);
     }
     if (declared->guessed) {
         inspect_guessed(s->inspect);
@@ -98,6 +110,7 @@ static json_t *mark_command(const char *id, const struct inspect *i, json_t *pro
     if (v->missing_bytes > 0) {
         (void)snprintf(missing, sizeof(missing), "%llu", (unsigned long long)v->missing_bytes);
     }
+    mark(update, stored_before_mark, NULL);
     mark(update, IMAGE_DATA_IS, v->data_is.name);
     mark(update, IMAGE_MISSING_BYTES, missing);
     mark(update, IMAGE_UNBOOTABLE, inspect_nova(i));

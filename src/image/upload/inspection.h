@@ -16,7 +16,8 @@ struct declared {
     char disk_format[64], container_format[64]; /* "": any */
     bool guessed; /* the data decides on disk_format, which inspection_finish then corrects */
     bool may_be_empty;
-    bool copied; /* by a migration or a mirror, which keep what is odd but safe */
+    bool copied;        /* by a migration or a mirror, which keep what is odd but safe */
+    bool stored_before; /* the data comes back from an export, or from another service */
     bool marked; /* the record has a mark already, because it was copied from another image */
 };
 void inspection_declared_of(const json_t *record, struct declared *out);

@@ -33,6 +33,8 @@ int upload_check(struct image_ctx *ctx, const json_t *record, const struct image
 /* Whether the project's limits allow an upload of @size bytes to the image, as far as this host
  * knows. TSR_ETOOBIG names the limit. */
 int quota_check(struct image_ctx *ctx, const char *image_id, int64_t size, struct err *err);
+/* Whether @project (NULL: none) may stage @size more bytes. */
+int quota_check_staged(struct image_ctx *ctx, const char *project, int64_t size, struct err *err);
 /* A refusal of data of unknown length, with the note that its figure is not the whole size. */
 struct err quota_refusal_so_far(const struct err *refusal);
 /* Takes @command, which reserves @size bytes for the image, and returns the one to send. With that

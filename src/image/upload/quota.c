@@ -13,6 +13,26 @@ int quota_check(struct image_ctx *ctx, const char *image_id, int64_t size, struc
     return rv == 0 ? meta_quota_fit(view, image_id, size, err) : rv;
 }
 
+int quota_check_staged(struct image_ctx *ctx, const char *project, int64_t size, struct err *err)
+{
+    meta_view_auto_t *view = NULL;
+    struct meta_quota quota;
+    struct meta_usage usage;
+    if (project == NULL) {
+        return 0;
+    }
+    int rv = meta_view_open(ctx->meta, &view);
+    if (rv != 0 || (rv = meta_quota_get(view, project, &quota)) != 0 ||
+        (rv = meta_usage_get(view, project, &usage)) != 0) {
+        return rv;
+    }
+    int64_t most = meta_limit_counted(LIMIT_STAGE, quota.limit[LIMIT_STAGE]);
+    if (most >= 0 && usage.stage > most - size) {
+        return meta_limit_exceeded(err, LIMIT_STAGE, quota.limit[LIMIT_STAGE], usage.stage, size);
+    }
+    return 0;
+}
+
 struct err quota_refusal_so_far(const struct err *refusal)
 {
     struct err so_far = {0};

@@ -10,6 +10,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
+#include "tessera/cluster.h"
 
 enum { LINGER_MS = 500 };
 
@@ -73,6 +74,13 @@ static const char *abort_cause(const struct pipeline *p)
     return p->err.code == TSR_EMEDIA ? p->err.msg : err_text(p->err.code);
 }
 
+/* Horizon reports success before it sends the data, so its user never sees our answer. The image
+ * therefore keeps the reason for its owner. */
+static bool keeps_refusal(const struct pipeline *p)
+{
+    return abort_cause(p) != NULL && cluster_all_know(p->ctx->load, ABILITY_REFUSALS);
+}
+
 static json_t *abort_command(const struct pipeline *p)
 {
     json_t *command =
@@ -80,6 +88,9 @@ static json_t *abort_command(const struct pipeline *p)
                   p->session_hex, "cut", p->upload.cut, "who", p->upload.activation.asker);
     if (abort_cause(p) != NULL) {
         (void)json_set_str(command, "message", abort_cause(p));
+    }
+    if (keeps_refusal(p)) {
+        (void)json_set_str(command, "refusal", p->err.msg);
     }
     return command;
 }
@@ -126,6 +137,25 @@ void upload_session_linger(struct pipeline *p)
     }
 }
 
+static bool refusal_answered(void *arg, const struct attempt *attempt)
+{
+    (void)attempt; /* the client has had its answer, and the image is `queued` in any case */
+    session_free(arg);
+    return false;
+}
+
+/* Ends a session that never owned the image. These refusals come after the check of the caller's
+ * rights, so a stranger cannot write to the image in this way. */
+static void close_unbegun(struct pipeline *p)
+{
+    int code = p->err.code;
+    if ((code == TSR_ETOOBIG || code == TSR_ENOSPC || code == TSR_EINVAL) && keeps_refusal(p)) {
+        resend_start(p->ctx, NULL, abort_command(p), refusal_answered, p, &p->upload.command);
+    } else {
+        session_free(p);
+    }
+}
+
 void upload_session_close(struct pipeline *p, enum session_outcome outcome, void (*cb)(void *arg))
 {
     struct upload_session *s = &p->upload;
@@ -142,7 +172,9 @@ void upload_session_close(struct pipeline *p, enum session_outcome outcome, void
         return;
     }
     metric_add(METRIC_uploads_total, outcome == SESSION_ACTIVATED);
-    if (s->state != SESSION_BEGINNING) {
+    if (s->state == SESSION_IDLE) {
+        close_unbegun(p);
+    } else if (s->state != SESSION_BEGINNING) {
         session_free(p);
     }
     if (cb != NULL) {

@@ -9,7 +9,7 @@
 #include "tessera/base/hosts.h"
 #include "tessera/model/image_status.h"
 
-enum { HASH_HEX = 64, HOST_TEXT = 24 };
+enum { HASH_HEX = 64, HOST_TEXT = 24, REFUSAL_MAX = 500 };
 
 /* How long a client may take to repeat an upload that broke off. TCP keeps sending to a lost host
  * for about 15 minutes (RFC 1122 4.2.3.5, tcp_retries2 of Linux). */
@@ -96,6 +96,7 @@ static void session_set(struct apply *a, json_t *image, const json_t *cmd, const
     }
     put_value(a, image, "session", session);
     json_object_del(image, "cut");
+    json_object_del(image, "refusal");
 }
 
 bool apply_session_is(const json_t *image, const char *session)
@@ -443,14 +444,23 @@ int apply_image_abort(struct apply *a, const json_t *cmd)
         a->err = (struct err){0};
         return 0; /* the image was deleted meanwhile, so there is nothing to undo */
     }
-    if (rv == 0 && apply_session_is(old, json_str(cmd, "session")) &&
-        (next = apply_copy(a, old)) != NULL) {
-        apply_import_end(a, next, "The import was ended.");
-        apply_data_drop(a, next);
-        if (json_bool(cmd, "cut", false)) {
+    const char *refusal = json_str(cmd, "refusal");
+    bool ends = apply_session_is(old, json_str(cmd, "session"));
+    /* An upload may be refused before its session begins. */
+    bool explains =
+        field_text_ok(refusal, false, REFUSAL_MAX) && (ends || image_status_in(old, IMAGE_QUEUED));
+    if (rv == 0 && (ends || explains) && (next = apply_copy(a, old)) != NULL) {
+        if (ends) {
+            apply_import_end(a, next, "The import was ended.");
+            apply_data_drop(a, next);
+        }
+        if (ends && json_bool(cmd, "cut", false)) {
             cut_set(a, next, json_int(json_obj(old, "session"), "length", -1));
         }
-        apply_image_touch(a, next, true);
+        if (explains) {
+            put_str(a, next, "refusal", refusal);
+        }
+        apply_image_touch(a, next, ends);
         rv = a->w.error != 0 ? a->w.error : apply_image_store(a, old, next);
     }
     json_decref(next);

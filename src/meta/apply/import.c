@@ -284,6 +284,7 @@ static void start_set(struct apply *a, const json_t *cmd, json_t *image)
         put_copy(a, session, "location", json_obj(cmd, "location"));
     }
     put_value(a, image, "session", session);
+    json_object_del(image, "refusal");
     put_str(a, image, "status", image_status_name(IMAGE_IMPORTING));
     put_str(a, props, "os_glance_import_task", task);
     put_str(a, props, "os_glance_importing_to_stores", json_str_or(cmd, "store", ""));

@@ -49,7 +49,7 @@ def check_inspect(cluster, results, files):
         for name, disk in (("a.qcow2", "qcow2"), ("s.vmdk", "vmdk"), ("d.vhdx", "vhdx"), ("plain.raw", "raw")):
             ids[name], reply = upload(client, read(files[name]), disk)
             results.equal(f"{name} is taken", reply.status, 204)
-        ids["hidden"], _ = upload(client, read(files["outside.qcow2"]), "qcow2", "ovf")
+        ids["hidden"], _ = upload(client, read(files["outside.qcow2"]), "qcow2", "ova")
         results.equal("raw is raw: a qcow2 is refused", upload(client, read(files["a.qcow2"]), "raw")[1].status, 415)
         empty = client.create("none").json()["id"]
         for name, found, virtual in (("a.qcow2", "qcow2", 64 << 20), ("s.vmdk", "vmdk", 5 << 20), ("d.vhdx", "vhdx", 64 << 20),

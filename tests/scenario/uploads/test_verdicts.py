@@ -193,7 +193,7 @@ def check_labels(results, routes, folder):
         got = [route(data, disk_format, "--strict", *options) for route in (routes.file, routes.pipe)]
         results.check(f"--strict {' '.join(options)}: {words or 'stored'}",
                       all(image is None and words in said and "again with" not in said if words else image for image, said in got), got)
-    results.check("without --strict, another container format only warns", all(routes.file(qcow2[:-150_000], "qcow2", *ovf)))
+    results.check("without --strict, another container format only warns", all(routes.file(qcow2[:-150_000], "qcow2", "--container-format", "ova")))
 
 
 def check_checksums(results, routes):

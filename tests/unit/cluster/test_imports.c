@@ -227,6 +227,30 @@ static void staged_data_goes_when_nobody_imports_it(void **state)
     service_close();
 }
 
+static void an_archive_stays_while_it_is_read_and_then_goes_with_its_image(void **state)
+{
+    (void)state;
+    open_with_staged_data();
+    check_ok(
+        run(&w.s,
+            "{'op':'image.update','id':'%s','set':{},'props_set':{'tessera_staging_only':'true'}}",
+            uuid(1)));
+    create(&w.s, uuid(2));
+    check_ok(run(
+        &w.s,
+        "{'op':'import.start','id':'%s','session':'im','host':1,'method':'web-download',"
+        "'task':{'id':'%s','type':'t','input':{'import_req':{'method':{'staged_image':'%s'}}}}}",
+        uuid(2), uuid(50), uuid(1)));
+    sim_run_for(w.sim, 730000);
+    check_field(&w.s, uuid(1), "status", "\"uploading\"");
+    check_ok(run(&w.s, "{'op':'import.fail','id':'%s','session':'im','message':'no'}", uuid(2)));
+    sim_run_for(w.sim, 70000);
+    struct meta_view *v = view(&w.s);
+    check(meta_image_deleted(v, uuid(1)));
+    meta_view_close(v);
+    service_close();
+}
+
 static void tasks_go_when_their_time_is_over_however_many_there_are(void **state)
 {
     (void)state;
@@ -309,4 +333,5 @@ TEST_MAIN(cmocka_unit_test(a_task_from_the_future_goes_when_it_has_lasted_its_ti
           cmocka_unit_test(a_host_ends_what_its_process_before_was_receiving),
           cmocka_unit_test(much_staged_data_goes_sixteen_at_a_time),
           cmocka_unit_test(staged_data_goes_when_nobody_imports_it),
+          cmocka_unit_test(an_archive_stays_while_it_is_read_and_then_goes_with_its_image),
           cmocka_unit_test(tasks_go_when_their_time_is_over_however_many_there_are))

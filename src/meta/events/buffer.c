@@ -12,6 +12,7 @@ int event_buffer_init(struct event_buffer *b)
     for (size_t i = 0; i < EVENT_RINGS; i++) {
         b->allowed[i] = (int64_t)NOTES_AT_ONCE * 1000000;
     }
+    b->reserve = (int64_t)NOTES_RESERVE * 1000000;
     tsr_assert(pthread_mutex_init(&b->lock, NULL) == 0);
     return b->list != NULL ? 0 : TSR_ENOMEM;
 }

@@ -14,6 +14,11 @@ struct apply;
  * only counted. */
 enum { NOTES_AT_ONCE = 50, NOTES_A_SECOND = 5, NOTES_MAX = 400, NOTE_TEXT = 512, NOTE_NAME = 200 };
 
+/* An operator must be able to find out who has deleted an image, or changed who may read it. Such
+ * an event is `audited`. It is always logged, and a reserve lets so many more get a note at once.
+ */
+enum { NOTES_RESERVE = 1000 };
+
 /* The notes of one call of apply, until its transaction is committed. */
 struct event_notes {
     json_t *list;               /* {index, ring, ...}; NULL: none */
@@ -27,7 +32,7 @@ struct event_buffer {
     json_t *list;
     struct event_notes notes; /* apply pool */
     /* apply pool: how many more events may get a note, in millionths, and since when */
-    int64_t allowed[EVENT_RINGS], allowed_at;
+    int64_t allowed[EVENT_RINGS], reserve, allowed_at;
 };
 int event_buffer_init(struct event_buffer *b);
 void event_buffer_free(struct event_buffer *b);
@@ -58,6 +63,7 @@ struct event_object {
     const char *type, *id, *name, *owner; /* owner: the project that may see it, or NULL */
     const json_t *image;                  /* its record, if the object is one */
     json_t *fields;                       /* further members of the event, or NULL; borrowed */
+    bool audited;
 };
 void event_tell(const struct event_change *c, const char *kind, const struct event_object *object,
                 const char *fmt, ...) __attribute__((format(printf, 4, 5)));

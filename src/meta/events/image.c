@@ -109,6 +109,22 @@ static void tell_status(const struct event_change *c, const struct event_object 
     }
 }
 
+static bool differs(const json_t *old, const json_t *next, const char *member)
+{
+    return strcmp(json_str_or(old, member, ""), json_str_or(next, member, "")) != 0;
+}
+
+/* Whether the image was deleted or undeleted, or has other readers now. */
+static bool changes_access(const json_t *old, const json_t *next)
+{
+    if (old == NULL || next == NULL) {
+        return next == NULL;
+    }
+    return soft_delete_marks(old) != soft_delete_marks(next) || differs(old, next, "visibility") ||
+           differs(old, next, "owner") ||
+           image_status_in(old, IMAGE_DEACTIVATED) != image_status_in(next, IMAGE_DEACTIVATED);
+}
+
 void event_of_image(const struct event_change *c)
 {
     char name[NOTE_NAME];
@@ -119,7 +135,8 @@ void event_of_image(const struct event_change *c)
                              .name = json_str(image, "name"),
                              .owner = json_str(image, "owner"),
                              .image = image,
-                             .fields = json_object()};
+                             .fields = json_object(),
+                             .audited = changes_access(c->old, c->next)};
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);
     if (c->old == NULL) {
         event_tell(c, "image.created", &o, "Image \"%s\" was created.", name);
@@ -153,7 +170,8 @@ void event_of_member(const struct event_change *c)
                              .id = json_str(member, "image_id"),
                              .name = json_str(image, "name"),
                              .owner = json_str(image, "owner"),
-                             .image = image};
+                             .image = image,
+                             .audited = true};
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);
     json_t *with = event_entry(c->a, DIR_PROJECT, json_str(member, "member_id"));
     event_name(json_str_or(with, "name", json_str(member, "member_id")), project);
@@ -186,7 +204,8 @@ void event_of_link(const struct event_change *c)
                              .id = json_str(link, "image"),
                              .name = json_str(image, "name"),
                              .owner = json_str(image, "owner"),
-                             .image = image};
+                             .image = image,
+                             .audited = true};
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);
     event_tell(c, c->next != NULL ? "image.link_created" : "image.link_revoked", &o,
                "Link %s to image \"%s\" was %s.", json_str_or(link, "name", ""), name,

@@ -18,6 +18,23 @@
 
 /* --- how many ------------------------------------------------------------------------------- */
 
+enum { ONE_NOTE = 1000000, REFILLED_S = NOTES_RESERVE / NOTES_A_SECOND };
+
+static void refill(int64_t *allowed, int64_t passed_us, int64_t most)
+{
+    int64_t sum = *allowed + passed_us * NOTES_A_SECOND;
+    *allowed = sum < most * ONE_NOTE ? sum : most * ONE_NOTE;
+}
+
+static bool take_one(int64_t *allowed)
+{
+    if (*allowed < ONE_NOTE) {
+        return false;
+    }
+    *allowed -= ONE_NOTE;
+    return true;
+}
+
 static void allow(struct apply *a)
 {
     struct event_buffer *b = &a->meta->events;
@@ -28,18 +45,17 @@ static void allow(struct apply *a)
     if (passed <= 0) {
         return;
     }
-    passed = passed < (int64_t)60 * 1000000 ? passed : (int64_t)60 * 1000000;
+    passed = passed < (int64_t)REFILLED_S * 1000000 ? passed : (int64_t)REFILLED_S * 1000000;
     for (size_t i = 0; i < EVENT_RINGS; i++) {
-        int64_t sum = b->allowed[i] + passed * NOTES_A_SECOND;
-        int64_t most = (int64_t)NOTES_AT_ONCE * 1000000;
-        b->allowed[i] = sum < most ? sum : most;
+        refill(&b->allowed[i], passed, NOTES_AT_ONCE);
     }
+    refill(&b->reserve, passed, NOTES_RESERVE);
     b->allowed_at = a->now;
 }
 
 static bool is_allowed(const struct apply *a, enum event_ring ring)
 {
-    return a->meta->events.allowed[ring] >= 1000000;
+    return a->meta->events.allowed[ring] >= ONE_NOTE;
 }
 
 /* --- one note ------------------------------------------------------------------------------- */
@@ -137,18 +153,21 @@ static void put_who(const struct event_change *c, json_t *note)
     }
 }
 
-/* Every host that applies a change logs it, so a request id can be found in all logs. */
+/* Every host that applies a change logs it, so a request id can be found in all logs. A user's name
+ * is unique only in its domain, and a request over the local socket has only a host. */
 static void log_note(const json_t *note)
 {
-    char text[2 * NOTE_TEXT], user[NOTE_NAME], request[NOTE_NAME];
+    char text[2 * NOTE_TEXT], user[NOTE_NAME], request[NOTE_NAME], id[NOTE_NAME], host[NOTE_NAME];
     const json_t *object = json_obj(note, "object");
     bool image = strcmp(json_str_or(object, "type", ""), "image") == 0;
-    log_info("event", "%s request=%s image=%s user=\"%s\" text=\"%s\"",
+    log_info("event", "%s request=%s image=%s user=\"%s\" text=\"%s\" user_id=%s via=%s",
              json_str_or(note, "kind", "?"),
              quote_log(json_str_or(note, "request_id", "-"), request, sizeof(request)),
              image ? json_str_or(object, "id", "-") : "-",
              quote_log(json_str_or(note, "user", ""), user, sizeof(user)),
-             quote_log(json_str_or(note, "text", ""), text, sizeof(text)));
+             quote_log(json_str_or(note, "text", ""), text, sizeof(text)),
+             quote_log(json_str_or(note, "user_id", "-"), id, sizeof(id)),
+             quote_log(json_str_or(note, "host", "-"), host, sizeof(host)));
 }
 
 void event_tell(const struct event_change *c, const char *kind, const struct event_object *object,
@@ -157,11 +176,12 @@ void event_tell(const struct event_change *c, const char *kind, const struct eve
     struct apply *a = c->a;
     char text[NOTE_TEXT];
     va_list args;
-    if (!is_allowed(a, object->ring)) {
-        a->meta->events.notes.more[object->ring]++;
+    struct event_buffer *b = &a->meta->events;
+    bool kept = take_one(&b->allowed[object->ring]) || (object->audited && take_one(&b->reserve));
+    b->notes.more[object->ring] += !kept;
+    if (!kept && !object->audited) {
         return;
     }
-    a->meta->events.allowed[object->ring] -= 1000000;
     va_start(args, fmt);
     (void)vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
@@ -175,6 +195,12 @@ void event_tell(const struct event_change *c, const char *kind, const struct eve
     if (note == NULL) {
         return;
     }
+    put_who(c, note);
+    log_note(note);
+    if (!kept) {
+        json_decref(note);
+        return;
+    }
     if (object->fields != NULL) {
         (void)json_object_update(note, object->fields);
     }
@@ -184,9 +210,7 @@ void event_tell(const struct event_change *c, const char *kind, const struct eve
     if (object->image != NULL) {
         event_put_rights(c, object->image, note);
     }
-    put_who(c, note);
-    log_note(note);
-    struct event_notes *notes = &a->meta->events.notes;
+    struct event_notes *notes = &b->notes;
     notes->list = notes->list != NULL ? notes->list : json_array();
     (void)json_array_append_new(notes->list, note);
 }
@@ -219,6 +243,16 @@ static bool is_all_upkeep(const json_t *cmd)
         }
     }
     return batch != NULL || is_upkeep(json_str_or(cmd, "op", ""));
+}
+
+/* False for the commands that come in the largest bursts, where that is clear without a record. */
+static bool may_be_audited(const struct event_change *c)
+{
+    const json_t *set = json_obj(c->cmd, "set");
+    if (strcmp(c->op, "image.update") == 0) {
+        return json_object_get(set, "visibility") != NULL || json_object_get(set, "owner") != NULL;
+    }
+    return strcmp(c->op, "image.create") != 0 && strcmp(c->op, "image.activate") != 0;
 }
 
 static json_t *written(const struct write *w)
@@ -294,7 +328,7 @@ static void note_write(struct event_change *c, const struct write *w)
         return;
     } else if (w->db == DB_DIR && !event_covers_kind(dir_kind_find((const char *)key.data))) {
         return;
-    } else if (image && !is_allowed(a, EVENTS_IMAGES)) {
+    } else if (image && !is_allowed(a, EVENTS_IMAGES) && !may_be_audited(c)) {
         a->meta->events.notes.more[EVENTS_IMAGES]++; /* the old value is not read for that */
     } else {
         tell_change(c, w, &key);

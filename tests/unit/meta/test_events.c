@@ -2,6 +2,7 @@
 #include "event_store.h"
 
 #include "meta/events/events.h"
+#include "tessera/base/log.h"
 
 static const char *kind_at(const json_t *list, size_t i)
 {
@@ -71,6 +72,43 @@ static void projects_see_their_images(void **state)
     json_decref(list);
     list = read_events(&s, (struct meta_event_query){.rings = {[EVENTS_CLUSTER] = true}}, NULL);
     check_int(json_array_size(list), 1);
+    json_decref(list);
+    store_close(&s);
+}
+
+static void count_anns(void *arg, enum log_level level, const char *line)
+{
+    (void)level;
+    *(unsigned *)arg += strstr(line, "user=\"ann\"") != NULL;
+}
+
+static void deletions_and_changes_of_readers_are_logged_in_any_burst(void **state)
+{
+    (void)state;
+    static const char *const changes[] = {
+        "'image.update','set':{'visibility':'shared'}", "'member.add','member':'q'",
+        "'member.remove','member':'q'", "'image.update','set':{'owner':'q'}", "'image.delete'"};
+    enum { IMAGES = NOTES_RESERVE / 4 };
+    struct store s;
+    unsigned logged = 0;
+    store_open(&s);
+    log_set_level(LOG_INFO);
+    log_set_sink(count_anns, &logged);
+    for (unsigned n = 0; n < IMAGES; n++) {
+        check_ok(
+            run(&s, "{'op':'image.create','image':{'id':'%s','visibility':'private'}}", uuid(n)));
+        for (size_t i = 0; i < array_len(changes); i++) {
+            check_ok(run(&s, "{'op':%s,'id':'%s','who':{'user':'ann'}}", changes[i], uuid(n)));
+        }
+    }
+    log_set_sink(NULL, NULL);
+    log_set_level(LOG_ERROR);
+    check_int(logged, IMAGES * array_len(changes));
+    check(store_events(&s, NULL, NULL));
+    json_t *list = read_events(&s, (struct meta_event_query){.limit = NOTES_RESERVE}, NULL);
+    int64_t told = (int64_t)json_array_size(list) - 1;
+    check(told > NOTES_MAX / 2);
+    check_int(told + json_int(json_array_get(list, 0), "count", 0), logged + IMAGES);
     json_decref(list);
     store_close(&s);
 }
@@ -300,7 +338,9 @@ static void memory_is_kept(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(commands_become_events), cmocka_unit_test(projects_see_their_images),
-          cmocka_unit_test(bursts_are_counted), cmocka_unit_test(each_event_is_stored_once),
+          cmocka_unit_test(bursts_are_counted),
+          cmocka_unit_test(deletions_and_changes_of_readers_are_logged_in_any_burst),
+          cmocka_unit_test(each_event_is_stored_once),
           cmocka_unit_test(so_many_events_come_back_each_second),
           cmocka_unit_test(names_are_short_and_without_control_characters),
           cmocka_unit_test(of_two_leaders_one_stores), cmocka_unit_test(pages_are_whole),

@@ -3337,6 +3337,11 @@ paths:
       operationId: listQuotas
       tags: [Projects]
       summary: List the quotas that are set
+      parameters:
+      - name: owners
+        in: query
+        description: With true, the list also has every other project that owns an image.
+        schema: {type: boolean}
       x-access: admin
       security:
       - {token: [admin]}

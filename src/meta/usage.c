@@ -11,6 +11,7 @@
 #include "meta/apply/apply.h"
 #include "meta/view.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/str.h"
 #include "tessera/model/image_status.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/settings.h"
@@ -168,6 +169,38 @@ int meta_usage_get(struct meta_view *v, const char *project, struct meta_usage *
         return rv == TSR_ENOENT ? 0 : rv;
     }
     return usage_decode(&key, value, out) ? 0 : meta_report_damage(v->meta, DB_USAGE);
+}
+
+/* The sums that belong to no project have keys that are not UTF-8, and key_short marks a key that
+ * it has shortened with the byte 1. */
+static bool names_project(struct kv_val key)
+{
+    return key.size > 1 && utf8_valid(key.data, key.size - 1) &&
+           memchr(key.data, 1, key.size) == NULL;
+}
+
+int meta_usage_owners(struct meta_view *v, const char *after, size_t limit, json_t *ids)
+{
+    struct kv_cursor *cursor;
+    struct key from;
+    usage_key(&from, after);
+    key_after_prefix(&from);
+    struct kv_val key = key_val(&from), value;
+    int rv = kv_cursor_open(v->meta->kv, v->txn, DB_USAGE, &cursor);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = kv_cursor_move(v->meta->kv, cursor, KV_GE, &key, &value);
+    while (rv == 0 && json_array_size(ids) < limit) {
+        if (names_project(key) &&
+            json_array_append_new(ids, json_stringn(key.data, key.size - 1)) != 0) {
+            rv = TSR_ENOMEM;
+            break;
+        }
+        rv = kv_cursor_move(v->meta->kv, cursor, KV_NEXT, &key, &value);
+    }
+    kv_cursor_close(v->meta->kv, cursor);
+    return rv == TSR_ENOENT ? 0 : rv;
 }
 
 /* w->error tells whether the result is valid. */

@@ -36,6 +36,9 @@ struct meta_quota {
 void meta_usage_of(const json_t *image, struct meta_usage *out);
 /* A project's counters; zeros if it has none. TSR_ECORRUPT, TSR_EIO. */
 int meta_usage_get(struct meta_view *v, const char *project, struct meta_usage *out);
+/* Appends to @ids the next projects behind @after ("": from the first) that own an image, until it
+ * has @limit. Owners of more than 128 bytes are left out, because no project has such an id. */
+int meta_usage_owners(struct meta_view *v, const char *after, size_t limit, json_t *ids);
 /* The limits that apply to a project (@project NULL: the default). */
 int meta_quota_get(struct meta_view *v, const char *project, struct meta_quota *out);
 /* Adds what the open uploads in pieces of @project reserve beyond its counters. */

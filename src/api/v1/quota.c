@@ -83,6 +83,7 @@ struct quota_list {
     struct api_steps steps;
     char after[IDENT_PROJECT_MAX];
     struct buf text;
+    bool with_owners; /* projects without limits of their own follow, if they own an image */
 };
 
 static int add_quota(struct quota_list *l, const char *id, const json_t *entry)
@@ -99,6 +100,24 @@ static int add_built_in(struct quota_list *l)
     json_auto_t *entry = NULL;
     int rv = meta_dir_get(l->steps.view, DIR_QUOTA, meta_quota_all, &entry);
     return rv == TSR_ENOENT ? add_quota(l, meta_quota_all, NULL) : rv;
+}
+
+static int owner_step(struct api_steps *steps)
+{
+    struct quota_list *l = container_of(steps, struct quota_list, steps);
+    json_auto_t *ids = tsr_need(json_array());
+    int rv = meta_usage_owners(steps->view, l->after, STEP_QUOTAS, ids);
+    for (size_t i = 0; i < json_array_size(ids) && rv == 0; i++) {
+        json_auto_t *entry = NULL;
+        (void)str_copy(l->after, sizeof(l->after), json_string_value(json_array_get(ids, i)));
+        bool reserved =
+            strcmp(l->after, meta_quota_all) == 0 || strcmp(l->after, all_projects) == 0;
+        rv = reserved ? 0 : meta_dir_get(steps->view, DIR_QUOTA, l->after, &entry);
+        if (rv == TSR_ENOENT) {
+            rv = add_quota(l, l->after, NULL);
+        }
+    }
+    return rv == 0 && json_array_size(ids) == STEP_QUOTAS ? TSR_EAGAIN : rv;
 }
 
 static int quota_step(struct api_steps *steps)
@@ -123,7 +142,12 @@ static int quota_step(struct api_steps *steps)
             return rv;
         }
     }
-    return json_array_size(entries) == STEP_QUOTAS ? TSR_EAGAIN : 0;
+    if (json_array_size(entries) == STEP_QUOTAS) {
+        return TSR_EAGAIN;
+    }
+    l->after[0] = '\0';
+    steps->step = owner_step;
+    return l->with_owners ? TSR_EAGAIN : 0;
 }
 
 static void quota_end(struct api_steps *steps, struct api_req *r, int status)
@@ -149,6 +173,8 @@ static void quota_list(struct api_req *r)
     }
     struct quota_list *l = tsr_need(calloc(1, sizeof(*l)));
     l->steps = (struct api_steps){.r = r, .view = view, .step = quota_step, .end = quota_end};
+    const char *owners = api_param(r, "owners");
+    l->with_owners = owners != NULL && strcmp(owners, "true") == 0;
     api_steps_start(&l->steps);
 }
 

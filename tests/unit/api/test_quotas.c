@@ -184,6 +184,31 @@ static void uploads_in_pieces_count_from_their_beginning(void **state)
     }
 }
 
+static void every_owner_is_listed_once_on_request(void **state)
+{
+    (void)state;
+    enum { OWNERS = 40 }; /* more than two steps */
+    char body[64];
+    check_int(set_limits(one.project, "{'image_count_total':-1}")->status, 200);
+    check_int(call("POST", "/v2/images", one.token, "{}")->status, 201);
+    for (int n = 0; n < OWNERS; n++) {
+        snprintf(body, sizeof(body), "{'owner':'gone-%d'}", n);
+        check_int(call("POST", "/v2/images", admin(), body)->status, 201);
+    }
+    const json_t *list = json_arr(get(admin(), 200, "/v1/quotas?owners=true")->body, "quotas");
+    int64_t images = 0, with_quota = 0;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *quota = json_array_get(list, i);
+        const char *id = json_str_or(quota, "project_id", "");
+        images +=
+            strncmp(id, "gone-", 5) == 0 ? json_int(json_obj(quota, "usage"), "images", 0) : 0;
+        with_quota += strcmp(id, one.project) == 0;
+    }
+    check_int(images, OWNERS);
+    check_int(with_quota, 1);
+    check(json_array_size(json_arr(get(admin(), 200, "/v1/quotas")->body, "quotas")) < OWNERS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -193,6 +218,7 @@ int main(void)
         cmocka_unit_test(sizes_are_told_in_whole_mebibytes),
         cmocka_unit_test(two_who_change_limits_do_not_undo_each_other),
         cmocka_unit_test(uploads_in_pieces_count_from_their_beginning),
+        cmocka_unit_test(every_owner_is_listed_once_on_request),
     };
     return cmocka_run_group_tests(tests, open_projects, site_close);
 }

@@ -166,17 +166,19 @@ static bool is_being_read(struct meta_view *view, const char *id)
 
 /* An image that was made only to hold an archive is deleted with that. The batch fails as a whole
  * if the image has got other data meanwhile. */
-static json_t *unstage_command(const json_t *image, int64_t at)
+static json_t *unstage_command(struct meta_view *view, const char *id, int64_t at)
 {
-    const char *id = json_str_or(image, "id", "");
+    json_auto_t *image = NULL;
     json_t *unstage =
         json_pack("{s:s,s:s,s:I}", "op", "image.unstage", "id", id, "at", (json_int_t)at);
-    if (json_str(json_obj(image, "props"), "tessera_staging_only") == NULL ||
+    if (meta_image_get(view, id, &image) != 0 ||
+        json_str(json_obj(image, "props"), "tessera_staging_only") == NULL ||
         json_bool(image, "protected", false)) {
         return unstage;
     }
-    return json_pack("{s:s,s:[o,{s:s,s:s}]}", "op", "batch", "commands", unstage, "op",
-                     "image.delete", "id", id);
+    json_t *delete = meta_mark_routine(json_pack("{s:s,s:s}", "op", "image.delete", "id", id));
+    return meta_mark_routine(
+        json_pack("{s:s,s:[o,o]}", "op", "batch", "commands", unstage, delete));
 }
 
 /* Deletes staged data that nobody has imported within stage_life_ms. A wrong wall clock must not
@@ -197,7 +199,7 @@ static void old_staged(struct cluster *c, struct meta_view *view)
             staged_ages_due(&imports->staged, id, at, leading_ms(c), c->o.stage_life_ms) &&
             imports->in_flight < IMPORT_INFLIGHT_MAX && !is_being_read(view, id)) {
             log_info("cluster", "staged data of image=%s was not imported in time", id);
-            send(c, unstage_command(image, at));
+            send(c, unstage_command(view, id, at));
         }
     }
     staged_ages_end(&imports->staged);

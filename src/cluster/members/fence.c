@@ -29,6 +29,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/sys/transfers.h"
 
 enum {
     FIRST_MS = 12000,      /* a migrated VM, a bond or a restarted process is back sooner */
@@ -42,7 +43,7 @@ enum {
     UNANSWERED_MIN = 2,
     DISK_STANDS_MS = 500, /* a write that takes longer may be what holds up the election */
     DISK_PATIENCE_MS = 60000,
-    TRANSFERS_MS = 45000, /* since the leader was lost; changes must be back within a minute */
+    DOWNLOADS_MS = 40000, /* since the leader was lost; changes must be back within a minute */
     FADE_MS = 15000,      /* after "off", the signs of life must end within this time */
 };
 
@@ -120,13 +121,19 @@ static bool is_silent(const struct pair *p)
            (p->c->o.probe == NULL || reach_missed(p->c, raft_id_host(p->now.other)));
 }
 
-/* A takeover restarts this host, which would cut its transfers. So those that ran before the hook
- * get as long as changes would have waited if this host were the second one to fence. */
-static bool awaits_transfers(const struct pair *p)
+/* A takeover restarts this host, which would cut its downloads. So it waits a while for those that
+ * began before the hook had ended. An upload could not finish without a quorum anyway. */
+static bool awaits_downloads(const struct pair *p)
 {
+    struct transfer oldest[64];
     uint64_t now = cluster_now(p->c);
-    return now - p->led_ms < TRANSFERS_MS &&
-           endpoint_has_transfers(p->c->o.endpoint, now - p->fencing.confirmed_ms);
+    size_t count = transfers_list(true, oldest, array_len(oldest));
+    for (size_t i = 0; i < count && i < array_len(oldest); i++) {
+        if (!oldest[i].upload && oldest[i].age_ms > now - p->fencing.confirmed_ms) {
+            return now - p->led_ms < DOWNLOADS_MS;
+        }
+    }
+    return false;
 }
 
 /* The hook has ended. After its "off", this runs again at each tick until it has decided. */
@@ -141,7 +148,7 @@ static void conclude(struct pair *p)
     } else if (f->call.status != 0) {
         note_failed_off(p, f->call.err.msg);
     } else if (is_silent(p)) {
-        if (awaits_transfers(p)) {
+        if (awaits_downloads(p)) {
             return;
         }
         log_warn("cluster", "fence_hook has switched host %s off", f->call.host);

@@ -154,7 +154,7 @@ static void warn_lost(struct cluster *c, json_t *list)
     pair_other_name(c, other);
     if (pair->other == 0 && endpoint_seen(c->o.endpoint) == ADDRESS_BORROWED) {
         json_set_str(warning_add(list, w, "%s", text), "remedy",
-                     "Start the other image host or a witness. If they are lost for good, switch "
+                     "Start or reconnect the other voters. If they are lost for good, switch "
                      "them off, stop the service here, and run `tesserad --config FILE --recover`, "
                      "which says how this host goes on alone (docs/recovery.md).");
         return;

@@ -3,10 +3,11 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <zstd.h>
+#include <zstd_errors.h>
 
 #include "tessera/base/err.h"
 
-enum { LEVEL = 3 };
+enum { LEVEL = 3, QUICK_LEVEL = 1 };
 
 size_t compress_bound(size_t size)
 {
@@ -29,10 +30,27 @@ int compress_frame(const void *data, size_t size, char **out, size_t *size_out)
     return 0;
 }
 
+size_t compress_quickly(const void *data, size_t size, void *out)
+{
+    size_t frame_size = ZSTD_compress(out, size, data, size, QUICK_LEVEL);
+    return ZSTD_isError(frame_size) ? 0 : frame_size;
+}
+
 int compress_unpack(const void *frame, size_t frame_size, void *out, size_t size)
 {
-    return frame_size > 0 && ZSTD_decompress(out, size, frame, frame_size) == size ? 0
-                                                                                   : TSR_ECORRUPT;
+    if (frame_size == 0) {
+        return TSR_ECORRUPT;
+    }
+    size_t unpacked = ZSTD_decompress(out, size, frame, frame_size);
+    if (ZSTD_getErrorCode(unpacked) == ZSTD_error_memory_allocation) {
+        return TSR_ENOMEM;
+    }
+    return unpacked == size ? 0 : TSR_ECORRUPT;
+}
+
+bool compress_is_one_frame(const void *frame, size_t frame_size)
+{
+    return ZSTD_findFrameCompressedSize(frame, frame_size) == frame_size;
 }
 
 long compress_plain_size(const void *frame, size_t frame_size)

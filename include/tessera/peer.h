@@ -82,6 +82,10 @@ struct peer_call {
      * bytes travel, or those ahead of it on the connection, so its size needs no allowance. */
     uint64_t timeout_ms;
     bool more; /* another call of this type to this host follows at once (see peer_request) */
+    /* A chunk can travel as a zstd frame (sys/chunk_codec.h), if the peer's release knows that. */
+    struct peer_bytes zstd_body; /* is then sent instead of `body`, unless it is empty */
+    bool takes_zstd;    /* the reply's body may then be a frame; only for a call without a body */
+    bool reply_is_zstd; /* for the callback: it is one */
     /* Memory of the caller, or NULL. A reply's body of exactly `reply_size` bytes may be received
      * there, which saves the caller a copy. After a failure its content is undefined. */
     void *reply_memory;
@@ -130,6 +134,9 @@ struct peer_request {
     /* The caller has announced another such request, and the server has memory for it. So the
      * handler may work on both together. This is only a hint: the other one may never come. */
     bool more;
+    bool is_zstd;       /* `body` is a zstd frame */
+    bool takes_zstd;    /* the reply's body may be one (peer/chunk_reply.h) */
+    bool reply_is_zstd; /* the handler sets this if it is */
     struct loop *loop;
     void (*reply)(struct peer_request *req, int code, struct peer_bytes head,
                   struct peer_bytes body);

@@ -28,6 +28,8 @@ void peer_call_start(struct peer_net *net, struct peer_call *call)
 {
     tsr_assert(call->cb && call->type > 0 && call->type < PEER_CALL_MAX);
     call->began_ms = call->moved_ms = call->turn_ms = loop_now_ms(net->loop);
+    tsr_assert(!call->takes_zstd || call->body.size == 0);
+    call->reply_is_zstd = false;
     net->ops->call(net, call);
 }
 

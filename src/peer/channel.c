@@ -287,6 +287,9 @@ static int reply_begin(struct channel *ch)
     if (peer_is_cache(ch->host_id) && f->head_size + f->body_size > CACHE_REPLY_MAX) {
         return TSR_EPROTO;
     }
+    if (!e->done && f->zstd && !e->call->takes_zstd) {
+        return TSR_EPROTO;
+    }
     if (!e->done) {
         struct payload_memory *memory = &ch->client->memory;
         e->reply_head = payload_get(memory, e->reply_head_size = f->head_size);
@@ -335,6 +338,7 @@ static void reply_end(struct channel *ch)
         return;
     }
     e->reply_whole = true;
+    e->call->reply_is_zstd = f->zstd;
     if (entry_pins_caller(e)) {
         call_entry_complete(e, f->code);
         return;
@@ -418,7 +422,7 @@ static void slot_take(struct channel *ch, struct call_entry *e)
 _Static_assert(CHANNEL_SLOTS == 256, "a slot is the low byte of a call's number");
 
 /* Copies the whole frame into memory of its own. */
-static int frame_copy(struct call_entry *e, const struct frame *f)
+static int frame_copy(struct call_entry *e, const struct frame *f, const void *body_data)
 {
     const struct peer_call *call = e->call;
     size_t body = f->packed_size > 0 ? f->packed_size : f->body_size;
@@ -435,9 +439,9 @@ static int frame_copy(struct call_entry *e, const struct frame *f)
         at += f->head_size;
     }
     if (f->packed_size > 0) {
-        packed_write(call->body.data, f->body_size, at);
+        packed_write(body_data, f->body_size, at);
     } else if (body > 0) {
-        memcpy(at, call->body.data, body);
+        memcpy(at, body_data, body);
     }
     e->write.iov[e->write.iov_count++] = (struct iovec){e->copy, e->size};
     return 0;
@@ -446,25 +450,29 @@ static int frame_copy(struct call_entry *e, const struct frame *f)
 static int frame_prepare(struct call_entry *e)
 {
     const struct peer_call *call = e->call;
+    bool zstd = e->channel->knows_zstd && call->zstd_body.size > 0;
+    struct peer_bytes body = zstd ? call->zstd_body : call->body;
+    e->size = FRAME_HEADER + call->head.size + body.size;
     struct frame frame = {.type = (uint8_t)call->type,
                           .more = call->more && e->channel->takes_more,
                           .call = e->number,
                           .head_size = call->head.size,
-                          .body_size = call->body.size};
+                          .zstd = zstd || (e->channel->knows_zstd && call->takes_zstd),
+                          .body_size = body.size};
     struct conn_write *w = &e->write;
     memset(w, 0, sizeof(*w));
     w->cb = written_cb;
     w->fd = -1;
-    if (e->channel->packs && e->size > CHANNEL_COPY_MAX) {
+    if (!zstd && e->channel->packs && e->size > CHANNEL_COPY_MAX) {
         frame.packed_size = packed_size(call->body.data, call->body.size);
     }
     if (e->size <= CHANNEL_COPY_MAX || frame.packed_size > 0) {
-        return frame_copy(e, &frame);
+        return frame_copy(e, &frame, body.data);
     }
     e->borrows = true;
     frame_encode(&frame, e->header);
     w->iov[w->iov_count++] = (struct iovec){e->header, FRAME_HEADER};
-    const struct peer_bytes parts[2] = {call->head, call->body};
+    const struct peer_bytes parts[2] = {call->head, body};
     for (unsigned i = 0; i < 2; i++) {
         if (parts[i].size) {
             union {
@@ -532,12 +540,13 @@ static void hello_cb(struct peer_call *call, int status, struct peer_bytes head,
     ch->greeting = false;
     ch->packs = (bits & HELLO_PACKED) != 0;
     ch->takes_more = (bits & HELLO_MORE) != 0;
+    ch->knows_zstd = (bits & HELLO_ZSTD) != 0;
     pump(ch);
 }
 
 static void greet(struct channel *ch)
 {
-    ch->packs = ch->takes_more = false;
+    ch->packs = ch->takes_more = ch->knows_zstd = false;
     if (!ch->bulk || ch->greeting) { /* the end of the last HELLO is still to come, so do without */
         ch->greeting = false;
         return;

@@ -91,6 +91,7 @@ struct channel {
     bool greeting;   /* it is under way */
     bool packs;      /* the other side takes packed bodies */
     bool takes_more; /* it knows FRAME_FLAG_MORE */
+    bool knows_zstd; /* and FRAME_FLAG_ZSTD */
     struct call_entry *slots[CHANNEL_SLOTS];
     unsigned slot_count, slot_at;
     uint32_t generation;

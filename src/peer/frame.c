@@ -36,6 +36,7 @@ size_t frame_encode(const struct frame *f, uint8_t *out)
     unsigned flags = f->reply ? (unsigned)FRAME_FLAG_REPLY | (unsigned)-f->code : 0;
     flags |= packed ? (unsigned)FRAME_FLAG_PACKED : 0;
     flags |= f->more ? (unsigned)FRAME_FLAG_MORE : 0;
+    flags |= f->zstd ? (unsigned)FRAME_FLAG_ZSTD : 0;
     out[0] = FRAME_VERSION;
     out[1] = f->type;
     put_u16(out + 2, (uint16_t)flags);
@@ -59,7 +60,7 @@ int frame_decode(const uint8_t in[FRAME_HEADER], struct frame *out)
     uint32_t head = read_u32(&r);
     bool reply = (flags & FRAME_FLAG_REPLY) != 0;
     bool packed = (flags & FRAME_FLAG_PACKED) != 0;
-    unsigned known = (unsigned)FRAME_FLAG_PACKED |
+    unsigned known = (unsigned)FRAME_FLAG_PACKED | (unsigned)FRAME_FLAG_ZSTD |
                      (reply ? (unsigned)FRAME_FLAG_REPLY | (unsigned)FRAME_CODE_MASK
                             : (unsigned)FRAME_FLAG_MORE);
     if (version != FRAME_VERSION || type == 0 || type >= PEER_CALL_MAX || (flags & ~known) != 0) {
@@ -73,6 +74,7 @@ int frame_decode(const uint8_t in[FRAME_HEADER], struct frame *out)
     *out = (struct frame){
         .type = type,
         .reply = reply,
+        .zstd = (flags & FRAME_FLAG_ZSTD) != 0,
         .more = (flags & FRAME_FLAG_MORE) != 0,
         .code = -(int)(flags & FRAME_CODE_MASK),
         .call = call,

@@ -9,6 +9,8 @@
  * that another one of its type follows at once.
  * Bit 14, in both, says that the body is packed (packed.h). The header then continues with the size
  * of the unpacked body: 16 body size u32 | 20 head | packed body.
+ * Bit 12 says that the body is a zstd frame, or in a request without a body, that the reply's may
+ * be.
  *
  * The code checks every header completely before it allocates anything for what follows. */
 #ifndef PEER_FRAME_H
@@ -28,12 +30,14 @@ enum {
     FRAME_FLAG_REPLY = 0x8000,
     FRAME_FLAG_PACKED = 0x4000,
     FRAME_FLAG_MORE = 0x2000,
+    FRAME_FLAG_ZSTD = 0x1000,
     FRAME_CODE_MASK = 0x0fff
 };
 
 struct frame {
     uint8_t type;
     bool reply;
+    bool zstd;
     bool more; /* requests only */
     int code;  /* replies: 0 or negative */
     uint32_t call;
@@ -50,7 +54,7 @@ int frame_decode(const uint8_t in[FRAME_HEADER], struct frame *out);
 /* A client begins a connection for large bodies with a HELLO, whose head is a u32 of these bits.
  * The head of the reply has the bits that the server understands as well. A host that does not know
  * HELLO answers TSR_ENOTSUP, and understands none of them. */
-enum { HELLO_PACKED = 1, HELLO_MORE = 2, HELLO_SIZE = 4 };
+enum { HELLO_PACKED = 1, HELLO_MORE = 2, HELLO_ZSTD = 4, HELLO_SIZE = 4 };
 void hello_encode(uint32_t bits, uint8_t out[HELLO_SIZE]);
 /* A later version may send more bytes. */
 uint32_t hello_decode(const void *head, size_t size);

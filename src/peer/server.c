@@ -34,6 +34,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/list.h"
+#include "tessera/model/manifest.h"
 #include "tessera/sys/net.h"
 
 enum {
@@ -268,11 +269,12 @@ static void served_send(struct served *s, int code, struct peer_bytes head, stru
     }
     struct frame frame = {.type = (uint8_t)s->req.type,
                           .reply = true,
+                          .zstd = s->req.reply_is_zstd && body.size > 0,
                           .code = code,
                           .call = s->number,
                           .head_size = head.size,
                           .body_size = body.size};
-    if (l->packs) {
+    if (l->packs && !frame.zstd) {
         pack(s, &frame, &body);
     }
     size_t header_size = frame_encode(&frame, s->header);
@@ -355,6 +357,9 @@ static size_t cost_of(const struct link *l)
 {
     const struct frame *f = &l->stream.frame;
     size_t cost = f->head_size + f->body_size;
+    if (f->zstd && f->type == PEER_CHUNK_PUT && !peer_is_cache(l->host_id)) {
+        return cost + CHUNK_BYTES_MAX; /* its handler unpacks it */
+    }
     bool fetches = f->type == PEER_CHUNK_GET || f->type == PEER_MANIFEST_GET;
     return fetches && !peer_is_cache(l->host_id) ? cost + PEER_BODY_MAX : cost;
 }
@@ -420,6 +425,8 @@ static bool request_begin(struct link *l)
         .type = f->type,
         .head = {s->head, f->head_size},
         .body = {s->body, f->body_size},
+        .is_zstd = f->zstd && f->body_size > 0,
+        .takes_zstd = f->zstd && f->body_size == 0,
         .loop = l->server->loop,
         .reply = served_reply,
         .reply_owned = served_reply_owned,
@@ -439,7 +446,7 @@ static void answer_hello(struct link *l, struct served *s)
 {
     uint8_t head[HELLO_SIZE];
     l->packs = (hello_decode(s->req.head.data, s->req.head.size) & HELLO_PACKED) != 0;
-    hello_encode(HELLO_PACKED | HELLO_MORE, head);
+    hello_encode(HELLO_PACKED | HELLO_MORE | HELLO_ZSTD, head);
     served_reply(&s->req, 0, (struct peer_bytes){head, sizeof(head)}, (struct peer_bytes){NULL, 0});
 }
 

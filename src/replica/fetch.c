@@ -1,11 +1,11 @@
 /* Fetches a chunk, step by step: from this host, then from the peers one after the other. It
  * verifies the bytes and, if wanted, repairs the copy here.
  *
- * If the copy here was bad, chunk_get has moved it to the quarantine. Bytes from a peer are hashed
- * on the cpu pool before anybody sees them. If a peer fails, is silent for 10 s, or sends other
- * bytes, we count a failure and ask the next one. After all were asked, there is a second round a
- * second later. With FETCH_HEAL, good bytes are stored here before the caller gets them. After a
- * cancel the present step ends by itself and frees the fetch. */
+ * If the copy here was bad, chunk_get has moved it to the quarantine. Bytes from a peer are
+ * unpacked and hashed on the cpu pool before anybody sees them. If a peer fails, is silent for 10
+ * s, or sends other bytes, we count a failure and ask the next one. After all were asked, there is
+ * a second round a second later. With FETCH_HEAL, good bytes are stored here before the caller gets
+ * them. After a cancel the present step ends by itself and frees the fetch. */
 #include "replica/fetch.h"
 
 #include <stdlib.h>
@@ -14,6 +14,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/sys/chunk_codec.h"
 #include "tessera/sys/digest_work.h"
 
 enum { CHUNK_TIMEOUT_MS = 10 * 1000, ROUNDS = 2, ROUND_PAUSE_MS = 1000 };
@@ -25,6 +26,8 @@ struct fetch {
     struct chunk_put put;
     struct chunk_session_end end;
     struct digest_work digest;
+    size_t frame_size; /* if a peer has sent a zstd frame, which is in the buffer */
+    int unpack_status;
     struct chunk_id actual; /* the digest of the bytes in the buffer */
     struct timer timer;
     uint8_t session[SESSION_ID_SIZE]; /* of a repair */
@@ -156,11 +159,17 @@ static void set_coming(struct fetch *f, bool coming)
     }
 }
 
-/* Hashes the chunk itself, which leaves the work no input. */
-static void hash_one_of_few(struct digest_work *work)
+/* One of only a few chunks is hashed here, which leaves the work no input. */
+static void prepare_hash(struct digest_work *work)
 {
-    digest_batch_of_few(work->input.data, work->input.size, work->input.out);
-    work->input.size = 0;
+    struct fetch *f = container_of(work, struct fetch, digest);
+    f->unpack_status = f->call.reply_is_zstd
+                           ? chunk_codec_unpack_in_place(f->o.buffer, f->frame_size, f->o.size)
+                           : 0;
+    if ((f->o.flags & FETCH_MANY) == 0) {
+        digest_batch_of_few(work->input.data, work->input.size, work->input.out);
+        work->input.size = 0;
+    }
 }
 
 /* The bytes are in the buffer. */
@@ -171,7 +180,7 @@ static void hash(struct fetch *f, void (*done)(struct digest_work *work))
                                      .input = {f->o.buffer, f->o.size, f->actual.bytes},
                                      .source = (uintptr_t)f->o.sources,
                                      .more = many && f->o.sources->coming > 0,
-                                     .prepare = many ? NULL : hash_one_of_few,
+                                     .prepare = prepare_hash,
                                      .done = done};
     digest_work_submit(f->o.ctx->cpu_pool, &f->digest);
 }
@@ -183,14 +192,17 @@ static void ask_next(struct fetch *f);
 static void peer_hashed(struct digest_work *work)
 {
     struct fetch *f = container_of(work, struct fetch, digest);
-    bool verified = chunk_id_equal(&f->actual, &f->o.id);
+    bool verified = f->unpack_status == 0 && chunk_id_equal(&f->actual, &f->o.id);
 #ifdef TSR_BREAK_FETCH_VERIFY
     verified = true;
 #endif
     if (gone(f)) {
         return;
     }
-    if (!verified) {
+    if (f->unpack_status == TSR_ENOMEM) { /* that host may well have good bytes */
+        search_note(&f->search, f->o.sources, f->host, TSR_ENOMEM);
+        ask_next(f);
+    } else if (!verified) {
         log_error("replica", "host sent wrong bytes host=%llu",
                   (unsigned long long)f->o.sources->hosts[f->host].id);
         f->o.sources->hosts[f->host].failed++;
@@ -213,7 +225,7 @@ static void call_cb(struct peer_call *call, int status, struct peer_bytes head,
     }
     f->o.sources->hosts[f->host].inflight--;
     set_coming(f, false);
-    if (status == 0 && body.size != f->o.size) {
+    if (status == 0 && (call->reply_is_zstd ? body.size >= f->o.size : body.size != f->o.size)) {
         status = TSR_EPROTO;
     }
     if (status != 0) {
@@ -224,6 +236,7 @@ static void call_cb(struct peer_call *call, int status, struct peer_bytes head,
     if (body.data != f->o.buffer) {
         memcpy(f->o.buffer, body.data, body.size);
     }
+    f->frame_size = body.size;
     hash(f, peer_hashed);
 }
 
@@ -254,6 +267,7 @@ static void ask_next(struct fetch *f)
         .type = PEER_CHUNK_GET,
         .head = {f->o.id.bytes, sizeof f->o.id.bytes},
         .timeout_ms = CHUNK_TIMEOUT_MS,
+        .takes_zstd = true,
         .reply_memory = f->o.buffer,
         .reply_size = f->o.size,
         .cb = call_cb,

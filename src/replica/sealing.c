@@ -21,6 +21,7 @@
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/seal_steps.h"
 #include "tessera/replica.h"
+#include "tessera/sys/chunk_codec.h"
 
 enum {
     SEAL_TIMEOUT_MS = 120 * 1000,
@@ -41,7 +42,8 @@ struct steps_call {
 struct sealing {
     struct sealing_options o;
     struct source_set sources;
-    /* one of these is under way: a call, a wait for a buffer, a fetch into it, or the end */
+    /* one of these is under way: a call, a wait for a buffer, a fetch into it, packing, or the end
+     */
     struct peer_call call;
     union { /* instead of the call, on this host */
         struct chunk_seal seal;
@@ -49,6 +51,7 @@ struct sealing {
     };
     struct bufpool_waiter waiter;
     struct fetch *fetch;
+    struct work packing;
     struct task task;
     bool calling, waiting, canceled;
     uint8_t head[WIRE_SESSION_ID];
@@ -60,6 +63,8 @@ struct sealing {
     struct chunk_id *missing;
     size_t missing_count, missing_at;
     void *buffer;
+    void *frame; /* of the chunk that is being sent, or NULL */
+    size_t frame_size;
 };
 
 static void send_missing(struct sealing *s);
@@ -111,6 +116,7 @@ static void call_host(struct sealing *s, enum peer_call_type type, const struct 
         .type = type,
         .head = {s->head, WIRE_SESSION_ID},
         .body = body,
+        .zstd_body = {s->frame, s->frame_size},
         .timeout_ms =
             SEAL_TIMEOUT_MS + (type == PEER_SEAL ? s->o.image->size / VERIFY_BYTES_PER_MS : 0),
         .cb = cb,
@@ -255,6 +261,9 @@ static size_t size_of(const struct manifest *image, const struct chunk_id *id)
 
 static void sent(struct sealing *s, int status)
 {
+    free(s->frame);
+    s->frame = NULL;
+    s->frame_size = 0;
     s->calling = false;
     if (status != 0 || s->canceled) {
         finish(s, status != 0 ? status : TSR_ECANCELED);
@@ -290,6 +299,25 @@ static void send_here(struct sealing *s, size_t size)
     chunk_put(s->o.ctx->chunks, &s->put);
 }
 
+static void pack(struct work *work)
+{
+    struct sealing *s = container_of(work, struct sealing, packing);
+    s->frame = chunk_codec_pack_new(s->buffer, size_of(s->o.image, &s->missing[s->missing_at]),
+                                    &s->frame_size);
+}
+
+static void packed(struct work *work)
+{
+    struct sealing *s = container_of(work, struct sealing, packing);
+    const struct chunk_id *id = &s->missing[s->missing_at];
+    if (s->canceled) {
+        sent(s, TSR_ECANCELED);
+    } else {
+        call_host(s, PEER_CHUNK_PUT, id, (struct peer_bytes){s->buffer, size_of(s->o.image, id)},
+                  sent_cb);
+    }
+}
+
 static void fetched_cb(void *arg, int status, size_t size)
 {
     struct sealing *s = arg;
@@ -300,8 +328,8 @@ static void fetched_cb(void *arg, int status, size_t size)
     } else if (is_here(s)) {
         send_here(s, size);
     } else {
-        call_host(s, PEER_CHUNK_PUT, &s->missing[s->missing_at],
-                  (struct peer_bytes){s->buffer, size}, sent_cb);
+        s->packing = (struct work){.loop = s->o.ctx->loop, .run = pack, .done = packed};
+        pool_submit(s->o.ctx->cpu_pool, &s->packing);
     }
 }
 
@@ -402,7 +430,7 @@ void sealing_cancel(struct sealing *s)
         s->fetch = NULL;
         s->buffer = NULL; /* the fetch returns it to its pool */
     } else {
-        return; /* it is ending already */
+        return; /* it is ending already, or will when the chunk is packed */
     }
     s->task.run = end_task;
     loop_post(s->o.ctx->loop, &s->task);

@@ -20,7 +20,10 @@
 #include "tessera/base/need.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/seal_steps.h"
+#include "tessera/peer/chunk_reply.h"
 #include "tessera/replica/verify.h"
+#include "tessera/sys/chunk_codec.h"
+#include "tessera/sys/compress.h"
 #include "tessera/sys/digest_work.h"
 
 enum { GETS_MAX = 32, GET_AGAIN_MS = 5 };
@@ -43,6 +46,9 @@ struct served {
         struct chunk_session_end end;
     };
     struct digest_work digest;
+    struct chunk_reply reply;
+    void *unpacked; /* the chunk, if the body is a frame */
+    int unpack_status;
     struct chunk_id actual; /* the digest of the body */
     struct timer timer;
     struct chunk_id *ids;
@@ -88,6 +94,17 @@ static struct served *served_new(void *arg, struct peer_request *req, size_t hea
     s->serve = arg;
     s->req = req;
     return s;
+}
+
+/* Memory for a plain chunk, which lives until the answer. NULL: there is none. */
+static void *chunk_memory(struct served *s)
+{
+    size_t size = chunks_chunk_bytes(s->serve->chunks);
+    if (s->req->reply_memory != NULL) {
+        return s->req->reply_memory(s->req, size);
+    }
+    s->buffer = malloc(size);
+    return s->buffer;
 }
 
 static void read_session_id(const struct peer_request *req, uint8_t *session, struct chunk_id *id)
@@ -150,15 +167,20 @@ static void put_cb(struct chunk_put *req, int status)
     answer(s, status, (struct peer_bytes){&existed, status == 0}, (struct peer_bytes){0});
 }
 
+static void put_unpack(struct digest_work *work)
+{
+    struct served *s = container_of(work, struct served, digest);
+    s->unpack_status =
+        chunk_codec_unpack(s->req->body.data, s->req->body.size, s->unpacked, s->put.size);
+}
+
 static void put_hashed(struct digest_work *work)
 {
     struct served *s = container_of(work, struct served, digest);
-    if (!chunk_id_equal(&s->actual, &s->put.id)) {
-        answer_code(s, TSR_ECORRUPT);
+    if (s->unpack_status != 0 || !chunk_id_equal(&s->actual, &s->put.id)) {
+        answer_code(s, s->unpack_status != 0 ? s->unpack_status : TSR_ECORRUPT);
         return;
     }
-    s->put.data = s->req->body.data;
-    s->put.size = s->req->body.size;
     chunk_put(s->serve->chunks, &s->put);
 }
 
@@ -170,14 +192,23 @@ static void serve_put(void *arg, struct peer_request *req)
     }
     s->put = (struct chunk_put){.loop = req->loop, .cb = put_cb, .arg = s};
     read_session_id(req, s->put.session, &s->put.id);
-    if (req->body.size == 0 || req->body.size > chunks_chunk_bytes(s->serve->chunks)) {
+    long size =
+        req->is_zstd ? compress_plain_size(req->body.data, req->body.size) : (long)req->body.size;
+    if (size <= 0 || (size_t)size > chunks_chunk_bytes(s->serve->chunks)) {
         answer_code(s, TSR_EPROTO);
         return;
     }
+    if (req->is_zstd && (s->unpacked = chunk_memory(s)) == NULL) {
+        answer_code(s, TSR_ENOMEM);
+        return;
+    }
+    s->put.data = req->is_zstd ? s->unpacked : req->body.data;
+    s->put.size = (size_t)size;
     s->digest = (struct digest_work){.loop = req->loop,
-                                     .input = {req->body.data, req->body.size, s->actual.bytes},
+                                     .input = {s->put.data, s->put.size, s->actual.bytes},
                                      .source = req->from_host,
                                      .more = req->more,
+                                     .prepare = req->is_zstd ? put_unpack : NULL,
                                      .done = put_hashed};
     digest_work_submit(s->serve->cpu_pool, &s->digest);
 }
@@ -193,11 +224,21 @@ static int read_outcome(const struct served *s, int status)
     return chunks_partly_hidden(s->serve->chunks) ? TSR_EAGAIN : TSR_ENOENT;
 }
 
+static void get_prepared(struct chunk_reply *reply, struct peer_bytes body)
+{
+    answer(container_of(reply, struct served, reply), 0, (struct peer_bytes){0}, body);
+}
+
 static void get_cb(struct chunk_get *req, int status)
 {
     struct served *s = req->arg;
-    answer(s, read_outcome(s, status), (struct peer_bytes){0},
-           (struct peer_bytes){req->buffer, status == 0 ? req->size_out : 0});
+    if (status != 0) {
+        answer_code(s, read_outcome(s, status));
+        return;
+    }
+    s->reply = (struct chunk_reply){
+        .req = s->req, .data = req->buffer, .size = req->size_out, .done = get_prepared};
+    chunk_reply_prepare(&s->reply, s->serve->cpu_pool);
 }
 
 static void get_start(struct served *s)
@@ -208,12 +249,7 @@ static void get_start(struct served *s)
         return;
     }
     s->counted = true;
-    size_t size = chunks_chunk_bytes(s->serve->chunks);
-    if (s->req->reply_memory != NULL) {
-        s->get.buffer = s->req->reply_memory(s->req, size);
-    } else {
-        s->get.buffer = s->buffer = malloc(size);
-    }
+    s->get.buffer = chunk_memory(s);
     if (s->get.buffer == NULL) {
         answer_code(s, TSR_ENOMEM);
         return;

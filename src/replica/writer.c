@@ -24,6 +24,7 @@
 #include "replica/trace.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/sparse.h"
+#include "tessera/sys/chunk_codec.h"
 
 /* --- failing --------------------------------------------------------------------------------- */
 
@@ -69,6 +70,7 @@ static void slot_unuse(struct writer_slot *slot)
     list_remove(&slot->node);
     w->held--;
     writer_feed_chunk_left(w, slot->began_ms);
+    free(slot->frame);
     free(slot);
     bufpool_put(w->ctx->upload_buffers, data); /* may wake our own waiter */
 }
@@ -154,6 +156,7 @@ void writer_send_put(struct writer_send *send)
         .type = PEER_CHUNK_PUT,
         .head = {send->head, WIRE_SESSION_ID},
         .body = {slot->data, slot->size},
+        .zstd_body = {slot->frame, slot->frame_size},
         .timeout_ms = WRITER_CALL_MS,
         .more = more_follow(send),
         .cb = put_sent_cb,
@@ -321,10 +324,18 @@ void writer_offer_all(struct replica_writer *w)
 
 /* --- digests -------------------------------------------------------------------------------- */
 
+void writer_encode(struct writer_slot *slot)
+{
+    slot->stored = slot->zero ? 0 : sparse_bytes(slot->data, slot->size);
+    if (slot->stored > 0 && slot->travels) {
+        slot->frame = chunk_codec_pack_new(slot->data, slot->size, &slot->frame_size);
+    }
+}
+
 static void name_prepare(struct digest_work *work)
 {
     struct writer_slot *slot = container_of(work, struct writer_slot, naming);
-    slot->stored = slot->zero ? 0 : sparse_bytes(slot->data, slot->size);
+    writer_encode(slot);
     if (slot->stored > 0 && !slot->known) {
         work->input = (struct digest_input){slot->data, slot->size, slot->id.bytes};
     }
@@ -351,6 +362,19 @@ static void name_done(struct digest_work *work)
 }
 
 /* --- cutting -------------------------------------------------------------------------------- */
+
+/* A chunk with a known name comes from a stored piece. Hosts that had the last chunk of those will
+ * have this one too, and packing it a second time would be wasted. */
+static bool will_travel(const struct writer_slot *slot)
+{
+    for (size_t i = 0; i < slot->w->host_count; i++) {
+        const struct writer_host *host = &slot->w->hosts[i];
+        if (!host->self && writer_host_takes(host) && !(slot->known && host->ask)) {
+            return true;
+        }
+    }
+    return false;
+}
 
 static int add_id(struct replica_writer *w)
 {
@@ -389,6 +413,7 @@ void writer_dispatch(struct replica_writer *w)
     if (slot->known) {
         slot->id = w->next;
     }
+    slot->travels = will_travel(slot);
     w->known = false;
     w->cutter.buffer = NULL;
     w->cutter.fill = w->zeros = 0;

@@ -82,6 +82,9 @@ struct writer_slot {
     unsigned uses;    /* how many operations use the buffer: digests, local put, sends */
     uint32_t holders; /* the hosts that have stored it, as a set of bits */
     bool named;       /* `id` is valid */
+    bool travels;     /* a peer will probably need it */
+    void *frame;      /* sys/chunk_codec.h; NULL: it is sent plain */
+    size_t frame_size;
     struct digest_work naming;
     struct chunk_put put;
     bool put_waits; /* for room on this host */
@@ -177,6 +180,8 @@ bool writer_waits(struct writer_host *host, int status);
 void writer_waits_tick(struct replica_writer *w);
 void writer_put_here(struct writer_slot *slot);
 void writer_send_put(struct writer_send *send);
+/* Computes the slot's `stored` and `frame`. Thread: the cpu pool. */
+void writer_encode(struct writer_slot *slot);
 /* The slot's `id` and `stored` were computed. */
 void writer_named(struct writer_slot *slot);
 /* One operation of a slot has ended. */

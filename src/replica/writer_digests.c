@@ -12,7 +12,6 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
-#include "tessera/base/sparse.h"
 #include "tessera/replica.h"
 
 static void chain_kick(struct writer_chain *chain);
@@ -36,7 +35,7 @@ static void chain_run(struct work *work)
         return;
     }
     if (writer_digests_name(chain->w)) {
-        slot->stored = sparse_bytes(slot->data, slot->size);
+        writer_encode(slot);
         digest_update_part(chain->digest, slot->data, slot->size, slot->id.bytes);
     } else {
         digest_update(chain->digest, slot->data, slot->size);

@@ -45,6 +45,7 @@ struct sim_peers {
     unsigned host_count;
     uint64_t delay_min_ms, delay_max_ms;
     unsigned loss_per_mille;
+    bool zstd;
     uint64_t bytes_per_second; /* 0: no limit */
     bool cut[HOSTS_MAX][HOSTS_MAX];
     struct list all;
@@ -73,7 +74,7 @@ struct message {
     uint64_t from_life, to_life;
     uint64_t number, about, delay_ms;
     enum peer_call_type type;
-    bool more;
+    bool more, is_zstd, takes_zstd;
     int code;
     size_t head_size, body_size;
     uint64_t began_ms; /* of its call */
@@ -307,9 +308,11 @@ static void sim_call_start(struct peer_net *net, struct peer_call *call)
     m->more = call->more;
     m->began_ms = call->began_ms;
     m->item.head = copy_of(call->head);
-    m->item.body = copy_of(call->body);
+    m->is_zstd = peers->zstd && call->zstd_body.size > 0;
+    m->takes_zstd = peers->zstd && call->takes_zstd;
+    m->item.body = copy_of(m->is_zstd ? call->zstd_body : call->body);
     m->head_size = call->head.size;
-    m->body_size = call->body.size;
+    m->body_size = m->is_zstd ? call->zstd_body.size : call->body.size;
     message_send(m, delay_ms);
 }
 
@@ -345,6 +348,7 @@ static void reply_send(const struct sim_request *r, int code, struct peer_bytes 
     m->type = r->req.type;
     m->began_ms = r->began_ms;
     m->code = code;
+    m->is_zstd = r->req.reply_is_zstd;
     m->item.head = copy_of(head);
     m->item.body = copy_of(body);
     m->head_size = head.size;
@@ -381,6 +385,8 @@ static void request_arrives(struct message *m)
         .head = {r->item.head, m->head_size},
         .body = {r->item.body, m->body_size},
         .more = m->more,
+        .is_zstd = m->is_zstd,
+        .takes_zstd = m->takes_zstd,
         .loop = host->net.loop,
         .reply = sim_reply,
     };
@@ -404,6 +410,7 @@ static void reply_arrives(struct message *m)
         if (c->number == m->number) {
             c->done = true;
             c->status = m->code;
+            c->call->reply_is_zstd = m->is_zstd;
             timer_stop(&c->timer);
             call_finish(c, (struct peer_bytes){m->item.head, m->head_size},
                         (struct peer_bytes){m->item.body, m->body_size});
@@ -626,6 +633,11 @@ void sim_peers_loss(struct sim_peers *peers, unsigned per_mille)
 void sim_peers_bandwidth(struct sim_peers *peers, uint64_t bytes_per_second)
 {
     peers->bytes_per_second = bytes_per_second;
+}
+
+void sim_peers_zstd(struct sim_peers *peers, bool known)
+{
+    peers->zstd = known;
 }
 
 void sim_peers_lose_large(struct sim_peers *peers, uint64_t from, uint64_t to, size_t size_max)

@@ -35,6 +35,8 @@ void sim_peers_loss(struct sim_peers *peers, unsigned per_mille);
 void sim_peers_bandwidth(struct sim_peers *peers, uint64_t bytes_per_second);
 /* Messages from @from to @to are lost if they have more than @size_max bytes. 0 ends that. */
 void sim_peers_lose_large(struct sim_peers *peers, uint64_t from, uint64_t to, size_t size_max);
+/* Whether the hosts know zstd frames of chunks. By default they do not, so that sizes are known. */
+void sim_peers_zstd(struct sim_peers *peers, bool known);
 /* The host answers nobody, but keeps running. */
 void sim_peers_down(struct sim_peers *peers, uint64_t host_id, bool down);
 /* Messages from @from to @to are lost, in this direction only. */

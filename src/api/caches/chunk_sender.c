@@ -7,8 +7,10 @@
 
 #include "api/caches/calls.h"
 #include "replica/fetch.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
+#include "tessera/peer/chunk_reply.h"
 #include "tessera/replica/manifests.h"
 
 enum {
@@ -26,6 +28,8 @@ struct slot {
     struct source_set no_sources; /* the cache asks the other hosts itself */
     struct manifests_request *manifest;
     struct chunk_get get;
+    struct chunk_reply reply;
+    struct pool *cpu_pool;
 };
 
 struct chunk_sender {
@@ -102,6 +106,12 @@ static int choose(struct slot *slot, const struct manifest *m)
     return 0;
 }
 
+static void prepared(struct chunk_reply *reply, struct peer_bytes body)
+{
+    struct slot *slot = container_of(reply, struct slot, reply);
+    peer_reply_owned(slot->req, 0, (struct peer_bytes){0}, body, slot_release, slot);
+}
+
 static void chunk_arrived(struct chunk_get *get, int status)
 {
     struct slot *slot = get->arg;
@@ -111,8 +121,9 @@ static void chunk_arrived(struct chunk_get *get, int status)
         return;
     }
     metric_add(METRIC_caches_sent_bytes_total, (int64_t)get->size_out);
-    peer_reply_owned(slot->req, 0, (struct peer_bytes){0},
-                     (struct peer_bytes){get->buffer, get->size_out}, slot_release, slot);
+    slot->reply = (struct chunk_reply){
+        .req = slot->req, .data = get->buffer, .size = get->size_out, .done = prepared};
+    chunk_reply_prepare(&slot->reply, slot->cpu_pool);
 }
 
 static void chosen(struct slot *slot, int status)
@@ -153,6 +164,7 @@ void chunk_sender_send(struct chunk_sender *s, struct replica_ctx *ctx, struct p
     slot->req = req;
     slot->number = number;
     slot->rate = rate;
+    slot->cpu_pool = ctx->cpu_pool;
     slot->get = (struct chunk_get){.loop = req->loop, .cb = chunk_arrived, .arg = slot};
     slot->manifest = manifests_get(ctx, manifest, &slot->no_sources, manifest_arrived, slot);
     if (slot->manifest == NULL) {

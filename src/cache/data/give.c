@@ -4,11 +4,11 @@
 
 #include <stdlib.h>
 
+#include "tessera/peer/chunk_reply.h"
+
 struct gift {
     struct cache *cache;
-    struct peer_request *req;
-    void *buffer;
-    size_t size;
+    struct chunk_reply reply;
 };
 
 static const struct peer_bytes nothing;
@@ -16,21 +16,27 @@ static const struct peer_bytes nothing;
 static void gift_end(void *arg)
 {
     struct gift *g = arg;
-    if (g->buffer != NULL) {
-        bufpool_put(g->cache->send_buffers, g->buffer);
+    if (g->reply.data != NULL) {
+        bufpool_put(g->cache->send_buffers, g->reply.data);
     }
     swarm_send_end(g->cache->o.swarm);
     g->cache->busy--;
     free(g);
 }
 
+static void prepared(struct chunk_reply *reply, struct peer_bytes body)
+{
+    peer_reply_owned(reply->req, 0, nothing, body, gift_end,
+                     container_of(reply, struct gift, reply));
+}
+
 static void was_read(void *arg, bool good)
 {
     struct gift *g = arg;
     if (good) {
-        peer_reply_owned(g->req, 0, nothing, (struct peer_bytes){g->buffer, g->size}, gift_end, g);
+        chunk_reply_prepare(&g->reply, g->cache->o.disk_pool);
     } else {
-        peer_reply(g->req, TSR_ENOENT, nothing, nothing);
+        peer_reply(g->reply.req, TSR_ENOENT, nothing, nothing);
         gift_end(g);
     }
 }
@@ -51,9 +57,11 @@ static int give(struct cache *c, struct peer_request *req, const struct chunk_id
         free(g);
         return TSR_EBUSY;
     }
-    *g = (struct gift){c, req, bufpool_get(c->send_buffers), blob->size};
+    *g = (struct gift){
+        c,
+        {.req = req, .data = bufpool_get(c->send_buffers), .size = blob->size, .done = prepared}};
     c->busy++;
-    if (g->buffer == NULL || !cache_disk_read(c, &blob->id, g->buffer, was_read, g)) {
+    if (g->reply.data == NULL || !cache_disk_read(c, &blob->id, g->reply.data, was_read, g)) {
         gift_end(g);
         return TSR_EBUSY;
     }

@@ -90,6 +90,8 @@ struct transfer {
     uint8_t head[CACHE_CHUNK_HEAD];
     struct digest_work digest;
     struct chunk_id actual; /* the digest of what has arrived */
+    size_t frame_size;      /* if that is a zstd frame */
+    int unpack_status;
     bool calling, guessed, given_up, verified;
     unsigned timeouts; /* of its source, in a row */
     uint64_t began_ms, heard_ms;

@@ -11,6 +11,7 @@
 #include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
+#include "tessera/sys/chunk_codec.h"
 
 enum {
     CALL_TIMEOUT_MS = 10 * 60 * 1000,
@@ -220,13 +221,19 @@ static void fail(struct transfer *t, int status)
     swarm_chunk_release(&t->chunk);
 }
 
+static void unpack(struct digest_work *work)
+{
+    struct transfer *t = container_of(work, struct transfer, digest);
+    t->unpack_status = chunk_codec_unpack_in_place(t->chunk.data, t->frame_size, t->chunk.size);
+}
+
 static void verify_done(struct digest_work *work)
 {
     struct transfer *t = container_of(work, struct transfer, digest);
     struct swarm_fetch *fetch = t->fetch;
-    t->verified = chunk_id_equal(&t->actual, &t->id);
+    t->verified = t->unpack_status == 0 && chunk_id_equal(&t->actual, &t->id);
     if (!t->verified) {
-        fail(t, TSR_ECORRUPT);
+        fail(t, t->unpack_status != 0 ? t->unpack_status : TSR_ECORRUPT);
         return;
     }
     uint64_t now = loop_now_ms(fetch->swarm->loop);
@@ -267,7 +274,8 @@ static void replied(struct peer_call *call, int status, struct peer_bytes head,
     if (source != NULL && source->open > 0) {
         source->open--;
     }
-    if (status != 0 || body.size != t->chunk.size || swarm->freed) {
+    bool fits = call->reply_is_zstd ? body.size < t->chunk.size : body.size == t->chunk.size;
+    if (status != 0 || !fits || swarm->freed) {
         swarm_charge(swarm, (int64_t)call->received - (int64_t)t->chunk.size);
         /* A source that finds its own copy damaged does not lie. */
         status = status == TSR_ECORRUPT ? TSR_EIO : status;
@@ -280,8 +288,10 @@ static void replied(struct peer_call *call, int status, struct peer_bytes head,
     note_progress(t, now);
     t->heard_ms = now;
     memcpy(t->chunk.data, body.data, body.size);
+    t->frame_size = body.size;
     t->digest = (struct digest_work){.loop = swarm->loop,
                                      .input = {t->chunk.data, t->chunk.size, t->actual.bytes},
+                                     .prepare = call->reply_is_zstd ? unpack : NULL,
                                      .done = verify_done};
     digest_work_submit(swarm->o.cpu_pool, &t->digest);
     swarm_wake(swarm);
@@ -310,6 +320,7 @@ bool swarm_transfer(struct swarm_fetch *fetch, const struct lead *lead, struct s
                  .type = PEER_CACHE_CHUNK,
                  .head = {t->head, sizeof t->head},
                  .timeout_ms = CALL_TIMEOUT_MS,
+                 .takes_zstd = true,
                  .cb = replied,
                  .arg = t},
         .calling = true,

@@ -1,5 +1,6 @@
 /* The reader: ranges, sources that fail, lie or vanish, bad copies here. */
 #include "cluster.h"
+#include "tessera/sys/chunk_codec.h"
 
 static struct cluster c;
 static const uint64_t three[3] = {1, 2, 3}, two[2] = {1, 2}, far[2] = {2, 3};
@@ -398,9 +399,40 @@ static void a_download_that_ends_between_two_rounds_leaves_no_memory_behind(void
     check_int(bufpool_in_use(c.ctx[3].relay_buffers), 0);
 }
 
+static unsigned bad_frames;
+
+/* In turn: a frame of other data, one of too much data, and one that is cut off. */
+static void send_bad_frame(void *arg, struct peer_request *req)
+{
+    uint8_t data[2 * TEST_CHUNK] = {1}, frame[sizeof(data)];
+    unsigned kind = bad_frames++ % 3;
+    size_t size = chunk_codec_pack(data, kind == 1 ? sizeof(data) : TEST_CHUNK, frame);
+    (void)arg;
+    check(req->takes_zstd);
+    req->reply_is_zstd = true;
+    peer_reply(req, 0, (struct peer_bytes){0}, (struct peer_bytes){frame, size - (kind == 2)});
+}
+
+static void a_source_of_bad_frames_is_passed_over(void **state)
+{
+    (void)state;
+    uint64_t good;
+    sim_peers_zstd(c.peers, true);
+    struct chunk_id id = cluster_store(&c, 1, 1, image_size, three, 3);
+    c.services[2].handlers[PEER_CHUNK_GET].fn = send_bad_frame;
+    for (int i = 0; i < 3; i++) {
+        check_ok(cluster_read(&c, 4, &id, 1, 0, UINT64_MAX, far, 2, false, &good));
+        check_int(good, image_size);
+    }
+    check(bad_frames >= 3);
+    check_code(cluster_read(&c, 4, &id, 1, 0, UINT64_MAX, far, 1, false, &good), TSR_EIO);
+    check_int(good, 0);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
-TEST_MAIN(CASE(every_range_is_served_from_here_and_from_far), CASE(an_empty_image_ends_at_once),
+TEST_MAIN(cmocka_unit_test_setup_teardown(a_source_of_bad_frames_is_passed_over, setup, teardown),
+          CASE(every_range_is_served_from_here_and_from_far), CASE(an_empty_image_ends_at_once),
           CASE(a_source_that_dies_in_the_middle_is_replaced),
           CASE(wrong_bytes_of_a_source_are_never_given),
           CASE(what_a_source_garbles_comes_from_another_one), CASE(a_witness_reads_from_others),

@@ -3,6 +3,7 @@
 #include "cluster.h"
 
 #include "replica/wire.h"
+#include "tessera/sys/chunk_codec.h"
 
 enum { HOST = 1, GETS = 100 };
 
@@ -47,6 +48,8 @@ static void replied(struct peer_request *req, int code, struct peer_bytes head,
     }
 }
 
+static bool sends_frames;
+
 static void begin(struct call *call, enum peer_call_type type, const void *head, size_t head_size,
                   const void *body, size_t body_size)
 {
@@ -55,6 +58,7 @@ static void begin(struct call *call, enum peer_call_type type, const void *head,
                                       .type = type,
                                       .head = {head, head_size},
                                       .body = {body, body_size},
+                                      .is_zstd = sends_frames,
                                       .loop = &c.v.loop,
                                       .reply = replied};
     c.services[HOST].handlers[type].fn(c.services[HOST].handlers[type].arg, &call->req);
@@ -254,7 +258,32 @@ static void a_replica_is_sealed_when_all_of_it_is_here(void **state)
     check_code(ask(PEER_MANIFEST_GET, name.bytes, 32, NULL, 0), TSR_ENOENT);
 }
 
+static void a_frame_is_stored_only_if_it_unpacks_to_its_name(void **state)
+{
+    (void)state;
+    uint8_t data[2 * TEST_CHUNK], frame[2 * TEST_CHUNK];
+    struct chunk_id large = fill(data, sizeof(data), 1);
+    sends_frames = true;
+    check_code(put(&large, frame, chunk_codec_pack(data, sizeof(data), frame)), TSR_EPROTO);
+    struct chunk_id id = fill(data, TEST_CHUNK, 2), of_frame;
+    size_t size = chunk_codec_pack(data, TEST_CHUNK, frame);
+    check_code(put(&id, data, TEST_CHUNK), TSR_EPROTO);
+    check_code(put(&id, frame, size - 1), TSR_ECORRUPT);
+    check_code(put(&large, frame, size), TSR_ECORRUPT);
+    check_ok(put(&id, frame, size));
+    sends_frames = false;
+    check_ok(get(&id));
+    check_int(one.body_size, TEST_CHUNK);
+    check_mem(one.body, data, TEST_CHUNK);
+
+    digest_of(DIGEST_SHA256, frame, size, of_frame.bytes); /* an image that is a zstd file */
+    check_ok(put(&of_frame, frame, size));
+    check_ok(get(&of_frame));
+    check_int(one.body_size, size);
+}
+
 #define with(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-TEST_MAIN(with(heads_of_another_size_are_refused), with(a_question_names_as_many_chunks_as_it_says),
+TEST_MAIN(with(a_frame_is_stored_only_if_it_unpacks_to_its_name),
+          with(heads_of_another_size_are_refused), with(a_question_names_as_many_chunks_as_it_says),
           with(only_what_has_its_name_is_stored), with(any_number_of_chunks_is_read_at_once),
           with(a_replica_is_sealed_when_all_of_it_is_here))

@@ -1533,10 +1533,11 @@ paths:
       - {token: [admin]}
       parameters:
       - {name: Range, in: header, schema: {type: string}}
+      - {name: X-Tessera-Encoding, in: header, schema: {type: string, enum: [chunks]}, description: The reply may then consist of encoded chunks (docs/formats.md).}
       responses:
-        '200': {description: OK, content: {application/octet-stream: {}}}
+        '200': {description: OK, content: {application/octet-stream: {}, application/vnd.tessera.chunks: {}}}
         '204': {description: The image has no data.}
-        '206': {description: The requested range., content: {application/octet-stream: {}}}
+        '206': {description: The requested range., content: {application/octet-stream: {}, application/vnd.tessera.chunks: {}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
@@ -2189,12 +2190,14 @@ paths:
         in: header
         description: One range of at most 4 MiB. A smaller image needs none.
         schema: {type: string}
+      - {name: X-Tessera-Encoding, in: header, schema: {type: string, enum: [chunks]}, description: Data that would hardly shrink is then sent plain.}
       responses:
         '200':
           description: OK
           content:
             application/zstd:
               schema: {type: string, format: binary}
+            application/octet-stream: {}
         '204': {description: The image has no data.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}

@@ -10,6 +10,7 @@
 #include "http/session.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
+#include "tessera/http/chunked.h"
 #include "tessera/sys/net.h"
 
 void http_set_header(struct http_req *req, const char *name, const char *value)
@@ -68,7 +69,9 @@ static int head_write(struct http_req *req, int status, const char *content_type
     if (content_type != NULL && *content_type != 0) {
         buf_printf(out, "Content-Type: %s\r\n", content_type);
     }
-    if (has_length(status)) {
+    if (req->chunked_reply) {
+        buf_append_str(out, "Transfer-Encoding: chunked\r\n");
+    } else if (has_length(status)) {
         buf_printf(out, "Content-Length: %lld\r\n", (long long)length);
     }
     buf_printf(out, "x-openstack-request-id: %s\r\n", req->id);
@@ -199,6 +202,38 @@ void http_begin(struct http_req *req, int status, const char *content_type, int6
     }
 }
 
+void http_begin_chunked(struct http_req *req, int status, const char *content_type)
+{
+    tsr_assert(req->method == HTTP_METHOD_GET && !http_is_1_0(req) && has_length(status));
+    req->chunked_reply = true;
+    http_begin(req, status, content_type, 0);
+}
+
+/* Puts the end of the last chunk, the line with the next one's @size, and @text into `out`. */
+static void frame_chunk(struct http_req *req, size_t size, const void *text, size_t text_size)
+{
+    tsr_assert(req->chunked_reply && req->write_cb == NULL && req->sent == req->length);
+    if (req->session->dead) {
+        return;
+    }
+    if (req->out_sent) {
+        req->out_sent = false;
+        buf_clear(&req->out);
+    }
+    buf_printf(&req->out, "%s%zx\r\n", req->length > 0 ? "\r\n" : "", size);
+    if (buf_append(&req->out, text, text_size) != 0 || req->out.failed) {
+        session_close(req->session, CAUSE_MEMORY);
+    }
+}
+
+void http_begin_part(struct http_req *req, const void *prefix, size_t prefix_size, size_t size)
+{
+    tsr_assert(size > 0);
+    frame_chunk(req, prefix_size + size, prefix, prefix_size);
+    req->sent += (int64_t)prefix_size;
+    req->length += (int64_t)(prefix_size + size);
+}
+
 /* The common part of the two writes. False: there is nothing to send. */
 static bool write_start(struct http_req *req, size_t size, http_write_cb cb)
 {
@@ -273,6 +308,9 @@ void http_end(struct http_req *req)
         log_error("http", "request=%s: reply is short, cut", req->id);
         http_cut(req);
         return;
+    }
+    if (req->chunked_reply) {
+        frame_chunk(req, 0, "\r\n", 2);
     }
     if (!req->out_sent && !req->session->dead) {
         out_send(req);

@@ -54,7 +54,7 @@ static void session_closed_cb(struct conn *c, void *arg)
 static bool has_all(const struct http_req *req)
 {
     return req->outstanding == 0 && req->status != 0 && req->write_status == 0 && req->out_sent &&
-           (req->bodyless || req->sent == req->length);
+           (req->bodyless || (req->sent == req->length && !req->chunked_reply));
 }
 
 void session_close(struct session *s, const char *cause)

@@ -97,6 +97,7 @@ struct http_req {
     struct buf headers; /* those of the handler */
     struct buf out;     /* head, or head and body */
     bool begun, ended, bodyless, out_sent;
+    bool chunked_reply; /* `length` grows with each part, whose framing goes through `out` */
     int64_t length, sent;
     unsigned outstanding; /* writes in the connection */
     struct conn_write out_write, data_write;

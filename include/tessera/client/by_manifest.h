@@ -27,9 +27,9 @@ int by_manifest_fetch(const struct by_manifest *from, struct manifest *out, stru
                       struct err *err);
 
 /* Reads @count chunks from chunk @first on with one request, and continues if the connection
- * breaks. Chunk @first + n is put at @out + n * m->chunk_bytes. Chunks of zeros cross the link like
- * others, so leave them out. *good_out (may be NULL) is the number of leading chunks that are
- * right, also after a failure. */
+ * breaks. Chunk @first + n is put at @out + n * m->chunk_bytes. Chunks travel compressed, but an
+ * older host sends even zeros as they are, so leave those out. *good_out (may be NULL) is the
+ * number of leading chunks that are right, also after a failure. */
 int by_manifest_read(const struct by_manifest *from, const struct manifest *m, uint32_t first,
                      uint32_t count, void *out, uint32_t *good_out, struct err *err);
 

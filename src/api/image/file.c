@@ -2,8 +2,7 @@
  *
  * Upload: the headers are checked before the body is asked for, and the service sets the image to
  * `saving`. Then pieces flow into the service, and pause when it asks for that. Its success or
- * failure is the reply. Download: pieces leave one at a time. After the head was sent, only cutting
- * the connection can show a failure, so a body is either complete or visibly too short.
+ * failure is the reply. Download: this file decides what is sent, and sender.c sends it.
  *
  * When the client disconnects, on_dead stops the service, whose callbacks do not run any more. So
  * nothing is held during these calls. */
@@ -13,6 +12,7 @@
 
 #include "api/image/face.h"
 #include "api/image/redirect.h"
+#include "api/image/sender.h"
 #include "image/download.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
@@ -226,49 +226,7 @@ static void download_stop(struct api_req *r)
     }
 }
 
-static void download_next(struct api_req *r);
-
-static void download_written(struct http_req *http, int status)
-{
-    struct api_req *r = http_data(http);
-    if (status == 0 && r->state != NULL) {
-        download_next(r);
-    }
-    /* otherwise the connection is gone, and the abort callback follows */
-}
-
-static void download_piece(void *arg, int status, const struct replica_piece *piece)
-{
-    struct api_req *r = arg;
-    if (status != 0) {
-        char cause[ERR_MSG_SIZE];
-        (void)snprintf(cause, sizeof(cause), "No host could supply the next chunk: %s.",
-                       err_text(status));
-        http_note_cause(r->http, cause);
-        download_stop(r);
-        http_cut(r->http);
-        api_replied(r);
-        return;
-    }
-    if (piece->size == 0) {
-        download_stop(r);
-        http_end(r->http);
-        api_replied(r);
-        return;
-    }
-    if (piece->file) {
-        http_write_file(r->http, piece->fd, piece->offset, piece->size, download_written);
-    } else {
-        http_write(r->http, piece->data, piece->size, download_written);
-    }
-}
-
-static void download_next(struct api_req *r)
-{
-    image_download_next(r->state, download_piece, r);
-}
-
-static void download_head(struct api_req *r, const struct image_download_info *info)
+static void download_headers(struct api_req *r, const struct image_download_info *info)
 {
     if (info->checksum[0] != '\0') {
         http_set_header(r->http, "Content-MD5", info->checksum);
@@ -284,7 +242,6 @@ static void download_head(struct api_req *r, const struct image_download_info *i
     }
     http_set_header(r->http, "Accept-Ranges", "bytes");
     api_set_stale(r);
-    http_begin(r->http, info->partial ? 206 : 200, "application/octet-stream", info->length);
 }
 
 static void download_refuse(struct api_req *r, int status, const struct image_download_info *info,
@@ -313,15 +270,8 @@ static void download_opened(void *arg, int status, const struct image_download_i
         download_refuse(r, status, &copy, &why);
         return;
     }
-    download_head(r, info);
-    download_next(r);
-}
-
-/* Others wait for memory that this client occupies because it does not read. */
-static bool download_give_up(void *arg, size_t *again_out)
-{
-    struct api_req *r = arg;
-    return http_write_shorten(r->http, again_out) == 0;
+    download_headers(r, info);
+    sender_start(r, r->state, info->partial ? 206 : 200, info->length);
 }
 
 /* Answers HEAD, and everything else that needs no data. True: the reply was made. */
@@ -345,7 +295,8 @@ static bool download_without_data(struct api_req *r, const json_t *record, const
         return true;
     }
     if (http_method(r->http) == HTTP_METHOD_HEAD) {
-        download_head(r, &info);
+        download_headers(r, &info);
+        http_begin(r->http, info.partial ? 206 : 200, "application/octet-stream", info.length);
         http_end(r->http);
         api_replied(r);
         return true;
@@ -496,7 +447,7 @@ void api_image_send(struct api_req *r, const json_t *record)
         return;
     }
     transfers_begin(http_conn(r->http), false, json_str_or(record, "id", ""));
-    bool plain = !conn_is_tls(http_conn(r->http));
+    bool plain = !conn_is_tls(http_conn(r->http)) && !sender_encodes(r);
     int rv =
         image_download_open(r->o->image, &r->caller, record, range, plain, download_opened, r, &d);
     if (rv != 0) {
@@ -506,7 +457,6 @@ void api_image_send(struct api_req *r, const json_t *record)
     if ((r->route->flags & API_ADMIN) != 0) { /* the route of backups */
         download_leave_uncounted(d);
     }
-    image_download_on_wanted(d, download_give_up, r);
     r->state = d;
     r->on_dead = download_stop;
 }

@@ -1,4 +1,5 @@
-/* GET /v1/images/{}/compressed: a range of an image's data as one zstd frame, for slow links.
+/* GET /v1/images/{}/compressed: a range of an image's data as one zstd frame, for slow links. A
+ * mirror that knows encoded chunks (sys/chunk_codec.h) gets plain bytes if they would not shrink.
  *
  * It has the rights of a download. The caller names a place in an image and never a digest, so it
  * cannot ask about the chunks of others. The range is collected in memory, so a host serves only a
@@ -8,9 +9,11 @@
 #include <string.h>
 
 #include "api/image/face.h"
+#include "api/image/sender.h"
 #include "api/v1/mirror.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/sys/chunk_codec.h"
 #include "tessera/sys/compress.h"
 
 enum { RANGE_MAX = 4 * 1024 * 1024, SLOTS_OF_ADMINS = 16, SLOTS_OF_USERS = 4 };
@@ -23,6 +26,7 @@ struct packing {
     size_t size, got, packed_size;
     struct work work;
     bool working; /* the pool has it */
+    bool may_stay_plain;
     int status;
 };
 
@@ -74,9 +78,15 @@ static void written(struct http_req *http, int status)
 static void pack(struct work *work)
 {
     struct packing *p = container_of(work, struct packing, work);
-    p->status = compress_frame(p->plain, p->size, &p->packed, &p->packed_size);
-    free(p->plain);
-    p->plain = NULL;
+    if (p->may_stay_plain) {
+        p->packed = chunk_codec_pack_new(p->plain, p->size, &p->packed_size);
+    } else {
+        p->status = compress_frame(p->plain, p->size, &p->packed, &p->packed_size);
+    }
+    if (p->packed != NULL) {
+        free(p->plain);
+        p->plain = NULL;
+    }
 }
 
 static void packed(struct work *work)
@@ -90,6 +100,10 @@ static void packed(struct work *work)
     } else if (status != 0) {
         packing_stop(r);
         api_error(r, status, NULL);
+    } else if (p->packed == NULL) {
+        api_set_stale(r);
+        http_begin(r->http, 200, "application/octet-stream", (int64_t)p->size);
+        http_write(r->http, p->plain, p->size, written);
     } else {
         api_set_stale(r);
         http_begin(r->http, 200, "application/zstd", (int64_t)p->packed_size);
@@ -148,7 +162,11 @@ static void packing_start(struct api_req *r, const json_t *record, const char *r
         return;
     }
     struct packing *p = tsr_need(calloc(1, sizeof(*p)));
-    *p = (struct packing){.r = r, .slots = slots, .plain = malloc(size), .size = size};
+    *p = (struct packing){.r = r,
+                          .slots = slots,
+                          .plain = malloc(size),
+                          .size = size,
+                          .may_stay_plain = sender_client_decodes(r)};
     int rv = p->plain == NULL ? TSR_ENOMEM
                               : image_download_open(r->o->image, &r->caller, record, range, false,
                                                     opened, p, &p->download);

@@ -5,6 +5,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/digest_batch.h"
+#include "tessera/model/chunk_stream.h"
 #include "tessera/model/reason.h"
 #include "tessera/base/sparse.h"
 #include "tessera/client/retry.h"
@@ -92,6 +93,9 @@ struct run {
     char *out;
     uint64_t offset; /* of @out in the image */
     size_t size, got;
+    bool asks_plain; /* over the local socket, and after a failure */
+    bool encoded;    /* the present reply is */
+    struct chunk_stream stream;
 };
 
 static int take_data(void *arg, const void *data, size_t size)
@@ -105,15 +109,30 @@ static int take_data(void *arg, const void *data, size_t size)
     return 0;
 }
 
+static void take_head(void *arg, const struct http_client_reply *reply)
+{
+    struct run *run = arg;
+    run->encoded = chunk_stream_is_in(reply);
+    chunk_stream_free(&run->stream);
+    run->stream = (struct chunk_stream){.write = take_data, .arg = run};
+}
+
+static int take_body(void *arg, const void *data, size_t size)
+{
+    struct run *run = arg;
+    return run->encoded ? chunk_stream_feed(&run->stream, data, size) : take_data(run, data, size);
+}
+
 /* Asks once for the rest of the run. */
 static int read_rest(const struct by_manifest *from, struct run *run, struct err *err)
 {
     char path[PATH_ROOM], range[80];
-    const char *headers[] = {range};
+    const char *headers[] = {range, CHUNK_STREAM_REQUEST};
     struct http_client_request request = {.headers = headers,
-                                          .header_count = 1,
+                                          .header_count = run->asks_plain ? 1 : 2,
                                           .read_size = -1,
-                                          .write_body = take_data,
+                                          .head = take_head,
+                                          .write_body = take_body,
                                           .arg = run,
                                           .stall_timeout_ms = STALL_MS};
     struct http_client_reply reply = {0};
@@ -125,6 +144,7 @@ static int read_rest(const struct by_manifest *from, struct run *run, struct err
                    (unsigned long long)run->offset + run->got,
                    (unsigned long long)run->offset + run->size - 1);
     int status = site_transfer(from->link, path, &request, &reply, &why);
+    chunk_stream_free(&run->stream);
     if (status != 200 && status != 206 && status != 416 && status != TSR_ETOOBIG) {
         return refusal(from, status, &reply, &why, err);
     }
@@ -147,6 +167,8 @@ static int read_run(const struct by_manifest *from, struct run *run, struct err 
         if (run->got == run->size && rv != TSR_ECORRUPT) {
             return 0;
         }
+        /* A link that always breaks within a frame still lets plain bytes through. */
+        run->asks_plain = run->asks_plain || (run->encoded && run->got == before);
         if (run->got > before && (rv == TSR_EEOF || rv == TSR_EIO)) {
             retry = retry_begin(RETRY_BROKEN_DATA);
         } else if (!retry_again(&retry, rv)) {
@@ -193,6 +215,7 @@ int by_manifest_read(const struct by_manifest *from, const struct manifest *m, u
     tsr_assert(count > 0 && first < m->count && count <= m->count - first);
     struct err why = {0};
     struct run run = {.out = out,
+                      .asks_plain = from->link->site->socket != NULL,
                       .offset = (uint64_t)first * m->chunk_bytes,
                       .size = (size_t)(count - 1) * m->chunk_bytes +
                               manifest_chunk_size(m, first + count - 1)};

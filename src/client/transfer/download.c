@@ -13,6 +13,7 @@
 #include "tessera/client/checksum.h"
 #include "tessera/client/sink.h"
 #include "tessera/client/sources.h"
+#include "tessera/model/chunk_stream.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/http_resume.h"
 
@@ -28,6 +29,9 @@ struct download {
     struct checksum_state sum;
     struct sink *sink; /* during an attempt */
     struct http_resume body;
+    bool asks_plain; /* because records have not come through */
+    bool encoded;    /* the reply of this attempt consists of records */
+    struct chunk_stream stream;
     struct sources sources;
     struct meter meter;
     bool redirected;  /* it offers to follow only once */
@@ -44,7 +48,11 @@ struct download {
 static void take_head(void *arg, const struct http_client_reply *reply)
 {
     struct download *d = arg;
-    (void)http_resume_head(&d->body, reply, &d->wrong);
+    d->encoded = !d->asks_plain && chunk_stream_is_in(reply);
+    /* A proxy may have collected the records, and state their length as that of the data. */
+    if (http_resume_head(&d->body, reply, d->encoded ? NULL : &d->wrong) != 0) {
+        d->asks_plain = true;
+    }
     cli_tell_age(d->cli, reply);
 }
 
@@ -62,6 +70,32 @@ static int take_data(void *arg, const void *data, size_t size)
     d->renewed = false;
     meter_set(&d->meter, d->body.got, d->sum.size);
     return d->error != 0 ? TSR_EIO : 0;
+}
+
+static int take_body(void *arg, const void *data, size_t size)
+{
+    struct download *d = arg;
+    if (!d->encoded) {
+        return take_data(d, data, size);
+    }
+    sources_heard(&d->sources, true, clock_now_ms()); /* a frame takes long over a thin link */
+    int rv = d->asks_plain ? TSR_EPROTO : chunk_stream_feed(&d->stream, data, size);
+    d->asks_plain = rv != 0;
+    return rv;
+}
+
+/* Makes the request. If records have begun and brought no data, as when the link always breaks
+ * within a frame, later attempts are plain downloads. */
+static int transfer(struct download *d, struct http_client_request *req,
+                    struct http_client_reply *reply, struct err *err)
+{
+    int64_t before = d->body.got;
+    d->encoded = false;
+    d->stream = (struct chunk_stream){.write = take_data, .arg = d};
+    int rv = cli_transfer(d->cli, req, reply, err);
+    chunk_stream_free(&d->stream);
+    d->asks_plain = d->asks_plain || (d->encoded && d->body.got == before);
+    return rv;
 }
 
 /* A body that cannot be continued has only this connection, and so waits for it. */
@@ -91,7 +125,7 @@ static void follow(struct download *d, const struct http_client_reply *reply)
 static void attempt(struct download *d)
 {
     char url[SOURCE_URL + 300];
-    const char *headers[1 + HTTP_RESUME_HEADERS];
+    const char *headers[2 + HTTP_RESUME_HEADERS];
     struct http_client_request req = {0};
     struct http_client_reply reply = {0};
     struct err err = {0};
@@ -106,13 +140,16 @@ static void attempt(struct download *d)
     if (d->sources.now == 0 && d->sources.count > 1 && !d->redirected) {
         headers[req.header_count++] = "X-Tessera-Redirect: yes";
     }
+    if (!d->asks_plain && d->cli->socket == NULL) {
+        headers[req.header_count++] = CHUNK_STREAM_REQUEST;
+    }
     req.headers = headers;
     req.url = url;
     req.head = take_head;
-    req.write_body = take_data;
+    req.write_body = take_body;
     req.stop = is_silent;
     req.arg = d;
-    int rv = cli_transfer(d->cli, &req, &reply, &err);
+    int rv = transfer(d, &req, &reply, &err);
     d->error = sink_close(d->sink);
     http_resume_end(&d->body, rv);
     if (rv == TSR_ECANCELED) {

@@ -7,6 +7,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/client/by_manifest.h"
 #include "tessera/client/retry.h"
+#include "tessera/model/chunk_stream.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/compress.h"
 
@@ -94,9 +95,9 @@ static int get_range(struct site_link *link, const char *path, uint64_t offset, 
                      struct arrival *a, struct err *err)
 {
     char range[80];
-    const char *headers[] = {range};
+    const char *headers[] = {range, CHUNK_STREAM_REQUEST};
     struct http_client_request request = {.headers = headers,
-                                          .header_count = 1,
+                                          .header_count = a->paid_by != NULL ? 2 : 1,
                                           .read_size = -1,
                                           .write_body = take_body,
                                           .arg = a,
@@ -119,8 +120,14 @@ static int get_range(struct site_link *link, const char *path, uint64_t offset, 
 
 /* --- the three places ----------------------------------------------------------------------- */
 
+/* A source sends a chunk plain or as a frame, and the spool keeps it as it came. An older source's
+ * frame may have any size, so only the chunk's name proves that these are its plain bytes. */
 static bool unpacks(const struct buf *frame, const struct manifest *m, uint32_t n, char *out)
 {
+    if (frame->size == manifest_chunk_size(m, n) && by_manifest_is_chunk(m, n, frame->data)) {
+        memcpy(out, frame->data, frame->size);
+        return true;
+    }
     return compress_unpack(frame->data, frame->size, out, manifest_chunk_size(m, n)) == 0 &&
            by_manifest_is_chunk(m, n, out);
 }

@@ -9,7 +9,7 @@ import lib
 from lib import remedy, tenant_shell
 
 # In an order in which each one succeeds on two hosts.
-WITH_JSON = """whoami; openrc; version; help; status; event list; job list; config list; config set replicas 2; config get replicas;
+WITH_JSON = """whoami; usage; openrc; version; help; status; event list; job list; config list; config set replicas 2; config get replicas;
     config set delete_delay 1d; cert list; cert renew host2; admin-endpoint show; host list; host show host1; cluster token create;
     project create p; project list; project show p; project pairs; user create u --project p; user list; user disable u; user enable u;
     user grant u --project p --role reader; user revoke u --project p --role reader; password u --password-file secret; quota set p image_count_total=5;

@@ -125,6 +125,9 @@ void disk_probe(struct chunks *c, uint64_t passed_ms)
     if (c->disks == NULL || c->disks->options.threads == 0) {
         return; /* without threads, no call has a time limit */
     }
+    if (c->disks->blobs == NULL) {
+        return; /* the host has started with several disks */
+    }
     /* Each call brings the probe closer to a thread. Then only slow ones explain why it waits. */
     struct fs_progress done = fs_guard_progress(c->disks->blobs->fs);
     if (atomic_load(&c->probe_queued) || !atomic_load(&c->probe.running)) {

@@ -99,11 +99,11 @@ static unsigned own_flaws(struct cluster *c, const struct consensus_status *st, 
            (is_cut_off(c, st) ? FLAW_CUT_OFF : 0) | (rejoin_needs_leader(c) ? FLAW_DAMAGED : 0);
 }
 
-/* Without a link no transfer makes progress, and a new leader has not seen that it did before. */
+/* Without a link no transfer makes progress, so what counts then is whether any is still open. */
 static bool is_serving(const struct host_report *report)
 {
-    return report->serving ||
-           (report->endpoint_unfit && json_bool(report->endpoint, "transfers", false));
+    bool no_link = report->endpoint != NULL && report->endpoint_unfit;
+    return no_link ? json_bool(report->endpoint, "transfers", false) : report->serving;
 }
 
 /* @out has room for the hosts, and for members whose host has left or has a new incarnation. */

@@ -3853,8 +3853,8 @@ components:
               work:
                 type: string
                 description: >-
-                  One of answer, version, quorum, log, report, state, members, placement, disk, repair, retry, check, drop, upload, collection
-                  and disks. Later releases may add others.
+                  One of answer, version, quorum, log, report, state, members, placement, disk, repair, retry, check, drop, upload, index,
+                  collection and disks. Later releases may add others.
               text: {type: string, description: The rest of a sentence that begins with the host's name.}
     Job:
       type: object

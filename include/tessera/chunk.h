@@ -52,9 +52,9 @@ struct chunks_options {
 };
 extern const char *const chunk_index_databases[];
 extern const unsigned chunk_index_database_count;
-/* Blocking. Rebuilds the index from the store if the index is new, or if it was not closed in order
- * and disagrees with the store (see rebuild.c). After a failure the caller still owns store and
- * index. */
+/* Blocking, but it reads only the names of the manifests. An index that is new or was not closed in
+ * order is checked afterwards (chunk/index_check.h). After a failure the caller still owns store
+ * and index. */
 int chunks_open(const struct chunks_options *options, struct chunks **out, struct err *err);
 /* Thread: that of options->loop. All requests must have ended; new ones get TSR_ECANCELED. This
  * blocks at the end. A running collection stops at its next step on its pool thread. So free the

@@ -20,11 +20,13 @@ struct chunk_backlog chunk_backlog(struct chunks *c)
 {
     /* Data moves from a reservation to the loose chunks, and from there into the trash. Looking in
      * the same order cannot miss data that moves on meanwhile. */
-    struct chunk_backlog backlog = {.reserves = atomic_load(&c->reserved_count) > 0};
+    struct chunk_backlog backlog = {.checks_index = chunks_checking(c)};
+    backlog.reserves = atomic_load(&c->reserved_count) > 0;
     backlog.sealed = atomic_load(&c->sealed_count) > 0;
     backlog.collects = atomic_load(&c->loose_count) > 0 || atomic_load(&c->deleting_count) > 0;
     backlog.purges = trash_is_due(c);
-    backlog.tidies = atomic_load(&c->surveying) || atomic_load(&c->tidying);
+    backlog.tidies =
+        (atomic_load(&c->surveying) && !backlog.checks_index) || atomic_load(&c->tidying);
     if (backlog.collects) {
         atomic_store(&c->collect_wanted, true);
     }

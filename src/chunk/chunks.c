@@ -9,35 +9,36 @@
  * seal: All chunks are reserved, and the claim is durable. The chunks' files and directories are
  * synced, then the manifest file is. Then the references are taken and made durable, and only then
  * the caller gets its answer. A crash before the last step leaves a manifest without a row. The
- * rebuild adopts it, and the replicator judges it by its claim. The session keeps a reservation on
+ * check adopts it, and the replicator judges it by its claim. The session keeps a reservation on
  * the manifest until the session ends, so the replicator cannot drop it before the activation was
  * decided.
  *
  * drop: The row is marked, the manifest file goes to the trash, its directory is synced, and then
- * the references are returned. After a crash behind the mark, the rebuild finds the file and the
- * mark, and drops the manifest again. Chunks lose their references only when the manifest is surely
+ * the references are returned. After a crash behind the mark, the file decides whether the
+ * drop has happened. Chunks lose their references only when the manifest is surely
  * gone, so no manifest on disk lacks chunks that were collected.
  *
  * collect: The row is marked `deleting`, the file goes to the trash, its directory is synced, and
  * the row is removed. A put or seal that meets the mark waits until the row is gone, and "have"
  * answers no. After a crash in between, the file is still explained by its row.
  *
- * A flag in the index says that rows and files agree. Closing sets it, and the next open then skips
- * the rebuild. With several disks it is never set, because any of them may be away next time.
+ * A flag in the index says that rows and files agree (trust.c). Closing sets it. An open that does
+ * not find it has the index checked in the background (survey/survey.h).
  *
- * The rebuild and that flag need room. A host without any starts with the old rows, which suffice
- * for downloads. Every change of the index fails until the rebuild has succeeded. */
+ * Clearing that flag needs room. A host without any starts with the old rows, which suffice for
+ * downloads. Every change of the index fails until the flag is cleared. */
 #include "chunk/chunks.h"
 
 #include <stdlib.h>
 
+#include "chunk/trust.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 
 enum {
     COLLECT_EVERY_MS = 30 * 1000,
     LOOK_EVERY_MS = 2000,
-    REBUILD_PAUSE = 4, /* after a rebuild without room, in multiples of the time that it took */
+    REOPEN_PAUSE = 4, /* after an open without room, in multiples of the time that it took */
     VERIFIED_ENTRIES = 1024 * 1024, /* 8 MiB; 4 TiB of chunks */
     WARM_ENTRIES = 16 * 1024,
 };
@@ -74,26 +75,6 @@ void chunks_note_bad(struct chunks *c)
 
 /* --- life ----------------------------------------------------------------------------------- */
 
-static int set_clean(struct chunks *c, uint8_t clean)
-{
-    struct kv_txn *txn;
-    int rv = kv_begin(c->index, true, &txn);
-    if (rv != 0) {
-        return rv;
-    }
-    struct index ix = index_of(c, txn);
-    rv = index_flag_put(&ix, "clean", &clean, sizeof clean);
-    if (rv == 0) {
-        rv = index_flag_put(&ix, "store", c->store->uuid, sizeof c->store->uuid);
-    }
-    if (rv != 0) {
-        kv_abort(c->index, txn);
-        return rv;
-    }
-    rv = kv_commit(c->index, txn);
-    return rv != 0 ? rv : kv_sync(c->index);
-}
-
 static void free_service(struct chunks *c)
 {
     map_free(&c->sessions);
@@ -106,6 +87,7 @@ static void free_service(struct chunks *c)
     (void)chunks_sealed_take(c, &sealed, &sealed_count);
     free(sealed);
     pins_free(c);
+    name_set_free(&c->check.undecided);
     stamps_free(&c->verified);
     stamps_free(&c->warm);
     free(c);
@@ -113,9 +95,8 @@ static void free_service(struct chunks *c)
 
 static void tear_down(struct chunks *c)
 {
-    bool agrees = !atomic_load(&c->untidy) && !atomic_load(&c->index_waits) && !chunks_several(c);
-    int rv = agrees ? set_clean(c, INDEX_CLEAN) : 0;
-    if (rv != 0) {
+    int rv = c->frozen ? 0 : trust_close(c);
+    if (rv != 0 && rv != TSR_EBUSY) {
         log_warn("chunk", "index not closed cleanly error=%s", err_name(rv));
     }
     kv_close(c->index);
@@ -189,19 +170,15 @@ static int load_index(struct chunks *c)
 
 static int open_index(struct chunks *c, struct err *err)
 {
-    int rv = chunks_rebuild(c, err);
-    if (rv != 0) {
-        return rv;
-    }
-    rv = load_index(c);
-    if (rv != 0) {
-        return rv;
-    }
-    return set_clean(c, 0);
+    int rv = trust_open(c, err);
+    return rv != 0 ? rv : load_index(c);
 }
 
 int chunks_await_index(struct chunks *c)
 {
+    if (c->frozen) {
+        return TSR_ECANCELED;
+    }
     if (!atomic_load(&c->index_waits)) {
         return 0;
     }
@@ -212,7 +189,7 @@ int chunks_await_index(struct chunks *c)
     int rv = open_index(c, NULL);
     if (rv != 0) {
         uint64_t now = loop_now_ms(c->loop);
-        c->index_retry_ms = now + REBUILD_PAUSE * (now - began);
+        c->index_retry_ms = now + REOPEN_PAUSE * (now - began);
         return rv;
     }
     atomic_store(&c->index_waits, false);
@@ -273,6 +250,7 @@ int chunks_open(const struct chunks_options *options, struct chunks **out, struc
     (void)disk_take(c, 0);
     c->collect_ms = loop_now_ms(c->loop) + COLLECT_EVERY_MS;
     timer_start(&c->timer, LOOK_EVERY_MS);
+    survey_if_due(c);
     *out = c;
     return 0;
 }

@@ -16,6 +16,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
 #include "tessera/chunk.h"
+#include "tessera/chunk/index_check.h"
 #include "tessera/chunk/trash.h"
 #include "tessera/chunk/write_probe.h"
 
@@ -31,6 +32,15 @@ enum {
 struct index_turn {
     struct work work;
     struct chunks *chunks;
+};
+
+/* The check of an index that the start could not trust (survey/check.c). */
+struct index_check {
+    atomic_bool pending;
+    atomic_uint percent;
+    atomic_int error;
+    atomic_ullong began_ms, attempt_ms, retry_ms;
+    struct name_set undecided; /* index thread: the manifests that sessions claimed at the start */
 };
 
 enum { CHUNK_HELD = 4096, SEAL_COUNTERS = 1024 };
@@ -58,6 +68,7 @@ struct chunks {
     struct map dropping;    /* manifest id: being dropped */
     bool sync_wanted;       /* this transaction must be durable before its requests go on */
     bool committed;         /* this transaction, whether or not it is durable */
+    bool frozen;            /* chunk_freeze */
 
     /* Downloads under way, counted by a byte and a half of the manifest's id. Two manifests that
      * share a counter only wait for each other. */
@@ -98,7 +109,7 @@ struct chunks {
     atomic_bool collect_wanted; /* the operator has removed orphans, or waits for the room */
     atomic_ullong no_room_ms;   /* when a put last found no room */
     atomic_bool closing;
-    /* A collection or drop stopped halfway, so the next open rebuilds the index. */
+    /* A collection or drop stopped halfway, so the next open checks the index. */
     atomic_bool untidy;
     /* The index had no room at the start. It is only read until chunks_await_index succeeds. */
     atomic_bool index_waits;
@@ -120,11 +131,12 @@ struct chunks {
     atomic_ullong surveyed; /* the epoch of the disks that the index describes */
     atomic_bool survey_wanted, surveying, tidying;
     struct work tidy_work;
+    struct index_check check;
 };
 
-/* disks/service.c and disks/survey.c. Thread: any, unless they block. */
+/* disks/service.c and survey/survey.c. Thread: any, unless they block. */
 struct disks *disks_of(struct chunk_store *store);
-/* Whether the host has a list of disks. The store's `has` then answers from memory. */
+/* Whether the host has a list of disks. Once they are scanned, `has` answers from memory. */
 bool chunks_several(const struct chunks *c);
 /* Whether all disks work. */
 bool chunks_see_all_disks(struct chunks *c);
@@ -133,6 +145,10 @@ uint64_t chunks_epoch(const struct chunks *c);
 void chunks_watch_disks(struct chunks *c);  /* blocking: probes them */
 void chunks_follow_disks(struct chunks *c); /* starts the work that their changes have caused */
 void survey_if_due(struct chunks *c);
+/* Whether the disks may have files that the index does not know, or lack some that it does. */
+bool survey_is_behind(const struct chunks *c);
+/* Blocking: sets @out to the names on the working disks whose first byte is @shard. */
+int chunks_names(struct chunks *c, enum chunk_kind kind, unsigned shard, struct name_set *out);
 /* Blocking: whether each chunk of a manifest is on a working disk. Always true with one disk. */
 int manifest_is_complete(struct chunks *c, const struct chunk_id *id, bool *out);
 void chunks_scrub_begins(struct chunks *c);
@@ -175,8 +191,11 @@ int session_touch(struct chunks *c, const uint8_t *session);
 bool session_ended(const struct chunks *c, const uint8_t *session);
 static inline struct index index_of(struct chunks *c, void *txn)
 {
-    return (struct index){
-        .kv = c->index, .txn = txn, .deleting = &c->deleting, .sync_wanted = &c->sync_wanted};
+    return (struct index){.chunks = c,
+                          .kv = c->index,
+                          .txn = txn,
+                          .deleting = &c->deleting,
+                          .sync_wanted = &c->sync_wanted};
 }
 /* Index thread: runs parked requests again. */
 void index_unpark(struct chunks *c);
@@ -207,8 +226,6 @@ void chunks_release_turn(struct chunks *c);
 /* When something that goes to the trash now is due. With @erase, a user has deleted its image. */
 int64_t collect_due_s(struct chunks *c, bool erase);
 bool chunks_start_collect(struct chunks *c, struct chunk_collect *req);
-/* Blocking, before the first change of the index. */
-int chunks_rebuild(struct chunks *c, struct err *err);
 /* Index thread: 0 if the index may be changed. */
 int chunks_await_index(struct chunks *c);
 

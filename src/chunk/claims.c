@@ -216,19 +216,12 @@ static int gather_sealed_for_session(void *arg, struct kv_val key, struct kv_val
     const uint8_t *bytes = key.data;
     (void)val;
     bool session = key.size >= KEY_HEAD && bytes[KEY_HEAD - 1] == CLAIM_SESSION;
-    return session ? buf_append(arg, bytes, sizeof(struct chunk_id)) : 0;
+    return session ? name_set_add(arg, key.data) : 0;
 }
 
-int claims_doubt_sessions(struct index *ix)
+int claims_list_undecided(struct index *ix, struct name_set *out)
 {
-    struct buf manifests = {0};
-    int rv = index_walk(ix, DB_CLAIM, gather_sealed_for_session, &manifests);
-    for (size_t at = 0; rv == 0 && at < manifests.size; at += sizeof(struct chunk_id)) {
-        rv = claims_add(ix, (const struct chunk_id *)(manifests.data + at),
-                        &(struct chunk_claim){.kind = CLAIM_UNKNOWN});
-    }
-    buf_free(&manifests);
-    return rv;
+    return index_walk(ix, DB_CLAIM, gather_sealed_for_session, out);
 }
 
 /* --- for the replicator --------------------------------------------------------------------- */

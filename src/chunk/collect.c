@@ -154,6 +154,10 @@ static int mark_step(struct chunk_req *req, void *txn)
     if (rv != 0) {
         return rv;
     }
+    if (chunks_checking(req->chunks)) {
+        req->chunks->collect_wanted = true; /* as soon as the references are certain */
+        return 0;
+    }
     rv = mark_slice(run, &ix);
     if (rv != 0) {
         unmark(run);

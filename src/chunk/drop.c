@@ -19,11 +19,13 @@ void chunk_manifest_release(struct chunks *c, const struct chunk_id *id)
     atomic_fetch_sub(held(c, id), 1);
 }
 
-/* Whether a session, an upload in pieces, or a download needs the manifest. */
+/* Whether a session, an upload in pieces, or a download needs the manifest. A check of the index
+ * needs them all. */
 static bool manifest_needed(struct chunks *c, const struct chunk_id *id,
                             const struct manifest_row *row)
 {
-    return row->reserved > 0 || row->pieces > 0 || atomic_load(held(c, id)) > 0;
+    return chunks_checking(c) || row->reserved > 0 || row->pieces > 0 ||
+           atomic_load(held(c, id)) > 0;
 }
 
 REQ_TYPE(manifest_mark)

@@ -385,6 +385,31 @@ static int each_name(void *arg, const char *name, bool is_dir)
     return trash_store_withholds(&e->fs->base, e->kind, &id) ? 0 : e->cb(e->arg, e->kind, &id, 0);
 }
 
+static int each_in_dir(struct each_state *e)
+{
+    char path[PATH_MAX_BYTES];
+    file_store_dir_path(e->fs, e->kind, e->dir, path);
+    int rv = fs_list(e->fs->fs, path, each_name, e);
+    return rv == TSR_ENOENT ? TSR_EIO : rv;
+}
+
+static int append_name(void *arg, enum chunk_kind kind, const struct chunk_id *id, size_t size)
+{
+    (void)kind;
+    (void)size;
+    return name_set_append(arg, id);
+}
+
+int file_store_names(struct chunk_store *s, enum chunk_kind kind, unsigned dir,
+                     struct name_set *out)
+{
+    struct each_state e = {.fs = of(s), .kind = kind, .dir = dir, .cb = append_name, .arg = out};
+    out->count = 0;
+    int rv = each_in_dir(&e);
+    name_set_sort(out);
+    return rv;
+}
+
 static int store_each(struct chunk_store *s, chunk_store_each_cb cb, void *arg)
 {
     struct each_state e = {.fs = of(s), .cb = cb, .arg = arg};
@@ -392,11 +417,9 @@ static int store_each(struct chunk_store *s, chunk_store_each_cb cb, void *arg)
     for (unsigned k = 0; k < 2; k++) {
         e.kind = order[k];
         for (e.dir = 0; e.dir < DIRS; e.dir++) {
-            char path[PATH_MAX_BYTES];
-            file_store_dir_path(e.fs, e.kind, e.dir, path);
-            int rv = fs_list(e.fs->fs, path, each_name, &e);
+            int rv = each_in_dir(&e);
             if (rv != 0) {
-                return rv == TSR_ENOENT ? TSR_EIO : rv;
+                return rv;
             }
         }
     }

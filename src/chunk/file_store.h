@@ -2,6 +2,8 @@
 #ifndef CHUNK_FILE_STORE_H
 #define CHUNK_FILE_STORE_H
 
+#include "chunk/name_set.h"
+#include "tessera/base/buf.h"
 #include "tessera/chunk/store.h"
 
 enum { PATH_MAX_BYTES = 1024, IDENTITY_MAX = 512, OBJECT_MAX = 16 * 1024 * 1024 + 64 };
@@ -17,6 +19,11 @@ int file_store_write_identity(struct chunk_store *s, const char *cluster_id, uin
 int file_store_prepare(struct chunk_store *s);
 /* Makes directories again that somebody has deleted. True: objects may have gone with them. */
 bool file_store_tend(struct chunk_store *s);
+/* Sets @out to the names of the objects whose first byte is @dir. */
+int file_store_names(struct chunk_store *s, enum chunk_kind kind, unsigned dir,
+                     struct name_set *out);
+/* Appends bytes that differ for another disk, for a copy, and after any object has come or gone. */
+int file_store_describe(struct chunk_store *s, struct buf *out);
 /* How many bytes of image data a file system has room for, with @trash_bytes in the trash. */
 int64_t file_store_available(const struct fs_space *space, int64_t trash_bytes);
 /* Writes, syncs and removes a small file. */

@@ -103,6 +103,22 @@ bool file_store_tend(struct chunk_store *s)
     return atomic_exchange(&fs->layout, layout) != layout;
 }
 
+int file_store_describe(struct chunk_store *s, struct buf *out)
+{
+    int rv = buf_append(out, s->uuid, sizeof(s->uuid));
+    for (unsigned i = 0; rv == 0 && i < 2 * DIRS; i++) {
+        char path[PATH_MAX_BYTES];
+        struct fs_stat st;
+        file_store_dir_path(of(s), (enum chunk_kind)(i / DIRS), i % DIRS, path);
+        rv = fs_stat(of(s)->fs, path, &st);
+        if (rv == 0) {
+            const uint64_t stamp[] = {st.inode, (uint64_t)st.mtime_ns, (uint64_t)st.ctime_ns};
+            rv = buf_append(out, stamp, sizeof(stamp));
+        }
+    }
+    return rv;
+}
+
 static int note_leftover(void *arg, const char *name, bool is_dir)
 {
     struct file_store *fs = arg;

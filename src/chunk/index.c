@@ -170,9 +170,8 @@ int index_reserve_chunk(struct index *ix, const uint8_t *session, const struct c
     struct chunk_row row;
     int rv = index_chunk_get(ix, id, &row);
     if (rv == TSR_ENOENT) {
-        memset(&row, 0, sizeof row);
         *ix->sync_wanted = true; /* after a power cut, a file without its row would be an orphan */
-        rv = 0;
+        rv = survey_new_row(ix, id, &row);
     }
     *deleting_out = rv == 0 && row.state == ROW_DELETING && ix->deleting != NULL &&
                     map_get(ix->deleting, id->bytes, sizeof id->bytes) != NULL;
@@ -365,6 +364,17 @@ int index_walk_from(struct index *ix, enum index_db db, const struct chunk_id *f
     }
     kv_cursor_close(ix->kv, c);
     return rv == TSR_ENOENT ? 0 : rv;
+}
+
+static int add_name(void *arg, struct kv_val key, struct kv_val val)
+{
+    (void)val;
+    return key.size == sizeof(struct chunk_id) ? name_set_add(arg, key.data) : 0;
+}
+
+int index_names(struct index *ix, enum index_db db, struct name_set *out)
+{
+    return index_walk(ix, db, add_name, out);
 }
 
 int index_flag_get(struct index *ix, const char *name, void *out, size_t size)

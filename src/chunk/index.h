@@ -1,13 +1,16 @@
 /* The chunk index: who needs which chunk. It is a kv store. One thread (the index pool) changes it,
  * in transactions that the caller opens and commits.
  *
- *   meta         "clean" -> u8 (INDEX_CLEAN: closed in order), "store" -> uuid of the store it
- * describes chunk        id -> struct chunk_row; a file under a final name always has a row loose
- * id -> ""   chunks that nothing needs: candidates for collection orphan       id -> ""   chunks
- * that nothing needs, and that are unexplained: they stay lost         id -> ""   chunks that a
- * manifest needs and whose file is not there manifest     id -> struct manifest_row reservation
- * session, kind, id -> "" claim        manifest, kind, name -> index u64 (claims.c) pin name ->
- * struct pin_row piece        upload, number u32 (big endian) -> struct piece_row
+ *   meta         "clean" -> u8, "store" -> uuid, "disks" -> fingerprint (trust.c)
+ *   chunk        id -> struct chunk_row; a file under a final name always has a row
+ *   loose        id -> ""   chunks that nothing needs: candidates for collection
+ *   orphan       id -> ""   chunks that nothing needs, and that are unexplained: they stay
+ *   lost         id -> ""   chunks that a manifest needs and whose file is not there
+ *   manifest     id -> struct manifest_row
+ *   reservation  session, kind, id -> ""
+ *   claim        manifest, kind, name -> index u64 (claims.c)
+ *   pin          name -> struct pin_row
+ *   piece        upload, number u32 (big endian) -> struct piece_row
  *
  * The index belongs to this host, so numbers are in host byte order. Functions return 0 or an error
  * of kv, and tell a logical outcome by an out parameter. Most can be repeated without harm. */
@@ -17,6 +20,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "chunk/name_set.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/map.h"
 #include "tessera/chunk.h"
@@ -44,7 +48,8 @@ enum row_state {
 enum {
     /* Versions before 0.4.0 write 1. They keep neither the flags nor `orphan` up to date. */
     INDEX_CLEAN = 2,
-    INDEX_WALK_DONE = 1, /* a result with which a callback ends a walk early */
+    INDEX_CLEAN_SEVERAL = 3, /* versions before 0.7.0 take this for a crash */
+    INDEX_WALK_DONE = 1,     /* a result with which a callback ends a walk early */
 };
 
 enum chunk_flag {
@@ -68,7 +73,8 @@ struct manifest_row {
     uint32_t count;
     uint32_t reserved;
     uint8_t state;
-    uint8_t zero[3];
+    uint8_t uncounted; /* only during a check: its size and references may be missing */
+    uint8_t zero[2];
     uint32_t pieces; /* rows of `piece` that name it; older versions left this zero */
 };
 
@@ -85,6 +91,7 @@ struct piece_row {
 };
 
 struct index {
+    struct chunks *chunks;
     struct kv *kv;
     struct kv_txn *txn;
     const struct map
@@ -130,6 +137,8 @@ int index_walk(struct index *ix, enum index_db db, index_walk_cb cb, void *arg);
 /* Walks the rows whose key is at or after @from. */
 int index_walk_from(struct index *ix, enum index_db db, const struct chunk_id *from,
                     index_walk_cb cb, void *arg);
+/* Adds the keys of a database of chunks or manifests to @out. */
+int index_names(struct index *ix, enum index_db db, struct name_set *out);
 
 /* Reads a row of @size bytes. TSR_ECORRUPT: it has another size. */
 int index_row_get(struct index *ix, enum index_db db, struct kv_val key, void *row, size_t size);
@@ -151,9 +160,12 @@ int claims_prune(struct index *ix);
  * stays an orphan, and one that the operator has removed stays removed. */
 int claims_take_over(struct index *ix, const struct chunk_id *manifest, const struct buf *on_disks,
                      bool *any_out);
-/* The index may be older than the disks. An upload that it knows as undecided may then have been
- * acknowledged, so the end of its session is no reason to delete. */
-int claims_doubt_sessions(struct index *ix);
+/* Adds the manifests that a session claims to @out. */
+int claims_list_undecided(struct index *ix, struct name_set *out);
+
+/* survey/files.c. Fills in the first row of a chunk that a session reserves. The disks may have a
+ * file that no survey has met yet. It is unexplained, and must not go when that session ends. */
+int survey_new_row(struct index *ix, const struct chunk_id *id, struct chunk_row *row);
 
 enum { RESERVATION_KEY = SESSION_ID_SIZE + 1 + 32, PIECE_KEY = SESSION_ID_SIZE + 4 };
 

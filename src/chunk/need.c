@@ -80,8 +80,7 @@ static void need_run(struct work *work)
     uint64_t end_ms = loop_now_ms(c->loop) + READ_MS;
     unsigned reads = 0;
     bool lost = false;
-    need->partial =
-        !chunks_see_all_disks(c) || (chunks_several(c) && c->surveyed + 1 != chunks_epoch(c));
+    need->partial = !chunks_see_all_disks(c) || survey_is_behind(c);
     int rv = look_up(c, need);
     for (size_t i = 0; rv == 0 && i < need->count && reads < READS_MAX; i++) {
         if (need->answers[i] == NEED_NONE) {

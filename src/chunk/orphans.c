@@ -20,6 +20,9 @@ static int gather(void *arg, struct kv_val key, struct kv_val val)
 static int read_names(struct chunks *c, struct buf *out)
 {
     struct kv_txn *txn;
+    if (chunks_checking(c)) {
+        return TSR_EAGAIN;
+    }
     int rv = kv_begin(c->index, false, &txn);
     if (rv != 0) {
         return rv;

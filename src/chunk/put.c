@@ -160,7 +160,7 @@ static int have_step(struct chunk_req *req, void *txn)
         struct chunk_row row;
         bool deleting = false;
         rv = index_chunk_get(&ix, &have->ids[i], &row);
-        if (rv == TSR_ENOENT && chunks_several(req->chunks)) { /* its disk may have just come */
+        if (rv == TSR_ENOENT && survey_is_behind(req->chunks)) { /* it may lack only its row */
             struct chunk_store *store = req->chunks->store;
             rv = store->ops->has(store, CHUNK_DATA, &have->ids[i]) == 0 ? 0 : rv;
         }

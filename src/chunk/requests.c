@@ -112,6 +112,7 @@ void index_count_rows(struct chunks *c, struct kv_txn *txn)
 static int run_batch(struct chunks *c, struct chunk_req *list, unsigned n)
 {
     struct kv_txn *txn;
+    c->sync_wanted = c->committed = false;
     int rv = chunks_await_index(c);
     if (rv != 0) {
         return rv;
@@ -120,7 +121,6 @@ static int run_batch(struct chunks *c, struct chunk_req *list, unsigned n)
     if (rv != 0) {
         return rv;
     }
-    c->sync_wanted = c->committed = false;
     for (struct chunk_req *req = list; n > 0; req = req->next, n--) {
         req->status = 0;
         rv = req->step(req, txn);
@@ -136,7 +136,7 @@ static int run_batch(struct chunks *c, struct chunk_req *list, unsigned n)
     c->committed = rv == 0;
     if (rv == 0 && c->sync_wanted) {
         rv = kv_sync(c->index);
-        if (rv != 0) { /* nobody knows what is on disk now, so the next start rebuilds the index */
+        if (rv != 0) { /* nobody knows what is on disk now, so the next start checks the index */
             atomic_store(&c->untidy, true);
         }
     }

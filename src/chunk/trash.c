@@ -124,8 +124,8 @@ static void due_run(struct work *work)
     struct chunk_store *stores[DISKS_MAX];
     struct buf found = {0};
     struct trash_time time = trash_time(req->chunks);
-    for (size_t i = disk_is_fine(req->chunks) ? chunks_working_disks(req->chunks, stores) : 0;
-         i > 0; i--) {
+    bool may_purge = disk_is_fine(req->chunks) && !chunks_checking(req->chunks);
+    for (size_t i = may_purge ? chunks_working_disks(req->chunks, stores) : 0; i > 0; i--) {
         file_list_due(trash_store_files(stores[i - 1]), &due->after, time, due->capacity, &found);
     }
     struct chunk_trash_entry *all = (void *)found.data;

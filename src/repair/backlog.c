@@ -32,6 +32,7 @@ static void answer(struct task *task)
     req->drops = r->dropping || r->keepers.by_id.count > 0;
     req->receives = chunks.reserves;
     req->collects = r->checks_dropped || chunks.collects || chunks.purges;
+    req->checks_index = chunks.checks_index;
     req->tidies = chunks.tidies;
     replicator_publish(r);
     req->task.run = deliver;

@@ -11,3 +11,12 @@ endif()
 add_test(NAME power/short COMMAND power --seeds ${TSR_POWER_SEEDS})
 set_tests_properties(power/short PROPERTIES TIMEOUT 600 LABELS "unit;unsanitized")
 add_dependencies(unsanitized_tests power)
+
+# The check of a chunk index through power cuts (index.c).
+add_executable(power_index index.c disk.c)
+target_include_directories(power_index PRIVATE ${CMAKE_SOURCE_DIR}/src)
+target_link_libraries(power_index PRIVATE tsr_test tessera_flags tsr_chunk)
+set_target_properties(power_index PROPERTIES ENABLE_EXPORTS ON)
+add_test(NAME power/index COMMAND power_index)
+set_tests_properties(power/index PROPERTIES TIMEOUT 600 LABELS "unit;unsanitized")
+add_dependencies(unsanitized_tests power_index)

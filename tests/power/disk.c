@@ -368,7 +368,7 @@ int unlink(const char *path)
 
 /* --- for the test ----------------------------------------------------------------------------- */
 
-void disk_watch(const char *folder)
+void disk_observe(const char *folder)
 {
     struct names now;
     char path[PATH_SIZE + NAME_BYTES];

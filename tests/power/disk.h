@@ -18,7 +18,7 @@
 enum disk_end { DISK_RUNS, DISK_KILLED, DISK_CUT };
 
 /* From now on @folder is watched. What it holds is durable, unless it was made by an end. */
-void disk_watch(const char *folder);
+void disk_observe(const char *folder);
 /* The end comes at the @calls-th watched call from now (0: now). @target is a folder that does not
  * exist. @on_end is called at that moment, on any thread. */
 void disk_end_at(unsigned calls, enum disk_end how, uint64_t seed, const char *target,

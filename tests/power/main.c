@@ -254,7 +254,7 @@ static bool live(void)
     atomic_store(&run.synced, run.durable);
     atomic_store(&run.begun, run.most);
     run.dbs = run.dbs < 4 && draw(4) == 0 ? run.dbs + 1 : run.dbs;
-    disk_watch(run.path);
+    disk_observe(run.path);
     disk_end_at(1 + (unsigned)draw(draw(2) == 0 ? 12 : 120), how, draw(UINT64_MAX), next, on_end);
     struct kv *kv = open_store();
     if (kv == NULL) {
@@ -322,7 +322,7 @@ static int remove_one(const char *path, const struct stat *st, int kind, struct 
 
 static void remove_folder(const char *path)
 {
-    disk_watch("");
+    disk_observe("");
     (void)nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS);
 }
 

@@ -173,6 +173,7 @@ static const struct story stories[] = {
     STORY(removed_host_keeps_its_replicas, .hosts = 4),
     STORY(rest_after_a_restart, .hosts = 3),
     STORY(leader_loses_large_messages, .hosts = 3),
+    {.name = "crash_during_index_check", .tell = story_crash_during_index_check, .hosts = 3},
     {.name = "thin_link", .tell = story_thin_link, .hosts = 2},
     {.name = "sparse_disk", .tell = story_sparse_disk, .hosts = 2},
     {.name = "slow_seal", .tell = story_slow_seal, .hosts = 2},

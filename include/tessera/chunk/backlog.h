@@ -11,7 +11,8 @@ struct chunk_backlog {
     bool sealed;   /* the replicator has not yet heard of some manifests that were sealed */
     bool collects; /* chunks that nothing refers to are on their way into the trash */
     bool purges;   /* the trash has data that is due, and no host is known to lack it */
-    bool tidies;   /* a disk has come, has gone or is being drained, and the others are adjusting */
+    bool checks_index; /* chunk/index_check.h */
+    bool tidies; /* a disk has come, has gone or is being drained, and the others are adjusting */
 };
 
 /* Somebody waits for the answer to become empty. So a collection that has something to do begins

@@ -10,14 +10,15 @@ struct replicator_backlog {
     void *arg;
 
     /* the answer */
-    bool disk_failed; /* nothing is repaired or dropped until the disk is back */
-    bool repairs;     /* replicas are being fetched, or wait for their turn */
-    bool retries;     /* a repair has failed, and will be tried again */
-    bool checks;      /* replicas still have to be compared with the records */
-    bool drops;       /* replicas that are surplus or deleted have not gone yet */
-    bool receives;    /* data is reserved for an upload or a repair that has not ended here */
-    bool collects;    /* unused data has not left the disk yet, apart from what the trash keeps */
-    bool tidies;      /* data moves between the disks of this host */
+    bool disk_failed;  /* nothing is repaired or dropped until the disk is back */
+    bool repairs;      /* replicas are being fetched, or wait for their turn */
+    bool retries;      /* a repair has failed, and will be tried again */
+    bool checks;       /* replicas still have to be compared with the records */
+    bool drops;        /* replicas that are surplus or deleted have not gone yet */
+    bool receives;     /* data is reserved for an upload or a repair that has not ended here */
+    bool collects;     /* unused data has not left the disk yet, apart from what the trash keeps */
+    bool checks_index; /* the chunk index is being compared with the disks */
+    bool tidies;       /* data moves between the disks of this host */
 
     /* private */
     struct replicator *replicator;

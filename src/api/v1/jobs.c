@@ -331,8 +331,8 @@ static void jobs_list(struct api_req *r)
 static bool is_of_cluster(const char *id)
 {
     return strcmp(id, "rebalance") == 0 || str_starts(id, "drain-") || str_starts(id, "repair-") ||
-           str_starts(id, "scrub-") || str_starts(id, "verify-") || str_starts(id, "backup-") ||
-           str_starts(id, "disk-");
+           str_starts(id, "scrub-") || str_starts(id, "index-") || str_starts(id, "verify-") ||
+           str_starts(id, "backup-") || str_starts(id, "disk-");
 }
 
 /* The import whose id is, or begins with, the one in the path. Only the caller's own ones count.

@@ -21,7 +21,7 @@ const char *disk_state_name(enum disk_state state)
 
 static bool seems_empty(const struct disk *disk)
 {
-    return disk->counts[CHUNK_DATA] == 0 && disk->counts[CHUNK_MANIFEST] == 0 &&
+    return !disk_may_have_chunks(disk) && disk->counts[CHUNK_MANIFEST] == 0 &&
            !trash_store_withholds_any(disk->store);
 }
 
@@ -56,7 +56,9 @@ void disk_set_health(struct disks *set, struct disk *disk, enum disk_state healt
     disk->health = health;
     (void)str_copy(disk->cause, sizeof(disk->cause), cause);
     pthread_mutex_unlock(&set->lock);
-    if (news && health == DISK_OK) {
+    if (news && health == DISK_OK && disk->unscanned > 0) {
+        log_info("chunk", "the disk %s is in use", disk->path);
+    } else if (news && health == DISK_OK) {
         log_info("chunk", "the disk %s is in use chunks=%llu", disk->path,
                  atomic_load(&disk->counts[CHUNK_DATA]));
     } else if (news) {
@@ -191,21 +193,30 @@ bool disk_is_to_blame(struct disks *set, struct disk *disk, long rv)
     return disk->health != DISK_OK;
 }
 
+int disk_scan_failed(struct disks *set, struct disk *disk, int rv)
+{
+    struct finding found = finding_of(disk, rv);
+    if (found.cause == NULL) {
+        return rv;
+    }
+    if (!disk_is_to_blame(set, disk, rv)) {
+        disk_set_health(set, disk, found.health, "its files cannot be listed");
+    }
+    return 0;
+}
+
 void disk_confirm_drained(struct disks *set, struct disk *disk)
 {
     if (disk->health != DISK_OK || !disk->draining || !seems_empty(disk)) {
         return;
     }
-    int rv = disk_scan(set, disk, true);
+    int rv = disk_scan(set, disk, SCAN_IN_USE);
     disk->listed_empty = rv == 0 && seems_empty(disk);
     if (!seems_empty(disk)) {
         disks_note_change(set);
     }
-    struct finding found = finding_of(disk, rv);
-    if (found.cause == NULL) {
+    if (rv != 0 && disk_scan_failed(set, disk, rv) != 0) {
         disks_tidy_later(set);
-    } else if (rv != 0 && !disk_is_to_blame(set, disk, rv)) {
-        disk_set_health(set, disk, found.health, "its files cannot be listed");
     }
 }
 
@@ -248,7 +259,7 @@ static void attach(struct disks *set, struct disk *disk, struct disk_entry *entr
         found = finding_of(disk, rv == 0 || rv == TSR_ENOSPC ? try_write(disk) : rv);
     }
     if (ours && found.health != disk->health) {
-        int rv = disk_scan(set, disk, false);
+        int rv = disk_scan(set, disk, set->starting ? SCAN_MANIFESTS : SCAN_ANEW);
         disk->listed_empty = rv == 0 && disk->draining && seems_empty(disk);
         found = rv == 0 ? found : finding_of(disk, rv);
     }

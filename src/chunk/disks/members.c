@@ -127,7 +127,7 @@ static int track_blobs(struct disks *set, struct err *err)
         return rv;
     }
     set->tracking = true;
-    set->blobs_unread = disk_scan(set, blobs, true) != 0;
+    set->blobs_unread = disk_scan(set, blobs, set->starting ? SCAN_MANIFESTS : SCAN_IN_USE) != 0;
     rv = chunk_home_keep_generation(set->options.fs, set->data_dir, blobs->fs);
     return rv == 0 ? 0 : err_set(err, rv, "data_dir cannot be written: %s", err_text(rv));
 }
@@ -359,7 +359,7 @@ static int drain(struct disks *set, struct disk *disk, bool on, struct err *err)
                        "the disk %s is %s, so it cannot be drained: refetch its chunks", disk->path,
                        disk_state_name(health));
     }
-    if (on && !has_other(set, disk, disk->counts[CHUNK_DATA] > 0)) {
+    if (on && !has_other(set, disk, disk_may_have_chunks(disk))) {
         return err_set(err, TSR_ECONFLICT,
                        "no other disk of this host can take the chunks of %s: add one first",
                        disk->path);
@@ -601,7 +601,9 @@ int disks_open(const struct disks_options *options, struct chunk_store **out, st
     (void)pthread_cond_init(&set->released, NULL);
     list_init(&set->name_locks);
     loop_random(options->loop, set->random, sizeof(set->base.uuid));
+    set->starting = true;
     int rv = open_set(set, err);
+    set->starting = false;
     if (rv != 0) {
         disks_free(&set->base);
         return rv;
@@ -619,7 +621,7 @@ void disks_free(struct chunk_store *store)
         disk_free(set, disk);
     }
     map_free(&set->settings);
-    buf_free(&set->tidy.names);
+    name_set_free(&set->tidy.names);
     pthread_cond_destroy(&set->released);
     pthread_mutex_destroy(&set->lock);
     pthread_mutex_destroy(&set->changing);

@@ -21,6 +21,29 @@ bool chunks_several(const struct chunks *c)
     return chunks_epoch(c) != 0;
 }
 
+bool chunks_see_all_disks(struct chunks *c)
+{
+    struct disk_group all = {0};
+    if (!chunks_several(c)) {
+        return disk_is_fine(c);
+    }
+    disks_members(c->disks, &all);
+    for (size_t i = 0; i < all.count; i++) {
+        if (all.at[i]->listed && all.at[i]->health != DISK_OK) {
+            return false;
+        }
+    }
+    return true;
+}
+
+int chunks_names(struct chunks *c, enum chunk_kind kind, unsigned shard, struct name_set *out)
+{
+    if (chunks_several(c)) {
+        return disks_working_names(c->disks, kind, shard, out);
+    }
+    return file_store_names(c->disks != NULL ? c->disks->blobs->store : c->store, kind, shard, out);
+}
+
 /* --- upkeep --------------------------------------------------------------------------------- */
 
 /* Each slice goes to the end of the queue, so that clients do not wait for a drain. */
@@ -37,10 +60,14 @@ static void tidy_run(struct work *work)
 
 void chunks_follow_disks(struct chunks *c)
 {
-    if (!chunks_several(c) || c->closing || c->index_waits) {
+    if (c->closing) {
         return;
     }
     survey_if_due(c);
+    /* A pass needs all names, and the first survey has scanned the disks for them. */
+    if (!chunks_several(c) || c->index_waits || c->surveyed == 0) {
+        return;
+    }
     if (disks_now(c->disks) >= c->disks->tidy.due_ms && !atomic_exchange(&c->tidying, true)) {
         c->holders += HOLD_TURN;
         c->tidy_work = (struct work){.run = tidy_run};
@@ -60,12 +87,15 @@ int manifest_is_complete(struct chunks *c, const struct chunk_id *id, bool *out)
 {
     struct manifest m = {0};
     *out = true;
-    if (!chunks_several(c) || (c->surveyed == c->disks->epoch && c->lost_count == 0)) {
+    if (!chunks_several(c) || (!survey_is_behind(c) && c->lost_count == 0)) {
         return 0;
     }
     int rv = manifest_read(c, id, &m);
     for (uint32_t i = 0; rv == 0 && *out && i < m.count; i++) {
-        *out = chunk_id_is_zero(&m.chunks[i]) || disks_have(c->disks, CHUNK_DATA, &m.chunks[i]);
+        int found =
+            chunk_id_is_zero(&m.chunks[i]) ? 0 : disks_look_up(c->disks, CHUNK_DATA, &m.chunks[i]);
+        *out = found != TSR_ENOENT;
+        rv = *out ? found : 0;
     }
     manifest_free(&m);
     return rv == TSR_ECORRUPT ? TSR_ENOENT : rv;

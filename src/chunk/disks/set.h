@@ -8,7 +8,6 @@
  *   members.c   opening the set, and the operator's changes
  *   candidate.c whether a directory may become a disk
  *   tidy.c      moves objects: drains, duplicates, copies of manifests
- *   survey.c    makes the chunk index follow the disks
  *   service.c   what the chunk service offers of all this
  *
  * `lock` is never held during a call to a disk. Whoever writes, moves or deletes an object locks
@@ -30,8 +29,11 @@
 
 enum { SHARDS = 256 }; /* by the first byte of the name, so that no step takes long */
 
-struct contents {
-    struct map names[2][SHARDS]; /* by kind */
+/* The objects in one directory of a disk. */
+struct shard {
+    struct name_set names;
+    unsigned removals; /* a listing during which this has changed may name files that are gone */
+    bool unscanned;    /* the disk may have more than `names` */
 };
 
 struct disk {
@@ -46,6 +48,7 @@ struct disk {
     atomic_bool draining, refetching;
     atomic_bool listed_empty; /* a listing during this drain has found no object */
     atomic_ullong inode;      /* of its directory; 0: unknown */
+    atomic_uint unscanned;    /* how many of its shards are */
     atomic_uint writing;      /* puts of chunks that are under way */
     atomic_llong total, available;
     atomic_ullong device, pool, failed_at_ms, counts[2], errors, scrubbed_chunks, scrubbed_bytes;
@@ -57,7 +60,7 @@ struct disk {
     struct disk *_Atomic found; /* the other member that is mounted in its place, or NULL */
 
     /* with `lock` */
-    struct contents contents;
+    struct shard shards[2][SHARDS]; /* by kind */
     char cause[ERR_MSG_SIZE];
     char denied[DISK_PATH];
 };
@@ -70,9 +73,9 @@ struct disk_group {
 /* Where a pass of tidy.c is. */
 struct tidy {
     int error;
-    bool rescued;     /* something was copied from a failed disk */
-    unsigned step;    /* counts through the phases and their shards */
-    struct buf names; /* what is left of the step before */
+    bool rescued;          /* something was copied from a failed disk */
+    unsigned step;         /* counts through the phases and their shards */
+    struct name_set names; /* what is left of the step before */
     atomic_ullong due_ms;
 };
 
@@ -81,10 +84,9 @@ struct disks {
     struct disks_options options;
     char data_dir[DISK_FILE_PATH], scratch[DISK_FILE_PATH];
     char cluster_id[128];
-    struct disk *blobs;       /* gets all calls until `several` is set */
-    atomic_bool several;      /* the host has a list; this never ends */
-    atomic_bool tracking;     /* contents are noted; set before `several` */
-    atomic_bool blobs_shrank; /* an object was deleted between these two */
+    struct disk *blobs;   /* gets all calls until `several` is set */
+    atomic_bool several;  /* the host has a list; this never ends */
+    atomic_bool tracking; /* contents are noted; set before `several` */
     atomic_bool volumes_wanted, adopted;
     atomic_ullong epoch; /* increases when objects begin or cease to count without a request */
     struct map settings; /* the names of the disks in the setting; constant */
@@ -94,6 +96,7 @@ struct disks {
     struct disk_list list;
     struct disk *newest;
     uint8_t random[32];
+    bool starting;     /* disks_open is running */
     bool blobs_unread; /* its first scan failed */
 
     pthread_mutex_t lock;
@@ -107,7 +110,12 @@ static inline uint64_t disks_now(const struct disks *set)
     return loop_now_ms(set->options.loop);
 }
 
-/* contents.c. Only disk_scan and disks_lock_name wait. */
+static inline bool disk_may_have_chunks(const struct disk *disk)
+{
+    return disk->unscanned > 0 || disk->counts[CHUNK_DATA] > 0;
+}
+
+/* contents.c. Scans and disks_lock_name wait, and so do lookups in a shard that is unscanned. */
 struct name_lock {
     struct list node;
     struct chunk_id id;
@@ -117,11 +125,14 @@ bool disks_name_is_locked(struct disks *set, const struct chunk_id *id);
 void disks_unlock_name(struct disks *set, struct name_lock *lock);
 void disks_members(struct disks *set, struct disk_group *out);
 bool disk_group_has(const struct disk_group *group, const struct disk *disk);
-/* The disks from which the object can be read, the best first. */
-void disks_holders(struct disks *set, enum chunk_kind kind, const struct chunk_id *id,
-                   struct disk_group *out);
-/* Whether the object is on a disk that works. */
+/* The disks from which the object can be read, the best first. A disk that had to be asked and
+ * gave an error is among them, and that error is returned. */
+int disks_holders(struct disks *set, enum chunk_kind kind, const struct chunk_id *id,
+                  struct disk_group *out);
+/* Whether the object is on a disk that works: 0, TSR_ENOENT, or why that is unknown. */
+int disks_look_up(struct disks *set, enum chunk_kind kind, const struct chunk_id *id);
 bool disks_have(struct disks *set, enum chunk_kind kind, const struct chunk_id *id);
+/* From memory alone. */
 bool disk_has(struct disks *set, struct disk *disk, enum chunk_kind kind,
               const struct chunk_id *id);
 int disk_note(struct disks *set, struct disk *disk, enum chunk_kind kind,
@@ -129,12 +140,20 @@ int disk_note(struct disks *set, struct disk *disk, enum chunk_kind kind,
 void disk_forget(struct disks *set, struct disk *disk, enum chunk_kind kind,
                  const struct chunk_id *id);
 void disk_forget_all(struct disks *set, struct disk *disk);
-/* Fills @out with the names in a shard on the disks that can be read. */
-int disks_names(struct disks *set, enum chunk_kind kind, unsigned shard, struct buf *out);
-/* Takes one of them, with its repetitions. */
-bool names_pop(struct buf *names, struct chunk_id *out);
-/* Reads what is on the disk. With @in_use, other threads may be adding to it. */
-int disk_scan(struct disks *set, struct disk *disk, bool in_use);
+/* Sets @out to the known names in a shard, of the disks that can be read; of those that work. */
+int disks_names(struct disks *set, enum chunk_kind kind, unsigned shard, struct name_set *out);
+int disks_working_names(struct disks *set, enum chunk_kind kind, unsigned shard,
+                        struct name_set *out);
+enum disk_scan {
+    SCAN_ANEW,      /* nothing is written to the disk, and what was known of it is replaced */
+    SCAN_IN_USE,    /* other threads may be adding to it */
+    SCAN_MANIFESTS, /* the host is starting, and leaves the chunks to disks_scan_shard */
+};
+/* Reads what is on the disk. */
+int disk_scan(struct disks *set, struct disk *disk, enum disk_scan how);
+/* Reads one shard of chunks on each disk where it is unscanned, and adds their number to *@found. A
+ * disk on which that is impossible has failed. */
+int disks_scan_shard(struct disks *set, unsigned shard, size_t *found);
 /* Forgets the objects that are no longer on the disk with this store. */
 void disks_recheck(struct disks *set, const struct chunk_store *store);
 
@@ -186,6 +205,8 @@ void disk_watch(struct disks *set, struct disk *disk);
 void disks_watch(struct disks *set);
 /* Probes a disk that has worked so far. */
 void disk_check(struct disks *set, struct disk *disk, bool write);
+/* A scan has ended with the error @rv. Returns that if it is no fault of the disk, and else 0. */
+int disk_scan_failed(struct disks *set, struct disk *disk, int rv);
 /* Lists a disk whose drain seems complete. What is still there is noted, and so gets moved. */
 void disk_confirm_drained(struct disks *set, struct disk *disk);
 enum disk_state disk_state_of(const struct disk *disk);

@@ -25,7 +25,6 @@ static struct chunk_store *only(struct chunk_store *s)
 static int note_deletion(struct disks *set, enum chunk_kind kind, const struct chunk_id *id, int rv)
 {
     if ((rv == 0 || rv == TSR_ENOENT) && set->tracking) {
-        set->blobs_shrank = true;
         disk_forget(set, set->blobs, kind, id);
     }
     return rv;
@@ -149,7 +148,7 @@ bool disk_takes(const struct disks *set, const struct disk *disk, enum chunk_kin
     if (disk->health != DISK_OK) {
         return false;
     }
-    return kind == CHUNK_MANIFEST ? !disk->draining || disk->counts[CHUNK_DATA] > 0
+    return kind == CHUNK_MANIFEST ? !disk->draining || disk_may_have_chunks(disk)
                                   : !disk->draining && !(disk->is_blobs && set->volumes_wanted);
 }
 
@@ -366,7 +365,8 @@ static int set_has(struct chunk_store *s, enum chunk_kind kind, const struct chu
     if (one != NULL) {
         return one->ops->has(one, kind, id);
     }
-    return disks_have(of(s), kind, id) ? 0 : disks_unless_all_failed(of(s), TSR_ENOENT);
+    int rv = disks_look_up(of(s), kind, id);
+    return rv == TSR_ENOENT ? disks_unless_all_failed(of(s), rv) : rv;
 }
 
 /* --- remove, sync --------------------------------------------------------------------------- */
@@ -424,7 +424,7 @@ static int sync_disk(struct disks *set, struct disk *disk, enum chunk_kind kind,
         return TSR_ENOMEM;
     }
     for (size_t i = 0; i < count; i++) {
-        if (kind == CHUNK_MANIFEST || disk_has(set, disk, kind, &ids[i]) ||
+        if (kind == CHUNK_MANIFEST || disk->unscanned > 0 || disk_has(set, disk, kind, &ids[i]) ||
             !disks_have(set, kind, &ids[i])) {
             own[n++] = ids[i];
         }
@@ -463,17 +463,17 @@ static int set_each(struct chunk_store *s, chunk_store_each_cb cb, void *arg)
     if (one != NULL) {
         return one->ops->each(one, cb, arg);
     }
-    struct buf names = {0};
+    struct name_set names = {0};
     struct chunk_id id;
     int rv = 0;
     for (unsigned i = 0; rv == 0 && i < 2 * SHARDS; i++) {
         enum chunk_kind kind = i < SHARDS ? CHUNK_MANIFEST : CHUNK_DATA;
-        rv = disks_names(of(s), kind, i % SHARDS, &names);
-        while (rv == 0 && names_pop(&names, &id)) {
-            rv = disks_have(of(s), kind, &id) ? cb(arg, kind, &id, 0) : 0;
+        rv = disks_working_names(of(s), kind, i % SHARDS, &names);
+        while (rv == 0 && name_set_pop(&names, &id)) {
+            rv = cb(arg, kind, &id, 0);
         }
     }
-    buf_free(&names);
+    name_set_free(&names);
     return rv;
 }
 

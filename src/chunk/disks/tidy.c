@@ -175,7 +175,7 @@ bool disks_tidy(struct disks *set)
         struct disk_group holders;
         struct chunk_id id;
         int rv = 0;
-        if (names_pop(&t->names, &id)) {
+        if (name_set_pop(&t->names, &id)) {
             enum phase phase = (t->step - 1) / SHARDS;
             disks_holders(set, kind_of(phase), &id, &holders);
             bool hopeless = t->error == TSR_ENOSPC && holders.count == 1;

@@ -206,6 +206,12 @@ void job_op_change(struct cluster_op *op)
                 "DIR --cancel`");
         return;
     }
+    if (host_in(id, "index-") != 0) {
+        op_fail(op, TSR_ECONFLICT,
+                "the check of a chunk index cannot be paused or canceled, as its host frees no "
+                "room until it ends");
+        return;
+    }
     if (change_noted(op, id, action)) {
         return;
     }

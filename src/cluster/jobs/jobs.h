@@ -4,6 +4,7 @@
  * Imports are jobs, too; api/v1/jobs.c adds them. Private to cluster/; control loop.
  *
  *   drain-N, repair-N, scrub-N   of the host with id N
+ *   index-N                      the check of its chunk index
  *   disk-N-X                     the drain of a disk of that host
  *   rebalance                    there is one at a time
  *   verify-X, backup-X           driven by a client (noted.c) */

@@ -1,7 +1,7 @@
 /* Jobs that a client drives with one call after the other: a verification of images, a backup. The
  * host that answers the client notes each call here. A job has ended when a note says so, or when
  * it was not noted for some seconds. The notes travel in the host's reports, so the leader lists
- * them. */
+ * them. The check of this host's chunk index travels with them. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +11,7 @@
 #include "cluster/text.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/chunk/index_check.h"
 
 enum { ENDED_MS = 10 * 1000 };
 
@@ -85,6 +86,21 @@ void job_op_stop(struct cluster_op *op)
     op_done(op, 0, json_object(), NULL);
 }
 
+static json_t *describe_index_check(struct cluster *c)
+{
+    struct chunks_check_progress check = chunks_check_progress(c->o.chunks);
+    int64_t begun_us = loop_wall_us(c->o.loop) - (int64_t)check.running_ms * 1000;
+    json_t *message =
+        check.error != 0 ? json_sprintf("The last attempt has failed: %s. Check the host's disks.",
+                                        err_text(check.error))
+                         : json_sprintf("About %u %% done. The host deletes nothing until the end.",
+                                        check.percent);
+    return json_pack("{s:o,s:s,s:s,s:I,s:b,s:o}", "id",
+                     json_sprintf("index-%llu", (unsigned long long)c->o.self), "kind",
+                     "index-check", "subject", "chunk index", "begun_at", (json_int_t)begun_us,
+                     "waiting", check.error != 0, "message", message);
+}
+
 void job_report(struct cluster *c, json_t *report)
 {
     json_auto_t *list = json_array();
@@ -97,6 +113,9 @@ void job_report(struct cluster *c, json_t *report)
                                                   "bytes_done", (json_int_t)j->done, "bytes_total",
                                                   (json_int_t)j->total));
         }
+    }
+    if (c->o.chunks != NULL && chunks_checking(c->o.chunks)) {
+        json_array_append_new(list, describe_index_check(c));
     }
     if (json_array_size(list) > 0) {
         json_object_set(report, "jobs", list);

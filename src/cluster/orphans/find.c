@@ -4,17 +4,21 @@
 #include <string.h>
 
 #include "cluster/orphans/orphans.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/chunk/index_check.h"
 #include "tessera/chunk/orphans.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/repair/reason.h"
 
-enum { CATCH_UP_MS = 3000 };
+enum { CATCH_UP_MS = 3000, INDEX_LOOK_MS = 50, INDEX_LOOKS = 20 };
 
 struct finding {
     struct cluster *c;
     orphans_cb cb;
     void *arg;
+    struct timer timer;
+    unsigned index_looks;
     struct meta_barrier barrier;
     struct chunk_list manifests;
     struct chunk_orphans_list chunks;
@@ -132,6 +136,22 @@ static void caught_up(struct meta_barrier *barrier, int status)
     chunk_manifest_list(f->c->o.chunks, &f->manifests);
 }
 
+static void await_index(struct timer *timer)
+{
+    struct finding *f = container_of(timer, struct finding, timer);
+    struct cluster *c = f->c;
+    if (f->index_looks > 0 && c->closing) {
+        finish(f, TSR_ECANCELED);
+    } else if (!chunks_checking(c->o.chunks)) {
+        meta_barrier(c->o.meta, &f->barrier);
+    } else if (f->index_looks++ < INDEX_LOOKS) {
+        timer_start(timer, INDEX_LOOK_MS);
+    } else {
+        int error = chunks_check_progress(c->o.chunks).error;
+        finish(f, error != 0 ? error : TSR_EAGAIN);
+    }
+}
+
 void orphans_find(struct cluster *c, orphans_cb cb, void *arg)
 {
     struct finding *f = tsr_need(calloc(1, sizeof(*f)));
@@ -139,5 +159,13 @@ void orphans_find(struct cluster *c, orphans_cb cb, void *arg)
     f->barrier = (struct meta_barrier){
         .loop = c->o.loop, .timeout_ms = CATCH_UP_MS, .cb = caught_up, .arg = f};
     cluster_pend(c);
-    meta_barrier(c->o.meta, &f->barrier);
+    timer_init(&f->timer, c->o.loop, await_index);
+    await_index(&f->timer);
+}
+
+const char *orphans_error_text(int status)
+{
+    return status == TSR_EAGAIN
+               ? "the host is still checking its chunk index (see `tessera job list`)"
+               : err_text(status);
 }

@@ -98,7 +98,7 @@ static void answer(struct cluster *c, void *arg, int status, const struct orphan
         status = fill_page(op, found, after, page);
     }
     if (status != 0) {
-        op_fail(op, status, "what is stored cannot be listed: %s", err_text(status));
+        op_fail(op, status, "what is stored cannot be listed: %s", orphans_error_text(status));
         return;
     }
     op_done(op, 0,

@@ -14,9 +14,11 @@ struct orphans {
     int64_t image_bytes, fragment_bytes; /* the fragments are the pieces and the chunks */
     char listing[65];                    /* a digest of which orphans there are */
 };
-/* @found is NULL after a failure. The callback runs once, later. */
+/* @found is NULL after a failure. The callback runs once, later. TSR_EAGAIN: this host is still
+ * checking its chunk index, after a wait of a second. */
 typedef void (*orphans_cb)(struct cluster *c, void *arg, int status, const struct orphans *found);
 void orphans_find(struct cluster *c, orphans_cb cb, void *arg);
+const char *orphans_error_text(int status);
 
 /* list.c */
 void orphans_op_list(struct cluster_op *op);

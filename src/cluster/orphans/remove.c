@@ -99,7 +99,7 @@ static void listed_are_removed(struct cluster *c, void *arg, int status)
 {
     (void)c;
     if (status != 0) {
-        op_fail(arg, status, "the orphans cannot be removed: %s", err_text(status));
+        op_fail(arg, status, "the orphans cannot be removed: %s", orphans_error_text(status));
         return;
     }
     op_done(arg, 0, json_object(), NULL);
@@ -184,7 +184,7 @@ static int64_t order_time(struct cluster *c)
 static void follow_order(struct cluster *c, void *arg, int status, const struct orphans *found)
 {
     int64_t at = c->closing ? 0 : order_time(c);
-    if (at == 0 || (status == 0 && found->stale)) {
+    if (at == 0 || status == TSR_EAGAIN || (status == 0 && found->stale)) {
         order_ends(c, arg, 0, NULL, NULL);
     } else if (status != 0 || at == ORDER_VOID) {
         order_followed(c, arg, status);

@@ -93,6 +93,10 @@ static void page_listed(struct cluster *c, void *arg, int status, json_t *result
     const json_t *page = json_arr(result, "manifests");
     char before[sizeof(o->after)];
     (void)c;
+    if (status == TSR_EAGAIN) { /* it has waited a while for the check of its index, so ask again */
+        guard_check_answered(k);
+        return;
+    }
     memcpy(before, o->after, sizeof(before));
     if (status == 0 && before[0] == '\0') {
         take_first_page(k, result);

@@ -54,6 +54,7 @@ static const struct {
     {"check", "is comparing its replicas with the records"},
     {"drop", "is dropping replicas that are surplus or deleted"},
     {"upload", "holds data for an upload or a repair that has not ended"},
+    {"index", "is checking its chunk index"},
     {"collection", "is freeing the room of unused data"},
     {"disks", "is moving or counting the data on its disks"},
 };
@@ -100,6 +101,7 @@ static void own_answer_finish(struct replicator_backlog *backlog)
     if (backlog->disk_failed) {
         add_work(work, true, "disk");
     } else {
+        add_work(work, backlog->checks_index, "index");
         add_work(work, backlog->repairs, "repair");
         add_work(work, backlog->retries, "retry");
         add_work(work, backlog->checks, "check");

@@ -11,11 +11,16 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/chunk/index_check.h"
 #include "tessera/cluster/pair.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/sys/interfaces.h"
 
-enum { FENCE_THREADS = 2, REPLY_MS = 100 /* for the reply to the operator's request */ };
+enum {
+    FENCE_THREADS = 2,
+    REPLY_MS = 100,  /* for the reply to the operator's request */
+    INDEX_MS = 1000, /* a slow disk may hold the takeover up for this long */
+};
 
 struct takeover {
     struct daemon *d;
@@ -25,7 +30,8 @@ struct takeover {
     struct host_files files; /* with that fork; other threads read the original */
     bool begun;
     struct work work;
-    struct timer timer;
+    struct timer timer, index_timer;
+    struct chunk_freeze freeze;
 };
 
 static void record_run(struct work *work)
@@ -40,15 +46,36 @@ static void record_run(struct work *work)
     }
 }
 
-static void restart(struct work *work)
+static void restart(struct takeover *t)
 {
-    struct takeover *t = container_of(work, struct takeover, work);
     if (atomic_load(&t->d->stopping)) {
         log_exit(0);
     }
     exec_self(t->d->argv);
     log_error("daemon", "cannot restart for the takeover; start the service again");
     log_exit(EXIT_RESOURCES);
+}
+
+static void index_is_late(struct timer *timer)
+{
+    log_warn("daemon",
+             "the chunk index is not closed in time, so it is checked after the takeover");
+    restart(container_of(timer, struct takeover, index_timer));
+}
+
+static void index_closed(struct chunk_freeze *req, int status)
+{
+    (void)status; /* after a failure the next process checks the index */
+    restart(req->arg);
+}
+
+static void close_index(struct work *work)
+{
+    struct takeover *t = container_of(work, struct takeover, work);
+    timer_init(&t->index_timer, t->d->control, index_is_late);
+    timer_start(&t->index_timer, INDEX_MS);
+    t->freeze = (struct chunk_freeze){.loop = t->d->control, .cb = index_closed, .arg = t};
+    chunk_freeze(t->d->chunks, &t->freeze);
 }
 
 /* The pool keeps the order, so the clients are stored too when the process restarts. */
@@ -60,7 +87,7 @@ static void record(struct timer *timer)
     }
     t->files = t->d->files;
     fork_prepare(t->d, &t->files, t->fork);
-    t->work = (struct work){.loop = t->d->control, .run = record_run, .done = restart};
+    t->work = (struct work){.loop = t->d->control, .run = record_run, .done = close_index};
     pool_submit(t->d->files_pool, &t->work);
 }
 

@@ -19,12 +19,14 @@
 #include "repair/scrubber/pace.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/chunk/index_check.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/meta/directory.h"
 
 enum {
     MEMO_VERSION = 1,
     LOOK_MS = 60 * 1000, /* the longest wait, because clocks change */
+    INDEX_WAIT_MS = 500, /* a scrub follows the index, which may lack rows until it is checked */
     REFUSED_MS = 5 * 1000,
     REFUSED_MAX = 12, /* after so many refusals the pass continues after that object */
 };
@@ -277,6 +279,7 @@ static void scrub_tick(struct timer *timer)
     struct chunks_stats stats;
     chunks_stats(s->chunks, &stats);
     uint64_t wait = stats.disk != CHUNK_DISK_FINE ? REFUSED_MS
+                    : chunks_checking(s->chunks)  ? INDEX_WAIT_MS
                     : s->paused                   ? LOOK_MS
                                                   : scrub_wait_ms(s);
     scrub_save(s);

@@ -56,7 +56,7 @@ def cut_off(cluster, results):
         results.check("a host that cut uploads off stopped in order", f.read().rstrip().endswith("stopped"))
     cluster.start(name)
     with open(cluster.host(name)["log_file"], encoding="utf-8") as f:
-        results.equal("and finds its data in order", f.read().count("index rebuilt"), 1)  # by its first start
+        results.equal("and finds its data in order", f.read().count("index is checked"), 0)
     for s in held:
         s.close()
 

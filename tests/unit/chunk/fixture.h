@@ -8,6 +8,7 @@
 #include "tessera/chunk.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/chunk/claims.h"
+#include "tessera/chunk/index_check.h"
 #include "tessera/chunk/orphans.h"
 #include "tessera/chunk/pieces.h"
 #include "virtual.h"
@@ -75,6 +76,13 @@ static inline int env_try_open(struct host_env *e, struct err *err)
     return rv;
 }
 
+/* Lets the check of the index run, if the start has begun one. */
+static inline void env_await_check(struct host_env *e)
+{
+    while (chunks_checking(e->chunks) && virtual_ready_step(e->v)) {
+    }
+}
+
 static inline void env_open(struct host_env *e)
 {
     struct err err = {0};
@@ -83,6 +91,7 @@ static inline void env_open(struct host_env *e)
         print_error("%s\n", err.msg);
     }
     check_ok(rv);
+    env_await_check(e);
 }
 
 static inline void env_close(struct host_env *e)

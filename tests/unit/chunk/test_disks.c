@@ -43,6 +43,8 @@ static void start(void)
     check_ok(disks_open(&d, &o.store, NULL));
     store = o.store;
     check_ok(chunks_open(&o, &e.chunks, NULL));
+    while (virtual_ready_step(&v)) { /* the first survey */
+    }
 }
 
 static void power_cut(void)

@@ -41,6 +41,11 @@ static void open_again(void)
         check(n < TRIES);
         (void)env_try_open(&e, &err);
     }
+    env_await_check(&e);
+    if (chunks_checking(e.chunks)) {
+        virtual_sleep(&v, 2000); /* until its second attempt */
+    }
+    check(!chunks_checking(e.chunks));
 }
 
 /* An upload: chunks, then the seal; what a seal lacks is sent again. */
@@ -124,6 +129,7 @@ static void live(void)
     until_done(collect);
     env_close(&e);
     open_again();
+    until_done(drop_first); /* the start undoes a drop that has not moved its file */
     until_done(collect);
 }
 
@@ -246,8 +252,8 @@ static void an_allocation_that_fails_is_told_and_made_again(void **state)
     check(after > 20);
 }
 
-/* The process ends without a word, and the index is made anew from the files. */
-static void a_rebuild_that_fails_is_made_again(void **state)
+/* The process ends without a word, and the index is compared with the files. */
+static void a_check_that_fails_is_made_again(void **state)
 {
     (void)state;
     /* A manifest that the disk cannot read is taken to be lost. One that there is no memory for is
@@ -260,7 +266,8 @@ static void a_rebuild_that_fails_is_made_again(void **state)
                  {SIM_FS_OPEN | SIM_FS_READ, TSR_ENOMEM}};
     for (unsigned disk = 0; disk < array_len(disks); disk++) {
         bool hit = true;
-        for (unsigned after = disk == 2 ? 0 : 1; hit; after += disk == 1 ? 37 : 1) {
+        /* The later calls are the same for each of 256 shards. */
+        for (unsigned after = disk == 2 ? 0 : 1; hit; after += disk == 1 || after > 100 ? 37 : 1) {
             virtual_init(&v, after);
             env_init(&e, &v, 1);
             live();
@@ -275,7 +282,7 @@ static void a_rebuild_that_fails_is_made_again(void **state)
             open_again();
             hit = disk != 0 ? sim_fs_failed(e.fs) : fail_index(0);
             sim_fs_fail(e.fs, 0, 0, 0, 0);
-            /* Now, and not only after the next rebuild. */
+            /* Now, and not only after the next check. */
             check_ok(env_manifest_has(&e, &second));
             check_outcome();
             env_end(&e);
@@ -290,7 +297,7 @@ int main(void)
         cmocka_unit_test(a_call_of_the_index_that_fails_is_told_and_made_again),
         cmocka_unit_test(a_call_of_the_disk_that_fails_is_told_and_made_again),
         cmocka_unit_test(an_allocation_that_fails_is_told_and_made_again),
-        cmocka_unit_test(a_rebuild_that_fails_is_made_again),
+        cmocka_unit_test(a_check_that_fails_is_made_again),
     };
     heap_spare_libraries();
     log_set_sink(quiet, NULL);

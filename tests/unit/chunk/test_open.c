@@ -27,6 +27,7 @@ static void open_store(void)
                                .chunk_bytes = TEST_CHUNK,
                                .reservation_ms = 1000000};
     check_ok(chunks_open(&o, &e.chunks, &err));
+    env_await_check(&e);
 }
 
 static int setup(void **state)

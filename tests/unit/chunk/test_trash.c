@@ -49,6 +49,8 @@ static void start(void)
                                .reservation_ms = e.reservation_ms};
     check_ok(disks_open(&d, &o.store, NULL));
     check_ok(chunks_open(&o, &e.chunks, NULL));
+    while (virtual_ready_step(&v)) { /* the first survey */
+    }
 }
 
 static int change(enum disk_action action, const char *path)

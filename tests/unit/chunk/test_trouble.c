@@ -105,7 +105,6 @@ static void a_disk_that_can_not_be_read_at_all_is_left_alone(void **state)
 {
     (void)state;
     struct chunk_id ids[12];
-    struct err err = {0};
     char path[128];
     for (unsigned n = 0; n < 12; n++) {
         check_ok(env_put(&e, n, n));
@@ -114,7 +113,10 @@ static void a_disk_that_can_not_be_read_at_all_is_left_alone(void **state)
         check(sim_fs_bad_sector(e.fs, path));
     }
     lose_index();
-    check_code(env_try_open(&e, &err), TSR_EIO);
+    env_open(&e);
+    check(chunks_checking(e.chunks));
+    check_code(chunks_check_progress(e.chunks).error, TSR_EIO);
+    check_int(stats().bad_count, 0);
     check(sim_fs_has(e.fs, path)); /* nothing was moved */
 }
 

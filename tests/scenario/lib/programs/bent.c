@@ -2,9 +2,11 @@
  * in its working directory say at each call:
  *   bent-sync    milliseconds that fsync and fdatasync take longer
  *   bent-index   the same, but only for the thread that writes the chunk index
+ *   bent-list    milliseconds that the listing of a directory of chunks takes longer
  *   bent-clock   seconds that CLOCK_REALTIME is ahead (or, below zero, behind)
  *   bent-asleep  milliseconds that the machine has slept: CLOCK_MONOTONIC stood still meanwhile
  * No file, no number: nothing is bent. */
+#include <dirent.h>
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -27,15 +29,26 @@ static long number_in(const char *path)
     return atol(text);
 }
 
-static void linger(void)
+static void sleep_ms(long ms)
 {
-    char thread[16] = "";
-    (void)prctl(PR_GET_NAME, thread);
-    long ms = number_in("bent-sync") + (strcmp(thread, "index") == 0 ? number_in("bent-index") : 0);
     struct timespec span = {ms / 1000, ms % 1000 * 1000000};
     if (ms > 0) {
         nanosleep(&span, NULL);
     }
+}
+
+static void linger(void)
+{
+    char thread[16] = "";
+    (void)prctl(PR_GET_NAME, thread);
+    sleep_ms(number_in("bent-sync") + (strcmp(thread, "index") == 0 ? number_in("bent-index") : 0));
+}
+
+DIR *opendir(const char *path)
+{
+    DIR *(*real)(const char *) = (DIR * (*)(const char *)) dlsym(RTLD_NEXT, "opendir");
+    sleep_ms(strstr(path, "/chunks/") != NULL ? number_in("bent-list") : 0);
+    return real(path);
 }
 
 int fdatasync(int fd)

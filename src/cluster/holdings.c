@@ -9,6 +9,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/chunk/index_check.h"
 #include "tessera/chunk/pieces.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/replica/verify.h"
@@ -190,9 +191,22 @@ static void replica_verified(struct replica_verify *check, int status)
     verify_replica(b);
 }
 
+/* A guard, which names its walk, can wait for the check of the index. A takeover or an older leader
+ * cannot, and nobody should wait for a check that fails. They get what the files say. */
+static bool answers_later(const struct cluster_op *op)
+{
+    const struct chunks *chunks = op->c->o.chunks;
+    return json_object_get(op->args, "walk") != NULL && chunks_checking(chunks) &&
+           chunks_check_progress(chunks).error == 0;
+}
+
 static void check_replicas(struct batch *b)
 {
     struct cluster *c = b->op->c;
+    if (answers_later(b->op)) {
+        finish(b, TSR_EAGAIN, NULL);
+        return;
+    }
     b->until_ms = cluster_now(c) + BATCH_MS;
     b->check = (struct replica_verify){.chunks = c->o.chunks,
                                        .loop = c->o.loop,

@@ -53,7 +53,8 @@ def crash(site, results):
     results.check("the cluster is not at rest", "is checking its chunk index" in said, said)
     results.check("the host's orphans are unknown", "still checking" in one.command("orphans")[1])
     if lib.LONG:  # the request waits for the answer as long as it may
-        results.equal("it is not known yet whether it may stop", one.call("GET", "/v1/hosts/host2/ok-to-stop").json()["error"]["reason"], "checking")
+        for name in "host1", "host2":
+            results.equal(f"it is not known yet whether {name} may stop", one.call("GET", f"/v1/hosts/{name}/ok-to-stop").json()["error"]["reason"], "checking")
     results.equal("the host has stored an upload, and has dropped nothing", manifests(two), 3)
     brake.unlink()
     one.settle()

@@ -11,6 +11,7 @@
 #include "sim_loop.h"
 #include "tessera/chunk/claims.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/chunk/index_check.h"
 #include "tessera/chunk/orphans.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/chunk/pieces.h"
@@ -347,6 +348,18 @@ bool chunks_partly_hidden(struct chunks *chunks)
 {
     (void)chunks;
     return false;
+}
+
+bool chunks_checking(const struct chunks *chunks)
+{
+    (void)chunks;
+    return false;
+}
+
+struct chunks_check_progress chunks_check_progress(const struct chunks *chunks)
+{
+    (void)chunks;
+    return (struct chunks_check_progress){0};
 }
 
 uint64_t chunks_losses(struct chunks *chunks)

@@ -90,7 +90,8 @@ static void sweep(struct disks *set, struct disk *disk)
 {
     uint64_t end_ms = disks_now(set) + SWEEP_MS;
     int rv = 0;
-    while (rv != TSR_EFORBIDDEN && disk->swept < DIRECTORIES && disks_now(set) < end_ms) {
+    unsigned end = set->starting ? SHARDS : DIRECTORIES; /* a start lists no chunks */
+    while (rv != TSR_EFORBIDDEN && disk->swept < end && disks_now(set) < end_ms) {
         struct sweep s = {.disk = disk};
         (void)snprintf(s.dir, sizeof(s.dir), "%s/%s/%02x", disk->path,
                        disk->swept < SHARDS ? "manifests" : "chunks", disk->swept % SHARDS);

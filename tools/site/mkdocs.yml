@@ -72,6 +72,8 @@ nav:
       - Rules for the virtual IP: reference/endpoint.md
       - Rules for disks: reference/disks.md
       - Rules for backups and restores: reference/backups.md
+      - Rules for mirrors: reference/mirror.md
+      - Rules for migrations: reference/migration.md
       - Clients and Glance: compatibility.md
       - Events: events.md
       - Webhooks: webhooks.md

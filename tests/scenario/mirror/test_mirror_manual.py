@@ -24,7 +24,10 @@ def block(language):
 
 def commands(heading, number=None):
     """The command lines of a section, or of one of its numbered steps."""
-    text = re.sub(r"```.*?```", "", "\n".join(manual.sections("mirror.md")[heading]), flags=re.S)
+    def typed(block):
+        return "".join(f"\n    {line}" for line in re.findall(r"^ *(?:east|west)# (.*)", block[0], re.M))
+
+    text = re.sub(r"```.*?```", typed, PAGE.split(f"\n## {heading}\n")[1].split("\n## ")[0], flags=re.S)
     if number is not None:
         text = re.search(rf"^{number}\. .*?(?=^\S|\Z)", text, re.S | re.M).group(0)
     return re.findall(r"^ {4,}(\S.*)", text, re.M)
@@ -59,7 +62,7 @@ class Operator:
         """Returns all that the commands have printed."""
         said = ""
         for line in lines:
-            words = [values.get(word, word) for word in shlex.split(line.removeprefix("sudo "))]
+            words = [values.get(word, word) for word in shlex.split(line)]
             if words[0] == "systemctl":
                 said += self.run_unit() if words[1:] == ["enable", "--now", "tessera-mirror.timer"] else ""
             elif words[0] == "openstack":
@@ -125,7 +128,7 @@ def story(site, results):
     first.host.start().ready()
     first.get_credential(second)
     said = first.type(commands(way, 4))
-    results.check("the way back lists what it takes over, as the page shows", block("text").splitlines()[0] in said and made[0] in said)
+    results.check("the way back lists what it takes over, as the page shows", re.search(r"east# .*\n +(.*)", PAGE)[1] in said and made[0] in said)
     results.check("the first site serves the new image", first.host.serves(made))
     results.equal("it has no copies left", first.copies(), set())
     results.equal("and no mirror in its status", first.host.status()["runs"], [])

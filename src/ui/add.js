@@ -168,7 +168,7 @@ export function openUpload(files = []) {
         ${form.file ? html`<b>${form.files.map((f) => f.name).join(', ')}</b><span class="mut">${bytes(form.file.size)}</span>` : html`<span>Drop an image file here, or choose one. An OVA works too, and so do the files of an exported folder.</span>`}
         <input type="file" multiple aria-label="Image file" @change=${(e) => e.target.files[0] && take(form, [...e.target.files])} />
       </div>
-      ${form.file ? html`${common(form, form.unpack ? [DETECT] : FORMAT_CHOICES)}${diskChoice(form, 'The file is sent once for each disk')}` : nothing}`,
+      ${form.file ? html`${common(form, form.unpack ? [DETECT] : FORMAT_CHOICES)}${diskChoice(form, '')}` : nothing}`,
     'Upload',
     async () => startUpload(form.file, fieldsOf(form), form.unpack ? { disk: diskOf(form), allDisks: form.disks === 'all' } : {}),
   );
@@ -305,15 +305,24 @@ function variables(ca) {
   ];
 }
 
+/** Clients prefer an ID to a name, so what an earlier RC file has left would win. */
+const STALE = [
+  'TOKEN AUTH_TYPE SYSTEM_SCOPE TRUST_ID USER_ID USER_DOMAIN_ID',
+  'PROJECT_ID PROJECT_NAME PROJECT_DOMAIN_ID PROJECT_DOMAIN_NAME',
+  'DOMAIN_ID DOMAIN_NAME DEFAULT_DOMAIN_ID TENANT_ID TENANT_NAME',
+  'APPLICATION_CREDENTIAL_ID APPLICATION_CREDENTIAL_SECRET',
+].map((line) => line.split(' ').map((name) => `OS_${name}`));
+export const UNSET_LINES = STALE.map((names) => `unset ${names.join(' ')}`);
+
 const cli = { ca: null, tool: 'openstack' };
 
 export function loginText(tool = cli.tool) {
   const all = variables(cli.ca);
   if (tool === 'PowerShell') {
-    return [...all.map(([k, v]) => `$env:${k} = ${v === null ? `"$HOME\\Downloads\\${CA}"` : ps(v)}`), `$env:OS_PASSWORD = [Net.NetworkCredential]::new('', (Read-Host 'Password' -AsSecureString)).Password`];
+    return [...STALE.map((names) => `${names.map((name) => `$env:${name} = `).join('')}$null`), ...all.map(([k, v]) => `$env:${k} = ${v === null ? `"$HOME\\Downloads\\${CA}"` : ps(v)}`), `$env:OS_PASSWORD = [Net.NetworkCredential]::new('', (Read-Host 'Password' -AsSecureString)).Password`];
   }
   return [
-    'unset OS_TOKEN OS_PROJECT_ID OS_DOMAIN_NAME OS_SYSTEM_SCOPE OS_AUTH_TYPE',
+    ...UNSET_LINES,
     ...all.map(([k, v]) => `export ${k}=${v === null ? `"$HOME/Downloads/${CA}"` : sh(v)}`),
     `printf 'Password: '; IFS= read -rs OS_PASSWORD; export OS_PASSWORD; echo`,
   ];

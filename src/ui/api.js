@@ -97,12 +97,20 @@ let heard = Date.now(); // when that was
 /** Its address. */
 export const site = () => hosts[at] ?? HOME;
 
-function newKey() {
+export function newKey() {
   return [...crypto.getRandomValues(new Uint8Array(16))].map((b) => b.toString(16).padStart(2, '0')).join('');
 }
 
+/** Hosts give every reply a request id. One without it is from a proxy, or from another service at that address. */
+export const fromHost = (reply) => !!reply.headers.get('x-openstack-request-id');
+/** A proxy has lost its patience or its connection. 499 is what Traefik says, and 524 Cloudflare. */
+export const proxyGaveUp = (reply) => [408, 499, 502, 504, 524].includes(reply.status) && !fromHost(reply);
+
 async function askHost(base, path, init, ms) {
   const reply = await fetch(base + path, { ...init, signal: AbortSignal.timeout(ms), credentials: 'omit', cache: 'no-store' });
+  if (proxyGaveUp(reply) || (base !== HOME && !fromHost(reply))) {
+    throw new Failure(`No host answers at ${base}.`);
+  }
   answered.add(base);
   unreached = unreached.filter((url) => url !== base);
   // The body too: a host may die in the middle of it.
@@ -250,13 +258,13 @@ export function waitForLogin(token) {
 
 /**
  * One call; its JSON answer (or text; null without a body).
- * `raw`: the whole reply; `quiet`: do not ask for a login; `only`: the address of the one host to ask.
+ * `raw`: the whole reply; `quiet`: do not ask for a login; `only`: the address of the one host to ask; `key`: the Idempotency-Key of a change that may be repeated.
  * @param {string} method
  * @param {string} path
- * @param {{body?: any, headers?: Record<string, string>, raw?: boolean, token?: string | null, quiet?: boolean, ms?: number, only?: string}} [options]
+ * @param {{body?: any, headers?: Record<string, string>, raw?: boolean, token?: string | null, quiet?: boolean, ms?: number, only?: string, key?: string}} [options]
  * @returns {Promise<any>}
  */
-export async function call(method, path, { body, headers = {}, raw = false, token = session?.token, quiet = false, ms = PATIENCE, only = '' } = {}) {
+export async function call(method, path, { body, headers = {}, raw = false, token = session?.token, quiet = false, ms = PATIENCE, only = '', key = newKey() } = {}) {
   const change = method !== 'GET' && !path.startsWith('/identity');
   const init = { method, headers: { Accept: 'application/json', ...headers } };
   if (body !== undefined) {
@@ -264,7 +272,7 @@ export async function call(method, path, { body, headers = {}, raw = false, toke
     init.body = JSON.stringify(body);
   }
   if (change) {
-    init.headers['Idempotency-Key'] = newKey();
+    init.headers['Idempotency-Key'] = key;
   }
   for (;;) {
     if (token) {
@@ -322,7 +330,10 @@ export async function askAll(path) {
   return replies.filter((r) => r?.status === 200).map((r) => JSON.parse(r.text));
 }
 
-const running = async () => (await call('GET', '/v1/endpoints')).endpoints.filter((e) => e.state === 'up' && e.url !== HOME).map((e) => e.url);
+/** Hosts before 0.7 leave out the path of public_endpoint, and what is served without that path must not get the token. */
+const readEndpoints = async () => (await call('GET', '/v1/endpoints')).endpoints.map((e) => (e.url === location.origin ? { ...e, url: HOME } : e));
+
+const running = async () => (await readEndpoints()).filter((e) => e.state === 'up' && e.url !== HOME).map((e) => e.url);
 
 async function notReached(urls) {
   const init = { headers: { 'X-Auth-Token': session?.token } };
@@ -348,9 +359,9 @@ export let homeIsKnown = true;
 /** The other hosts, so that the page goes on when its own one dies. */
 export async function findHosts() {
   try {
-    const { endpoints } = await call('GET', '/v1/endpoints');
+    const endpoints = await readEndpoints();
     hosts = [...new Set([HOME, ...endpoints.map((e) => e.url)])];
-    homeIsKnown = endpoints.some((e) => e.url === location.origin);
+    homeIsKnown = endpoints.some((e) => e.url === HOME);
     tryHosts().catch(() => {});
   } catch {
     // The page's own host will do.

@@ -1,6 +1,6 @@
 // Application credentials, with which programs log in without a user's password.
 import { IDENTITY, call, directory, frozen, projectName, session } from './api.js';
-import { sh } from './add.js';
+import { UNSET_LINES, sh } from './add.js';
 import { ask, command, copyButton, day, fail, html, labelled, nothing, open, options, problem, update } from './ui.js';
 import { change } from './users.js';
 
@@ -16,6 +16,7 @@ function about(c) {
 }
 
 const variables = (c) =>
+  `${UNSET_LINES.join('\n')}\n` +
   Object.entries({ AUTH_TYPE: 'v3applicationcredential', AUTH_URL: session.auth, APPLICATION_CREDENTIAL_ID: c.id, APPLICATION_CREDENTIAL_SECRET: c.secret })
     .map(([name, value]) => `export OS_${name}=${sh(value)}\n`)
     .join('');

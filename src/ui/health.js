@@ -1,6 +1,6 @@
 // Is the library healthy, and if not, what is to be done? One sentence, the hosts' answers, a card for each
 // warning, what happened, the hosts, and where the images are.
-import { cutOff, every, health, homeIsKnown, hosts, isAdmin, lost, places, readPlaces, refreshHealth, takesChanges, trouble, unreached } from './api.js';
+import { HOME, call, cutOff, every, health, homeIsKnown, hosts, isAdmin, lost, places, readPlaces, refreshHealth, takesChanges, trouble, unreached } from './api.js';
 import { cacheTable, readCaches } from './caches.js';
 import { cards, start as startHosts } from './cards.js';
 import { charts, readHistory } from './charts.js';
@@ -9,12 +9,14 @@ import { diskTable } from './disks.js';
 import { newest, readEvents, row } from './events.js';
 import { actions, drainButton, joinToken, witnessToken } from './hosts.js';
 import { checklist, unfinished } from './setup.js';
-import { bones, bytes, cap, command, count, html, menu, moment, nothing, of, problem, span, withCode } from './ui.js';
+import { bones, bytes, cap, command, count, html, menu, moment, nothing, of, problem, span, update, withCode } from './ui.js';
 
 const COLUMNS = 150; // of the map; more images share them
 let stops = [];
+let hasAuthority = null; // until the host was asked. There is none to download where the operator's own certificate answers
 
 export function start() {
+  hasAuthority = null;
   stops = [every(2000, () => Promise.all([refreshHealth(), readEvents()])), every(10000, readPlaces), every(10000, readCaches), every(30000, readHistory)];
 }
 
@@ -80,8 +82,12 @@ function ceph(c) {
 
 /** Hosts that run, and that this browser does not reach. They refuse the calls of a page from an address that they do not know. */
 function strangers() {
+  if (unreached.length && hasAuthority === null) {
+    hasAuthority = false;
+    call('GET', '/ui/ca.pem', { token: null, quiet: true, only: HOME }).then(() => ((hasAuthority = true), update()), () => {});
+  }
   const remedy = homeIsKnown
-    ? html`Unless a firewall is in the way, it does not trust their certificates: <a class="link" href="ca.pem" download="tessera-ca.pem">download the authority</a>, and install it in the browser.`
+    ? html`Unless a firewall is in the way, it does not trust their certificates${hasAuthority ? html`: <a class="link" href="ca.pem" download="tessera-ca.pem">download the authority</a>, and install it in the browser` : ''}.`
     : html`The cluster does not know the address of this page. With a tunnel or NAT, that is as expected. If all users open this address, make it the <code>public_endpoint</code>.`;
   return unreached.length
     ? html`<article class="card iss lo"><h3>${homeIsKnown ? 'Let this browser trust all hosts' : 'This browser uses one address'}</h3>

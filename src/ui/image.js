@@ -191,10 +191,11 @@ function edit(image) {
 
 const shown = { id: '', stamp: undefined, image: null, error: null, members: [], failure: null, ceph: null };
 
-/** Why the last import failed. A host of an older version only has the tasks. */
+/** Why the image has no data. An upload's failure is the newer one. A host of an older version only has the tasks. */
 const failureOf = (image) =>
   readAbout(image)
-    .then((about) => about.import_failure, () => lastTask(image.id).then((task) => (task?.status === 'failure' ? task.message : null)))
+    .catch(() => lastTask(image.id).then((task) => ({ import_failure: task?.status === 'failure' && task.message })))
+    .then((about) => (about.upload_failure ? `The upload failed: ${about.upload_failure}` : about.import_failure && `The import failed: ${about.import_failure}`))
     .catch(() => null);
 
 let cephTimer = 0;
@@ -256,8 +257,6 @@ const facts = (i) => html`<dl class="facts">
   ${fact(i.os_hash_algo?.toUpperCase() ?? '', i.os_hash_value && code(i.os_hash_value, 'hash'))}
 </dl>`;
 
-const failedImport = (why) => html`<div class="note er"><p>The import failed: ${why}</p></div>`;
-
 /** The host checks the data before it accepts the format. */
 function formatButton(i) {
   const format = FORMATS.find((name) => name === i.tessera_data_is);
@@ -287,7 +286,7 @@ function details(i) {
       ${mayNow('modify_image', i) ? html`<button class="btn" @click=${() => edit(i)}>Edit…</button>` : nothing}
       ${more(i).length ? menu('More actions', () => more(i)) : nothing}
     </div>
-    ${i.status === 'queued' && shown.failure ? failedImport(shown.failure) : nothing}${flaws(i)}${panelWarnings(properties)}${facts(i)}
+    ${i.status === 'queued' && shown.failure ? html`<div class="note er"><p>${shown.failure}</p></div>` : nothing}${flaws(i)}${panelWarnings(properties)}${facts(i)}
     ${report ? html`<section><h2>Import</h2>${report}</section>` : nothing}
     ${i.tags.length ? html`<section><h2>Tags</h2>${i.tags.map((t) => html`<span class="tag">${t}</span>`)}</section>` : nothing}
     ${properties.length ? html`<section><h2>Properties</h2><dl class="facts props">${properties.map(([k, v]) => html`<dt>${k}</dt><dd>${asText(v)}</dd>`)}</dl></section>` : nothing}

@@ -1,10 +1,10 @@
 // An upload in pieces, to several hosts at a time: what a host that dies, a login that ends or a reload interrupts
 // goes on from the pieces that the library has.
-import { Failure, call, failure, health, pause, session, waitForLogin } from './api.js';
+import { Failure, HOME, call, failure, fromHost, newKey, pause, proxyGaveUp, session, waitForLogin } from './api.js';
+import { LANES, Lanes } from './lanes.js';
 import { Routes, ask } from './routes.js';
 import { update } from './ui.js';
 
-const AT_A_TIME = 3;
 const FULL = 8000; // before a piece is sent again for which there was no room
 const STILL = 5000; // after which a host that takes nothing is asked whether it is there
 const ANSWER = 10000; // for that answer, which a busy line holds up
@@ -18,9 +18,10 @@ function take(job, upload) {
   job.piece = upload.piece_bytes;
   job.chunk = upload.digest_chunk_bytes;
   job.routes ??= new Routes();
+  job.lanes ??= new Lanes();
   job.at = new Array(upload.piece_count);
-  Object.entries(upload.pieces).forEach(([name, ranges], n) => {
-    const route = job.routes.add(health.status?.hosts.find((h) => h.name === name)?.api_url ?? upload.hosts[n]);
+  Object.values(upload.pieces).forEach((ranges, n) => {
+    const route = job.routes.add(upload.hosts[n] ?? HOME);
     ranges.forEach(([first, last]) => job.at.fill(job.routes.all.indexOf(route), first, last + 1));
   });
   job.under = new Map(); // piece -> {host, loaded}
@@ -90,9 +91,9 @@ const spoilt = (text = 'The file changed while it was sent, or it cannot be read
 
 const read = (blob) => blob.arrayBuffer().catch(() => Promise.reject(spoilt()));
 
-/** Sends that piece until some host has it. */
+/** Sends that piece until some host has it, or until its lane is closed. */
 async function deliver(job, n, lane) {
-  while (!job.over) {
+  while (!job.over && lane < job.lanes.open) {
     const route = job.routes.choose(lane);
     if (!route || job.full?.until > Date.now()) {
       await pause(500);
@@ -103,12 +104,14 @@ async function deliver(job, n, lane) {
     if (job.over) {
       return;
     }
+    const wasOpen = job.lanes.open;
     const reply = status === 200 ? await put(job, n, route) : { status, text: '', headers: new Headers() };
     if (job.over && reply.status !== 200) {
       return; // it was stopped here
     }
     if (reply.status === 200) {
       job.routes.delivered(route);
+      job.lanes.arrived();
       job.at[n] = job.routes.all.indexOf(route);
       job.sums[n] = JSON.parse(reply.text).sha256;
       job.full = null;
@@ -117,13 +120,17 @@ async function deliver(job, n, lane) {
     }
     if (reply.status === 401) {
       await waitForLogin(token);
-    } else if (reply.status === 0 || reply.status >= 500 || reply.status === 429 || reply.status === 404) {
+    } else if (reply.status === 0 || reply.status >= 500 || [404, 408, 429, 499].includes(reply.status)) {
       if (reply.status === 404) {
         await patiently(job, 'GET', `/v1/uploads/${job.upload}`); // fails if the upload is gone; otherwise only that host does not know it
       }
-      await read(job.file.slice(0, 1));
+      free(await read(job.file.slice(n * job.piece, (n + 1) * job.piece))); // a changed file fails like a dead host
       job.routes.failed(route);
-    } else if (reply.status === 413 && reply.headers.get('x-openstack-request-id')) {
+      // A proxy may also just close the connection. Unlike a host that has died, it then still answers.
+      if (status === 200 && (reply.status === 0 || proxyGaveUp(reply)) && (await ask(route.url, token)) === 200) {
+        job.lanes.cutOff(wasOpen);
+      }
+    } else if (reply.status === 413 && fromHost(reply)) {
       job.full = Object.assign(failure(reply), { until: Date.now() + FULL }); // a proxy's 413 has no such id, and stays
       update();
     } else if (route.direct || !(await job.routes.answered().then(() => job.routes.choose(lane)?.direct))) {
@@ -134,16 +141,27 @@ async function deliver(job, n, lane) {
 
 async function sendMissing(job, hosts) {
   const left = Array.from(job.at.keys()).filter((n) => job.at[n] === undefined);
+  let lacking = left.length;
   const lane = async (k) => {
-    while (left.length && !job.over) {
-      await deliver(job, left.shift(), k);
+    while (lacking > 0 && !job.over) {
+      if (k >= job.lanes.open || !left.length) {
+        await pause(100); // this lane may open, or another one may give its piece back
+        continue;
+      }
+      const n = left.shift();
+      await deliver(job, n, k);
+      if (job.at[n] === undefined) {
+        left.unshift(n);
+      } else {
+        lacking--;
+      }
     }
   };
   await job.routes.offer(hosts);
   try {
-    await Promise.all(Array.from({ length: AT_A_TIME }, (_, k) => lane(k)));
+    await Promise.all(Array.from({ length: LANES }, (_, k) => lane(k)));
   } catch (error) {
-    left.length = 0;
+    lacking = 0;
     job.under.forEach((u) => u.xhr.abort());
     throw error;
   }
@@ -151,9 +169,10 @@ async function sendMissing(job, hosts) {
 
 /** Calls that wait for hosts to come back, as long as it takes. */
 export async function patiently(job, method, path, options) {
+  const key = newKey();
   for (;;) {
     try {
-      return await call(method, path, options);
+      return await call(method, path, { key, ...options });
     } catch (error) {
       if ((error.status && error.status !== 503) || job.over) {
         throw error;
@@ -196,20 +215,25 @@ async function pieceSum({ chunk }, data) {
 
 const sumOf = async (job, file, n) => pieceSum(job, await read(file.slice(n * job.piece, (n + 1) * job.piece)));
 
+const digestOf = (sums) => sha256(Uint8Array.from(sums.join('').match(/../g), (b) => parseInt(b, 16)).buffer);
+
 /** Reads the whole file after it was sent, as a browser only notices a change by the file's time. Returns the digest for the seal. */
 async function compare(job) {
-  const all = new Uint8Array(32 * job.at.length);
   job.state = 'comparing';
-  for (let n = 0; n < job.at.length && !job.over; n++) {
+  for (let n = 0; n < job.at.length; n++) {
+    if (job.over) {
+      return undefined;
+    }
     job.checked = n * job.piece;
     update();
     const sum = await sumOf(job, job.file, n);
     if (sum !== (job.sums[n] ??= sum)) {
       throw spoilt();
     }
-    all.set(sum.match(/../g).map((b) => parseInt(b, 16)), 32 * n);
   }
-  return sha256(all.buffer);
+  job.digest = await digestOf(job.sums);
+  job.keep();
+  return job.digest;
 }
 
 /** Hosts of older versions show no digest. Then the image is read back, as a browser cannot hash a whole file. */
@@ -226,16 +250,27 @@ async function readBack(job) {
   return true;
 }
 
-/** Sends what the library lacks of job.file, and waits until the image has exactly that file. */
+/** If the reply to an earlier request was lost with its page, the image has an upload already, in which nothing has arrived. */
+async function begun(job, path, options) {
+  try {
+    return await call('POST', path, options);
+  } catch (error) {
+    const earlier = error.status === 409 && job.disk && (await call('GET', '/v1/uploads')).uploads.find((u) => u.image === job.image && u.stage && u.size === job.size);
+    return earlier ? call('GET', `/v1/uploads/${earlier.id}`) : Promise.reject(error);
+  }
+}
+
+/** Sends what the library lacks of job.file, and waits until the image has exactly that file. A packed file, which has job.disk, is staged. */
 export async function send(job) {
   const path = () => `/v1/uploads/${job.upload}`;
   const foreign = () => Object.assign(spoilt('Another client wrote other data to this upload.'), { foreign: true });
-  const begin = `/v1/uploads?keep_image=false&chunk_digests=true&fingerprint=${hex(crypto.getRandomValues(new Uint8Array(32)))}`; // no command takes it for its own
+  const begin = `/v1/uploads?keep_image=false${job.disk ? '&stage=true' : ''}&chunk_digests=true&fingerprint=${hex(crypto.getRandomValues(new Uint8Array(32)))}`; // no command takes it for its own
   let digest;
   job.sums = (job.upload && job.sums) || []; // the SHA-256 of each piece, as far as it is known
-  let now = job.upload ? await patiently(job, 'GET', path()) : await call('POST', begin, { body: { image: job.image, size: job.file.size } });
+  let now = job.upload ? await patiently(job, 'GET', path()) : await begun(job, begin, { body: { image: job.image, size: job.file.size } });
   take(job, now);
-  job.started();
+  job.digest = undefined;
+  job.keep();
   for (let sealed = false; !job.over; now = await patiently(job, 'GET', path())) {
     if (now.state === 'failed' && sealed) {
       throw failure({ status: now.error_status ?? 500, text: JSON.stringify({ message: now.error ?? 'The library refused the data.' }), headers: new Headers() });
@@ -255,7 +290,7 @@ export async function send(job) {
     Object.assign(job, { state: 'checking', checked: now.bytes_checked });
     update();
     if (now.state === 'complete') {
-      if (now.digest ? now.digest !== digest : !(await readBack(job))) {
+      if (now.digest ? now.digest !== digest : !(job.disk ? sealed : await readBack(job))) {
         throw foreign();
       }
       return;
@@ -272,14 +307,24 @@ export async function send(job) {
   }
 }
 
-/** After a reload: does this file have every piece that has arrived? */
+/** Is this the file of that job? It must have the digest if that is known, and otherwise every piece that has arrived. */
 export async function same(job, file) {
-  const { pieces } = await call('GET', `/v1/uploads/${job.upload}/pieces`);
-  job.sums = [];
+  const sums = [];
+  if (file.size !== job.size) {
+    return false;
+  }
+  if (job.digest) {
+    while (sums.length * job.piece < file.size) {
+      sums.push(await sumOf(job, file, sums.length));
+    }
+    return (await digestOf(sums)) === job.digest;
+  }
+  const { pieces } = job.upload ? await call('GET', `/v1/uploads/${job.upload}/pieces`) : { pieces: [] };
   for (const p of pieces) {
-    if ((job.sums[p.piece] = await sumOf(job, file, p.piece)) !== p.sha256) {
+    if ((sums[p.piece] = await sumOf(job, file, p.piece)) !== p.sha256) {
       return false;
     }
   }
+  job.sums = sums;
   return true;
 }

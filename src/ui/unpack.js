@@ -1,8 +1,6 @@
-// OVAs, other archives and compressed files. The hosts unpack them and read their descriptors: the page only stages
-// the file, asks for the import, and shows what the hosts have made of it.
-import { Failure, call, failure, lastTask, pause, session, site } from './api.js';
-import { patiently } from './pieces.js';
-import { html, nothing, update } from './ui.js';
+// OVAs, other archives and compressed files. The hosts unpack them and read their descriptors. The page only joins the files
+// of a folder, and shows what the hosts have made of them. export.js sends them.
+import { html, nothing } from './ui.js';
 
 // ---- an exported folder -----------------------------------------------------------------------
 
@@ -36,8 +34,8 @@ function member(file) {
 export const isDescriptor = (file) => /\.ovf$/i.test(file.name);
 const rank = (file) => [/\.ovf$/i, /\.mf$/i, /./].findIndex((ending) => ending.test(file.name));
 
-/** The files as an OVA, in the order that it needs. The browser reads them only while it sends it. */
-export const asOva = (files) => new File([...[...files].sort((a, b) => rank(a) - rank(b)).flatMap(member), new Uint8Array(2 * BLOCK)], files.find(isDescriptor).name);
+/** The files as an OVA, in the order that it needs, however they were chosen. The browser reads them only while it sends it. */
+export const asOva = (files) => new File([...[...files].sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1)).flatMap(member), new Uint8Array(2 * BLOCK)], files.find(isDescriptor).name);
 
 // ---- what the hosts have made of it -----------------------------------------------------------
 
@@ -61,47 +59,4 @@ export function importReport(image) {
   const disks = disksOf(image).map((d) => `Disk ${d.disk}: ${d.file}${d.boots ? ', which boots' : ''}${d.this ? ' (this image)' : ''}`);
   const lines = [...disks, ...`${image.tessera_import_notes ?? ''}`.split('\n').filter(Boolean)];
   return lines.length ? html`<ul class="report">${lines.map((line) => html`<li class=${/^(Warning|Dropped):/.test(line) ? 'wa' : nothing}>${line}</li>`)}</ul>` : null;
-}
-
-// ---- sending ----------------------------------------------------------------------------------
-
-const broke = () => new Failure('The upload broke off, because the host stopped answering or the file was changed.', { help: 'A packed file is sent in one request, so the next try sends all of it again.' });
-
-function stage(job) {
-  return new Promise((resolve, reject) => {
-    const xhr = new XMLHttpRequest();
-    job.under = new Map([[0, { xhr }]]);
-    xhr.open('PUT', `${site()}/v2/images/${job.image}/stage`);
-    xhr.setRequestHeader('X-Auth-Token', session.token);
-    xhr.setRequestHeader('Content-Type', 'application/octet-stream');
-    xhr.upload.onprogress = (event) => job.measure(event.loaded);
-    xhr.onload = () => (xhr.status === 204 ? resolve(null) : reject(failure({ status: xhr.status, text: xhr.responseText, headers: { get: (name) => xhr.getResponseHeader(name) } })));
-    xhr.onerror = xhr.onabort = () => reject(broke());
-    xhr.send(job.file);
-  });
-}
-
-/** Stages job.file, imports its disk job.disk, and returns the active image. A later try goes on where the image stands. */
-export async function send(job) {
-  const path = `/v2/images/${job.image}`;
-  let image = await call('GET', path); // this also renews the login, and finds a host that answers
-  if (image.status === 'queued' || (image.status === 'uploading' && !job.staged)) {
-    job.staged = false;
-    await stage(job);
-    job.staged = true;
-  }
-  Object.assign(job, { state: 'unpacking', sent: job.size });
-  update();
-  if (['queued', 'uploading'].includes(image.status)) {
-    await call('POST', `${path}/import`, { body: { method: { name: 'glance-direct', unpack: true, detect_format: true, disk: job.disk } }, ms: 20000 });
-  }
-  while (!job.over && (image = await patiently(job, 'GET', path)).status !== 'active') {
-    const task = await lastTask(job.image).catch(() => null);
-    if (image.status !== 'importing' && task?.status === 'failure' && task.id !== job.failedTask) {
-      job.failedTask = task.id;
-      throw new Failure(task.message || 'The import failed.');
-    }
-    await pause(700);
-  }
-  return image;
 }

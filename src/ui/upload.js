@@ -1,11 +1,11 @@
 // Uploads: they go on above the list while one works elsewhere, one after the other.
-import { Failure, HOME, call, cutOff, health, onChange, session } from './api.js';
+import { Failure, HOME, call, cutOff, health, newKey, onChange, session } from './api.js';
 import { ask, bytes, html, nothing, of, problem, say, span, update } from './ui.js';
 
 const TILES = 120;
-const KEPT = 'tessera.uploads'; // what this browser began and did not end: {upload id: {name, user}}, or {image id: {name, user, packed}}
+const KEPT = 'tessera.uploads'; // what this browser began and did not end: {upload id: {name, user, project}}, and for packed files {key: {name, user, project, packed}}
 
-/** {file, size, fields, image, state, sent, error, ...}; state: broken (no file), waiting, sending, paused, comparing, checking, unpacking, failed, done (with a report). */
+/** {file, size, fields, image, state, sent, error, ...}; state: broken (no file), matching, waiting, sending, paused, comparing, checking, unpacking, failed, done (with a report). */
 export const jobs = [];
 const done = new Set();
 /** Calls f after each upload; the answer takes that back. */
@@ -39,48 +39,50 @@ function remember(id, value) {
   localStorage.setItem(KEPT, JSON.stringify({ ...remembered(), [id]: value }));
 }
 
-/** Whether the image of a packed file still needs that file. It is forgotten once it has data, or is gone. */
-async function lacksData(image) {
-  const { status } = await call('GET', `/v2/images/${image}`).catch((error) => ({ status: error.status === 404 ? 'deleted' : 'unknown' }));
-  if (['active', 'deactivated', 'deleted'].includes(status)) {
-    remember(image, undefined);
-  }
-  return status === 'queued' || status === 'uploading';
+/** Whether anything is left of a packed file's images. */
+async function hasImages({ images }) {
+  const exists = ({ id }) => !id || call('GET', `/v2/images/${id}`).then(() => true, (error) => error.status !== 404);
+  return (await Promise.all(Object.values(images).map(exists))).some(Boolean);
 }
 
-/** Uploads that this browser began, and that no tab goes on with: they need the file again. */
+const inThisProject = ({ project }) => !project || project === session?.project?.id;
+
+/** Uploads that this browser began, and that no tab goes on with. They need the file again, unless it is staged. */
 export async function findBroken() {
-  const mine = remembered();
-  if (!Object.values(mine).some((u) => u.user === session?.user.id)) {
+  const mine = Object.entries(remembered()).filter(([, u]) => u.user === session?.user.id && inThisProject(u));
+  if (!mine.length) {
     return;
   }
   const { uploads } = await call('GET', '/v1/uploads').catch(() => ({ uploads: null }));
   const { held } = (await navigator.locks?.query()) ?? { held: [] };
-  const idle = (id) => !held.some((l) => l.name === id) && !jobs.some((j) => j.upload === id || j.image === id);
-  for (const [id, { name, user, packed }] of Object.entries(mine)) {
+  const idle = (id) => remembered()[id] && !held.some((l) => l.name === id) && !jobs.some((j) => j.upload === id || j.key === id);
+  for (const [id, { name, project, packed }] of mine.filter(([id]) => idle(id))) {
     const u = uploads?.find((x) => x.id === id);
-    if (packed) {
-      const unfinished = user === session?.user.id && idle(id) && (await lacksData(id));
-      if (unfinished && idle(id)) {
-        jobs.push({ ...packed, image: id, state: 'broken', sent: 0 });
-      }
-    } else if (uploads && !u && user === session?.user.id) {
+    const progress = packed && { images: { [packed.disk]: { id } }, ...packed }; // before 0.7, the key was the one image
+    if (packed ? !(await hasImages(progress)) : uploads && !u) {
       remember(id, undefined); // ended or given up elsewhere
+    } else if (packed && idle(id)) {
+      jobs.push({ ...progress, key: id, project, state: 'waiting', sent: 0 });
     } else if (u?.state === 'uploading' && idle(id)) {
-      jobs.push({ fields: { name }, image: u.image, upload: id, size: u.size, piece: u.piece_bytes, chunk: u.digest_chunk_bytes, state: 'broken', sent: 0 });
+      jobs.push({ fields: { name }, project, image: u.image, upload: id, size: u.size, piece: u.piece_bytes, chunk: u.digest_chunk_bytes, state: 'broken', sent: 0 });
     }
   }
+  next();
   update();
 }
 
-/** Several files are an exported folder. A packed file is sent whole again, so there is nothing to compare it with. */
+/** Several files are an exported folder. */
+async function fileOf(files) {
+  const { asOva, isDescriptor } = await import('./unpack.js');
+  return files.some(isDescriptor) ? asOva(files) : files[0];
+}
+
 async function chooseAgain(job, files) {
-  const [{ same }, { asOva, isDescriptor }] = await Promise.all([import('./pieces.js'), import('./unpack.js')]);
-  const file = files.some(isDescriptor) ? asOva(files) : files[0];
+  const [{ same }, file] = await Promise.all([import('./pieces.js'), fileOf(files)]);
   Object.assign(job, { error: null, comparing: true });
   update();
   try {
-    if (file.size !== job.size || (job.upload && !(await same(job, file)))) {
+    if (!(await same(job, file))) {
       throw new Failure('This is another file, or it was changed.', { help: `Choose the one of ${bytes(job.size)} that the upload began with, or give up and start over.` });
     }
     Object.assign(job, { file, state: 'waiting' });
@@ -92,18 +94,39 @@ async function chooseAgain(job, files) {
   update();
 }
 
+const optionsOf = (job) => JSON.stringify([job.project, job.size, job.fields, job.disk, job.allDisks]);
+const isStopped = (job) => ['broken', 'failed', 'paused'].includes(job.state);
+
+/** A user who uploads an unfinished export again, with the same options, continues it. Otherwise the new job takes its turn. */
+async function match(job) {
+  const alike = jobs.filter((j) => (isStopped(j) || !j.file) && (j.digest || j.upload) && !j.error?.changed && optionsOf(j) === optionsOf(job));
+  for (const earlier of alike) {
+    const isSame = await import('./pieces.js').then((m) => m.same(earlier, job.file)).catch(() => false);
+    if (isSame && jobs.includes(job) && !earlier.dropped) {
+      jobs.splice(jobs.indexOf(job), 1);
+      earlier.file = job.file;
+      return isStopped(earlier) ? again(earlier) : update();
+    }
+  }
+  job.state = 'waiting';
+  next();
+  return update();
+}
+
 // ---- one after the other ----------------------------------------------------------------------
 
 /** Runs @send, which calls its argument with the id and the entry by which a later page finds the job. A lock tells other tabs that it runs. */
 async function whileRemembered(job, send) {
+  const user = session.user.id;
   let id;
   let free;
   const ended = new Promise((resolve) => (free = resolve));
   try {
     const result = await send((key, entry) => {
-      id = key;
-      remember(id, { name: job.fields.name, user: session.user.id, ...entry });
-      navigator.locks?.request(id, () => ended);
+      remember(key, { name: job.fields.name, user, project: job.project, ...entry });
+      if (id !== key) {
+        navigator.locks?.request((id = key), () => ended);
+      }
     });
     if (!job.over) {
       remember(id, undefined);
@@ -114,25 +137,31 @@ async function whileRemembered(job, send) {
   }
 }
 
-async function sendPieces(job) {
+async function sendPlain(job) {
   const { send } = await import('./pieces.js');
+  job.image ??= (await call('POST', '/v2/images', { body: job.fields })).id;
   await whileRemembered(job, (keep) => {
-    job.started = () => keep(job.upload);
+    job.keep = () => keep(job.upload);
     return send(job);
   });
+  if (!job.over) {
+    await untilActive(job);
+  }
 }
 
-/** A packed file, of which the job imports one disk. */
 async function sendPacked(job) {
-  const { importReport, otherDisks, send } = await import('./unpack.js');
-  const { fields, size, disk, allDisks } = job;
+  const [{ progressOf, send }, { importReport }] = await Promise.all([import('./export.js'), import('./unpack.js')]);
+  const { held } = (await navigator.locks?.query()) ?? { held: [] };
+  if (job.key && held.some((l) => l.name === job.key)) {
+    throw Object.assign(new Failure('Another tab is continuing this upload.'), { elsewhere: true });
+  }
+  Object.assign(job, remembered()[(job.key ??= newKey())]?.packed); // another tab may have come further
   const image = await whileRemembered(job, (keep) => {
-    keep(job.image, { packed: { fields, size, disk, allDisks } });
+    job.keep = () => keep(job.key, { packed: progressOf(job) });
     return send(job);
   });
   if (!job.over) {
     showReport(image.name, importReport(image));
-    (job.allDisks ? otherDisks(image) : []).forEach(({ disk, fields }) => startUpload(job.file, fields, { disk }));
   }
 }
 
@@ -142,18 +171,19 @@ export const showReport = (name, report) => report && jobs.push({ fields: { name
 async function run(job) {
   job.measure = (sent) => measure(job, sent);
   try {
-    job.image ??= (await call('POST', '/v2/images', { body: job.fields })).id;
-    await (job.disk ? sendPacked(job) : sendPieces(job));
-    if (job.over) {
-      return; // paused, or given up
-    }
-    await untilActive(job);
-    if (jobs.includes(job)) {
+    await (job.disk ? sendPacked(job) : sendPlain(job));
+    if (!job.over && jobs.includes(job)) {
       jobs.splice(jobs.indexOf(job), 1);
       say(`${job.fields.name} is ready`);
     }
   } catch (error) {
-    Object.assign(job, { state: 'failed', error }, error.status === 404 && { upload: null, image: null }); // it ended elsewhere: the next try starts over
+    if (error.needsFile) {
+      job.state = 'broken';
+    } else if (job.over) {
+      job.state = 'paused'; // or given up, and then it is not shown
+    } else {
+      Object.assign(job, { state: 'failed', error }, error.status === 404 && !job.disk && { upload: null, image: null }); // it ended elsewhere: the next try starts over
+    }
   } finally {
     update();
     done.forEach((f) => f());
@@ -187,8 +217,9 @@ function next() {
 
 /** With @unpacking, {disk, allDisks}, the hosts unpack the file. */
 export function startUpload(file, fields, unpacking = {}) {
-  jobs.push({ ...unpacking, file, size: file.size, fields, state: 'waiting', sent: 0 });
-  next();
+  const job = { ...unpacking, file, size: file.size, fields, project: session.project?.id, state: unpacking.disk ? 'matching' : 'waiting', sent: 0 };
+  jobs.push(job);
+  job.disk ? match(job) : next();
   update();
 }
 
@@ -205,10 +236,17 @@ async function again(job) {
   update();
 }
 
-/** Takes the job off the page; what was sent is deleted, unless another client uses the upload. */
-async function drop(job) {
-  jobs.splice(jobs.indexOf(job), 1);
-  stopJob(job);
+/** The running step ends first, because it may be making an image. */
+async function discardPacked(job) {
+  await job.running;
+  if (job.key && !job.error?.elsewhere) {
+    await import('./export.js').then((m) => m.discard(job)).catch(() => {});
+    remember(job.key, undefined);
+  }
+}
+
+/** What was sent stays if another client uses the upload. */
+async function discardPlain(job) {
   if (job.error?.foreign) {
     remember(job.upload, undefined);
     job.upload = job.image = null;
@@ -219,15 +257,24 @@ async function drop(job) {
   }
   if (job.image) {
     await call('DELETE', `/v2/images/${job.image}`).catch(() => {});
-    remember(job.image, undefined);
   }
+}
+
+/** Takes the job off the page, and deletes what was sent. */
+async function drop(job) {
+  jobs.splice(jobs.indexOf(job), 1);
+  job.dropped = true;
+  stopJob(job);
+  update();
+  await (job.disk ? discardPacked(job) : discardPlain(job));
   done.forEach((f) => f());
   update();
 }
 
-async function startOver(job, file) {
+async function startOver(job, files) {
+  const file = await fileOf(files);
   await drop(job);
-  startUpload(file, job.fields);
+  startUpload(file, job.fields, { disk: job.disk, allDisks: job.allDisks });
 }
 
 function stopJob(job) {
@@ -242,7 +289,7 @@ function cancel(job) {
   }
   ask({
     title: `Cancel the upload of ${job.fields.name}?`,
-    text: html`<p>What was sent is deleted. The file on this computer stays as it is.</p>`,
+    text: html`<p>What was sent is deleted${job.allDisks ? ', except for disks that are ready' : ''}. The file on this computer stays as it is.</p>`,
     yes: 'Cancel the upload',
     no: 'Keep it',
     bad: true,
@@ -275,6 +322,9 @@ function rateOf(job) {
   if (job.state === 'waiting' || job.state === 'paused') {
     return job.state === 'waiting' ? 'Waits for the one before' : 'Paused; what was sent is kept for a day';
   }
+  if (job.state === 'matching') {
+    return 'Comparing with an unfinished upload';
+  }
   if (job.state === 'comparing') {
     return `Comparing with the file: ${of(job.checked, job.size)}`;
   }
@@ -282,7 +332,7 @@ function rateOf(job) {
     return `Checking${job.checked ? `: ${of(job.checked, job.size)}` : ' and copying to other hosts'}`;
   }
   if (job.state === 'unpacking') {
-    return 'The hosts are unpacking it';
+    return `The hosts are unpacking ${job.step || 'it'}`;
   }
   if (job.state === 'sending' && cutOff()) {
     return 'Waits for the connection; what was sent is kept for a day';
@@ -291,7 +341,7 @@ function rateOf(job) {
     return 'Waits for room; it goes on by itself';
   }
   if (job.still) {
-    return `Waits for the hosts or the network${job.disk ? '' : '; it goes on by itself'}`;
+    return `Waits for the hosts or the network${job.inPieces === false ? '' : '; it goes on by itself'}`;
   }
   return job.state === 'sending' && job.rate ? `${bytes(job.rate)}/s, ${span((job.size - job.sent) / job.rate)} left` : '';
 }
@@ -336,13 +386,15 @@ function legend(job) {
     ${hidden.length ? html`<span>This browser does not reach ${hidden.map(name).join(', ')} directly, which can only cost speed.</span>` : nothing}</div>`;
 }
 
+const tooSlow = (job) => new Failure(`The connection ends each time before a piece of ${bytes(job.piece)} has arrived. A proxy probably limits the time of a request.`, { help: 'The page keeps trying. Use a faster line, or ask an administrator to raise that limit.' });
+
 const broken = (job) => html`${problem(job.error)}
-  <p>This upload was interrupted. ${job.disk ? 'Choose the same file again, or the same files of a folder. A packed file is then sent from its beginning.' : 'What was sent is kept for a day; choose the same file again, and it goes on.'}</p>
+  <p>This upload was interrupted. ${job.disk && !job.upload ? 'Choose' : 'What was sent is kept for a day; choose'} the same file again, ${job.disk ? 'or the same files of a folder, ' : ''}and it goes on.</p>
   <input type="file" aria-label=${`File of ${job.fields.name}`} ?multiple=${job.disk} ?disabled=${job.comparing} @change=${(e) => e.target.files[0] && chooseAgain(job, [...e.target.files])} />
   <span role="status">${job.comparing ? 'Comparing it with what was sent' : ''}</span>`;
 
 const failed = (job) => html`${problem(job.error)}
-  ${job.error.changed ? html`<input type="file" aria-label=${`File of ${job.fields.name}`} @change=${(e) => e.target.files[0] && startOver(job, e.target.files[0])} />` : nothing}`;
+  ${job.error.changed ? html`<input type="file" aria-label=${`File of ${job.fields.name}`} ?multiple=${job.disk} @change=${(e) => e.target.files[0] && startOver(job, [...e.target.files])} />` : nothing}`;
 
 const finished = (job) => html`<section class="card done" aria-label=${`Import of ${job.fields.name}`}>
   <div class="marked"><b dir="auto">${job.fields.name}</b> is ready<span class="sp"></span><button class="btn sm" @click=${() => drop(job)}>Close</button></div>${job.report}</section>`;
@@ -357,6 +409,6 @@ export const uploads = () =>
         ${job.state === 'sending' && job.at ? html`<button class="btn sm" @click=${() => pauseJob(job)}>Pause</button>` : nothing}
         <button class="btn sm" @click=${() => cancel(job)}>${job.state === 'failed' || job.state === 'broken' ? 'Give up' : 'Cancel'}</button>
       </div>
-      ${job.state === 'failed' ? failed(job) : job.state === 'broken' ? broken(job) : html`${job.state === 'sending' ? problem(job.full) : nothing}${strip(job)}${legend(job)}`}
+      ${job.state === 'failed' ? failed(job) : job.state === 'broken' ? broken(job) : html`${job.state === 'sending' ? problem(job.full ?? (job.lanes?.stuck && tooSlow(job))) : nothing}${strip(job)}${legend(job)}`}
     </section>`,
   );

@@ -2,11 +2,28 @@
 import hashlib
 import json
 import os
+import threading
 
 import lib
 from lib import browser
 
 SENT = "document.querySelectorAll('.strip i:is(.h0, .h1, .h2, .h3)').length"
+# Adds the bytes of all bodies that the page sends to localStorage.sent.
+COUNT = """(() => { const send = XMLHttpRequest.prototype.send; XMLHttpRequest.prototype.send = function (body) {
+  let last = 0;
+  this.upload.addEventListener('progress', (e) => { localStorage.sent = Number(localStorage.sent ?? 0) + e.loaded - last; last = e.loaded; });
+  return send.call(this, body); }; })()"""
+
+
+def reload(page):
+    """As a person would: the browser asks, and is told to leave."""
+    thread = threading.Thread(target=lambda: page.call("Page.reload"))
+    thread.start()
+    asked = lib.wait_until(lambda: page.asked, 10)
+    if asked:
+        page.call("Page.handleJavaScriptDialog", accept=True)
+    thread.join()
+    return asked
 
 
 def write_file(path, size):

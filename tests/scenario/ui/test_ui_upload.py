@@ -2,35 +2,19 @@
 import os
 import sys
 import tempfile
-import threading
 import time
 
 import lib
 from lib import browser
 from lib.line import Line
 from lib.ui_person import PICTURES, Person, image_named
-from lib.ui_uploads import SENT, upload, write_file
+from lib.ui_uploads import COUNT, SENT, reload, upload, write_file
 
 LONG_ONLY = True
 SLOW = True
 PIECE = 32 * lib.MIB
 SIZE = 2048 * lib.MIB if lib.LONG else 12 * PIECE + 12345
 MEMORY_MAX_MIB = 300  # of the page, for a file of any size; an empty page takes 130
-COUNT = """(() => { const send = XMLHttpRequest.prototype.send; XMLHttpRequest.prototype.send = function (body) {
-  let last = 0;
-  this.upload.addEventListener('progress', (e) => { localStorage.sent = Number(localStorage.sent ?? 0) + e.loaded - last; last = e.loaded; });
-  return send.call(this, body); }; })()"""
-
-
-def reload(page):
-    """As a person would: the browser asks, and is told to leave."""
-    thread = threading.Thread(target=lambda: page.call("Page.reload"))
-    thread.start()
-    asked = lib.wait_until(lambda: page.asked, 10)
-    if asked:
-        page.call("Page.handleJavaScriptDialog", accept=True)
-    thread.join()
-    return asked
 
 
 def changed(me, path):

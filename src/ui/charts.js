@@ -1,5 +1,6 @@
 // Small charts of the cluster's traffic and space over the last day.
 import { askAll, isAdmin } from './api.js';
+import { imagesAndOthers } from './space.js';
 import { bytes, count, html, moment, nothing, of, span, update } from './ui.js';
 
 const HOUR = 3600;
@@ -16,12 +17,12 @@ export async function readHistory() {
 const age = (s) => (Date.parse(samples.at(-1).at) - Date.parse(s.at)) / 1000;
 
 /** One bar for each sample, whose height is share(sample), from 0 to 1. The axis grows by hours until it has a day. */
-function chart(title, figure, top, share) {
+function chart(title, figure, top, share, remark = nothing) {
   const width = Math.min(24, Math.ceil((age(samples[0]) + samples[0].seconds) / HOUR)) * HOUR;
   const bars = samples.map((s) => `M${width - age(s)} 100v${-100 * share(s)}h${-Math.max(s.seconds, width / 288)}V100z`).join('');
   return html`<figure class="card chart"><figcaption><span>${title}</span><b>${figure}</b></figcaption><small>${top}</small>
     <svg viewBox=${`0 0 ${width} 100`} preserveAspectRatio="none" role="img" aria-label=${`${title}: ${figure}. ${top}`}><path d=${bars} /></svg>
-    <small><span>${span(width)} ago</span><span>${moment(samples.at(-1).at)}</span></small></figure>`;
+    <small><span>${span(width)} ago</span><span>${moment(samples.at(-1).at)}</span></small>${remark}</figure>`;
 }
 
 function traffic(title, key) {
@@ -37,8 +38,9 @@ function space() {
     return nothing;
   }
   const used = (capacity) => (capacity ? capacity.total_bytes - capacity.free_bytes : 0);
+  const remark = html`<small>${imagesAndOthers(used(last))}<a class="link" href="#/projects">By project</a></small>`;
   const most = Math.max(...samples.map((s) => s.capacity?.total_bytes ?? 0));
-  return chart('Space used', of(used(last), last.total_bytes), `Capacity ${bytes(most)}, with ${count(last.replicas, 'replica')}`, (s) => used(s.capacity) / (most || 1));
+  return chart('Disks used', of(used(last), last.total_bytes), `Capacity ${bytes(most)}, with ${count(last.replicas, 'replica')}`, (s) => used(s.capacity) / (most || 1), remark);
 }
 
 export const charts = () =>

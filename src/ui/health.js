@@ -9,6 +9,7 @@ import { diskTable } from './disks.js';
 import { newest, readEvents, row } from './events.js';
 import { actions, drainButton, joinToken, witnessToken } from './hosts.js';
 import { checklist, unfinished } from './setup.js';
+import { imagesAndOthers } from './space.js';
 import { bones, bytes, cap, command, count, html, menu, moment, nothing, of, problem, span, update, withCode } from './ui.js';
 
 const COLUMNS = 150; // of the map; more images share them
@@ -140,7 +141,7 @@ function hostRow(h, s) {
     <th scope="row"><b>${h.name}</b></th>
     <td><span class=${`st ${state[0]}`}>${state[1]}</span></td>
     <td data-label="Role">${roles(h, s)}</td>
-    <td data-label="Disk used">${h.total_bytes > 0 ? html`<progress class="disk" max=${h.total_bytes} .value=${used} aria-hidden="true"></progress>${of(used, h.total_bytes)}` : '–'}</td>
+    <td data-label="Disk used">${h.total_bytes > 0 ? html`<progress class="disk" max=${h.total_bytes} .value=${used} aria-hidden="true"></progress>${of(used, h.total_bytes)}<div class="mut parts">${imagesAndOthers(used, h.name)}</div>` : '–'}</td>
     <td class="num" data-label="Sync latency">${up(h) && h.report?.sync_ms !== undefined ? `${h.report.sync_ms || '< 1'} ms` : '–'}</td>
     <td class="num mut" data-label="Version">${h.version}</td>
     <td class="act"><span class="acts">${takesChanges() ? html`${drainButton(h)}${actions(h, s).some(Boolean) ? menu(`Actions for ${h.name}`, () => actions(h, s)) : nothing}` : nothing}</span></td>

@@ -2,7 +2,7 @@
 import { Failure, call, directory, each, isAdmin, lastTask, patch, projectName, session, site } from './api.js';
 import { ask, attempt, bytes, copyButton, count, day, fail, html, labelled, menu, nothing, open, problem, say, span, update } from './ui.js';
 import { actions, copiesOf, mayRetry, states, tiles, visibilityOf } from './images.js';
-import { conditionOf, filter, find, forget, isSnapshot, nameOf, now, ownerOf, readAbout, refresh } from './list.js';
+import { conditionOf, filter, find, forget, isShelved, kindOf, nameOf, now, ownerOf, readAbout, refresh, totalSize } from './list.js';
 import { may, mayBe, mayNow } from './rights.js';
 import { FORMATS, retryImport } from './add.js';
 import { novaWarnings } from './nova.js';
@@ -38,32 +38,79 @@ async function all(images, change, text) {
   }
 }
 
-const names = (images) => html`<ul>${images.slice(0, 12).map((i) => html`<li><b>${nameOf(i)}</b> ${i.size ? html`<span class="mut">${bytes(i.size)}</span>` : nothing}</li>`)}</ul>
+const names = (images) => html`<ul>${images.slice(0, 12).map((i) => html`<li><b>${nameOf(i)}</b> <span class="mut">${[i.size && bytes(i.size), isAdmin() && ownerOf(i)].filter(Boolean).join(', ')}</span></li>`)}</ul>
   ${images.length > 12 ? html`<p>and ${images.length - 12} more</p>` : nothing}`;
 const what = (images) => (images.length === 1 ? nameOf(images[0]) : count(images.length, 'image'));
 
-export function remove(selected, then = () => {}) {
-  const images = selected.filter((i) => !i.protected);
-  const kept = selected.length - images.length;
+// ---- deleting ---------------------------------------------------------------------------------
+
+/** The list of names is cut short, so this says whose all of them are. */
+function totals(images) {
+  const owners = new Map();
+  images.forEach((i) => owners.set(i.owner, (owners.get(i.owner) ?? 0) + 1));
+  const whose = [...owners].map(([id, n]) => `${count(n, 'image')} of ${id ? projectName(id) : 'no project'}`).join(', ');
+  return images.length > 1 ? html`<p><b>${bytes(totalSize(images))} in all</b>${isAdmin() ? `: ${whose}` : ''}.</p>` : nothing;
+}
+
+const shelvedWarning = (image) =>
+  isShelved(image) ? html`<div class="note er"><p>This is probably the only disk of a shelved server, which cannot be unshelved without it. Nova deletes it when the server is unshelved or deleted.</p></div>` : nothing;
+
+/** Asks question(images, remark) about a selection, without what is protected or a shelved server's disk. */
+function askSparing(selected, question) {
+  const unprotected = selected.filter((i) => !i.protected);
+  const shelved = unprotected.filter(isShelved);
+  const images = unprotected.filter((i) => !isShelved(i));
+  const kept = selected.length - unprotected.length;
+  const remark = html`${kept ? html`<p>${count(kept, 'protected image is', 'protected images are')} not deleted.</p>` : nothing}
+    ${shelved.length ? html`<div class="note"><p>${count(shelved.length, 'snapshot is left out, because it', 'snapshots are left out, because each')} is the only disk of a shelved server:
+      ${shelved.slice(0, 5).map(nameOf).join(', ')}${shelved.length > 5 ? ' and others' : ''}. If that server is gone, use the menu of the snapshot’s row.</p></div>` : nothing}`;
+  if (images.length) {
+    question(images, remark);
+  } else {
+    open((close) => html`<header><h1>Nothing to delete</h1></header><div class="in">${remark}</div><footer><span class="sp"></span><button class="btn pri" @click=${close}>Close</button></footer>`);
+  }
+}
+
+async function deleteAll(images, path, text) {
+  const { list } = filter;
+  const gone = [];
+  const one = (i) => call('DELETE', `${path}/${i.id}`).then(() => gone.push(i.id), (error) => (error.status === 404 ? gone.push(i.id) : Promise.reject(error)));
+  await all(images, one, text).finally(() => list === filter.list && forget(gone));
+  if (images.some((i) => location.hash === `#/images/${i.id}`)) {
+    location.hash = '#/images';
+  }
+}
+
+function askToDelete(images, remark, then = () => {}) {
   const undoable = now.deleteDelay > 0 && images.every((i) => ['active', 'deactivated'].includes(i.status));
-  const fate = undoable ? `You can undelete it for ${span(now.deleteDelay)}. Until then,` : 'The data is lost on all hosts, and';
+  const it = images.length === 1 ? 'it' : 'them';
+  const fate = undoable ? `You can undelete ${it} for ${span(now.deleteDelay)}. Until then,` : 'The data is lost on all hosts, and';
   ask({
     title: `Delete ${what(images)}?`,
-    text: html`<p>${fate} no new VM can start from it. Running VMs are not affected.</p>${names(images)}
-      ${kept ? html`<p>${count(kept, 'protected image is', 'protected images are')} not deleted.</p>` : nothing}`,
+    text: html`${remark}<p>${fate} no new VM can start from ${it}. ${images.some(isShelved) ? '' : 'Running VMs are not affected.'}</p>${totals(images)}${names(images)}`,
     yes: 'Delete',
     bad: true,
-    run: async () => {
-      const gone = [];
-      const one = (i) => call('DELETE', `/v2/images/${i.id}`).then(() => gone.push(i.id), (error) => (error.status === 404 ? gone.push(i.id) : Promise.reject(error)));
-      await all(images, one, 'deleted').finally(() => forget(gone));
-      then();
-      if (images.some((i) => location.hash === `#/images/${i.id}`)) {
-        location.hash = '#/images';
-      }
-    },
+    run: () => deleteAll(images, '/v2/images', 'deleted').then(then),
   });
 }
+
+function askToPurge(images, remark, then = () => {}) {
+  ask({
+    title: `Purge ${what(images)}?`,
+    text: html`${remark}<p>The data is lost on all hosts, and can no longer be undeleted.</p>${totals(images)}${names(images)}`,
+    yes: 'Purge',
+    bad: true,
+    run: () => deleteAll(images, '/v1/deleted-images', 'purged').then(then),
+  });
+}
+
+export const remove = (image) => askToDelete([image], shelvedWarning(image));
+export const purge = (image) => askToPurge([image], shelvedWarning(image));
+export const removeSelected = (selected, then) => askSparing(selected, (images, remark) => askToDelete(images, remark, then));
+export const purgeSelected = (selected, then) => askSparing(selected, (images, remark) => askToPurge(images, remark, then));
+export const undelete = (images, then = () => {}) => attempt(() => all(images, (i) => call('POST', `/v1/deleted-images/${i.id}/undelete`, { ms: 20000 }), 'undeleted').then(then));
+
+// ---- other changes ----------------------------------------------------------------------------
 
 export function deactivate(images, then = () => {}) {
   ask({
@@ -276,7 +323,7 @@ const panelWarnings = novaWarnings();
 
 function details(i) {
   const properties = propertiesOf(i);
-  const report = !isSnapshot(i) && importReport(i); // Nova copies the properties of the VM's image
+  const report = kindOf(i) === 'images' && importReport(i); // Nova copies the properties of the VM's image
   return html`<h1 dir="auto">${nameOf(i)}</h1>
     <div class="do">
       ${i.status === 'active' && may('download_image', i) ? html`<button class="btn pri" @click=${() => download(i)}>Download</button>` : nothing}

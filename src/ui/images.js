@@ -1,7 +1,7 @@
 // The list of images: search, filters, marked rows, and the uploads above it.
 import { call, every, frozen, health, isAdmin, lacking, places, projectName, session } from './api.js';
-import { about, conditionOf, filter, filtered, find, found, isSnapshot, marked, nameOf, now, order, ownerOf, refresh, searchAll, setFilter, sums } from './list.js';
-import { ask, bones, bytes, count, day, html, menu, nothing, number, of, options, problem, render, update } from './ui.js';
+import { NO_FILTER, about, conditionOf, dateOf, filter, filtered, found, isDeleted, marked, nameOf, now, order, ownerOf, refresh, searchAll, setFilter, sums, totalSize } from './list.js';
+import { ask, bones, bytes, count, day, html, menu, nothing, number, of, options, problem, render, span, update } from './ui.js';
 import { may, mayAny, mayNow, memberCount } from './rights.js';
 import { findBroken, jobs, onDone, uploads } from './upload.js';
 
@@ -13,8 +13,10 @@ let panel = null; // image.js, once it was asked for
 let panelId = '';
 let stops = [];
 
-const lists = { '': 'Usual list', hidden: 'Hidden images', community: 'Community images' };
-const kinds = { all: 'All', images: 'Images', snapshots: 'Snapshots' };
+const lists = { '': 'Usual list', hidden: 'Hidden images', community: 'Community images', deleted: 'Deleted images' };
+const kinds = { all: 'All', images: 'Images', snapshots: 'Snapshots', backups: 'Backups' };
+const ages = { 1: 'Over a day', 7: 'Over a week', 30: 'Over 30 days', 90: 'Over 90 days', 180: 'Over 180 days', 365: 'Over a year' };
+const showsDeleted = () => filter.list === 'deleted';
 
 /** Status, as everybody understands it: a word and the shape of its tile. */
 export const states = {
@@ -30,7 +32,7 @@ export const states = {
   truncated: ['Truncated', 'wa'],
   pending_delete: ['Being deleted', 'off'],
 };
-const stateOf = (image) => (image.status === 'queued' && jobs.some((j) => j.image === image.id) ? states.saving : (states[conditionOf(image)] ?? [image.status, 'off']));
+const stateOf = (image) => (image.status === 'queued' && jobs.some((j) => j.image === image.id) ? states.saving : (states[conditionOf(image)] ?? [isDeleted(image) ? 'Deleted' : image.status, 'off']));
 
 /** Which rows are in the window, or near it. */
 function look() {
@@ -62,7 +64,7 @@ export const copiesOf = (id) => places.get(id);
 
 function clear() {
   document.getElementById('find')?.focus(); // the button goes away
-  setFilter({ text: '', kind: 'all', visibility: '', status: '', owner: '' });
+  setFilter(NO_FILTER);
 }
 
 // ---- actions ----------------------------------------------------------------------------------
@@ -70,12 +72,12 @@ function clear() {
 const lazy = (path) => (name, ...args) => path().then((m) => m[name](...args));
 const act = lazy(() => import('./image.js'));
 const add = lazy(() => import('./add.js'));
-const deleted = lazy(() => import('./deleted.js'));
 
 export const mayRetry = (image) => image.status === 'queued' && conditionOf(image) === 'killed' && mayNow('upload_image', image);
 
-/** What can be done to an image now, by this user. */
-export const actions = (image) =>
+const actionsOnDeleted = (image) => (mayNow('delete_image') ? [['Undelete', () => act('undelete', [image])], ['Purge…', () => act('purge', image)]] : []);
+
+const actionsOnPresent = (image) =>
   [
     image.status === 'active' && may('download_image', image) && ['Download', () => act('download', image)],
     image.status === 'active' && mayNow('download_image', image) && ['Link…', () => act('links', image)],
@@ -85,15 +87,18 @@ export const actions = (image) =>
     image.status === 'deactivated' && mayNow('reactivate', image) && ['Reactivate', () => act('activate', image)],
     mayNow('modify_image', image) && [image.protected ? 'Remove protection' : 'Protect from deletion', () => act('protect', image)],
     image.os_hidden && mayNow('modify_image', image) && ['Unhide', () => act('unhide', image)],
-    !image.protected && mayNow('delete_image', image) && ['Delete…', () => act('remove', [image])],
+    !image.protected && mayNow('delete_image', image) && ['Delete…', () => act('remove', image)],
   ].filter(Boolean);
+
+/** What can be done to an image now, by this user. */
+export const actions = (image) => (isDeleted(image) ? actionsOnDeleted(image) : actionsOnPresent(image));
 
 const mayMark = () => ['delete_image', 'modify_image', 'deactivate'].some((right) => may(right));
 
 /** Images of other projects, such as public ones, are only there to be used. */
 const markable = (image) => isAdmin() || image.owner === session?.project?.id;
 
-const chosen = () => now.list.filter((i) => marked.has(i.id));
+const chosen = () => found().filter((i) => marked.has(i.id));
 const unmark = () => (marked.clear(), update());
 
 const visibilities = { private: 'Private', shared: 'Shareable', community: 'Community', public: 'Public' };
@@ -106,11 +111,14 @@ export function visibilityOf(image) {
 
 function markedBar() {
   const images = chosen();
-  const button = (right, text, action) => (mayAny(right, images) && !frozen() ? html`<button class="btn sm" @click=${() => act(action, chosen(), unmark)}>${text}</button>` : nothing);
+  const button = (right, text, action) => ((showsDeleted() ? may(right) : mayAny(right, images)) && !frozen() ? html`<button class="btn sm" @click=${() => act(action, chosen(), unmark)}>${text}</button>` : nothing);
   return html`<div class="marked" role="region" aria-label="Selected images">
-    <b>${marked.size} selected</b>
-    ${images.every((i) => i.protected) ? nothing : button('delete_image', 'Delete…', 'remove')}${button('modify_image', 'Visibility…', 'visibility')}${button('deactivate', 'Deactivate…', 'deactivate')}
+    <b>${number(marked.size)} selected, ${bytes(totalSize(images))}</b>
+    ${showsDeleted()
+      ? [button('delete_image', 'Undelete', 'undelete'), button('delete_image', 'Purge…', 'purgeSelected')]
+      : [images.every((i) => i.protected) ? nothing : button('delete_image', 'Delete…', 'removeSelected'), button('modify_image', 'Visibility…', 'visibility'), button('deactivate', 'Deactivate…', 'deactivate')]}
     <button class="link" @click=${unmark}>Clear selection</button>
+    ${marked.size === 1 ? html`<span class="mut">Hold Shift to select a range</span>` : nothing}
   </div>`;
 }
 
@@ -157,8 +165,15 @@ function sizeOf(image) {
   return image.size !== null ? bytes(image.size) : task?.bytes_done ? html`<span class="mut" title="Imported so far">${bytes(task.bytes_done)}</span>` : '';
 }
 
-function toggle(id, on) {
-  on ? marked.add(id) : marked.delete(id);
+let lastToggled = '';
+
+/** With Shift, all rows up to the one that was toggled last follow, also those that are not drawn. */
+function toggle(id, event) {
+  const ids = found().filter(markable).map((i) => i.id);
+  const other = event.shiftKey && marked.size && ids.includes(lastToggled) ? lastToggled : id;
+  const ends = [ids.indexOf(id), ids.indexOf(other)];
+  ids.slice(Math.min(...ends), Math.max(...ends) + 1).forEach((one) => (event.target.checked ? marked.add(one) : marked.delete(one)));
+  lastToggled = id;
   update();
 }
 
@@ -180,15 +195,15 @@ function row(image, n) {
   const [word, shape] = stateOf(image);
   const name = nameOf(image);
   return html`<tr class=${image.id === panelId ? 'sel' : ''} aria-rowindex=${n + 2}>
-    <td class="ck">${mayMark() && markable(image) ? html`<input type="checkbox" aria-label=${`Select ${name}`} .checked=${marked.has(image.id)} @change=${(e) => toggle(image.id, e.target.checked)} />` : nothing}</td>
-    <th scope="row"><a href=${`#/images/${image.id}`} title=${name} aria-label=${name} dir="auto">${cutInMiddle(name)}</a><small><span class=${`st phone ${shape}`}>${word}</span>${about(image)}</small></th>
+    <td class="ck">${mayMark() && markable(image) ? html`<input type="checkbox" aria-label=${`Select ${name}`} .checked=${marked.has(image.id)} @click=${(e) => toggle(image.id, e)} />` : nothing}</td>
+    <th scope="row"><a href=${isDeleted(image) ? nothing : `#/images/${image.id}`} title=${name} aria-label=${name} dir="auto">${cutInMiddle(name)}</a><small><span class=${`st phone ${shape}`}>${word}</span>${about(image)}</small></th>
     <td class="few"><span class=${`st ${shape}`}>${word}</span> ${progress(image)}</td>
     ${isAdmin() ? html`<td class="less cut" title=${projectName(image.owner)}>${projectName(image.owner)}</td>` : nothing}
     <td class="less">${visibilityOf(image)}</td>
     <td class="mono less">${image.disk_format ?? ''}</td>
     <td class="num few">${sizeOf(image)}</td>
     ${isAdmin() ? html`<td class="less">${tiles(image.id)}</td>` : nothing}
-    <td class="num mut few">${day(image.created_at)}</td>
+    <td class="num mut few">${day(dateOf(image))}</td>
     <td class="act">${actions(image).length ? menu(`Actions for ${name}`, () => actions(image)) : nothing}</td>
   </tr>`;
 }
@@ -217,7 +232,7 @@ const head = (shown) => {
   return html`<tr>
     <td class="ck">${mayMark() && list.length ? html`<input type="checkbox" aria-label="Select all" .checked=${all} @change=${(e) => markAll(e.target.checked)} />` : nothing}</td>
     ${heading('name', 'Name')}${heading('status', 'Status', 'c4 few')}${isAdmin() ? heading('owner', 'Owner', 'c3 less') : nothing}${heading('visibility', 'Visibility', 'c2 less')}${heading('disk_format', 'Format', 'c1 less')}${heading('size', 'Size', 'c2 num few')}
-    ${isAdmin() ? html`<th class="less" .style=${`width:${Math.max(80, (health.status?.hosts.length ?? 3) * 15 + 24)}px`}>Replicas</th>` : nothing}${heading('created_at', 'Created', 'c3 num few')}<td class="act"></td>
+    ${isAdmin() ? html`<th class="less" .style=${`width:${Math.max(80, (health.status?.hosts.length ?? 3) * 15 + 24)}px`}>Replicas</th>` : nothing}${heading('created_at', showsDeleted() ? 'Deleted' : 'Created', 'c3 num few')}<td class="act"></td>
   </tr>`;
 };
 
@@ -300,7 +315,7 @@ const empty = () => html`<section class="card none">
 
 const nothingFound = () => html`<section class="card none">
   <h2>No image matches</h2>
-  <p>${[filter.text && `“${filter.text}”`, filter.kind !== 'all' && kinds[filter.kind], visibilities[filter.visibility], states[filter.status]?.[0], filter.owner && projectName(filter.owner)].filter(Boolean).join(', ')}: none of ${count(now.list.length, 'image')}.</p>
+  <p>${[filter.text && `“${filter.text}”`, filter.kind !== 'all' && kinds[filter.kind], visibilities[filter.visibility], states[filter.status]?.[0], filter.owner && projectName(filter.owner), filter.age && `${ages[filter.age]} old`].filter(Boolean).join(', ')}: none of ${count(now.list.length, 'image')}.</p>
   <button class="btn" @click=${clear}>Clear filters</button>
 </section>`;
 
@@ -309,11 +324,19 @@ const choice = (key, label, words) => html`<select aria-label=${label} .value=${
   ${options(Object.entries(words), filter[key])}
 </select>`;
 
-const listChoice = () => html`<select aria-label="List" .value=${filter.list} @change=${(e) => setFilter({ list: e.target.value })}>${options(Object.entries(lists), filter.list)}</select>`;
+const keepsDeleted = () => now.deleteDelay || now.hasDeleted || showsDeleted();
+const listChoice = () => html`<select aria-label="List" .value=${filter.list} @change=${(e) => setFilter({ list: e.target.value })}>${options(Object.entries(lists).filter(([list]) => list !== 'deleted' || keepsDeleted()), filter.list)}</select>`;
+
+const explainList = () =>
+  ({
+    hidden: 'A hidden image is left out of lists. It can still be used, and counts toward the quota.',
+    community: 'Every project can use a community image, but only its owner has it in the usual list.',
+    deleted: `${now.deleteDelay ? `A deleted image is kept for ${span(now.deleteDelay)}. ` : ''}Undeleting brings it back with its ID, properties and members, but without its links.`,
+  })[filter.list];
 
 const noneInList = () => html`<section class="card none">
   <h2>${`No ${lists[filter.list].toLowerCase()}`}</h2>
-  <p>${filter.list === 'hidden' ? 'A hidden image is left out of lists. It can still be used, and counts toward the quota.' : 'Every project can use a community image, but only its owner has it in the usual list.'}</p>
+  <p>${explainList()}</p>
 </section>`;
 
 function narrowing() {
@@ -325,8 +348,9 @@ function narrowing() {
     <div class="seg" role="group" aria-label="Kind">
       ${Object.entries(kinds).map(([k, word]) => html`<button aria-pressed=${filter.kind === k} @click=${() => setFilter({ kind: k })}>${word} ${now.list ? number(numbers[k]) : ''}</button>`)}
     </div>
-    ${choice('visibility', 'Visibility', visibilities)}${choice('status', 'Status', Object.fromEntries(Object.entries(states).map(([k, v]) => [k, v[0]])))}
-    ${isAdmin() ? choice('owner', 'Owner', Object.fromEntries(numbers.owners.map((id) => [id, projectName(id)]).sort((a, b) => (a[1] < b[1] ? -1 : 1)))) : nothing}`;
+    ${choice('visibility', 'Visibility', visibilities)}${showsDeleted() ? nothing : choice('status', 'Status', Object.fromEntries(Object.entries(states).map(([k, v]) => [k, v[0]])))}
+    ${choice('age', 'Age', ages)}
+    ${isAdmin() ? choice('owner', 'Owner', Object.fromEntries([...numbers.owners, filter.owner].filter(Boolean).map((id) => [id, projectName(id)]).sort((a, b) => (a[1] < b[1] ? -1 : 1)))) : nothing}`;
 }
 
 /** An empty list has nothing to filter, but another list may have images. */
@@ -380,7 +404,7 @@ function quotaLine() {
 export function view(id) {
   return html`<div class="hd"><h1>Images</h1>
       <span class="mut">${now.list ? summary() : ''}</span><span class="sp"></span>
-      ${now.deleteDelay || now.hasDeleted ? html`<button class="btn" @click=${() => deleted('list')}>Deleted images</button>` : nothing}${buttons()}</div>
+      ${keepsDeleted() ? html`<button class="btn" @click=${() => setFilter({ ...NO_FILTER, list: showsDeleted() ? '' : 'deleted' })}>${showsDeleted() ? 'Back to the images' : 'Deleted images'}</button>` : nothing}${buttons()}</div>
     ${now.error?.status || (now.error && !now.list) ? problem(now.error, refresh) : nothing}
     ${mayAdd() ? nothing : html`<div class="note"><p>On this project you may see images, ${may('download_image') ? 'and download them, ' : ''}but not add any. To upload and change them, ask an administrator for the role “member”.</p></div>`}
     ${quotaLine()}${sharedNotes()}${uploads()}${body()}${side(id)}`;

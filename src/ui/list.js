@@ -1,12 +1,13 @@
 // The images that this page knows: read a page at a time, then only what changed; searched and sorted here.
 import { call, isAdmin, lastTask, projectName, readDirectory, readPlaces, session } from './api.js';
-import { count, say, update } from './ui.js';
+import { count, day, say, update } from './ui.js';
 
 const FIRST = 200; // the first page, which is shown at once
 const PAGE = 1000;
 const LATELY = 20; // events, which tell what was deleted while the first page was on its way
 const MOST = 20000; // beyond that, the service looks for names and ids
 const WHOLE = 60000; // ms after which all is read again, for each 2,000 images
+const DAY_MS = 86400000;
 const SOON = 20000; // ms after which it is, when so much happened that deletions were not heard of
 
 /** list: null before the first data; owners: names of projects that share images with this one; more: there are more than are held here; reading: the rest of the list is on its way. */
@@ -17,7 +18,7 @@ let dueAt = 0; // when all is to be read again
 let event = null; // the newest event that was heard of; null: this host tells none
 let version = 0; // of the list
 
-/** The API has three lists. The page holds one of them at a time. */
+/** The Image API has three lists. The page holds one of them at a time, or the deleted images. */
 const LISTS = { '': '', hidden: '&visibility=all&os_hidden=true', community: '&visibility=community' };
 const listPath = () => `/v2/images?limit=${FIRST}${LISTS[filter.list]}`;
 
@@ -32,7 +33,14 @@ export function conditionOf(image) {
   return image.tessera_unbootable ? 'unbootable' : 'active';
 }
 
-export const isSnapshot = (image) => image.image_type === 'snapshot';
+/** Nova marks what it has made of a server. */
+export const kindOf = (image) => (image.image_type === 'snapshot' ? 'snapshots' : image.image_type === 'backup' ? 'backups' : 'images');
+/** Nova keeps the only disk of a shelved server as a snapshot, which differs from others by its name alone. */
+export const isShelved = (image) => kindOf(image) === 'snapshots' && !!image.name?.endsWith('-shelved');
+export const isDeleted = (image) => image.status === 'deleted';
+/** An image's age counts from this. */
+export const dateOf = (image) => (isDeleted(image) ? image.deleted_at : image.created_at);
+export const totalSize = (images) => images.reduce((sum, i) => sum + (i.size ?? 0), 0);
 /**
  * What an image is called on the page: its id if the name has nothing to see. Marks that turn the order of letters
  * around are shown as such, because one name could look like another.
@@ -122,6 +130,17 @@ async function readAll() {
   dueAt = Date.now() + WHOLE * Math.max(1, now.list.length / 2000);
 }
 
+/** The deleted images that can still be undeleted. */
+async function readKept() {
+  const kept = [];
+  for (let path = '/v1/deleted-images'; path; ) {
+    const page = await current(call('GET', path));
+    kept.push(...page.deleted_images.map(({ image, deleted_at, purge_at }) => ({ ...image, status: 'deleted', deleted_at, purge_at })));
+    path = page.next;
+  }
+  setList(kept);
+}
+
 async function readDeleted() {
   const heard = event === null ? null : await call('GET', `/v1/events?about=images&after=${event}&limit=1000`);
   event = heard?.next ?? event;
@@ -179,7 +198,7 @@ export async function refresh() {
   await turn;
   turn = (async () => {
     try {
-      await (!now.list || now.list.length <= FIRST || Date.now() > dueAt ? readAll() : readChanges());
+      await (filter.list === 'deleted' ? readKept() : !now.list || now.list.length <= FIRST || Date.now() > dueAt ? readAll() : readChanges());
       now.error = null;
       update();
       now.shared = await readShared();
@@ -206,14 +225,16 @@ export async function searchAll(text) {
 
 // ---- searching --------------------------------------------------------------------------------
 
-export const filter = { list: '', text: '', kind: 'all', visibility: '', status: '', owner: '' };
+/** age: in days, at least. */
+export const NO_FILTER = { text: '', kind: 'all', visibility: '', status: '', owner: '', age: '' };
+export const filter = { list: '', ...NO_FILTER };
 export const order = { key: 'created_at', down: true };
-export const filtered = () => filter.text || filter.visibility || filter.status || filter.owner || filter.kind !== 'all';
+export const filtered = () => Object.entries(NO_FILTER).some(([key, none]) => filter[key] !== none);
 
 /** Changes what is shown. That ends the selection, so that no action meets an image that the user does not see. */
 export function setFilter(changes) {
   const other = (changes.list ?? filter.list) !== filter.list;
-  Object.assign(filter, changes);
+  Object.assign(filter, changes, changes.list === 'deleted' && { status: '' });
   marked.clear();
   if (other) {
     Object.assign(now, { list: null, more: false });
@@ -228,8 +249,12 @@ const system = (i) => [i.os_distro, i.os_version].filter((x) => typeof x === 'st
 
 /** A few words on an image, beneath its name. */
 export function about(image) {
-  if (isSnapshot(image)) {
-    return image.instance_name || image.instance_uuid ? `Snapshot of ${image.instance_name ?? `VM ${image.instance_uuid}`}` : 'Snapshot';
+  if (isDeleted(image)) {
+    return `${isShelved(image) ? 'Disk of a shelved server, kept' : 'Kept'} until ${day(image.purge_at)}`;
+  }
+  if (kindOf(image) !== 'images') {
+    const kind = isShelved(image) ? 'Shelved disk' : kindOf(image) === 'backups' ? 'Backup' : 'Snapshot';
+    return image.instance_name || image.instance_uuid ? `${kind} of ${image.instance_name ?? `VM ${image.instance_uuid}`}` : kind;
   }
   const flaw = image.tessera_missing_bytes > 0 ? 'Its end is missing' : image.tessera_data_is && `Not a raw disk: the data is ${image.tessera_data_is}`;
   return flaw || (image.tessera_unbootable && `May not boot: ${image.tessera_unbootable}`) || image.description || system(image) || (image.disk_format === 'iso' ? 'Installer' : '');
@@ -263,7 +288,7 @@ const sorted = cached(
   () => JSON.stringify(order),
   (list) => {
     const { key, down } = order;
-    const value = { name: (i) => (i.name ?? '').toLowerCase(), owner: (i) => projectName(i.owner), status: conditionOf }[key] ?? ((i) => i[key] ?? '');
+    const value = { name: (i) => (i.name ?? '').toLowerCase(), owner: (i) => projectName(i.owner), status: conditionOf, created_at: dateOf }[key] ?? ((i) => i[key] ?? '');
     return list
       .map((i) => [value(i), i])
       .sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0) * (down ? -1 : 1))
@@ -278,7 +303,8 @@ export const found = cached(
     const words = filter.text.toLowerCase().split(/\s+/).filter(Boolean);
     return sorted().filter(
       (i) =>
-        (filter.kind === 'all' || isSnapshot(i) === (filter.kind === 'snapshots')) &&
+        (filter.kind === 'all' || kindOf(i) === filter.kind) &&
+        (!filter.age || Date.now() - Date.parse(dateOf(i)) > Number(filter.age) * DAY_MS) &&
         (!filter.visibility || i.visibility === filter.visibility) &&
         (!filter.status || conditionOf(i) === filter.status) &&
         (!filter.owner || i.owner === filter.owner) &&
@@ -292,7 +318,8 @@ export const sums = cached(
   () => session?.project?.id,
   (list) => {
     const mine = list.filter((i) => i.owner === session?.project?.id);
-    const snapshots = list.filter(isSnapshot).length;
-    return { all: list.length, snapshots, images: list.length - snapshots, mine: mine.length, owners: [...new Set(list.map((i) => i.owner))].filter(Boolean), bytes: list.reduce((a, i) => a + (i.size ?? 0), 0) };
+    const ofKind = { images: 0, snapshots: 0, backups: 0 };
+    list.forEach((i) => ofKind[kindOf(i)]++);
+    return { all: list.length, ...ofKind, mine: mine.length, owners: [...new Set(list.map((i) => i.owner))].filter(Boolean), bytes: totalSize(list) };
   },
 );

@@ -1,7 +1,7 @@
 // Projects with their quotas and what they use. A member sees the own one.
 import { Failure, call, directory, each, every, frozen, isAdmin, projectName, readDirectory, session } from './api.js';
 import { ask, bones, bytes, copyButton, count, html, labelled, menu, nothing, number, problem, say, update } from './ui.js';
-import { sums } from './list.js';
+import { NO_FILTER, setFilter, sums } from './list.js';
 import { change } from './users.js';
 
 const now = { list: null, error: null, turns: 1 };
@@ -16,12 +16,14 @@ const LIMITS = {
 
 async function ofAll() {
   await readDirectory();
-  const { quotas: set } = await call('GET', '/v1/quotas');
-  // An external Keystone's projects are known here by their images and quotas only.
-  const known = directory.embedded ? directory.projects.keys() : new Set([...sums().owners, ...set.map((q) => q.project_id)]);
-  const quotaOf = async (id) => set.find((q) => q.project_id === id) ?? (await call('GET', `/v1/quotas/${encodeURIComponent(id)}`)).quota;
-  const ids = [...[...known].filter((id) => id !== 'default'), 'default'];
-  return each(ids, async (id) => ({ id, name: id === 'default' ? 'Default quota' : projectName(id), ...(await quotaOf(id)) }));
+  const { quotas: set } = await call('GET', '/v1/quotas?owners=true');
+  // Deleted projects and those of an external Keystone are known here by their images and quotas only.
+  const quotas = new Map(set.map((q) => [q.project_id, q]));
+  const known = new Set([...directory.projects.keys(), ...quotas.keys(), ...(directory.embedded ? [] : sums().owners)]);
+  const quotaOf = async (id) => quotas.get(id) ?? (await call('GET', `/v1/quotas/${encodeURIComponent(id)}`)).quota;
+  const all = await each([...known], async (id) => ({ id, name: id === 'default' ? 'Default quota' : projectName(id), ...(await quotaOf(id)) }));
+  const room = ({ usage }) => (usage ? usage.size_bytes + usage.stage_bytes : -1);
+  return all.sort((a, b) => room(b) - room(a));
 }
 
 async function ofOwn() {
@@ -117,13 +119,16 @@ const mayChange = () => isAdmin() && !frozen();
 
 const more = (p) => (directory.projects.has(p.id) ? menu(`Actions for ${p.name}`, () => [['Rename…', () => rename(p)], p.id !== session.project?.id && ['Delete…', () => remove(p)]]) : html`<span class="ic-room"></span>`);
 
+const imagesLink = (p) =>
+  isAdmin() && p.usage?.images ? html` · <a class="link" href="#/images" aria-label=${`Show the images of ${p.name}`} @click=${() => setFilter({ ...NO_FILTER, list: '', owner: p.id })}>Images</a>` : nothing;
+
 const row = (p) => html`<tr>
-  <th scope="row"><b title=${p.name}>${p.name}</b><small>${p.id === 'default' ? 'For projects without their own' : html`ID <span class="mono">${p.id}</span> ${copyButton(p.id, `ID of ${p.name}`, 'link')}`}</small></th>
+  <th scope="row"><b title=${p.name}>${p.name}</b><small>${p.id === 'default' ? 'For projects without their own' : html`ID <span class="mono">${p.id}</span> ${copyButton(p.id, `ID of ${p.name}`, 'link')}${imagesLink(p)}`}</small></th>
   ${Object.keys(LIMITS).map((key) => use(p, key))}
   <td class="act">${mayChange() ? html`<span class="acts"><button class="btn sm" aria-label=${`Quota of ${p.name}`} @click=${() => edit(p)}>Quota…</button>${more(p)}</span>` : nothing}</td>
 </tr>`;
 
-export const view = () => html`<div class="hd"><h1>Projects</h1><span class="sp"></span>${mayChange() && directory.embedded ? html`<button class="btn pri" @click=${create}>New project</button>` : nothing}</div>
+export const view = () => html`<div class="hd"><h1>Projects</h1>${isAdmin() ? html`<span class="mut">Those that store the most come first</span>` : nothing}<span class="sp"></span>${mayChange() && directory.embedded ? html`<button class="btn pri" @click=${create}>New project</button>` : nothing}</div>
   ${now.error?.status || !now.list ? problem(now.error, refresh) : nothing}
   <div class="wrap"><table class="stack">
     <thead><tr><th>Project</th>${Object.values(LIMITS).map(([word]) => html`<th>${word}</th>`)}<td></td></tr></thead>

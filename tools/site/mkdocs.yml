@@ -69,6 +69,7 @@ nav:
       - Dependencies: reference/dependencies.md
       - Rules for hosts: reference/hosts.md
       - Rules for two hosts: reference/two-hosts.md
+      - Rules for imports: reference/imports.md
       - Rules for the virtual IP: reference/endpoint.md
       - Rules for disks: reference/disks.md
       - Rules for backups and restores: reference/backups.md

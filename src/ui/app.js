@@ -256,7 +256,7 @@ addEventListener('hashchange', () => {
 });
 
 /** What is not shown first is loaded a little later, as the host that this page comes from may die. */
-const loadOthers = () => Promise.allSettled([import('./add.js'), import('./image.js'), import('./health.js'), import('./projects.js'), import('./pieces.js'), import('./activity.js'), import('./credentials.js'), isAdmin() && import('./settings.js')]);
+const loadOthers = () => Promise.allSettled([import('./add.js'), import('./image.js'), import('./health.js'), import('./projects.js'), import('./export.js'), import('./activity.js'), import('./credentials.js'), isAdmin() && import('./settings.js')]);
 setTimeout(loadOthers, 1500);
 
 const NEAR = 30; // ms in which a near host has sent the images: to draw the page without them first would take longer

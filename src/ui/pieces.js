@@ -268,6 +268,10 @@ export async function send(job) {
   let digest;
   job.sums = (job.upload && job.sums) || []; // the SHA-256 of each piece, as far as it is known
   let now = job.upload ? await patiently(job, 'GET', path()) : await begun(job, begin, { body: { image: job.image, size: job.file.size } });
+  if (job.disk && !now.stage) {
+    await call('DELETE', `/v1/uploads/${now.id}`); // it would make an active image of the packed file
+    throw new Failure('A host of an older version cannot take this file in pieces.', { help: 'Give up, and upload it again.' });
+  }
   take(job, now);
   job.digest = undefined;
   job.keep();

@@ -565,6 +565,7 @@ def flow_certificates(cluster, results):
         me.log_in_as("admin")
         me.page.press("Health")
         me.sees("Let this browser trust all hosts")
+        me.page.wait("!!document.querySelector('a[download]')")
         me.check("the authority is there to download", me.page.js("fetch(document.querySelector('a[download]').href).then((r) => r.text())").startswith("-----BEGIN CERT"))
         me.picture("certificates")
         me.page.close()

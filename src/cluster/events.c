@@ -82,7 +82,7 @@ static void note_leader(struct cluster *c, struct meta_view *view, json_t *memor
 /* These warnings follow from other events. */
 static bool has_own_event(const char *code)
 {
-    static const char *const codes[] = {"HOST_DOWN", "WITNESS_DOWN", "STARTING"};
+    static const char *const codes[] = {WARNING_HOST_DOWN, WARNING_WITNESS_DOWN, WARNING_STARTING};
     for (size_t i = 0; i < array_len(codes); i++) {
         if (strcmp(code, codes[i]) == 0) {
             return true;

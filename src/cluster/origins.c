@@ -157,7 +157,7 @@ void origins_warn_unpaired(struct meta_view *view, json_t *list)
         (void)quote_log(json_str_or(pair, "source_name", owner), name, sizeof(name));
     }
     if (images > 0) {
-        warning_add(list, (struct warning){.code = "OWNERS_UNPAIRED"},
+        warning_add(list, (struct warning){.code = WARNING_OWNERS_UNPAIRED},
                     "no project here owns %s from %s of a source, such as %s",
                     str_count(images_text, images, "image"),
                     str_count(projects_text, (int64_t)json_object_size(counted), "project"), name);

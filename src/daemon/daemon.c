@@ -40,6 +40,7 @@
 #include "tessera/sys/signal.h"
 #include "tessera/repair.h"
 #include "tessera/sys/built.h"
+#include "tessera/model/warning_codes.h"
 
 enum {
     BUFFERS_MIN = 4,
@@ -448,7 +449,7 @@ static struct daemon *the_daemon; /* for handlers that get no argument */
 static void page_damaged(const char *reason)
 {
     if (rejoin_possible(the_daemon)) {
-        damage_rebuild(the_daemon, "STATE_DAMAGED", reason, true);
+        damage_rebuild(the_daemon, WARNING_STATE_DAMAGED, reason, true);
     }
     log_error("daemon", "this host stops: %s", reason);
     log_exit(EXIT_DAMAGED);

@@ -79,7 +79,7 @@ void keystone_warn(void *daemon, json_t *warnings)
 {
     struct daemon *d = daemon;
     char text[ERR_MSG_SIZE];
-    struct warning w = {.code = "KEYSTONE_UNREACHABLE", .detail = text};
+    struct warning w = {.code = WARNING_KEYSTONE_UNREACHABLE, .detail = text};
     if (d->keystone != NULL && !keystone_works(d->keystone, text, sizeof(text))) {
         warning_add_detail(
             warnings, (struct warning){.code = w.code, .host = d->files.me.name, .detail = text});

@@ -42,7 +42,7 @@ static void warn_clock(const struct daemon *d, json_t *list)
         text, sizeof(text),
         "its clock shows %s, but %s %s. Set the clock, and keep it synchronized with NTP", own,
         before_build ? "this host runs a version built at" : "the cluster's time is", other);
-    add(d, list, "CLOCK_WRONG", text);
+    add(d, list, WARNING_CLOCK_WRONG, text);
 }
 
 static void warn_arrival(const struct daemon *d, json_t *list)
@@ -53,7 +53,7 @@ static void warn_arrival(const struct daemon *d, json_t *list)
                        "it has joined, but no other host has reached it at %.100s since. Correct "
                        "advertise_address or the firewall, and start it again",
                        d->addresses.raft_address);
-        add(d, list, "JOIN_UNHEARD", text);
+        add(d, list, WARNING_JOIN_UNHEARD, text);
     }
 }
 
@@ -62,7 +62,7 @@ static void warn_authority(const struct daemon *d, json_t *list)
 {
     if (clock_plausible(d, loop_wall_us(d->control) / 1000000) && d->links != NULL &&
         raft_links_distrusted(d->links)) {
-        add(d, list, "CERT_REFUSED",
+        add(d, list, WARNING_CERT_REFUSED,
             "it and the other hosts have certificates from different authorities, and refuse each "
             "other. Probably its disk is older than the last `tessera cert rotate-ca`");
     }
@@ -71,7 +71,7 @@ static void warn_authority(const struct daemon *d, json_t *list)
 static void warn_disk(const struct daemon *d, json_t *list)
 {
     if (disk_wait_reason()[0] != '\0') {
-        add(d, list, "DISK_ERRORS", disk_wait_reason());
+        add(d, list, WARNING_DISK_ERRORS, disk_wait_reason());
     }
     system_disk_warn(list);
 }
@@ -85,7 +85,7 @@ static void warn_name(const struct daemon *d, json_t *list)
             "it keeps this name, as host_name = %.60s is refused: %.120s Set another one, unless "
             "the disks of two hosts were exchanged",
             d->cfg.host_name, d->name_refused);
-        add(d, list, "HOST_NAME_REFUSED", text);
+        add(d, list, WARNING_HOST_NAME_REFUSED, text);
     }
 }
 
@@ -97,7 +97,7 @@ static void warn_log(const struct daemon *d, json_t *list)
     if (failed != 0) {
         (void)snprintf(text, sizeof(text), "its log_file %.200s cannot be written: %s", log_file,
                        strerror(failed));
-        add(d, list, "LOG_FILE_FAILS", text);
+        add(d, list, WARNING_LOG_FILE_FAILS, text);
     }
 }
 
@@ -126,14 +126,14 @@ static void warn_metrics(const struct daemon *d, json_t *list)
     (void)snprintf(text, sizeof(text), "it cannot listen at host_metrics_listen = %.200s: %s",
                    value, listen_failure(failure));
     free(value);
-    add(d, list, "METRICS_PORT_FAILS", text);
+    add(d, list, WARNING_METRICS_PORT_FAILS, text);
 }
 
 static void warn_webhook(const struct daemon *d, json_t *list)
 {
     char text[2 * ERR_MSG_SIZE];
     if (d->webhook != NULL && webhook_trouble(d->webhook, text, sizeof(text))) {
-        add(d, list, "WEBHOOK_FAILS", text);
+        add(d, list, WARNING_WEBHOOK_FAILS, text);
     }
 }
 
@@ -168,7 +168,7 @@ void notices_warn(void *daemon, json_t *warnings)
     warn_webhook(d, own);
     stored_warn(d, own);
     if (d->refused[0] != '\0') {
-        add(d, own, "RELOAD_REFUSED", d->refused);
+        add(d, own, WARNING_RELOAD_REFUSED, d->refused);
     }
     json_array_foreach(own, i, notice)
     {

@@ -4,10 +4,11 @@
 #define TESSERA_MODEL_WARNING_H
 
 #include "tessera/base/json.h"
+#include "tessera/model/warning_codes.h"
 
 /* All but the code may be NULL. docs/monitoring.md lists the reasons. */
 struct warning {
-    const char *code;   /* of cluster/status/warning_codes.h */
+    const char *code;   /* a constant of warning_codes.h */
     const char *host;   /* the name of the host that it is about */
     const char *disk;   /* the path of that host's disk */
     const char *reason; /* one word that tells the causes of one code apart */

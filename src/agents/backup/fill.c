@@ -14,6 +14,7 @@
 #include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/client/retry.h"
+#include "tessera/model/warning_codes.h"
 
 enum { ROUNDS = 5, PAUSE_MS = 2000 };
 enum { LOOK_MS = 100, STATUS_WAIT_MS = 30000 };
@@ -266,7 +267,7 @@ static bool denies_data(const json_t *status)
     const json_t *warnings = json_arr(status, "warnings");
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         const char *code = json_str_or(json_array_get(warnings, i), "code", "");
-        if (strcmp(code, "DATA_LOST") == 0 || strcmp(code, "IMAGES_UNAVAILABLE") == 0) {
+        if (strcmp(code, WARNING_DATA_LOST) == 0 || strcmp(code, WARNING_IMAGES_UNAVAILABLE) == 0) {
             return true;
         }
     }

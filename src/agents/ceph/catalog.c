@@ -7,6 +7,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/model/warning_codes.h"
 
 enum { PATH = 1024 };
 
@@ -142,7 +143,8 @@ int ceph_catalog_check_not_split(struct cli *cli, struct err *err)
         return err_set(err, TSR_EUNAVAILABLE, "this host has no current status");
     }
     for (size_t i = 0; i < json_array_size(warnings); i++) {
-        if (strcmp(json_str_or(json_array_get(warnings, i), "code", ""), "GENERATION_SPLIT") == 0) {
+        if (strcmp(json_str_or(json_array_get(warnings, i), "code", ""),
+                   WARNING_GENERATION_SPLIT) == 0) {
             return err_set(
                 err, TSR_EAGAIN,
                 "its copy stays in the pool while the cluster is split (GENERATION_SPLIT)");

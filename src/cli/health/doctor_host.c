@@ -21,6 +21,7 @@
 #include "tessera/sys/fs.h"
 #include "tessera/sys/process.h"
 #include "tessera/sys/usable.h"
+#include "tessera/model/warning_codes.h"
 
 enum {
     PATH_ROOM = 2048,
@@ -162,10 +163,10 @@ static void check_disk(struct doctor *d)
                     "Mount its disk, or correct data_dir. A new host creates the directory itself.",
                     "data_dir %s: %s", dir, err_text(rv));
     } else if (space.no_inodes) {
-        doctor_find(d, "DISK_FULL", "Delete files that are not needed; `df -i` counts them.",
+        doctor_find(d, WARNING_DISK_FULL, "Delete files that are not needed; `df -i` counts them.",
                     "the disk of %s has no free inodes", dir);
     } else if (space.available < ROOM_MIN) {
-        doctor_find(d, "DISK_FULL", "Free space on that disk.", "%s has %lld MiB left", dir,
+        doctor_find(d, WARNING_DISK_FULL, "Free space on that disk.", "%s has %lld MiB left", dir,
                     (long long)(space.available >> 20));
     }
 }
@@ -176,7 +177,7 @@ static void check_further_disks(struct doctor *d)
         struct fs_space space;
         int rv = fs_space(fs_real(), d->cfg.disks.items[i], &space);
         if (rv != 0) {
-            doctor_find(d, rv == TSR_ENOENT ? "DISK_GONE" : "DISK_ERRORS",
+            doctor_find(d, rv == TSR_ENOENT ? WARNING_DISK_GONE : WARNING_DISK_ERRORS,
                         "Mount that disk, or correct the setting disks.", "disk %s: %s",
                         d->cfg.disks.items[i], err_text(rv));
         }
@@ -198,8 +199,8 @@ static void check_files(struct doctor *d)
         return;
     }
     if (rv == TSR_EIO) {
-        doctor_find(d, "DISK_ERRORS", "Read the kernel log, check the disk, and mount it writable.",
-                    "%s", why);
+        doctor_find(d, WARNING_DISK_ERRORS,
+                    "Read the kernel log, check the disk, and mount it writable.", "%s", why);
     } else if (rv != 0 && (other || geteuid() == st.st_uid)) {
         doctor_find(d, "FILES_UNUSABLE", "Do what the line says, then start the host.", "%s", why);
     }
@@ -208,7 +209,7 @@ static void check_files(struct doctor *d)
 static void check_clock(struct doctor *d)
 {
     if (time(NULL) < built_s()) {
-        doctor_find(d, "CLOCK_WRONG", "Set the clock, and keep it synchronized with NTP.",
+        doctor_find(d, WARNING_CLOCK_WRONG, "Set the clock, and keep it synchronized with NTP.",
                     "the clock shows a time before this version was built");
     }
 }
@@ -224,11 +225,12 @@ static void check_certificate(struct doctor *d)
         return; /* in no cluster yet, or we may not read it */
     }
     if (cert_not_after(pem, &end) != 0) {
-        doctor_find(d, "CERT_INVALID", "Restore the file from a copy, or join the host again.",
-                    "%s is damaged", path);
+        doctor_find(d, WARNING_CERT_INVALID,
+                    "Restore the file from a copy, or join the host again.", "%s is damaged", path);
     } else if (end < time(NULL)) {
-        doctor_find(d, "CERT_EXPIRES", "Start tesserad: it renews its certificate automatically.",
-                    "%s has ended", path);
+        doctor_find(d, WARNING_CERT_EXPIRES,
+                    "Start tesserad: it renews its certificate automatically.", "%s has ended",
+                    path);
     }
 }
 

@@ -1,4 +1,5 @@
 #include "cli/host/reset_cost.h"
+#include "tessera/model/warning_codes.h"
 
 #include <string.h>
 
@@ -37,7 +38,7 @@ struct reset_cost reset_cost_of(const json_t *status, const json_t *known)
     json_t *item;
     json_array_foreach(json_arr(status, "warnings"), i, item)
     {
-        if (is(item, "code", "HOST_REMOVED")) {
+        if (is(item, "code", WARNING_HOST_REMOVED)) {
             return (struct reset_cost){false, ""};
         }
     }

@@ -9,6 +9,7 @@
 #include "cli/terminal/meter.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/model/warning_codes.h"
 
 static void collect(void *arg, const json_t *mark)
 {
@@ -159,7 +160,7 @@ static void warn_unpaired(struct cli *cli)
     (void)cli_try(cli, "GET", "/v1/status", NULL, &status);
     json_array_foreach(json_arr(status, "warnings"), i, warning)
     {
-        if (strcmp(json_str_or(warning, "code", ""), "OWNERS_UNPAIRED") == 0) {
+        if (strcmp(json_str_or(warning, "code", ""), WARNING_OWNERS_UNPAIRED) == 0) {
             (void)fprintf(stderr, "tessera: warning: %s. %s\n", json_str_or(warning, "text", ""),
                           json_str_or(warning, "remedy", ""));
         }

@@ -7,6 +7,7 @@
 #include "cli/volume/commands.h"
 #include "agents/volume/device.h"
 #include "agents/volume/host.h"
+#include "tessera/model/warning_codes.h"
 
 enum { WARNINGS_MAX = 8, TRIM_EVERY_S = 24 * 3600 };
 
@@ -34,7 +35,7 @@ static bool note(struct sync *s, const struct volume *v, int rv, const struct er
         if (v != NULL) {
             (void)err_set(&line, rv, "volume %s: %s", v->id, err->msg);
         }
-        warn(s, rv == TSR_EGONE ? "VOLUME_DELETED" : "VOLUME_FAILED", &line);
+        warn(s, rv == TSR_EGONE ? WARNING_VOLUME_DELETED : WARNING_VOLUME_FAILED, &line);
     }
     return rv == 0;
 }
@@ -93,7 +94,7 @@ static void sync_volumes(struct sync *s)
         (void)note(s, NULL, volumes_make_room(h, &err), &err);
     }
     if (h->cinder.down.code != 0) {
-        warn(s, "VOLUME_API_DOWN", &h->cinder.down);
+        warn(s, WARNING_VOLUME_API_DOWN, &h->cinder.down);
     }
 }
 
@@ -123,7 +124,7 @@ int cmd_volume_sync(struct cli *cli)
         sync_volumes(&s);
         report(&s);
     } else {
-        warn(&s, "VOLUME_FAILED", &err);
+        warn(&s, WARNING_VOLUME_FAILED, &err);
         if (s.host.daemon != NULL && err.code != TSR_ENOENT) { /* nobody reads the timer's output */
             (void)host_tell(&s.host, "warnings", json_incref(s.warnings), NULL);
         }

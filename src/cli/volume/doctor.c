@@ -9,6 +9,7 @@
 #include "agents/volume/record.h"
 #include "tessera/base/str.h"
 #include "tessera/model/installed.h"
+#include "tessera/model/warning_codes.h"
 
 static int check_connectors(const struct volume_settings *s, struct err *err)
 {
@@ -37,7 +38,7 @@ void doctor_volumes(struct doctor *d)
     if (volume_settings_load(path, &settings, &err) != 0) {
         doctor_find(d, "SETTINGS_WRONG", "Correct the settings file.", "%s", err.msg);
     } else if (check_connectors(&settings, &err) != 0) {
-        doctor_find(d, "VOLUME_FAILED",
+        doctor_find(d, WARNING_VOLUME_FAILED,
                     "Install what is missing, or correct connector in volumes.conf.", "%s",
                     err.msg);
     }

@@ -293,7 +293,7 @@ void caches_warnings(struct cluster *c, json_t *list)
         }
     }
     if (count > 0) {
-        warning_add(list, (struct warning){.code = "CACHE_TROUBLE"},
+        warning_add(list, (struct warning){.code = WARNING_CACHE_TROUBLE},
                     "%s reported trouble: %s has %.40s", str_count(text, count, "cache"), name,
                     code);
     }

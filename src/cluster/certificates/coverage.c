@@ -102,7 +102,7 @@ json_t *coverage_lacking(const struct coverage *all, const struct host *host)
 
 static void warn_of_host(json_t *list, const struct coverage *all, const struct host *host)
 {
-    struct warning w = {.code = "CERT_MISSING", .host = host->name};
+    struct warning w = {.code = WARNING_CERT_MISSING, .host = host->name};
     json_auto_t *lacking = coverage_lacking(all, host);
     if (lacking != NULL) {
         bool has_file = json_str(host->certificates, "api") != NULL;
@@ -127,11 +127,11 @@ static void warn_of_expiry(json_t *list, const json_t *record, int64_t now_s)
         return;
     }
     time_format_seconds(until_s * 1000000, when);
-    warning_add(list, (struct warning){.code = "CERT_EXPIRES", .reason = "installed_certificate"},
-                "the installed certificate for %.100s %s at %s. Renew it with `tessera cert "
-                "install CHAIN KEY`",
-                cert_names_at(json_arr(record, "names"), 0),
-                until_s > now_s ? "expires" : "expired", when);
+    warning_add(
+        list, (struct warning){.code = WARNING_CERT_EXPIRES, .reason = "installed_certificate"},
+        "the installed certificate for %.100s %s at %s. Renew it with `tessera cert "
+        "install CHAIN KEY`",
+        cert_names_at(json_arr(record, "names"), 0), until_s > now_s ? "expires" : "expired", when);
 }
 
 static bool any_has_file(const struct hosts *hosts)
@@ -157,9 +157,9 @@ void coverage_warnings(struct cluster *c, json_t *list, const struct hosts *reco
                                  .endpoint_names = names,
                                  .has_virtual_ip = value_of(settings, "virtual_ip")[0] != '\0'};
     if (json_str(record, "warning") != NULL) {
-        warning_add(list,
-                    (struct warning){.code = "CERT_INVALID", .reason = "installed_certificate"},
-                    "the installed certificate: %s", json_str(record, "warning"));
+        warning_add(
+            list, (struct warning){.code = WARNING_CERT_INVALID, .reason = "installed_certificate"},
+            "the installed certificate: %s", json_str(record, "warning"));
     }
     warn_of_expiry(list, record, loop_wall_us(c->o.loop) / 1000000);
     hosts_each(host, records) {

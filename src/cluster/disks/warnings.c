@@ -59,7 +59,7 @@ static bool warn_obstacle(json_t *list, const struct host *host, const json_t *d
     buf_auto_t quoted = {0};
     const char *word = quote_word(&quoted, path) == 0 ? quoted.data : "DIR";
     if (has_text(disk, "obstacle", "permission")) {
-        warning_add(list, of_disk("DISK_ERRORS", name, disk),
+        warning_add(list, of_disk(WARNING_DISK_ERRORS, name, disk),
                     "host %s: disk %s has files with the wrong owner or permissions, such as "
                     "%s: their data is unavailable, because the service's user may not use them",
                     name, path, json_str_or(disk, "denied", "?"));
@@ -69,14 +69,14 @@ static bool warn_obstacle(json_t *list, const struct host *host, const json_t *d
                             "as root. The host continues automatically.",
                             json_str_or(disk, "user", "tessera:"), word, word));
     } else if (has_text(disk, "obstacle", "swapped")) {
-        warning_add(list, of_disk("DISK_GONE", name, disk), "host %s: disk %s is refused: %s", name,
-                    path, json_str_or(disk, "cause", ""));
+        warning_add(list, of_disk(WARNING_DISK_GONE, name, disk), "host %s: disk %s is refused: %s",
+                    name, path, json_str_or(disk, "cause", ""));
         advise(list, "swapped",
                json_sprintf("Mount each disk in its own place. Or run `tessera disk add %s` on "
                             "that host, which then uses the disk where it is.",
                             word));
     } else if (has_text(disk, "obstacle", "open-files")) {
-        warning_add(list, of_disk("DISK_ERRORS", name, disk),
+        warning_add(list, of_disk(WARNING_DISK_ERRORS, name, disk),
                     "host %s: disk %s could not be used within the last minute, because there "
                     "were too many open files",
                     name, path);
@@ -84,12 +84,12 @@ static bool warn_obstacle(json_t *list, const struct host *host, const json_t *d
                json_string("Raise LimitNOFILE in the unit of tesserad, or the kernel's "
                            "fs.file-max, and restart the service. The disk is not at fault."));
     } else if (has_text(disk, "obstacle", "inodes")) {
-        warning_add(list, of_disk("DISK_NEARFULL", name, disk),
+        warning_add(list, of_disk(WARNING_DISK_NEARFULL, name, disk),
                     "host %s: disk %s is full, because it has no free inodes (df -i)", name, path);
         advise(list, "inodes",
                json_string("Delete other files on that file system, or add a disk."));
     } else if (has_text(disk, "obstacle", "quota")) {
-        warning_add(list, of_disk("DISK_NEARFULL", name, disk),
+        warning_add(list, of_disk(WARNING_DISK_NEARFULL, name, disk),
                     "host %s: disk %s is full, because a quota of its file system is exceeded",
                     name, path);
         advise(list, "quota",
@@ -114,7 +114,7 @@ static void warn_unusable(json_t *list, const char *host, const json_t *disk)
 {
     const char *state = json_str_or(disk, "state", "?"), *cause = json_str_or(disk, "cause", "");
     bool gone = strcmp(state, "missing") == 0 || strcmp(state, "refused") == 0;
-    warning_add(list, of_disk(gone ? "DISK_GONE" : "DISK_ERRORS", host, disk),
+    warning_add(list, of_disk(gone ? WARNING_DISK_GONE : WARNING_DISK_ERRORS, host, disk),
                 "host %s: disk %s is %s%s%s", host, json_str_or(disk, "path", "?"), state,
                 cause[0] != '\0' ? ": " : "", cause);
 }
@@ -124,7 +124,7 @@ static void warn_nearly_full(json_t *list, const char *host, const json_t *disk)
     long long available = json_int(disk, "free_bytes", -1),
               total = json_int(disk, "total_bytes", -1);
     if (available >= 0 && available < total / 10 && json_bool(disk, "takes_chunks", true)) {
-        warning_add(list, of_disk("DISK_NEARFULL", host, disk),
+        warning_add(list, of_disk(WARNING_DISK_NEARFULL, host, disk),
                     "host %s: disk %s has %lld of %lld MiB left", host,
                     json_str_or(disk, "path", "?"), available >> 20, total >> 20);
     }
@@ -177,17 +177,18 @@ bool disks_warn(json_t *list, const struct host *host)
     }
     for (size_t i = 0; i < json_array_size(volumes); i++) {
         const json_t *w = json_array_get(volumes, i);
-        warning_add_detail(list, (struct warning){.code = json_str_or(w, "code", "VOLUME_FAILED"),
-                                                  .host = name,
-                                                  .detail = json_str_or(w, "message", "")});
+        warning_add_detail(list,
+                           (struct warning){.code = json_str_or(w, "code", WARNING_VOLUME_FAILED),
+                                            .host = name,
+                                            .detail = json_str_or(w, "message", "")});
     }
     return unusable;
 }
 
 static bool is_volume_code(const char *code)
 {
-    return strcmp(code, "VOLUME_API_DOWN") == 0 || strcmp(code, "VOLUME_DELETED") == 0 ||
-           strcmp(code, "VOLUME_FAILED") == 0;
+    return strcmp(code, WARNING_VOLUME_API_DOWN) == 0 ||
+           strcmp(code, WARNING_VOLUME_DELETED) == 0 || strcmp(code, WARNING_VOLUME_FAILED) == 0;
 }
 
 /* The message may quote the cloud's answer, and it ends up on terminals. */

@@ -89,14 +89,15 @@ void endpoint_warnings(struct cluster *c, json_t *list, const struct hosts *host
             continue;
         }
         if (text != NULL) {
-            warning_add(list,
-                        (struct warning){.code = "VIRTUAL_IP_FAILS", .host = name, .detail = text},
-                        "host %s cannot take the virtual IP %s", name, text);
+            warning_add(
+                list,
+                (struct warning){.code = WARNING_VIRTUAL_IP_FAILS, .host = name, .detail = text},
+                "host %s cannot take the virtual IP %s", name, text);
         }
         if (hook != NULL) {
-            warning_add_detail(
-                list,
-                (struct warning){.code = "ENDPOINT_HOOK_FAILS", .host = name, .detail = hook});
+            warning_add_detail(list, (struct warning){.code = WARNING_ENDPOINT_HOOK_FAILS,
+                                                      .host = name,
+                                                      .detail = hook});
         }
     }
 }

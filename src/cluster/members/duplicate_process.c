@@ -39,6 +39,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/model/warning_codes.h"
 
 enum {
     ALIVE_MS = 2000,   /* a process counts as alive for at most this long after it was heard */
@@ -269,7 +270,7 @@ void cluster_life_refused(struct cluster *c, int code)
     struct duplicate_process *processes = c->members->processes;
     uint64_t now = cluster_now(c);
     if (code == TSR_ECORRUPT && c->o.on_rebuild != NULL) {
-        c->o.on_rebuild(c->o.arg, "HOST_TWICE",
+        c->o.on_rebuild(c->o.arg, WARNING_HOST_TWICE,
                         "this data_dir is a copy, or an older state, of one that has run since");
     } else if (code == TSR_EEXIST && c->o.on_twice != NULL) {
         if (processes->refused_ms == 0 || now - processes->refused_ms > AGAIN_MS) {

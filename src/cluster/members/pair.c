@@ -422,8 +422,8 @@ bool pair_goes_on_without(struct cluster_op *op)
 {
     struct cluster *c = op->c;
     struct pair *p = pair_refresh(c);
-    if (strcmp(json_str_or(op->args, "code", ""), "HOST_TWICE") != 0 || p->o.take_over == NULL ||
-        raft_id_host(p->now.other) != op->from ||
+    if (strcmp(json_str_or(op->args, "code", ""), WARNING_HOST_TWICE) != 0 ||
+        p->o.take_over == NULL || raft_id_host(p->now.other) != op->from ||
         p->now.other != (uint64_t)json_int(op->args, "raft_id", 0) || p->now.stopped ||
         p->now.leader == c->o.raft_id || c->stopping ||
         cluster_now(c) - c->started_ms < LEADERLESS_MS ||
@@ -477,14 +477,14 @@ void pair_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
     const struct host *record = hosts_by_id(hosts, away);
     if (!both_vote(p) && record != NULL && !record->left_behind &&
         (record->in_maintenance || health_cannot(c, away).commit || !is_up(hosts, away))) {
-        warning_add(list, (struct warning){.code = "ONE_VOTER", .host = record->name},
+        warning_add(list, (struct warning){.code = WARNING_ONE_VOTER, .host = record->name},
                     "host %s has no vote, so all changes depend on host %s%s", record->name,
                     hosts_name(hosts, voter),
                     is_up(hosts, away) ? "" : ", and new data has only one copy");
     }
     if (p->fencing.failed) {
         warning_add(list,
-                    (struct warning){.code = "FENCE_FAILED",
+                    (struct warning){.code = WARNING_FENCE_FAILED,
                                      .host = p->fencing.call.host,
                                      .detail = p->fencing.failure},
                     "host %s was not switched off: %s", p->fencing.call.host, p->fencing.failure);

@@ -42,6 +42,7 @@
 #include "tessera/cluster/generation.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/meta.h"
+#include "tessera/model/warning_codes.h"
 
 enum {
     CHECK_EVERY_MS = 5000,
@@ -118,12 +119,13 @@ static void show_damage(struct cluster *c, uint64_t host, const json_t *args)
     if (s == NULL) {
         return;
     }
-    const char *code = json_str_or(args, "code", "LOG_DAMAGED");
-    bool known = strcmp(code, "LOG_DAMAGED") == 0 || strcmp(code, "STATE_DAMAGED") == 0 ||
-                 strcmp(code, "STATE_DIVERGED") == 0 || strcmp(code, "HOST_TWICE") == 0 ||
-                 strcmp(code, "NEW_GENERATION") == 0;
+    const char *code = json_str_or(args, "code", WARNING_LOG_DAMAGED);
+    bool known = strcmp(code, WARNING_LOG_DAMAGED) == 0 ||
+                 strcmp(code, WARNING_STATE_DAMAGED) == 0 ||
+                 strcmp(code, WARNING_STATE_DIVERGED) == 0 ||
+                 strcmp(code, WARNING_HOST_TWICE) == 0 || strcmp(code, WARNING_NEW_GENERATION) == 0;
     json_auto_t *report = json_object();
-    json_set_str(report, "damage", known ? code : "LOG_DAMAGED");
+    json_set_str(report, "damage", known ? code : WARNING_LOG_DAMAGED);
     json_set_str(report, "damage_reason", json_str_or(args, "reason", ""));
     json_set_str(report, "version", json_str_or(args, "version", ""));
     host_report_keep(&s->report,
@@ -238,7 +240,8 @@ static void show_damage_without_leader(struct cluster_op *op)
     struct cluster *c = op->c;
     uint64_t raft_id = (uint64_t)json_int(op->args, "raft_id", 0);
     const char *code = json_str_or(op->args, "code", "");
-    bool damaged = strcmp(code, "LOG_DAMAGED") == 0 || strcmp(code, "STATE_DAMAGED") == 0;
+    bool damaged =
+        strcmp(code, WARNING_LOG_DAMAGED) == 0 || strcmp(code, WARNING_STATE_DAMAGED) == 0;
     if (damaged && cluster_leader_host(c) == 0 &&
         belonging_check_member(c, op->from, raft_id) == 0) {
         show_damage(c, op->from, op->args);
@@ -358,12 +361,12 @@ void rejoin_answer(struct cluster *c, struct host_seen *s, json_t *answer)
     const char *code = NULL, *reason = NULL;
     json_set_int(answer, "check", (int64_t)c->members->rejoin->check_index);
     if (s->report.damaged_records > 0) {
-        code = "STATE_DAMAGED";
+        code = WARNING_STATE_DAMAGED;
         reason = "records of the metadata store fail their checksum";
     } else if (has_diverged(c, s)) {
         count_states(c, &all, &agree, &differ);
         if (agree >= all / 2 + 1) {
-            code = "STATE_DIVERGED";
+            code = WARNING_STATE_DIVERGED;
             reason = "the metadata differs from that of the majority";
         }
     }
@@ -379,7 +382,7 @@ void rejoin_answered(struct cluster *c, json_t *answer)
     const json_t *rebuild = json_obj(answer, "rebuild");
     c->members->rejoin->check_index = (uint64_t)json_int(answer, "check", 0);
     if (rebuild != NULL && c->o.on_rebuild != NULL) {
-        c->o.on_rebuild(c->o.arg, json_str_or(rebuild, "code", "STATE_DAMAGED"),
+        c->o.on_rebuild(c->o.arg, json_str_or(rebuild, "code", WARNING_STATE_DAMAGED),
                         json_str_or(rebuild, "reason", ""));
     }
 }

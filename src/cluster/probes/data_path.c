@@ -357,7 +357,7 @@ static void warn_host(struct cluster *c, json_t *list, const struct hosts *hosts
             measured = loss.lost != 0 ? loss : measured;
         }
     }
-    struct warning w = {.code = "LINK_FAILS", .host = host->name};
+    struct warning w = {.code = WARNING_LINK_FAILS, .host = host->name};
     if (senders.size > 0 && measured.lost != 0) {
         w.reason = "packet_size";
         warning_add(list, w,

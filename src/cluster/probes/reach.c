@@ -422,7 +422,7 @@ static void warn_port(struct cluster *c, json_t *list, const struct hosts *hosts
         used = str_copy(by, sizeof(by), "the others"); /* without a leader, no reports come */
     }
     if (used > 0) {
-        warning_add(list, (struct warning){.code = "PORT_BLOCKED", .host = host->name},
+        warning_add(list, (struct warning){.code = WARNING_PORT_BLOCKED, .host = host->name},
                     "host %s runs, but %s cannot connect to it at %s", host->name, by, address);
     }
 }
@@ -431,7 +431,7 @@ static void warn_contact(struct cluster *c, json_t *list, const struct host *hos
                          enum reach_port port)
 {
     if (reach_port_missed(c, host->id, port)) {
-        warning_add(list, (struct warning){.code = "PORT_BLOCKED", .host = host->name},
+        warning_add(list, (struct warning){.code = WARNING_PORT_BLOCKED, .host = host->name},
                     "this host has joined, but cannot connect to host %s at %s", host->name,
                     port == REACH_DATA ? host->peer_address : host->raft_address);
     }

@@ -145,7 +145,7 @@ void capacity_warnings(const struct hosts *hosts, json_t *list)
             continue;
         }
         json_t *warning = warning_add(
-            list, (struct warning){.code = "REPLICAS_LOW", .reason = "near_full"},
+            list, (struct warning){.code = WARNING_REPLICAS_LOW, .reason = "near_full"},
             "the lost replicas of %s are not replaced: repair stops at the near-full line, so that "
             "there is still room for uploads",
             str_count(images, count, "image"));

@@ -101,10 +101,12 @@ static void warn_of_entries(struct meta_view *view, const char *pool, json_t *wa
     struct troubles t = {.pool = pool};
     note_entries(view, "\"error\"", true, &t);
     note_entries(view, "\"posted\"", false, &t);
-    warn_of_images(warnings, "CEPH_SNAPSHOT_MISSING", &t.missing,
+    warn_of_images(warnings, WARNING_CEPH_SNAPSHOT_MISSING, &t.missing,
                    "the Ceph pool no longer has the snapshot that was the only copy of");
-    warn_of_images(warnings, "CEPH_ONLY_COPY", &t.only_copy, "only the Ceph pool has the data of");
-    warn_of_images(warnings, "CEPH_COPY_FAILED", &t.failed, "the Ceph pool has no usable copy of");
+    warn_of_images(warnings, WARNING_CEPH_ONLY_COPY, &t.only_copy,
+                   "only the Ceph pool has the data of");
+    warn_of_images(warnings, WARNING_CEPH_COPY_FAILED, &t.failed,
+                   "the Ceph pool has no usable copy of");
 }
 
 /* The run of this pool that has ended last, or NULL. Their times sort as text. */
@@ -131,11 +133,11 @@ void ceph_status_add(struct meta_view *view, const char *pool, json_t *status, j
     json_set_str(ceph, "pool", pool);
     json_object_set_new(status, "ceph", ceph);
     if (run == NULL) {
-        warning_add(warnings, (struct warning){.code = "CEPH_NOT_SYNCED"},
+        warning_add(warnings, (struct warning){.code = WARNING_CEPH_NOT_SYNCED},
                     "`tessera ceph sync` has not run for the pool %s yet", pool);
     }
     if (strays > 0) {
-        warning_add(warnings, (struct warning){.code = "CEPH_STRAYS"},
+        warning_add(warnings, (struct warning){.code = WARNING_CEPH_STRAYS},
                     "the Ceph pool has %lld RBD image%s that this cluster does not manage", strays,
                     strays == 1 ? "" : "s");
     }

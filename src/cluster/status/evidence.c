@@ -83,7 +83,8 @@ void evidence_warnings(struct cluster *c, json_t *list, const struct hosts *host
         return;
     }
     json_t *warning = warning_add(
-        list, (struct warning){.code = "API_UNREACHABLE", .host = holder->name, .reason = "holder"},
+        list,
+        (struct warning){.code = WARNING_API_UNREACHABLE, .host = holder->name, .reason = "holder"},
         "host %s has the virtual IP, but no other host can connect to its API, and no client has "
         "lately",
         holder->name);
@@ -99,7 +100,7 @@ static bool checks_tokens(const struct host *entry, const json_t *warnings)
 {
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         const json_t *warning = json_array_get(warnings, i);
-        if (strcmp(json_str_or(warning, "code", ""), "KEYSTONE_UNREACHABLE") == 0 &&
+        if (strcmp(json_str_or(warning, "code", ""), WARNING_KEYSTONE_UNREACHABLE) == 0 &&
             strcmp(json_str_or(warning, "host", entry->name), entry->name) == 0 &&
             json_str(warning, "reason") == NULL) {
             return false;

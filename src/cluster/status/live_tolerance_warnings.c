@@ -137,9 +137,9 @@ static void warn_images(struct cluster *c, const struct tolerance *t, json_t *li
         enum image_lack lack;
         const char *code, *one, *many;
     } rows[] = {
-        {LACK_HOST, "IMAGES_UNAVAILABLE", "cannot be downloaded", "cannot be downloaded"},
-        {LACK_REPLICA, "REPLICAS_LOW", "has too few replicas", "have too few replicas"},
-        {LACK_ZONE, "FEW_ZONES", "is in too few zones", "are in too few zones"},
+        {LACK_HOST, WARNING_IMAGES_UNAVAILABLE, "cannot be downloaded", "cannot be downloaded"},
+        {LACK_REPLICA, WARNING_REPLICAS_LOW, "has too few replicas", "have too few replicas"},
+        {LACK_ZONE, WARNING_FEW_ZONES, "is in too few zones", "are in too few zones"},
     };
     for (size_t i = 0; i < array_len(rows); i++) {
         struct lacking l = find_lacking(t, rows[i].lack);
@@ -165,7 +165,7 @@ static void warn_service(const struct tolerance *t, json_t *list)
         return;
     }
     add_hosts(&names, "", t, t->serving);
-    status_warn(list, "NO_HOST_IN_SERVICE", "every running image host is in maintenance: %s",
+    status_warn(list, WARNING_NO_HOST_IN_SERVICE, "every running image host is in maintenance: %s",
                 names.data != NULL ? names.data : "");
 }
 
@@ -176,13 +176,14 @@ static void warn_two_voters(struct cluster *c, const struct tolerance *t, json_t
         if (error != NULL && t->count == 2) {
             warning_add(
                 list,
-                (struct warning){.code = "EVEN_VOTERS", .host = t->hosts[i].name, .detail = error},
+                (struct warning){
+                    .code = WARNING_EVEN_VOTERS, .host = t->hosts[i].name, .detail = error},
                 "2 voters: host %s cannot take over automatically until its fence_hook works: %s",
                 t->hosts[i].name, error);
             return;
         }
     }
-    status_warn(list, "EVEN_VOTERS", "2 voters: %s",
+    status_warn(list, WARNING_EVEN_VOTERS, "2 voters: %s",
                 (t->voters & ~t->hands_over) == 0 ? "changes stop if one of them crashes"
                                                   : "changes need both hosts");
 }
@@ -194,19 +195,19 @@ static void warn_voters(struct cluster *c, const struct tolerance *t, json_t *li
     bool fenced = (t->voters & ~t->fences) == 0;
     bool passing = host_set_size(t->up) == t->count && t->joining != 0;
     if (voters == 2 && t->count > 2 && !passing) {
-        status_warn(list, "EVEN_VOTERS",
+        status_warn(list, WARNING_EVEN_VOTERS,
                     "2 voters: changes need both of them until a third host has a vote; start the "
                     "other hosts, or remove those that are gone for good");
     } else if (voters == 2 && !fenced) {
         warn_two_voters(c, t, list);
     } else if (voters > 2 && voters % 2 == 0 && !passing) {
-        status_warn(list, "EVEN_VOTERS",
+        status_warn(list, WARNING_EVEN_VOTERS,
                     "%u voters: an odd number tolerates as many failures with one host fewer",
                     voters);
     }
     uint64_t zone = t->joining == 0 ? tolerance_decisive_zone(t) : 0;
     if (zone != 0) {
-        status_warn(list, "ZONE_HAS_MAJORITY",
+        status_warn(list, WARNING_ZONE_HAS_MAJORITY,
                     "zone %s has %u of the %u votes, so changes are refused if it fails",
                     t->hosts[__builtin_ctzll(zone)].zone, host_set_size(zone & t->voters), voters);
     }
@@ -218,10 +219,10 @@ static void warn_settings(struct cluster *c, const struct tolerance *t, json_t *
     char text[COUNT_TEXT];
     (void)str_count(text, hosts, "image host");
     if (hosts < t->replicas && !setup_is_complete_pair(c, t)) {
-        status_warn(list, "FEW_IMAGE_HOSTS", "%s for %u wanted replicas%s", text, t->replicas,
+        status_warn(list, WARNING_FEW_IMAGE_HOSTS, "%s for %u wanted replicas%s", text, t->replicas,
                     t->leaving != 0 ? ", without those that are drained" : "");
     } else if (t->replicas == 1 && hosts > 1 && c->o.write_replicas > 1 && c->o.replicas > 1) {
-        status_warn(list, "ONE_REPLICA",
+        status_warn(list, WARNING_ONE_REPLICA,
                     "images get one replica, as was set for a single host, but there are %s now",
                     text);
     }

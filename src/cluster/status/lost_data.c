@@ -156,7 +156,7 @@ static bool tell_image(void *arg, const struct meta_text *record)
     }
     json_auto_t *image = json_parse_members(record->text, record->size, members);
     image_name_shown(record, name);
-    warning_add_parts(t->list, (struct warning){.code = "DATA_LOST"},
+    warning_add_parts(t->list, (struct warning){.code = WARNING_DATA_LOST},
                       json_pack("[s,o,s]",
                                 soft_delete_marks(image) ? "the deleted image " : "image ",
                                 warning_image_part(json_str_or(image, "id", "?"), name),
@@ -202,7 +202,7 @@ void lost_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
         meta_view_close(view);
     }
     if (t.more || (!t.skipped && count > (int64_t)json_object_size(names))) {
-        status_warn(list, "DATA_LOST",
+        status_warn(list, WARNING_DATA_LOST,
                     "more images are damaged in the same way, at least %lld in all",
                     (long long)(count > IMAGES_TOLD ? count : IMAGES_TOLD + 1));
     }

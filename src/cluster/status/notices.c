@@ -25,7 +25,7 @@ bool notices_disk_failed(const struct host_report *report)
 {
     for (size_t i = 0; report->stopped && i < json_array_size(report->notices); i++) {
         const json_t *notice = json_array_get(report->notices, i);
-        if (strcmp(json_str_or(notice, "code", ""), "DISK_ERRORS") == 0) {
+        if (strcmp(json_str_or(notice, "code", ""), WARNING_DISK_ERRORS) == 0) {
             return true;
         }
     }

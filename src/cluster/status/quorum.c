@@ -64,8 +64,8 @@ enum quorum quorum_assess(struct cluster *c, const struct consensus_status *st,
 bool quorum_lacks_damaged(const struct host_report *report)
 {
     return !report->own && report->damage != NULL &&
-           (strcmp(report->damage, "LOG_DAMAGED") == 0 ||
-            strcmp(report->damage, "STATE_DAMAGED") == 0);
+           (strcmp(report->damage, WARNING_LOG_DAMAGED) == 0 ||
+            strcmp(report->damage, WARNING_STATE_DAMAGED) == 0);
 }
 
 /* The advice follows the checks of members/takeover.c, so that its command is not refused. */
@@ -136,7 +136,7 @@ static void warn_own_disk(struct cluster *c, json_t *list)
     char other[64];
     pair_other_name(c, other);
     json_t *warning = warning_add(
-        list, (struct warning){.code = "NO_QUORUM", .reason = "failed_disk"},
+        list, (struct warning){.code = WARNING_NO_QUORUM, .reason = "failed_disk"},
         "this host's disk has failed, so it can neither vote nor hand its vote over: changes are "
         "refused");
     json_object_set_new(warning, "remedy",
@@ -149,7 +149,7 @@ static void warn_lost(struct cluster *c, json_t *list)
 {
     static const char text[] = "no majority of voters can be reached: changes are refused";
     const struct consensus_pair *pair = pair_facts(c);
-    struct warning w = {.code = "NO_QUORUM"};
+    struct warning w = {.code = WARNING_NO_QUORUM};
     char other[64];
     pair_other_name(c, other);
     if (pair->other == 0 && endpoint_seen(c->o.endpoint) == ADDRESS_BORROWED) {
@@ -188,15 +188,16 @@ void quorum_warnings(struct cluster *c, enum quorum quorum, const struct toleran
 {
     unsigned voters = host_set_size(t->voters), up = host_set_size(t->voters & t->up);
     if (quorum == QUORUM_AWAITED) {
-        status_warn(list, "STARTING", "%s", quorum_describe(quorum));
+        status_warn(list, WARNING_STARTING, "%s", quorum_describe(quorum));
     } else if (quorum == QUORUM_NO_ROOM) {
-        status_warn(list, "NO_ROOM", "%s: changes are refused until there is room",
+        status_warn(list, WARNING_NO_ROOM, "%s: changes are refused until there is room",
                     quorum_describe(quorum));
     } else if (quorum == QUORUM_LOST) {
         warn_lost(c, list);
     } else if (quorum == QUORUM_LEFT) {
         warn_own_disk(c, list);
     } else if (quorum == QUORUM_HELD && voters >= 3 && up <= voters / 2 + 1 && up < voters) {
-        status_warn(list, "QUORUM_AT_RISK", "the cluster loses quorum if one more voter fails");
+        status_warn(list, WARNING_QUORUM_AT_RISK,
+                    "the cluster loses quorum if one more voter fails");
     }
 }

@@ -389,7 +389,7 @@ static void warn_of_unprotected(const json_t *run, json_t *list)
     for (size_t i = 0; i < json_array_size(counts); i++) {
         const json_t *count = json_array_get(counts, i);
         char images[COUNT_TEXT];
-        struct warning w = {.code = "IMAGES_UNPROTECTED",
+        struct warning w = {.code = WARNING_IMAGES_UNPROTECTED,
                             .reason = json_str(run, "kind"),
                             .detail = json_str(count, "why")};
         if (!json_bool(count, "expected", false)) {
@@ -407,7 +407,7 @@ void runs_warnings(const json_t *runs, json_t *list)
         const char *error = json_str(run, "error"), *good = json_str(run, "good_at");
         const char *id = json_str(run, "id"), *subject = json_str(run, "subject");
         const char *last = good != NULL ? "the last good run began at " : "no run was good yet";
-        struct warning w = {.code = error != NULL ? "RUN_FAILED" : "RUN_OVERDUE",
+        struct warning w = {.code = error != NULL ? WARNING_RUN_FAILED : WARNING_RUN_OVERDUE,
                             .reason = json_str(run, "kind"),
                             .detail = error};
         good = good != NULL ? good : "";

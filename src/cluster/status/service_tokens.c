@@ -71,7 +71,7 @@ void service_tokens_warn(struct cluster *c, json_t *list)
         lock(lapse);
         memcpy(address, lapse->address, sizeof(address));
         unlock(lapse);
-        warning_add(list, (struct warning){.code = "CEPH_NO_SERVICE_TOKEN"},
+        warning_add(list, (struct warning){.code = WARNING_CEPH_NO_SERVICE_TOKEN},
                     "a client at %s, probably %s, has asked for an image in Ceph without a valid "
                     "service token",
                     address, names[i]);

@@ -17,6 +17,7 @@
 #include "cluster/status/status.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/model/warning_codes.h"
 
 enum {
     UPDATE_EVERY_MS = 2000,
@@ -123,8 +124,8 @@ static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
         .room = room.state,
         .metadata_full = metadata_space_refuses(c),
         .hosts = host_set_size(t->image_hosts & t->up),
-        .hosts_unreachable = count_warnings(warnings, "API_UNREACHABLE"),
-        .data_lost = count_warnings(warnings, "DATA_LOST") > 0,
+        .hosts_unreachable = count_warnings(warnings, WARNING_API_UNREACHABLE),
+        .data_lost = count_warnings(warnings, WARNING_DATA_LOST) > 0,
     };
     if (facts.address == ADDRESS_NONE) {
         facts.full_host_in_use = (t->image_hosts & t->up & ~t->writable) != 0;

@@ -12,6 +12,7 @@
 #include "tessera/cluster/generation.h"
 #include "tessera/meta/settings.h"
 #include "tessera/sys/http_client.h"
+#include "tessera/model/warning_codes.h"
 
 /* Takes the reference to @text. An item that is done has no command. */
 static json_t *item(const char *name, json_t *text, const char *command)
@@ -89,7 +90,7 @@ static json_t *address_item(struct cluster *c, const json_t *status)
         return item("address", json_string("Clients have no address that outlives a host."),
                     set_virtual_ip);
     }
-    const json_t *fails = warning_of(status, "VIRTUAL_IP_FAILS");
+    const json_t *fails = warning_of(status, WARNING_VIRTUAL_IP_FAILS);
     if (fails != NULL) {
         return item("address",
                     json_sprintf("Not every image host can take the virtual IP %s (%s).", ip,

@@ -176,28 +176,28 @@ static void warn_host(struct cluster *c, json_t *list, const struct hosts *hosts
     const char *name = host->name;
     int64_t sync_ms = report->sync_ms;
     if (sync_ms >= SYNC_SLOW_MS) {
-        warning_add(list, (struct warning){.code = "FSYNC_SLOW", .host = name},
+        warning_add(list, (struct warning){.code = WARNING_FSYNC_SLOW, .host = name},
                     "writes to the log of host %s take %lld ms", name, (long long)sync_ms);
     }
     if (report->verdicts[VERDICT_BEHIND] && report->disk_full == NULL &&
         !reach_blocked(c, hosts, host->id)) {
-        warning_add(list, (struct warning){.code = "HOST_SLOW", .host = name},
+        warning_add(list, (struct warning){.code = WARNING_HOST_SLOW, .host = name},
                     "host %s answers, but is more than %d s behind", name, BEHIND_MS / 1000);
     }
     int64_t skew_ms = report->clock_skew_ms;
     if (skew_ms != 0) {
-        warning_add(list, (struct warning){.code = "CLOCK_SKEW", .host = name},
+        warning_add(list, (struct warning){.code = WARNING_CLOCK_SKEW, .host = name},
                     "the clock of host %s is %lld.%lld s %s the others'", name,
                     llabs(skew_ms) / 1000, llabs(skew_ms) % 1000 / 100,
                     skew_ms > 0 ? "ahead of" : "behind");
     }
     if (report->verdicts[VERDICT_UNREACHABLE]) {
-        warning_add(list, (struct warning){.code = "API_UNREACHABLE", .host = name},
+        warning_add(list, (struct warning){.code = WARNING_API_UNREACHABLE, .host = name},
                     "the other hosts cannot connect to the API of host %s", name);
     }
     if (report->verdicts[VERDICT_TWICE]) {
         warning_add(
-            list, (struct warning){.code = "HOST_TWICE", .host = name},
+            list, (struct warning){.code = WARNING_HOST_TWICE, .host = name},
             "a second process runs, or ran just now, with the identity of host %s: a copy of"
             " its data_dir was started; it is refused",
             name);
@@ -206,13 +206,13 @@ static void warn_host(struct cluster *c, json_t *list, const struct hosts *hosts
     int64_t days = (expires - loop_wall_us(c->o.loop) / 1000000) / DAY_S;
     if (expires > 0 && days < CERT_SOON_DAYS) {
         char text[COUNT_TEXT];
-        warning_add(
-            list,
-            (struct warning){.code = "CERT_EXPIRES", .host = name, .reason = "host_certificate"},
-            "host %s: its certificate %s %s%s, and could not be renewed: its log "
-            "says why",
-            name, days < 0 ? "expired" : "expires in", str_count(text, llabs(days), "day"),
-            days < 0 ? " ago" : "");
+        warning_add(list,
+                    (struct warning){
+                        .code = WARNING_CERT_EXPIRES, .host = name, .reason = "host_certificate"},
+                    "host %s: its certificate %s %s%s, and could not be renewed: its log "
+                    "says why",
+                    name, days < 0 ? "expired" : "expires in", str_count(text, llabs(days), "day"),
+                    days < 0 ? " ago" : "");
     }
 }
 
@@ -251,7 +251,8 @@ static void warn_settings(struct cluster *c, json_t *list, const struct host *ho
     }
     if (text.size > 0) {
         warning_add(
-            list, (struct warning){.code = "SETTINGS_DIFFER", .host = host->name, .detail = first},
+            list,
+            (struct warning){.code = WARNING_SETTINGS_DIFFER, .host = host->name, .detail = first},
             "host %s and the leader, host %s, have different settings: %s", host->name,
             leader->name, text.data);
     }
@@ -279,11 +280,12 @@ void symptoms_warnings(struct cluster *c, json_t *list, const struct hosts *host
     reach_warnings(c, list, hosts);
     notices_warnings(c, list, hosts);
     if (flapping(c, hosts)) {
-        status_warn(list, "LEADER_FLAPPING", "more than %d changes of leader within %d minutes",
-                    FLAPPING_CHANGES, FLAPPING_MS / 60000);
+        status_warn(list, WARNING_LEADER_FLAPPING,
+                    "more than %d changes of leader within %d minutes", FLAPPING_CHANGES,
+                    FLAPPING_MS / 60000);
     }
     if (belonging_removed(c)) {
-        status_warn(list, "HOST_REMOVED",
+        status_warn(list, WARNING_HOST_REMOVED,
                     "this host was removed, or has the disk of an earlier "
                     "incarnation: run `tessera host reset` and join again");
     }

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cluster/status/service.h"
-#include "cluster/status/warning_codes.h"
+#include "cluster/status/warning_advice.h"
 #include "tessera/base/assert.h"
 
 #define SEVERITY_TEXT_WARNING "warning"

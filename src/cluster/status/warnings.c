@@ -25,7 +25,7 @@
 #include "cluster/fitness/live_tolerance.h"
 #include "cluster/status/service_watch.h"
 #include "cluster/status/symptoms.h"
-#include "cluster/status/warning_codes.h"
+#include "cluster/status/warning_advice.h"
 #include "cluster/status/warnings.h"
 #include "tessera/base/str.h"
 #include "tessera/model/warning.h"
@@ -55,16 +55,17 @@ static void warn_disk(json_t *list, const struct host *host)
     int64_t available = host->available_bytes;
     int64_t total = host->total_bytes;
     if (full == NULL && available == 0 && disks_all_closed(host)) {
-        json_t *warning = warning_add(
-            list,
-            (struct warning){.code = "DISK_NEARFULL", .host = host->name, .reason = "no_disk"},
-            "host %s has no disk for new data: it waits for a volume (see "
-            "docs/volumes.md), or its disks are drained",
-            host->name);
+        json_t *warning =
+            warning_add(list,
+                        (struct warning){
+                            .code = WARNING_DISK_NEARFULL, .host = host->name, .reason = "no_disk"},
+                        "host %s has no disk for new data: it waits for a volume (see "
+                        "docs/volumes.md), or its disks are drained",
+                        host->name);
         json_set_str(warning, "remedy",
                      "Bring back its disk or volume, or add one: see docs/disks.md.");
     } else if (full == NULL && available >= 0 && available < total / 10 && !disks_limited(host)) {
-        warning_add(list, (struct warning){.code = "DISK_NEARFULL", .host = host->name},
+        warning_add(list, (struct warning){.code = WARNING_DISK_NEARFULL, .host = host->name},
                     "host %s has %lld of %lld MiB left", host->name, (long long)(available >> 20),
                     (long long)(total >> 20));
     }
@@ -72,12 +73,12 @@ static void warn_disk(json_t *list, const struct host *host)
         disk = REPORT_DISK_OK; /* the summary is all that a host of an older version reports */
     }
     if (disk == REPORT_DISK_GONE) {
-        warning_add(list, (struct warning){.code = "DISK_GONE", .host = host->name},
+        warning_add(list, (struct warning){.code = WARNING_DISK_GONE, .host = host->name},
                     "host %s: its image directory is not there, or another disk is in its place: "
                     "it stores nothing until it is back",
                     host->name);
     } else if (disk != REPORT_DISK_OK && !report->stopped) { /* else a notice says more */
-        warning_add(list, (struct warning){.code = "DISK_ERRORS", .host = host->name},
+        warning_add(list, (struct warning){.code = WARNING_DISK_ERRORS, .host = host->name},
                     "host %s: its image directory is read-only, or its disk fails: it stores "
                     "nothing",
                     host->name);
@@ -86,21 +87,23 @@ static void warn_disk(json_t *list, const struct host *host)
         return; /* it has no room either, but freeing some would not help */
     }
     if (full != NULL && report->no_inodes) {
-        warning_add(list,
-                    (struct warning){.code = "DISK_FULL", .host = host->name, .reason = "inodes"},
-                    "the disk of host %s has no free inodes (df -i): too many files are on it, and "
-                    "the host accepts no changes",
-                    host->name);
+        warning_add(
+            list,
+            (struct warning){.code = WARNING_DISK_FULL, .host = host->name, .reason = "inodes"},
+            "the disk of host %s has no free inodes (df -i): too many files are on it, and "
+            "the host accepts no changes",
+            host->name);
     } else if (full != NULL) {
-        warning_add(list, (struct warning){.code = "DISK_FULL", .host = host->name},
+        warning_add(list, (struct warning){.code = WARNING_DISK_FULL, .host = host->name},
                     "host %s has no room for its %s: it accepts no changes", host->name, full);
     }
     if (metadata_space_short(report)) {
-        warning_add(
-            list,
-            (struct warning){.code = "DISK_FULL", .host = host->name, .reason = "metadata_map"},
-            "the metadata store of host %s uses %lld of %lld MiB: no new images", host->name,
-            (long long)(report->map_used >> 20), (long long)(report->map_bytes >> 20));
+        warning_add(list,
+                    (struct warning){
+                        .code = WARNING_DISK_FULL, .host = host->name, .reason = "metadata_map"},
+                    "the metadata store of host %s uses %lld of %lld MiB: no new images",
+                    host->name, (long long)(report->map_used >> 20),
+                    (long long)(report->map_bytes >> 20));
     }
 }
 
@@ -112,7 +115,7 @@ static void warn_data(json_t *list, const struct host *host)
     bool can_fetch = report->disk == REPORT_DISK_OK && report->disk_full == NULL;
     if (missing > 0 && can_fetch && !disks_awaited(report)) {
         char replicas[COUNT_TEXT];
-        warning_add(list, (struct warning){.code = "REPLICAS_LOW", .host = host->name},
+        warning_add(list, (struct warning){.code = WARNING_REPLICAS_LOW, .host = host->name},
                     "host %s is still fetching %s", host->name,
                     str_count(replicas, missing, "replica"));
     }
@@ -124,17 +127,17 @@ static void warn_data(json_t *list, const struct host *host)
                                                                 : "rebuilt"});
     }
     if (report->damaged_records > 0) {
-        warning_add(list, (struct warning){.code = "STATE_DAMAGED", .host = host->name},
+        warning_add(list, (struct warning){.code = WARNING_STATE_DAMAGED, .host = host->name},
                     "host %s found damaged records in its metadata store", host->name);
     }
     if (report->verdicts[VERDICT_DIVERGED]) {
-        warning_add(list, (struct warning){.code = "STATE_DIVERGED", .host = host->name},
+        warning_add(list, (struct warning){.code = WARNING_STATE_DIVERGED, .host = host->name},
                     "the metadata of host %s differs from the leader's at the same index",
                     host->name);
     }
     int64_t bad = report->bad_chunks;
     if (bad > 0 && !report->bad_chunks_old) {
-        warning_add(list, (struct warning){.code = "CHUNK_BAD", .host = host->name},
+        warning_add(list, (struct warning){.code = WARNING_CHUNK_BAD, .host = host->name},
                     "host %s has quarantined damaged chunks: %lld since its start, the last one "
                     "within a day",
                     host->name, (long long)bad);
@@ -151,7 +154,7 @@ static void warn_maintenance(struct cluster *c, json_t *list, const struct host 
     }
     int64_t ms = (loop_wall_us(c->o.loop) - since) / 1000;
     if (ms >= (int64_t)c->o.repair_after_ms * MAINTENANCE_LONG) {
-        warning_add(list, (struct warning){.code = "MAINTENANCE_LONG", .host = host->name},
+        warning_add(list, (struct warning){.code = WARNING_MAINTENANCE_LONG, .host = host->name},
                     "host %s has been in maintenance since %s", host->name,
                     json_str_or(host->json, "maintenance_since", "?"));
     }
@@ -177,7 +180,7 @@ static void advise_down(struct cluster *c, const struct host *host, json_t *warn
 /* @known: whether this host can know by now which hosts are up. */
 static void warn_host(struct cluster *c, json_t *list, const struct host *host, bool known)
 {
-    const char *code = host->role == HOST_IMAGE ? "HOST_DOWN" : "WITNESS_DOWN";
+    const char *code = host->role == HOST_IMAGE ? WARNING_HOST_DOWN : WARNING_WITNESS_DOWN;
     if (known && host->state != HOST_UP && belonging_runs_separately(c, host->name)) {
         json_t *warning =
             warning_add(list, (struct warning){.code = code, .host = host->name},
@@ -203,11 +206,11 @@ static void warn_uploads(struct cluster *c, json_t *list)
     char hosts[COUNT_TEXT];
     (void)str_count(hosts, (int64_t)room.needed, "host");
     if (room.state == ROOM_NONE) {
-        status_warn(list, "DISK_NEARFULL",
+        status_warn(list, WARNING_DISK_NEARFULL,
                     "no image can be uploaded: it needs room on %s, and there is room on %zu",
                     hosts, room.with_more);
     } else if (room.state == ROOM_LITTLE) {
-        status_warn(list, "DISK_NEARFULL",
+        status_warn(list, WARNING_DISK_NEARFULL,
                     "images of more than %lld MiB cannot be uploaded: they need room on %s, and "
                     "there is room on %zu",
                     (long long)(room.bytes >> 20), hosts, room.with_more);
@@ -266,7 +269,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
     hosts_auto_t *hosts = hosts_to_assess(c, all);
     bool known = quorum != QUORUM_AWAITED;
     if (records == NULL) {
-        status_warn(list, "STATE_DAMAGED",
+        status_warn(list, WARNING_STATE_DAMAGED,
                     "%s on this host, so the state of the cluster is unknown", hosts_unreadable);
     }
     hosts_each(host, hosts) {
@@ -298,11 +301,11 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
         c->o.warn(c->o.arg, list);
     }
     if (!joined && json_array_size(list) == 0) {
-        status_warn(list, "STARTING",
+        status_warn(list, WARNING_STARTING,
                     "this host has just joined and waits for another host to connect to it");
     }
     if (quorum == QUORUM_LOST || quorum == QUORUM_NO_ROOM) {
-        warning_codes_defer(list);
+        warning_advice_defer(list);
     }
     struct service service = service_watch_update(c, quorum, o, hosts, list);
     json_set_str(out, "health", health_name(warning_explain(list), &service, quorum));

@@ -151,7 +151,7 @@ static const char *assess(const struct cert_use *u, int64_t now_s, char out[TEXT
     what_text(u, what, sizeof(what));
     if (u->facts.trouble[0] != '\0' && !u->facts.mild) {
         (void)snprintf(out, TEXT, "%s is refused: %s", what, u->facts.trouble);
-        return "CERT_INVALID";
+        return WARNING_CERT_INVALID;
     }
     if (from_s > now_s) {
         time_format_seconds(from_s * 1000000, when);
@@ -160,13 +160,13 @@ static const char *assess(const struct cert_use *u, int64_t now_s, char out[TEXT
                        u->setting != NULL ? "Use one that is already valid"
                                           : "A clock was ahead when it was made: wait, or set "
                                             "api_cert_file to one of your own");
-        return "CERT_INVALID";
+        return WARNING_CERT_INVALID;
     }
     int64_t days = (until_s - now_s) / DAY_S;
     char left[COUNT_TEXT];
     if (days >= SOON_DAYS && u->facts.mild) {
         (void)snprintf(out, TEXT, "%s: %s", what, u->facts.trouble);
-        return "CERT_INVALID";
+        return WARNING_CERT_INVALID;
     }
     if (days >= SOON_DAYS) {
         return NULL;
@@ -179,7 +179,7 @@ static const char *assess(const struct cert_use *u, int64_t now_s, char out[TEXT
                        str_count(left, days, "day"), when, u->remedy,
                        days < NOW_DAYS ? " now" : "");
     }
-    return "CERT_EXPIRES";
+    return WARNING_CERT_EXPIRES;
 }
 
 int cert_uses_refuse(const struct daemon *d, const struct cert_uses *next, struct err *err)

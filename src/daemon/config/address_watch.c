@@ -67,9 +67,9 @@ void address_watch_warn(struct daemon *d, json_t *list)
         look_at_advertised(d);
     }
     if (w->lost[0] != '\0') {
-        warning_add_detail(
-            list,
-            (struct warning){.code = "ADDRESS_LOST", .host = d->files.me.name, .detail = w->lost});
+        warning_add_detail(list, (struct warning){.code = WARNING_ADDRESS_LOST,
+                                                  .host = d->files.me.name,
+                                                  .detail = w->lost});
     }
 }
 
@@ -82,7 +82,7 @@ static bool has_lost_address(const json_t *warnings, const char *host)
 {
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         const json_t *warning = json_array_get(warnings, i);
-        if (has_code(warning, "ADDRESS_LOST") &&
+        if (has_code(warning, WARNING_ADDRESS_LOST) &&
             strcmp(json_str_or(warning, "host", ""), host) == 0) {
             return true;
         }
@@ -96,7 +96,8 @@ void address_watch_explain(const struct daemon *d, json_t *warnings)
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         json_t *warning = json_array_get(warnings, i);
         const char *host = json_str_or(warning, "host", "");
-        if (!has_code(warning, "PORT_BLOCKED") && !has_code(warning, "API_UNREACHABLE")) {
+        if (!has_code(warning, WARNING_PORT_BLOCKED) &&
+            !has_code(warning, WARNING_API_UNREACHABLE)) {
             continue;
         }
         if (has_lost_address(warnings, host)) {

@@ -343,9 +343,9 @@ static void warn_unused(const struct daemon *d, json_t *warnings, const char *na
 {
     char text[2 * ERR_MSG_SIZE];
     (void)snprintf(text, sizeof(text), "it does not use the cluster's value of %s: %s", name, why);
-    warning_add_detail(
-        warnings,
-        (struct warning){.code = "SETTING_NOT_USED", .host = d->files.me.name, .detail = text});
+    warning_add_detail(warnings, (struct warning){.code = WARNING_SETTING_NOT_USED,
+                                                  .host = d->files.me.name,
+                                                  .detail = text});
 }
 
 void stored_warn(const struct daemon *d, json_t *warnings)
@@ -376,7 +376,7 @@ void stored_warn(const struct daemon *d, json_t *warnings)
         }
     }
     if (held.size > 0 && !d->files.lineage.drill) {
-        warning_add(warnings, (struct warning){.code = "SETTINGS_HELD"},
+        warning_add(warnings, (struct warning){.code = WARNING_SETTINGS_HELD},
                     "the restore holds back settings that act outside the cluster: %s", held.data);
     }
 }

@@ -22,6 +22,7 @@
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/events.h"
+#include "tessera/model/warning_codes.h"
 
 /* --- beginning ------------------------------------------------------------------------------ */
 
@@ -248,7 +249,7 @@ void fork_warn(const struct daemon *d, json_t *warnings)
     const struct lineage *l = &d->files.lineage;
     char when[TIME_TEXT], hosts[COUNT_TEXT], names[120] = "", text[2 * ERR_MSG_SIZE];
     if (l->drill) {
-        warn(warnings, "DRILL",
+        warn(warnings, WARNING_DRILL,
              "this cluster was restored from a backup as a drill: it leaves Keystone's catalog, "
              "webhooks, the endpoint hook and the virtual IP alone");
         return;
@@ -265,5 +266,5 @@ void fork_warn(const struct daemon *d, json_t *warnings)
                    : l->list[0].rollback ? "found to have two histories"
                                          : "recovered",
                    when, str_count(hosts, (int64_t)count, "host"), names);
-    warn(warnings, "NEW_GENERATION", text);
+    warn(warnings, WARNING_NEW_GENERATION, text);
 }

@@ -270,7 +270,7 @@ void meet_warn(const struct daemon *d, json_t *warnings)
         if (s->last_ms - s->first_ms >= WARN_AFTER_MS && now - s->last_ms < FORGET_MS) {
             const char *address =
                 reload_current(d)->virtual_ip.count > 0 ? "; both may have the virtual IP" : "";
-            struct warning w = {.code = "GENERATION_SPLIT", .host = d->files.me.name};
+            struct warning w = {.code = WARNING_GENERATION_SPLIT, .host = d->files.me.name};
             (void)json_set_str(warning_add(warnings, w, "%s%s", s->text, address), "separate_host",
                                s->name);
         }

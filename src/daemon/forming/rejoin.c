@@ -32,6 +32,7 @@
 #include "tessera/sys/built.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/expiry.h"
+#include "tessera/model/warning_codes.h"
 
 enum {
     ASK_TIMEOUT_MS = 12000, /* a command may take 10 s */
@@ -352,8 +353,8 @@ void rejoin_heard_of(struct rejoin *r, const struct generation_statement *follow
     (void)snprintf(r->why, r->why_size, "%s%s: %s. %s: %.200s",
                    follow != NULL ? ""
                                   : "To join the other cluster, run `tessera cluster join TOKEN`. ",
-                   follow != NULL ? "NEW_GENERATION" : "GENERATION_SPLIT", text, d->damage.code,
-                   d->damage.reason);
+                   follow != NULL ? WARNING_NEW_GENERATION : WARNING_GENERATION_SPLIT, text,
+                   d->damage.code, d->damage.reason);
     if (follow == NULL) {
         return;
     }

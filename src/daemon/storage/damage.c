@@ -29,6 +29,7 @@
 #include "tessera/sys/notify.h"
 #include "tessera/sys/signal.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/model/warning_codes.h"
 
 enum { KEPT = 3, NOTE_MAX = 16 * 1024, NAME_BYTES = 64 };
 
@@ -47,7 +48,7 @@ int damage_load(const char *data_dir, struct damage *out)
     }
     json_auto_t *note = json_parse(text, size);
     /* An unreadable note still says that there is damage. */
-    (void)str_copy(out->code, sizeof(out->code), json_str_or(note, "code", "LOG_DAMAGED"));
+    (void)str_copy(out->code, sizeof(out->code), json_str_or(note, "code", WARNING_LOG_DAMAGED));
     (void)str_copy(out->reason, sizeof(out->reason),
                    json_str_or(note, "reason", "damage.json cannot be read"));
     (void)str_copy(out->nonce, sizeof(out->nonce), json_str_or(note, "nonce", ""));
@@ -111,7 +112,7 @@ void damage_rebuild(struct daemon *d, const char *code, const char *reason, bool
 void damage_follow(struct daemon *d, const struct generation_statement *other, const char *reason)
 {
     struct damage note;
-    damage_set(&note, "NEW_GENERATION", reason);
+    damage_set(&note, WARNING_NEW_GENERATION, reason);
     note.follows = true;
     note.lineage = other->lineage;
     note.contact = other->contact;
@@ -229,7 +230,7 @@ int damage_finish(struct daemon *d, uint64_t raft_id)
 {
     d->files.me.raft_id = raft_id;
     d->files.discard = true;
-    if (strcmp(d->damage.code, "NEW_GENERATION") != 0) { /* otherwise no disk needs a check */
+    if (strcmp(d->damage.code, WARNING_NEW_GENERATION) != 0) { /* otherwise no disk needs a check */
         (void)str_copy(d->files.rebuilt_code, sizeof(d->files.rebuilt_code), d->damage.code);
         (void)str_copy(d->files.rebuilt_reason, sizeof(d->files.rebuilt_reason), d->damage.reason);
     }

@@ -9,6 +9,7 @@
 #include "tessera/base/need.h"
 #include "tessera/consensus.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/model/warning_codes.h"
 
 enum {
     META_RESERVE = 16 * 1024 * 1024 /* with less free space, changes wait until there is more */
@@ -19,7 +20,7 @@ int facts_open_meta(struct daemon *d, struct err *err)
     char path[PATH_BYTES];
     struct kv *kv = NULL;
     path_join(path, d->cfg.data_dir, "meta");
-    damage_set(&d->damage, "STATE_DAMAGED", "");
+    damage_set(&d->damage, WARNING_STATE_DAMAGED, "");
     int rv = fs_mkdirs(fs_real(), path);
     if (rv == 0) {
         rv = kv_lmdb_open(path, (uint64_t)d->cfg.metadata_map_bytes, meta_databases,
@@ -134,8 +135,8 @@ static void on_fatal(void *arg, int code, const char *reason)
 {
     struct daemon *d = arg;
     if (code == TSR_ECORRUPT && rejoin_possible(d)) {
-        damage_rebuild(d, meta_damaged(d->meta) > 0 ? "STATE_DAMAGED" : "LOG_DAMAGED", reason,
-                       false);
+        damage_rebuild(d, meta_damaged(d->meta) > 0 ? WARNING_STATE_DAMAGED : WARNING_LOG_DAMAGED,
+                       reason, false);
     }
     if (code == TSR_EIO && disk_wait_begin(d)) {
         return;
@@ -182,7 +183,7 @@ int facts_open_consensus(struct daemon *d, struct err *err)
 {
     char path[PATH_BYTES];
     path_join(path, d->cfg.data_dir, "raft");
-    damage_set(&d->damage, "LOG_DAMAGED", "");
+    damage_set(&d->damage, WARNING_LOG_DAMAGED, "");
     int rv = prepare_raft(d, path, err);
     if (rv == 0) {
         rv = consensus_begin(fs_real(), path, &d->life.starts);

@@ -25,6 +25,7 @@
 #include "tessera/sys/kv_fence.h"
 #include "tessera/sys/fs.h"
 #include "tessera/sys/kv.h"
+#include "tessera/model/warning_codes.h"
 
 enum { BELIEVED_S = 3600, NOTE_MAX = 4096, READ_BYTES = 256 * 1024 };
 
@@ -152,7 +153,8 @@ static void check_index(const char *data_dir)
 /* Other codes mean that whole files are in the wrong place. */
 static bool of_files(const struct damage *damage)
 {
-    return strcmp(damage->code, "STATE_DAMAGED") == 0 || strcmp(damage->code, "LOG_DAMAGED") == 0;
+    return strcmp(damage->code, WARNING_STATE_DAMAGED) == 0 ||
+           strcmp(damage->code, WARNING_LOG_DAMAGED) == 0;
 }
 
 bool recheck_confirms(const char *data_dir, const struct damage *noted)
@@ -161,8 +163,8 @@ bool recheck_confirms(const char *data_dir, const struct damage *noted)
         return true;
     }
     drop_cached(data_dir);
-    int rv = strcmp(noted->code, "STATE_DAMAGED") == 0 ? check_meta(data_dir)
-                                                       : 0; /* opening the log checks it */
+    int rv = strcmp(noted->code, WARNING_STATE_DAMAGED) == 0 ? check_meta(data_dir)
+                                                             : 0; /* opening the log checks it */
     if (rv == TSR_ECORRUPT || rv == TSR_EIO) {
         log_warn("daemon", "%s: %s: a second check confirms it", noted->code, noted->reason);
         return true;

@@ -107,7 +107,7 @@ void system_disk_warn(json_t *list)
                                ? "a write to data_dir has failed, so changes cannot be stored there"
                                : "a write to data_dir has not returned within disk_timeout_ms, so "
                                  "changes there wait: the disk hangs, or a backup has frozen it";
-        warning_add_detail(list, (struct warning){.code = "DISK_ERRORS",
+        warning_add_detail(list, (struct warning){.code = WARNING_DISK_ERRORS,
                                                   .host = d->files.me.name,
                                                   .reason = "system_disk",
                                                   .detail = what});

@@ -1,5 +1,5 @@
 """What a status blames. Each warning code has a test that produces its real cause and calls only(): `tools/check faults` holds
-the table in src/cluster/status/warning_codes.h to that."""
+the table in include/tessera/model/warning_codes.h to that."""
 import lib
 
 

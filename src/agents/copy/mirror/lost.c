@@ -7,6 +7,7 @@
 #include "agents/copy/mirror/mirror.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/model/warning_codes.h"
 
 enum { PART = 16 << 20, SEAL_MS = 3600 * 1000 /* the hosts sync everything before they answer */ };
 
@@ -41,7 +42,8 @@ int mirror_find_lost(struct mirror *mi, struct err *err)
     json_auto_t *status = NULL;
     int rv = migration_code(site_call(&here, "GET", "/v1/status", NULL, &status, err));
     const json_t *warnings = json_arr(status, "warnings");
-    if (any_has(warnings, "code", "DATA_LOST") || any_has(warnings, "code", "IMAGES_UNAVAILABLE")) {
+    if (any_has(warnings, "code", WARNING_DATA_LOST) ||
+        any_has(warnings, "code", WARNING_IMAGES_UNAVAILABLE)) {
         migration_each(&mi->m, check_copy, false);
     }
     return rv;

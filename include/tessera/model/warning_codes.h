@@ -5,12 +5,8 @@
  * checks that no other warning is shown (tests/scenario/lib/blame.py). A code never changes its
  * name, because programs look for it. An ERROR means that requests fail or data is lost now. After
  * a WARNING the service still works, and the remedy says what to do before more goes wrong. */
-#ifndef CLUSTER_STATUS_WARNING_CODES_H
-#define CLUSTER_STATUS_WARNING_CODES_H
-
-#include <stddef.h>
-
-#include "tessera/base/json.h"
+#ifndef TESSERA_MODEL_WARNING_CODES_H
+#define TESSERA_MODEL_WARNING_CODES_H
 
 /* X(code, severity, what it means, what to do) */
 #define WARNING_CODES(X)                                                                           \
@@ -331,12 +327,10 @@
       "Check that host's disk. If the damage recurs, retire the disk while it can be read: "       \
       "see docs/disks.md.")
 
-enum warning_severity { SEVERITY_OK, SEVERITY_WARNING, SEVERITY_ERROR };
-
-/* Adds `severity` and `remedy` to each {code, text} of @warnings, also to those that other folders
- * added; a code of another version counts as a warning. Returns the worst severity. */
-enum warning_severity warning_explain(json_t *warnings);
-/* For a status without a quorum: replaces the remedies that would be refused. */
-void warning_codes_defer(json_t *warnings);
+/* WARNING_HOST_DOWN is the text "HOST_DOWN", and so on, so that the compiler finds a misspelling.
+ * Codes stay texts, because hosts of later releases report some that this one does not know. */
+#define X(code, severity, meaning, remedy) extern const char WARNING_##code[];
+WARNING_CODES(X)
+#undef X
 
 #endif

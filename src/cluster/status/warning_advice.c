@@ -1,4 +1,4 @@
-#include "cluster/status/warning_codes.h"
+#include "cluster/status/warning_advice.h"
 
 #include <string.h>
 
@@ -38,12 +38,13 @@ enum warning_severity warning_explain(json_t *warnings)
     return worst;
 }
 
-void warning_codes_defer(json_t *warnings)
+void warning_advice_defer(json_t *warnings)
 {
     static const char *const need_changes[] = {
-        "CEPH_STRAYS",     "DATA_LOST",          "DISK_NEARFULL",    "EVEN_VOTERS",
-        "FEW_IMAGE_HOSTS", "IMAGES_UNPROTECTED", "MAINTENANCE_LONG", "NO_HOST_IN_SERVICE",
-        "ONE_REPLICA",     "RUN_FAILED",         "RUN_OVERDUE"};
+        WARNING_CEPH_STRAYS,      WARNING_DATA_LOST,          WARNING_DISK_NEARFULL,
+        WARNING_EVEN_VOTERS,      WARNING_FEW_IMAGE_HOSTS,    WARNING_IMAGES_UNPROTECTED,
+        WARNING_MAINTENANCE_LONG, WARNING_NO_HOST_IN_SERVICE, WARNING_ONE_REPLICA,
+        WARNING_RUN_FAILED,       WARNING_RUN_OVERDUE};
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         json_t *warning = json_array_get(warnings, i);
         for (size_t k = 0; k < array_len(need_changes); k++) {

@@ -170,7 +170,7 @@ void image_member_status(struct image_ctx *ctx, const struct caller *caller, con
 void image_member_remove(struct image_ctx *ctx, const struct caller *caller, const char *id,
                          const char *project, image_cb cb, void *arg);
 
-/* --- upload (section 2.3) ------------------------------------------------------------------- */
+/* --- upload --------------------------------------------------------------------------------- */
 struct image_upload;
 /* An upload begins with all checks that need no data, and they end with the image in the state
  * `saving`. */
@@ -213,7 +213,7 @@ void image_upload_fail(struct image_upload *u, int status, const struct err *err
 /* The client is gone. The image returns to `queued`, and @u is gone. There is no callback. */
 void image_upload_abort(struct image_upload *u);
 
-/* --- download (section 2.4) ----------------------------------------------------------------- */
+/* --- download ------------------------------------------------------------------------------- */
 struct image_download;
 struct image_download_info {
     bool empty; /* there is no data yet: 204 */

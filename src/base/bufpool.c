@@ -398,8 +398,3 @@ size_t bufpool_in_use(const struct bufpool *p)
 {
     return p->in_use;
 }
-
-size_t bufpool_count_max(const struct bufpool *p)
-{
-    return p->options.count_max;
-}

@@ -156,31 +156,6 @@ void chunk_manifest_list(struct chunks *c, struct chunk_list *req)
     }
 }
 
-static void incomplete_run(struct work *work)
-{
-    struct chunk_req *req = req_of(work);
-    struct chunk_list *out = list_of(req);
-    size_t kept = 0;
-    int rv = list_ids(req, DB_MANIFEST);
-    for (size_t i = 0; i < out->count; i++) {
-        bool complete;
-        if (manifest_is_complete(req->chunks, &out->ids[i], &complete) != 0 || !complete) {
-            out->ids[kept++] = out->ids[i];
-        }
-    }
-    out->count = kept;
-    req_finish(req, rv);
-}
-
-void chunk_incomplete_list(struct chunks *c, struct chunk_list *req)
-{
-    req->ids = NULL;
-    req->count = 0;
-    if (list_begin(c, req)) {
-        disk_step(&req->base, incomplete_run);
-    }
-}
-
 static void lost_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);

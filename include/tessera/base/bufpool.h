@@ -103,6 +103,5 @@ bool bufpool_crowded(struct bufpool *pool, unsigned part);
 
 size_t bufpool_buffer_bytes(const struct bufpool *pool);
 size_t bufpool_in_use(const struct bufpool *pool);
-size_t bufpool_count_max(const struct bufpool *pool);
 
 #endif

@@ -92,9 +92,8 @@ bool chunks_volumes_wanted(struct chunks *c);
 /* Increases when the index has learned that a disk came, failed or went, or that repairs no longer
  * wait for one. It is 0 as long as the host has no list of disks. */
 uint64_t chunks_disk_changes(struct chunks *c);
-/* Whether repairs wait for a failed disk; whether one of the disks was added with data on it. */
+/* Whether repairs wait for a failed disk. */
 bool chunks_await_disk(struct chunks *c);
-bool chunks_have_adopted(struct chunks *c);
 /* Whether what this host does not find may be on a failed disk, or in a file that it may not open.
  * That lasts until the disk is back or removed. */
 bool chunks_partly_hidden(struct chunks *c);
@@ -102,9 +101,6 @@ bool chunks_partly_hidden(struct chunks *c);
 bool chunks_withhold_files(struct chunks *c);
 /* A directory for temporary files that depends on none of the disks. NULL: there is only blobs/. */
 const char *chunks_scratch_dir(struct chunks *c);
-
-/* Lists the sealed manifests that have a chunk which is on no working disk. */
-void chunk_incomplete_list(struct chunks *c, struct chunk_list *req);
 
 /* --- changes -------------------------------------------------------------------------------- */
 

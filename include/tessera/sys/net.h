@@ -114,7 +114,6 @@ void conn_shutdown(struct conn *c);
 /* Give up the connection; @cb (may be NULL) runs later, after which @c is gone. */
 void conn_close(struct conn *c, conn_close_cb cb, void *arg);
 
-struct loop *conn_loop(const struct conn *c);
 bool conn_is_tls(const struct conn *c);
 /* "192.0.2.1:1234"; "" for Unix sockets. */
 const char *conn_peer_address(const struct conn *c);

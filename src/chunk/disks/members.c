@@ -98,7 +98,6 @@ static int announce_list(struct disks *set, size_t count, struct err *err)
 
 static void obey_list(struct disks *set)
 {
-    bool adopted = false;
     pthread_mutex_lock(&set->lock);
     for (size_t i = 0; i < set->list.count; i++) {
         const struct disk_entry *entry = &set->list.entries[i];
@@ -108,10 +107,8 @@ static void obey_list(struct disks *set)
                 disk->listed_empty = false;
             }
             disk->draining = entry->draining;
-            adopted = adopted || entry->adopted;
         }
     }
-    set->adopted = adopted;
     set->volumes_wanted = set->list.volumes_wanted;
     set->several = true;
     disks_note_change(set);

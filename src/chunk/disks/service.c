@@ -287,11 +287,6 @@ bool chunks_volumes_wanted(struct chunks *c)
     return c->disks != NULL && c->disks->volumes_wanted;
 }
 
-bool chunks_have_adopted(struct chunks *c)
-{
-    return c->disks != NULL && c->disks->adopted;
-}
-
 uint64_t chunks_disk_changes(struct chunks *c)
 {
     return c->surveyed;

@@ -87,7 +87,7 @@ struct disks {
     struct disk *blobs;   /* gets all calls until `several` is set */
     atomic_bool several;  /* the host has a list; this never ends */
     atomic_bool tracking; /* contents are noted; set before `several` */
-    atomic_bool volumes_wanted, adopted;
+    atomic_bool volumes_wanted;
     atomic_ullong epoch; /* increases when objects begin or cease to count without a request */
     struct map settings; /* the names of the disks in the setting; constant */
     struct tidy tidy;

@@ -497,11 +497,6 @@ void conn_shutdown(struct conn *c)
     }
 }
 
-struct loop *conn_loop(const struct conn *c)
-{
-    return c->loop;
-}
-
 bool conn_is_tls(const struct conn *c)
 {
     return c->is_tls;

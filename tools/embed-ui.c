@@ -19,6 +19,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <zlib.h>
+#ifdef WITH_ZOPFLI
+#include <zopfli.h>
+#endif
 
 enum { FILES_MAX = 64, NAMES_MAX = 1024, NAME_SIZE = 64, GZIP = 16 + MAX_WBITS };
 static const char joined_name[] = "app.js";
@@ -166,6 +169,20 @@ static void trim_lines(struct text *t)
     *t = out;
 }
 
+/* A style sheet must not have the signs of a comment in a string. */
+static void drop_style_comments(struct text *t)
+{
+    struct text out = text_empty();
+    const char *at = t->data, *comment, *end;
+    while ((comment = strstr(at, "/*")) != NULL && (end = strstr(comment, "*/")) != NULL) {
+        text_append(&out, at, (size_t)(comment - at));
+        at = end + 2;
+    }
+    text_append(&out, at, strlen(at));
+    free(t->data);
+    *t = out;
+}
+
 static bool is_script(const struct file *f)
 {
     const char *ending = strrchr(f->name, '.');
@@ -287,6 +304,19 @@ static void join(struct file *files)
 
 /* --- writing -------------------------------------------------------------------------------- */
 
+#ifdef WITH_ZOPFLI
+/* The format is zlib's, but zopfli searches longer, which is paid only once for all users. */
+static struct text text_gzip(const struct text *t)
+{
+    ZopfliOptions options;
+    unsigned char *packed = NULL;
+    size_t size = 0;
+    ZopfliInitOptions(&options);
+    ZopfliCompress(&options, ZOPFLI_FORMAT_GZIP, (const unsigned char *)t->data, t->size, &packed,
+                   &size);
+    return (struct text){need(packed), size};
+}
+#else
 static struct text text_gzip(const struct text *t)
 {
     z_stream z = {0};
@@ -307,6 +337,7 @@ static struct text text_gzip(const struct text *t)
     (void)deflateEnd(&z);
     return out;
 }
+#endif
 
 static void write_bytes(FILE *out, const char *name, size_t n, const struct text *t)
 {
@@ -337,6 +368,8 @@ int main(int argc, char **argv)
         files[i] = (struct file){base_name(argv[i + 2]), text_read(argv[i + 2]), false};
         if (is_script(&files[i])) {
             drop_comments(&files[i].text);
+        } else if (strstr(files[i].name, ".css") != NULL) {
+            drop_style_comments(&files[i].text);
         }
     }
     join(files);

@@ -79,8 +79,8 @@ int cmd_keystone_register(struct cli *cli)
     if (rv == CLI_OK && !undo && !cli->quiet && !cli->json) {
         (void)fputs("tessera: note: the control plane must reach Tessera, because nova-api and "
                     "cinder-api read image records. If it runs outside your site, as Platform9's "
-                    "hosted one does, new servers and volumes will probably fail. `tessera "
-                    "keystone register --undo` restores the catalog.\n",
+                    "hosted one does, new servers and volumes will probably fail. The option "
+                    "--undo restores the catalog.\n",
                     stderr);
     }
     if (rv == CLI_OK) {

@@ -62,7 +62,7 @@ static char *upload_words(const struct upload_options *o, const char *file, cons
     add(&words, " --disk-format ", format);
     add(&words, " --convert ", o->convert);
     add(&words, " --name ", o->name);
-    return tsr_need(words.failed ? NULL : strdup(words.data));
+    return tsr_need(strdup(tsr_need(words.failed ? NULL : words.data)));
 }
 
 /* The result goes to the current folder, as a datastore is often mounted only for reading. */

@@ -21,6 +21,7 @@
 #include "tessera/sys/loop.h"
 
 enum { SENDERS = SEND_LIMIT_MAX, CONNECT_MS = 5000, LOOK_MS = 200, END_MS = 10 };
+enum { AHEAD = 1 << 18 }; /* libcurl asks for little at a time, but a share makes each read wait */
 enum {
     SENT_MS = 20000,        /* a host that confirms nothing for so long is gone */
     STALLED_MS = 5 * 60000, /* a slow line takes minutes for what the system has taken at once */
@@ -61,20 +62,21 @@ struct sender {
     uint64_t moved_ms; /* when it last sent something */
     struct send_attempt attempt;
     bool stored, taken_back, unanswered; /* how the attempt has ended */
+    size_t ahead_at, ahead_size;         /* what of `ahead` was sent, and what was read */
+    char ahead[AHEAD];
 };
 
 /* --- one piece ------------------------------------------------------------------------------ */
 
-static long read_piece(void *arg, void *out, size_t size)
+static long read_ahead(struct sender *s)
 {
-    struct sender *s = arg;
     if (s->part == s->data.count) {
         return 0;
     }
     const struct piece_data_part *part = &s->data.parts[s->part];
     s->at = s->at < part->from ? part->from : s->at;
     size_t left = (size_t)(part->to - s->at);
-    long n = file_view_read(&s->round->p->file, out, size < left ? size : left, s->at);
+    long n = file_view_read(&s->round->p->file, s->ahead, AHEAD < left ? AHEAD : left, s->at);
     if (n <= 0) { /* 0: the file is shorter than it was */
         atomic_store(&s->round->unreadable, n == 0 ? TSR_EEOF : (int)n);
         return TSR_EIO;
@@ -82,6 +84,23 @@ static long read_piece(void *arg, void *out, size_t size)
     s->at += n;
     s->part += s->at == part->to;
     return n;
+}
+
+static long read_piece(void *arg, void *out, size_t size)
+{
+    struct sender *s = arg;
+    if (s->ahead_at == s->ahead_size) {
+        long got = read_ahead(s);
+        if (got <= 0) {
+            return got;
+        }
+        s->ahead_at = 0;
+        s->ahead_size = (size_t)got;
+    }
+    size_t left = s->ahead_size - s->ahead_at, n = size < left ? size : left;
+    memcpy(out, s->ahead + s->ahead_at, n);
+    s->ahead_at += n;
+    return (long)n;
 }
 
 static void sent_so_far(void *arg, int64_t sent, int64_t total, int64_t received,
@@ -208,7 +227,7 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
     struct http_client_reply reply = {0};
     struct err err = {0};
     s->at = s->from;
-    s->part = 0;
+    s->part = s->ahead_at = s->ahead_size = 0;
     s->attempt.bytes = s->data.bytes;
     (void)snprintf(url, sizeof(url), "%s/v1/uploads/%s/pieces", r->hosts[host], r->p->id);
     (void)snprintf(piece, sizeof(piece), "X-Tessera-Piece: %u", number);
@@ -251,7 +270,9 @@ static void send_piece(struct sender *s, struct http_client_session *session, ui
     s->from = (int64_t)number * r->piece_bytes;
     s->end = s->from + r->piece_bytes < r->p->size ? s->from + r->piece_bytes : r->p->size;
     piece_sums_text(&r->p->sums, number, s->sha256);
-    if (!atomic_load(&r->wants_zeros[host])) {
+    /* The search for zeros takes hundreds of reads, and an exported VMDK has next to none. */
+    bool dense = r->p->sums.data_bytes > r->p->size - r->p->size / 16;
+    if (!dense && !atomic_load(&r->wants_zeros[host])) {
         piece_data_find(&r->p->file, s->from, s->end, &s->data);
         if (send_data(s, session, number, host)) {
             return;

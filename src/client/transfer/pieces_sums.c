@@ -290,6 +290,7 @@ int piece_sums_add(struct piece_sums *sums, const void *piece, size_t size, bool
         return rv;
     }
     (void)hex_decode(text, SUM_TEXT - 1, sums->sha256[sums->count++], SUM_BYTES);
+    sums->data_bytes += (int64_t)sparse_bytes(piece, size);
     if (last) {
         complete_digest(sums);
     }

@@ -19,6 +19,7 @@ struct piece_sums {
     size_t count;
     uint8_t (*sha256)[SUM_BYTES];
     char digest[SUM_TEXT];
+    int64_t data_bytes; /* at least so many are not in runs of zeros; piece_sums_add counts them */
 };
 
 /* The digest of the bytes from @from to before @to, in hexadecimal. Returns 0, TSR_EEOF if the file

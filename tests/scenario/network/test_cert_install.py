@@ -9,7 +9,7 @@ import socket
 import ssl
 
 import lib
-from lib import machines, pki, releases, remedy
+from lib import blame, machines, pki, releases, remedy
 from lib.company import NAME, Company
 
 
@@ -135,6 +135,8 @@ def files_of_single_hosts(site, results):
     two.process.send_signal(signal.SIGHUP)
     one.must("config", "set", "public_endpoint", f"https://{NAME}:{two.ports[0]}")
     results.check("the status names the host that lacks the certificate", "refuse host host1" in two.warns("CERT_MISSING"))
+    blame.only(site, results, "a certificate on one host", ["host1", "host2"], "CERT_MISSING",
+               besides=dict.fromkeys(("EVEN_VOTERS", "FEW_IMAGE_HOSTS"), "the cluster has two hosts"))
     visitor, own = Visitor(two, NAME, root, password), accepted(two, NAME, root)
     results.equal("the catalog fits an api_cert_file too", visitor.catalog, {visitor.url})
     chain, key = company.issue()

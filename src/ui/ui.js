@@ -320,7 +320,13 @@ export function menu(label, items) {
       const { top, bottom, right } = box.getBoundingClientRect();
       const under = bottom + pop.offsetHeight + 8 < innerHeight;
       Object.assign(pop.style, { top: `${under ? bottom + 4 : top - pop.offsetHeight - 4}px`, right: `${document.documentElement.clientWidth - Math.max(right, pop.offsetWidth + 8)}px` });
-      addEventListener('scroll', () => (box.open = false), { once: true, capture: true });
+      // The event of a scroll that brought the dots into view can arrive after the menu has opened.
+      const watch = () => addEventListener('scroll', () => {
+        const now = box.getBoundingClientRect();
+        box.open &&= Math.hypot(now.top - top, now.right - right) < 2;
+        box.open && watch();
+      }, { once: true, capture: true });
+      watch();
     }
   };
   // At once: the toggle event may come after the next key.

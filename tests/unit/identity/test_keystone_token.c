@@ -290,38 +290,34 @@ static void odd_texts_are_no_tokens(void **state)
     check(!keystone_token_text_ok("\xc3\xa4"));
 }
 
-static void put(struct known_tokens *known, uint32_t number, bool good, uint64_t until_ms)
+static void put(struct known_tokens *known, uint32_t number, bool good)
 {
     struct known_token *token = calloc(1, sizeof(*token));
     if (token == NULL)
         abort();
     memcpy(token->digest, &number, sizeof(number));
     token->good = good;
-    token->until_ms = until_ms;
     keystone_cache_put(known, token);
 }
 
-static bool has(struct known_tokens *known, uint32_t number, uint64_t now_ms)
+static bool has(struct known_tokens *known, uint32_t number)
 {
     uint8_t digest[32] = {0};
     memcpy(digest, &number, sizeof(number));
-    return keystone_cache_get(known, digest, now_ms) != NULL;
+    return keystone_cache_get(known, digest) != NULL;
 }
 
-static void a_known_token_is_forgotten_at_its_time(void **state)
+static void a_new_answer_replaces_the_old_one(void **state)
 {
     (void)state;
     struct known_tokens known;
     keystone_cache_init(&known);
-    put(&known, 1, true, 100);
-    check(has(&known, 1, 99));
-    check(!has(&known, 1, 100));
-    check_int(known.good_count, 0);
-    put(&known, 1, true, 200);
-    put(&known, 1, false, 300); /* replaced */
+    put(&known, 1, true);
+    check(has(&known, 1));
+    put(&known, 1, false); /* replaced */
     check_int(known.good_count, 0);
     check_int(known.bad_count, 1);
-    check(has(&known, 1, 250));
+    check(has(&known, 1));
     keystone_cache_free(&known);
 }
 
@@ -330,19 +326,19 @@ static void a_flood_of_bad_tokens_evicts_no_good_one(void **state)
     (void)state;
     struct known_tokens known;
     keystone_cache_init(&known);
-    put(&known, 1, true, 1000);
+    put(&known, 1, true);
     for (uint32_t i = 0; i < 2 * KEYSTONE_BAD_MAX; i++) {
-        put(&known, 1000000 + i, false, 1000);
+        put(&known, 1000000 + i, false);
     }
     check_int(known.bad_count, KEYSTONE_BAD_MAX);
-    check(has(&known, 1, 0));
+    check(has(&known, 1));
     for (uint32_t i = 0; i < KEYSTONE_GOOD_MAX; i++) {
-        check(has(&known, 1, 0)); /* in use: others go first */
-        put(&known, 10 + i, true, 1000);
+        check(has(&known, 1)); /* in use: others go first */
+        put(&known, 10 + i, true);
     }
     check_int(known.good_count, KEYSTONE_GOOD_MAX);
-    check(has(&known, 1, 0));
-    check(!has(&known, 10, 0));
+    check(has(&known, 1));
+    check(!has(&known, 10));
     keystone_cache_free(&known);
 }
 
@@ -356,5 +352,5 @@ TEST_MAIN(cmocka_unit_test(a_project_token_becomes_a_caller),
           cmocka_unit_test(patterns_match_as_keystone_documents),
           cmocka_unit_test(a_pattern_of_stars_costs_little),
           cmocka_unit_test(odd_texts_are_no_tokens),
-          cmocka_unit_test(a_known_token_is_forgotten_at_its_time),
+          cmocka_unit_test(a_new_answer_replaces_the_old_one),
           cmocka_unit_test(a_flood_of_bad_tokens_evicts_no_good_one))

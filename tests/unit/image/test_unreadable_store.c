@@ -317,7 +317,7 @@ static int accept(const char *id)
     return change(&a);
 }
 
-static int unshare(const char *id)
+static int end_share(const char *id)
 {
     struct answer a = {0};
     image_member_remove(&w.ctx, &w.owner, id, "p2", answer_cb, &a);
@@ -390,7 +390,7 @@ static void whoever_changes_is_told(void **state)
                 {"drop", NULL, drop},
                 {"share", NULL, share},
                 {"accept", share_first, accept},
-                {"unshare", share_first, unshare},
+                {"unshare", share_first, end_share},
                 {"upload", NULL, upload},
                 {"start_pieces", NULL, start_pieces},
                 {"define", NULL, define},

@@ -193,9 +193,10 @@ def test_slow(stage):
         done_at = time.monotonic() - began
         answers = [w.result() for w in waiting]
     results.equal("known tokens work meanwhile", set(quick), {200})
-    results.check("and need not wait", done_at < TIMEOUT_S, f"20 requests took {done_at:.1f} s")
-    results.check("60 unknown ones get 503, all after one time-out", {s for s, _ in answers} == {503}
-                  and max(t for _, t in answers) < TIMEOUT_S + 4, f"longest {max(t for _, t in answers):.1f} s")
+    results.timely("and need not wait", done_at < TIMEOUT_S, f"20 requests took {done_at:.1f} s")
+    longest = max(t for _, t in answers)
+    results.timely("60 unknown ones get 503, all after one time-out", longest < TIMEOUT_S + 4, f"longest {longest:.1f} s",
+                   right={s for s, _ in answers} == {503})
     fake.validate = fake.login = None
     results.check("when it answers again, all is well", lib.wait_until(lambda: stage.status(tokens[0]) == 200, 20))
 

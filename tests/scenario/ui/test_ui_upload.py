@@ -111,7 +111,7 @@ def run(cluster, results):
         results.check("little was sent twice", SIZE <= sent < SIZE + spare, f"{sent / SIZE:.3f} of the file")
         changed(me, os.path.join(folder, "changing.raw"))
         with lib.Client(cluster, "host1") as client:
-            results.equal("nothing of it is left", client.call("GET", "/v1/uploads").json(), {"uploads": []})
+            results.equal("nothing of it is left", client.call("GET", "/v1/uploads").json()["uploads"], [])
         page.complaints.clear()  # of the host that is down, and the token
         me.close()
 

@@ -29,7 +29,7 @@ def refusals(cluster, results, data):
     with lib.Client(cluster, "host2", "demo") as other:
         reply = other.call("GET", f"/v1/uploads/{upload.id}")
         refused("another project's upload", reply, 404, "No upload")
-        results.equal("another project lists none", other.call("GET", "/v1/uploads").json(), {"uploads": []})
+        results.equal("another project lists none", other.call("GET", "/v1/uploads").json()["uploads"], [])
     with lib.Client(cluster, "host3") as client:
         refused("a second client", client.call("POST", "/v1/uploads", {"image": upload.image, "size": 5}), 409, upload.id)
         refused("a whole upload beside it", client.upload(upload.image, b"other"), 409, upload.id)

@@ -143,8 +143,11 @@ static void net_send(struct consensus_net *net, uint64_t to_id, const char *addr
     uint64_t now = sim_now_ns(w->sim) / 1000;
     uint64_t at = sent_us(w, from->n, to, size) + w->delay_min_us +
                   world_below(w, w->delay_max_us - w->delay_min_us + 1);
-    if (at < w->arrives_us[from->n][to]) {
-        at = w->arrives_us[from->n][to];
+    /* The clock has nanoseconds, so two messages that are due in the same microsecond can change
+     * places. On a thin link, a heartbeat would often overtake the append that it waits behind. */
+    uint64_t soonest = w->arrives_us[from->n][to] + (w->log_bytes_per_ms != 0 ? 1 : 0);
+    if (at < soonest) {
+        at = soonest;
     }
     w->arrives_us[from->n][to] = at;
     sim_after(w->sim, 0, at - now, packet_arrive, packet_free, p);

@@ -12,8 +12,6 @@
 #include "tessera/base/str.h"
 #include "tessera/archive/unpack.h"
 
-enum { STEM_MAX = 240 }; /* the name of an image has at most 255 characters */
-
 struct appliance {
     struct cli *cli;
     const struct upload_options *o;
@@ -48,7 +46,7 @@ static void print_disks(const json_t *disks, const json_t *images)
 
 static bool is_marked(const struct appliance *a)
 {
-    return a->local.digest[0] != '\0';
+    return a->local.key[0] != '\0';
 }
 
 static int read_image(struct cli *cli, const char *id, json_t **image_out)
@@ -75,7 +73,7 @@ static int add_image(struct appliance *a, struct upload_options o, const json_t 
     o.run->inherited = o.run->continuable = false;
     o.marked = is_marked(a);
     if (o.marked) {
-        unfinished_mark(own, &o, a->local.digest);
+        unfinished_mark(own, a->local.key, index + 1);
         interrupt_say("\n" SEND_GOES_ON);
     }
     int rv = a->upload(a->cli, &o, own, id);
@@ -94,14 +92,10 @@ static int add_image(struct appliance *a, struct upload_options o, const json_t 
 
 static int add_other_disk(struct appliance *a, const json_t *fields)
 {
-    char number[24], name[STEM_MAX + 32];
+    char number[24], name[UNFINISHED_NAME];
     const char *first = json_str_or(json_array_get(a->images, 0), "name", "");
-    size_t stem = strnlen(first, STEM_MAX);
-    while (!utf8_valid(first, stem)) {
-        stem--;
-    }
     (void)snprintf(number, sizeof(number), "%zu", json_array_size(a->images) + 1);
-    (void)snprintf(name, sizeof(name), "%.*s-disk%s", (int)stem, first, number);
+    unfinished_disk_name(first, json_array_size(a->images) + 1, name);
     struct upload_options o = *a->o;
     o.disk = number;
     o.name = name;

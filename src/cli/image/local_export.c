@@ -18,6 +18,24 @@ struct forecast {
     bool may_mark;
 };
 
+/* What an earlier run has begun counts against the quota already, so only the other disks must fit.
+ * @digest is "" before the export is read; a second call follows then, unless this one refuses. */
+static int check_missing(struct cli *cli, const struct upload_options *o, const json_t *fields,
+                         const char *digest, const struct forecast *f)
+{
+    char key[UNFINISHED_KEY];
+    json_auto_t *missing = tsr_need(json_array()), *others = tsr_need(json_array());
+    unfinished_key(o, fields, digest, key);
+    int rv = unfinished_survey(cli, o, key, f->sizes, missing, others);
+    if (rv == CLI_OK) {
+        rv = upload_run_check_export(cli, f->body, missing, json_array_size(f->sizes));
+    }
+    if (rv != CLI_OK || digest[0] != '\0') {
+        unfinished_print_others(others);
+    }
+    return rv;
+}
+
 /* f->body has the descriptor's properties so far. */
 static int ask_service(struct cli *cli, const struct upload_options *o, json_t *fields,
                        const char *format, struct forecast *f)
@@ -27,13 +45,14 @@ static int ask_service(struct cli *cli, const struct upload_options *o, json_t *
         return rv;
     }
     source_complete_body(f->body, o, format, fields);
-    rv = upload_run_check(cli, o->run, f->body, f->sizes);
     /* A fixed token does not show its project, and an image is only continued for its owner. */
     bool knows_owner = cli->socket != NULL || o->run->owner[0] != 0;
     /* An operator may allow only certain properties, and the upload must work all the same. */
-    (void)json_set_str(f->body, UNFINISHED_MARK, "");
-    f->may_mark = rv == CLI_OK && knows_owner && !upload_run_forbids(cli, f->body);
-    return rv;
+    json_auto_t *marked = tsr_need(json_copy(f->body));
+    (void)json_set_str(marked, UNFINISHED_MARK, "");
+    f->may_mark = knows_owner && !upload_run_forbids(cli, marked);
+    return f->may_mark ? check_missing(cli, o, fields, "", f)
+                       : upload_run_check(cli, o->run, f->body, f->sizes);
 }
 
 /* --- an export that can be read at any position --------------------------------------------- */
@@ -134,17 +153,36 @@ static int open_packed(struct cli *cli, const struct upload_options *o, json_t *
     }
     struct convert_result first = convert_foresee_stream(o, format, unpacked_size(s->unpacked));
     (void)json_array_append_new(f->sizes, json_integer(first.least_size));
+    const char *list = json_str_or(f->body, UNPACK_DISKS, "[]");
+    json_auto_t *disks = json_parse(list, strlen(list));
+    for (size_t n = 1; n < json_array_size(disks); n++) {
+        (void)json_array_append_new(f->sizes, json_integer(0)); /* not known yet */
+    }
     int rv = ask_service(cli, o, fields, first.format, f);
     return rv == CLI_OK && f->may_mark ? hash_file(cli, x) : rv;
 }
 
 /* --- both ----------------------------------------------------------------------------------- */
 
+/* Two runs with one key would take each other's images, so the second waits for the first. */
+static int take_turn(struct cli *cli, const struct upload_options *o, const json_t *fields,
+                     struct local_export *x, const struct forecast *f)
+{
+    unfinished_key(o, fields, x->digest, x->key);
+    x->lock = unfinished_lock(x->key);
+    if (!f->may_mark) {
+        x->key[0] = '\0';
+        return CLI_OK;
+    }
+    upload_run_renew(cli, o->run);
+    return check_missing(cli, o, fields, x->digest, f);
+}
+
 int local_export_open(struct cli *cli, const struct upload_options *o, json_t *fields,
                       struct local_export *x)
 {
     struct source *s = &x->source;
-    *x = (struct local_export){.source.file.fd = -1};
+    *x = (struct local_export){.source.file.fd = -1, .lock = -1};
     if (!o->unpack || !o->repeatable || from_url_is_web(o->source) ||
         (o->container != NULL && strcmp(o->container, "bare") != 0)) {
         return CLI_OK;
@@ -161,11 +199,11 @@ int local_export_open(struct cli *cli, const struct upload_options *o, json_t *f
     struct forecast f = {.sizes = tsr_need(json_array())};
     int rv = x->layout != NULL ? open_seekable(cli, &named, fields, x, &f)
                                : open_packed(cli, &named, fields, x, &f);
-    if (!f.may_mark) {
-        x->digest[0] = '\0';
-    }
     unpacked_free(s->unpacked); /* a decompression may hold 128 MiB */
     s->unpacked = NULL;
+    if (rv == CLI_OK && x->digest[0] != '\0') {
+        rv = take_turn(cli, &named, fields, x, &f);
+    }
     json_decref(f.body);
     json_decref(f.sizes);
     return rv;
@@ -175,6 +213,9 @@ void local_export_close(struct local_export *x)
 {
     for (size_t n = 0; n < x->count; n++) {
         verified_free(&x->disks[n]);
+    }
+    if (x->lock >= 0) {
+        (void)close(x->lock);
     }
     free(x->disks);
     free(x->name);

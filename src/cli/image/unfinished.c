@@ -1,6 +1,10 @@
 #include "cli/image/unfinished.h"
 
+#include <errno.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #include "cli/image/image_patch.h"
 #include "cli/image/upload_run.h"
@@ -9,10 +13,12 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
 #include "tessera/model/image_status.h"
 #include "tessera/sys/clock.h"
 
 enum {
+    STEM_MAX = 240, /* the name of an image has at most 255 characters */
     LOOK_MS = 500,
     BEGIN_MS = 2000 /* a run that lives sends data so soon after it makes an image */
 };
@@ -28,12 +34,13 @@ static int call_image(struct cli *cli, const char *method, const char *id, const
 
 /* --- the mark ------------------------------------------------------------------------------- */
 
-void unfinished_mark(json_t *fields, const struct upload_options *o, const char *digest)
+void unfinished_key(const struct upload_options *o, const json_t *fields, const char *digest,
+                    char key_out[UNFINISHED_KEY])
 {
     uint8_t sum[DIGEST_MAX];
     char hex[SUM_TEXT];
     char_auto_t *wishes = tsr_need(json_dumps(fields, JSON_COMPACT | JSON_SORT_KEYS));
-    const char *parts[] = {digest, o->run->owner, wishes, o->name, o->disk, o->format, o->convert};
+    const char *parts[] = {o->run->owner, wishes, o->name, o->disk, o->format, o->convert};
     struct digest *d = tsr_need(digest_new(DIGEST_SHA256));
     for (size_t n = 0; n < array_len(parts); n++) {
         const char *part = parts[n] != NULL ? parts[n] : "";
@@ -42,7 +49,41 @@ void unfinished_mark(json_t *fields, const struct upload_options *o, const char 
     digest_final(d, sum);
     digest_free(d);
     hex_encode(sum, SUM_BYTES, hex);
-    (void)json_set_str(fields, UNFINISHED_MARK, hex);
+    (void)snprintf(key_out, UNFINISHED_KEY, "%.32s-%.48s", hex, digest);
+}
+
+/* The lock is the name of an abstract socket, on which nobody listens. Unlike a file, it needs no
+ * folder that all users can write to, and a killed run leaves nothing behind. */
+int unfinished_lock(const char *key)
+{
+    struct sockaddr_un name = {.sun_family = AF_UNIX};
+    (void)snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "tessera-upload-%.90s", key);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    for (bool told = false; fd >= 0; told = true) {
+        if (bind(fd, (const struct sockaddr *)&name, sizeof(name)) == 0) {
+            return fd;
+        }
+        if (errno != EADDRINUSE) {
+            break;
+        }
+        if (!told) {
+            (void)fputs("tessera: waiting for another run on this machine, which uploads the same "
+                        "export with the same options\n",
+                        stderr);
+        }
+        retry_pause(LOOK_MS);
+    }
+    perror("tessera: warning: the upload cannot be locked against a second run");
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return -1;
+}
+
+void unfinished_mark(json_t *fields, const char *key, size_t number)
+{
+    (void)json_object_set_new(fields, UNFINISHED_MARK,
+                              tsr_need(json_sprintf("%s-%zu", key, number)));
 }
 
 void unfinished_unmark(struct cli *cli, const char *id)
@@ -93,6 +134,64 @@ static int list_named(struct cli *cli, const char *owner, const char *name, json
         }
     }
     return CLI_OK;
+}
+
+void unfinished_disk_name(const char *first, size_t number, char name_out[UNFINISHED_NAME])
+{
+    size_t stem = strnlen(first, STEM_MAX);
+    while (!utf8_valid(first, stem)) {
+        stem--;
+    }
+    (void)snprintf(name_out, UNFINISHED_NAME, "%.*s-disk%zu", (int)stem, first, number);
+}
+
+/* Whether one of @images was begun with the @key. Appends the other marked ones to @others. */
+static bool has_begun(const json_t *images, const char *key, json_t *others)
+{
+    bool begun = false;
+    for (size_t n = 0; n < json_array_size(images); n++) {
+        json_t *image = json_array_get(images, n);
+        const char *mark = json_str(image, UNFINISHED_MARK);
+        if (mark != NULL && str_starts(mark, key) &&
+            image_status_in(image, IMAGE_ACTIVE | IMAGE_QUEUED | IMAGE_SAVING)) {
+            begun = true;
+        } else if (mark != NULL) {
+            (void)json_array_append(others, image);
+        }
+    }
+    return begun;
+}
+
+int unfinished_survey(struct cli *cli, const struct upload_options *o, const char *key,
+                      const json_t *sizes, json_t *missing, json_t *others)
+{
+    bool found = false; /* another export may have had more disks */
+    for (size_t n = 0; n < json_array_size(sizes) || found; n++) {
+        char name[UNFINISHED_NAME];
+        json_auto_t *images = tsr_need(json_array());
+        size_t before = json_array_size(others);
+        unfinished_disk_name(o->name, n + 1, name);
+        int rv = list_named(cli, o->run->owner, n == 0 ? o->name : name, images);
+        if (rv != CLI_OK) {
+            return rv;
+        }
+        if (!has_begun(images, key, others) && n < json_array_size(sizes)) {
+            (void)json_array_append(missing, json_array_get(sizes, n));
+        }
+        found = json_array_size(others) > before;
+    }
+    return CLI_OK;
+}
+
+void unfinished_print_others(const json_t *others)
+{
+    for (size_t n = 0; n < json_array_size(others); n++) {
+        const json_t *image = json_array_get(others, n);
+        (void)fprintf(stderr,
+                      "tessera: warning: image %s (%s) belongs to an unfinished export with other "
+                      "data or options, and stays. Delete it if nobody continues that upload\n",
+                      json_str_or(image, "name", ""), json_str_or(image, "id", ""));
+    }
 }
 
 /* An active image comes first, and otherwise the newest. Borrowed; NULL: none fits. */

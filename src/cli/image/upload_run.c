@@ -69,6 +69,21 @@ int upload_run_check(struct cli *cli, const struct upload_run *run, json_t *body
     return upload_refused(status, answer);
 }
 
+int upload_run_check_export(struct cli *cli, json_t *body, json_t *missing, size_t disks)
+{
+    json_auto_t *answer = NULL;
+    int status = ask(cli, body, missing, &answer);
+    if (status != 413 || disks == 1) {
+        return status == 0 ? CLI_OK : upload_refused(status, answer);
+    }
+    int rv = cli_fail(status, answer);
+    (void)fprintf(stderr,
+                  "tessera: the export needs %zu images, one for each disk. An administrator can "
+                  "raise the limit, and --disk takes a single disk\n",
+                  disks);
+    return rv;
+}
+
 bool upload_run_forbids(struct cli *cli, json_t *body)
 {
     json_auto_t *answer = NULL, *none = tsr_need(json_array());

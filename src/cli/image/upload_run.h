@@ -25,6 +25,8 @@ void upload_run_renew(struct cli *cli, struct upload_run *run);
  * a missing right or a limit is not found after an hour of reading. If the service cannot tell,
  * the upload goes ahead. */
 int upload_run_check(struct cli *cli, const struct upload_run *run, json_t *body, json_t *sizes);
+/* The same for an export of so many @disks. @missing has the sizes of those without an image. */
+int upload_run_check_export(struct cli *cli, json_t *body, json_t *missing, size_t disks);
 /* Whether the service says that the caller has no right to such an image. It prints nothing. */
 bool upload_run_forbids(struct cli *cli, json_t *body);
 

@@ -5,7 +5,19 @@
 #include "image/upload/ledger.h"
 #include "tessera/meta/usage.h"
 
-/* The images are uploaded one after another, so each must fit beside those before it. */
+static int refuse_several(struct err *err, enum meta_limit limit, int64_t value, int64_t others,
+                          const struct meta_usage *wanted)
+{
+    int64_t unit = limit == LIMIT_SIZE ? 1 << 20 : 1, needs = meta_usage_counter(wanted, limit);
+    int64_t used = others / unit + (others % unit != 0),
+            needed = needs / unit + (needs % unit != 0);
+    return err_set(
+        err, TSR_ETOOBIG,
+        "The project's limit %s is %lld%s: other images use %lld, and these %lld disks need %lld.",
+        meta_limit_names[limit], (long long)value, limit == LIMIT_SIZE ? " MiB" : "",
+        (long long)used, (long long)wanted->count, (long long)needed);
+}
+
 static int check_quota(struct meta_view *view, const char *owner, const json_t *sizes,
                        struct err *err)
 {
@@ -17,20 +29,21 @@ static int check_quota(struct meta_view *view, const char *owner, const json_t *
         (rv = meta_usage_add_reserved(view, owner, &used)) != 0) {
         return rv;
     }
+    /* Other uploads may have ended by then, so the number that may run at once is left out. */
+    struct meta_usage wanted = {0};
     for (size_t n = 0; n < json_array_size(sizes); n++) {
-        /* Other uploads may have ended by then, so the number that may run at once is left out. */
-        const struct meta_usage wanted = {.size = json_integer_value(json_array_get(sizes, n)),
-                                          .count = 1};
-        for (enum meta_limit limit = 0; limit < LIMIT_NUMBER; limit++) {
-            int64_t most = meta_limit_counted(limit, quota.limit[limit]);
-            int64_t needs = meta_usage_counter(&wanted, limit),
-                    others = meta_usage_counter(&used, limit);
-            if (most >= 0 && needs > 0 && others > most - needs) {
-                return meta_limit_exceeded(err, limit, quota.limit[limit], others, needs);
-            }
+        int64_t size = json_integer_value(json_array_get(sizes, n));
+        wanted.size = wanted.size > INT64_MAX - size ? INT64_MAX : wanted.size + size;
+        wanted.count++;
+    }
+    for (enum meta_limit limit = 0; limit < LIMIT_NUMBER; limit++) {
+        int64_t value = quota.limit[limit], most = meta_limit_counted(limit, value);
+        int64_t needs = meta_usage_counter(&wanted, limit),
+                others = meta_usage_counter(&used, limit);
+        if (most >= 0 && needs > 0 && others > most - needs) {
+            return wanted.count > 1 ? refuse_several(err, limit, value, others, &wanted)
+                                    : meta_limit_exceeded(err, limit, value, others, needs);
         }
-        used.size = used.size > INT64_MAX - wanted.size ? INT64_MAX : used.size + wanted.size;
-        used.count++;
     }
     return 0;
 }

@@ -150,6 +150,40 @@ def only_the_same_upload_continues(results, user, admin, export):
     results.equal("and the next run leaves that image alone", {copy, *user.upload(*words)}, user.active("copied"))
 
 
+def two_at_once(results, user, export):
+    said, second = user.home / "second", []
+
+    def start_second():
+        with open(said, "wb") as file:
+            second.append(subprocess.Popen([TESSERA, "image", "upload", export.folder, "--name", "both"], env=user.environment, text=True,
+                                           stdout=subprocess.PIPE, stderr=file))
+        lib.wait_for(lambda: b"waiting for another run" in said.read_bytes() or second[0].poll() is not None, 60)
+
+    ids = user.upload(export.folder, "--name", "both", faults=[(export.size * 0.75, start_second)])
+    ids += second[0].communicate(timeout=120)[0].split()
+    results.check("a second run says that it waits", b"waiting for another run" in said.read_bytes(), said.read_bytes())
+    results.equal("and each has its own images", (len(ids), sorted(ids)), (4, sorted(user.active("both"))))
+
+
+def leftovers(results, user, admin, export):
+    words = (export.folder, "--name", "left")
+    project = json.loads(user("tessera project show --json"))["id"]
+    used = sum(image["owner"] == project for image in json.loads(user("tessera image list --json")))
+    admin(f"tessera quota set demo image_count_total={used + 1}")
+    user.upload(*words)
+    results.check("a refusal counts all disks", user.code == 3 and f"use {used}, and these 2 disks need 2" in user.said and "delete" not in user.said, user.said)
+    admin(f"tessera quota set demo image_count_total={used + 3}")
+    user.upload(*words, killed_at=export.size * 0.75)
+    begun = set(user.images("left"))
+    user.upload(*words, "--tag", "x")
+    results.check("leftovers do not delay a refusal", user.code == 3 and user.sent < lib.MIB and all(i in user.said for i in begun), user.said)
+    admin(f"tessera quota set demo image_count_total={used + 4}")
+    results.equal("an option of the first disk makes all images new", len(set(user.upload(*words, "--min-disk", "1")) - begun), 2)
+    results.equal("and the leftovers are named", [user.said.count(i) for i in begun], [1, 1])
+    results.equal("their own command continues them at the limit", set(user.upload(*words)), begun)
+    admin("tessera quota set demo image_count_total=1000")
+
+
 def damage(results, user, export):
     whole, path = export.ova.read_bytes(), user.home / "spoiled.ova"
     spoiled = archives.flipped(whole, export.size - lib.MIB)
@@ -283,6 +317,7 @@ def body(cluster, results):
     small = Export(user.home, "small", [2, 2])
     large = Export(user.home, "large", LARGE)
     for step, *needs in ((large_export, cluster, user, large), (every_source_continues, user, admin, small), (only_the_same_upload_continues, user, admin, small),
+                         (two_at_once, user, small), (leftovers, user, admin, small),
                          (damage, user, small), (early_refusals, user, admin, small), (silent_stream, user, small), (proxy_timeouts, cluster, admin),
                          (offer, user), (datastore_files, user), (accepted_member, user, admin), (stored_before, user)):
         if step.__name__ in sys.argv[1:] or not sys.argv[1:]:

@@ -6,6 +6,7 @@ import re
 import shutil
 import statistics
 import struct
+import tempfile
 import time
 
 import measure
@@ -86,7 +87,7 @@ def time_takeover(host, image):
 
 
 def start_with(chunks):
-    with one_host() as host:
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as on_disk, one_host() as host:
         disks, figures, peaks = [host.data / "blobs", host.dir / "disk"], {}, []
         disks[1].mkdir()
         host.must("disk", "add", str(disks[1]))
@@ -95,6 +96,8 @@ def start_with(chunks):
         host.must("job", "pause", "scrub-1")  # it would find the empty files
         image = host.upload(1)
         fill(host.stop(), disks, chunks)
+        # In /dev/shm, the mapped index would count as the host's own memory. On a disk it is page cache, as on a real host.
+        (host.data / "index").symlink_to(shutil.move(host.data / "index", on_disk))
         for name, end, starts in ("a lost index", host.kill, 1), ("a stop", host.stop, STARTS), ("a kill", host.kill, STARTS):
             figures[f"s until a download after {name}"] = statistics.median(seconds_until_download(host, image, end().start) for _ in range(starts))
             figures[f"CPU s until rest after {name}"], peak = cost_until_rest(host)

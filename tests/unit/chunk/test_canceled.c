@@ -184,6 +184,7 @@ static void canceled_work_leaves_no_orphans(void **state)
         mix();
         delete_all();
         env_end(&e);
+        timer_heap_free(&v.timers);
     }
     check(seals_canceled > 10);
 }

@@ -14,7 +14,7 @@ enum { SECTOR = 512, QCOW2_AT_SIZE = 24 };
 
 /* A VHD states its size twice: exactly, and as a geometry that is rounded down. Before release 10,
  * QEMU goes by the geometry unless it knows the program that made the file. That cuts the end off
- * the disks of Azure and VirtualBox, so it is told which size counts. */
+ * the disks of Azure and VirtualBox, so we tell it which size counts. */
 static const char *driver_of(const char *format)
 {
     if (strcmp(format, "vhd") == 0) {

@@ -1,8 +1,8 @@
 /* Converts a disk with qemu-img, for the command and for the hosts.
  *
  * A disk can name other files, such as a backing file, and qemu-img would copy them into the
- * result. So it must get only a disk that has passed the safety inspection, and it is told the
- * format instead of guessing it. Thread: one that may block. */
+ * result. So it must get only a disk that has passed the safety inspection, and we give it the
+ * format so that it does not guess. Thread: one that may block. */
 #ifndef TESSERA_ARCHIVE_CONVERTER_H
 #define TESSERA_ARCHIVE_CONVERTER_H
 

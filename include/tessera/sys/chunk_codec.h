@@ -1,5 +1,5 @@
 /* The encoding of a chunk: its plain bytes, or one zstd frame (RFC 8878) that is shorter than these
- * and states their number. A frame depends on nothing but its chunk, so whoever has one can keep it
+ * and states their number. A frame depends on nothing but its chunk, so any receiver can keep it
  * or send it on. The chunk's name stays the SHA-256 of the plain bytes.
  *
  * An image may itself be a zstd file. So the content never tells which of the two it is, and

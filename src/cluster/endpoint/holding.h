@@ -26,7 +26,7 @@ enum {
     HOLDING_REPEAT_MS = 2000, /* between the holder's questions, and between announcements */
     HOLDING_KEEP_MS = 30000,  /* connections wait so long for the address to return */
     HOLDING_QUESTIONS = 3, /* so often neighbours are asked whether one of them has the address */
-    HOLDING_ANNOUNCES = 4, /* how often the neighbours are told at first */
+    HOLDING_ANNOUNCES = 4, /* how often a new holder announces it */
 };
 
 /* What the cluster service knows about this host. */

@@ -16,7 +16,7 @@ COUNT = """(() => { const send = XMLHttpRequest.prototype.send; XMLHttpRequest.p
 
 
 def reload(page):
-    """As a person would: the browser asks, and is told to leave."""
+    """As a person would: the browser asks, and the person confirms."""
     thread = threading.Thread(target=lambda: page.call("Page.reload"))
     thread.start()
     asked = lib.wait_until(lambda: page.asked, 10)

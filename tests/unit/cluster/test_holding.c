@@ -157,7 +157,7 @@ static void without_a_link_the_address_goes_and_comes_back(void **state)
     renewed(1, true);
     does(HOLDING_PROBE, 0);
     does(HOLDING_SET, 0);
-    check_int(h.sets, 1); /* neighbours are told anew */
+    check_int(h.sets, 1); /* the holder announces it again */
 }
 
 static void another_machine_keeps_its_address(void **state)

@@ -25,7 +25,7 @@ include(TesseraFlags)
 include(TesseraDependencies)
 include(TesseraModules)
 
-# The one dependency rule: a folder may use itself and the folders to its left (docs/architecture.md).
+# The one dependency rule: a folder may use itself and the folders to its left (docs/internals/architecture.md).
 set(TSR_LAYERS base sys http model inspect archive peer chunk replica cache consensus meta repair cluster identity image api)
 foreach(layer IN LISTS TSR_LAYERS)
     tessera_library(${layer} ${TSR_LAYERS})
@@ -39,7 +39,7 @@ string(TIMESTAMP built "%s" UTC)
 math(EXPR built "${built} / 86400 * 86400")
 set_source_files_properties(src/sys/built.c PROPERTIES COMPILE_DEFINITIONS TSR_BUILT_S=INT64_C\(${built}\))
 
-# One deliberate defect (docs/simulation.md): only the sources that know it are built with it.
+# One deliberate defect (docs/internals/simulation.md): only the sources that know it are built with it.
 set(TSR_DEFECT "" CACHE STRING "Name of a TSR_BREAK_ switch, for tools/sim-defects")
 if(TSR_DEFECT)
     file(GLOB_RECURSE defect_sources ${CMAKE_SOURCE_DIR}/src/*.c)

@@ -3787,7 +3787,7 @@ components:
       properties:
         id: {type: integer}
         at: {type: string, format: date-time}
-        kind: {type: string, description: events.md lists the kinds.}
+        kind: {type: string, description: reference/events.md lists the kinds.}
         text: {type: string}
         object:
           type: [object, 'null']

@@ -3,9 +3,9 @@
  *
  * It is one LMDB environment behind sys/kv, and only `apply` writes to it. `apply` is a pure
  * function of store and command. It uses no clock, because the leader sets the times, and no
- * randomness, because commands contain the ids. Records are JSON values; docs/metadata.md lists
- * records, commands and indexes. Life: meta_open -> (consensus_open with meta_fsm) -> meta_attach
- * -> use -> meta_close. */
+ * randomness, because commands contain the ids. Records are JSON values; docs/internals/metadata.md
+ * lists records, commands and indexes.
+ * Life: meta_open -> (consensus_open with meta_fsm) -> meta_attach -> use -> meta_close. */
 #ifndef TESSERA_META_H
 #define TESSERA_META_H
 
@@ -185,7 +185,7 @@ int meta_outcome(struct meta_view *v, const uint8_t id[COMMAND_ID_SIZE], int *co
 /* Returned objects are new references, which the caller releases. TSR_ENOENT, TSR_ECORRUPT,
  * TSR_EIO. */
 
-/* An image record. docs/metadata.md lists its keys. They are all present, and null if unset. */
+/* An image record. docs/internals/metadata.md lists its keys. All are present, null if unset. */
 int meta_image_get(struct meta_view *v, const char *id, json_t **out);
 /* The same record as its stored text (see json_member_next). It is valid as long as the view. */
 struct meta_text {
@@ -299,8 +299,8 @@ int meta_setting_get(struct meta_view *v, const char *name, json_t **out);
 bool meta_project_in(struct meta_view *v, const char *project, const char *domain);
 
 /* --- commands ------------------------------------------------------------------------------- */
-/* There are no constructors: a command is a JSON object {"op", ...}. docs/metadata.md lists the
- * commands with their arguments, results and refusals.
+/* There are no constructors: a command is a JSON object {"op", ...}. docs/internals/metadata.md
+ * lists the commands with their arguments, results and refusals.
  *
  * dir.put and dir.delete may have the "version" of the entry from which the command was made. The
  * result is TSR_EVERSION if the entry has another one. Any command may have "fp" (text), the

@@ -1,4 +1,4 @@
-# The simulator (docs/simulation.md): whole hosts in one thread, from one seed. tools/sim runs it.
+# The simulator (docs/internals/simulation.md): whole hosts in one thread, from one seed. tools/sim runs it.
 file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(sim ${sim_sources})
 target_include_directories(sim PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/src)

@@ -1,5 +1,5 @@
 /* The simulator: whole hosts (everything under the HTTP edge) in one thread, on one virtual clock,
- * from one seed. docs/simulation.md says how to read a run.
+ * from one seed. docs/internals/simulation.md says how to read a run.
  *
  * world.c        the run: time, the ring of events, the end of a failed run
  * net.c          consensus messages between hosts
@@ -187,7 +187,7 @@ enum sim_pair_event {
 };
 extern const char *const sim_pair_names[PAIR_COUNT];
 
-/* Why a check may accept what it otherwise forbids. docs/simulation.md has the reasons. */
+/* Why a check may accept what it otherwise forbids (see docs/internals/simulation.md). */
 #define SIM_EXCUSES(X)                                                                  \
     X(late_damage)   /* a copy was destroyed after it was read for another's drop */    \
     X(trusted_copy)  /* a verified chunk that has rotted since counted as a copy */     \

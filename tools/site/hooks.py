@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Any
 
 ITEM = re.compile(r" *(?:[*-]|\d+\.) +")
-LINK_TO_SOURCE = re.compile(r"\[([^\]]*)\]\(\.\./((?:tests/|README)[^)#]*)[^)]*\)")
+LINK_TO_SOURCE = re.compile(r"\[([^\]]*)\]\((?:\.\./)+((?:tests/|README)[^)#]*)[^)]*\)")
 LINK_BY_FILE_NAME = re.compile(r"\[`?[\w/-]+\.md`?\](\(([\w./-]+\.md)[^)]*\))")
 HEADING = re.compile(r'<h\d id="([^"]*)">(.*?)<a class="headerlink".*?</h\d>')
 FIRST_CELL = re.compile(r"<tr>\s*<td[^>]*>(.*?)</td>")

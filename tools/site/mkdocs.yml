@@ -76,18 +76,18 @@ nav:
       - Rules for mirrors: reference/mirror.md
       - Rules for migrations: reference/migration.md
       - Clients and Glance: compatibility.md
-      - Events: events.md
+      - Events: reference/events.md
       - Webhooks: webhooks.md
       - The systemd service: service.md
       - Security: SECURITY.md
       - Performance: performance.md
       - Changelog: changelog.md
   - Design:
-      - Architecture: architecture.md
+      - Architecture: internals/architecture.md
       - Decisions: adr/README.md
-      - Reliability: reliability.md
+      - Reliability: internals/reliability.md
       - Formats: formats.md
-      - Metadata: metadata.md
+      - Metadata: internals/metadata.md
       - Contributing: CONTRIBUTING.md
-      - Tests: testing.md
-      - The simulator: simulation.md
+      - Tests: internals/testing.md
+      - The simulator: internals/simulation.md

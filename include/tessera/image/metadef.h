@@ -1,11 +1,11 @@
 /* Metadata definitions: namespaces of properties, objects and tags, and the resource types that
  * they are meant for. User interfaces show them as a catalogue; images do not refer to them.
  *
- * Each namespace is a record in the directory (kind "metadef", docs/metadata.md), and what is in it
- * are records beside it; together they are limited by METADEF_BYTES_MAX. A host computes a change
- * from the records that it knows, and sends the result with the namespace's version. If somebody
- * else changed anything in the namespace first, apply refuses, and the host computes the change
- * again (docs/adr/0002). Thread: as image.h. */
+ * Each namespace is a record in the directory (kind "metadef", docs/internals/metadata.md), and
+ * what is in it are records beside it; together they are limited by METADEF_BYTES_MAX. A host
+ * computes a change from the records that it knows, and sends the result with the namespace's
+ * version. If somebody else changed anything in the namespace first, apply refuses, and the host
+ * computes the change again (docs/adr/0002). Thread: as image.h. */
 #ifndef TESSERA_IMAGE_METADEF_H
 #define TESSERA_IMAGE_METADEF_H
 

@@ -23,8 +23,9 @@ struct meta_backup {
  * it; TSR_ECORRUPT: it is damaged or incomplete. @err explains it in a sentence. */
 int meta_backup_open(struct fs *fs, const char *path, struct meta_backup *out, struct err *err);
 void meta_backup_close(struct meta_backup *b);
-/* Calls @cb with each record of an open backup: the name of its database (docs/metadata.md), the
- * kind of a directory entry (else ""), and the JSON text. False ends the walk. */
+/* Calls @cb with each record of an open backup: the name of its database
+ * (docs/internals/metadata.md), the kind of a directory entry (else ""), and the JSON text. False
+ * ends the walk. */
 typedef bool (*meta_backup_cb)(void *arg, const char *database, const char *kind,
                                const struct meta_text *record);
 int meta_backup_scan(struct fs *fs, const char *path, const struct meta_backup *b,

@@ -1,6 +1,6 @@
 /* The kinds of entries in the directory. A row says all that the program does with a kind as such,
- * so a new kind does not compile until each of these questions has an answer. docs/metadata.md
- * describes the fields. Thread: any.
+ * so a new kind does not compile until each of these questions has an answer.
+ * docs/internals/metadata.md describes the fields. Thread: any.
  *
  * X(constant, name in keys and commands, wakes, expiry, goes with, if lost, events, backup)
  *

@@ -1,6 +1,6 @@
 /* How a namespace of metadata definitions is stored: one record for itself, and one for each entry
  * in it, so that a change costs the same in a small and in a large namespace. Older records have
- * the entries inside (docs/metadata.md). */
+ * the entries inside (docs/internals/metadata.md). */
 #ifndef TESSERA_META_METADEF_H
 #define TESSERA_META_METADEF_H
 

@@ -6,7 +6,7 @@
  * all read a record through this one decoder, and the compiler checks the names.
  *
  * The decoder reads the stored text without building a tree or allocating, because a walk over a
- * large library does little else. docs/metadata.md describes the record. Thread: any. */
+ * large library does little else. docs/internals/metadata.md describes the record. Thread: any. */
 #ifndef TESSERA_REPAIR_IMAGE_DATA_H
 #define TESSERA_REPAIR_IMAGE_DATA_H
 

@@ -55,7 +55,7 @@ struct backup_image {
     bool has_data;         /* complete or staged; only then the next two are set */
     struct chunk_id manifest;
     int64_t size;
-    const char *text; /* its whole record as JSON (docs/metadata.md) */
+    const char *text; /* its whole record as JSON (docs/internals/metadata.md) */
     size_t text_size;
 };
 /* Checks the backup @file, and calls @fn for each image in the order of ids. If @fn does not return

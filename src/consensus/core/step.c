@@ -85,7 +85,7 @@ static void take_append_result(struct core *core, const struct raft_message *rm,
                                const struct core_step *step)
 {
     struct raft_append_entries_result result = rm->append_entries_result;
-#ifndef TSR_BREAK_GUARD_R1 /* docs/simulation.md: builds without a guard show what it prevents */
+#ifndef TSR_BREAK_GUARD_R1 /* docs/internals/simulation.md says what each guard prevents */
     if (step->stale) {
         guard_stale_reply(&result);
     }

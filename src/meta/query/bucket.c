@@ -1,5 +1,5 @@
-/* Which keys of an index can hold what a caller sees (buckets: docs/metadata.md, "Image indexes").
- */
+/* Which keys of an index can hold what a caller sees. docs/internals/metadata.md describes the
+ * buckets, under "Image indexes". */
 #include <string.h>
 
 #include "meta/index.h"

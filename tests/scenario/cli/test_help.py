@@ -57,7 +57,8 @@ def flaws(command):
 
 
 def manual_lines():
-    for page in [pathlib.Path(lib.ROOT, "README.md"), *sorted(pathlib.Path(lib.ROOT, "docs").glob("*.md"))]:
+    pages = [page for page in pathlib.Path(lib.ROOT, "docs").rglob("*.md") if page.parent.name != "adr" and page.name != "commands.md"]
+    for page in [pathlib.Path(lib.ROOT, "README.md"), *sorted(pages)]:
         yield from re.findall(r"^ *(?:\$ )?(tessera [-a-z].*)", page.read_text(encoding="utf-8").replace("\\\n", " "), re.M)
 
 

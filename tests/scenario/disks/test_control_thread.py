@@ -1,4 +1,4 @@
-"""The control thread changes no file, because a frozen file system would then silence the host (docs/architecture.md).
+"""The control thread changes no file, because a frozen file system would then silence the host (docs/internals/architecture.md).
 
 strace records the system calls of that thread, which is the process's first one, while a host meets each occasion on which it
 changes a file of its own."""

@@ -1,6 +1,6 @@
 /* Decides which project here is the partner of each project of one source (ADR 0020). Pure.
- * docs/metadata.md describes the fields of a pair. A project without a partner has an entry too,
- * whose `stand_in` is the id that its images and shares carry here. */
+ * docs/internals/metadata.md describes the fields of a pair. A project without a partner has an
+ * entry too, whose `stand_in` is the id that its images and shares carry here. */
 #ifndef AGENTS_COPY_MIGRATE_PAIRING_H
 #define AGENTS_COPY_MIGRATE_PAIRING_H
 

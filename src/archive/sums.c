@@ -2,22 +2,18 @@
 
 #include <string.h>
 
-#include "tessera/base/digest.h"
+#include "tessera/base/digest_names.h"
 #include "tessera/base/err.h"
 
 enum { SMALL = 64 << 20 };
 
-static const struct {
-    const char *name;
-    enum digest_kind kind;
-} algos[SUM_ALGOS] = {{"md5", DIGEST_MD5},       {"sha1", DIGEST_SHA1},
-                      {"sha256", DIGEST_SHA256}, {"sha512", DIGEST_SHA512},
-                      {"sha384", DIGEST_SHA384}, {"blake2b", DIGEST_BLAKE2B}};
+static const enum digest_kind kinds[SUM_ALGOS] = {DIGEST_MD5,    DIGEST_SHA1,   DIGEST_SHA256,
+                                                  DIGEST_SHA512, DIGEST_SHA384, DIGEST_BLAKE2B};
 
 enum sum_algo sums_algo(const char *name)
 {
     unsigned n = 0;
-    while (n < SUM_ALGOS && strcmp(algos[n].name, name) != 0) {
+    while (n < SUM_ALGOS && strcmp(digest_names[kinds[n]].name, name) != 0) {
         n++;
     }
     return (enum sum_algo)n;
@@ -25,7 +21,7 @@ enum sum_algo sums_algo(const char *name)
 
 size_t sums_digits(enum sum_algo algo)
 {
-    return 2 * digest_size(algos[algo].kind);
+    return 2 * digest_size(kinds[algo]);
 }
 
 enum sum_algo sums_algo_of_digits(size_t digits)
@@ -42,7 +38,7 @@ int sums_begin(struct summing *s, unsigned lasting)
     *s = (struct summing){.lasting = lasting};
     s->digests[SUM_BLAKE2B] = digest_new(DIGEST_BLAKE2B); /* the system may lack it */
     for (unsigned n = 0; n < SUM_BLAKE2B; n++) {
-        if ((s->digests[n] = digest_new(algos[n].kind)) == NULL) {
+        if ((s->digests[n] = digest_new(kinds[n])) == NULL) {
             return TSR_ENOMEM;
         }
     }

@@ -4,25 +4,31 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/digest_names.h"
 #include "tessera/base/str.h"
 
 static const char hex_digits[] = "0123456789abcdefABCDEF";
-static const struct {
-    const char *name, *other_names[2];
-    size_t digits;
-} algos[] = {{"md5", {"md5", "md5"}, 32},
-             {"sha1", {"sha-1", "sha-1"}, 40},
-             {"sha256", {"sha-256", "sha2-256"}, 64},
-             {"sha512", {"sha-512", "sha2-512"}, 128}};
+
+static bool is_called(const struct digest_name *algo, const char *tag)
+{
+    for (size_t i = 0; i < array_len(algo->spellings) && algo->spellings[i] != NULL; i++) {
+        if (str_ieq(tag, algo->spellings[i])) {
+            return true;
+        }
+    }
+    return str_ieq(tag, algo->name);
+}
 
 /* @tag: the algorithm that is named, or NULL. */
 static bool take_hex(const char *tag, const char *hex, size_t digits, struct checksum *out)
 {
-    for (size_t n = 0; n < array_len(algos) && strspn(hex, hex_digits) == digits; n++) {
-        if (digits == algos[n].digits &&
-            (tag == NULL || str_ieq(tag, algos[n].name) || str_ieq(tag, algos[n].other_names[0]) ||
-             str_ieq(tag, algos[n].other_names[1]))) {
-            *out = (struct checksum){.algo = algos[n].name};
+    if (strspn(hex, hex_digits) != digits) {
+        return false;
+    }
+    for (const struct digest_name *algo = digest_names; algo->name != NULL; algo++) {
+        if (algo->is_checksum && digits == 2 * digest_size(algo->kind) &&
+            (tag == NULL || is_called(algo, tag))) {
+            *out = (struct checksum){.algo = algo->name};
             for (size_t k = 0; k < digits; k++) {
                 out->hex[k] = (char)tolower((unsigned char)hex[k]);
             }

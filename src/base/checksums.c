@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/digest_names.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
@@ -106,8 +107,11 @@ const char *checksums_algorithm_of_list(const char *path)
 /* Whether base/checksum.h has @algorithm, or none is named. */
 static bool is_known(const char *algorithm)
 {
-    return algorithm == NULL || str_ieq(algorithm, "md5") || str_ieq(algorithm, "sha1") ||
-           str_ieq(algorithm, "sha256") || str_ieq(algorithm, "sha512");
+    if (algorithm == NULL) {
+        return true;
+    }
+    const struct digest_name *found = digest_names_find(algorithm);
+    return found != NULL && found->is_checksum;
 }
 
 /* --- the search ----------------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/digest_names.h"
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
 
@@ -13,20 +14,15 @@ static const char *text_of(const json_t *image, const char *name)
     return text != NULL && text[0] != '\0' ? text : NULL;
 }
 
+/* The system may lack BLAKE2b, so an image with that hash is compared by its MD5. */
 static bool kind_of(const char *algo, enum digest_kind *out)
 {
-    static const struct {
-        const char *name;
-        enum digest_kind kind;
-    } kinds[] = {{"sha512", DIGEST_SHA512}, {"sha384", DIGEST_SHA384}, {"sha256", DIGEST_SHA256},
-                 {"sha224", DIGEST_SHA224}, {"sha1", DIGEST_SHA1},     {"md5", DIGEST_MD5}};
-    for (size_t i = 0; i < array_len(kinds); i++) {
-        if (str_ieq(kinds[i].name, algo)) {
-            *out = kinds[i].kind;
-            return true;
-        }
+    const struct digest_name *found = digest_names_find(algo);
+    if (found == NULL || found->kind == DIGEST_BLAKE2B) {
+        return false;
     }
-    return false;
+    *out = found->kind;
+    return true;
 }
 
 int checksum_init(struct checksum_state *c, const json_t *image, struct err *err)

@@ -17,6 +17,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/client/pieces_protocol.h"
 #include "tessera/model/reason.h"
 
 enum { ASK_MS = 20000, LOOK_MS = 200, PAUSE_MS = 1000 };
@@ -83,9 +84,8 @@ static int ask_hosts(struct pieces *p, const char *method, const char *path, con
 int pieces_ask(struct pieces *p, const char *method, const char *more, const json_t *body,
                json_t **out)
 {
-    char path[200];
-    (void)snprintf(path, sizeof(path), "/v1/uploads/%s%s", p->id, more);
-    return ask_hosts(p, method, path, body, out);
+    char path[PIECES_PATH];
+    return ask_hosts(p, method, pieces_protocol_path(p->id, more, path), body, out);
 }
 
 static bool look(void *arg)
@@ -174,9 +174,9 @@ static void is_sealed(struct pieces *p)
     p->sealed = true;
 }
 
-static bool is(const struct pieces *p, const char *state)
+static bool is(const struct pieces *p, enum pieces_state state)
 {
-    return strcmp(json_str_or(p->upload, "state", ""), state) == 0;
+    return pieces_protocol_state(p->upload) == state;
 }
 
 static int seal(struct pieces *p, bool *moved_out)
@@ -206,7 +206,7 @@ static int seal(struct pieces *p, bool *moved_out)
 /* Does the next step, depending on the service's answer. CLI_OK: ask again. */
 static int step(struct pieces *p, struct meter *checking, bool *moved_out, bool *useless_out)
 {
-    if (is(p, "checking")) {
+    if (is(p, PIECES_CHECKING)) {
         *moved_out = true;
         is_sealed(p);
         return wait_checked(p, checking);
@@ -292,10 +292,10 @@ static bool is_useless(struct pieces *p, bool data_refused)
     if (!p->changed) {
         return data_refused && !p->anonymous;
     }
-    if (p->resumed || (!is(p, "complete") && refresh(p, &moved) != CLI_OK)) {
+    if (p->resumed || (!is(p, PIECES_COMPLETE) && refresh(p, &moved) != CLI_OK)) {
         return false;
     }
-    if (is(p, "checking") || is(p, "complete")) {
+    if (is(p, PIECES_CHECKING) || is(p, PIECES_COMPLETE)) {
         (void)fprintf(stderr, "tessera: image %s stays, with the data from before the change\n",
                       p->image);
         return false;
@@ -314,7 +314,7 @@ static int take_turn(struct pieces *p, struct meter *checking, bool *useless_out
     if (!p->sealed && pieces_file_changed(p)) {
         return pieces_changed(p);
     }
-    if (is(p, "failed") && p->sealed) {
+    if (is(p, PIECES_FAILED) && p->sealed) {
         return tell_failed(p, useless_out);
     }
     if (p->upload != NULL && (rv = step(p, checking, &moved, useless_out)) != CLI_OK) {
@@ -340,7 +340,7 @@ int pieces_send(struct pieces *p, bool *useless_out)
     p->cli->look = look;
     p->cli->look_arg = p;
     meter_start(&checking, "checked", 0, p->cli->quiet);
-    while (rv == CLI_OK && !is(p, "complete")) {
+    while (rv == CLI_OK && !is(p, PIECES_COMPLETE)) {
         rv = take_turn(p, &checking, useless_out);
     }
     meter_end(&checking);
@@ -359,13 +359,15 @@ int pieces_send(struct pieces *p, bool *useless_out)
 
 int pieces_begin(struct pieces *p)
 {
-    json_t *body = json_pack("{s:s, s:I}", "image", p->image, "size", (json_int_t)p->size);
     json_t *answer = NULL;
-    char path[160], other[ERR_ID_SIZE];
+    char path[PIECES_PATH], other[ERR_ID_SIZE];
     int rv = pieces_hash(p, PIECES_USUAL, p->offered_chunk_bytes), status = 0;
-    const char *keep = p->keeps ? "" : "keep_image=false&";
-    (void)snprintf(path, sizeof(path), "/v1/uploads?%s%sfingerprint=%s", keep,
-                   p->offered_chunk_bytes > 0 ? "chunk_digests=true&" : "", p->sums.digest);
+    struct pieces_start start = {.image = p->image,
+                                 .fingerprint = p->sums.digest,
+                                 .size = p->size,
+                                 .drops_image = !p->keeps,
+                                 .chunk_digests = p->offered_chunk_bytes > 0};
+    json_t *body = pieces_protocol_start(&start, path);
     p->resumed = p->anonymous = p->foreign = p->sealed = false;
     p->confirmed = 0;
     json_decref(p->upload);

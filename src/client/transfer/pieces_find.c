@@ -7,6 +7,7 @@
 
 #include "client/transfer/pieces.h"
 #include "tessera/base/str.h"
+#include "tessera/client/pieces_protocol.h"
 
 static bool has_tag(const json_t *image, const json_t *tag)
 {
@@ -56,13 +57,13 @@ static bool upload_fits(struct pieces *p, const json_t *upload)
 {
     const char *fingerprint = json_str(upload, "fingerprint");
     int64_t chunk_bytes = json_int(upload, "digest_chunk_bytes", 0);
-    char path[128];
+    char path[PIECES_PATH];
     json_t *answer = NULL;
     if (fingerprint != NULL && (pieces_hash(p, PIECES_USUAL, chunk_bytes) != CLI_OK ||
                                 strcmp(fingerprint, p->sums.digest) != 0)) {
         return false;
     }
-    (void)snprintf(path, sizeof(path), "/v1/uploads/%.64s/pieces", json_str_or(upload, "id", ""));
+    (void)pieces_protocol_path(json_str_or(upload, "id", ""), "/pieces", path);
     int status = cli_try(p->cli, "GET", path, NULL, &answer);
     const json_t *pieces = json_arr(answer, "pieces");
     int64_t bytes = json_int(upload, "piece_bytes", 0);

@@ -15,7 +15,7 @@
 #include "client/transfer/pieces.h"
 #include "tessera/base/assert.h"
 #include "tessera/model/reason.h"
-#include "tessera/client/pieces_data.h"
+#include "tessera/client/pieces_protocol.h"
 #include "tessera/http/send_hosts.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/loop.h"
@@ -221,28 +221,19 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
 {
     struct round *r = s->round;
     bool whole = s->data.bytes == s->end - s->from, understood = true;
-    char url[800], piece[48], sum[96], data[PIECE_DATA_HEADER];
-    const char *headers[3];
+    char url[800], path[PIECES_PATH];
+    struct piece_head head;
     struct http_client_request req = {0};
     struct http_client_reply reply = {0};
     struct err err = {0};
     s->at = s->from;
     s->part = s->ahead_at = s->ahead_size = 0;
     s->attempt.bytes = s->data.bytes;
-    (void)snprintf(url, sizeof(url), "%s/v1/uploads/%s/pieces", r->hosts[host], r->p->id);
-    (void)snprintf(piece, sizeof(piece), "X-Tessera-Piece: %u", number);
-    (void)snprintf(sum, sizeof(sum), "X-Tessera-SHA256: %s", s->sha256);
-    headers[req.header_count++] = piece;
-    headers[req.header_count++] = sum;
-    if (!whole) {
-        piece_data_header(&s->data, s->from, data);
-        headers[req.header_count++] = data;
-    }
-    req.headers = headers;
+    (void)snprintf(url, sizeof(url), "%s%s", r->hosts[host],
+                   pieces_protocol_path(r->p->id, "/pieces", path));
+    pieces_protocol_put(&req, &head, number, s->sha256, whole ? NULL : &s->data, s->from);
     req.session = session;
-    req.method = "PUT";
     req.url = url;
-    req.content_type = "application/octet-stream";
     req.read_body = read_piece;
     req.read_size = s->data.bytes;
     req.progress = sent_so_far;
@@ -325,20 +316,11 @@ static void sender_run(struct work *work)
 
 static int missing_of(struct round *r, const json_t *upload)
 {
-    const json_t *ranges = json_arr(upload, "missing");
-    int64_t most = json_int(upload, "piece_count", 0);
-    json_t *range;
-    size_t i;
+    int64_t most = json_int(upload, "piece_count", 0), number;
+    struct pieces_missing walk = {.upload = upload, .piece_count = most};
     r->missing = most > 0 ? malloc((size_t)most * sizeof(*r->missing)) : NULL;
-    json_array_foreach(ranges, i, range)
-    {
-        int64_t first = json_integer_value(json_array_get(range, 0));
-        int64_t last = json_integer_value(json_array_get(range, 1));
-        for (int64_t n = first; r->missing != NULL && n <= last && n >= 0 && n < most &&
-                                r->missing_count < (size_t)most;
-             n++) {
-            r->missing[r->missing_count++] = (uint32_t)n;
-        }
+    while (r->missing != NULL && pieces_protocol_next_missing(&walk, &number)) {
+        r->missing[r->missing_count++] = (uint32_t)number;
     }
     return r->missing != NULL ? 0 : TSR_ENOMEM;
 }

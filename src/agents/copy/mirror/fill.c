@@ -12,7 +12,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/sparse.h"
 #include "tessera/base/str.h"
-#include "tessera/client/pieces_data.h"
+#include "tessera/client/pieces_protocol.h"
 #include "tessera/client/retry.h"
 #include "tessera/sys/clock.h"
 
@@ -24,7 +24,7 @@ struct filling {
     struct gather gather;
     int64_t size;
     char fingerprint[65];
-    char path[128]; /* of the upload */
+    char id[65]; /* of the upload */
 };
 
 /* --- pieces --------------------------------------------------------------------------------- */
@@ -67,8 +67,8 @@ int mirror_put(struct site_link *here, const char *path, struct http_client_requ
 static int send_piece(struct filling *f, int64_t number, int64_t piece_bytes, char *data,
                       struct err *err)
 {
-    char path[160], which[64], parts[PIECE_DATA_HEADER];
-    const char *headers[] = {which, parts};
+    char path[PIECES_PATH];
+    struct piece_head head;
     uint64_t offset = (uint64_t)(number * piece_bytes), left = (uint64_t)f->size - offset;
     size_t size = left < (uint64_t)piece_bytes ? (size_t)left : (size_t)piece_bytes;
     struct piece_data found = {0};
@@ -79,16 +79,13 @@ static int send_piece(struct filling *f, int64_t number, int64_t piece_bytes, ch
         }
         leave_out_zeros(data, size, &found);
     }
-    (void)snprintf(path, sizeof(path), "%s/pieces", f->path);
-    (void)snprintf(which, sizeof(which), "X-Tessera-Piece: %lld", (long long)number);
-    piece_data_header(&found, 0, parts);
-    struct http_client_request request = {
-        .headers = headers, .header_count = 2, .body = data, .body_size = (size_t)found.bytes};
+    struct http_client_request request = {.body = data, .body_size = (size_t)found.bytes};
+    pieces_protocol_put(&request, &head, number, NULL, &found, 0);
     /* A proxy may also end a request by closing the connection, and a piece can be repeated. */
     struct retry retry = retry_begin(RETRY_BROKEN_DATA);
     int rv;
     do {
-        rv = mirror_put(f->here, path, &request, err);
+        rv = mirror_put(f->here, pieces_protocol_path(f->id, "/pieces", path), &request, err);
     } while (retry_again(&retry, rv));
     if (rv == 0) {
         gather_release(&f->gather, offset, size);
@@ -101,23 +98,17 @@ static int send_piece(struct filling *f, int64_t number, int64_t piece_bytes, ch
 static int send_missing(struct filling *f, const json_t *upload, struct err *err)
 {
     int64_t piece_bytes = json_int(upload, "piece_bytes", 0);
-    const json_t *missing = json_arr(upload, "missing");
     if (piece_bytes <= 0 || piece_bytes > PIECE_MAX) {
         return err_set(err, TSR_EPROTO, "this cluster names no usable size of pieces");
     }
     char_auto_t *data = tsr_need(malloc((size_t)piece_bytes));
-    for (size_t i = 0; i < json_array_size(missing); i++) {
-        const json_t *range = json_array_get(missing, i);
-        int64_t last = json_integer_value(json_array_get(range, 1));
-        for (int64_t n = json_integer_value(json_array_get(range, 0));
-             n >= 0 && n <= last && n <= (f->size - 1) / piece_bytes; n++) {
-            int rv = send_piece(f, n, piece_bytes, data, err);
-            if (rv != 0) {
-                return rv;
-            }
-        }
+    struct pieces_missing missing = {.upload = upload,
+                                     .piece_count = (f->size - 1) / piece_bytes + 1};
+    int rv = 0;
+    for (int64_t number; rv == 0 && pieces_protocol_next_missing(&missing, &number);) {
+        rv = send_piece(f, number, piece_bytes, data, err);
     }
-    return 0;
+    return rv;
 }
 
 /* --- the upload ----------------------------------------------------------------------------- */
@@ -125,21 +116,23 @@ static int send_missing(struct filling *f, const json_t *upload, struct err *err
 /* Begins the upload, or finds the one that the image has. */
 static int find_upload(struct filling *f, struct err *err)
 {
-    char path[128];
-    json_auto_t *answer = NULL;
-    json_auto_t *body =
-        json_pack("{s:s,s:I}", "image", f->gather.image, "size", (json_int_t)f->size);
-    (void)snprintf(path, sizeof(path), "/v1/uploads?fingerprint=%s", f->fingerprint);
+    char path[PIECES_PATH];
+    struct pieces_start start = {
+        .image = f->gather.image, .fingerprint = f->fingerprint, .size = f->size};
+    json_auto_t *body = pieces_protocol_start(&start, path), *answer = NULL;
     int status = site_call(f->here, "POST", path, body, &answer, err);
     bool exists = reason_of_reply(status, answer) == REASON_UPLOAD_EXISTS;
     const char *id = json_str_or(exists ? json_obj(answer, "error") : answer, "id", "");
-    (void)snprintf(f->path, sizeof(f->path), "/v1/uploads/%.64s", id);
+    (void)str_copy(f->id, sizeof(f->id), id);
     return exists ? 0 : migration_code(status);
 }
 
-static bool has_state(const json_t *upload, const char *state)
+/* Makes a call about the upload. Returns as site_call. */
+static int ask(struct filling *f, const char *method, const char *more, json_t **out,
+               struct err *err)
 {
-    return strcmp(json_str_or(upload, "state", ""), state) == 0;
+    char path[PIECES_PATH];
+    return site_call(f->here, method, pieces_protocol_path(f->id, more, path), NULL, out, err);
 }
 
 /* Returns the upload as soon as it is not being checked. */
@@ -149,8 +142,8 @@ static int await_upload(struct filling *f, json_t **out, struct err *err)
     int64_t checked = -1;
     for (int64_t pause = 10;; pause = pause < POLL_MAX_MS ? pause * 3 / 2 : pause) {
         json_auto_t *upload = NULL;
-        int rv = migration_code(site_call(f->here, "GET", f->path, NULL, &upload, err));
-        if (rv != 0 || !has_state(upload, "checking")) {
+        int rv = migration_code(ask(f, "GET", "", &upload, err));
+        if (rv != 0 || pieces_protocol_state(upload) != PIECES_CHECKING) {
             *out = json_incref(upload);
             return rv;
         }
@@ -167,19 +160,17 @@ static int await_upload(struct filling *f, json_t **out, struct err *err)
 /* An upload of other data is from before the image was adopted, or the source was restored. */
 static int replace_upload(struct filling *f, struct err *err)
 {
-    int rv = migration_code(site_call(f->here, "DELETE", f->path, NULL, NULL, err));
+    int rv = migration_code(ask(f, "DELETE", "", NULL, err));
     return rv == 0 ? find_upload(f, err) : rv;
 }
 
 static int send_and_seal(struct filling *f, const json_t *upload, struct err *err)
 {
-    char path[160];
     int rv = send_missing(f, upload, err);
     if (rv != 0) {
         return rv == TSR_ECONFLICT ? 0 : rv;
     }
-    (void)snprintf(path, sizeof(path), "%s/seal", f->path);
-    int status = site_call(f->here, "POST", path, NULL, NULL, err);
+    int status = ask(f, "POST", "/seal", NULL, err);
     return status == 409 ? 0 : migration_code(status); /* a host has lost pieces meanwhile */
 }
 
@@ -190,12 +181,12 @@ static int run_upload(struct filling *f, struct err *err)
     for (unsigned round = 0; rv == 0 && round < ROUNDS_MAX; round++) {
         json_auto_t *upload = NULL;
         rv = await_upload(f, &upload, err);
-        if (rv != 0 || has_state(upload, "complete")) {
+        if (rv != 0 || pieces_protocol_state(upload) == PIECES_COMPLETE) {
             return rv;
         }
         if (strcmp(json_str_or(upload, "fingerprint", ""), f->fingerprint) != 0) {
             rv = replace_upload(f, err);
-        } else if (round > 0 && has_state(upload, "failed")) {
+        } else if (round > 0 && pieces_protocol_state(upload) == PIECES_FAILED) {
             rv = err_set(err, TSR_EINVAL, "this cluster refuses its data: %s",
                          json_str_or(upload, "error", ""));
         } else {

@@ -49,15 +49,30 @@ static void rules_without_effect_are_named(void **state)
     static const char *const policies[] = {
         "#\"add_task\": \"!\"\n\"get_metadef_tag\": \"role:admin\"\nget_image: "
         "rule:metadef_admin\n",
-        "{\"get_metadef\": \"@\", \"get_metadef_tag\" : \"role:admin\"}"};
+        "{\"get_metadef\": \"@\", \"get_metadef_tag\" : \"role:admin\"}",
+        "get_metadef_tag: ! # as add_task: nobody\r\n",
+        "{\n\t\"get_metadef_tag\":\"role:admin\"\n}\n"};
     const char *dir = test_dir();
     put(dir, "glance-api.conf", "[DEFAULT]\nworkers = 2\n");
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < array_len(policies); i++) {
         put(dir, "policy.yaml", policies[i]);
         json_auto_t *rules = plan(dir);
         check(says(rules, "changes", "get_metadef_tag. Use get_metadef."));
         check_int(json_array_size(json_arr(rules, "changes")), 1);
     }
+}
+
+static void a_policy_that_is_no_yaml_counts_as_unchecked(void **state)
+{
+    (void)state;
+    const char *dir = test_dir();
+    put(dir, "glance-api.conf", "[DEFAULT]\nworkers = 2\n");
+    put(dir, "policy.yaml", "get_image: role:a\nadd_task: @\n");
+    json_auto_t *broken = plan(dir);
+    check(says(broken, "unchecked", "policy.yaml, line 2"));
+    put(dir, "policy.yaml", "");
+    json_auto_t *empty = plan(dir);
+    check(!says(empty, "unchecked", "policy.yaml"));
 }
 
 static void no_setting_does_the_opposite_or_conflicts(void **state)
@@ -88,5 +103,6 @@ static void other_files_are_refused(void **state)
 
 TEST_MAIN(cmocka_unit_test(expressions_that_would_protect_less_are_named),
           cmocka_unit_test(rules_without_effect_are_named),
+          cmocka_unit_test(a_policy_that_is_no_yaml_counts_as_unchecked),
           cmocka_unit_test(no_setting_does_the_opposite_or_conflicts),
           cmocka_unit_test(other_files_are_refused))

@@ -3,8 +3,10 @@
 #include <fnmatch.h>
 #include <string.h>
 
+#include "client/login/yaml_file.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/expression.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/text_file.h"
 #include "tessera/sys/fs.h"
@@ -38,19 +40,27 @@ static void check_rule(const char *path, const char *name, json_t *changes)
     }
 }
 
-/* In JSON as in YAML, a rule's name is a word before a colon. */
-static void check_policy(const char *path, char *line, json_t *changes)
+static json_t *parse_yaml(const char *path, char *text, struct err *err)
 {
-    while (*line != '\0') {
-        size_t size = strspn(line, "abcdefghijklmnopqrstuvwxyz_");
-        char *after = line + size + strspn(line + size, "\"' ");
-        if (size > 0 && *after == ':') {
-            line[size] = '\0';
-            check_rule(path, line, changes);
-            line = after + 1;
-        } else {
-            line += size > 0 ? size : 1;
-        }
+    FILE *file = tsr_need(fmemopen(text, strlen(text), "r"));
+    json_t *value = yaml_file_parse(file, path, err);
+    (void)fclose(file);
+    return value;
+}
+
+/* Glance takes a policy in JSON or YAML. */
+static void check_policy(const char *path, char *text, json_t *changes, json_t *unchecked)
+{
+    struct err why = {0};
+    const char *name;
+    json_t *rule;
+    json_auto_t *rules = json_parse(text, strlen(text));
+    if (rules == NULL && (rules = parse_yaml(path, text, &why)) == NULL) {
+        json_array_append_new(unchecked, json_string(why.msg));
+    }
+    json_object_foreach(rules, name, rule)
+    {
+        check_rule(path, name, changes);
     }
 }
 
@@ -75,30 +85,36 @@ static void check_protection(const char *path, char *line, json_t *changes)
     }
 }
 
-static void check_file(const char *path, void (*check)(const char *, char *, json_t *),
-                       json_t *changes, json_t *unchecked)
+/* The caller frees the text. NULL: there is no @path, or @unchecked says why it cannot be read. */
+static char *read_text(const char *path, json_t *unchecked)
 {
-    char_auto_t *text = NULL;
+    char *text = NULL;
     size_t size = 0;
     struct err why = {0};
     if (path == NULL) {
-        return;
+        return NULL;
     }
     int rv = fs_read_file(fs_real(), path, FILE_MAX, &text, &size);
     if (rv != 0 || text_clean(text, size, TEXT_LINES, &why) != 0) {
         json_array_append_new(unchecked, json_sprintf("%s cannot be read here: %s", path,
                                                       rv != 0 ? err_text(rv) : why.msg));
-        return;
+        free(text);
+        return NULL;
     }
-    struct text_lines lines = {.next = text, .marks = "#;"};
-    for (char *line; (line = text_next(&lines)) != NULL;) {
-        check(path, line, changes);
-    }
+    return text;
 }
 
 void glance_files_check(const json_t *settings, json_t *changes, json_t *unchecked)
 {
-    check_file(json_str(settings, "policy_file"), check_policy, changes, unchecked);
-    check_file(json_str(settings, "property_protection_file"), check_protection, changes,
-               unchecked);
+    const char *path = json_str(settings, "policy_file");
+    char_auto_t *policy = read_text(path, unchecked);
+    if (policy != NULL) {
+        check_policy(path, policy, changes, unchecked);
+    }
+    path = json_str(settings, "property_protection_file");
+    char_auto_t *protections = read_text(path, unchecked);
+    struct text_lines lines = {.next = protections, .marks = "#;"};
+    for (char *line; protections != NULL && (line = text_next(&lines)) != NULL;) {
+        check_protection(path, line, changes);
+    }
 }

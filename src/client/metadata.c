@@ -7,10 +7,11 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/id.h"
-#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/model/image_fields.h"
+#include "tessera/model/image_status.h"
 
 /* --- the metadata --------------------------------------------------------------------------- */
 
@@ -28,16 +29,15 @@ static bool is_of_export(const char *key, const json_t *value)
 
 json_t *metadata_settable(const json_t *record)
 {
-    static const char *const own[] = {"checksum",   "created_at",   "direct_url",    "file",
-                                      "locations",  "os_hash_algo", "os_hash_value", "schema",
-                                      "self",       "size",         "status",        "stores",
-                                      "updated_at", "virtual_size", "protected"};
     json_t *out = json_copy((json_t *)(uintptr_t)record), *value;
     const char *key;
     void *next;
-    for (size_t i = 0; i < array_len(own); i++) {
-        (void)json_object_del(out, own[i]);
+    for (const struct image_field *f = image_fields; f->name != NULL; f++) {
+        if (f->class != FIELD_ID && !image_field_is_settable(f)) {
+            (void)json_object_del(out, f->name);
+        }
     }
+    (void)json_object_del(out, "protected");
     json_object_foreach_safe(out, next, key, value)
     {
         if (json_is_null(value) || is_of_export(key, value) ||
@@ -107,13 +107,8 @@ json_t *metadata_of(const json_t *image, const json_t *projects)
 /* These fields always exist, and null unsets them. */
 static bool is_field(const char *name)
 {
-    static const char *const fields[] = {"name", "owner", "disk_format", "container_format"};
-    for (size_t i = 0; i < array_len(fields); i++) {
-        if (strcmp(fields[i], name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    const struct image_field *field = image_field_find(name);
+    return field != NULL && image_field_is_settable(field) && image_field_takes_null(field);
 }
 
 /* RFC 6901 section 3. */

@@ -16,6 +16,7 @@
 #include "tessera/base/str.h"
 #include "tessera/client/sink.h"
 #include "tessera/model/backup_file.h"
+#include "tessera/model/image_fields.h"
 
 struct extraction {
     const struct cli *cli;
@@ -147,11 +148,11 @@ static int find_image(struct extraction *x, const json_t *backups, const char *o
 
 /* --- image.json ----------------------------------------------------------------------------- */
 
-static void copy_time(json_t *to, const json_t *from, const char *key)
+static void format_time_of(json_t *member, const char *key)
 {
     char text[TIME_TEXT];
-    time_format_seconds(json_int(from, key, 0), text);
-    (void)json_set_str(to, key, text);
+    time_format_seconds(json_int(member, key, 0), text);
+    (void)json_set_str(member, key, text);
 }
 
 static bool add_member(void *arg, const struct backup_record *record)
@@ -161,8 +162,8 @@ static bool add_member(void *arg, const struct backup_record *record)
         record->db == STREAM_DB_MEMBER ? json_parse(record->text, record->size) : NULL;
     if (member != NULL &&
         json_equal(json_object_get(member, "image_id"), json_object_get(image, "id"))) {
-        copy_time(member, member, "created_at");
-        copy_time(member, member, "updated_at");
+        format_time_of(member, "created_at");
+        format_time_of(member, "updated_at");
         (void)json_array_append(json_arr(image, "members"), member);
     }
     return true;
@@ -187,24 +188,19 @@ static int add_members(const struct extraction *x, json_t *image, struct err *er
 /* The record in the form of the Image API. Staged data becomes that of an active image. */
 static json_t *shown_of(const json_t *record)
 {
-    static const char *const plain[] = {
-        "id",           "name",          "status",         "visibility",       "protected",
-        "os_hidden",    "owner",         "disk_format",    "container_format", "min_disk",
-        "min_ram",      "tags",          "size",           "virtual_size",     "checksum",
-        "os_hash_algo", "os_hash_value", "replicas_wanted"};
     const json_t *staged = json_obj(record, "staged");
     json_t *image = tsr_need(json_object());
     (void)json_object_update(image, json_obj(record, "props"));
-    for (size_t i = 0; i < array_len(plain); i++) {
-        json_t *value = json_object_get(staged, plain[i]);
-        (void)json_object_set(image, plain[i],
-                              value != NULL ? value : json_object_get(record, plain[i]));
+    for (const struct image_field *f = image_fields; f->name != NULL; f++) {
+        if ((f->flags & FIELD_STORED) != 0) {
+            const json_t *from = json_object_get(staged, f->name) != NULL ? staged : record;
+            (void)json_object_set_new(image, f->name, image_field_shown(f, from));
+        }
     }
+    (void)json_object_set(image, "replicas_wanted", json_object_get(record, "replicas_wanted"));
     if (staged != NULL) {
         (void)json_set_str(image, "status", "active");
     }
-    copy_time(image, record, "created_at");
-    copy_time(image, record, "updated_at");
     return image;
 }
 

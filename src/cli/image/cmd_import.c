@@ -20,11 +20,12 @@
 #include "client/transfer/pieces.h"
 #include "client/transfer/transfer.h"
 #include "tessera/base/assert.h"
-#include "tessera/model/image_status.h"
-#include "tessera/model/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/metadata.h"
+#include "tessera/model/image_fields.h"
+#include "tessera/model/image_status.h"
+#include "tessera/model/reason.h"
 
 #define GOES_ON "tessera: interrupted. Run the same command again to continue\n"
 #define STORED_BEFORE "tessera_stored_before"
@@ -262,18 +263,20 @@ static bool is_unfinished(const json_t *image, const json_t *record)
  * its members, which are added again. */
 static int renew(struct cli *cli, const json_t *image, const json_t *body)
 {
-    static const char *const defaults[] = {"visibility", "min_disk", "min_ram", "os_hidden",
-                                           "owner"};
     const char *id = json_str_or(image, "id", "");
     json_auto_t *have = metadata_of(image, NULL), *want = metadata_of(body, NULL), *old = NULL;
     json_t *member;
     char path[700];
     size_t i;
-    for (i = 0; i < array_len(defaults); i++) {
-        if (json_object_get(body, defaults[i]) == NULL) {
-            (void)json_object_del(have, defaults[i]);
-            (void)json_object_del(want, defaults[i]);
+    /* Where the record is silent, the service has chosen a value, and that stays. */
+    for (const struct image_field *f = image_fields; f->name != NULL; f++) {
+        if (!image_field_takes_null(f) && json_object_get(want, f->name) == NULL) {
+            (void)json_object_del(have, f->name);
         }
+    }
+    if (json_object_get(body, "owner") == NULL) {
+        (void)json_object_del(have, "owner");
+        (void)json_object_del(want, "owner");
     }
     int rv = image_patch_send(cli, id, metadata_patch(have, want),
                               "the image of an earlier attempt cannot be changed");

@@ -12,9 +12,10 @@
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
-#include "tessera/model/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/model/image_fields.h"
+#include "tessera/model/image_status.h"
 
 /* --- the record ----------------------------------------------------------------------------- */
 
@@ -48,6 +49,16 @@ static void print_tags(const json_t *tags)
     print_fact("Tags", text.data);
 }
 
+static void print_counts(const json_t *image)
+{
+    for (unsigned place = 1, last = image_fields_last_place(); place <= last; place++) {
+        const struct image_field *f = image_field_at(place);
+        if (f != NULL && f->kind == VALUE_COUNT && json_int(image, f->name, 0) > 0) {
+            print_fact_format(f->label, "%lld %s", (long long)json_int(image, f->name, 0), f->unit);
+        }
+    }
+}
+
 static void print_facts(const json_t *image, const char *owner_name)
 {
     const char *container = json_str_or(image, "container_format", "bare");
@@ -63,12 +74,7 @@ static void print_facts(const json_t *image, const char *owner_name)
     print_fact("Container", strcmp(container, "bare") != 0 ? container : NULL);
     print_size("Size", json_int(image, "size", -1));
     print_size("Virtual size", json_int(image, "virtual_size", -1));
-    if (json_int(image, "min_disk", 0) > 0) {
-        print_fact_format("Minimum disk", "%lld GiB", (long long)json_int(image, "min_disk", 0));
-    }
-    if (json_int(image, "min_ram", 0) > 0) {
-        print_fact_format("Minimum RAM", "%lld MiB", (long long)json_int(image, "min_ram", 0));
-    }
+    print_counts(image);
     print_fact("Created", json_str(image, "created_at"));
     print_fact("Updated", json_str(image, "updated_at"));
     print_tags(json_arr(image, "tags"));
@@ -83,21 +89,7 @@ static void print_facts(const json_t *image, const char *owner_name)
 /* Whether the key is neither among the facts, nor bookkeeping of the API. */
 static bool is_property(const char *key)
 {
-    static const char *const fields[] = {"name",          "id",           "status",
-                                         "owner",         "visibility",   "os_hidden",
-                                         "protected",     "disk_format",  "container_format",
-                                         "size",          "virtual_size", "min_disk",
-                                         "min_ram",       "created_at",   "updated_at",
-                                         "tags",          "checksum",     "os_hash_algo",
-                                         "os_hash_value", "direct_url",   "self",
-                                         "file",          "schema",       "stores",
-                                         "locations"};
-    for (size_t i = 0; i < array_len(fields); i++) {
-        if (strcmp(key, fields[i]) == 0) {
-            return false;
-        }
-    }
-    return !str_starts(key, "os_glance_");
+    return image_field_find(key) == NULL && !str_starts(key, "os_glance_");
 }
 
 static void print_properties(json_t *image)

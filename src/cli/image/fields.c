@@ -8,6 +8,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/model/image_fields.h"
 
 static bool is_text(const char *option, const char *value)
 {
@@ -32,15 +33,10 @@ bool fields_take_all(struct cli *cli, const char *option, json_t *values)
 
 bool fields_is_property(const char *key)
 {
-    static const char *const own[] = {"id",        "name",        "visibility",      "owner",
-                                      "tags",      "min_disk",    "min_ram",         "protected",
-                                      "os_hidden", "disk_format", "container_format"};
-    for (size_t i = 0; i < array_len(own); i++) {
-        if (strcmp(key, own[i]) == 0) {
-            (void)fprintf(stderr, "tessera: %s is a field of every image, and not a property\n",
-                          key);
-            return false;
-        }
+    const struct image_field *field = image_field_find(key);
+    if (field != NULL && (field->class == FIELD_ID || image_field_is_settable(field))) {
+        (void)fprintf(stderr, "tessera: %s is a field of every image, and not a property\n", key);
+        return false;
     }
     return true;
 }

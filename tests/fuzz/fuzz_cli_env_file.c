@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/backup/env_file.h"
+#include "cli/env_file.h"
 #include "tessera/base/scoped.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -7,17 +7,17 @@
 
 #include "agents/backup/backup_prune.h"
 #include "cli/backup/commands.h"
-#include "cli/backup/env_file.h"
 #include "cli/backup/schedule_place.h"
+#include "cli/env_file.h"
 #include "cli/host/systemd.h"
 #include "tessera/base/assert.h"
-#include "tessera/model/duration.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/retry.h"
-#include "tessera/sys/fs.h"
+#include "tessera/model/duration.h"
 #include "tessera/model/installed.h"
+#include "tessera/sys/fs.h"
 
 enum { SETTINGS_MAX = 1 << 20 };
 

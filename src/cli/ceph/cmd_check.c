@@ -4,8 +4,9 @@
 #include <unistd.h>
 
 #include "agents/ceph/catalog.h"
-#include "cli/ceph/commands.h"
 #include "agents/ceph/copy.h"
+#include "cli/ceph/commands.h"
+#include "cli/env_file.h"
 #include "cli/health/doctor.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -200,16 +201,10 @@ static char *service_options(void)
 {
     const char *found = clouds_getenv(options_name);
     char_auto_t *text = NULL;
-    size_t size = 0, length = strlen(options_name);
+    size_t size = 0;
     if (found == NULL && fs_read_file(fs_real(), options_file, FILE_MAX, &text, &size) == 0 &&
         text_clean(text, size, TEXT_LINES, NULL) == 0) {
-        struct text_lines lines = {.next = text, .marks = "#;"};
-        for (char *line; (line = text_next(&lines)) != NULL;) {
-            if (str_starts(line, options_name) && line[length] == '=' &&
-                text_value(line + length + 1, "#", NULL) == 0) {
-                found = line + length + 1;
-            }
-        }
+        return env_file_get(text, options_name, "");
     }
     return tsr_need(strdup(found != NULL ? found : ""));
 }

@@ -1,5 +1,5 @@
 /* backup.conf is read as systemd reads it, and a change leaves the rest alone. */
-#include "cli/backup/env_file.h"
+#include "cli/env_file.h"
 
 #include <stdlib.h>
 

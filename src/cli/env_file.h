@@ -1,7 +1,7 @@
 /* Reads and changes the text of an EnvironmentFile (systemd.exec(5)) that somebody may have edited.
  * Pure. The caller frees what is returned. */
-#ifndef CLI_BACKUP_ENV_FILE_H
-#define CLI_BACKUP_ENV_FILE_H
+#ifndef CLI_ENV_FILE_H
+#define CLI_ENV_FILE_H
 
 #include <stdbool.h>
 

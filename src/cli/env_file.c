@@ -1,4 +1,4 @@
-#include "cli/backup/env_file.h"
+#include "cli/env_file.h"
 
 #include <ctype.h>
 #include <stdlib.h>

@@ -12,6 +12,7 @@ from typing import Any
 ITEM = re.compile(r" *(?:[*-]|\d+\.) +")
 LINK_TO_SOURCE = re.compile(r"\[([^\]]*)\]\((?:\.\./)+((?:tests/|README)[^)#]*)[^)]*\)")
 LINK_BY_FILE_NAME = re.compile(r"\[`?[\w/-]+\.md`?\](\(([\w./-]+\.md)[^)]*\))")
+LINK = re.compile(r"\[([^\]]*)\]\(([^)]*)\)")
 HEADING = re.compile(r'<h\d id="([^"]*)">(.*?)<a class="headerlink".*?</h\d>')
 FIRST_CELL = re.compile(r"<tr>\s*<td[^>]*>(.*?)</td>")
 sections: dict[str, list[dict[str, object]]] = {}  # what the search knows, by the URL of the page
@@ -43,6 +44,32 @@ def title_of(path: pathlib.Path) -> str:
     return path.read_text(encoding="utf-8").partition("\n")[0].removeprefix("# ")
 
 
+def parts_in(path: pathlib.Path) -> dict[str, list[tuple[str, str]]]:
+    """Reads the table whose first column is "part": the title and the target of each link, by part."""
+    table = path.read_text(encoding="utf-8").partition("\n| part |")[2].partition("\n\n")[0]
+    return {row.split("|")[1].strip(): LINK.findall(row) for row in table.splitlines()[2:]}
+
+
+def check_readme(path: pathlib.Path, parts: dict[str, list[tuple[str, str]]]) -> None:
+    """The README shows every part of the manual, but only some of its pages."""
+    shown = parts_in(path)
+    if list(shown) != list(parts):
+        log.warning("README.md must list the parts of docs/index.md: %s", ", ".join(parts))
+    for part, links in shown.items():
+        for title, target in links:
+            if (title, target.removeprefix("docs/")) not in parts.get(part, []):
+                log.warning("README.md has [%s](%s) under \"%s\", but docs/index.md does not", title, target, part)
+
+
+def on_config(config: Any) -> None:
+    """The table in docs/index.md is the one map of the manual, so the menu is made from it."""
+    docs = pathlib.Path(config["docs_dir"])
+    parts = parts_in(docs / "index.md")
+    check_readme(docs.parent / "README.md", parts)
+    menu = [{part: [{title: target} for title, target in links if target.endswith(".md")]} for part, links in parts.items()]
+    config["nav"] = [{"Overview": "index.md"}, *menu]
+
+
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     def with_title(link: re.Match[str]) -> str:
         target = pathlib.Path(page.file.abs_src_path).parent / link[2]
@@ -59,7 +86,7 @@ def plain(markup: str) -> str:
 def on_page_content(content: str, page: Any, **_: Any) -> None:
     """MkDocs' own index knows neither a page's part of the manual, nor the terms that its tables explain."""
     parts = HEADING.split(content)
-    background = not page.ancestors or page.ancestors[-1].title == "Design" or page.title == "Changelog"
+    background = not page.ancestors or page.ancestors[-1].title == "Internals" or page.title == "Changelog"
     sections[page.url] = [
         {"url": f"{page.url}#{anchor}", "page": plain(page.title), "title": plain(title), "text": plain(text),
          "terms": [plain(cell) for cell in FIRST_CELL.findall(text)], "first": anchor == parts[1], "background": background}
@@ -70,7 +97,7 @@ def on_nav(nav: Any, files: Any, **_: Any) -> None:
     listed = {page.file.src_uri for page in nav.pages}
     for file in files.documentation_pages():
         if file.src_uri not in listed and not file.src_uri.startswith("adr/"):
-            log.warning("docs/%s is missing from the navigation in tools/site/mkdocs.yml", file.src_uri)
+            log.warning("docs/%s is missing from the table in docs/index.md", file.src_uri)
 
 
 def on_post_build(config: Any) -> None:

@@ -9,7 +9,7 @@ import urllib.error
 import urllib.request
 
 import lib
-from lib import migration
+from lib import manual, migration
 from lib.real_glance import RealGlance
 from lib.real_keystone import ADMIN_PASSWORD, RealKeystone
 
@@ -50,8 +50,7 @@ class Users:
 
 
 def recipe():
-    page = pathlib.Path(lib.ROOT, "docs", "migration.md").read_text(encoding="utf-8").split("\n## ")[0]
-    return [line.split()[1:] for line in page.splitlines() if line.lstrip().startswith("tessera ")]
+    return [step.words()[1:] for step in manual.examples("migration.md", "Migrating from Glance")]
 
 
 def rules_hold(results, where, users, image):

@@ -134,7 +134,7 @@ class Cloud:
 def recipe(cloud):
     """The commands at the top of the page, while Glance gets an image right before the switch."""
     images = [cloud.add()]
-    for step in manual.steps(line for line in manual.sections("migration.md")["Migrating from Glance"] if line.startswith("    ")):
+    for step in manual.examples("migration.md", "Migrating from Glance"):
         if "register" in step.command:
             images.append(cloud.add())
         cloud.type(step.words())

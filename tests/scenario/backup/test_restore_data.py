@@ -281,7 +281,7 @@ def damage(site, results):
     _, broken = back_up(host, site)
 
     flip(chunk_of(host.data / "blobs", first))
-    done = remedy.follow_page(site, results, "also heals a running cluster", host.name, DIRECTORY=folder)
+    done = remedy.follow_page(site, results, "heals a running cluster", host.name, DIRECTORY=folder)
     results.check("a running cluster gets only its rotten image back", "97.7 KiB came" in done.stdout and not wrong(host, [first, second]), done.stdout)
     code, _, said = restore(host, folder)
     results.equal("a restore leaves it alone", code, 3)

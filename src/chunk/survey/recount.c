@@ -176,6 +176,11 @@ static int add_manifest(struct survey *s)
         return first_pass ? note_unread(s, rv) : rv;
     }
     if (first_pass && row.uncounted) {
+        /* Its seal may have been killed before the name was durable. A later power cut would then
+         * make it a lost manifest, whose chunks stay as orphans. That is all that a failure risks.
+         */
+        struct chunk_store *store = s->req.chunks->store;
+        (void)store->ops->sync(store, CHUNK_MANIFEST, &s->id, 1);
         const struct manifest_size size = {.id = s->id, .size = m->size, .count = m->count};
         rv = buf_append(&s->sizes, &size, sizeof(size));
     }

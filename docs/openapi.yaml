@@ -4065,6 +4065,13 @@ components:
               done: {type: boolean}
               text: {type: string}
               command: {type: string, description: The next step for an open item. Empty if it is done.}
+        image_data:
+          type: [object, 'null']
+          description: Sums over all images with data. Data that images share counts for each. It is null until the host has added them up.
+          required: [bytes, stored_bytes]
+          properties:
+            bytes: {type: integer, description: Their size.}
+            stored_bytes: {type: integer, description: 'The room that one replica of each takes, compressed and without zeros.'}
         deleted_images:
           type: [object, 'null']
           description: The images that can still be undeleted. Their size counts once, whatever their replicas take.

@@ -49,6 +49,10 @@ struct chunks_options {
     uint64_t trash_keep_ms; /* how long discarded data stays in the trash; may be 0 */
     struct buf_budget *check_budget; /* for chunks that are checked in batches; NULL: no limit */
     void (*sleep_ms)(unsigned ms);   /* for pauses between attempts to read; NULL: no pauses */
+    /* Blocking, any thread: durably keeps older releases from starting on this host. No chunk is
+     * stored packed before it has succeeded (chunk/packing.h). It may be NULL. */
+    int (*mark_packed)(void *arg);
+    void *arg;
 };
 extern const char *const chunk_index_databases[];
 extern const unsigned chunk_index_database_count;
@@ -94,6 +98,8 @@ struct chunk_put {
     struct chunk_id id;
     const void *data;
     size_t size;
+    const void *frame; /* of `data`, if the caller has one; else the store packs it if need be */
+    size_t frame_size;
     bool verify; /* hash a copy that is here already, even if it was verified before */
     /* out */
     bool existed;
@@ -115,6 +121,14 @@ struct chunk_have {
 };
 void chunk_have(struct chunks *c, struct chunk_have *req);
 
+struct chunk_frame { /* sys/chunk_codec.h */
+    void *data;      /* malloc'ed; NULL: there is none */
+    size_t size;
+};
+struct chunk_part {
+    size_t offset, size; /* a size of 0 stands for the whole chunk */
+};
+
 /* Reads one chunk into @buffer and verifies it. It is hashed unless its stamp says that it was
  * hashed after it was written. TSR_ENOENT; TSR_ECORRUPT: this copy was bad and is in the quarantine
  * now. */
@@ -126,13 +140,18 @@ struct chunk_get {
     /* The caller hashes the bytes itself, so they are not verified here. If they are wrong, it
      * reads them again with `verify`, which moves a bad copy to the quarantine. */
     bool caller_hashes;
+    /* The caller may set one of these three, which matter if the chunk is stored packed. */
+    struct chunk_part part;        /* only this part of the buffer need be filled */
+    struct chunk_frame *frame_out; /* gets the frame as well */
+    bool takes_frame;              /* the buffer gets the frame instead of the plain bytes */
     /* out */
-    size_t size_out;
+    size_t size_out;       /* of the plain chunk */
+    size_t frame_size_out; /* not 0: the buffer has a frame */
 };
 void chunk_get(struct chunks *c, struct chunk_get *req);
 
 /* Opens a verified chunk as a file range whose pages are in memory, for sendfile. Fails like
- * chunk_get, and with TSR_ENOTSUP if there is no file descriptor. */
+ * chunk_get, and with TSR_ENOTSUP if it is stored packed or there is no file descriptor. */
 struct chunk_open {
     CHUNK_REQ_FIELDS(chunk_open);
     struct chunk_id id;

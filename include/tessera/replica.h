@@ -67,7 +67,7 @@ void replica_serve_end(struct peer_service *service);
 struct replica_result {
     struct chunk_id manifest;
     uint64_t size;
-    uint64_t stored;   /* size without the zeros, which is what a replica takes on a disk */
+    uint64_t stored;   /* what a replica takes on a disk, packed or without its zeros */
     char checksum[33]; /* MD5 hex */
     char sha512[129];
     uint64_t sealed[REPLICA_HOSTS_MAX]; /* the hosts that have a durable replica */
@@ -167,6 +167,8 @@ struct replica_piece {
     int fd;
     int64_t offset;
     const struct chunk_id *chunk; /* the digest of `data` if that is one whole chunk, else NULL */
+    const void *frame;            /* of that chunk, or NULL: replica_reader_with_frames */
+    size_t frame_size;
 };
 typedef void (*replica_open_cb)(void *arg, int status, uint64_t image_size);
 typedef void (*replica_piece_cb)(void *arg, int status, const struct replica_piece *piece);
@@ -181,6 +183,9 @@ int replica_reader_open(struct replica_ctx *ctx, const struct chunk_id *manifest
  * new images and checksums of the data, so every chunk is hashed, even one that was verified
  * before. Call it right after opening. */
 void replica_reader_in_memory(struct replica_reader *r);
+/* A whole chunk that was stored or sent as a frame comes with it, for a caller that would otherwise
+ * pack it again. Call it right after opening. */
+void replica_reader_with_frames(struct replica_reader *r);
 /* Says for which image and request the data is read, for the logs of the hosts from which it comes.
  * Call it right after opening. */
 void replica_reader_trace(struct replica_reader *r, const char *image, const char *request);

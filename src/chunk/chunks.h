@@ -13,6 +13,7 @@
 #include "chunk/index.h"
 #include "chunk/recall.h"
 #include "chunk/stamps.h"
+#include "chunk/unpacked.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
 #include "tessera/chunk.h"
@@ -94,6 +95,8 @@ struct chunks {
     struct stamps verified; /* with the time in minutes */
     struct stamps warm;     /* with the MiB that were read since */
     atomic_ullong read_bytes, written_bytes;
+    atomic_bool packing, marked; /* the second: options.mark_packed has succeeded */
+    struct unpacked unpacked;
 
     atomic_int disk;           /* enum chunk_disk */
     atomic_ullong disk_bad_ms; /* since when; 0: it is fine */
@@ -206,6 +209,12 @@ void index_count_rows(struct chunks *c, struct kv_txn *txn); /* for chunks_stats
 void sealed_note(struct chunks *c, const struct chunk_id *id);
 
 void pins_free(struct chunks *c);
+
+/* packing.c. Blocking: returns the packed file for @put, which the caller frees, and changes *@room
+ * from what a plain file would take to its size. NULL: the chunk is to be stored plain. */
+void *packing_make_file(struct chunks *c, const struct chunk_put *put, size_t *room);
+/* Blocking: marks data_dir if a disk has brought packed files, as after an adoption or a reset. */
+void packing_follow_disks(struct chunks *c);
 
 /* disk.c. Blocking, any thread: checks whether a put may store @size bytes. TSR_ENOSPC; TSR_EIO:
  * the disk is in trouble. */

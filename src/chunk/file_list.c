@@ -6,6 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "chunk/chunk_file.h"
+#include "tessera/base/str.h"
+
 enum { HEX = 2 * sizeof(struct chunk_id), DIGITS_MAX = 18, BYTES_MAX = 1 << 30 };
 
 /* --- names ---------------------------------------------------------------------------------- */
@@ -13,13 +16,14 @@ enum { HEX = 2 * sizeof(struct chunk_id), DIGITS_MAX = 18, BYTES_MAX = 1 << 30 }
 void file_list_name(enum file_list_type type, const struct file_list_item *item,
                     char out[FILE_LIST_NAME])
 {
+    const char *suffix = item->packed ? CHUNK_FILE_SUFFIX : "";
     hex_encode(item->id.bytes, sizeof(item->id.bytes), out);
     if (type == FILE_LIST_QUARANTINE) {
-        snprintf(out + HEX, FILE_LIST_NAME - HEX, ".%lld", (long long)item->number);
+        snprintf(out + HEX, FILE_LIST_NAME - HEX, "%s.%lld", suffix, (long long)item->number);
         return;
     }
-    snprintf(out + HEX, FILE_LIST_NAME - HEX, ".%c.%lld.%lld", item->kind == CHUNK_DATA ? 'c' : 'm',
-             (long long)item->number, (long long)item->bytes);
+    snprintf(out + HEX, FILE_LIST_NAME - HEX, "%s.%c.%lld.%lld", suffix,
+             item->kind == CHUNK_DATA ? 'c' : 'm', (long long)item->number, (long long)item->bytes);
 }
 
 /* Reads a dot and the digits behind it, as far as they are there. */
@@ -41,8 +45,10 @@ bool file_list_parse(enum file_list_type type, const char *name, struct file_lis
         return false;
     }
     const char *rest = name + HEX;
-    if (type == FILE_LIST_TRASH) {
-        out->kind = rest[1] == 'm' ? CHUNK_MANIFEST : CHUNK_DATA;
+    out->packed = str_starts(rest, CHUNK_FILE_SUFFIX);
+    rest += out->packed ? strlen(CHUNK_FILE_SUFFIX) : 0;
+    if (type == FILE_LIST_TRASH && strlen(rest) >= 2) {
+        out->kind = rest[1] == 'm' && !out->packed ? CHUNK_MANIFEST : CHUNK_DATA;
         rest += 2;
     }
     out->number = parse_number(&rest);
@@ -79,6 +85,9 @@ static int item_order(const void *left, const void *right)
     }
     if (a->number != b->number) {
         return a->number < b->number ? -1 : 1;
+    }
+    if (a->packed != b->packed) {
+        return a->packed ? 1 : -1;
     }
     return (a->bytes > b->bytes) - (a->bytes < b->bytes);
 }

@@ -21,6 +21,7 @@ enum file_list_type {
 struct file_list_item {
     struct chunk_id id;
     enum chunk_kind kind;
+    bool packed;    /* chunk_file.h; a withheld file may be of either kind, whatever this says */
     bool needed;    /* by another host */
     int64_t number; /* in the trash, the second from which it is due; else a serial number */
     int64_t bytes;  /* that it takes on the disk */

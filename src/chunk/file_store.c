@@ -2,6 +2,7 @@
  *
  *   <dir>/identity                      {cluster, host, uuid}: whose disk this is
  *   <dir>/chunks/ab/abcdef...           <dir>/manifests/ab/abcdef...
+ *   <dir>/chunks/ab/abcdef....zst       a packed chunk (chunk_file.h)
  *   <dir>/tmp/<n>                       being written; emptied at open
  *   <dir>/quarantine/abcdef....<n>      bad copies, for a person to look at
  *   <dir>/trash/abcdef....c.<due>.<n>   discarded objects (trash_store.h)
@@ -27,18 +28,10 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
-#include "tessera/base/digest.h"
 #include "tessera/base/log.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/sparse.h"
 #include "tessera/base/str.h"
-
-void file_store_path(const struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id,
-                     char *out)
-{
-    char hex[65];
-    hex_encode(id->bytes, sizeof id->bytes, hex);
-    snprintf(out, PATH_MAX_BYTES, "%s/%s/%.2s/%s", fs->dir, file_store_dirs[kind], hex, hex);
-}
 
 int file_store_check(struct file_store *fs)
 {
@@ -95,11 +88,14 @@ static int write_synced(struct file_store *fs, const char *path, const void *dat
     return rv;
 }
 
-static int write_via_tmp(struct file_store *fs, const char *path, const void *data, size_t size)
+static int write_via_tmp(struct file_store *fs, const char *path, struct chunk_file file)
 {
     char tmp[PATH_MAX_BYTES];
     snprintf(tmp, sizeof tmp, "%s/tmp/%llu", fs->dir, atomic_fetch_add(&fs->tmp_next, 1));
-    int rv = write_synced(fs, tmp, data, size);
+    int rv = file.packed ? file_store_mark(fs) : 0;
+    if (rv == 0) {
+        rv = write_synced(fs, tmp, file.data, file.size);
+    }
     if (rv == 0) {
         rv = fs_rename(fs->fs, tmp, path);
     }
@@ -112,25 +108,25 @@ static int write_via_tmp(struct file_store *fs, const char *path, const void *da
     return rv;
 }
 
-int file_store_write(struct file_store *fs, const char *path, const void *data, size_t size)
+int file_store_write(struct file_store *fs, const char *path, struct chunk_file file)
 {
-    int rv = write_via_tmp(fs, path, data, size);
+    int rv = write_via_tmp(fs, path, file);
     if (rv != TSR_ENOENT) {
         return rv;
     }
     rv = file_store_mend(fs); /* a directory was deleted, or the disk is gone */
     if (rv == 0) {
-        rv = write_via_tmp(fs, path, data, size);
+        rv = write_via_tmp(fs, path, file);
     }
     return rv == TSR_ENOENT ? TSR_EIO : rv;
 }
 
 static int write_object(struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id,
-                        const void *data, size_t size)
+                        struct chunk_file file)
 {
     char path[PATH_MAX_BYTES];
-    file_store_path(fs, kind, id, path);
-    int rv = file_store_write(fs, path, data, size);
+    file_store_path(fs, kind, id, file.packed, path);
+    int rv = file_store_write(fs, path, file);
     if (rv == 0) {
         atomic_fetch_add(&dir_of(fs, kind, id)->changed, 1);
         trash_store_clear(&fs->base, kind, id);
@@ -177,60 +173,73 @@ int64_t file_store_available(const struct fs_space *space, int64_t trash_bytes)
     return space->few_inodes && trash_bytes == 0 ? 0 : space->available + trash_bytes;
 }
 
-static int store_put(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
-                     const void *data, size_t size)
+/* Whether the chunk has a good file of the kind @packed: 0, TSR_ENOENT, or what is wrong with it.
+ */
+static int check_file(struct file_store *fs, const struct chunk_id *id, bool packed)
 {
-    struct file_store *fs = of(s);
     char path[PATH_MAX_BYTES];
-    file_store_path(fs, kind, id, path);
-    if (!trash_store_withholds(s, kind, id) && has_bytes(fs, path, data, size)) {
-        return 0;
-    }
+    char_auto_t *data = NULL;
+    size_t size;
+    file_store_path(fs, CHUNK_DATA, id, packed, path);
+    return file_store_read_good(fs, path, id, packed, &data, &size);
+}
+
+static int write_with_room(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+                           struct chunk_file file)
+{
     /* The file system may need more than the bytes, or have a quota that its figures hide. */
-    int64_t bytes = (int64_t)size;
+    int64_t bytes = (int64_t)file.size;
     trash_store_make_room(&s, 1, bytes);
-    if (!has_inode_to_spare(fs)) {
+    if (!has_inode_to_spare(of(s))) {
         return TSR_ENOSPC;
     }
-    int rv = write_object(fs, kind, id, data, size);
+    int rv = write_object(of(s), kind, id, file);
     while (rv == TSR_ENOSPC && trash_store_evict(&s, 1, bytes)) {
-        rv = write_object(fs, kind, id, data, size);
+        rv = write_object(of(s), kind, id, file);
         bytes *= 2;
     }
     return rv;
 }
 
-/* --- get ------------------------------------------------------------------------------------ */
-
-int file_store_open_path(struct file_store *fs, const char *path, struct chunk_place *out)
+int file_store_put(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+                   struct chunk_file file)
 {
-    struct fs_file *f;
+    struct file_store *fs = of(s);
     struct fs_stat st;
-    int rv = fs_open(fs->fs, path, FS_READ, &f);
-    if (rv != 0) {
-        return rv == TSR_ENOENT ? file_store_absent(fs) : rv;
+    char path[PATH_MAX_BYTES];
+    file_store_path(fs, kind, id, file.packed, path);
+    bool withheld = trash_store_withholds(s, kind, id);
+    int twin = kind == CHUNK_DATA ? check_file(fs, id, !file.packed) : TSR_ENOENT;
+    if (twin == 0 && fs_stat(fs->fs, path, &st) == TSR_ENOENT) {
+        trash_store_clear(s, kind, id);
+        return 0;
     }
-    rv = fs_fstat(fs->fs, f, &st);
-    if (rv != 0 || st.size < 0) {
-        fs_close(fs->fs, f);
-        return rv != 0 ? rv : TSR_EIO;
-    }
-    *out = (struct chunk_place){
-        .fd = fs_fd(fs->fs, f),
-        .size = (size_t)st.size,
-        .file = f,
-        .stamp = {st.inode, (uint64_t)st.size, (uint64_t)st.mtime_ns, (uint64_t)st.ctime_ns},
-    };
-    return 0;
+    bool is_there = !withheld && has_bytes(fs, path, file.data, file.size);
+    int rv = is_there ? 0 : write_with_room(s, kind, id, file);
+    bool twin_is_bad = twin != 0 && twin != TSR_ENOENT;
+    return rv == 0 && twin_is_bad ? file_store_drop_twin(fs, id, file.packed) : rv;
 }
+
+static int store_put(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+                     const void *data, size_t size)
+{
+    return file_store_put(s, kind, id, (struct chunk_file){.data = data, .size = size});
+}
+
+static int store_put_packed(struct chunk_store *s, const struct chunk_id *id, const void *file,
+                            size_t size)
+{
+    return file_store_put(s, CHUNK_DATA, id,
+                          (struct chunk_file){.data = file, .size = size, .packed = true});
+}
+
+/* --- get ------------------------------------------------------------------------------------ */
 
 static int store_open(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
                       struct chunk_place *out)
 {
-    char path[PATH_MAX_BYTES];
-    file_store_path(of(s), kind, id, path);
     return trash_store_withholds(s, kind, id) ? file_store_absent(of(s))
-                                              : file_store_open_path(of(s), path, out);
+                                              : file_store_open_object(of(s), kind, id, out);
 }
 
 static void store_close(struct chunk_store *s, struct chunk_place *place)
@@ -257,8 +266,8 @@ long chunk_store_get(struct chunk_store *s, enum chunk_kind kind, const struct c
     if (rv != 0) {
         return rv;
     }
-    long n = TSR_ETOOBIG;
-    if (place.size <= capacity) {
+    long n = place.packed ? TSR_ENOTSUP : TSR_ETOOBIG;
+    if (!place.packed && place.size <= capacity) {
         n = s->ops->read(s, &place, data, place.size, 0);
     }
     s->ops->close(s, &place);
@@ -268,10 +277,10 @@ long chunk_store_get(struct chunk_store *s, enum chunk_kind kind, const struct c
 static int store_has(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
 {
     struct file_store *fs = of(s);
-    char path[PATH_MAX_BYTES];
     struct fs_stat st;
-    file_store_path(fs, kind, id, path);
-    int rv = trash_store_withholds(s, kind, id) ? TSR_ENOENT : fs_stat(fs->fs, path, &st);
+    bool packed;
+    int rv = trash_store_withholds(s, kind, id) ? TSR_ENOENT
+                                                : file_store_locate(fs, kind, id, &packed, &st);
     return rv == TSR_ENOENT ? file_store_absent(fs) : rv;
 }
 
@@ -281,8 +290,14 @@ static int store_remove(struct chunk_store *s, enum chunk_kind kind, const struc
 {
     struct file_store *fs = of(s);
     char path[PATH_MAX_BYTES];
-    file_store_path(fs, kind, id, path);
+    file_store_path(fs, kind, id, false, path);
     int rv = fs_unlink(fs->fs, path);
+    if (kind == CHUNK_DATA && (rv == 0 || rv == TSR_ENOENT)) {
+        atomic_fetch_add(&dir_of(fs, kind, id)->changed, rv == 0);
+        file_store_path(fs, kind, id, true, path);
+        int packed = fs_unlink(fs->fs, path);
+        rv = packed == TSR_ENOENT ? rv : packed;
+    }
     if (rv == TSR_ENOENT) {
         return file_store_absent(fs);
     }
@@ -299,21 +314,25 @@ static int store_remove(struct chunk_store *s, enum chunk_kind kind, const struc
 static int write_again(struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id)
 {
     char path[PATH_MAX_BYTES];
-    char *data;
-    size_t size;
-    file_store_path(fs, kind, id, path);
-    int rv = fs_read_file(fs->fs, path, OBJECT_MAX, &data, &size);
-    if (rv != 0) {
-        return rv == TSR_ENOENT ? 0 : rv; /* a removal that must become durable */
+    char_auto_t *data = NULL;
+    struct chunk_file file = {0};
+    struct fs_stat st;
+    int rv = file_store_locate(fs, kind, id, &file.packed, &st);
+    if (rv == 0) {
+        file_store_path(fs, kind, id, file.packed, path);
+        rv = file_store_read_good(fs, path, id, file.packed, &data, &file.size);
     }
-    struct chunk_id is;
-    digest_of(DIGEST_SHA256, data, size, is.bytes);
-    rv = chunk_id_equal(&is, id) ? write_object(fs, kind, id, data, size) : TSR_EIO;
-    free(data);
-    return rv;
+    if (rv == TSR_ENOENT) {
+        return 0; /* a removal that must become durable */
+    }
+    if (rv != 0) {
+        return rv == TSR_ECORRUPT ? TSR_EIO : rv;
+    }
+    file.data = data;
+    return write_object(fs, kind, id, file);
 }
 
-static int sync_one_dir(struct file_store *fs, enum chunk_kind kind, unsigned n)
+int file_store_sync_dir(struct file_store *fs, enum chunk_kind kind, unsigned n)
 {
     struct dir_state *d = &fs->dirs[kind][n];
     char path[PATH_MAX_BYTES];
@@ -355,7 +374,7 @@ static int store_sync(struct chunk_store *s, enum chunk_kind kind, const struct 
         }
     }
     for (unsigned n = 0; n < DIRS; n++) {
-        int rv = touched[n] ? sync_one_dir(fs, kind, n) : 0;
+        int rv = touched[n] ? file_store_sync_dir(fs, kind, n) : 0;
         if (rv != 0) {
             return rv;
         }
@@ -378,7 +397,8 @@ static int each_name(void *arg, const char *name, bool is_dir)
     struct each_state *e = arg;
     struct chunk_id id;
     size_t size = strlen(name);
-    if (is_dir || size != 64 || hex_decode(name, size, id.bytes, 32) != 0 ||
+    bool packed = e->kind == CHUNK_DATA && size > 64 && strcmp(name + 64, CHUNK_FILE_SUFFIX) == 0;
+    if (is_dir || (size != 64 && !packed) || hex_decode(name, 64, id.bytes, 32) != 0 ||
         id.bytes[0] != e->dir) {
         return 0; /* not ours */
     }
@@ -485,11 +505,13 @@ static int store_stats(struct chunk_store *s, struct chunk_store_stats *out)
 static void store_free(struct chunk_store *s)
 {
     trash_store_free(&of(s)->trash);
+    pthread_mutex_destroy(&of(s)->marking);
     free(of(s));
 }
 
 static const struct chunk_store_ops file_store_ops = {
     .put = store_put,
+    .put_packed = store_put_packed,
     .get = chunk_store_get,
     .read = store_read,
     .open = store_open,
@@ -515,6 +537,7 @@ struct chunk_store *file_store_new(struct fs *fs, const char *dir, const uint8_t
     store->base.ops = &file_store_ops;
     store->fs = fs;
     trash_store_init(&store->trash);
+    (void)pthread_mutex_init(&store->marking, NULL);
     memcpy(store->base.uuid, uuid, sizeof store->base.uuid);
     str_copy(store->dir, sizeof store->dir, dir);
     return &store->base;

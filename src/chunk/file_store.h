@@ -2,6 +2,7 @@
 #ifndef CHUNK_FILE_STORE_H
 #define CHUNK_FILE_STORE_H
 
+#include "chunk/chunk_file.h"
 #include "chunk/name_set.h"
 #include "tessera/base/buf.h"
 #include "tessera/chunk/store.h"
@@ -11,6 +12,11 @@ enum { READ_ATTEMPTS = 3 }; /* one failed read is no evidence against a file */
 
 /* Does not touch the disk. NULL: out of memory. */
 struct chunk_store *file_store_new(struct fs *fs, const char *dir, const uint8_t uuid[16]);
+/* The calls `put` and `put_packed`. */
+int file_store_put(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+                   struct chunk_file file);
+/* Whether the identity had the mark of packed files when it was last read. This does not block. */
+bool file_store_is_marked(struct chunk_store *s);
 /* Puts go through the page cache from now on, and are not synced. */
 void file_store_never_sync(struct chunk_store *s);
 /* Writes the identity, and makes the name of the directory durable. */
@@ -36,7 +42,9 @@ int file_store_erase(struct chunk_store *s);
 /* The call `get` of any store, made of `open` and `read`. */
 long chunk_store_get(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
                      void *data, size_t capacity);
+/* The mark of packed files stays, whoever the new owner is. */
 int chunk_owner_write(struct fs *fs, const char *dir, const char *cluster_id, uint64_t host_id,
                       const uint8_t store[16]);
+int chunk_owner_mark_packed(struct fs *fs, const char *dir, const struct chunk_owner *owner);
 
 #endif

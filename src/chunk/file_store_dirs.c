@@ -169,6 +169,30 @@ int file_store_write_identity(struct chunk_store *s, const char *cluster_id, uin
     return rv == 0 ? chunk_owner_write(of(s)->fs, of(s)->dir, cluster_id, host_id, s->uuid) : rv;
 }
 
+bool file_store_is_marked(struct chunk_store *s)
+{
+    return of(s)->marked;
+}
+
+/* The identity is read each time, because an older copy of the disk may have been mounted. A mark
+ * that this process has not written may be only in the page cache, so it is written once more. */
+int file_store_mark(struct file_store *fs)
+{
+    struct chunk_owner owner;
+    pthread_mutex_lock(&fs->marking);
+    int rv = chunk_owner_read(fs->fs, fs->dir, &owner);
+    if (rv == TSR_ENOENT || rv == TSR_ECORRUPT ||
+        (rv == 0 && memcmp(owner.uuid, fs->base.uuid, sizeof(owner.uuid)) != 0)) {
+        rv = TSR_EIO; /* it is not our disk any more */
+    } else if (rv == 0 && !(owner.packed && fs->mark_synced)) {
+        rv = chunk_owner_mark_packed(fs->fs, fs->dir, &owner);
+        fs->mark_synced = rv == 0;
+        fs->marked = owner.packed || rv == 0;
+    }
+    pthread_mutex_unlock(&fs->marking);
+    return rv;
+}
+
 int file_store_prepare(struct chunk_store *s)
 {
     struct file_store *fs = of(s);
@@ -177,6 +201,9 @@ int file_store_prepare(struct chunk_store *s)
     for (unsigned i = 0; i < 2 * DIRS; i++) { /* earlier changes may not be on disk yet */
         atomic_fetch_add(&fs->dirs[i / DIRS][i % DIRS].changed, 1);
     }
+    struct chunk_owner owner;
+    fs->marked = chunk_owner_read(fs->fs, fs->dir, &owner) == 0 && owner.packed;
+    fs->mark_synced = false;
     int rv = make_dirs(fs);
     uint64_t layout = 0;
     if (rv == 0) {

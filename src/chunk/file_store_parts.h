@@ -1,5 +1,6 @@
 /* What the files of the file store share: file_store.c has the objects under their final names,
- * trash_store.c the trash and the quarantine, and file_store_dirs.c the directories. */
+ * file_store_paths.c finds their files, trash_store.c has the trash and the quarantine, and
+ * file_store_dirs.c the directories and the identity. */
 #ifndef CHUNK_FILE_STORE_PARTS_H
 #define CHUNK_FILE_STORE_PARTS_H
 
@@ -27,6 +28,8 @@ struct file_store {
     atomic_uint unchecked_puts;     /* since the free inodes were last found to suffice */
     struct dir_state dirs[2][DIRS]; /* by kind */
     atomic_ullong layout;           /* a sum over the stamps of chunks/ and manifests/ */
+    pthread_mutex_t marking;
+    atomic_bool marked, mark_synced; /* the identity's mark of packed files */
     struct trash_store trash;
 };
 
@@ -42,15 +45,31 @@ static inline struct dir_state *dir_of(struct file_store *fs, enum chunk_kind ki
 }
 
 void file_store_path(const struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id,
-                     char *out);
+                     bool packed, char *out);
+/* Finds the object's file of either kind, also a withheld one. Fails as fs_stat does. */
+int file_store_locate(struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id,
+                      bool *packed_out, struct fs_stat *st_out);
+/* Opens that file. */
+int file_store_open_object(struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id,
+                           struct chunk_place *out);
+/* Reads a whole file, which the caller frees at 0. TSR_ECORRUPT: it does not hold the object. */
+int file_store_read_good(struct file_store *fs, const char *path, const struct chunk_id *id,
+                         bool packed, char **data_out, size_t *size_out);
+/* The chunk has a good file of the kind @packed. Deletes one of the other kind, if there is any. */
+int file_store_drop_twin(struct file_store *fs, const struct chunk_id *id, bool packed);
+/* Makes sure that the identity durably has the mark of packed files. */
+int file_store_mark(struct file_store *fs);
 /* Checks that the identity file is there and belongs to this store. 0, TSR_ENOENT, or the reason
  * why it cannot be read. */
 int file_store_check(struct file_store *fs);
 /* The result for a file that was not found: TSR_ENOENT while the disk is ours, else TSR_EIO. */
 int file_store_absent(struct file_store *fs);
-int file_store_open_path(struct file_store *fs, const char *path, struct chunk_place *out);
+int file_store_open_path(struct file_store *fs, const char *path, bool packed,
+                         struct chunk_place *out);
 /* Writes a file in tmp/, syncs it, and renames it to @path. */
-int file_store_write(struct file_store *fs, const char *path, const void *data, size_t size);
+int file_store_write(struct file_store *fs, const char *path, struct chunk_file file);
+/* Makes the names in one directory durable, if they have changed. */
+int file_store_sync_dir(struct file_store *fs, enum chunk_kind kind, unsigned n);
 
 extern const char *const file_store_dirs[TOP_DIRS]; /* the first two are those of the kinds */
 void file_store_dir_path(const struct file_store *fs, enum chunk_kind kind, unsigned n, char *out);

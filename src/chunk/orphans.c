@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "chunk/chunk_file.h"
 #include "chunk/chunks.h"
 #include "chunk/claim_files.h"
 #include "tessera/base/buf.h"
@@ -41,7 +42,8 @@ static bool look_at(struct chunks *c, enum chunk_kind kind, const struct chunk_i
     if (c->store->ops->open(c->store, kind, id, &place) != 0) {
         return false;
     }
-    *size_out = place.size;
+    long size = chunk_file_plain_size(c->store, &place);
+    *size_out = size >= 0 ? (size_t)size : place.size;
     *written_us_out = (int64_t)(place.stamp[2] / 1000);
     c->store->ops->close(c->store, &place);
     return true;

@@ -2,6 +2,7 @@
 #include "chunk/chunks.h"
 
 #include "tessera/base/metric.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/sparse.h"
 
 REQ_TYPE(put)
@@ -68,11 +69,14 @@ static void not_healed_then(struct chunk_req *req)
 static int write_chunk(struct chunks *c, const struct chunk_put *put)
 {
     const struct chunk_store_ops *ops = c->store->ops;
-    int rv = disk_take(c, sparse_bytes(put->data, put->size));
+    size_t room = sparse_bytes(put->data, put->size);
+    char_auto_t *packed = packing_make_file(c, put, &room);
+    int rv = disk_take(c, room);
     if (rv != 0) {
         return rv;
     }
-    rv = ops->put(c->store, CHUNK_DATA, &put->id, put->data, put->size);
+    rv = packed != NULL ? ops->put_packed(c->store, &put->id, packed, room)
+                        : ops->put(c->store, CHUNK_DATA, &put->id, put->data, put->size);
     if (rv != 0) {
         return rv;
     }

@@ -5,10 +5,11 @@
  * verified ones, we read the file or hand it out. Otherwise we read and hash it on the same disk
  * thread, and then note the stamp.
  *
- * If the digest differs, the copy goes to the quarantine, the index notes the chunk as lost, and
- * the result is TSR_ECORRUPT. If the file is gone although a manifest needs it, the chunk is lost
- * as well, with TSR_ENOENT. A lost chunk comes back when a reader or the replicator fetches it from
- * a peer, or when a good copy turns up in the trash or the quarantine (recall.c).
+ * If the digest differs or a frame does not unpack, the copy goes to the quarantine, the index
+ * notes the chunk as lost, and the result is TSR_ECORRUPT. If the file is gone although a manifest
+ * needs it, the chunk is lost as well, with TSR_ENOENT. A lost chunk comes back when a reader or
+ * the replicator fetches it from a peer, or when a good copy turns up in the trash or the
+ * quarantine (recall.c).
  *
  * One failed call of the disk is no evidence against a file, so each is tried READ_ATTEMPTS times.
  * If all fail while the disk reads something else, the chunk counts as lost, so that it is
@@ -22,6 +23,7 @@
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
+#include "tessera/base/scoped.h"
 #include "tessera/sys/file_cache.h"
 
 enum {
@@ -245,29 +247,106 @@ static bool is_cached(const struct chunk_place *place)
     return place->fd >= 0 && file_cache_has(place->fd, place->offset, place->size);
 }
 
+/* The caller frees *@out, also after a failure. */
+static int read_packed(struct chunks *c, const struct chunk_place *place, char **out)
+{
+    if (place->size > c->options.chunk_bytes) {
+        return TSR_ECORRUPT;
+    }
+    *out = chunk_file_memory(place->size);
+    return *out != NULL ? read_whole(c, place, *out, place->size) : TSR_ENOMEM;
+}
+
 REQ_TYPE(get)
+
+static int hash_buffer(struct chunks *c, const struct chunk_get *req,
+                       const struct chunk_place *place)
+{
+    struct chunk_id is;
+    digest_batch_of_few(req->buffer, req->size_out, is.bytes);
+    return verified_or_not(c, &req->id, place, chunk_id_equal(&is, &req->id) ? 0 : TSR_ECORRUPT);
+}
+
+static int get_plain(struct chunks *c, struct chunk_get *req, const struct chunk_place *place,
+                     bool hash)
+{
+    req->size_out = place->size;
+    int rv = read_whole(c, place, req->buffer, c->options.chunk_bytes);
+    return rv == 0 && hash ? hash_buffer(c, req, place) : rv;
+}
+
+/* A frame that was verified before and is only sent on need not be unpacked. */
+static int get_packed(struct chunks *c, struct chunk_get *req, const struct chunk_place *place,
+                      bool hash)
+{
+    char_auto_t *file = NULL;
+    int rv = read_packed(c, place, &file);
+    if (rv != 0) {
+        return rv;
+    }
+    long size = req->takes_frame && !hash
+                    ? chunk_file_check(file, place->size)
+                    : chunk_file_unpack(file, place->size, req->buffer, c->options.chunk_bytes);
+    if (size < 0) {
+        return (int)size;
+    }
+    req->size_out = (size_t)size;
+    rv = hash ? hash_buffer(c, req, place) : 0;
+    if (rv == 0 && req->takes_frame) {
+        req->frame_size_out = place->size - CHUNK_FILE_TRAILER;
+        memcpy(req->buffer, file, req->frame_size_out);
+    } else if (rv == 0 && req->frame_out != NULL) {
+        *req->frame_out = (struct chunk_frame){file, place->size - CHUNK_FILE_TRAILER};
+        file = NULL;
+    }
+    return rv;
+}
+
+static bool wants_part(const struct chunk_get *req)
+{
+    return req->part.size > 0 && !req->verify && !req->caller_hashes;
+}
+
+static bool get_unpacked(struct chunks *c, struct chunk_get *req, const struct unpacked_key *key)
+{
+    req->size_out = unpacked_read(&c->unpacked, key, req->part, req->buffer, loop_now_ms(c->loop));
+    return req->size_out > 0;
+}
+
+static int get_from(struct chunks *c, struct chunk_get *req, struct chunk_place *place)
+{
+    struct unpacked_key key = {.id = req->id};
+    memcpy(key.stamp, place->stamp, sizeof(key.stamp));
+    bool keeps = place->packed && wants_part(req);
+    if (keeps && get_unpacked(c, req, &key)) {
+        return 0;
+    }
+    /* Repairs and checks of uploads read a chunk once, so only a second read caches it. */
+    place->uncached = !warm_is(c, &req->id, place) && !is_cached(place);
+    bool hash = !req->caller_hashes && (req->verify || !verified_is(c, &req->id, place));
+    int rv = place->packed ? get_packed(c, req, place, hash) : get_plain(c, req, place, hash);
+    if (rv != 0) {
+        return verified_or_not(c, &req->id, place, rv);
+    }
+    warm_note(c, &req->id, place);
+    if (keeps) {
+        unpacked_keep(&c->unpacked, &key, req->buffer, req->size_out, loop_now_ms(c->loop));
+    }
+    return 0;
+}
 
 static int get_chunk(struct chunks *c, struct chunk_get *req)
 {
     struct chunk_place place;
+    req->frame_size_out = 0;
     int rv = open_object(c, CHUNK_DATA, &req->id, &place);
+    if (rv == TSR_ENOENT && wants_part(req) && !chunk_is_needed(c, &req->id, true)) {
+        return get_unpacked(c, req, &(struct unpacked_key){.id = req->id}) ? 0 : rv; /* a peer's */
+    }
     if (rv != 0) {
         return rv;
     }
-    /* Repairs and checks of uploads read a chunk once, so only a second read caches it. */
-    place.uncached = !warm_is(c, &req->id, &place) && !is_cached(&place);
-    rv = read_whole(c, &place, req->buffer, c->options.chunk_bytes);
-    if (rv == 0 && !req->caller_hashes && (req->verify || !verified_is(c, &req->id, &place))) {
-        struct chunk_id is;
-        digest_batch_of_few(req->buffer, place.size, is.bytes);
-        rv = verified_or_not(c, &req->id, &place, chunk_id_equal(&is, &req->id) ? 0 : TSR_ECORRUPT);
-    } else if (rv != 0) {
-        stamps_forget(&c->verified, &req->id, place.stamp);
-    }
-    if (rv == 0) {
-        warm_note(c, &req->id, &place);
-        req->size_out = place.size;
-    }
+    rv = get_from(c, req, &place);
     c->store->ops->close(c->store, &place);
     return rv;
 }
@@ -342,6 +421,21 @@ __attribute__((noinline)) static int hash_directly(struct chunks *c, const struc
     return read_through(c, id, place, true, scratch, sizeof(scratch));
 }
 
+static int hash_file(struct chunks *c, const struct chunk_id *id, struct chunk_place *place)
+{
+    if (!place->packed) {
+        bool direct = place->size >= DIRECT_SCRATCH && !is_cached(place);
+        return direct ? hash_directly(c, id, place) : pass_over(c, id, place, true);
+    }
+    char_auto_t *file = NULL;
+    place->uncached = !is_cached(place);
+    int rv = read_packed(c, place, &file);
+    if (rv == 0) {
+        rv = chunk_file_verify((struct chunk_file){file, place->size, place->packed}, id);
+    }
+    return verified_or_not(c, id, place, rv);
+}
+
 int chunk_look(struct chunks *c, const struct chunk_id *id, bool verify)
 {
     struct chunk_place place;
@@ -352,8 +446,7 @@ int chunk_look(struct chunks *c, const struct chunk_id *id, bool verify)
     if (place.doubtful) {
         rv = TSR_ENOENT;
     } else if (verify || !verified_is(c, id, &place)) {
-        bool direct = place.size >= DIRECT_SCRATCH && !is_cached(&place);
-        rv = direct ? hash_directly(c, id, &place) : pass_over(c, id, &place, true);
+        rv = hash_file(c, id, &place);
         rv = rv == TSR_EIO && disk_reads(c) ? TSR_ECORRUPT : rv; /* a bad sector */
     }
     c->store->ops->close(c->store, &place);
@@ -393,7 +486,7 @@ static int open_chunk(struct chunks *c, struct chunk_open *req)
         return rv;
     }
     bool verified = !req->verify && verified_is(c, &req->id, &place);
-    if (place.fd < 0 || place.doubtful) {
+    if (place.fd < 0 || place.doubtful || place.packed) {
         rv = TSR_ENOTSUP;
     } else if (place.size > c->options.chunk_bytes) {
         rv = TSR_ECORRUPT;

@@ -6,6 +6,7 @@
 
 #include "chunk/file_store_parts.h"
 #include "tessera/base/log.h"
+#include "tessera/base/scoped.h"
 
 enum {
     ITEMS_PER_LOOK = 10000, /* a larger directory is listed less often */
@@ -13,7 +14,6 @@ enum {
     MARGIN_MAX = 2000 * 1024 * 1024,
     INODES_AT_ONCE = 16,
     BLOCK = 512,
-    SCRATCH = 64 * 1024, /* on the stack of the disk thread */
 };
 static const int64_t due_max_s = INT64_C(999999999999);
 static const char *const dir_names[2] = {"trash", "quarantine"};
@@ -96,10 +96,7 @@ static void item_path(const struct file_store *fs, enum file_list_type type,
                       const struct file_list_item *item, char out[PATH_MAX_BYTES])
 {
     char name[FILE_LIST_NAME];
-    if (type == FILE_LIST_WITHHELD) {
-        file_store_path(fs, item->kind, &item->id, out);
-        return;
-    }
+    tsr_assert(type != FILE_LIST_WITHHELD);
     file_list_name(type, item, name);
     snprintf(out, PATH_MAX_BYTES, "%s/%s/%s", fs->dir, dir_names[type], name);
 }
@@ -318,7 +315,7 @@ static int move_out(struct file_store *fs, enum chunk_kind kind, enum file_list_
     tsr_assert(type == FILE_LIST_TRASH || type == FILE_LIST_QUARANTINE);
     char path[PATH_MAX_BYTES], target[PATH_MAX_BYTES];
     struct fs_stat st;
-    file_store_path(fs, kind, &item->id, path);
+    file_store_path(fs, kind, &item->id, item->packed, path);
     item_path(fs, type, item, target);
     int rv = fs_rename(fs->fs, path, target);
     if (rv == TSR_ENOENT) {
@@ -341,22 +338,29 @@ static int move_out(struct file_store *fs, enum chunk_kind kind, enum file_list_
     return 0;
 }
 
+/* A plain chunk may have a packed twin, which goes with it. */
 static int move_to_trash(struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id,
                          int64_t due_s)
 {
     struct file_list_item item = {.id = *id, .kind = kind};
-    char path[PATH_MAX_BYTES];
     struct fs_stat st;
-    file_store_path(fs, kind, id, path);
+    bool moved = false;
+    int rv = 0;
     pthread_mutex_lock(&fs->trash.moving);
-    int rv = fs_stat(fs->fs, path, &st);
-    if (rv == 0) {
+    for (unsigned files = kind == CHUNK_DATA ? 2 : 1; rv == 0 && files > 0 && !item.packed;
+         files--) {
+        rv = file_store_locate(fs, kind, id, &item.packed, &st);
+        if (rv != 0) {
+            break;
+        }
         int64_t capped_s = due_s < due_max_s ? due_s : due_max_s;
         item.number = capped_s < 0 ? 0 : capped_s;
         item.bytes = st.blocks < OBJECT_MAX / BLOCK ? st.blocks * BLOCK : OBJECT_MAX;
         rv = move_out(fs, kind, FILE_LIST_TRASH, &item);
-    } else if (rv == TSR_ENOENT) {
-        rv = file_store_absent(fs);
+        moved = moved || rv == 0;
+    }
+    if (rv == TSR_ENOENT) {
+        rv = moved ? 0 : file_store_absent(fs);
     }
     pthread_mutex_unlock(&fs->trash.moving);
     return rv;
@@ -374,36 +378,33 @@ int trash_store_discard(struct chunk_store *s, enum chunk_kind kind, const struc
 }
 
 static int check_digest(struct file_store *fs, const struct chunk_place *place,
-                        const struct chunk_id *id, struct digest *d)
+                        const struct chunk_id *id)
 {
-    uint8_t scratch[SCRATCH];
-    struct chunk_id is;
     if (place->size > OBJECT_MAX) {
         return TSR_ECORRUPT;
     }
-    for (size_t at = 0; at < place->size; at += sizeof scratch) {
-        size_t want = place->size - at < sizeof scratch ? place->size - at : sizeof scratch;
-        long n = fs_pread(fs->fs, place->file, scratch, want, (int64_t)at);
-        if (n < 0) {
-            return (int)n;
-        }
-        digest_update(d, scratch, (size_t)n);
-    }
-    digest_final(d, is.bytes);
-    return chunk_id_equal(&is, id) ? 0 : TSR_ECORRUPT;
+    char_auto_t *data = malloc(place->size + 1);
+    long n = data != NULL ? fs_pread(fs->fs, place->file, data, place->size, 0) : TSR_ENOMEM;
+    return n < 0 ? (int)n
+                 : chunk_file_verify((struct chunk_file){data, (size_t)n, place->packed}, id);
 }
 
 /* Opens a file and hashes it. It is open only at 0. TSR_ECORRUPT: it has other bytes. */
-static int open_good(struct file_store *fs, const char *path, const struct chunk_id *id,
-                     struct chunk_place *out)
+static int open_good(struct file_store *fs, enum file_list_type type,
+                     const struct file_list_item *item, struct chunk_place *out)
 {
-    int rv = file_store_open_path(fs, path, out);
+    char path[PATH_MAX_BYTES];
+    int rv;
+    if (type == FILE_LIST_WITHHELD) {
+        rv = file_store_open_object(fs, item->kind, &item->id, out);
+    } else {
+        item_path(fs, type, item, path);
+        rv = file_store_open_path(fs, path, item->packed, out);
+    }
     if (rv != 0) {
         return rv;
     }
-    struct digest *d = digest_new(DIGEST_SHA256);
-    rv = d != NULL ? check_digest(fs, out, id, d) : TSR_ENOMEM;
-    digest_free(d);
+    rv = check_digest(fs, out, &item->id);
     if (rv != 0) {
         fs_close(fs->fs, out->file);
     }
@@ -411,9 +412,9 @@ static int open_good(struct file_store *fs, const char *path, const struct chunk
 }
 
 static int move_to_quarantine(struct file_store *fs, enum chunk_kind kind,
-                              const struct chunk_id *id)
+                              const struct chunk_id *id, bool packed)
 {
-    struct file_list_item item = {.id = *id};
+    struct file_list_item item = {.id = *id, .packed = packed};
     char target[PATH_MAX_BYTES];
     struct fs_stat st;
     pthread_mutex_lock(&fs->trash.moving);
@@ -426,13 +427,13 @@ static int move_to_quarantine(struct file_store *fs, enum chunk_kind kind,
     return rv;
 }
 
-int trash_store_quarantine(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+static int quarantine_file(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
 {
     struct file_store *fs = of(s);
-    struct chunk_place place;
+    const struct file_list_item item = {.id = *id, .kind = kind};
+    struct chunk_place place = {0};
     char path[PATH_MAX_BYTES];
-    file_store_path(fs, kind, id, path);
-    int rv = open_good(fs, path, id, &place);
+    int rv = open_good(fs, FILE_LIST_WITHHELD, &item, &place);
     if (rv == 0) {
         fs_close(fs->fs, place.file);
         return TSR_EEXIST;
@@ -440,52 +441,74 @@ int trash_store_quarantine(struct chunk_store *s, enum chunk_kind kind, const st
     if (rv != TSR_ECORRUPT && rv != TSR_EIO) {
         return rv;
     }
-    rv = rv == TSR_ECORRUPT ? move_to_quarantine(fs, kind, id) : rv;
+    rv = rv == TSR_ECORRUPT ? move_to_quarantine(fs, kind, id, place.packed) : rv;
     if (rv == 0 || rv == TSR_ENOENT) {
         return rv;
     }
+    file_store_path(fs, kind, id, place.packed, path);
     log_warn("chunk", "the file %s cannot be read or moved: it stays, but does not count", path);
-    file_list_add(&fs->trash.withheld, &(struct file_list_item){.id = *id, .kind = kind});
+    file_list_add(&fs->trash.withheld, &item);
     return trash_store_withholds(s, kind, id) ? 0 : TSR_ENOMEM;
+}
+
+int trash_store_quarantine(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+{
+    int rv = quarantine_file(s, kind, id);
+    bool has_twin = rv == 0 && kind == CHUNK_DATA && s->ops->has(s, kind, id) == 0;
+    return has_twin ? quarantine_file(s, kind, id) : rv;
 }
 
 void trash_store_give_up(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
 {
-    if (trash_store_withholds(s, kind, id)) {
-        (void)move_to_quarantine(of(s), kind, id);
+    struct fs_stat st;
+    bool packed;
+    if (trash_store_withholds(s, kind, id) &&
+        file_store_locate(of(s), kind, id, &packed, &st) != TSR_ENOENT) {
+        (void)move_to_quarantine(of(s), kind, id, packed);
     }
 }
 
 /* --- taking back ---------------------------------------------------------------------------- */
 
+static int rename_back(struct file_store *fs, enum chunk_kind kind, enum file_list_type type,
+                       const struct file_list_item *item)
+{
+    char path[PATH_MAX_BYTES], target[PATH_MAX_BYTES];
+    item_path(fs, type, item, path);
+    file_store_path(fs, kind, &item->id, item->packed, target);
+    int rv = fs_rename(fs->fs, path, target);
+    return rv == TSR_ENOENT && file_store_mend(fs) == 0 ? fs_rename(fs->fs, path, target) : rv;
+}
+
 /* With `moving`. */
 static int move_back(struct file_store *fs, enum chunk_kind kind, enum file_list_type type,
                      const struct file_list_item *item)
 {
-    char path[PATH_MAX_BYTES], target[PATH_MAX_BYTES];
-    item_path(fs, type, item, path);
-    file_store_path(fs, kind, &item->id, target);
-    int rv = type == FILE_LIST_WITHHELD ? 0 : fs_rename(fs->fs, path, target);
-    if (rv == TSR_ENOENT && file_store_mend(fs) == 0) {
-        rv = fs_rename(fs->fs, path, target);
-    }
+    bool moves = type != FILE_LIST_WITHHELD;
+    int rv = moves ? rename_back(fs, kind, type, item) : 0;
     if (rv != 0) {
         return rv;
     }
     atomic_fetch_add(&dir_of(fs, kind, &item->id)->changed, 1);
     file_list_remove(file_list_of(fs, type), item);
-    trash_store_clear(&fs->base, kind, &item->id);
-    return 0;
+    if (moves && kind == CHUNK_DATA && trash_store_withholds(&fs->base, kind, &item->id)) {
+        rv = file_store_drop_twin(fs, &item->id, item->packed);
+    }
+    if (rv == 0) {
+        trash_store_clear(&fs->base, kind, &item->id);
+    }
+    return rv;
 }
 
-static int find_on(struct file_store *fs, enum file_list_type type, struct file_list_item *item,
-                   struct chunk_place *out)
+static int find_on(struct file_store *fs, enum chunk_kind kind, enum file_list_type type,
+                   struct file_list_item *item, struct chunk_place *out)
 {
-    char path[PATH_MAX_BYTES];
     int result = TSR_ENOENT;
     while (file_list_next(file_list_of(fs, type), item)) {
-        item_path(fs, type, item, path);
-        int rv = open_good(fs, path, &item->id, out);
+        if (item->packed && kind == CHUNK_MANIFEST) {
+            continue; /* a chunk with the bytes of that manifest */
+        }
+        int rv = open_good(fs, type, item, out);
         if (rv == 0) {
             return 0;
         }
@@ -511,7 +534,7 @@ int trash_store_find(struct chunk_store *s, enum chunk_kind kind, const struct c
     for (size_t i = 0; rv == TSR_ENOENT && i < array_len(order); i++) {
         type = order[i];
         item = start_of(type, kind, id);
-        rv = find_on(fs, type, &item, out);
+        rv = find_on(fs, kind, type, &item, out);
     }
     if (rv != 0) {
         return rv;
@@ -541,7 +564,7 @@ static int receive(struct file_store *fs, const struct file_list_item *item, con
         return TSR_ENOSPC;
     }
     item_path(fs, FILE_LIST_TRASH, item, path);
-    rv = file_store_write(fs, path, data, size);
+    rv = file_store_write(fs, path, (struct chunk_file){data, size, item->packed});
     if (rv != 0) {
         return rv;
     }
@@ -557,15 +580,13 @@ int trash_store_hand_over(struct chunk_store *s, const struct file_list_item *it
 {
     struct file_store *fs = of(s);
     char path[PATH_MAX_BYTES], *data;
-    struct chunk_id is;
     size_t size;
     item_path(fs, FILE_LIST_TRASH, item, path);
-    int rv = fs_read_file(fs->fs, path, OBJECT_MAX, &data, &size);
+    int rv = file_store_read_good(fs, path, &item->id, item->packed, &data, &size);
     if (rv == 0) {
-        digest_of(DIGEST_SHA256, data, size, is.bytes);
-        rv = chunk_id_equal(&is, &item->id) ? receive(of(to), item, data, size) : 0;
+        rv = receive(of(to), item, data, size);
         free(data);
-    } else if (rv == TSR_ENOENT || rv == TSR_ETOOBIG) {
+    } else if (rv == TSR_ENOENT || rv == TSR_ECORRUPT) {
         rv = 0;
     }
     if (rv != 0) {

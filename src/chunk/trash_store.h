@@ -3,6 +3,8 @@
  *   trash/<id>.<c|m>.<due>.<bytes>   a discarded chunk or manifest; due is a wall-clock second
  *   quarantine/<id>.<n>              a copy that had wrong bytes
  *
+ * A packed file keeps its suffix behind the <id>.
+ *
  * An error is no evidence of damage, so a file that cannot be read stays in its place, where nobody
  * takes it for waste. It is only withheld, and that is noted in memory.
  *

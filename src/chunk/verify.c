@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "chunk/chunk_file.h"
 #include "chunk/chunks.h"
 #include "chunk/verify_batch.h"
 #include "tessera/sys/file_cache.h"
@@ -22,7 +23,10 @@ static bool leave_memory(struct chunks *c, const struct chunk_id *id, size_t *si
         return false;
     }
     bool warm = warm_is(c, id, &place);
-    *size_out = place.size;
+    if (size_out != NULL) {
+        long size = chunk_file_plain_size(c->store, &place);
+        *size_out = size >= 0 ? (size_t)size : place.size;
+    }
     if (place.fd >= 0) {
         file_cache_forget(place.fd);
     }
@@ -41,7 +45,8 @@ static int check_size(struct chunk_req *req)
     if (rv != 0) {
         return rv == TSR_ENOENT ? chunk_look(req->chunks, &check->id, true) : rv;
     }
-    bool other = check->size != 0 && place.size != check->size;
+    long size = chunk_file_plain_size(store, &place);
+    bool other = size < 0 || (check->size != 0 && (size_t)size != check->size);
     store->ops->close(store, &place);
     return other || place.doubtful ? chunk_look(req->chunks, &check->id, true) : 0;
 }
@@ -58,7 +63,7 @@ static int check_data(struct chunk_req *req)
     int rv = chunk_look(c, &check->id, true);
     check->size_out += size;
     if (!warm) {
-        (void)leave_memory(c, &check->id, &size);
+        (void)leave_memory(c, &check->id, NULL);
     }
     return rv;
 }

@@ -5,14 +5,17 @@
  * are all chunks if the budget has no memory for them. */
 #include "chunk/verify_batch.h"
 
+#include "chunk/chunk_file.h"
 #include "tessera/base/bufpool.h"
+#include "tessera/base/scoped.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/sys/file_cache.h"
 
 struct member {
     struct chunk_place place;
     struct chunk_id actual; /* the digest of what was read */
-    bool is_open, was_read;
+    long size;              /* of the plain bytes; not positive if they could not be read */
+    bool is_open;
 };
 
 static void member_read(struct chunks *c, const struct chunk_id *id, struct member *m, void *buffer)
@@ -27,7 +30,13 @@ static void member_read(struct chunks *c, const struct chunk_id *id, struct memb
         file_cache_forget(m->place.fd); /* the bytes must come from the disk */
     }
     m->place.uncached = true;
-    m->was_read = ops->read(c->store, &m->place, buffer, m->place.size, 0) == (long)m->place.size;
+    size_t size = m->place.size;
+    char_auto_t *packed = m->place.packed ? chunk_file_memory(size) : NULL;
+    void *file = m->place.packed ? packed : buffer;
+    if (file != NULL && ops->read(c->store, &m->place, file, size, 0) == (long)size) {
+        m->size = packed != NULL ? chunk_file_unpack(packed, size, buffer, c->options.chunk_bytes)
+                                 : (long)size;
+    }
 }
 
 /* Returns the size of a good chunk, and otherwise 0. */
@@ -36,7 +45,7 @@ static size_t member_close(struct chunks *c, const struct chunk_id *id, struct m
     if (!m->is_open) {
         return 0;
     }
-    size_t size = m->was_read && chunk_id_equal(&m->actual, id) ? m->place.size : 0;
+    size_t size = m->size > 0 && chunk_id_equal(&m->actual, id) ? (size_t)m->size : 0;
     if (size > 0) {
         verified_note(c, id, &m->place);
     }
@@ -77,8 +86,8 @@ bool verify_batch(struct chunks *c, const struct chunk_id *ids, size_t count, vo
         struct member *m = &members[i];
         uint8_t *buffer = (uint8_t *)*memory + i * chunk_bytes;
         member_read(c, &ids[i], m, buffer);
-        if (m->was_read) {
-            inputs[input_count++] = (struct digest_input){buffer, m->place.size, m->actual.bytes};
+        if (m->size > 0) {
+            inputs[input_count++] = (struct digest_input){buffer, (size_t)m->size, m->actual.bytes};
         }
     }
     digest_batch_of_all(inputs, input_count);

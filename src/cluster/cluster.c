@@ -54,6 +54,7 @@
 #include "cluster/fitness/census.h"
 #include "cluster/probes/data_path.h"
 #include "cluster/status/history.h"
+#include "cluster/status/image_room.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/parts.h"
 #include "cluster/probes/reach.h"
@@ -174,6 +175,7 @@ static void on_report_timer(struct timer *t)
     backfill_tick(c);
     orphans_tick(c);
     history_tick(c);
+    image_room_tick(c);
     client_load_tick(c);
     service_watch_tick(c);
     caches_tick(c);

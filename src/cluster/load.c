@@ -145,7 +145,7 @@ void cluster_hosts_know_set(struct cluster_load *load, enum ability ability, enu
 json_t *cluster_stored_command(struct cluster_load *load, const struct chunk_id *manifest,
                                uint64_t size, uint64_t stored)
 {
-    enum { SPARSE_PART = 8 }; /* more than this part of the data must be zeros */
+    enum { SPARSE_PART = 8 }; /* zeros and packing must save more than this part */
     char hex[2 * sizeof(manifest->bytes) + 1];
     if (stored >= size - size / SPARSE_PART || !cluster_all_know(load, ABILITY_LEDGER)) {
         return NULL;

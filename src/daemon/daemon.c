@@ -385,7 +385,7 @@ static void free_all(struct daemon *d)
     image_pieces_serve_end(&d->service);
     pieces_supervisor_free(d->pieces_supervisor);
     manifests_free(d->manifests);
-    chunks_close(d->chunks);
+    image_store_close(d);
     meta_close(d->meta);
     identity_free(d->identity);
     cluster_load_free(d->load);
@@ -489,7 +489,7 @@ int daemon_start_failed(struct daemon *d, int rv, struct err *err)
     if (d->cfg.log_file[0] != '\0') {
         (void)fprintf(stderr, "tesserad: cannot start: %s%s\n", reason, what);
     }
-    chunks_close(d->chunks); /* in order, so that the next start need not compare all files */
+    image_store_close(d); /* in order, so that the next start need not compare all files */
     return exit_code_of(rv);
 }
 

@@ -10,5 +10,7 @@ bool download_has_replica(const json_t *record);
 /* Keeps a download that was just opened out of notices and of the count of downloads. */
 struct image_download;
 void download_leave_uncounted(struct image_download *d);
+/* The pieces of a download that was just opened come with their frames, where they have any. */
+void download_with_frames(struct image_download *d);
 
 #endif

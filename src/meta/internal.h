@@ -25,6 +25,7 @@ struct meta {
     size_t run_bytes;
     /* apply pool: an import failed halfway, so nothing may be applied */
     bool broken;
+    bool packed;                    /* apply pool: the store has the mark of meta/packed.h */
     _Atomic uint64_t applied;       /* at.index, for any thread */
     _Atomic uint64_t directory;     /* changes of the directory and settings, from 1 */
     _Atomic(meta_amend_fn) amend;   /* any thread; may be NULL */
@@ -55,6 +56,10 @@ struct manifest_list {
 };
 void manifest_list_add(struct manifest_list *list, const uint8_t name[32]);
 void manifest_list_free(struct manifest_list *list);
+
+/* Commands and imports write the format that the records need. Before their transaction commits,
+ * this puts the mark of meta/packed.h back. */
+int meta_keep_mark(struct meta *m, struct kv_txn *txn);
 
 /* A damaged record was read. Counts it, logs it from time to time, and returns TSR_ECORRUPT. */
 int meta_report_damage(struct meta *m, unsigned db);

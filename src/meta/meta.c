@@ -9,6 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
+#include "tessera/meta/packed.h"
 
 static int fsm_point(struct fsm *fsm, struct fsm_point *out)
 {
@@ -93,33 +94,47 @@ static int migrate(struct kv *kv, struct kv_txn *txn, int64_t format, struct err
                              (long long)format);
 }
 
-/* *migrated_out: the store was upgraded to this format, and the transaction must be committed. */
-static int check_version(struct kv *kv, struct kv_txn *txn, bool *migrated_out, struct err *err)
+static int read_format(struct kv *kv, struct kv_txn *txn, int64_t *out)
 {
     struct key key;
     struct kv_val value;
-    json_t *version = NULL;
+    json_auto_t *version = NULL;
     key_of_text(&key, "version");
     int rv = kv_get(kv, txn, DB_META, key_val(&key), &value);
-    if (rv == TSR_ENOENT) {
-        return rv;
-    }
     if (rv == 0) {
         rv = record_parse(key_val(&key), value, &version);
+    }
+    *out = json_int(version, "format", 0);
+    return rv;
+}
+
+/* What a start finds in the store. */
+struct found {
+    struct fsm_point at;
+    bool fresh;    /* it must be formatted, because it is new or an import did not end */
+    bool migrated; /* it was upgraded to this format, and the transaction must be committed */
+    bool packed;   /* it has the mark of meta/packed.h */
+};
+
+static int check_version(struct kv *kv, struct kv_txn *txn, struct found *found, struct err *err)
+{
+    int64_t format;
+    int rv = read_format(kv, txn, &format);
+    if (rv == TSR_ENOENT) {
+        return rv;
     }
     if (rv != 0) {
         return err_set(err, rv, "the metadata store's version cannot be read");
     }
-    int64_t format = json_int(version, "format", 0);
-    json_decref(version);
-    *migrated_out = format == 1 || format == 2;
-    if (*migrated_out) {
+    found->packed = format == META_FORMAT_PACKED;
+    found->migrated = format == 1 || format == 2;
+    if (found->migrated) {
         return migrate(kv, txn, format, err);
     }
-    if (format < META_FORMAT || format > META_FORMAT_SETTINGS) {
+    if (format < META_FORMAT || format > META_FORMAT_PACKED) {
         return err_set(err, TSR_ENOTSUP,
                        "the metadata store has format %lld, this program knows format %d",
-                       (long long)format, META_FORMAT_SETTINGS);
+                       (long long)format, META_FORMAT_PACKED);
     }
     return 0;
 }
@@ -140,17 +155,12 @@ static int check_empty(struct kv *kv, struct kv_txn *txn, struct err *err)
     return 0;
 }
 
-/* *fresh_out: the store must be formatted, because it is new or an import did not end. */
-static int inspect(struct kv *kv, struct kv_txn *txn, struct fsm_point *at, bool *fresh_out,
-                   bool *migrated_out, struct err *err)
+static int inspect(struct kv *kv, struct kv_txn *txn, struct found *found, struct err *err)
 {
     struct store_point point;
-    *fresh_out = false;
-    *at = (struct fsm_point){0};
-    *migrated_out = false;
-    int rv = check_version(kv, txn, migrated_out, err);
+    int rv = check_version(kv, txn, found, err);
     if (rv == TSR_ENOENT) {
-        *fresh_out = true;
+        found->fresh = true;
         return check_empty(kv, txn, err);
     }
     if (rv != 0) {
@@ -163,27 +173,29 @@ static int inspect(struct kv *kv, struct kv_txn *txn, struct fsm_point *at, bool
     }
     if (point.importing) {
         log_warn("meta", "a snapshot was not received whole; starting with an empty store");
-        *fresh_out = true;
+        found->fresh = true;
         return 0;
     }
-    *at = point.at;
+    found->at = point.at;
     return 0;
 }
 
-static int open_store(struct kv *kv, struct fsm_point *at, struct err *err)
+static int open_store(struct kv *kv, struct found *found, struct err *err)
 {
     struct kv_txn *txn;
-    bool fresh, migrated;
     int rv = kv_begin(kv, true, &txn);
     if (rv != 0) {
         return err_set(err, rv, "the metadata store cannot be opened: %s", err_text(rv));
     }
-    rv = inspect(kv, txn, at, &fresh, &migrated, err);
-    if (rv != 0 || (!fresh && !migrated)) {
+    rv = inspect(kv, txn, found, err);
+    if (rv != 0 || (!found->fresh && !found->migrated)) {
         kv_abort(kv, txn);
         return rv;
     }
-    rv = fresh ? store_format(kv, txn) : 0;
+    rv = found->fresh ? store_format(kv, txn) : 0;
+    if (rv == 0 && found->packed) {
+        rv = store_version_write(kv, txn, META_FORMAT_PACKED);
+    }
     if (rv == 0) {
         rv = kv_commit(kv, txn);
     } else {
@@ -228,8 +240,8 @@ static int index_all(struct kv *kv, struct err *err)
 
 int meta_open(struct kv *kv, struct meta **out, struct err *err)
 {
-    struct fsm_point at;
-    int rv = open_store(kv, &at, err);
+    struct found found = {0};
+    int rv = open_store(kv, &found, err);
     rv = rv == 0 ? index_all(kv, err) : rv;
     struct meta *m = rv == 0 ? calloc(1, sizeof(*m)) : NULL;
     struct digest *digest = m == NULL ? NULL : digest_new(DIGEST_SHA256);
@@ -244,8 +256,9 @@ int meta_open(struct kv *kv, struct meta **out, struct err *err)
     m->deleted_max = DELETED_MAX;
     m->kv = kv;
     m->digest = digest;
-    m->at = at;
-    atomic_store(&m->applied, at.index);
+    m->at = found.at;
+    m->packed = found.packed;
+    atomic_store(&m->applied, found.at.index);
     atomic_store(&m->directory, 1);
     list_init(&m->watches);
     event_buffer_init(&m->events);
@@ -266,6 +279,33 @@ void meta_close(struct meta *m)
     digest_free(m->digest);
     kv_close(m->kv);
     free(m);
+}
+
+int meta_keep_mark(struct meta *m, struct kv_txn *txn)
+{
+    return m->packed ? store_version_write(m->kv, txn, META_FORMAT_PACKED) : 0;
+}
+
+static int write_mark(struct kv *kv)
+{
+    struct kv_txn *txn;
+    int rv = kv_begin(kv, true, &txn);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = store_version_write(kv, txn, META_FORMAT_PACKED);
+    if (rv != 0) {
+        kv_abort(kv, txn);
+        return rv;
+    }
+    return kv_commit(kv, txn);
+}
+
+int meta_mark_packed(struct meta *m)
+{
+    int rv = m->packed ? 0 : write_mark(m->kv);
+    m->packed = rv == 0;
+    return rv == 0 ? kv_sync(m->kv) : rv;
 }
 
 struct fsm *meta_fsm(struct meta *m)

@@ -25,8 +25,8 @@ static void packed(struct work *work)
 
 void chunk_reply_prepare(struct chunk_reply *r, struct pool *pool)
 {
-    if (!r->req->takes_zstd) {
-        r->done(r, (struct peer_bytes){r->data, r->size});
+    if (!r->req->takes_zstd || r->frame_size > 0) {
+        packed(&r->work);
         return;
     }
     r->work = (struct work){.loop = r->req->loop, .run = pack, .done = packed};

@@ -56,6 +56,7 @@ struct job {
     struct replicator *r;
     struct chunk_id manifest;
     struct chunk_claim claim;
+    int64_t stored; /* as in struct image_data */
     uint64_t hosts[REPLICA_HOSTS_MAX];
     size_t host_count, others; /* others: how many of the last hosts the placement does not name */
     bool recorded, pinned, lost;

@@ -27,6 +27,7 @@
 #include "tessera/base/map.h"
 #include "tessera/base/scoped.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/chunk/trash.h"
 #include "tessera/repair/room.h"
 
@@ -45,6 +46,7 @@ struct lane {
     struct timer timer; /* for the bandwidth limit */
     struct fetch *fetch;
     void *buffer;
+    struct chunk_frame frame; /* while the chunk is being stored */
     uint32_t n;
     bool waiting, busy;
 };
@@ -74,7 +76,8 @@ struct repair {
     uint32_t missing_count, next_missing;
     unsigned lanes_busy, lanes_storing, rounds;
     struct lane lanes[LANES_MAX];
-    uint64_t claim;   /* this repair's part of *o.claimed */
+    uint64_t claim; /* this repair's part of *o.claimed */
+    uint64_t claim_of_chunk;
     uint64_t partial; /* this repair's part of stats->partial_bytes */
     bool fetches, fetched_any;
     int64_t trash_bytes;  /* of this host, when the repair began */
@@ -273,6 +276,14 @@ uint64_t repair_room(struct chunks *chunks, bool stops_at_line)
     return (uint64_t)(stops_at_line ? room_before_line(room, stats.total_bytes) : room);
 }
 
+/* The most that chunks with so many plain @bytes will take here. The manifest does not say how well
+ * each one packs, but together they take no more than the whole replica. */
+static uint64_t room_for(const struct repair *r, uint64_t bytes)
+{
+    bool known = r->o.stored > 0 && chunks_packing(r->o.ctx->chunks);
+    return known && (uint64_t)r->o.stored < bytes ? (uint64_t)r->o.stored : bytes;
+}
+
 /* Whether all missing chunks fit, beside what other repairs will need. Their exact size takes work
  * to find, so that is only done if full chunks would not fit. */
 static bool has_room(struct repair *r)
@@ -282,7 +293,7 @@ static bool has_room(struct repair *r)
     if (room / r->o.ctx->chunk_bytes >= r->missing_count) {
         return true; /* surely */
     }
-    *r->o.lacking = missing_bytes(r);
+    *r->o.lacking = room_for(r, missing_bytes(r));
     return *r->o.lacking <= room;
 }
 
@@ -330,12 +341,13 @@ static bool lane_rests(const struct repair *r)
 static void put_cb(struct chunk_put *req, int status)
 {
     struct lane *lane = req->arg;
+    free(lane->frame.data);
     lane->r->lanes_storing--;
     if (status == 0) {
         lane->r->fetched_any = true;
         lane->r->o.stats->fetched_bytes += req->size;
         note_partial(lane->r, lane->r->partial + req->size);
-        claim(lane->r, lane->r->claim - lane->r->o.ctx->chunk_bytes);
+        claim(lane->r, lane->r->claim - lane->r->claim_of_chunk);
     }
     if (status != 0 || lane_rests(lane->r)) {
         lane_idle(lane, status);
@@ -383,6 +395,8 @@ static void fetched_cb(void *arg, int status, size_t size)
     lane->put.id = r->manifest.chunks[lane->n];
     lane->put.data = lane->buffer;
     lane->put.size = size;
+    lane->put.frame = lane->frame.data;
+    lane->put.frame_size = lane->frame.size;
     r->lanes_storing++;
     chunk_put(r->o.ctx->chunks, &lane->put);
 }
@@ -398,6 +412,7 @@ static void lane_fetch(struct lane *lane)
         .size = manifest_chunk_size(&r->manifest, lane->n),
         .flags = FETCH_MANY,
         .buffer = lane->buffer,
+        .frame_out = &lane->frame,
         .cb = fetched_cb,
         .arg = lane,
     };
@@ -493,7 +508,8 @@ static void start_lanes(struct repair *r)
     }
     r->fetches = true;
     uint64_t missing = (uint64_t)r->missing_count * r->o.ctx->chunk_bytes;
-    claim(r, missing);
+    claim(r, room_for(r, missing));
+    r->claim_of_chunk = r->claim / r->missing_count;
     note_partial(r, r->manifest.size > missing ? r->manifest.size - missing : 0);
     struct lane *first = &r->lanes[0];
     lane_begin(r, first);

@@ -22,7 +22,9 @@ struct repair_options {
     struct meta *meta;
     struct chunk_id manifest;
     struct chunk_claim claim; /* of an image that has the data */
-    const uint64_t *hosts;    /* hosts that should have the data, in order of preference */
+    int64_t
+        stored; /* what that image's record says that a replica takes; unknown unless positive */
+    const uint64_t *hosts; /* hosts that should have the data, in order of preference */
     size_t host_count;
     size_t others;             /* how many of the last hosts may only have some of it by chance */
     bool recorded;             /* the log says that the replica is present here */

@@ -285,6 +285,7 @@ void replicator_start_jobs(struct replicator *r)
             .meta = r->meta,
             .manifest = job->manifest,
             .claim = job->claim,
+            .stored = job->stored,
             .hosts = job->hosts,
             .host_count = job->host_count,
             .others = job->others,
@@ -377,6 +378,7 @@ static void add_job(struct replicator *r, const struct chunk_id *id, const struc
         return;
     }
     job->claim = reason_claim_of(image, index);
+    job->stored = image->stored;
     job->recorded = recorded && (is_new || job->recorded); /* by all images with this data */
     job->pinned = pinned;
     job->host_count = wanted_sources(image, job->hosts, REPLICA_HOSTS_MAX);

@@ -14,6 +14,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/sys/chunk_codec.h"
 #include "tessera/sys/digest_work.h"
 
@@ -26,7 +27,8 @@ struct fetch {
     struct chunk_put put;
     struct chunk_session_end end;
     struct digest_work digest;
-    size_t frame_size; /* if a peer has sent a zstd frame, which is in the buffer */
+    size_t frame_size;        /* if a peer has sent a zstd frame, which is in the buffer */
+    struct chunk_frame frame; /* from which the bytes in the buffer were unpacked */
     int unpack_status;
     struct chunk_id actual; /* the digest of the bytes in the buffer */
     struct timer timer;
@@ -93,6 +95,12 @@ int search_end(const struct search *s, const struct replica_ctx *ctx, struct sou
 
 /* --- the end -------------------------------------------------------------------------------- */
 
+static void drop_frame(struct fetch *f)
+{
+    free(f->frame.data);
+    f->frame = (struct chunk_frame){0};
+}
+
 /* True: the fetch was canceled and is freed. */
 static bool gone(struct fetch *f)
 {
@@ -100,6 +108,7 @@ static bool gone(struct fetch *f)
         return false;
     }
     bufpool_put(f->o.pool, f->o.buffer);
+    drop_frame(f);
     free(f);
     return true;
 }
@@ -107,6 +116,11 @@ static bool gone(struct fetch *f)
 static void finish(struct fetch *f, int status)
 {
     struct fetch_options o = f->o;
+    if (status == 0 && o.frame_out != NULL) {
+        *o.frame_out = f->frame;
+    } else {
+        drop_frame(f);
+    }
     free(f);
     o.cb(o.arg, status, status == 0 ? o.size : 0);
 }
@@ -145,6 +159,8 @@ static void heal(struct fetch *f)
     f->put.id = f->o.id;
     f->put.data = f->o.buffer;
     f->put.size = f->o.size;
+    f->put.frame = f->frame.data;
+    f->put.frame_size = f->frame.size;
     f->put.verify = true; /* the copy here could not be read */
     chunk_put(f->o.ctx->chunks, &f->put);
 }
@@ -159,16 +175,30 @@ static void set_coming(struct fetch *f, bool coming)
     }
 }
 
+static int unpack_reply(struct fetch *f)
+{
+    f->frame = (struct chunk_frame){malloc(f->frame_size + 1), f->frame_size};
+    if (f->frame.data == NULL) {
+        return TSR_ENOMEM;
+    }
+    memcpy(f->frame.data, f->o.buffer, f->frame.size);
+    return chunk_codec_unpack(f->frame.data, f->frame.size, f->o.buffer, f->o.size);
+}
+
 /* One of only a few chunks is hashed here, which leaves the work no input. */
 static void prepare_hash(struct digest_work *work)
 {
     struct fetch *f = container_of(work, struct fetch, digest);
-    f->unpack_status = f->call.reply_is_zstd
-                           ? chunk_codec_unpack_in_place(f->o.buffer, f->frame_size, f->o.size)
-                           : 0;
-    if ((f->o.flags & FETCH_MANY) == 0) {
-        digest_batch_of_few(work->input.data, work->input.size, work->input.out);
-        work->input.size = 0;
+    f->unpack_status = f->call.reply_is_zstd ? unpack_reply(f) : 0;
+    if ((f->o.flags & FETCH_MANY) != 0) {
+        return;
+    }
+    digest_batch_of_few(work->input.data, work->input.size, work->input.out);
+    work->input.size = 0;
+    struct chunks *chunks = f->o.ctx->chunks;
+    if (f->call.reply_is_zstd && f->o.part.size > 0 && chunks != NULL &&
+        chunk_id_equal(&f->actual, &f->o.id)) {
+        chunks_keep_unpacked(chunks, &f->o.id, f->o.buffer, f->o.size);
     }
 }
 
@@ -249,6 +279,7 @@ static void next_round(struct timer *timer)
 
 static void ask_next(struct fetch *f)
 {
+    drop_frame(f);
     f->host = sources_pick(f->o.sources, &f->tried);
     if (f->host < 0) {
         if (f->search.unreachable && ++f->round < ROUNDS) {
@@ -324,13 +355,16 @@ static void here_cb(struct chunk_get *req, int status)
 
 static void read_here(struct fetch *f, bool hashed_in_run)
 {
+    drop_frame(f);
     f->get = (struct chunk_get){.loop = f->o.ctx->loop,
                                 .cb = here_cb,
                                 .arg = f,
                                 .id = f->o.id,
                                 .buffer = f->o.buffer,
                                 .verify = (f->o.flags & FETCH_VERIFY) != 0,
-                                .caller_hashes = hashed_in_run};
+                                .caller_hashes = hashed_in_run,
+                                .part = f->o.part,
+                                .frame_out = f->o.frame_out != NULL ? &f->frame : NULL};
     set_coming(f, hashed_in_run);
     chunk_get(f->o.ctx->chunks, &f->get);
 }

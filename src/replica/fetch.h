@@ -66,6 +66,10 @@ struct fetch_options {
     size_t size; /* what the manifest says */
     unsigned flags;
     void *buffer;
+    struct chunk_part part; /* only this part of the buffer need be filled */
+    /* NULL, or gets the frame from which the bytes were unpacked, just before a callback with
+     * status 0. So the caller need not pack them again. */
+    struct chunk_frame *frame_out;
     fetch_cb cb;
     void *arg;
 };

@@ -1,16 +1,16 @@
 /* The reader: fetches a window of chunks ahead of what the client takes, and returns them in order.
  *
  * The manifest comes from this host or from a peer. Then `fill` opens slots for the next chunks. A
- * zero chunk is ready at once. For a plain connection, a local chunk becomes a file range. All
- * others get a buffer and are fetched, several at a time. `next` returns the first slot when it is
- * ready, and releases it at the following call.
+ * zero chunk is ready at once. For a plain connection, a local chunk becomes a file range, unless
+ * it is stored packed. All others get a buffer and are fetched, several at a time. `next` returns
+ * the first slot when it is ready, and releases it at the following call.
  *
  * Each reader may always use two buffers, one for the chunk that leaves and one for the chunk that
  * arrives. It gets more only while half of all buffers are free. The earliest slot gets its buffer
- * first, so the window always moves. Without buffers, a local chunk becomes a file range on any
- * connection. If a client has not taken its piece after two seconds while others wait for memory,
- * it loses its buffers, including that of the piece. The rest of the piece is fetched again when
- * the client continues.
+ * first, so the window always moves. Without buffers, a plain local chunk becomes a file range on
+ * any connection. If a client has not taken its piece after two seconds while others wait for
+ * memory, it loses its buffers, including that of the piece. The rest of the piece is fetched again
+ * when the client continues.
  *
  * A slot that failed ends the reading there: everything before it was good, and nothing follows.
  * The reader can be closed at any time. Operations under way end by themselves and free it. */
@@ -45,11 +45,12 @@ struct read_slot {
     int status;
     struct chunk_open open;
     bool file, zero;
-    bool here;    /* the chunk is in our store, which has no file for it */
+    bool here;    /* the chunk is in our store, which has no plain file for it */
     bool blocked; /* our store could not tell whether it has the chunk */
     void *buffer;
-    void *fetch;  /* a struct fetch, or the request of the supplier */
-    size_t taken; /* how much of the chunk's part of the range was taken */
+    struct chunk_frame frame; /* it comes and goes with the bytes in the buffer */
+    void *fetch;              /* a struct fetch, or the request of the supplier */
+    size_t taken;             /* how much of the chunk's part of the range was taken */
 };
 
 struct replica_reader {
@@ -59,7 +60,7 @@ struct replica_reader {
     bool have_manifest, here; /* the manifest is in our own store */
     uint64_t offset, end;     /* of the range, once the size is known */
     uint64_t length;
-    bool want_files, no_files;
+    bool want_files, no_files, with_frames;
     struct source_set sources;
     struct manifests_request *shared;
     struct replica_supplier *supplier; /* or NULL */
@@ -92,6 +93,18 @@ static void serve_buffers(struct replica_reader *r);
 static struct read_slot *first_slot(struct replica_reader *r)
 {
     return list_empty(&r->slots) ? NULL : container_of(r->slots.next, struct read_slot, node);
+}
+
+/* The offset in its chunk of the part that was not taken yet. */
+static size_t slot_rest(const struct read_slot *slot, size_t *size_out)
+{
+    const struct replica_reader *r = slot->r;
+    uint64_t start = (uint64_t)slot->n * r->manifest.chunk_bytes;
+    uint64_t stop = start + manifest_chunk_size(&r->manifest, slot->n);
+    uint64_t from = (start > r->offset ? start : r->offset) + slot->taken;
+    uint64_t to = stop < r->end ? stop : r->end;
+    *size_out = (size_t)(to - from);
+    return (size_t)(from - start);
 }
 
 static void maybe_free(struct replica_reader *r)
@@ -129,6 +142,7 @@ static void slot_free(struct read_slot *slot)
     }
     list_remove(&slot->node);
     r->slot_count--;
+    free(slot->frame.data);
     free(slot);
     if (buffer != NULL) {
         r->held--;
@@ -177,7 +191,11 @@ static bool slot_asked(const struct read_slot *slot)
 static void fetch_slot(struct read_slot *slot, void *buffer)
 {
     struct replica_reader *r = slot->r;
-    bool local = !slot_asked(slot) || slot->here; /* the store was asked for a file already */
+    struct chunk_part part;
+    part.offset = slot_rest(slot, &part.size);
+    bool whole = part.size == manifest_chunk_size(&r->manifest, slot->n);
+    /* A store that has no file of the chunk may still have it in memory from the last part. */
+    bool local = !slot_asked(slot) || slot->here || (!whole && !r->here);
     struct fetch_options o = {
         .ctx = r->ctx,
         .pool = r->ctx->relay_buffers,
@@ -188,6 +206,8 @@ static void fetch_slot(struct read_slot *slot, void *buffer)
                  (r->no_files ? FETCH_VERIFY | FETCH_MANY : 0u) |
                  (slot->blocked ? FETCH_BLOCKED : 0u),
         .buffer = buffer,
+        .part = whole ? (struct chunk_part){0} : part,
+        .frame_out = whole && r->with_frames ? &slot->frame : NULL,
         .cb = fetched_cb,
         .arg = slot,
     };
@@ -201,22 +221,32 @@ static void fetch_slot(struct read_slot *slot, void *buffer)
     }
 }
 
-static void waiter_cb(struct bufpool_waiter *waiter, void *buffer)
+/* The slot whose turn it is to get a buffer, or NULL. One that is being opened may turn out to need
+ * a buffer. If later slots had taken all by then, the window would never move again. */
+static struct read_slot *next_for_buffer(struct replica_reader *r)
 {
-    struct replica_reader *r = container_of(waiter, struct replica_reader, waiter);
-    r->waiting = false;
-    r->held++;
     list_each(node, &r->slots)
     {
         struct read_slot *slot = container_of(node, struct read_slot, node);
-        if (slot->state == SLOT_NEEDS_BUFFER) {
-            fetch_slot(slot, buffer);
-            serve_buffers(r);
-            return;
+        if (slot->state == SLOT_OPENING || slot->state == SLOT_NEEDS_BUFFER) {
+            return slot->state == SLOT_NEEDS_BUFFER ? slot : NULL;
         }
     }
-    r->held--;
-    bufpool_put(r->ctx->relay_buffers, buffer);
+    return NULL;
+}
+
+static void waiter_cb(struct bufpool_waiter *waiter, void *buffer)
+{
+    struct replica_reader *r = container_of(waiter, struct replica_reader, waiter);
+    struct read_slot *slot = next_for_buffer(r);
+    r->waiting = false;
+    if (slot == NULL) {
+        bufpool_put(r->ctx->relay_buffers, buffer);
+        return;
+    }
+    r->held++;
+    fetch_slot(slot, buffer);
+    serve_buffers(r);
 }
 
 static void *take_buffer(struct replica_reader *r)
@@ -251,24 +281,16 @@ static void do_without_buffers(struct replica_reader *r)
 
 static void serve_buffers(struct replica_reader *r)
 {
+    struct read_slot *slot;
+    void *buffer;
     if (r->parked) {
         return;
     }
-    list_each(node, &r->slots)
-    {
-        struct read_slot *slot = container_of(node, struct read_slot, node);
-        if (slot->state != SLOT_NEEDS_BUFFER) {
-            continue;
-        }
-        void *buffer = take_buffer(r);
-        if (buffer != NULL) {
-            fetch_slot(slot, buffer);
-            continue;
-        }
-        if (r->waiting && !r->no_files) {
-            do_without_buffers(r);
-        }
-        return;
+    while ((slot = next_for_buffer(r)) != NULL && (buffer = take_buffer(r)) != NULL) {
+        fetch_slot(slot, buffer);
+    }
+    if (r->waiting && !r->no_files) {
+        do_without_buffers(r);
     }
 }
 
@@ -287,6 +309,7 @@ static void opened_cb(struct chunk_open *req, int status)
     }
     if (status == 0 && req->place.size == manifest_chunk_size(&r->manifest, slot->n)) {
         slot_ready(slot, 0);
+        serve_buffers(r);
         return;
     }
     if (slot->file) {
@@ -344,18 +367,6 @@ static void fill(struct replica_reader *r)
 
 /* --- pieces --------------------------------------------------------------------------------- */
 
-/* The offset in its chunk of the part that was not taken yet. */
-static size_t slot_rest(const struct read_slot *slot, size_t *size_out)
-{
-    const struct replica_reader *r = slot->r;
-    uint64_t start = (uint64_t)slot->n * r->manifest.chunk_bytes;
-    uint64_t stop = start + manifest_chunk_size(&r->manifest, slot->n);
-    uint64_t from = (start > r->offset ? start : r->offset) + slot->taken;
-    uint64_t to = stop < r->end ? stop : r->end;
-    *size_out = (size_t)(to - from);
-    return (size_t)(from - start);
-}
-
 static struct replica_piece piece_of(const struct read_slot *slot)
 {
     const struct manifest *m = &slot->r->manifest;
@@ -370,6 +381,8 @@ static struct replica_piece piece_of(const struct read_slot *slot)
     } else {
         piece.data = (const uint8_t *)slot->buffer + at;
         piece.chunk = piece.size == manifest_chunk_size(m, slot->n) ? &m->chunks[slot->n] : NULL;
+        piece.frame = slot->frame.data;
+        piece.frame_size = slot->frame.size;
     }
     return piece;
 }
@@ -454,6 +467,8 @@ static void slot_park(struct read_slot *slot)
     }
     slot->state = SLOT_NEEDS_BUFFER;
     slot->buffer = NULL;
+    free(slot->frame.data);
+    slot->frame = (struct chunk_frame){0};
     r->held--;
     if (buffer != NULL) {
         bufpool_put(r->ctx->relay_buffers, buffer);
@@ -589,6 +604,11 @@ int replica_reader_open(struct replica_ctx *ctx, const struct chunk_id *manifest
 void replica_reader_in_memory(struct replica_reader *r)
 {
     r->no_files = true;
+}
+
+void replica_reader_with_frames(struct replica_reader *r)
+{
+    r->with_frames = true;
 }
 
 void replica_reader_trace(struct replica_reader *r, const char *image, const char *request)

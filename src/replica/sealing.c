@@ -63,8 +63,7 @@ struct sealing {
     struct chunk_id *missing;
     size_t missing_count, missing_at;
     void *buffer;
-    void *frame; /* of the chunk that is being sent, or NULL */
-    size_t frame_size;
+    struct chunk_frame frame; /* of the chunk that is being sent */
 };
 
 static void send_missing(struct sealing *s);
@@ -116,7 +115,7 @@ static void call_host(struct sealing *s, enum peer_call_type type, const struct 
         .type = type,
         .head = {s->head, WIRE_SESSION_ID},
         .body = body,
-        .zstd_body = {s->frame, s->frame_size},
+        .zstd_body = {s->frame.data, s->frame.size},
         .timeout_ms =
             SEAL_TIMEOUT_MS + (type == PEER_SEAL ? s->o.image->size / VERIFY_BYTES_PER_MS : 0),
         .cb = cb,
@@ -261,9 +260,8 @@ static size_t size_of(const struct manifest *image, const struct chunk_id *id)
 
 static void sent(struct sealing *s, int status)
 {
-    free(s->frame);
-    s->frame = NULL;
-    s->frame_size = 0;
+    free(s->frame.data);
+    s->frame = (struct chunk_frame){0};
     s->calling = false;
     if (status != 0 || s->canceled) {
         finish(s, status != 0 ? status : TSR_ECANCELED);
@@ -295,6 +293,8 @@ static void send_here(struct sealing *s, size_t size)
     s->put.id = s->missing[s->missing_at];
     s->put.data = s->buffer;
     s->put.size = size;
+    s->put.frame = s->frame.data;
+    s->put.frame_size = s->frame.size;
     s->calling = true;
     chunk_put(s->o.ctx->chunks, &s->put);
 }
@@ -302,8 +302,8 @@ static void send_here(struct sealing *s, size_t size)
 static void pack(struct work *work)
 {
     struct sealing *s = container_of(work, struct sealing, packing);
-    s->frame = chunk_codec_pack_new(s->buffer, size_of(s->o.image, &s->missing[s->missing_at]),
-                                    &s->frame_size);
+    s->frame.data = chunk_codec_pack_new(s->buffer, size_of(s->o.image, &s->missing[s->missing_at]),
+                                         &s->frame.size);
 }
 
 static void packed(struct work *work)
@@ -327,6 +327,8 @@ static void fetched_cb(void *arg, int status, size_t size)
         finish(s, TSR_EUNAVAILABLE);
     } else if (is_here(s)) {
         send_here(s, size);
+    } else if (s->frame.data != NULL) {
+        packed(&s->packing);
     } else {
         s->packing = (struct work){.loop = s->o.ctx->loop, .run = pack, .done = packed};
         pool_submit(s->o.ctx->cpu_pool, &s->packing);
@@ -350,6 +352,7 @@ static void fetch(struct sealing *s)
         .size = size_of(s->o.image, id),
         .flags = is_here(s) ? 0 : FETCH_LOCAL,
         .buffer = s->buffer,
+        .frame_out = &s->frame,
         .cb = fetched_cb,
         .arg = s,
     };

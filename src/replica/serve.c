@@ -204,6 +204,10 @@ static void serve_put(void *arg, struct peer_request *req)
     }
     s->put.data = req->is_zstd ? s->unpacked : req->body.data;
     s->put.size = (size_t)size;
+    if (req->is_zstd) {
+        s->put.frame = req->body.data;
+        s->put.frame_size = req->body.size;
+    }
     s->digest = (struct digest_work){.loop = req->loop,
                                      .input = {s->put.data, s->put.size, s->actual.bytes},
                                      .source = req->from_host,
@@ -236,8 +240,11 @@ static void get_cb(struct chunk_get *req, int status)
         answer_code(s, read_outcome(s, status));
         return;
     }
-    s->reply = (struct chunk_reply){
-        .req = s->req, .data = req->buffer, .size = req->size_out, .done = get_prepared};
+    s->reply = (struct chunk_reply){.req = s->req,
+                                    .data = req->buffer,
+                                    .size = req->size_out,
+                                    .frame_size = req->frame_size_out,
+                                    .done = get_prepared};
     chunk_reply_prepare(&s->reply, s->serve->cpu_pool);
 }
 
@@ -268,7 +275,8 @@ static void serve_get(void *arg, struct peer_request *req)
     if (s == NULL) {
         return;
     }
-    s->get = (struct chunk_get){.loop = req->loop, .cb = get_cb, .arg = s};
+    s->get = (struct chunk_get){
+        .loop = req->loop, .cb = get_cb, .arg = s, .takes_frame = req->takes_zstd};
     memcpy(s->get.id.bytes, req->head.data, 32);
     timer_init(&s->timer, req->loop, get_again);
     get_start(s);

@@ -24,6 +24,7 @@
 #include "replica/trace.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/sparse.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/sys/chunk_codec.h"
 
 /* --- failing --------------------------------------------------------------------------------- */
@@ -282,6 +283,8 @@ void writer_put_here(struct writer_slot *slot)
     slot->put.id = slot->id;
     slot->put.data = slot->data;
     slot->put.size = slot->size;
+    slot->put.frame = slot->frame;
+    slot->put.frame_size = slot->frame_size;
     slot->putting = true;
     chunk_put(w->ctx->chunks, &slot->put);
 }
@@ -327,7 +330,7 @@ void writer_offer_all(struct replica_writer *w)
 void writer_encode(struct writer_slot *slot)
 {
     slot->stored = slot->zero ? 0 : sparse_bytes(slot->data, slot->size);
-    if (slot->stored > 0 && slot->travels) {
+    if (slot->stored > 0 && (slot->travels || chunks_packing(slot->w->ctx->chunks))) {
         slot->frame = chunk_codec_pack_new(slot->data, slot->size, &slot->frame_size);
     }
 }
@@ -348,7 +351,7 @@ void writer_named(struct writer_slot *slot)
         slot->id = (struct chunk_id){0};
     }
     w->manifest.chunks[slot->n] = slot->id; /* all zero for a zero chunk */
-    w->stored += slot->stored;
+    w->stored += chunk_room(slot->stored, chunks_packing(w->ctx->chunks) ? slot->frame_size : 0);
     slot->named = true;
 }
 

@@ -1,15 +1,14 @@
 // What takes the room on the hosts' disks, which often have other files too.
-import { imageBytes } from './api.js';
+import { health, imageBytes } from './api.js';
 import { bytes, html, nothing } from './ui.js';
 
-/**
- * Zeros and data that images share take no room, so images take at most their size. What the disks use beyond that is
- * certainly something else. @host: a name, or '' for one replica of everything.
- */
+/** Images take less room than their size, by about the same ratio on each host. @host: a name, or '' for one replica of everything. */
 export function imagesAndOthers(used, host = '') {
   if (!imageBytes) {
     return nothing;
   }
   const images = imageBytes.get(host) ?? 0;
-  return html`<span>Images ${bytes(images)}${used > images ? `, other files and trash ${bytes(used - images)}` : ''}</span>`;
+  const data = health.status?.image_data;
+  const room = data?.bytes ? Math.round(images * (data.stored_bytes / data.bytes)) : images;
+  return html`<span>Images ${bytes(images)}${room < images ? `, stored in ${bytes(room)}` : ''}${used > room ? `, other files and trash ${bytes(used - room)}` : ''}</span>`;
 }

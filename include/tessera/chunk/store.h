@@ -15,7 +15,8 @@ struct chunk_store;
 struct chunk_place { /* where a stored object's bytes are, for sendfile; fd < 0 in the simulator */
     int fd;
     int64_t offset;
-    size_t size;
+    size_t size; /* of the file */
+    bool packed; /* it has the chunk's frame, and not its bytes (chunk/chunk_file.h) */
     struct fs_file *file;
     uint64_t stamp[4]; /* inode, size, mtime, ctime: changes when somebody changes the file */
     bool uncached;     /* set by the caller: `read` should bypass the page cache */
@@ -39,9 +40,13 @@ typedef int (*chunk_store_each_cb)(void *arg, enum chunk_kind kind, const struct
                                    size_t size);
 struct chunk_store_ops {
     /* When it returns 0, the object is complete under its final name, and `sync` makes that
-     * durable. A file that is there already stays only if it has exactly these bytes. */
+     * durable. A file that is there already stays only if it holds this very object. */
     int (*put)(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
                const void *data, size_t size);
+    /* The same for the packed file of a chunk. The disk's identity is marked first. */
+    int (*put_packed)(struct chunk_store *s, const struct chunk_id *id, const void *file,
+                      size_t size);
+    /* Reads a plain object. TSR_ENOTSUP: it is packed. */
     long (*get)(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id, void *data,
                 size_t capacity);
     int (*open)(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
@@ -93,6 +98,7 @@ struct chunk_owner {
     char cluster_id[128];
     uint64_t host_id;
     uint8_t uuid[16];
+    bool packed; /* it may have packed files, so releases before 0.7.0 refuse it */
 };
 /* Blocking. TSR_ENOENT: there is no image directory, or an empty one; TSR_ECORRUPT. */
 int chunk_owner_read(struct fs *fs, const char *dir, struct chunk_owner *out);

@@ -9,12 +9,12 @@ struct chunk_reply {
     struct peer_request *req;
     void *data; /* the plain chunk, which a frame overwrites */
     size_t size;
+    size_t frame_size; /* not 0: `data` is a frame already, which the caller takes */
     void (*done)(struct chunk_reply *reply, struct peer_bytes body); /* must send that body */
     /* private */
     struct work work;
-    size_t frame_size;
 };
-/* Packs on @pool. `done` runs inside this call if the caller takes no frame. */
+/* Packs on @pool. `done` runs inside this call if there is nothing to pack. */
 void chunk_reply_prepare(struct chunk_reply *reply, struct pool *pool);
 
 #endif

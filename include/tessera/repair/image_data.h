@@ -30,7 +30,7 @@ struct image_data {
     bool has_manifest; /* false: it has no data */
     char manifest_hex[2 * sizeof(struct chunk_id) + 1];
     int64_t size;   /* in bytes; -1: unknown */
-    int64_t stored; /* what a replica takes, which is less if there are zeros; -1: unknown */
+    int64_t stored; /* what a replica takes, packed or without its zeros; -1: unknown */
 
     unsigned replicas_wanted;     /* 0: as many as the cluster's setting says */
     struct image_hosts placement; /* the hosts that should have a replica */

@@ -121,8 +121,11 @@ static void chunk_arrived(struct chunk_get *get, int status)
         return;
     }
     metric_add(METRIC_caches_sent_bytes_total, (int64_t)get->size_out);
-    slot->reply = (struct chunk_reply){
-        .req = slot->req, .data = get->buffer, .size = get->size_out, .done = prepared};
+    slot->reply = (struct chunk_reply){.req = slot->req,
+                                       .data = get->buffer,
+                                       .size = get->size_out,
+                                       .frame_size = get->frame_size_out,
+                                       .done = prepared};
     chunk_reply_prepare(&slot->reply, slot->cpu_pool);
 }
 
@@ -165,7 +168,8 @@ void chunk_sender_send(struct chunk_sender *s, struct replica_ctx *ctx, struct p
     slot->number = number;
     slot->rate = rate;
     slot->cpu_pool = ctx->cpu_pool;
-    slot->get = (struct chunk_get){.loop = req->loop, .cb = chunk_arrived, .arg = slot};
+    slot->get = (struct chunk_get){
+        .loop = req->loop, .cb = chunk_arrived, .arg = slot, .takes_frame = req->takes_zstd};
     slot->manifest = manifests_get(ctx, manifest, &slot->no_sources, manifest_arrived, slot);
     if (slot->manifest == NULL) {
         chosen(slot, TSR_ENOMEM);

@@ -457,6 +457,9 @@ void api_image_send(struct api_req *r, const json_t *record)
     if ((r->route->flags & API_ADMIN) != 0) { /* the route of backups */
         download_leave_uncounted(d);
     }
+    if (sender_encodes(r)) {
+        download_with_frames(d);
+    }
     r->state = d;
     r->on_dead = download_stop;
 }

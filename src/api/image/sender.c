@@ -1,7 +1,8 @@
 /* Pieces leave one at a time. After the head was sent, only cutting the connection can show a
  * failure, so a body is either complete or visibly too short.
  *
- * If the download is encoded, each piece is first packed on the cpu pool, and becomes one record. A
+ * If the download is encoded, each piece becomes one record. The cpu pool packs it, or copies the
+ * frame that it was stored as. A
  * client that stops reading must not keep memory from others. It loses the buffer of its piece as
  * in a plain download, and the rest of its record then comes as a new piece. A frame cannot be
  * fetched again in that way, so all frames together have a limit, beyond which pieces stay plain.
@@ -123,10 +124,16 @@ static void pack(struct work *work)
 {
     struct sender *s = container_of(work, struct sender, work);
     s->zeros = sparse_is_zero(s->piece.data, s->piece.size);
-    if (!s->zeros && atomic_load(&frames_bytes) < FRAMES_BYTES_MAX) {
-        s->frame = chunk_codec_pack_new(s->piece.data, s->piece.size, &s->frame_size);
-        atomic_fetch_add(&frames_bytes, s->frame_size);
+    if (s->zeros || atomic_load(&frames_bytes) >= FRAMES_BYTES_MAX) {
+        return;
     }
+    if (s->piece.frame == NULL) {
+        s->frame = chunk_codec_pack_new(s->piece.data, s->piece.size, &s->frame_size);
+    } else if ((s->frame = malloc(s->piece.frame_size)) != NULL) {
+        s->frame_size = s->piece.frame_size;
+        memcpy(s->frame, s->piece.frame, s->frame_size);
+    }
+    atomic_fetch_add(&frames_bytes, s->frame_size);
 }
 
 static void packed(struct work *work)

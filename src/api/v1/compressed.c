@@ -11,6 +11,7 @@
 #include "api/image/face.h"
 #include "api/image/sender.h"
 #include "api/v1/mirror.h"
+#include "image/download.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/sys/chunk_codec.h"
@@ -78,9 +79,9 @@ static void written(struct http_req *http, int status)
 static void pack(struct work *work)
 {
     struct packing *p = container_of(work, struct packing, work);
-    if (p->may_stay_plain) {
+    if (p->packed == NULL && p->may_stay_plain) {
         p->packed = chunk_codec_pack_new(p->plain, p->size, &p->packed_size);
-    } else {
+    } else if (p->packed == NULL) {
         p->status = compress_frame(p->plain, p->size, &p->packed, &p->packed_size);
     }
     if (p->packed != NULL) {
@@ -122,7 +123,13 @@ static void take_piece(void *arg, int status, const struct replica_piece *piece)
     }
     if (piece->size > 0) {
         tsr_assert(piece->size <= p->size - p->got);
-        memcpy(p->plain + p->got, piece->data, piece->size);
+        bool is_stored_frame = piece->size == p->size && piece->frame != NULL;
+        if (is_stored_frame && (p->packed = malloc(piece->frame_size)) != NULL) {
+            p->packed_size = piece->frame_size;
+            memcpy(p->packed, piece->frame, p->packed_size);
+        } else {
+            memcpy(p->plain + p->got, piece->data, piece->size);
+        }
         p->got += piece->size;
         image_download_next(p->download, take_piece, p);
         return;
@@ -175,6 +182,7 @@ static void packing_start(struct api_req *r, const json_t *record, const char *r
         api_error(r, rv, NULL);
         return;
     }
+    download_with_frames(p->download);
     r->state = p;
     r->on_dead = packing_stop;
 }

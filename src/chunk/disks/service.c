@@ -114,6 +114,7 @@ static void change_run(struct work *work)
     int rv = c->disks != NULL ? disks_change(c->disks, change)
                               : err_set(&change->err, TSR_ENOTSUP, "this store has no disks");
     if (rv == 0) {
+        packing_follow_disks(c);
         c->space_at_ms = 0;
         (void)disk_take(c, 0);
         chunks_follow_disks(c);

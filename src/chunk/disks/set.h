@@ -160,13 +160,17 @@ void disks_recheck(struct disks *set, const struct chunk_store *store);
 /* store.c. The caller has locked the name of an object. */
 extern const struct chunk_store_ops disks_ops;
 bool disk_takes(const struct disks *set, const struct disk *disk, enum chunk_kind kind);
-/* Finds a holder with the right bytes, which it reads into @data. Bad copies go to the quarantine.
+struct disk_copy {
+    struct buf bytes; /* of the file */
+    bool packed;
+};
+/* Finds a holder with the right bytes, which it reads into @copy. Bad copies go to the quarantine.
  */
 int disks_read_good(struct disks *set, enum chunk_kind kind, const struct chunk_id *id,
-                    struct buf *data, struct disk **out);
+                    struct disk_copy *copy, struct disk **out);
 /* Writes a chunk to one disk, or a manifest to all that lack it. *out has a copy then. */
 int disks_write(struct disks *set, enum chunk_kind kind, const struct chunk_id *id,
-                const void *data, size_t size, struct disk **out);
+                struct chunk_file file, struct disk **out);
 int disk_remove(struct disks *set, struct disk *disk, enum chunk_kind kind,
                 const struct chunk_id *id);
 /* Completes a place that the store of @disk has opened. */

@@ -45,11 +45,11 @@ int disks_unless_all_failed(struct disks *set, int rv)
 /* --- good and bad copies -------------------------------------------------------------------- */
 
 static int read_copy(struct disk *disk, enum chunk_kind kind, const struct chunk_id *id,
-                     struct buf *data)
+                     struct disk_copy *copy)
 {
     struct chunk_store *s = disk->store;
     struct chunk_place place;
-    struct chunk_id is;
+    struct buf *data = &copy->bytes;
     long n = s->ops->open(s, kind, id, &place);
     if (n != 0) {
         return (int)n;
@@ -62,8 +62,8 @@ static int read_copy(struct disk *disk, enum chunk_kind kind, const struct chunk
         return (int)n;
     }
     data->size = (size_t)n;
-    digest_of(DIGEST_SHA256, data->data, data->size, is.bytes);
-    return chunk_id_equal(&is, id) ? 0 : TSR_ECORRUPT;
+    copy->packed = place.packed;
+    return chunk_file_verify((struct chunk_file){data->data, data->size, copy->packed}, id);
 }
 
 static int quarantine_copy(struct disks *set, struct disk *disk, enum chunk_kind kind,
@@ -82,14 +82,14 @@ static int quarantine_copy(struct disks *set, struct disk *disk, enum chunk_kind
 }
 
 int disks_read_good(struct disks *set, enum chunk_kind kind, const struct chunk_id *id,
-                    struct buf *data, struct disk **out)
+                    struct disk_copy *copy, struct disk **out)
 {
     struct disk_group holders;
     int result = TSR_ENOENT;
     disks_holders(set, kind, id, &holders);
     for (size_t i = 0; i < holders.count; i++) {
         struct disk *disk = holders.at[i];
-        int rv = read_copy(disk, kind, id, data);
+        int rv = read_copy(disk, kind, id, copy);
         if (rv == 0) {
             *out = disk;
             return 0;
@@ -121,13 +121,13 @@ static int set_quarantine(struct chunk_store *s, enum chunk_kind kind, const str
     }
     struct disk_group holders;
     struct name_lock lock;
-    struct buf data = {0};
+    struct disk_copy copy = {0};
     size_t good = 0;
     int rv = 0;
     disks_lock_name(of(s), &lock, id);
     disks_holders(of(s), kind, id, &holders);
     for (size_t i = 0; rv == 0 && i < holders.count; i++) {
-        rv = read_copy(holders.at[i], kind, id, &data);
+        rv = read_copy(holders.at[i], kind, id, &copy);
         good += rv == 0;
         if (disk_is_to_blame(of(s), holders.at[i], rv)) {
             rv = 0;
@@ -136,7 +136,7 @@ static int set_quarantine(struct chunk_store *s, enum chunk_kind kind, const str
         }
     }
     disks_unlock_name(of(s), &lock);
-    buf_free(&data);
+    buf_free(&copy.bytes);
     return good > 0 && good == holders.count ? TSR_EEXIST : rv;
 }
 
@@ -183,10 +183,10 @@ static struct disk *choose(struct disks *set, const struct chunk_id *id, int64_t
 }
 
 static int write_copy(struct disks *set, struct disk *disk, enum chunk_kind kind,
-                      const struct chunk_id *id, const void *data, size_t size)
+                      const struct chunk_id *id, struct chunk_file file)
 {
-    disk_make_room(set, disk, (int64_t)size);
-    int rv = disk->store->ops->put(disk->store, kind, id, data, size);
+    disk_make_room(set, disk, (int64_t)file.size);
+    int rv = file_store_put(disk->store, kind, id, file);
     if (rv == TSR_ENOSPC) {
         disk->available = 0;
     }
@@ -203,22 +203,22 @@ static int write_copy(struct disks *set, struct disk *disk, enum chunk_kind kind
     return rv;
 }
 
-static int write_chunk(struct disks *set, const struct chunk_id *id, const void *data, size_t size,
+static int write_chunk(struct disks *set, const struct chunk_id *id, struct chunk_file file,
                        struct disk **out)
 {
     struct disk_group tried = {0};
-    int64_t bytes = (int64_t)sparse_bytes(data, size);
+    int64_t bytes = (int64_t)sparse_bytes(file.data, file.size);
     int rv = TSR_ENOSPC;
     while (rv != 0 && tried.count < DISKS_MAX && (*out = choose(set, id, bytes, &tried)) != NULL) {
         tried.at[tried.count++] = *out;
-        rv = write_copy(set, *out, CHUNK_DATA, id, data, size);
+        rv = write_copy(set, *out, CHUNK_DATA, id, file);
         (*out)->writing--;
     }
     return rv;
 }
 
-static int write_manifest(struct disks *set, const struct chunk_id *id, const void *data,
-                          size_t size, struct disk **out)
+static int write_manifest(struct disks *set, const struct chunk_id *id, struct chunk_file file,
+                          struct disk **out)
 {
     struct disk_group all;
     int result = TSR_EIO;
@@ -228,7 +228,7 @@ static int write_manifest(struct disks *set, const struct chunk_id *id, const vo
         if (!disk_takes(set, disk, CHUNK_MANIFEST)) {
             continue;
         }
-        int rv = write_copy(set, disk, CHUNK_MANIFEST, id, data, size);
+        int rv = write_copy(set, disk, CHUNK_MANIFEST, id, file);
         if (rv != 0) {
             disks_tidy_later(set);
         }
@@ -241,19 +241,19 @@ static int write_manifest(struct disks *set, const struct chunk_id *id, const vo
 }
 
 int disks_write(struct disks *set, enum chunk_kind kind, const struct chunk_id *id,
-                const void *data, size_t size, struct disk **out)
+                struct chunk_file file, struct disk **out)
 {
-    return kind == CHUNK_DATA ? write_chunk(set, id, data, size, out)
-                              : write_manifest(set, id, data, size, out);
+    return kind == CHUNK_DATA ? write_chunk(set, id, file, out)
+                              : write_manifest(set, id, file, out);
 }
 
-static int set_put(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
-                   const void *data, size_t size)
+static int put_file(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+                    struct chunk_file file)
 {
     struct disks *set = of(s);
     struct chunk_store *one = only(s);
     if (one != NULL) {
-        int rv = one->ops->put(one, kind, id, data, size);
+        int rv = file_store_put(one, kind, id, file);
         set->blobs->errors += rv == TSR_EIO;
         if (rv == 0 && set->tracking) { /* a second disk has come meanwhile */
             rv = disk_note(set, set->blobs, kind, id);
@@ -262,19 +262,32 @@ static int set_put(struct chunk_store *s, enum chunk_kind kind, const struct chu
         return rv;
     }
     struct name_lock lock;
-    struct buf old = {0};
+    struct disk_copy old = {0};
     struct disk *disk = NULL;
     disks_lock_name(set, &lock, id);
     int rv = disks_have(set, kind, id) ? disks_read_good(set, kind, id, &old, &disk) : TSR_ENOENT;
     if (rv == TSR_ENOENT || (rv == 0 && (kind == CHUNK_MANIFEST || disk->health != DISK_OK))) {
-        rv = disks_write(set, kind, id, data, size, &disk);
+        rv = disks_write(set, kind, id, file, &disk);
     }
     if (rv == 0) {
         disks_give_up(set, kind, id);
     }
     disks_unlock_name(set, &lock);
-    buf_free(&old);
+    buf_free(&old.bytes);
     return rv;
+}
+
+static int set_put(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+                   const void *data, size_t size)
+{
+    return put_file(s, kind, id, (struct chunk_file){.data = data, .size = size});
+}
+
+static int set_put_packed(struct chunk_store *s, const struct chunk_id *id, const void *file,
+                          size_t size)
+{
+    return put_file(s, CHUNK_DATA, id,
+                    (struct chunk_file){.data = file, .size = size, .packed = true});
 }
 
 /* --- get ------------------------------------------------------------------------------------ */
@@ -303,15 +316,15 @@ static int open_carefully(struct disks *set, enum chunk_kind kind, const struct 
                           struct chunk_place *out)
 {
     struct name_lock lock;
-    struct buf data = {0};
+    struct disk_copy copy = {0};
     struct disk *disk = NULL;
     disks_lock_name(set, &lock, id);
-    int rv = disks_read_good(set, kind, id, &data, &disk);
+    int rv = disks_read_good(set, kind, id, &copy, &disk);
     if (rv == 0) {
         rv = open_copy(disk, kind, id, out);
     }
     disks_unlock_name(set, &lock);
-    buf_free(&data);
+    buf_free(&copy.bytes);
     return rv;
 }
 
@@ -529,6 +542,7 @@ static int set_stats(struct chunk_store *s, struct chunk_store_stats *out)
 
 const struct chunk_store_ops disks_ops = {
     .put = set_put,
+    .put_packed = set_put_packed,
     .get = chunk_store_get,
     .read = set_read,
     .open = set_open,

@@ -55,13 +55,15 @@ static int secure(struct disks *set, enum phase phase, const struct chunk_id *id
                   struct disk **keeper)
 {
     enum chunk_kind kind = kind_of(phase);
-    struct buf data = {0};
-    int rv = disks_read_good(set, kind, id, &data, keeper);
+    struct disk_copy copy = {0};
+    int rv = disks_read_good(set, kind, id, &copy, keeper);
     if (rv == 0 && (phase == SPREAD_MANIFESTS || is_leaving(*keeper))) {
         set->tidy.rescued = set->tidy.rescued || (*keeper)->health != DISK_OK;
-        rv = disks_write(set, kind, id, data.data, data.size, keeper);
+        rv =
+            disks_write(set, kind, id,
+                        (struct chunk_file){copy.bytes.data, copy.bytes.size, copy.packed}, keeper);
     }
-    buf_free(&data);
+    buf_free(&copy.bytes);
     if (rv != 0) {
         return rv;
     }

@@ -217,6 +217,17 @@ static void print_capacity(const json_t *capacity)
                  str_count(replicas, json_int(capacity, "replicas", 0), "replica"));
 }
 
+static void print_image_data(const json_t *data)
+{
+    char size[32], stored[32];
+    if (json_int(data, "bytes", 0) <= 0) {
+        return;
+    }
+    format_bytes(json_int(data, "bytes", -1), size);
+    format_bytes(json_int(data, "stored_bytes", -1), stored);
+    (void)printf("Image data      %s, stored in about %s for each replica\n", size, stored);
+}
+
 static void print_deleted(const json_t *s)
 {
     const json_t *deleted = json_obj(s, "deleted_images");
@@ -346,6 +357,7 @@ static void print_cluster(const json_t *s)
     print_service(json_obj(s, "service"));
     print_tolerance(s);
     print_capacity(json_obj(s, "capacity"));
+    print_image_data(json_obj(s, "image_data"));
     print_deleted(s);
     print_ceph(json_obj(s, "ceph"));
     (void)printf("Leader          %s, term %lld\n", json_str_or(s, "leader", "none"),

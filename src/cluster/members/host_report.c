@@ -24,6 +24,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_METADEF_ENTRIES] = "metadef_entries",
     [ABILITY_MIRRORS] = "mirrors",
     [ABILITY_ORIGINS] = "origins",
+    [ABILITY_PACKS] = "packs",
     [ABILITY_REASONS] = "reasons",
     [ABILITY_REFUSALS] = "refusals",
     [ABILITY_REQUEUE] = "requeue",

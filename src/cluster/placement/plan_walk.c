@@ -26,7 +26,7 @@ bool plan_record_read(const struct meta_text *text, struct plan_record *out)
     (void)str_copy(out->id, sizeof(out->id), data.id);
     (void)str_copy(out->manifest, sizeof(out->manifest), data.manifest_hex);
     out->version = data.version;
-    image->size = data.stored >= 0 ? data.stored : data.size; /* zeros take no room */
+    image->size = data.stored >= 0 ? data.stored : data.size;
     image->replicas = data.replicas_wanted;
     image->placed = 0;
     while (image->placed < data.placement.count && image->placed < REPLICA_HOSTS_MAX) {

@@ -1,7 +1,7 @@
 /* Most stored settings are texts in one common record (change.c). Five are older than that record,
- * and hosts of older releases still read and write them. So each of these keeps a record of its
- * own, with a number or a boolean, which its users read from the store. The code calls all five
- * "numbers". */
+ * and hosts of older releases still read and write them. Another one is set in every new cluster,
+ * which such hosts may still join. So each of these keeps a record of its own, with a number or a
+ * boolean, which its users read from the store. The code calls them all "numbers". */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,7 +9,9 @@
 #include "cluster/members/hosts.h"
 #include "cluster/placement/planner.h"
 #include "cluster/settings/settings.h"
+#include "cluster/state.h"
 #include "tessera/base/assert.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/model/duration.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -17,6 +19,7 @@
 #include "tessera/cluster/pair.h"
 #include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
+#include "tessera/model/warning.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/repair.h"
 
@@ -68,6 +71,13 @@ static const struct cluster_setting {
      .max = 1,
      .ability = ABILITY_SURVIVES,
      .lacking = "does not serve as the survivor of two hosts"},
+    {.name = PACKING_SETTING,
+     .help =
+         "Whether hosts store new image data compressed, which versions before 0.7.0 cannot read.",
+     .type = SETTING_SWITCH,
+     .max = 1,
+     .ability = ABILITY_PACKS,
+     .lacking = "cannot store image data compressed"},
 };
 
 static const struct cluster_setting *find(const char *name)
@@ -136,8 +146,23 @@ void settings_follow(struct cluster *c)
     json_auto_t *rate = stored_value(c, "repair_mib_per_second");
     in_use->repair_rate = (uint64_t)(json_is_integer(rate) ? json_integer_value(rate) : 0) << 20;
     settings_use_rate(c);
+    if (c->o.chunks != NULL) {
+        json_auto_t *packing = stored_value(c, PACKING_SETTING);
+        chunks_set_packing(c->o.chunks, json_is_true(packing));
+    }
     if (c->o.settings_user != NULL) {
         c->o.settings_user->follow(c->o.arg);
+    }
+}
+
+void settings_note_packing(struct cluster *c, struct meta_view *view, json_t *notes)
+{
+    json_auto_t *value = NULL;
+    if (meta_setting_get(view, PACKING_SETTING, &value) == TSR_ENOENT && state_ready(c) &&
+        cluster_all_know(c->o.load, ABILITY_PACKS)) {
+        warning_add(notes, (struct warning){.code = "COMPRESSION_OFF"},
+                    "images are stored uncompressed: once you will not go back to a version before "
+                    "0.7.0, run `tessera config set compress_images yes`");
     }
 }
 

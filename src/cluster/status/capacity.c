@@ -6,6 +6,7 @@
 #include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/planner.h"
+#include "cluster/status/image_room.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -87,10 +88,25 @@ struct spaces {
     size_t count;
 };
 
+/* planner_stored counts each chunk in full if a disk also has other files. Returns the part of that
+ * estimate which can be image data, according to the records of packed and sparse images. */
+static double packed_share(struct cluster *c, const struct hosts *records)
+{
+    const struct image_sums *sums = image_room_sums(c);
+    double estimate = 0;
+    hosts_each(host, records) {
+        estimate += (double)planner_stored(c, health_report(c, host->id));
+    }
+    bool smaller =
+        sums != NULL && sums->stored_bytes < sums->bytes && (double)sums->replica_bytes < estimate;
+    return smaller && estimate > 0 ? (double)sums->replica_bytes / estimate : 1;
+}
+
 /* False: a host is down, is being drained or has not reported, so the sums would mislead. */
 static bool read_spaces(struct cluster *c, const struct hosts *records, bool line,
                         struct spaces *out)
 {
+    double share = packed_share(c, records);
     hosts_each(host, records) {
         const struct host_report *report = health_report(c, host->id);
         if (host->role != HOST_IMAGE || out->count == CLUSTER_HOSTS_MAX) {
@@ -99,7 +115,8 @@ static bool read_spaces(struct cluster *c, const struct hosts *records, bool lin
         if (host->state != HOST_UP || host->leaving || !knows_space(report)) {
             return false;
         }
-        int64_t stored = planner_stored(c, report), room = planner_room(report->available_bytes);
+        int64_t stored = (int64_t)((double)planner_stored(c, report) * share);
+        int64_t room = planner_room(report->available_bytes);
         out->stored += stored;
         out->names[out->count] = host->name;
         out->limits[out->count++] =

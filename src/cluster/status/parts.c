@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster/status/history.h"
+#include "cluster/status/image_room.h"
 #include "cluster/status/lost_data.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/private.h"
@@ -16,6 +17,7 @@ struct status_parts *status_parts_new(void)
     struct status_parts *parts = tsr_need(calloc(1, sizeof(*parts)));
     parts->symptoms = symptoms_new();
     parts->history = history_new();
+    parts->image_room = image_room_new();
     parts->service_watch = service_watch_new();
     parts->service_tokens = service_tokens_new();
     parts->lost_data = lost_data_new();
@@ -27,6 +29,7 @@ void status_parts_free(struct status_parts *parts)
 {
     free(parts->symptoms);
     free(parts->history);
+    free(parts->image_room);
     free(parts->service_watch);
     free(parts->service_tokens);
     free(parts->lost_data);

@@ -12,8 +12,10 @@
 #include "cluster/members/pair.h"
 #include "cluster/orphans/orphans.h"
 #include "cluster/internal.h"
+#include "cluster/settings/settings.h"
 #include "cluster/status/capacity.h"
 #include "cluster/fitness/live_tolerance.h"
+#include "cluster/status/image_room.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/setup.h"
 #include "cluster/status/status.h"
@@ -94,6 +96,7 @@ static json_t *render_notes(struct cluster *c, struct meta_view *view, const str
     if (records != NULL) {
         orphans_note(c, view, records, notes);
     }
+    settings_note_packing(c, view, notes);
     return notes;
 }
 
@@ -161,6 +164,7 @@ void status_op(struct cluster_op *op)
     json_object_set_new(out, "hosts", hosts);
     json_object_set_new(out, "setup", setup_render(c, &live.t, out));
     json_object_set_new(out, "capacity", capacity_render(capacity_read(c)));
+    json_object_set_new(out, "image_data", image_room_render(image_room_sums(c)));
     free(st);
     op_done(op, 0, out, NULL);
 }

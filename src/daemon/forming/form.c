@@ -28,6 +28,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/model/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -140,9 +141,9 @@ static json_t *grant_endpoint(const struct daemon *d, const struct host_files *f
 }
 
 /* Clusters of earlier releases lack the setting, and so keep their rules. */
-static json_t *let_survivor_serve(void)
+static json_t *switch_on(const char *setting)
 {
-    return json_pack("{s:s,s:s,s:b}", "op", "setting.put", "name", SURVIVOR_SETTING, "value", true);
+    return json_pack("{s:s,s:s,s:b}", "op", "setting.put", "name", setting, "value", true);
 }
 
 /* Everything that the first leader puts into the log, as one batch. */
@@ -158,9 +159,9 @@ static int first_commands(struct daemon *d, const struct host_files *f, const ch
     if (rv != 0) {
         return rv;
     }
-    json_auto_t *list =
-        json_pack("[o,o,o,o,o,o]", init_cluster(f, cluster_name), add_host(d, f), mark_host_up(f),
-                  store_authority(authority), grant_endpoint(d, f), let_survivor_serve());
+    json_auto_t *list = json_pack("[o,o,o,o,o,o,o]", init_cluster(f, cluster_name), add_host(d, f),
+                                  mark_host_up(f), store_authority(authority), grant_endpoint(d, f),
+                                  switch_on(SURVIVOR_SETTING), switch_on(PACKING_SETTING));
     if (list == NULL) {
         return TSR_ENOMEM;
     }

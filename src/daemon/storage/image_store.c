@@ -1,5 +1,7 @@
 #include "daemon/storage/image_store.h"
 
+#include <pthread.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/meta/packed.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/kv_fence.h"
 #include "tessera/sys/loop.h"
@@ -118,6 +121,45 @@ void image_store_check_disks(const struct config *cfg,
     }
 }
 
+/* --- the mark of packed chunks -------------------------------------------------------------- */
+
+/* A disk thread needs the mark, but only the apply thread may write it. */
+static struct {
+    pthread_mutex_t lock; /* held by the thread that waits */
+    struct meta *meta; /* NULL: it is closed, while the chunk service may still finish some work */
+    struct work work;
+    sem_t done;
+    int status;
+} marking = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+static void mark_run(struct work *work)
+{
+    (void)work;
+    int rv = meta_mark_packed(marking.meta);
+    if (rv != 0 && rv != marking.status) {
+        log_warn("daemon", "data_dir cannot be marked, so new chunks stay uncompressed for now: %s",
+                 err_text(rv));
+    }
+    marking.status = rv;
+    (void)sem_post(&marking.done);
+}
+
+static int mark_packed(void *arg)
+{
+    struct daemon *d = arg;
+    int rv = TSR_ECANCELED;
+    pthread_mutex_lock(&marking.lock);
+    if (marking.meta != NULL) {
+        marking.work = (struct work){.run = mark_run};
+        pool_submit(d->apply_pool, &marking.work);
+        while (sem_wait(&marking.done) != 0) { /* a signal has interrupted it */
+        }
+        rv = marking.status;
+    }
+    pthread_mutex_unlock(&marking.lock);
+    return rv;
+}
+
 /* --- opening -------------------------------------------------------------------------------- */
 
 static int open_index_once(struct daemon *d, struct kv **out)
@@ -225,11 +267,23 @@ int image_store_open(struct daemon *d, struct err *err)
         .reserve_bytes = CHUNK_RESERVE,
         .trash_keep_ms = (uint64_t)d->cfg.trash_keep_ms,
         .sleep_ms = clock_sleep_ms,
+        .mark_packed = mark_packed,
+        .arg = d,
     };
+    marking.meta = d->meta;
+    (void)sem_init(&marking.done, 0, 0);
     rv = chunks_open(&options, &d->chunks, err);
     if (rv != 0) {
         store->ops->free(store);
         kv_close(index);
     }
     return rv;
+}
+
+void image_store_close(struct daemon *d)
+{
+    chunks_close(d->chunks);
+    pthread_mutex_lock(&marking.lock);
+    marking.meta = NULL;
+    pthread_mutex_unlock(&marking.lock);
 }

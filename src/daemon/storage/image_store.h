@@ -11,6 +11,8 @@ void image_store_check_disks(const struct config *cfg,
                              void (*report)(const char *setting, const char *text));
 /* Sets d->chunks. */
 int image_store_open(struct daemon *d, struct err *err);
+/* Call it before the metadata store and the apply pool are closed. */
+void image_store_close(struct daemon *d);
 
 /* Release 0.1.0 takes the fence in index/ for damage, but it stops at a marked vote record. Call
  * this only while consensus is closed. */

@@ -564,6 +564,9 @@ int meta_apply(struct fsm *fsm, struct fsm_entry *entries, unsigned n)
     if (rv == 0) {
         rv = store_point_write(m->kv, txn, &point);
     }
+    if (rv == 0) {
+        rv = meta_keep_mark(m, txn);
+    }
     writeset_free(&a.w);
     if (rv == 0) {
         rv = kv_commit(m->kv, txn);

@@ -268,7 +268,8 @@ static int import_format(struct import *im)
 {
     int format = 0;
     int rv = usage_format(im->kv, im->txn, &format);
-    return rv == 0 && format != META_FORMAT ? store_version_write(im->kv, im->txn, format) : rv;
+    bool raises = format != META_FORMAT && !im->meta->packed;
+    return rv == 0 && raises ? store_version_write(im->kv, im->txn, format) : rv;
 }
 
 static int import_store(struct import *im, struct stream_reader *s, struct fsm_point *at)
@@ -277,6 +278,9 @@ static int import_store(struct import *im, struct stream_reader *s, struct fsm_p
     int rv = kv_begin(im->kv, true, &im->txn);
     if (rv == 0) {
         rv = store_format(im->kv, im->txn);
+    }
+    if (rv == 0) {
+        rv = meta_keep_mark(im->meta, im->txn);
     }
     if (rv == 0) {
         rv = store_point_write(im->kv, im->txn, &point);

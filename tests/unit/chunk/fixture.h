@@ -3,6 +3,7 @@
 #define TEST_CHUNK_FIXTURE_H
 
 #include "sim_fs.h"
+#include "tessera/chunk/packing.h"
 #include "test.h"
 #include "tessera/base/digest.h"
 #include "tessera/chunk.h"
@@ -333,10 +334,11 @@ static inline void chunk_path(unsigned n, char out[128])
 
 static inline bool env_has_file(struct host_env *e, unsigned n)
 {
-    char path[128];
+    char path[128], packed[136];
     struct fs_stat st;
     chunk_path(n, path);
-    return fs_stat(e->fs, path, &st) == 0;
+    snprintf(packed, sizeof packed, "%s.zst", path);
+    return fs_stat(e->fs, path, &st) == 0 || fs_stat(e->fs, packed, &st) == 0;
 }
 
 static inline bool env_has_manifest_file(struct host_env *e, const struct chunk_id *id)

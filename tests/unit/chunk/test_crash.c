@@ -333,6 +333,7 @@ static void run_seed(uint64_t seed)
     memset(over, 0, sizeof over);
     sessions = 0;
     for (unsigned round = 0; round < ROUNDS; round++) {
+        chunks_set_packing(e.chunks, seed % 2 == 0 && round % 3 != 0);
         bool stops = draw(2) == 0; /* in the middle of a step, or between steps */
         if (stops) {
             sim_fs_stop(e.fs, draw(150));

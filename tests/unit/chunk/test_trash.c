@@ -14,6 +14,7 @@ static struct virtual v;
 static struct host_env e;
 static struct fs *disks[2];
 static unsigned disk_count;
+static bool both_kinds; /* of files: plain and packed ones */
 static struct chunk_id manifest;
 
 WAITING_CB(disk_change)
@@ -161,13 +162,14 @@ static void path_on(unsigned disk, const char *folder, const struct chunk_id *id
 static unsigned locate(unsigned n, char path[PATH])
 {
     struct chunk_id id = content_id(n);
-    path_on(0, "chunks", &id, path);
-    if (sim_fs_has(disks[0], path)) {
-        return 0;
+    for (unsigned i = 0;; i++) {
+        check(i < 4);
+        path_on(i % 2, "chunks", &id, path);
+        strcat(path, i < 2 ? "" : ".zst");
+        if (sim_fs_has(disks[i % 2], path)) {
+            return i % 2;
+        }
     }
-    path_on(1, "chunks", &id, path);
-    check(sim_fs_has(disks[1], path));
-    return 1;
 }
 
 /* --- steps ---------------------------------------------------------------------------------- */
@@ -175,6 +177,7 @@ static unsigned locate(unsigned n, char path[PATH])
 static void upload(unsigned session)
 {
     for (size_t i = 0; i < array_len(image); i++) {
+        chunks_set_packing(e.chunks, both_kinds && i % 2 == 0);
         check_ok(env_put(&e, session, image[i]));
     }
     check_ok(env_seal(&e, session, image, array_len(image), &manifest));
@@ -567,6 +570,7 @@ static void a_disk_that_withholds_a_file_is_not_drained(void **state)
     upload(2);
     virtual_sleep(&v, 20 * 1000);
     check_ok(change(DISK_REMOVE, roots[disk]));
+    disk_count -= disk; /* a removed disk is erased, unless it is blobs/ */
     check_whole();
     end();
 }
@@ -674,6 +678,7 @@ static void random_life(uint64_t seed)
                  what = (unsigned)(virtual_random(&v) % 20);
         struct chunk_id id = content_id(n);
         if (what < 6) {
+            chunks_set_packing(e.chunks, both_kinds && what % 2 == 0);
             check_ok(env_put(&e, 1, n));
             check_ok(e.chunks->store->ops->sync(e.chunks->store, CHUNK_DATA, &id, 1));
             stored[n] = true;
@@ -688,7 +693,8 @@ static void random_life(uint64_t seed)
         } else {
             power_cut();
         }
-        check_int(chunks_trash_bytes(e.chunks), files_in("trash", 0) * TEST_CHUNK);
+        int64_t bytes = chunks_trash_bytes(e.chunks), files = files_in("trash", 0);
+        check(bytes <= files * TEST_CHUNK && bytes >= files * (both_kinds ? 512 : TEST_CHUNK));
     }
     for (unsigned n = 1; n <= CONTENTS; n++) {
         check(!stored[n] || env_get(&e, n) == 0);
@@ -733,6 +739,18 @@ int main(void)
         cmocka_unit_test(a_power_cut_at_any_step_loses_no_file),
         cmocka_unit_test(only_a_purge_ends_a_chunk),
     };
+    const struct CMUnitTest with_both_kinds[] = {
+        cmocka_unit_test(a_disk_that_withholds_a_file_is_not_drained),
+        cmocka_unit_test(a_drain_takes_the_trash_along),
+        cmocka_unit_test(what_nobody_needs_is_served_from_the_trash_and_a_seal_takes_it_back),
+        cmocka_unit_test(lost_chunks_and_manifests_come_back_without_a_reader),
+        cmocka_unit_test(a_burst_of_read_errors_moves_no_file_and_passes),
+        cmocka_unit_test(a_bad_sector_is_replaced_by_good_data),
+        cmocka_unit_test(a_power_cut_at_any_step_loses_no_file),
+        cmocka_unit_test(only_a_purge_ends_a_chunk),
+    };
     log_set_sink(quiet, NULL);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    both_kinds = true;
+    return failed + cmocka_run_group_tests(with_both_kinds, NULL, NULL);
 }

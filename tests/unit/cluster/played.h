@@ -13,6 +13,7 @@
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/index_check.h"
 #include "tessera/chunk/orphans.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/chunk/pieces.h"
 #include "tessera/consensus/contact.h"
@@ -82,6 +83,7 @@ static struct service {
     struct manifest (*manifest_of)(const struct chunk_id *id); /* NULL: all are empty */
     struct replicator_stats replicas;
     uint64_t repair_rate;
+    bool packing;
     bool yielding;
     struct chunk_id lost[REPLICATOR_LOST_MAX];
     uint64_t lost_count;
@@ -311,6 +313,12 @@ int consensus_member_remove(struct consensus *consensus, uint64_t id, consensus_
 }
 
 /* --- this host's disks ---------------------------------------------------------------------- */
+
+void chunks_set_packing(struct chunks *chunks, bool on)
+{
+    (void)chunks;
+    w.packing = on;
+}
 
 void chunks_stats(struct chunks *chunks, struct chunks_stats *out)
 {

@@ -140,6 +140,22 @@ static void the_survivor_is_switched_on_only_when_all_hosts_are_able(void **stat
     service_close();
 }
 
+static void compression_is_switched_on_only_when_all_hosts_are_able(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    for (unsigned host = 2; host <= 3; host++) {
+        w.hosts[host].told = json_pack("{s:b}", "packs", true);
+        passes(5000);
+        check(!w.packing);
+        ask("setting.put", "{'name':'compress_images','value':'yes'}");
+        check_code(answered(100), host == 3 ? 0 : TSR_ECONFLICT);
+    }
+    passes(1000);
+    check(w.packing);
+    service_close();
+}
+
 static void a_token_cannot_open_a_network(void **state)
 {
     (void)state;
@@ -154,7 +170,8 @@ static void a_token_cannot_open_a_network(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(a_token_cannot_open_a_network),
+TEST_MAIN(cmocka_unit_test(compression_is_switched_on_only_when_all_hosts_are_able),
+          cmocka_unit_test(a_token_cannot_open_a_network),
           cmocka_unit_test(the_survivor_is_switched_on_only_when_all_hosts_are_able),
           cmocka_unit_test(each_has_its_bounds),
           cmocka_unit_test(unsetting_replicas_respects_write_replicas),

@@ -366,7 +366,7 @@ static void a_store_that_is_not_ours_or_newer_is_refused(void **state)
     check_ok(kv_commit(kv, txn));
     check_code(meta_open(kv, &m, &err), TSR_ECORRUPT); /* data without a version */
 
-    static const char text[] = "{\"format\":6}";
+    static const char text[] = "{\"format\":7}";
     struct kv_val key = kv_val_of("version", 7);
     uint8_t value[sizeof(text) + 3];
     uint32_t crc = crc32c(crc32c(0, key.data, key.size), text, sizeof(text) - 1);

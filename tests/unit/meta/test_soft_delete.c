@@ -3,6 +3,7 @@
 
 #include "meta/schema.h"
 #include "tessera/meta/endings.h"
+#include "tessera/meta/packed.h"
 #include "tessera/meta/soft_delete.h"
 
 enum { IMAGES = 12, STEPS = 120, SEEDS = 10, SIZE = 100, LIVE_MAX = 4 };
@@ -240,6 +241,23 @@ static void a_mirrored_image_keeps_older_releases_out_too(void **state)
     store_close(&s);
 }
 
-TEST_MAIN(cmocka_unit_test(a_mirrored_image_keeps_older_releases_out_too),
+static void the_mark_of_packed_chunks_outlasts_other_formats_and_is_in_no_digest(void **state)
+{
+    (void)state;
+    struct fsm_point ends[2];
+    for (unsigned marked = 0; marked < 2; marked++) {
+        struct store s;
+        store_open(&s);
+        check_ok(marked ? meta_mark_packed(s.m) : 0);
+        check_ok(run(&s, "{'op':'setting.store','name':'raw_strict','value':'yes'}"));
+        check_int(format_of(&s), marked ? META_FORMAT_PACKED : META_FORMAT_SETTINGS);
+        ends[marked] = point(&s);
+        store_close(&s);
+    }
+    check_mem(ends[0].digest, ends[1].digest, sizeof(ends[0].digest));
+}
+
+TEST_MAIN(cmocka_unit_test(the_mark_of_packed_chunks_outlasts_other_formats_and_is_in_no_digest),
+          cmocka_unit_test(a_mirrored_image_keeps_older_releases_out_too),
           cmocka_unit_test(clients_lose_a_deleted_image_and_hosts_keep_it),
           cmocka_unit_test(a_restore_starts_the_delay_again))

@@ -1,0 +1,22 @@
+/* Whether this host stores new chunks packed, as zstd frames. It always reads both kinds of files,
+ * and leaves those that it has as they are. Thread: any. */
+#ifndef TESSERA_CHUNK_PACKING_H
+#define TESSERA_CHUNK_PACKING_H
+
+#include "tessera/chunk.h"
+
+#define PACKING_SETTING "compress_images"
+
+/* It is off until the cluster's setting is known. */
+void chunks_set_packing(struct chunks *c, bool on);
+bool chunks_packing(const struct chunks *c); /* @c may be NULL */
+/* The room that a chunk takes while that is on. @plain_room: its bytes without the zeros.
+ * @frame_size: 0 if it has no frame. */
+size_t chunk_room(size_t plain_room, size_t frame_size);
+
+/* Offers a verified chunk that a peer has sent as a frame to later reads of its parts. This copies
+ * it, so it is not for a loop's thread. */
+void chunks_keep_unpacked(struct chunks *c, const struct chunk_id *id, const void *data,
+                          size_t size);
+
+#endif

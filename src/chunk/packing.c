@@ -1,0 +1,75 @@
+/* An older release sees only plain files, and would take all packed chunks for lost. So two marks
+ * are durable before the first packed file: that of data_dir, at which such a release exits, and
+ * that in the identity of the disk, which may be moved to another host (file_store.c). */
+#include "tessera/chunk/packing.h"
+
+#include "chunk/chunks.h"
+#include "chunk/file_store.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/sparse.h"
+#include "tessera/chunk/disks.h"
+#include "tessera/sys/chunk_codec.h"
+
+void chunks_set_packing(struct chunks *c, bool on)
+{
+    c->packing = on;
+}
+
+bool chunks_packing(const struct chunks *c)
+{
+    return c != NULL && c->packing;
+}
+
+size_t chunk_room(size_t plain_room, size_t frame_size)
+{
+    size_t blocks = (frame_size + CHUNK_FILE_TRAILER + SPARSE_BLOCK - 1) / SPARSE_BLOCK;
+    return frame_size > 0 && blocks * SPARSE_BLOCK < plain_room ? blocks * SPARSE_BLOCK
+                                                                : plain_room;
+}
+
+void chunks_keep_unpacked(struct chunks *c, const struct chunk_id *id, const void *data,
+                          size_t size)
+{
+    unpacked_keep(&c->unpacked, &(struct unpacked_key){.id = *id}, data, size,
+                  loop_now_ms(c->loop));
+}
+
+static bool mark_data_dir(struct chunks *c)
+{
+    const struct chunks_options *o = &c->options;
+    if (!c->marked && (o->mark_packed == NULL || o->mark_packed(o->arg) == 0)) {
+        c->marked = true;
+    }
+    return c->marked;
+}
+
+void packing_follow_disks(struct chunks *c)
+{
+    struct chunk_store *stores[DISKS_MAX];
+    for (size_t i = chunks_working_disks(c, stores); i > 0; i--) {
+        if (file_store_is_marked(stores[i - 1])) {
+            (void)mark_data_dir(c); /* the next look at the disks tries again */
+            return;
+        }
+    }
+}
+
+void *packing_make_file(struct chunks *c, const struct chunk_put *put, size_t *room)
+{
+    if (!c->packing) {
+        return NULL;
+    }
+    size_t frame_size = put->frame_size;
+    char_auto_t *own =
+        put->frame == NULL ? chunk_codec_pack_new(put->data, put->size, &frame_size) : NULL;
+    const void *frame = put->frame != NULL ? put->frame : own;
+    /* A chunk of random bytes and zeros shrinks, but no more than a plain file with holes does. */
+    if (frame == NULL || frame_size + CHUNK_FILE_TRAILER >= *room || !mark_data_dir(c)) {
+        return NULL;
+    }
+    void *file = chunk_file_make(frame, frame_size, put->size);
+    if (file != NULL) {
+        *room = frame_size + CHUNK_FILE_TRAILER;
+    }
+    return file;
+}

@@ -55,6 +55,7 @@ static void close_host(void)
 static void upload(unsigned n)
 {
     const unsigned contents[] = {100, n, n};
+    chunks_set_packing(e.chunks, draw(2) == 0);
     acknowledged[n] = env_put(&e, n, 100) == 0 && env_put(&e, n, n) == 0 &&
                       env_seal(&e, n, contents, 3, &ids[n]) == 0 && !disk_ended();
 }

@@ -60,7 +60,10 @@ static void leftover(struct sim_host *h, json_t *images, struct wanted *wanted)
             continue;
         }
         for (struct blob *const *b = content_blobs(content); *b != NULL; b++) {
-            json_object_set_new(wanted->names, strrchr((*b)->path, '/') + 1, json_true());
+            each_file(f, *b)
+            {
+                json_object_set_new(wanted->names, strrchr(f->path, '/') + 1, json_true());
+            }
         }
     }
     static const char *const dirs[] = {"blobs/chunks", "blobs/manifests"};

@@ -1,13 +1,15 @@
-/* What clients upload: short images of blocks that repeat within and across images, zero chunks
- * among them, of sizes that do not fit the chunks. */
+/* What clients upload: short images of blocks that repeat within and across images, of sizes that
+ * do not fit the chunks. Some blocks are zeros, and half of the others are compressible. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "chunk/chunk_file.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 #include "tessera/base/map.h"
 #include "copies.h"
+#include "tessera/sys/chunk_codec.h"
 
 struct content {
     size_t size;
@@ -31,17 +33,27 @@ static void fill_block(struct world *w, uint8_t *at, size_t size)
     }
     /* One of a few that many images share, or one of its own. */
     uint64_t x = kind < 6 ? 1000 + world_below(w, 6) : world_below(w, UINT64_MAX) | 1;
+    uint8_t mask = (x & 2) != 0 ? 0x43 : 0xff;
     for (size_t i = 0; i < size; i++) {
         x ^= x << 13;
         x ^= x >> 7;
         x ^= x << 17;
-        at[i] = (uint8_t)(x >> 11);
+        at[i] = (uint8_t)(x >> 11) & mask;
     }
 }
 
 struct blob *blob_at(const char *path)
 {
     return map_get(&blobs_by_path, path, strlen(path));
+}
+
+static void add_file(struct blob *b, const char *path, const char *suffix, const void *data,
+                     size_t size)
+{
+    struct blob_file *f = &b->files[b->file_count++];
+    *f = (struct blob_file){.data = data, .size = size};
+    (void)snprintf(f->path, sizeof(f->path), "%.88s%.4s", path, suffix);
+    tsr_assert(data != NULL && map_put(&blobs_by_path, f->path, strlen(f->path), b) == 0);
 }
 
 /* @data must stay for the whole run. */
@@ -52,12 +64,18 @@ static struct blob *blob_of(const char *folder, const struct chunk_id *id, const
     hex_encode(id->bytes, sizeof(id->bytes), hex);
     (void)snprintf(path, sizeof(path), "blobs/%s/%.2s/%s", folder, hex, hex);
     struct blob *b = blob_at(path);
-    if (b == NULL) {
-        b = calloc(1, sizeof(*b));
-        tsr_assert(b != NULL && map_put(&blobs_by_path, path, strlen(path), b) == 0);
-        memcpy(b->path, path, sizeof(path));
-        b->data = data;
-        b->size = size;
+    if (b != NULL) {
+        return b;
+    }
+    b = calloc(1, sizeof(*b));
+    tsr_assert(b != NULL);
+    add_file(b, path, "", data, size);
+    b->path = b->files[0].path;
+    uint8_t frame[SIM_CHUNK_BYTES];
+    size_t frame_size = strcmp(folder, "chunks") == 0 ? chunk_codec_pack(data, size, frame) : 0;
+    if (frame_size > 0) {
+        add_file(b, path, CHUNK_FILE_SUFFIX, chunk_file_make(frame, frame_size, size),
+                 frame_size + CHUNK_FILE_TRAILER);
     }
     return b;
 }

@@ -26,12 +26,27 @@ struct reading {
 
 /* --- looking -------------------------------------------------------------------------------- */
 
+bool copy_is_at(const struct sim_disk *d, const char *path, const struct blob *b)
+{
+    const struct blob_file *f = &b->files[strstr(path, ".zst") != NULL];
+    return f->data != NULL && sim_fs_holds(d->fs, path, f->data, f->size, false);
+}
+
+const struct blob_file *copy_file(const struct sim_disk *d, const struct blob *b)
+{
+    char path[SIM_DISK_PATH];
+    bool packed = b->file_count > 1 &&
+                  sim_fs_has(d->fs, sim_disk_path(d, b->files[1].path, path)) &&
+                  !copy_is_at(d, sim_disk_path(d, b->path, path), b);
+    return &b->files[packed];
+}
+
 bool copy_exists(struct sim_host *h, const struct blob *b)
 {
     char path[SIM_DISK_PATH];
     each_disk(d, h)
     {
-        if (!h->gone && sim_fs_has(d->fs, sim_disk_path(d, b->path, path))) {
+        if (!h->gone && sim_fs_has(d->fs, sim_disk_path(d, copy_file(d, b)->path, path))) {
             return true;
         }
     }
@@ -41,8 +56,16 @@ bool copy_exists(struct sim_host *h, const struct blob *b)
 static bool disk_holds(const struct sim_disk *d, const struct blob *b, bool durably)
 {
     char path[SIM_DISK_PATH];
-    return (!d->h->gone || d->shelved) && !d->gone &&
-           sim_fs_holds(d->fs, sim_disk_path(d, b->path, path), b->data, b->size, durably);
+    if ((d->h->gone && !d->shelved) || d->gone) {
+        return false;
+    }
+    each_file(f, b)
+    {
+        if (sim_fs_holds(d->fs, sim_disk_path(d, f->path, path), f->data, f->size, durably)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A disk other than @but that has a good copy. */
@@ -327,7 +350,7 @@ static void on_disk_event(void *arg, enum sim_fs_event event, const char *path)
     if (event == SIM_FS_WAS_MOVED) {
         note_fragile_manifest(d, path);
     }
-    if (b == NULL || !disk_holds(d, b, false)) {
+    if (b == NULL || !disk_holds(d, b, false) || !copy_is_at(d, path, b)) {
         return;
     }
     if (event != SIM_FS_WAS_READ && find_good(h, b, d, false) != NULL) {

@@ -15,17 +15,26 @@ struct copy {
     uint64_t damaged_ms, deleted_ms;
 };
 
-/* A chunk or a manifest of something that a client has offered. */
-struct blob {
+struct blob_file {
     char path[BLOB_PATH];
     const uint8_t *data;
     size_t size;
+};
+
+/* A chunk or a manifest of something that a client has offered. */
+struct blob {
+    const char *path;          /* of its plain file, by which it is known */
+    struct blob_file files[2]; /* the plain one, and the packed one if it shrinks */
+    unsigned file_count;
     uint32_t content; /* the newest one that has it */
     bool shared;      /* an older one has it, too */
     unsigned offers;  /* how many uploads have had it */
     struct copy copies[SIM_HOSTS_MAX + 1];
     bool written_off; /* no good copy was left, and the faults explain that */
 };
+
+#define each_file(f, b) \
+    for (const struct blob_file *f = (b)->files; f < (b)->files + (b)->file_count; f++)
 
 /* A host deleted the last good copy of something. That is right if no image needs it. */
 struct deletion {
@@ -45,6 +54,10 @@ bool clients_sending(struct world *w, const struct blob *b);
 
 /* --- copies.c: looking ---------------------------------------------------------------------- */
 
+/* Whether @path, in whichever folder of @d, is a good file of @b. */
+bool copy_is_at(const struct sim_disk *d, const char *path, const struct blob *b);
+/* The kind of file that @d has of @b, preferably a good one. */
+const struct blob_file *copy_file(const struct sim_disk *d, const struct blob *b);
 bool copy_exists(struct sim_host *h, const struct blob *b);
 bool copy_is_good(struct sim_host *h, const struct blob *b);
 struct sim_disk *copy_disk(struct sim_host *h, const struct blob *b); /* of a good copy, or NULL */

@@ -455,6 +455,8 @@ static bool inflict(struct world *w, enum sim_fault fault)
         return fault_rest(h);
     case FAULT_fewer:
         return fault_fewer(w);
+    case FAULT_packing:
+        return fault_packing(w);
     default:
         break;
     }
@@ -513,13 +515,13 @@ static const fault_set themes[] = {
     KIND(blob_rot) | KIND(blob_lost) | KIND(blob_error) | KIND(blob_full) | KIND(blob_away) |
         KIND(index_error) | KIND(slow_disk) | KIND(kill) | KIND(power_random),
     KIND(disk_stuck) | KIND(disk_dead) | KIND(disk_add) | KIND(disk_drain) | KIND(blob_away) |
-        KIND(blob_full) | KIND(blob_error) | KIND(power_random) | KIND(fewer),
+        KIND(blob_full) | KIND(blob_error) | KIND(power_random) | KIND(fewer) | KIND(packing),
     KIND(wipe) | KIND(replace) | KIND(demote) | KIND(transfer) | KIND(kill) | KIND(pause),
     KIND(drain) | KIND(rest) | KIND(fewer) | KIND(transfer) | KIND(kill) | KIND(pause) |
         KIND(wipe) | KIND(isolate) | KIND(blob_away),
     KIND(shared_rot) | KIND(rot_trim) | KIND(wipe_surplus) | KIND(slow_repair) | KIND(comeback) |
         KIND(scrub) | KIND(own_replicas) | KIND(may_stop) | KIND(retire) | KIND(drain) |
-        KIND(fewer),
+        KIND(fewer) | KIND(packing),
     KIND(isolate) | KIND(split) | KIND(one_way) | KIND(loss) | KIND(slow_links) | KIND(flap) |
         KIND(large_loss) | KIND(kill),
     KIND(thin_links) | KIND(slow_syncs) | KIND(frozen_disk) | KIND(transfer) | KIND(kill),
@@ -531,7 +533,7 @@ static const fault_set crashes = KIND(kill) | KIND(power_drop) | KIND(power_keep
 /* These come along with blind spots. */
 static const fault_set companions = KIND(kill) | KIND(power_random) | KIND(isolate) | KIND(scrub) |
                                     KIND(disk_stuck) | KIND(own_replicas) | KIND(fewer) |
-                                    KIND(slow_repair);
+                                    KIND(packing) | KIND(slow_repair);
 
 static bool belongs(const struct world *w, unsigned fault)
 {

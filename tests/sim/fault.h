@@ -45,6 +45,7 @@ bool fault_retire(struct sim_host *h);
 bool fault_drain(struct sim_host *h);
 bool fault_rest(struct sim_host *h);
 bool fault_fewer(struct world *w);
+bool fault_packing(struct world *w);
 /* Call all of these off, until it is so; @arg: the world. And whether it is. */
 void fault_place_heal(void *arg);
 bool fault_place_healed(struct world *w);

@@ -5,6 +5,7 @@
 
 #include "copies.h"
 #include "fault.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/repair.h"
 
 enum { RATE_EVERY_MS = 200, SCRUB_EVERY_MS = 5000, STEP_MS = 100, STEPS_MAX = 60 };
@@ -83,9 +84,9 @@ static bool damage(struct sim_host *h, struct blob *b)
     }
     char buffer[SIM_DISK_PATH];
     struct sim_disk *d = copy_disk(h, b);
-    const char *path = sim_disk_path(d, b->path, buffer);
+    const char *path = sim_disk_path(d, copy_file(d, b)->path, buffer);
     unsigned how = (unsigned)world_below(w, array_len(names));
-    size_t at = (size_t)world_below(w, b->size);
+    size_t at = (size_t)world_below(w, copy_file(d, b)->size);
     bool below = how > SIM_FS_REMOVE;
     if (below && !sim_fs_flip(d->fs, path, (int64_t)at, 1)) {
         return false; /* the disk is unmounted */
@@ -115,6 +116,15 @@ bool fault_shared_rot(struct world *w)
     bool done = damage_many(w, pick_chunk(w, image, true), 0, world_below(w, 2) == 0 ? 100 : 60);
     json_decref(image);
     return done;
+}
+
+/* From then on the copies of one chunk may be files of different kinds. */
+bool fault_packing(struct world *w)
+{
+    struct sim_host *via = host_any(w);
+    return via != NULL && fault_order(via, "setting.put",
+                                      json_pack("{s:s,s:i}", "name", PACKING_SETTING, "value",
+                                                !chunks_packing(via->chunks)));
 }
 
 bool fault_scrub(struct world *w)

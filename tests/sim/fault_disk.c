@@ -558,7 +558,7 @@ bool fault_blob_rot(struct sim_host *h)
     }
     char buffer[SIM_DISK_PATH];
     struct sim_disk *d = copy_disk(h, b);
-    const char *path = sim_disk_path(d, b->path, buffer);
+    const char *path = sim_disk_path(d, copy_file(d, b)->path, buffer);
     copies_damaged(h, b, trusted);
     if (!trusted && world_below(w, 3) == 0 && sim_fs_bad_sector(d->fs, path)) {
         world_note(w, "%s cannot be read any more", path);

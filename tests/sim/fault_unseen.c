@@ -86,9 +86,9 @@ static bool tamper(struct sim_disk *d, const struct blob *b)
 {
     struct world *w = d->h->w;
     char buffer[SIM_DISK_PATH];
-    const char *path = sim_disk_path(d, b->path, buffer);
+    const char *path = sim_disk_path(d, copy_file(d, b)->path, buffer);
     if (!sim_fs_tamper(d->fs, path, (enum sim_fs_tamper)world_below(w, 3),
-                       world_below(w, b->size))) {
+                       world_below(w, copy_file(d, b)->size))) {
         return false;
     }
     world_note(w, "host %u: %s is damaged", d->h->n, path);

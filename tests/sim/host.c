@@ -7,6 +7,7 @@
 
 #include "chunk/chunks.h"
 #include "consensus/host.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/image/import.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/repair.h"
@@ -650,6 +651,8 @@ void host_bootstrap(struct sim_host *h)
                   (json_int_t)SIM_CHUNK_BYTES, add_command(h, false), "op", "host.state", "id",
                   (json_int_t)h->n, "state", "up", "op", "endpoint.grant", "host", (json_int_t)h->n,
                   "epoch", (json_int_t)1, "address", h->name, "reason", "cluster formed");
+    json_array_append_new(list, json_pack("{s:s,s:s,s:b}", "op", "setting.put", "name",
+                                          PACKING_SETTING, "value", h->w->seed % 4 != 0));
     clocks_plant(list);
     j->submit.loop = h->worker;
     j->submit.command = json_pack("{s:s,s:o}", "op", "batch", "commands", list);

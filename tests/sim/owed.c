@@ -143,10 +143,14 @@ void owed_release(struct world *w, const char *manifest_hex, uint64_t listed_ms)
 static unsigned copies_on(const struct sim_disk *d, const struct blob *b)
 {
     char path[SIM_DISK_PATH];
-    unsigned count = sim_fs_holds(d->fs, sim_disk_path(d, b->path, path), b->data, b->size, false);
-    count += sim_fs_count(d->fs, sim_disk_path(d, "blobs/trash", path), b->data, b->size);
-    return count +
-           sim_fs_count(d->fs, sim_disk_path(d, "blobs/quarantine", path), b->data, b->size);
+    unsigned count = 0;
+    each_file(f, b)
+    {
+        count += sim_fs_holds(d->fs, sim_disk_path(d, f->path, path), f->data, f->size, false);
+        count += sim_fs_count(d->fs, sim_disk_path(d, "blobs/trash", path), f->data, f->size);
+        count += sim_fs_count(d->fs, sim_disk_path(d, "blobs/quarantine", path), f->data, f->size);
+    }
+    return count;
 }
 
 bool owed_disk_has(const struct sim_disk *d, const struct blob *b)
@@ -310,7 +314,7 @@ static struct blob *blob_in(const struct sim_disk *d, const char *path)
         char usual[BLOB_PATH];
         (void)snprintf(usual, sizeof(usual), "blobs/%s/%.2s/%.64s", folders[i], name + 1, name + 1);
         struct blob *b = blob_at(usual);
-        if (b != NULL && sim_fs_holds(d->fs, path, b->data, b->size, false)) {
+        if (b != NULL && copy_is_at(d, path, b)) {
             return b;
         }
     }

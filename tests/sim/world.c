@@ -197,6 +197,7 @@ struct world *world_new(uint64_t seed, bool trace)
     w->hash = UINT64_C(14695981039346656037);
     w->sim = sim_new(seed);
     w->peers = sim_peers_new();
+    sim_peers_zstd(w->peers, seed % 3 == 0);
     w->digests = calloc(SIM_INDEX_MAX, sizeof(*w->digests));
     w->digest_known = calloc(SIM_INDEX_MAX, sizeof(*w->digest_known));
     tsr_assert(w->digests != NULL && w->digest_known != NULL);

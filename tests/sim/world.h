@@ -122,6 +122,7 @@ struct world;
     X(endpoint_move, 9) /* the admin endpoint is moved by hand */                       \
     X(drain, 8)         /* a host is emptied, or that is called off */                  \
     X(rest, 6)          /* a host is in maintenance for a while */                      \
+    X(packing, 6)       /* compress_images is turned on or off */                       \
     X(fewer, 6)         /* the cluster wants another number of replicas for a while */  \
     SIM_BLIND_SPOTS(X)
 

@@ -222,6 +222,7 @@ def older_release(site, results):
     old = os.environ.get("TESSERA_OLD_BIN") or releases.release("0.3.0")
     one, two = site.machine().start(), site.machine().start(old)
     one.must("cluster", "init")
+    one.must("config", "set", "compress_images", "no")  # or host2 could not go back
     two.join(one)
     machines.await_voters(one, two)
     code, said = one.command("config", "set", "delete_delay", "1d")

@@ -11,7 +11,7 @@ import subprocess
 import threading
 
 import lib
-from lib.data_files import keep_blobs
+from lib.data_files import chunk_path, keep_blobs
 
 NAME = "backup"
 
@@ -86,7 +86,7 @@ def forget_data(cluster, body):
     for at in range(0, len(data), 4 * lib.MIB):
         name = hashlib.sha256(data[at:at + 4 * lib.MIB]).hexdigest()
         for host in cluster.names():
-            os.unlink(os.path.join(cluster.host(host)["data_dir"], "blobs", "chunks", name[:2], name))
+            chunk_path(os.path.join(cluster.host(host)["data_dir"], "blobs"), name).unlink()
 
 
 def newer_and_older(cluster, results, lost):

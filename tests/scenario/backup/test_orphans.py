@@ -9,6 +9,7 @@ import subprocess
 
 import lib
 from lib import remedy
+from lib.data_files import chunk_path
 
 CHUNK = 64 * 1024
 HOSTS = ("host1", "host2")
@@ -21,7 +22,7 @@ def qcow2(size):
 
 def chunk_file(cluster, name, data, number):
     digest = hashlib.sha256(data[number * CHUNK:(number + 1) * CHUNK]).hexdigest()
-    return pathlib.Path(cluster.host(name)["data_dir"], "blobs", "chunks", digest[:2], digest)
+    return chunk_path(pathlib.Path(cluster.host(name)["data_dir"], "blobs"), digest)
 
 
 def restore_older(cluster, results, datas):

@@ -340,7 +340,7 @@ def wrong_cluster(site, results):
 
 def no_room(site, results):
     host, = site.cluster(1)
-    images = [host.upload(1), add(host, "large", bytes(lib.Body(2, 24 * lib.MIB))), host.upload(3)]
+    images = [host.upload(1), add(host, "large", bytes(lib.Noise(2, 24 * lib.MIB))), host.upload(3)]
     folder, _ = back_up(host, site)
     destroy(host)
     blobs = host.data / "blobs"

@@ -40,7 +40,7 @@ def await_bytes(cluster, results, what, name, least, most):
 
 
 def upload(cluster, results, name, seed):
-    body = lib.Body(seed, SIZE)
+    body = lib.Noise(seed, SIZE)
     with lib.Client(cluster, name) as client:
         image = client.create(seed).json()["id"]
         results.equal(f"upload of {seed}", client.upload(image, body).status, 204)

@@ -11,8 +11,8 @@ from lib import caches
 from lib.cache_protocol import GRANT, REPORT, Holder
 from lib.cache_steps import upload
 
-BODY = lib.Body(6, 32 * lib.MIB)  # more than the buffers of a connection hold
-SMALL = lib.Body(7, 5000)
+BODY = lib.Noise(6, 32 * lib.MIB)  # more than the buffers of a connection hold
+SMALL = lib.Noise(7, 5000)
 
 
 class Receiver(http.server.BaseHTTPRequestHandler):
@@ -70,7 +70,7 @@ def like_a_host(results, cache, direct):
 
 
 def without_hosts(cluster, results, cache, direct):
-    public, waiting = upload(direct, SMALL, visibility="public"), upload(direct, lib.Body(8, 7000))
+    public, waiting = upload(direct, SMALL, visibility="public"), upload(direct, lib.Noise(8, 7000))
     with cache.client() as client, cache.client() as patient, concurrent.futures.ThreadPoolExecutor(1) as pool:
         client.download(public)
         user = sent(public, 1)[0]["payload"]

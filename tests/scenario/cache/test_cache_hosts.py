@@ -9,7 +9,7 @@ from lib.data_files import recover
 from lib.releases import RELEASES, release
 
 LONG_ONLY = True
-BODY = lib.Body(2, 48 * lib.MIB)  # more than the sockets on its way hold
+BODY = lib.Noise(2, 48 * lib.MIB)  # more than the sockets on its way hold
 
 
 def serving(client):

@@ -26,7 +26,7 @@ FAULTS = {"sound": lambda cache: None, "damaged": damage, "frozen": lambda cache
 
 def body(cluster, results):
     for seed, (state, fault) in enumerate(FAULTS.items()):
-        data = lib.Body(seed, SIZE)
+        data = lib.Noise(seed, SIZE)
         with lib.Client(cluster, cluster.names()[0]) as client:
             image = client.create(state).json()["id"]
             results.equal("an image is uploaded", client.upload(image, data).status, 204)

@@ -7,8 +7,8 @@ import lib
 from lib import caches, remedy
 from lib.cache_steps import upload
 
-BODY = lib.Body(3, 40 * lib.MIB)
-SMALL = lib.Body(4, 5000)
+BODY = lib.Noise(3, 40 * lib.MIB)
+SMALL = lib.Noise(4, 5000)
 QUICK = {"cache_wait_ms": "500ms", "cache_report_ms": "300ms"}
 
 
@@ -57,7 +57,7 @@ def ended_rights(cluster, results, cache):
             direct.call("POST", f"/v2/images/{image}/members", {"member": "other"})
             client.show(image)
             client.download(image)
-        marker = upload(direct, lib.Body(5, lib.MIB))
+        marker = upload(direct, lib.Noise(5, lib.MIB))
         client.download(marker)
         lib.wait_for(lambda: listed(cluster, "--image", marker), 30)
         for what, change in changes.items():

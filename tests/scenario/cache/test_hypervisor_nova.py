@@ -43,7 +43,7 @@ class Hypervisor:
         return [name for name in self.cluster.names() if name not in self.cluster.expected_down]
 
     def new_image(self, visibility="private", **who):
-        body = lib.Body(lib.new_id(), SIZE)
+        body = lib.Noise(lib.new_id(), SIZE)
         image = self.call("POST", "/v2/images", {"disk_format": "raw", "container_format": "bare", "visibility": visibility}, **who).json()["id"]
         self.call("PUT", f"/v2/images/{image}/file", bytes(body), headers={"Content-Type": "application/octet-stream"}, **who)
         return image, body.sha256

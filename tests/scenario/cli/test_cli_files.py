@@ -208,7 +208,7 @@ def together(results, tessera):
 def main():
     def body(cluster, results):
         tessera = Command(cluster)
-        data = lib.Body(1, SIZE)
+        data = lib.Noise(1, SIZE)
         with lib.Client(cluster, "host1") as client:
             image_id = client.create("files").json()["id"]
             client.upload(image_id, data)

@@ -107,7 +107,7 @@ def main():
         tessera = Command(cluster)
         os.mkdir(os.path.join(tessera.folder, "backups"))
         with open(os.path.join(tessera.folder, "small"), "wb") as f:
-            f.write(bytes(lib.Body(1, 8 * lib.MIB)))
+            f.write(bytes(lib.Noise(1, 8 * lib.MIB)))
         shutil.copy(os.path.join(tessera.folder, "small"), os.path.join(tessera.folder, "sparse"))
         os.truncate(os.path.join(tessera.folder, "sparse"), 40 * lib.MIB)
         results.equal("an image is made", tessera("image", "upload", "sparse", "--name", "kept")[0], 0)

@@ -24,7 +24,7 @@ CUT = ("qcow2", "vmdk", "vpc", "vhdx", "vdi")
 def make_cut(folder):
     """The same disk in each format, and files that lack a third of it."""
     with open(os.path.join(folder, "full.raw"), "wb") as f:
-        f.write(bytes(lib.Body(32, 40 * lib.MIB)))
+        f.write(bytes(lib.Noise(32, 40 * lib.MIB)))
     for kind in CUT:
         whole = os.path.join(folder, f"whole.{kind}")
         subprocess.run(["qemu-img", "convert", "-O", kind, os.path.join(folder, "full.raw"), whole], check=True)
@@ -124,7 +124,7 @@ def inspected(results, folder):
 def saved_sparse(results, folder, environment):
     """A disk that is mostly empty takes little room on the user's disk, too."""
     path, copy = os.path.join(folder, "holes.raw"), os.path.join(folder, "copy.raw")
-    data = bytes(lib.Body(33, lib.MIB))
+    data = bytes(lib.Noise(33, lib.MIB))
     with open(path, "wb") as f:
         for at in (5, 20 * lib.MIB + 1):
             f.seek(at)
@@ -156,7 +156,7 @@ def a_whole_disk(results, client, folder, environment):
 
 def twice_at_once(results, client, folder, environment):
     """The second may join the first or make its own image: both end well, with right data."""
-    data = lib.Body(31, 2 * PIECE + 7)
+    data = lib.Noise(31, 2 * PIECE + 7)
     path = os.path.join(folder, "twice.raw")
     with open(path, "wb") as f:
         f.writelines(data.pieces())

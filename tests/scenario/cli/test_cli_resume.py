@@ -13,8 +13,8 @@ import lib
 from lib.gated_command import Command
 
 TESSERA = os.path.join(lib.BIN, "tessera")
-BODY = lib.Body("resume", 24 * lib.MIB + 3)  # more than the buffers of a connection hold
-SMALL = bytes(lib.Body("small", 3 * lib.MIB))
+BODY = lib.Noise("resume", 24 * lib.MIB + 3)  # more than the buffers of a connection hold
+SMALL = bytes(lib.Noise("small", 3 * lib.MIB))
 SILENT_SECONDS = 6  # longer than the command waits for a silent connection
 WAIT_SECONDS = 90  # shorter than a dead connection used to hold it up
 

@@ -47,7 +47,7 @@ def full_disk(cluster, results, disk, path, data):
 
 
 def body(cluster, results):
-    data = lib.Body(22, 4 * PIECE + 5)
+    data = lib.Noise(22, 4 * PIECE + 5)
     path = os.path.join(cluster.dir, "data.raw")
     with open(path, "wb") as f:
         f.writelines(data.pieces())
@@ -63,7 +63,7 @@ def body(cluster, results):
 
 def one_full_host(cluster, results):
     """The disk of the host that takes the upload fills up in the middle. The other two have room for all of it."""
-    data = lib.Body(23, 4 * PIECE - 5)
+    data = lib.Noise(23, 4 * PIECE - 5)
     path = os.path.join(cluster.dir, "data.raw")
     with open(path, "wb") as f:
         f.writelines(data.pieces())

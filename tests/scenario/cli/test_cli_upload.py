@@ -61,7 +61,7 @@ def replaced(cluster, results, environment, path):
     first.send_signal(signal.SIGKILL)
     first.communicate()
     before = unfinished(cluster)["image"]
-    data = lib.Body(13, PIECE + 99)
+    data = lib.Noise(13, PIECE + 99)
     with open(path, "wb") as f:
         f.writelines(data.pieces())
     code, image_id, err = ended(command(environment, path, "--name", "replaced"))
@@ -87,7 +87,7 @@ def sparse(cluster, results, environment, path):
 
 
 def body(cluster, results):
-    data = lib.Body(11, 9 * PIECE + 77)
+    data = lib.Noise(11, 9 * PIECE + 77)
     path = os.path.join(cluster.dir, "data.raw")
     with open(path, "wb") as f:
         f.writelines(data.pieces())
@@ -265,7 +265,7 @@ def login(service):
 def with_holes(results, folder):
     """Zeros are not sent, whether or not the file system knows about them, except to hosts that want them."""
     path, rest = os.path.join(folder, "holes.raw"), 5 * lib.MIB + 3
-    some = bytes(lib.Body(14, lib.MIB))
+    some = bytes(lib.Noise(14, lib.MIB))
     with open(path, "wb") as f:
         for at in (lib.MIB + 17, 3 * PIECE - 7, 6 * PIECE + 99):
             f.seek(at)
@@ -309,7 +309,7 @@ def slow_line(results, folder):
     """The system takes megabytes at once, and then nothing for longer than a dead host gets."""
     path = os.path.join(folder, "slow.raw")
     with open(path, "wb") as f:
-        f.write(bytes(lib.Body(15, 8 * lib.MIB)))
+        f.write(bytes(lib.Noise(15, 8 * lib.MIB)))
         f.truncate(PIECE + 1)  # zeros are not sent
     with served(rate=40_000) as service:
         code, _, err = ended(command(login(service), path), 400)
@@ -382,7 +382,7 @@ def on_a_terminal(results, path, columns):
 
 
 def played(results):
-    data = bytes(lib.Body(12, 3 * PIECE + 5))
+    data = bytes(lib.Noise(12, 3 * PIECE + 5))
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "data.raw")
         with open(path, "wb") as f:

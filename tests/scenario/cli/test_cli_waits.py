@@ -78,7 +78,7 @@ def given_up(cluster, results, path):
 
 
 def body(cluster, results):
-    data = lib.Body(21, 12 * PIECE + 5)
+    data = lib.Noise(21, 12 * PIECE + 5)
     path = os.path.join(cluster.dir, "data.raw")
     with open(path, "wb") as f:
         f.writelines(data.pieces())

@@ -14,7 +14,7 @@ REPAIR_AFTER_S = 3
 
 def fill(cluster, name, count=IMAGES):
     with lib.Client(cluster, name) as client:
-        images = {client.create(f"image {n}").json()["id"]: lib.Body(n, SIZE + n) for n in range(count)}
+        images = {client.create(f"image {n}").json()["id"]: lib.Body(2 * n + 1, SIZE + n) for n in range(count)}  # all take the same room
         for image, data in images.items():
             assert client.upload(image, data).status == 204
     return images

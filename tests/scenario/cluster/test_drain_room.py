@@ -10,7 +10,7 @@ LONG_ONLY = True
 
 
 def upload(client, seed, size):
-    image, data = client.create(f"image {seed}").json()["id"], lib.Body(seed, size)
+    image, data = client.create(f"image {seed}").json()["id"], lib.Noise(seed, size)
     return image, data, client.upload(image, data).status
 
 

@@ -12,6 +12,7 @@ import sys
 
 import lib
 from lib import debian, loop_disk, machines
+from lib.data_files import chunk_files, chunk_path, digest_in, is_whole
 
 CHUNK = 16 * 1024
 ONE_COPY = {"chunk_bytes": CHUNK, "replicas": 1, "write_replicas": 1}
@@ -65,8 +66,7 @@ def chunks_of(image):
 
 
 def good_chunks(*hosts):
-    return {path.name for host in hosts for path in (host.data / "blobs" / "chunks").glob("*/*")
-            if hashlib.sha256(path.read_bytes()).hexdigest() == path.name}
+    return {digest_in(path) for host in hosts for path in chunk_files(host.data / "blobs") if is_whole(path)}
 
 
 def records(host, image):
@@ -208,7 +208,7 @@ def rotted_elsewhere(site, results):
     image = stored(two, 2)
     disk.read_only()
     struck(one, two, image)
-    path = next((one.data / "blobs" / "chunks").glob(f"*/{min(chunks_of(image))}"))
+    path = chunk_path(one.data / "blobs", min(chunks_of(image)))
     path.write_bytes(path.read_bytes()[::-1])
     drained(results, one, two, image, (one,))
 
@@ -224,8 +224,8 @@ def second_disk(site, results):
     struck(one, one, shared)
     sole = one.upload(2)
     until("the new image is in place", lambda: list(records(one, sole).values()) == ["present"] * 2)
-    lost = [path for host in (two, three) for path in (host.data / "blobs" / "chunks").glob(f"*/{min(chunks_of(sole))}")]
-    results.check("the new image is on the second disk", chunks_of(sole) <= {path.name for path in second.real.glob("chunks/*/*")})
+    lost = [path for host in (two, three) for path in chunk_files(host.data / "blobs") if digest_in(path) == min(chunks_of(sole))]
+    results.check("the new image is on the second disk", chunks_of(sole) <= set(map(digest_in, chunk_files(second.real))))
     lib.pause(other.process.pid)
     try:
         results.equal("the first check goes on", one.call("POST", "/v1/host/disks/remove", {"path": first.path}).status, 503)

@@ -3,6 +3,7 @@ import json
 
 import lib
 from lib import machines, orphaned, remedy
+from lib.data_files import digest_in
 
 ONE_COPY = {"replicas": 1, "write_replicas": 1}
 
@@ -95,7 +96,7 @@ def doubtful_copies(site, results):
     (one, two, three), _, _ = restored(site, 3)
     for host in (one, three):
         for path in (host.data / "blobs" / "chunks").glob("*/*"):
-            if path.name in two.files():
+            if digest_in(path) in two.files():
                 path.write_bytes(bytes(path.stat().st_size))
     results.check("a removal hashes the other copies", "data of 2 images" in one.command("host", "remove", "host2", "--force", "--yes")[1])
     two.kill()

@@ -26,7 +26,7 @@ def body(cluster, results):
             time.sleep(DOWN_S + 0.5)
             os.kill(pid, signal.SIGCONT)
             time.sleep(0.1 * (n % 3))
-            data = lib.Body(n, 100000)
+            data = lib.Noise(n, 100000)
             stored = lib.wait_until(lambda: client.upload(image, data).status == 204, 60)  # pylint: disable=cell-var-from-loop
         copies = sum(cluster.chunk_bytes(name) >= (n + 1) * data.size for name in cluster.names())
         results.check(f"round {n}: the upload ends with at least two copies", stored and copies >= 2, copies)

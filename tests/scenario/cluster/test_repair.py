@@ -5,7 +5,7 @@ import os
 
 import lib
 from lib import blame
-from lib.data_files import files, flip, is_whole
+from lib.data_files import digest_in, files, flip, is_whole
 from lib.replicas import downloads, holders, tessera, upload
 
 CHUNK = 4 * lib.MIB
@@ -34,7 +34,7 @@ def bad_everywhere(cluster, results, image_id, body):
     second_chunk = hashlib.sha256(bytes(body)[CHUNK:2 * CHUNK]).hexdigest()
     for name in cluster.names():
         for path in files(cluster, name, "chunks"):
-            if os.path.basename(path) == second_chunk:
+            if digest_in(path) == second_chunk:
                 flip(path, 777)
     for name in cluster.names():
         with lib.Client(cluster, name) as client:

@@ -8,7 +8,7 @@ import subprocess
 
 import lib
 from lib import blame, remedy
-from lib.data_files import chunk_files
+from lib.data_files import chunk_files, content, flip
 
 
 class Site:
@@ -138,8 +138,8 @@ def only_copy(site, disk, spare):
     image = site.upload()
     site.soon("all hosts have a new image", lambda: all(len(chunk_files(d)) == len(site.images) for d in (disk, *others)))
     data = bytes(site.images.pop(image))
-    for path in (path for other in others for path in chunk_files(other) if data in path.read_bytes()):
-        path.write_bytes(path.read_bytes().replace(data, data[::-1]))
+    for path in (path for other in others for path in chunk_files(other) if content(path) == data):
+        flip(path, 4711)
     fail(site, disk, spare)
     site.refuses("removing the only good copy", f"only copy of 1 image ({image}", "remove", disk, "--quiet")
     for host in ("host2", "host1"):

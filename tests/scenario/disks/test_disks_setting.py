@@ -61,7 +61,7 @@ def body(cluster, results):
     restart(cluster, "host1", disks=", ".join(disks), disk_refetch_ms="5s")
     cluster.await_ready()
     disks.append(os.path.join(host["data_dir"], "blobs"))
-    data = bytes(lib.Body(1, 24 << 20))
+    data = bytes(lib.Noise(1, 24 << 20))
     with lib.Client(cluster, "host1") as client:
         image = client.create("spread").json()["id"]
         results.equal("the upload", client.upload(image, data).status, 204)

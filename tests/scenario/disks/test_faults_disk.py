@@ -14,7 +14,7 @@ SLOW = True
 
 
 def upload(client, seed, mib=40):
-    image_id, body = client.create(f"disk {seed}").json()["id"], lib.Body(seed, mib * lib.MIB)
+    image_id, body = client.create(f"disk {seed}").json()["id"], lib.Noise(seed, mib * lib.MIB)
     return image_id, body, client.upload(image_id, body, timeout=90)
 
 

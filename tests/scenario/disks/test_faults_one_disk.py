@@ -69,7 +69,7 @@ class Lab:
     # ---- clients, which all talk to HOST ----
 
     def upload(self, halfway=lambda: None):
-        image = lib.Body(next(self.seeds), IMAGE_BYTES)
+        image = lib.Noise(next(self.seeds), IMAGE_BYTES)
 
         def pieces():
             for number, piece in enumerate(image.pieces()):

@@ -40,7 +40,7 @@ def test(old, new, results):
     bodies = {}
     with lib.Client(old, old.names()[0]) as there:
         for n in range(IMAGES):
-            image, data = there.create(f"image {n}").json()["id"], lib.Body(n, IMAGE_MIB * lib.MIB)
+            image, data = there.create(f"image {n}").json()["id"], lib.Noise(n, IMAGE_MIB * lib.MIB)
             assert there.upload(image, data).status == 204
             bodies[image] = data.sha256
     with SmallDisks(new) as disks:

@@ -38,7 +38,7 @@ def one_time(cluster, results, folder, what, chunked):
     cluster.settle()
     results.equal(f"{what}: earlier images have given their room back", cluster.chunk_bytes(cluster.names()[0]), 0)
     leave(cluster, cluster.names()[0], folder, RESERVE + FIT * MIB + MIB // 2)
-    bodies = [lib.Body(n + (100 if chunked else 0), MIB * lib.MIB) for n in range(UPLOADS)]
+    bodies = [lib.Noise(n + (100 if chunked else 0), MIB * lib.MIB) for n in range(UPLOADS)]
     answers = together(cluster, bodies, chunked)
     results.equal(f"{what}: as many as fit are stored, and the others refused", sorted(status for _, status, _ in answers),
                   [204] * FIT + [413] * (UPLOADS - FIT))
@@ -52,7 +52,7 @@ def one_time(cluster, results, folder, what, chunked):
                 results.equal("and an image that was refused waits for data", client.call("GET", f"/v2/images/{image}").json()["status"], "queued")
             client.call("DELETE", f"/v2/images/{image}")
         image = client.create("right after").json()["id"]
-        results.equal("the room of deleted images can be used at once", client.upload(image, lib.Body(200, MIB * lib.MIB)).status, 204)
+        results.equal("the room of deleted images can be used at once", client.upload(image, lib.Noise(200, MIB * lib.MIB)).status, 204)
         client.call("DELETE", f"/v2/images/{image}")
     empty(folder)
 
@@ -63,7 +63,7 @@ def in_pieces(cluster, results, folder):
     cluster.settle()
     results.equal("in pieces: earlier images have given their room back", cluster.chunk_bytes(name), 0)
     leave(cluster, name, folder, RESERVE + PIECES_MIB * 3 // 2)
-    first, second = (Upload(cluster, bytes(lib.Body(200 + n, PIECES_MIB * lib.MIB)), name) for n in range(2))
+    first, second = (Upload(cluster, bytes(lib.Noise(200 + n, PIECES_MIB * lib.MIB)), name) for n in range(2))
     results.equal("in pieces: the second one begins", [second.put(name, n).status for n in (0, 1)], [200] * 2)
     results.equal("in pieces: the first one gets its room", [first.put(name, n).status for n in (0, 1, 2)], [200] * 3)
     refused = second.put(name, 2)

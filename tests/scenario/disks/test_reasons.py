@@ -7,6 +7,7 @@ import socket
 
 import lib
 from lib import machines, remedy
+from lib.data_files import chunk_path
 from lib.orphaned import OCTETS, noted, put, put_on, recovers
 
 SLOW = True
@@ -184,7 +185,7 @@ def shared_chunk(site, results):
     one, two, _ = site.cluster(3, **ONE)
     block = bytes(lib.Body(1, CHUNK))
     kept, doomed = put_on(one, block + b"kept"), put_on(two, block + b"doomed")
-    flip(next(one.data.glob(f"blobs/chunks/*/{min(digests(block))}")))
+    flip(chunk_path(one.data / "blobs", min(digests(block))))
     one.call("DELETE", f"/v2/images/{doomed[0]}")
     results.check("a deleted image goes for good", lib.wait_until(lambda: not on_disk(two.data, doomed[1]), 90, 0.2))
     results.check("but only after it has mended another image's rotten chunk", one.serves(kept))

@@ -6,7 +6,7 @@ import os
 import subprocess
 
 import lib
-from lib.data_files import files, flip, is_whole
+from lib.data_files import digest_in, files, flip, is_whole
 
 NAME = "scrub"
 
@@ -72,7 +72,7 @@ def when_asked(cluster, results):
     image_id, body = images[1]
     victim = hashlib.sha256(bytes(body)[:4 * lib.MIB]).hexdigest()
     for name in cluster.names():
-        flip(next(p for p in files(cluster, name, "chunks") if os.path.basename(p) == victim), 9)
+        flip(next(p for p in files(cluster, name, "chunks") if digest_in(p) == victim), 9)
     command(cluster, "host1", "scrub", "start")
 
     def named():

@@ -91,11 +91,11 @@ def nearly_full(cluster, results, disks):
     with lib.Client(cluster, "host1") as client:
         image_id = client.create("too large").json()["id"]
         began = time.monotonic()
-        reply = client.upload(image_id, lib.Body(1, 25 * lib.MIB))
+        reply = client.upload(image_id, lib.Noise(1, 25 * lib.MIB))
         results.timely("an upload without room is answered within 10 s", *busy.in_time(began, 10))
         results.check("such an upload is refused, and told why", reply.status == 413 and b"2 others that should store it have no room for it"
                       in reply.data, repr(reply))
-        results.equal("a small one is stored", client.upload(image_id, lib.Body(1, 2 * lib.MIB)).status, 204)
+        results.equal("a small one is stored", client.upload(image_id, lib.Noise(1, 2 * lib.MIB)).status, 204)
         client.delete(image_id)
     cluster.settle()  # or the data of these uploads would later free room on a disk that the test has filled
     lib.wait_for(lambda: not any(cluster.chunk_bytes(name, "trash") for name in short), 60, 0.2)  # they purge it, as they lack room
@@ -117,7 +117,7 @@ def no_room_for_a_replica(cluster, results, disks):
     cluster.stop("host3")
     with lib.Client(cluster, "host1") as client:
         image_id = client.create("missed").json()["id"]
-        results.equal("an upload that a host misses", client.upload(image_id, lib.Body(3, 9 * lib.MIB)).status, 204)
+        results.equal("an upload that a host misses", client.upload(image_id, lib.Noise(3, 9 * lib.MIB)).status, 204)
         fill(disks.mounted["host3"], 50 * lib.MIB)
         cluster.start("host3")
         results.check("it lacks the replica: REPLICAS_LOW, and nothing else", lib.wait_until(
@@ -183,7 +183,7 @@ def damaged(cluster, image_id):
 
 def lost(cluster, results):
     """A chunk that two images share is gone from all hosts."""
-    shared, rest = bytes(lib.Body(1, 4 * lib.MIB)), [bytes(lib.Body(n, lib.MIB)) for n in (2, 3)]
+    shared, rest = bytes(lib.Noise(1, 4 * lib.MIB)), [bytes(lib.Noise(n, lib.MIB)) for n in (2, 3)]
     names, images = ["first\n\x1b[31m <b>", "second " + "\u00e4" * 100], []
     with lib.Client(cluster, "host1") as client:
         for name, data in zip(names, rest):

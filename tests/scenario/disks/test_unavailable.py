@@ -4,7 +4,7 @@ import os
 
 import lib
 from lib import caches, remedy
-from lib.data_files import chunk_files
+from lib.data_files import chunk_files, content
 from lib.disk_steps import add_disk, downloads, must, status_of, told, warnings
 
 SETTINGS = {"replicas": "1", "write_replicas": "1", "disk_refetch_ms": "1s", "repair_after_ms": "2s", "chunk_bytes": "1MiB",
@@ -40,7 +40,7 @@ def body(cluster, results):
     data = lib.Body(1, 20 * lib.MIB)
     image = upload(cluster, data)
     blobs = os.path.join(cluster.host(HOLDER)["data_dir"], "blobs")
-    first = next(path for path in chunk_files(disk) | chunk_files(blobs) if path.read_bytes() == bytes(data)[:lib.MIB])
+    first = next(path for path in chunk_files(disk) | chunk_files(blobs) if content(path) == bytes(data)[:lib.MIB])
     disk = blobs if first in chunk_files(disk) else disk  # the first chunk stays, so a reply could begin
     name, away = f"disk {os.path.realpath(disk)} of host {HOLDER}", f"{root}/away"
 

@@ -230,17 +230,29 @@ def random_pieces(seed, size):
         yield piece
 
 
+SIX_BITS = bytes(range(128, 192)) * 4  # such bytes shrink to three quarters, and are neither text nor the magic number of a format
+
+
+def mixed_pieces(seed, size):
+    """Chunks of 4 MiB are compressible and random in turn, and the fourth of each eight is zeros. An odd seed begins with a compressible one."""
+    first = seed if isinstance(seed, int) else random.Random(seed).getrandbits(1)
+    for number, piece in enumerate(random_pieces(seed, size)):
+        chunk = number * Body.PIECE // (4 * MIB)
+        yield bytes(len(piece)) if chunk % 8 == 3 else piece.translate(SIX_BITS) if (first + chunk) % 2 else piece
+
+
 @functools.lru_cache(maxsize=8, typed=True)
-def short_data(seed, size):
+def short_data(make, seed, size):
     """Most bodies are sent right after their digest was computed, and making the data costs more than either."""
-    return tuple(random_pieces(seed, size))
+    return tuple(make(seed, size))
 
 
 class Body:
-    """Image data made from (seed, size): incompressible, known by its digests. Only the last few short ones are in memory."""
+    """Image data made from (seed, size), and known by its digests. Hosts store it in both kinds of files. Only the last few short ones are in memory."""
 
     PIECE = 1 * MIB
     SHORT = 10 * MIB
+    make = staticmethod(mixed_pieces)
 
     def __init__(self, seed, size, shown=False):
         """@shown: computes md5 and sha512 at once, for a test that looks at them much later."""
@@ -270,10 +282,16 @@ class Body:
         return self.shown_hashes[1]
 
     def pieces(self):
-        return iter(short_data(self.seed, self.size)) if self.size <= self.SHORT else random_pieces(self.seed, self.size)
+        return iter(short_data(self.make, self.seed, self.size)) if self.size <= self.SHORT else self.make(self.seed, self.size)
 
     def __bytes__(self):
         return b"".join(self.pieces())
+
+
+class Noise(Body):
+    """Data that takes its full size on each disk and link, for a test that counts bytes or fills something."""
+
+    make = staticmethod(random_pieces)
 
 
 # ---- the cluster -------------------------------------------------------------------------------------

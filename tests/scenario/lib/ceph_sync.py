@@ -31,7 +31,7 @@ OUTLIVE = 'exec 3<&0; (trap "" PIPE; await_go; $real "$@" <&3; touch $here/ended
 
 
 def data_of(seed, size=300_000):
-    return bytes(lib.Body(seed, size))
+    return bytes(lib.Noise(seed, size))
 
 
 class Command(contextlib.ExitStack):

@@ -1,9 +1,11 @@
 """Finds, keeps and damages the files in a host's data directory."""
+import ctypes
 import glob
 import hashlib
 import os
 import pathlib
 import shutil
+import struct
 import subprocess
 
 import lib
@@ -37,9 +39,29 @@ def files(cluster, name, kind):
     return sorted(glob.glob(os.path.join(cluster.host(name)["data_dir"], "blobs", kind, "*", "*")))
 
 
+def digest_in(path):
+    """The name of the chunk or manifest that the file should have."""
+    return os.path.basename(path).removesuffix(".zst")
+
+
+def chunk_path(disk, digest):
+    """The chunk's packed file if there is one, and else the place of its plain file."""
+    packed = pathlib.Path(disk, "chunks", digest[:2], f"{digest}.zst")
+    return packed if packed.exists() else packed.with_suffix("")
+
+
+def content(path):
+    """The plain bytes in a file of either kind (docs/formats.md), or None if it does not unpack."""
+    data = pathlib.Path(path).read_bytes()
+    if not str(path).endswith(".zst"):
+        return data
+    zstd, out = ctypes.CDLL("libzstd.so.1"), ctypes.create_string_buffer(CHUNK)
+    size = zstd.ZSTD_decompress(out, ctypes.c_size_t(CHUNK), data, ctypes.c_size_t(len(data)))
+    return out[:size] if data[-12:-4] == struct.pack("<ii", size, len(data) - 20) else None
+
+
 def is_whole(path):
-    with open(path, "rb") as f:
-        return hashlib.sha256(f.read()).hexdigest() == os.path.basename(path)
+    return hashlib.sha256(content(path) or b"").hexdigest() == digest_in(path)
 
 
 def attempt(cluster, name, seconds=60):
@@ -92,6 +114,6 @@ def store(cluster, seed, size):
 def file_of(cluster, host, chunk):
     for where, _, files in os.walk(cluster.host(host)["data_dir"]):
         for file in files:
-            if "chunks" in where.split(os.sep) and len(file) > 32 and chunk.endswith(file):
+            if "chunks" in where.split(os.sep) and digest_in(file) == chunk:
                 return os.path.join(where, file)
     return None

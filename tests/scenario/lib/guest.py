@@ -35,8 +35,9 @@ def boot_sector(mebibytes):
 
 
 def write_disk(path, mebibytes=1, disk_format="raw"):
-    """The rest of the disk is random, so that it shares no chunk with another one."""
+    """The rest of the disk is random, so that it shares no chunk with another one. Its first chunk is compressible."""
     disk = bytearray(random.randbytes(mebibytes * lib.MIB))
+    disk[:4 * lib.MIB] = disk[:4 * lib.MIB].translate(lib.SIX_BITS)
     disk[:SECTOR] = boot_sector(mebibytes)
     for at in range(SECTOR, len(disk), lib.MIB):
         disk[at:at + 2] = bytes(2)

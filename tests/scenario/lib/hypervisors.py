@@ -5,7 +5,7 @@ HOST = "host1"
 
 
 def upload(cluster, name, size=100_000, **fields):
-    body = lib.Body(name, size)
+    body = lib.Noise(name, size)
     with lib.Client(cluster, HOST) as client:
         image = client.create(name, **fields).json()["id"]
         if (reply := client.upload(image, body)).status != 204:

@@ -57,7 +57,7 @@ class LoopDisk:
         return os.path.basename(os.readlink(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}"))
 
     def chunks(self):
-        return [file for file in pathlib.Path(self.path).glob("chunks/*/*") if len(file.name) == 64]
+        return [file for file in pathlib.Path(self.path).glob("chunks/*/*") if len(file.stem) == 64]
 
     def drop_cache(self):
         """The next read of each chunk goes to the device."""

@@ -10,6 +10,7 @@ import tempfile
 import traceback
 
 import lib
+from lib.data_files import digest_in
 
 MACHINES_MAX = 6
 
@@ -149,7 +150,7 @@ class Machine:
 
     def files(self):
         """The names of its chunks and manifests."""
-        return {path.name for kind in ("chunks", "manifests") for path in (self.data / "blobs" / kind).glob("*/*")}
+        return {digest_in(path) for kind in ("chunks", "manifests") for path in (self.data / "blobs" / kind).glob("*/*")}
 
 
 class Site:

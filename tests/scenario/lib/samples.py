@@ -10,7 +10,7 @@ WINDOWS = "Windows Server 2022 Datacenter (Desktop Experience) - virtio 0.1.266 
 
 def raw_disk():
     table = bytes(446) + struct.pack("<B3sB3sII", 0x80, b"\0\2\0", 0x83, b"\xfe\xff\xff", 1, 2047) + bytes(48) + b"\x55\xaa"
-    return (table + bytes(lib.Body("disk", 300_000))).ljust(lib.MIB, b"\0")
+    return (table + bytes(lib.Noise("disk", 300_000))).ljust(lib.MIB, b"\0")
 
 
 def converted(folder, kind, *options):

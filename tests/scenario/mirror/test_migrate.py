@@ -30,7 +30,7 @@ def make_images(client, demo):
         if data is not None and owner.upload(made[what], data).status != 204:
             raise lib.ClusterFailure(f"{what}: no upload")
 
-    make("public", lib.Body(1, 5 * lib.MIB), visibility="public", tags=["b", "a"], os_distro="debian", min_disk=3, **{"a/b~c": "d"})
+    make("public", lib.Noise(1, 5 * lib.MIB), visibility="public", tags=["b", "a"], os_distro="debian", min_disk=3, **{"a/b~c": "d"})
     make("protected", protected=True, visibility="community")
     make("hidden", os_hidden=True)
     make("shared", visibility="shared")
@@ -103,7 +103,7 @@ def source_in_trouble(old, new, results):
             results.check("an image that is deleted meanwhile: one line", code == 1 and f"{image} (short life): it was deleted in Glance meanwhile" in out and
                           not err, f"{code} {out}{err}")
             results.equal("and nothing is left of it", here.show(image).status, 404)
-        image, data = there.create("long").json()["id"], lib.Body(2, 20 * lib.MIB)
+        image, data = there.create("long").json()["id"], lib.Noise(2, 20 * lib.MIB)
         there.upload(image, data)
         with Relay(old) as relay:
             relay.cut_after = 5 * lib.MIB
@@ -134,7 +134,7 @@ def disk_full(old, new, results):
         lib.wait_at_most(lambda: room() < 160 * lib.MIB, 20, 0.2)
         images = [there.create(f"large {seed}").json()["id"] for seed in range(3)]
         for seed, image in enumerate(images):
-            there.upload(image, lib.Body(10 + seed, 40 * lib.MIB))
+            there.upload(image, lib.Noise(10 + seed, 40 * lib.MIB))
         code, out, err = migrate(new, config)
         results.check("too little room: it says so, and does not begin", code == 3 and "nothing was copied" in err and err.count("\n") == 1, f"{code} {out}{err}")
         code, out, err = migrate(new, config, "--force", "--jobs", "1")
@@ -197,7 +197,7 @@ def test(old, new, results):
         for what, image in made.items():
             compare(results, what, there.show(image).json(), here.show(image).json())
         _, digest, size, _ = here.download(made["public"])
-        results.equal("the data is the same", (digest, size), (lib.Body(1, 5 * lib.MIB).sha256, 5 * lib.MIB))
+        results.equal("the data is the same", (digest, size), (lib.Noise(1, 5 * lib.MIB).sha256, 5 * lib.MIB))
         names = {p["id"]: p["name"] for p in here.call("GET", "/identity/v3/projects").json()["projects"]}
         results.equal("its owner is the project of the same name", names.get(here.show(made["private of demo"]).json()["owner"]), "demo")
         members = here.call("GET", f"/v2/images/{made['shared']}/members").json()["members"]

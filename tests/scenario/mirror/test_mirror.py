@@ -108,8 +108,8 @@ def credential(s):
 
 
 def first_run(s):
-    base, text = bytes(lib.Body(1, 2 * CHUNK)), b"".join(b"line %d of a log file\n" % (n % 999) for n in range(400_000))
-    fresh = bytes(lib.Body(2, CHUNK))
+    base, text = bytes(lib.Noise(1, 2 * CHUNK)), b"".join(b"line %d of a log file\n" % (n % 999) for n in range(400_000))
+    fresh = bytes(lib.Noise(2, CHUNK))
     data = {"base": base, "derived": base + bytes(9 * CHUNK) + fresh + bytes(CHUNK) + fresh + fresh + b"end", "text": text,
             "empty": b"", "off": b"deactivated", "shared": b"shared", "private": b"private", "queued": None}
     fields = {"base": {"visibility": "public", "tags": ["golden", "a"], "protected": True, "min_disk": 3, "a/b~c": "d"},
@@ -189,7 +189,7 @@ def changes(s):
 
 def interrupted(s):
     """The command is killed in the second piece of an image, and a deactivation overtakes the data."""
-    body = lib.Body(3, 16 * CHUNK)
+    body = lib.Noise(3, 16 * CHUNK)
     image = s.made["large"] = upload(s.there, "large", body, visibility="public")
     s.act(s.made["private"], "deactivate")
     before = s.link.carried
@@ -213,7 +213,7 @@ def interrupted(s):
 
 
 def damage_and_rate(s):
-    body, plain = lib.Body(4, 2 * MIB), Link(s.source.base + 300)
+    body, plain = lib.Noise(4, 2 * MIB), Link(s.source.base + 300)
     image = s.made["damaged"] = upload(s.there, "damaged", body)
     s.mirror.write("http://" + plain.address)
     plain.spoil = MIB
@@ -233,7 +233,7 @@ def damage_and_rate(s):
 
 
 def two_at_once(s):
-    bodies = {upload(s.there, f"twice{n}", lib.Body(10 + n, MIB), k="v"): lib.Body(10 + n, MIB) for n in range(6)}
+    bodies = {upload(s.there, f"twice{n}", lib.Noise(10 + n, MIB), k="v"): lib.Noise(10 + n, MIB) for n in range(6)}
     for image in bodies:
         s.there.call("POST", f"/v2/images/{image}/members", {"member": s.demo})
     runs = [s.mirror.start("-o", "json", host=host, spool=os.path.join(s.target.dir, f"spool-{host}")) for host in s.target.names()]
@@ -309,7 +309,7 @@ def promotion(s):
 def second_source(s):
     """It has smaller chunks than this cluster. The copies from the first source are none of its business."""
     with lib.Cluster(hosts=1, settings={"chunk_bytes": MIB}) as other, lib.Client(other, "host1") as client:
-        data = bytes(29 * MIB) + bytes(lib.Body(5, 5 * MIB)) + bytes(MIB)
+        data = bytes(29 * MIB) + bytes(lib.Noise(5, 5 * MIB)) + bytes(MIB)
         image, mirror = upload(client, "odd", data), Mirror(other, s.target, other.host("host1")["api_url"])
         code, _, err = mirror.run(spool=mirror.config)
         s.results.check("a spool that is no directory is named", code == 1 and "spool directory" in err, err.strip())

@@ -44,7 +44,7 @@ def served(target, bodies):
 
 
 def broken_link(source, target, mirror, bodies, results):
-    large = lib.Body(9, CHUNKS * CHUNK)
+    large = lib.Noise(9, CHUNKS * CHUNK)
     with lib.Client(source, "host1") as client:
         image = upload(client, "large", large)
     source.members[0].inside("tc", "qdisc", "add", "dev", "clients", "root", "tbf", "rate", "80mbit", "burst", "64kb", "latency", "400ms")
@@ -73,7 +73,7 @@ def broken_link(source, target, mirror, bodies, results):
 
 
 def rate_limit(source, mirror, bodies, results):
-    body = lib.Body(8, 4 * CHUNK)
+    body = lib.Noise(8, 4 * CHUNK)
     with lib.Client(source, "host1") as client:
         bodies[upload(client, "limited", body)] = body
     before, began = carried(source), time.monotonic()
@@ -145,7 +145,7 @@ def body(source, results):
     with SecondSite(hosts=3) as target:
         mirror = Mirror(source, target, source.host("host1")["api_url"], ["nsenter", "-t", str(target.members[0].holder.pid), "-n"])
         with lib.Client(source, "host1") as client:
-            bodies = {upload(client, f"small{n}", lib.Body(n, lib.MIB)): lib.Body(n, lib.MIB) for n in range(3)}
+            bodies = {upload(client, f"small{n}", lib.Noise(n, lib.MIB)): lib.Noise(n, lib.MIB) for n in range(3)}
         backup = os.path.join(source.dir, "backup")
         source.must("host1", "backup", "create", "--with-secrets", backup)
         code, _, err = mirror.run()

@@ -1,75 +1,16 @@
-"""Chunks travel compressed on each path where both sides know that, and stock clients get what they always got.
+"""Chunks are stored compressed, travel so on each path where both sides know that, and stock clients get what they always got.
 
 With LONG=1, each path also runs with 0.6.0 at either end."""
 import contextlib
-import http.client
-import json
-import os
 import pathlib
-import random
-import re
-import ssl
 import struct
-import subprocess
 
 import lib
 from lib import machines, releases
+from lib.compressible import CALM, CHUNK, disk, first_host, get, metric, new_cache, remote, store
+from lib.data_files import chunk_files
 
-CHUNK = 256 << 10
-PASSWORD = "a password for this test"
-CALM = {"election_ms": "3s", "suspect_ms": "10s", "down_ms": "20s"}
 RECORDS = {"X-Tessera-Encoding": "chunks"}
-
-
-def disk(seed):
-    """Text that shrinks to a third, noise, zeros, and an odd end."""
-    dice = random.Random(seed)
-    text = dice.randbytes(24 * CHUNK + 99).translate(b"acgt" * 64)
-    return text[:12 * CHUNK] + dice.randbytes(CHUNK) + bytes(2 * CHUNK) + text[12 * CHUNK:]
-
-
-def first_host(site, programs=lib.BIN, **settings):
-    host = site.machine(**{"chunk_bytes": CHUNK, **CALM, **settings}).start(programs)
-    (host.dir / "password").write_text(PASSWORD, encoding="utf-8")
-    host.must("cluster", "init", "--admin-password-file", host.dir / "password")
-    return host
-
-
-def store(host, data):
-    image = host.create("disk")
-    reply = host.call("PUT", f"/v2/images/{image}/file", data, {"Content-Type": "application/octet-stream"})
-    if reply.status != 204:
-        raise lib.ClusterFailure(f"{host.name} takes no upload: {reply!r}")
-    return image, data
-
-
-def remote(host, programs, *words):
-    """Runs a command that reaches @host over the network, and returns its output."""
-    login = {"OS_AUTH_URL": f"https://127.0.0.1:{host.ports[0]}/identity/v3", "OS_USERNAME": "admin", "OS_PASSWORD": PASSWORD, "OS_PROJECT_NAME": "admin",
-             "OS_USER_DOMAIN_NAME": "Default", "OS_PROJECT_DOMAIN_NAME": "Default", "OS_CACERT": host.data / "certs/ca.pem", "HOME": host.site.dir}
-    return subprocess.run([os.path.join(programs, "tessera"), *words], env=login, stdout=subprocess.PIPE, timeout=120, check=True).stdout
-
-
-def get(host, at, path, headers):
-    """The reply, as yet unread, of the host or cache @at."""
-    admin = {"name": "admin", "domain": {"name": "Default"}}
-    auth = {"identity": {"methods": ["password"], "password": {"user": {**admin, "password": PASSWORD}}}, "scope": {"project": admin}}
-    token = host.call("POST", "/identity/v3/auth/tokens", {"auth": auth}).headers["X-Subject-Token"]
-    connection = http.client.HTTPSConnection("127.0.0.1", at.ports[0], timeout=60, context=ssl.create_default_context(cafile=host.data / "certs/ca.pem"))
-    connection.request("GET", path, headers={"X-Auth-Token": token, "Connection": "close", **headers})
-    return connection.getresponse()
-
-
-def metric(host, name):
-    return float(re.search(rf"^tessera_{re.escape(name)} (\S+)", host.call("GET", "/metrics").data.decode(), re.M)[1])
-
-
-def new_cache(site, host, programs):
-    cache = site.machine(role="cache", cache_free_min=0, cache_report_ms="1s").start(programs)
-    lib.wait_for(lambda: host.command("cluster", "token", "create", "--role", "cache")[0] == 0, 30, 0.2)
-    cache.must("cluster", "join", json.loads(host.must("cluster", "token", "create", "--role", "cache", "-o", "json"))["token"])
-    lib.wait_for(lambda: get(host, cache, "/v2/images", {}).status == 200, 30, 0.2)
-    return cache
 
 
 def each_path(site, results, sender=lib.BIN, receiver=lib.BIN):
@@ -116,8 +57,26 @@ def each_path(site, results, sender=lib.BIN, receiver=lib.BIN):
     with moves("an upload's second copy", one, "peer_bytes_out_total"):
         second = store(one, disk(2))
         one.settle()
-    results.equal("both hosts have the same chunks", {name[:64] for name in two.files()}, {name[:64] for name in one.files()})
+    results.equal("both hosts have the same chunks", two.files(), one.files())
     results.check("and the second one serves them", two.serves(second))
+
+
+def room_and_ranges(site, results):
+    one = first_host(site, replicas=1, write_replicas=1)
+    image, data = store(one, disk(1))
+    room = sum(path.stat().st_blocks * 512 for path in chunk_files(one.data / "blobs"))
+    results.check("the image takes about a third of its size", room < 0.4 * len(data), f"{room / len(data):.2f}")
+    shown = one.status()["image_data"]
+    results.equal("the status has its size", shown["bytes"], len(data))
+    results.check("and its room", 0.9 < shown["stored_bytes"] / room < 1.1, str(shown))
+    two = site.machine(replicas=1, write_replicas=1, **CALM).start()
+    two.join(one)
+    one.settle()
+    for host in (one, two):
+        before, starts = metric(one, "chunks_read_total"), range(0, 100_000, 2048)
+        parts = [host.call("GET", f"/v2/images/{image}/file", headers={"Range": f"bytes={at}-{at + 2047}"}).data for at in starts]
+        results.check(f"{host.name} serves small ranges", parts == [data[at:at + 2048] for at in starts])
+        results.equal("for which the chunk is read once", metric(one, "chunks_read_total") - before, 1)
 
 
 def from_an_older_release(site, results):
@@ -138,7 +97,7 @@ def plain_records(reply):
 def clients_that_stall(site, results):
     """The host has four buffers, and takes them from clients that do not read. That happens in the middle of a record."""
     host = first_host(site, chunk_bytes="4MiB", buffers_relay_bytes="16MiB")
-    image, data = store(host, bytes(lib.Body(3, 24 * lib.MIB)))
+    image, data = store(host, bytes(lib.Noise(3, 24 * lib.MIB)))
     *replies, leaving = (get(host, host, f"/v2/images/{image}/file", RECORDS) for _ in range(5))
     lib.wait_at_most(lambda: metric(host, "downloads_active") < 5, 4, 0.5)
     leaving.close()
@@ -147,4 +106,4 @@ def clients_that_stall(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("compression", each_path, clients_that_stall, *([from_an_older_release, to_an_older_release] if lib.LONG else [])))
+    raise SystemExit(machines.run("compression", each_path, room_and_ranges, clients_that_stall, *([from_an_older_release, to_an_older_release] if lib.LONG else [])))

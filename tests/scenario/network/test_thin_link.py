@@ -14,7 +14,7 @@ def received_bytes(host):
 
 
 def upload(host, seed):
-    image, data = host.create(f"image{seed}"), bytes(lib.Body(seed, IMAGE_BYTES))
+    image, data = host.create(f"image{seed}"), bytes(lib.Noise(seed, IMAGE_BYTES))
     return host.call("PUT", f"/v2/images/{image}/file", data, {"Content-Type": "application/octet-stream"}).status
 
 

@@ -19,11 +19,11 @@ def disk_is_full(cluster, results):
         remedy.on(cluster, "host1", "config", "set", "delete_delay", "7d")
         with lib.Client(cluster, "host1") as client:
             old, new = (client.create(name).json()["id"] for name in ("old", "new"))
-            results.equal("an image is stored", client.upload(old, lib.Body(1, 60 * lib.MIB)).status, 204)
+            results.equal("an image is stored", client.upload(old, lib.Noise(1, 60 * lib.MIB)).status, 204)
             client.delete(old)
             leave(cluster, "host1", disks.mounted["host1"], 55)
             results.check("no upload fits", upload_becomes(cluster, "no"))
-            results.equal("an upload is indeed refused", client.upload(new, lib.Body(2, 1000)).status, 413)
+            results.equal("an upload is indeed refused", client.upload(new, lib.Noise(2, 1000)).status, 413)
         results.equal("that is an error", remedy.on(cluster, "host1", "status", "--check").returncode, 2)
         remedy.mend(cluster, results, "DISK_NEARFULL", "host1", IMAGE=old)
         results.check("the purge has made room", upload_becomes(cluster, "yes"))

@@ -76,7 +76,7 @@ def fill(site):
     upload, images, failed = manual.command("uploads.md", "tessera image upload"), {}, []
     path = os.path.join(site.dir, "disk.raw")
     for n in range(IMAGES):
-        data = lib.Body(n, SIZE + n)
+        data = lib.Body(2 * n + 1, SIZE + n)  # all take the same room
         with open(path, "wb") as f:
             f.writelines(data.pieces())
         done = site.machines[f"host{1 + n % 3}"].run(*upload.words({"FILE": path}))

@@ -477,7 +477,7 @@ def needed_voter(site, results):
 # ---- long work ---------------------------------------------------------------------------------------
 
 def large_upload(host, seed):
-    image, data = host.create(f"large{seed}"), bytes(lib.Body(seed, 24 * lib.MIB))
+    image, data = host.create(f"large{seed}"), bytes(lib.Noise(seed, 24 * lib.MIB))
     host.call("PUT", f"/v2/images/{image}/file", data, {"Content-Type": "application/octet-stream"})
     return image, data
 
@@ -545,11 +545,11 @@ def interrupted_verify(site, results):
 
 def image_without_owner(cluster, results):
     path = pathlib.Path(cluster.dir, "disk.raw")
-    path.write_bytes(bytes(lib.Body(1, 100_000)))
+    path.write_bytes(bytes(lib.Noise(1, 100_000)))
     done = remedy.on(cluster, "host1", "image", "upload", path, "-o", "json")
     remedy.follow(cluster, results, "the image belongs to no project", done.stderr, "host1")
     with lib.Client(cluster, "host1", "demo") as client:
-        results.equal("another project gets the image", client.download(json.loads(done.stdout)["id"])[1], lib.Body(1, 100_000).sha256)
+        results.equal("another project gets the image", client.download(json.loads(done.stdout)["id"])[1], lib.Noise(1, 100_000).sha256)
 
 
 COSTLY = [ways_to_restore, files_and_names, owners_and_modes, authority_expires, joins, tokens, full_cluster, removed_host,

@@ -13,7 +13,7 @@ SPARED = ["base", "erp-shelved", "foreign", "fresh", "nightly", "refused"]
 def stock(admin, demo):
     def add(client, name, old=True, **fields):
         image = client.create(name, **fields).json()["id"]
-        assert client.upload(image, lib.Body(1, 10240)).status == 204
+        assert client.upload(image, lib.Noise(1, 10240)).status == 204
         assert not old or admin.call("PUT", f"/v1/images/{image}/origin", OLD).status == 204
 
     for name in ("erp-shelved", *(f"snap-{n:03}" for n in range(100))):
@@ -22,7 +22,7 @@ def stock(admin, demo):
     add(demo, "nightly", image_type="backup")
     add(demo, "base")
     add(admin, "foreign", image_type="snapshot")
-    demo.upload(demo.create("refused", disk_format="qcow2").json()["id"], lib.Body(1, 10240))
+    demo.upload(demo.create("refused", disk_format="qcow2").json()["id"], lib.Noise(1, 10240))
 
 
 def tick(page, label, shift=False):

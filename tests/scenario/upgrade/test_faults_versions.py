@@ -14,15 +14,15 @@ REASON = "newer version"
 
 
 def newer_store(store):
-    """The store's record of its format says 5, with a right checksum."""
+    """The store's record of its format says 7, with a right checksum."""
     with open(store, "rb") as f:
         data = bytearray(f.read())
     found, at = 0, data.find(b"version")
     while at >= 0:
         value = at + len(b"version")
         text = bytes(data[value + 4:value + 16])
-        if text == b'{"format":3}' and crc32c(b"version" + text) == struct.unpack("<I", data[value:value + 4])[0]:
-            text = text.replace(b"3", b"6")
+        if text in (b'{"format":3}', b'{"format":6}') and crc32c(b"version" + text) == struct.unpack("<I", data[value:value + 4])[0]:
+            text = b'{"format":7}'
             data[value:value + 16] = struct.pack("<I", crc32c(b"version" + text)) + text
             found += 1
         at = data.find(b"version", at + 1)

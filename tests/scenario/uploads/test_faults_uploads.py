@@ -80,7 +80,7 @@ def during_upload(cluster, name, action, seed=77):
     """Starts a slow upload through @name, and calls action(image_id) in the middle of it."""
     with lib.Client(cluster, name) as client:
         image_id = client.create("slow").json()["id"]
-    body, out, began = lib.Body(seed, 32 * lib.MIB), {}, threading.Event()
+    body, out, began = lib.Noise(seed, 32 * lib.MIB), {}, threading.Event()
     thread = threading.Thread(target=slow_upload, args=(cluster, name, image_id, body, out, began))
     thread.start()
     began.wait(30)
@@ -226,7 +226,7 @@ def conflicts(cluster, results):
 def deleted_while_read(cluster, results):
     """First of those that store data: what the bytes on disk are compared with must stand still."""
     with lib.Client(cluster, "host1") as client:
-        image_id, body = client.create("read").json()["id"], lib.Body(78, 96 * lib.MIB)
+        image_id, body = client.create("read").json()["id"], lib.Noise(78, 96 * lib.MIB)
         cluster.settle()
         before = {name: cluster.chunk_bytes(name) for name in cluster.names()}
         results.equal("an upload succeeds", client.upload(image_id, body).status, 204)
@@ -303,7 +303,7 @@ def anonymous_mib(cluster, name):
 
 
 def many(cluster, results, count=64):
-    bodies = [lib.Body(1000 + i, 8 * lib.MIB) for i in range(8)]
+    bodies = [lib.Noise(1000 + i, 8 * lib.MIB) for i in range(8)]
     done, peak, stop = [], {}, threading.Event()
 
     def watch():

@@ -11,7 +11,7 @@ from lib import costly
 from lib.importing import serve, start
 
 LONG_ONLY = True
-DISK = bytes(lib.Body(1, 9 * lib.MIB))
+DISK = bytes(lib.Noise(1, 9 * lib.MIB))
 FILES = {"/slow": costly.zstd(DISK), "/nested": costly.two_windows(lib.MIB)}
 
 

@@ -110,7 +110,7 @@ def examples(cluster, results, data):
 
 
 def body(cluster, results):
-    data = bytes(lib.Body(lib.seed_from_environment(), 2 * PIECE + 1234567))
+    data = bytes(lib.Noise(lib.seed_from_environment(), 2 * PIECE + 1234567))
     refusals(cluster, results, data)
     hosts_die(cluster, results, data)
     all_restart(cluster, results, data)
@@ -119,7 +119,7 @@ def body(cluster, results):
 
 def expiry(cluster, results):
     """Uploads that were given up leave nothing, by whichever way."""
-    data = bytes(lib.Body(3, PIECE + 5))
+    data = bytes(lib.Noise(3, PIECE + 5))
     before = {name: cluster.chunk_bytes(name) for name in cluster.names()}
     uploads = []
     for _ in range(2):  # the life of each begins when it is made

@@ -15,7 +15,7 @@ def checked_once(site, results):
     with open(path, "wb") as f:
         for seed, at in enumerate((DATA, SIZE - DATA)):
             f.seek(at)
-            f.write(bytes(lib.Body(seed, DATA)))
+            f.write(bytes(lib.Noise(seed, DATA)))
     done = subprocess.run([os.path.join(lib.BIN, "tessera"), "--socket", hosts[0].socket, "image", "upload", path, "--disk-format", "raw"],
                           stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=3000, check=False)
     results.check("the upload succeeds", done.returncode == 0, done.stderr.strip()[-200:])

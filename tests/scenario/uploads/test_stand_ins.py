@@ -16,7 +16,7 @@ def has_chunks(cluster, name):
 
 def piece_beside_idle_host(cluster, results):
     """The second host of a piece hangs after the first chunk."""
-    data, stopped = bytes(lib.Body(1, 3 * CHUNK)), []
+    data, stopped = bytes(lib.Noise(1, 3 * CHUNK)), []
 
     def body():
         yield data[:CHUNK]
@@ -45,7 +45,7 @@ def own_disk_left_behind(cluster, results, disk):
     assert remedy.on(cluster, "host1", "disk", "add", disk.path).returncode == 0
     assert remedy.on(cluster, "host1", "disk", "drain", os.path.realpath(f"{cluster.dir}/host1/data/blobs")).returncode == 0
     assert lib.wait_until(lambda: all(host["state"] == "up" for host in cluster.status("host1")["hosts"]), 60)
-    log, data = pathlib.Path(cluster.host("host1")["log_file"]), lib.Body(2, 12 * CHUNK)
+    log, data = pathlib.Path(cluster.host("host1")["log_file"]), lib.Noise(2, 12 * CHUNK)
     left = f"without a slow host host={next(h['id'] for h in cluster.status('host1')['hosts'] if h['name'] == 'host1')}"
 
     def body():

@@ -11,7 +11,7 @@ from lib import real_cinder, real_keystone
 from lib.volumes import Volumes
 
 LONG_ONLY = True
-BODY = lib.Body(37, (1024 if lib.LONG else 48) * lib.MIB)
+BODY = lib.Noise(37, (1024 if lib.LONG else 48) * lib.MIB)
 
 
 def transfers(cluster, results, cinder, victim):

@@ -7,12 +7,12 @@
 
 #include "tessera/base/buf.h"
 #include "tessera/base/metric.h"
+#include "tessera/base/prometheus.h"
 #include "tessera/base/scoped.h"
 #include "tessera/cluster.h"
 #include "tessera/cluster/runs.h"
 
 enum { WAITING_MAX = 16 };
-static const char content_type[] = "text/plain; version=0.0.4";
 
 struct metrics_call {
     struct cluster_call call;
@@ -46,7 +46,7 @@ static void metrics_reply(struct api_req *r, const json_t *status)
     buf_auto_t text = {0};
     int rv = render(status, &text);
     if (rv == 0) {
-        api_text(r, 200, content_type, text.data);
+        api_text(r, 200, PROMETHEUS_CONTENT_TYPE, text.data);
     } else {
         api_error(r, rv, NULL);
     }
@@ -123,7 +123,7 @@ static void scrape_done(struct cluster_call *call, int status, json_t *result,
         }
         http_on_abort(req, NULL);
         if (rv == 0) {
-            http_reply(req, 200, content_type, text.data, text.size);
+            http_reply(req, 200, PROMETHEUS_CONTENT_TYPE, text.data, text.size);
         } else {
             scrape_refuse(req);
         }

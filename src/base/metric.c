@@ -3,8 +3,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
-#include "tessera/base/buf.h"
-#include "tessera/base/err.h"
+#include "tessera/base/prometheus.h"
 
 static atomic_int_least64_t values[METRIC_COUNT];
 
@@ -26,29 +25,28 @@ int64_t metric_get(enum metric metric)
 enum kind { KIND_COUNTER, KIND_GAUGE, KIND_MILLISECONDS };
 
 static const struct row {
-    const char *name, *labels, *help;
+    const char *name, *label, *label_value, *help;
     enum kind kind;
 } rows[METRIC_COUNT] = {
-#define X(name, kind, help) {"tessera_" #name, "", help, KIND_##kind},
+#define X(name, kind, help) {"tessera_" #name, NULL, NULL, help, KIND_##kind},
     TSR_METRICS(X)
 #undef X
-#define X(name, label, value, help) \
-    {"tessera_" #name "_total", "{" #label "=\"" #value "\"}", help, KIND_COUNTER},
+#define X(name, label, value, help) {"tessera_" #name "_total", #label, #value, help, KIND_COUNTER},
         TSR_LABELED_METRICS(X)
 #undef X
 };
 
 static int render_row(struct buf *out, const struct row *row, long long value)
 {
-    if (row->help != NULL &&
-        buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", row->name, row->help, row->name,
-                   row->kind == KIND_GAUGE ? "gauge" : "counter") != 0) {
-        return TSR_ENOMEM;
+    const struct prometheus_label labels[] = {{row->label, row->label_value}, {0}};
+    if (row->help != NULL) {
+        (void)prometheus_family(out, row->name, row->kind == KIND_GAUGE ? "gauge" : "counter",
+                                row->help);
     }
     if (row->kind == KIND_MILLISECONDS) {
-        return buf_printf(out, "%s %lld.%03lld\n", row->name, value / 1000, value % 1000);
+        return prometheus_sample(out, row->name, labels, "%lld.%03lld", value / 1000, value % 1000);
     }
-    return buf_printf(out, "%s%s %lld\n", row->name, row->labels, value);
+    return prometheus_sample(out, row->name, labels, "%lld", value);
 }
 
 int metric_render(struct buf *out)

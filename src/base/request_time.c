@@ -3,7 +3,9 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
-#include "tessera/base/buf.h"
+#include "tessera/base/prometheus.h"
+
+#define METRIC "tessera_request_duration_seconds"
 
 /* Metadata is answered within milliseconds, and image data may take half an hour. X(seconds, ns) */
 #define BOUNDS(X)            \
@@ -54,19 +56,16 @@ void request_time_add(enum request_kind kind, uint64_t ns)
 static int render_kind(struct buf *out, enum request_kind kind, const char *name)
 {
     enum { SECOND = 1000000000 };
-    static const char metric[] = "tessera_request_duration_seconds";
+    const struct prometheus_label labels[] = {{"kind", name}, {0}};
     unsigned long long count = 0;
     for (size_t i = 0; i < BOUND_COUNT; i++) {
         count += atomic_load_explicit(&times[kind].counts[i], memory_order_relaxed);
-        int rv = buf_printf(out, "%s_bucket{kind=\"%s\",le=\"%s\"} %llu\n", metric, name,
-                            bounds[i].text, count);
-        if (rv != 0) {
-            return rv;
-        }
+        const struct prometheus_label bucket[] = {labels[0], {"le", bounds[i].text}, {0}};
+        (void)prometheus_sample(out, METRIC "_bucket", bucket, "%llu", count);
     }
     unsigned long long ns = atomic_load_explicit(&times[kind].sum_ns, memory_order_relaxed);
-    return buf_printf(out, "%s_sum{kind=\"%s\"} %llu.%09llu\n%s_count{kind=\"%s\"} %llu\n", metric,
-                      name, ns / SECOND, ns % SECOND, metric, name, count);
+    (void)prometheus_sample(out, METRIC "_sum", labels, "%llu.%09llu", ns / SECOND, ns % SECOND);
+    return prometheus_sample(out, METRIC "_count", labels, "%llu", count);
 }
 
 int request_time_render(struct buf *out)
@@ -76,9 +75,8 @@ int request_time_render(struct buf *out)
         REQUEST_KINDS(X)
 #undef X
     };
-    int rv = buf_printf(out, "# HELP tessera_request_duration_seconds Time from the head of a "
-                             "request to the end of its answer\n"
-                             "# TYPE tessera_request_duration_seconds histogram\n");
+    int rv = prometheus_family(out, METRIC, "histogram",
+                               "Time from the head of a request to the end of its answer");
     for (size_t i = 0; i < REQUEST_KIND_COUNT && rv == 0; i++) {
         rv = render_kind(out, (enum request_kind)i, names[i]);
     }

@@ -1,9 +1,8 @@
 #include "tessera/cluster.h"
 
-#include <string.h>
-
 #include "cluster/members/hosts.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/prometheus.h"
 
 static const struct family {
     const char *name, *type, *key, *help;
@@ -26,12 +25,8 @@ static int render_sample(const struct family *f, const json_t *disk, struct buf 
     if (value < 0) {
         return 0;
     }
-    int rv = buf_printf(out, "%s{path=\"", f->name);
-    for (const char *c = json_str_or(disk, "path", ""); *c != '\0' && rv == 0; c++) {
-        rv = buf_printf(out, "%s%c", strchr("\"\\\n", *c) != NULL ? "\\" : "",
-                        *c == '\n' ? 'n' : *c);
-    }
-    return rv == 0 ? buf_printf(out, "\"} %lld\n", (long long)value) : rv;
+    const struct prometheus_label labels[] = {{"path", json_str_or(disk, "path", "")}, {0}};
+    return prometheus_sample(out, f->name, labels, "%lld", (long long)value);
 }
 
 int disk_metric_render(const json_t *status, struct buf *out)
@@ -42,7 +37,7 @@ int disk_metric_render(const json_t *status, struct buf *out)
     int rv = 0;
     for (size_t i = 0; i < array_len(families) && rv == 0; i++) {
         const struct family *f = &families[i];
-        rv = buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", f->name, f->help, f->name, f->type);
+        rv = prometheus_family(out, f->name, f->type, f->help);
         for (size_t k = 0; k < json_array_size(disks) && rv == 0; k++) {
             rv = render_sample(f, json_array_get(disks, k), out);
         }

@@ -7,10 +7,11 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/prometheus.h"
 #include "tessera/base/str.h"
-#include "tessera/model/warning.h"
 #include "tessera/meta.h"
 #include "tessera/meta/kinds.h"
+#include "tessera/model/warning.h"
 
 enum { WORD_MAX = 32, TEXT_MAX = 255, FACTS_MAX = 16, ID_TEXT = WORD_MAX + 16, US = 1000000 };
 enum { REASONS_MAX = 16, NEWER_MAX = 1000 };
@@ -425,27 +426,15 @@ void runs_warnings(const json_t *runs, json_t *list)
 
 /* --- the metrics ---------------------------------------------------------------------------- */
 
-static void put_label(struct buf *out, const char *name, const char *value)
-{
-    (void)buf_printf(out, "%s=\"", name);
-    for (const char *p = value; *p != '\0'; p++) {
-        (void)buf_printf(out, *p == '"' || *p == '\\' ? "\\%c" : "%c", *p != '\n' ? *p : ' ');
-    }
-    (void)buf_append_str(out, "\"");
-}
-
 static void put_sample(struct buf *out, const char *metric, const json_t *run, const char *label,
                        const char *word, int64_t value)
 {
-    (void)buf_printf(out, "%s{", metric);
-    put_label(out, "kind", json_str_or(run, "kind", ""));
-    put_label(out, ",run", json_str_or(run, "id", ""));
-    put_label(out, ",subject", json_str_or(run, "subject", ""));
-    if (label != NULL) {
-        (void)buf_append_str(out, ",");
-        put_label(out, label, word);
-    }
-    (void)buf_printf(out, "} %lld\n", (long long)value);
+    const struct prometheus_label labels[] = {{"kind", json_str_or(run, "kind", "")},
+                                              {"run", json_str_or(run, "id", "")},
+                                              {"subject", json_str_or(run, "subject", "")},
+                                              {label, word},
+                                              {0}};
+    (void)prometheus_sample(out, metric, labels, "%lld", (long long)value);
 }
 
 static void put_samples(struct buf *out, const char *metric, const json_t *run, const char *key)
@@ -478,8 +467,7 @@ int runs_metric_render(const json_t *runs, struct buf *out)
         {"tessera_run_unprotected_images", "unprotected", "Images that have no current copy"},
     };
     for (size_t g = 0; g < array_len(gauges) && json_array_size(runs) > 0; g++) {
-        (void)buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n", gauges[g][0], gauges[g][2],
-                         gauges[g][0]);
+        (void)prometheus_family(out, gauges[g][0], "gauge", gauges[g][2]);
         for (size_t i = 0; i < json_array_size(runs); i++) {
             put_samples(out, gauges[g][0], json_array_get(runs, i), gauges[g][1]);
         }

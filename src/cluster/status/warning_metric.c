@@ -5,6 +5,7 @@
 #include "cluster/status/service.h"
 #include "cluster/status/warning_advice.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/prometheus.h"
 
 #define SEVERITY_TEXT_WARNING "warning"
 #define SEVERITY_TEXT_ERROR "error"
@@ -12,7 +13,7 @@
 static const struct {
     const char *code, *severity;
 } rows[] = {
-#define X(code, severity, meaning, remedy) {#code, SEVERITY_TEXT_##severity},
+#define X(code, severity, ...) {#code, SEVERITY_TEXT_##severity},
     WARNING_CODES(X)
 #undef X
         {"OTHER", SEVERITY_TEXT_WARNING},
@@ -59,9 +60,9 @@ static int render_gauges(const json_t *status, struct buf *out)
         const json_t *in = gauges[i].object != NULL ? json_obj(part, gauges[i].object) : part;
         const json_t *value = json_object_get(in, gauges[i].key);
         if (json_is_boolean(value) || json_is_integer(value)) {
-            rv = buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n%s %lld\n", gauges[i].name,
-                            gauges[i].help, gauges[i].name, gauges[i].name,
-                            json_is_true(value) ? 1 : (long long)json_integer_value(value));
+            (void)prometheus_family(out, gauges[i].name, "gauge", gauges[i].help);
+            rv = prometheus_sample(out, gauges[i].name, NULL, "%lld",
+                                   json_is_true(value) ? 1 : (long long)json_integer_value(value));
         }
     }
     return rv;
@@ -72,8 +73,8 @@ static int render_service(const json_t *service, struct buf *out)
     if (service == NULL) {
         return 0;
     }
-    int rv = buf_printf(out, "# HELP tessera_service Whether clients can do this: 1 yes, 0.5 "
-                             "partly, 0 no\n# TYPE tessera_service gauge\n");
+    int rv = prometheus_family(out, "tessera_service", "gauge",
+                               "Whether clients can do this: 1 yes, 0.5 partly, 0 no");
     for (enum service_action action = 0; action < SERVICE_ACTIONS && rv == 0; action++) {
         const char *name = service_action_name(action), *value = "0";
         const char *answer = json_str_or(json_obj(service, name), "answer", "");
@@ -82,7 +83,8 @@ static int render_service(const json_t *service, struct buf *out)
         } else if (strcmp(answer, service_level_name(SERVICE_PARTLY)) == 0) {
             value = "0.5";
         }
-        rv = buf_printf(out, "tessera_service{action=\"%s\"} %s\n", name, value);
+        const struct prometheus_label labels[] = {{"action", name}, {0}};
+        rv = prometheus_sample(out, "tessera_service", labels, "%s", value);
     }
     return rv;
 }
@@ -94,11 +96,12 @@ int warning_metric_render(const json_t *status, struct buf *out)
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         counts[row_of(json_str_or(json_array_get(warnings, i), "code", ""))]++;
     }
-    int rv = buf_printf(out, "# HELP tessera_warnings Warnings of the cluster, as this host sees "
-                             "it\n# TYPE tessera_warnings gauge\n");
+    int rv = prometheus_family(out, "tessera_warnings", "gauge",
+                               "Warnings of the cluster, as this host sees it");
     for (size_t i = 0; i < ROW_COUNT && rv == 0; i++) {
-        rv = buf_printf(out, "tessera_warnings{code=\"%s\",severity=\"%s\"} %u\n", rows[i].code,
-                        rows[i].severity, counts[i]);
+        const struct prometheus_label labels[] = {
+            {"code", rows[i].code}, {"severity", rows[i].severity}, {0}};
+        rv = prometheus_sample(out, "tessera_warnings", labels, "%u", counts[i]);
     }
     if (rv != 0) {
         return rv;

@@ -5,6 +5,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/metric.h"
+#include "tessera/base/prometheus.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
@@ -35,13 +36,11 @@ static int render(const struct cache_role *r, struct buf *out)
         return rv;
     }
     json_auto_t *troubles = r->cache != NULL && !r->stopping ? role_troubles(r, false) : NULL;
-    return buf_printf(
-        out,
-        "# HELP tessera_cache_ready 1 while an image host takes this cache's reports\n"
-        "# TYPE tessera_cache_ready gauge\ntessera_cache_ready %d\n"
-        "# HELP tessera_cache_troubles Troubles that this cache has\n"
-        "# TYPE tessera_cache_troubles gauge\ntessera_cache_troubles %zu\n",
-        role_is_ready(r), json_array_size(troubles));
+    (void)prometheus_family(out, "tessera_cache_ready", "gauge",
+                            "1 while an image host takes this cache's reports");
+    (void)prometheus_sample(out, "tessera_cache_ready", NULL, "%d", role_is_ready(r));
+    (void)prometheus_family(out, "tessera_cache_troubles", "gauge", "Troubles that this cache has");
+    return prometheus_sample(out, "tessera_cache_troubles", NULL, "%zu", json_array_size(troubles));
 }
 
 static void handle(void *role, struct http_req *req)
@@ -49,7 +48,7 @@ static void handle(void *role, struct http_req *req)
     buf_auto_t text = {0};
     int rv = render(role, &text);
     if (rv == 0) {
-        http_reply(req, 200, "text/plain; version=0.0.4", text.data, text.size);
+        http_reply(req, 200, PROMETHEUS_CONTENT_TYPE, text.data, text.size);
     } else {
         role_reply_error(req, rv, err_text(rv));
     }

@@ -11,6 +11,8 @@
  * done by lines, without parsing. So a text in a script must not depend on its indentation, nor
  * contain what looks like the end of a statement and a comment.
  *
+ * Where a script has @WARNINGS@, it gets a line "code|title|command" for each warning.
+ *
  * The version is a digest of all files; where a file has @VERSION@, it gets it. So the page names
  * its parts by their content, and browsers may keep them for good. */
 #include <stdbool.h>
@@ -22,6 +24,8 @@
 #ifdef WITH_ZOPFLI
 #include <zopfli.h>
 #endif
+
+#include "tessera/model/warning_codes.h"
 
 enum { FILES_MAX = 64, NAMES_MAX = 1024, NAME_SIZE = 64, GZIP = 16 + MAX_WBITS };
 static const char joined_name[] = "app.js";
@@ -107,6 +111,28 @@ static uint64_t hash_add(uint64_t hash, const struct text *t)
         hash = (hash ^ (unsigned char)t->data[i]) * UINT64_C(0x100000001b3);
     }
     return hash;
+}
+
+static void insert_warnings(struct text *script)
+{
+    static const char *const cells[] = {
+#define X(code, severity, meaning, remedy, title, command) #code, title, command,
+        WARNING_CODES(X)
+#undef X
+    };
+    enum { COLUMNS = 3 };
+    struct text rows = text_empty();
+    for (size_t i = 0; i < sizeof(cells) / sizeof(cells[0]); i++) {
+        if (strpbrk(cells[i], "|`$\\\n") != NULL) {
+            fail("a warning's title or command cannot have | ` $ \\ or a line end", cells[i]);
+        }
+        if (i > 0) {
+            text_append(&rows, i % COLUMNS == 0 ? "\n" : "|", 1);
+        }
+        text_append(&rows, cells[i], strlen(cells[i]));
+    }
+    text_replace(script, "@WARNINGS@", rows.data);
+    free(rows.data);
 }
 
 /* --- comments ------------------------------------------------------------------------------- */
@@ -377,6 +403,7 @@ int main(int argc, char **argv)
         /* A library is small already, and its strings may span lines. */
         if (is_script(&files[i]) && strstr(files[i].text.data, "@license") == NULL) {
             trim_lines(&files[i].text);
+            insert_warnings(&files[i].text);
         }
         hash = hash_add(hash, &files[i].text);
     }

@@ -1,5 +1,5 @@
 #include "tessera/model/warning_codes.h"
 
-#define X(code, severity, meaning, remedy) const char WARNING_##code[] = #code;
+#define X(code, ...) const char WARNING_##code[] = #code;
 WARNING_CODES(X)
 #undef X

@@ -1,6 +1,7 @@
 # The web UI: the files of src/ui, embedded in the library of the API by a small program.
 add_executable(embed-ui ${CMAKE_SOURCE_DIR}/tools/embed-ui.c)
 target_link_libraries(embed-ui PRIVATE PkgConfig::PACKERS)
+target_include_directories(embed-ui PRIVATE ${CMAKE_SOURCE_DIR}/include)
 find_library(ZOPFLI_LIBRARY zopfli)
 find_path(ZOPFLI_HEADERS zopfli.h PATH_SUFFIXES zopfli)
 if(ZOPFLI_LIBRARY AND ZOPFLI_HEADERS)

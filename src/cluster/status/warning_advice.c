@@ -9,7 +9,7 @@ static const struct {
     enum warning_severity severity;
     const char *remedy;
 } codes[] = {
-#define X(code, severity, meaning, remedy) {#code, SEVERITY_##severity, remedy},
+#define X(code, severity, meaning, remedy, ...) {#code, SEVERITY_##severity, remedy},
     WARNING_CODES(X)
 #undef X
 };

@@ -28,7 +28,7 @@ def messages():
     found = [passage for page in remedy.PAGES for passage in remedy.passages(page)]
     for path, text in texts():
         if path.endswith("warning_codes.h"):
-            found += [f"<{code}> {advice}" for code, advice in re.findall(r'X\((\w+), \w+,[\s\\]*"[^"]*",[\s\\]*"([^"]*)"\)', text)]
+            found += [f"<{code}> {advice}" for code, advice in re.findall(r'X\((\w+), \w+,[\s\\]*"[^"]*",[\s\\]*"([^"]*)",', text)]
         elif path.startswith("src/") and path.endswith((".c", ".h")) and not path.endswith(TYPED_ELSEWHERE):
             tokens = re.findall(r'''/\*.*?\*/|'(?:\\.|[^'\\])'|"((?:\\.|[^"\\])*)"''', text, re.S)
             found += [string.replace("\\n", "\n") for string in tokens]

@@ -6,7 +6,6 @@
 #include "image/fields.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
-#include "tessera/model/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/cluster.h"
 #include "tessera/identity/asker.h"
@@ -92,9 +91,13 @@ static int check_properties(const json_t *image, const struct caller *caller, st
 
 json_t *create_as_stored(json_t *given)
 {
-    json_t *image = json_pack("{s:s,s:s,s:b,s:b,s:i,s:i}", "status",
-                              image_status_name(IMAGE_QUEUED), "visibility", "shared", "protected",
-                              false, "os_hidden", false, "min_disk", 0, "min_ram", 0);
+    json_t *image = image_fields_new(0);
+    /* The policy's rules see only the fields that begin with a word, a truth value or a count. */
+    for (const struct image_field *f = image_fields; f->name != NULL; f++) {
+        if (f->kind != VALUE_WORD && f->kind != VALUE_BOOL && f->kind != VALUE_COUNT) {
+            (void)json_object_del(image, f->name);
+        }
+    }
     if (image != NULL && json_object_update(image, given) != 0) {
         json_decref(image);
         return NULL;

@@ -10,81 +10,30 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
-enum value_kind {
-    VALUE_CUSTOM,    /* text up to IMAGE_PROPERTY_MAX bytes */
-    VALUE_TEXT,      /* text of any length */
-    VALUE_TEXT_NULL, /* or null; up to `max` characters */
-    VALUE_UUID,
-    VALUE_UUID_NULL,
-    VALUE_BOOL,
-    VALUE_COUNT, /* 0 .. 2^31 - 1 */
-    VALUE_INT_NULL,
-    VALUE_TAGS,
-    VALUE_LOCATIONS,
-    VALUE_WORD, /* one of `words` */
-    VALUE_WORD_NULL,
+/* These names are no fields, but have rules of their own. */
+static const struct image_field special[] = {
+    {"location", .class = FIELD_RESERVED, .kind = VALUE_CUSTOM},
+    {"deleted", .class = FIELD_RESERVED, .kind = VALUE_CUSTOM},
+    {"deleted_at", .class = FIELD_RESERVED, .kind = VALUE_CUSTOM},
+    {"kernel_id", .class = FIELD_CUSTOM, .kind = VALUE_UUID_NULL},
+    {"ramdisk_id", .class = FIELD_CUSTOM, .kind = VALUE_UUID_NULL},
+    {"cinder_encryption_key_deletion_policy", .class = FIELD_CUSTOM, .kind = VALUE_WORD,
+     .words = "on_image_deletion|do_not_delete"},
 };
 
-static const char visibilities[] = "community|public|private|shared";
-static const char disk_formats[] = "ami|ari|aki|vhd|vhdx|vmdk|raw|qcow2|vdi|iso|ploop|gpt";
-static const char container_formats[] = "ami|ari|aki|bare|ovf|ova|docker|compressed";
-static const char statuses[] = "queued|saving|active|killed|deleted|uploading|importing|"
-                               "pending_delete|deactivated";
-
-static const struct field {
-    const char *name;
-    enum field_class class;
-    enum value_kind kind;
-    unsigned max;
-    const char *words;
-} fields[] = {
-    {"id", FIELD_ID, VALUE_UUID, 0, NULL},
-    {"name", FIELD_PLAIN, VALUE_TEXT_NULL, IMAGE_NAME_MAX, NULL},
-    {"visibility", FIELD_PLAIN, VALUE_WORD, 0, visibilities},
-    {"protected", FIELD_PLAIN, VALUE_BOOL, 0, NULL},
-    {"os_hidden", FIELD_PLAIN, VALUE_BOOL, 0, NULL},
-    {"min_disk", FIELD_PLAIN, VALUE_COUNT, 0, NULL},
-    {"min_ram", FIELD_PLAIN, VALUE_COUNT, 0, NULL},
-    {"tags", FIELD_PLAIN, VALUE_TAGS, 0, NULL},
-    {"owner", FIELD_OWNER, VALUE_TEXT_NULL, IMAGE_NAME_MAX, NULL},
-    {"disk_format", FIELD_FORMAT, VALUE_WORD_NULL, 0, disk_formats},
-    {"container_format", FIELD_FORMAT, VALUE_WORD_NULL, 0, container_formats},
-    {"os_hash_algo", FIELD_HASH, VALUE_TEXT_NULL, 64, NULL},
-    {"os_hash_value", FIELD_HASH, VALUE_TEXT_NULL, 128, NULL},
-    {"status", FIELD_READ_ONLY, VALUE_WORD, 0, statuses},
-    {"size", FIELD_READ_ONLY, VALUE_INT_NULL, 0, NULL},
-    {"virtual_size", FIELD_READ_ONLY, VALUE_INT_NULL, 0, NULL},
-    {"checksum", FIELD_READ_ONLY, VALUE_TEXT_NULL, 32, NULL},
-    {"created_at", FIELD_READ_ONLY, VALUE_TEXT, 0, NULL},
-    {"updated_at", FIELD_READ_ONLY, VALUE_TEXT, 0, NULL},
-    {"self", FIELD_READ_ONLY, VALUE_TEXT, 0, NULL},
-    {"file", FIELD_READ_ONLY, VALUE_TEXT, 0, NULL},
-    {"schema", FIELD_READ_ONLY, VALUE_TEXT, 0, NULL},
-    {"direct_url", FIELD_READ_ONLY, VALUE_TEXT, 0, NULL},
-    {"stores", FIELD_READ_ONLY, VALUE_TEXT, 0, NULL},
-    {"locations", FIELD_LOCATIONS, VALUE_LOCATIONS, 0, NULL},
-    {"location", FIELD_RESERVED, VALUE_CUSTOM, 0, NULL},
-    {"deleted", FIELD_RESERVED, VALUE_CUSTOM, 0, NULL},
-    {"deleted_at", FIELD_RESERVED, VALUE_CUSTOM, 0, NULL},
-    {"kernel_id", FIELD_CUSTOM, VALUE_UUID_NULL, 0, NULL},
-    {"ramdisk_id", FIELD_CUSTOM, VALUE_UUID_NULL, 0, NULL},
-    {"cinder_encryption_key_deletion_policy", FIELD_CUSTOM, VALUE_WORD, 0,
-     "on_image_deletion|do_not_delete"},
-};
-
-static const struct field *field_find(const char *name)
+static const struct image_field *field_find(const char *name)
 {
-    for (size_t i = 0; i < array_len(fields); i++) {
-        if (strcmp(fields[i].name, name) == 0) {
-            return &fields[i];
+    for (size_t i = 0; i < array_len(special); i++) {
+        if (strcmp(special[i].name, name) == 0) {
+            return &special[i];
         }
     }
-    return NULL;
+    return image_field_find(name);
 }
 
 enum field_class field_class(const char *name)
 {
-    const struct field *f = field_find(name);
+    const struct image_field *f = field_find(name);
     if (f != NULL) {
         return f->class;
     }
@@ -118,20 +67,6 @@ bool field_name_ok(const char *text)
 }
 
 /* --- values --------------------------------------------------------------------------------- */
-
-/* Whether @word is one of "a|b|c". */
-static bool word_in(const char *words, const char *word)
-{
-    size_t size = strlen(word);
-    for (const char *at = words; size > 0 && *at != '\0';) {
-        size_t n = strcspn(at, "|");
-        if (n == size && memcmp(at, word, n) == 0) {
-            return true;
-        }
-        at += n + (at[n] == '|');
-    }
-    return false;
-}
 
 static bool is_text(const json_t *value, size_t max)
 {
@@ -191,13 +126,14 @@ static bool are_locations(const json_t *value)
     return true;
 }
 
-static bool value_ok(const struct field *f, const json_t *value)
+static bool value_ok(const struct image_field *f, const json_t *value)
 {
     int64_t n;
     switch (f->kind) {
     case VALUE_CUSTOM:
         return json_is_string(value) && json_string_length(value) <= IMAGE_PROPERTY_MAX;
     case VALUE_TEXT:
+    case VALUE_TIME:
         return json_is_string(value);
     case VALUE_TEXT_NULL:
         return json_is_null(value) || is_text(value, f->max);
@@ -218,20 +154,20 @@ static bool value_ok(const struct field *f, const json_t *value)
     case VALUE_LOCATIONS:
         return are_locations(value);
     case VALUE_WORD_NULL:
-        return json_is_null(value) ||
-               (json_is_string(value) && word_in(f->words, json_string_value(value)));
+        return json_is_null(value) || image_field_takes_word(f, json_string_value(value));
     case VALUE_WORD:
-        return json_is_string(value) && word_in(f->words, json_string_value(value));
+        return image_field_takes_word(f, json_string_value(value));
     }
     return false;
 }
 
 /* Describes what a field accepts, for a message. "a|b|c" is shown as it is. */
-static const char *wanted(const struct field *f, char out[160])
+static const char *wanted(const struct image_field *f, char out[160])
 {
     static const char *const texts[VALUE_WORD_NULL + 1] = {
         [VALUE_CUSTOM] = "a string of up to 64 KiB",
         [VALUE_TEXT] = "a text",
+        [VALUE_TIME] = "a text",
         [VALUE_UUID] = "a UUID",
         [VALUE_UUID_NULL] = "a UUID or null",
         [VALUE_BOOL] = "true or false",
@@ -253,7 +189,7 @@ static const char *wanted(const struct field *f, char out[160])
 
 enum { GIVEN_MAX = 40 }; /* how many bytes of the value a refusal shows */
 
-static int refuse_value(const struct field *f, const char *name, const json_t *value,
+static int refuse_value(const struct image_field *f, const char *name, const json_t *value,
                         struct err *err)
 {
     char shown[IMAGE_SHORT], given[IMAGE_SHORT], takes[160];
@@ -269,8 +205,8 @@ static int refuse_value(const struct field *f, const char *name, const json_t *v
 
 int field_check(const char *name, const json_t *value, struct err *err)
 {
-    static const struct field custom = {"", FIELD_CUSTOM, VALUE_CUSTOM, 0, NULL};
-    const struct field *f = field_find(name);
+    static const struct image_field custom = {"", .class = FIELD_CUSTOM, .kind = VALUE_CUSTOM};
+    const struct image_field *f = field_find(name);
     if (f == NULL && utf8_length(name) > IMAGE_NAME_MAX) {
         return err_set(err, TSR_EINVAL, "Property names may have up to %d characters.",
                        IMAGE_NAME_MAX);
@@ -281,41 +217,12 @@ int field_check(const char *name, const json_t *value, struct err *err)
     return 0;
 }
 
-static int compare_text(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-static json_t *tags_sorted(const json_t *tags)
-{
-    size_t n = json_array_size(tags);
-    const char **texts = malloc((n + 1) * sizeof(*texts));
-    json_t *out = texts != NULL ? json_array() : NULL;
-    for (size_t i = 0; i < n && out != NULL; i++) {
-        texts[i] = json_string_value(json_array_get(tags, i));
-    }
-    if (out != NULL && n > 1) {
-        qsort(texts, n, sizeof(*texts), compare_text);
-    }
-    for (size_t i = 0; i < n && out != NULL; i++) {
-        if (i > 0 && strcmp(texts[i], texts[i - 1]) == 0) {
-            continue;
-        }
-        if (json_array_append_new(out, json_string(texts[i])) != 0) {
-            json_decref(out);
-            out = NULL;
-        }
-    }
-    free(texts);
-    return out;
-}
-
 json_t *field_value(const char *name, const json_t *value)
 {
-    const struct field *f = field_find(name);
+    const struct image_field *f = field_find(name);
     int64_t n;
     if (f != NULL && f->kind == VALUE_TAGS) {
-        return tags_sorted(value);
+        return image_fields_sorted_tags(value);
     }
     if (f != NULL && f->kind == VALUE_COUNT && whole_number(value, &n)) {
         return json_integer(n);

@@ -1,26 +1,14 @@
-/* What an image may contain: the names of fields, their valid values, and who may set them.
+/* Checks what clients put into an image: its fields (model/image_fields.h) and custom properties.
  * Pure. */
 #ifndef IMAGE_FIELDS_H
 #define IMAGE_FIELDS_H
 
 #include "tessera/image.h"
+#include "tessera/model/image_fields.h"
 
 enum {
-    IMAGE_NAME_MAX = 255,       /* characters: names, tags, keys, owners, members */
     IMAGE_PROPERTY_MAX = 65535, /* bytes of a custom property's value */
     IMAGE_SHORT = 128,
-};
-
-enum field_class {
-    FIELD_CUSTOM,
-    FIELD_ID,
-    FIELD_PLAIN,  /* may be set on create and patch */
-    FIELD_FORMAT, /* may be set only before there is data */
-    FIELD_OWNER,
-    FIELD_HASH, /* read-only on patch, ignored on create */
-    FIELD_READ_ONLY,
-    FIELD_RESERVED,
-    FIELD_LOCATIONS, /* reserved on create; patches have rules of their own */
 };
 
 enum field_class field_class(const char *name);

@@ -36,21 +36,21 @@ static const struct {
     {"id", "a text, eq:TEXT, or in:TEXT,TEXT"},
     {"disk_format", "a text, eq:TEXT, or in:TEXT,TEXT"},
     {"container_format", "a text, eq:TEXT, or in:TEXT,TEXT"},
-    {"size_min", "a whole number"},
-    {"size_max", "a whole number"},
-    {"min_ram_min", "a whole number"},
-    {"min_ram_max", "a whole number"},
-    {"min_disk_min", "a whole number"},
-    {"min_disk_max", "a whole number"},
 };
+
+static int not_allowed(struct err *err, const char *name, const char *value, const char *allowed)
+{
+    char shown[IMAGE_SHORT];
+    return err_set(err, TSR_EINVAL, "Invalid value '%s' of query parameter %s. Allowed: %s",
+                   field_short(value, shown), name, allowed);
+}
 
 static int invalid(struct err *err, const char *name, const char *value)
 {
     char shown[IMAGE_SHORT], shown_value[IMAGE_SHORT];
     for (size_t i = 0; i < array_len(takes); i++) {
         if (is(takes[i].name, name)) {
-            return err_set(err, TSR_EINVAL, "Invalid value '%s' of query parameter %s. Allowed: %s",
-                           field_short(value, shown_value), name, takes[i].allowed);
+            return not_allowed(err, name, value, takes[i].allowed);
         }
     }
     return err_set(err, TSR_EINVAL, "Invalid value '%s' of query parameter %s.",
@@ -213,15 +213,16 @@ static int filter_time(struct query *q, const char *field, const char *value, st
     return filter_number(q, field, compare, us);
 }
 
-static const char *const numbers[] = {"size", "min_ram", "min_disk"};
-
 /* size_min and similar parameters. *found: whether @name is one. */
 static int filter_bound(struct query *q, const char *name, const char *value, bool *found,
                         struct err *err)
 {
-    for (size_t i = 0; i < array_len(numbers); i++) {
-        size_t size = strlen(numbers[i]);
-        const char *suffix = str_starts(name, numbers[i]) ? name + size : "";
+    for (const struct image_field *f = image_fields; f->name != NULL; f++) {
+        if (f->kind != VALUE_COUNT && !is(f->name, "size")) {
+            continue;
+        }
+        size_t size = f->name_size;
+        const char *suffix = str_starts(name, f->name) ? name + size : "";
         bool min = is(suffix, "_min"), exact = suffix == name + size && *suffix == '\0';
         int64_t n;
         if (!min && !exact && !is(suffix, "_max")) {
@@ -231,10 +232,10 @@ static int filter_bound(struct query *q, const char *name, const char *value, bo
         bool whole = str_to_i64(value, INT64_MIN, INT64_MAX, &n) == 0;
         if (exact) {
             q->nothing = q->nothing || !whole;
-            return whole ? filter_number(q, numbers[i], CMP_EQ, n) : 0;
+            return whole ? filter_number(q, f->name, CMP_EQ, n) : 0;
         }
-        return whole ? filter_number(q, numbers[i], min ? CMP_GTE : CMP_LTE, n)
-                     : invalid(err, name, value);
+        return whole ? filter_number(q, f->name, min ? CMP_GTE : CMP_LTE, n)
+                     : not_allowed(err, name, value, "a whole number");
     }
     return 0;
 }
@@ -259,7 +260,7 @@ static int filter(struct query *q, const char *name, const char *value, struct e
 {
     static const char *const words[] = {"name", "status", "id", "disk_format", "container_format"};
     static const char *const exact[] = {"owner", "checksum", "os_hash_value", "os_hash_algo"};
-    static const char *const never[] = {"self", "file", "schema"};
+    const struct image_field *field = image_field_find(name);
     bool found = false;
     int64_t n;
     if (q->filter_count >= QUERY_FILTERS_MAX) {
@@ -287,7 +288,7 @@ static int filter(struct query *q, const char *name, const char *value, struct e
         q->nothing = q->nothing || !whole;
         return whole ? filter_number(q, "virtual_size", CMP_EQ, n) : 0;
     }
-    if (in_list(never, array_len(never), name)) {
+    if (field != NULL && (field->flags & FIELD_LINK) != 0) {
         q->nothing = true;
         return 0;
     }

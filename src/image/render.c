@@ -16,24 +16,6 @@
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
 
-struct word {
-    const char *text;
-    size_t size;
-};
-/* clang-format off */
-#define WORD(text) {(text), sizeof(text) - 1}
-/* clang-format on */
-
-/* These members are shown as they are in the record. */
-static const struct word plain[] = {
-    WORD("id"),           WORD("name"),          WORD("status"),
-    WORD("visibility"),   WORD("protected"),     WORD("os_hidden"),
-    WORD("owner"),        WORD("disk_format"),   WORD("container_format"),
-    WORD("min_disk"),     WORD("min_ram"),       WORD("tags"),
-    WORD("size"),         WORD("virtual_size"),  WORD("checksum"),
-    WORD("os_hash_algo"), WORD("os_hash_value"),
-};
-
 static int set_time(json_t *out, const json_t *record, const char *name)
 {
     char text[TIME_TEXT];
@@ -62,15 +44,13 @@ json_t *image_render(const json_t *record)
      * name. */
     json_t *props = json_obj(record, "props");
     int rv = props != NULL ? json_object_update(out, props) : 0;
-    for (size_t i = 0; i < array_len(plain); i++) {
-        json_t *value = json_object_get(record, plain[i].text);
-        rv |= value != NULL ? json_object_set_nocheck(out, plain[i].text, value)
-                            : json_object_set_new_nocheck(out, plain[i].text, json_null());
+    for (const struct image_field *f = image_fields; f->name != NULL; f++) {
+        if ((f->flags & FIELD_STORED) != 0) {
+            rv |= json_object_set_new_nocheck(out, f->name, image_field_shown(f, record));
+        }
     }
     json_t *locations = json_object_get(record, "locations");
     rv |= locations != NULL ? json_object_set_nocheck(out, "locations", locations) : 0;
-    rv |= set_time(out, record, "created_at");
-    rv |= set_time(out, record, "updated_at");
     rv |= set_links(out, json_str_or(record, "id", ""));
     if (rv != 0) {
         json_decref(out);
@@ -81,17 +61,25 @@ json_t *image_render(const json_t *record)
 
 /* --- from text ------------------------------------------------------------------------------ */
 
-static const struct word times[] = {WORD("created_at"), WORD("updated_at")};
-static const struct word links[] = {WORD("self"), WORD("file"), WORD("schema")};
-
-static bool is_one_of(const struct json_member *m, const struct word *words, size_t count)
+/* The field that @m is, if it has one of @flags; or NULL. */
+static const struct image_field *field_of(const struct json_member *m, unsigned flags)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (json_member_is(m, words[i].text, words[i].size)) {
-            return true;
+    for (const struct image_field *f = image_fields; f->name != NULL; f++) {
+        if (json_member_is(m, f->name, f->name_size)) {
+            return (f->flags & flags) != 0 ? f : NULL;
         }
     }
-    return false;
+    return NULL;
+}
+
+/* How many members of a whole record are shown as they are. */
+static size_t plain_count(void)
+{
+    size_t count = 0;
+    for (const struct image_field *f = image_fields; f->name != NULL; f++) {
+        count += (f->flags & FIELD_STORED) != 0 && f->kind != VALUE_TIME;
+    }
+    return count;
 }
 
 static void member_copy(struct buf *out, const struct json_member *m)
@@ -107,8 +95,7 @@ static void props_copy(struct buf *out, const struct json_member *props, bool st
     struct json_member m;
     size_t at = 0;
     while (json_member_next(props->value, props->value_size, &at, &m)) {
-        if (!is_one_of(&m, plain, array_len(plain)) && !is_one_of(&m, times, array_len(times)) &&
-            !is_one_of(&m, links, array_len(links)) &&
+        if (field_of(&m, FIELD_STORED | FIELD_LINK) == NULL &&
             !(stores && json_member_is(&m, "stores", 6))) {
             member_copy(out, &m);
         }
@@ -153,20 +140,21 @@ int image_render_text(const struct meta_text *record, const char *store, struct 
     (void)buf_reserve(out, record->size + 256);
     (void)buf_append(out, "{", 1);
     while (json_member_next(record->text, record->size, &at, &m)) {
-        if (is_one_of(&m, plain, array_len(plain))) {
+        const struct image_field *field = field_of(&m, FIELD_STORED);
+        if (field != NULL && field->kind != VALUE_TIME) {
             member_copy(out, &m);
             found++;
             if (json_member_is(&m, "id", 2)) {
                 (void)json_member_plain(&m, id, sizeof(id));
             }
             stores = stores || (store != NULL && json_member_is(&m, "status", 6) && holds_data(&m));
-        } else if (is_one_of(&m, times, array_len(times))) {
+        } else if (field != NULL) {
             time_copy(out, &m);
         } else if (json_member_is(&m, "props", 5)) {
             props = m;
         }
     }
-    if (at == SIZE_MAX || found != array_len(plain)) {
+    if (at == SIZE_MAX || found != plain_count()) {
         return TSR_ECORRUPT;
     }
     props_copy(out, &props, stores);

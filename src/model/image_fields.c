@@ -1,5 +1,6 @@
 #include "tessera/model/image_fields.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "tessera/base/str.h"
@@ -158,8 +159,38 @@ json_t *image_field_shown(const struct image_field *field, const json_t *record)
 {
     char text[TIME_TEXT];
     if (field->kind != VALUE_TIME) {
-        return json_incref(json_object_get(record, field->name));
+        json_t *value = json_object_get(record, field->name);
+        return value != NULL ? json_incref(value) : json_null();
     }
     time_format_seconds(json_int(record, field->name, 0), text);
     return json_string_nocheck(text);
+}
+
+static int compare_text(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+json_t *image_fields_sorted_tags(const json_t *tags)
+{
+    size_t n = json_array_size(tags);
+    const char **texts = malloc((n + 1) * sizeof(*texts));
+    json_t *out = texts != NULL ? json_array() : NULL;
+    for (size_t i = 0; i < n && out != NULL; i++) {
+        texts[i] = json_string_value(json_array_get(tags, i));
+    }
+    if (out != NULL && n > 1) {
+        qsort(texts, n, sizeof(*texts), compare_text);
+    }
+    for (size_t i = 0; i < n && out != NULL; i++) {
+        if (i > 0 && strcmp(texts[i], texts[i - 1]) == 0) {
+            continue;
+        }
+        if (json_array_append_new(out, json_string(texts[i])) != 0) {
+            json_decref(out);
+            out = NULL;
+        }
+    }
+    free(texts);
+    return out;
 }

@@ -84,8 +84,11 @@ bool image_field_takes_word(const struct image_field *field, const char *word);
 /* The stored fields of an image that is created at @now_us, before it gets the client's values. A
  * new reference, or NULL when out of memory. */
 json_t *image_fields_new(int64_t now_us);
-/* The value that clients see of a stored @field in @record. A new reference, or NULL if the record
- * lacks it. */
+/* The value that clients see of a stored @field in @record. A new reference, or NULL when out
+ * of memory. */
 json_t *image_field_shown(const struct image_field *field, const json_t *record);
+/* The stored form of a list of texts as tags: sorted, and without duplicates. A new reference, or
+ * NULL when out of memory. */
+json_t *image_fields_sorted_tags(const json_t *tags);
 
 #endif

@@ -1,7 +1,7 @@
 /* GET /v2/schemas/{name}: JSON schemas from which clients build their models. glanceclient does not
  * send properties that are readOnly here. Nova reads the enum of disk_format. Cinder treats
- * properties with "is_base": false as custom ones. The schemas are kept as pieces of text, which
- * each request joins. */
+ * properties with "is_base": false as custom ones. An image's fields are described from their
+ * table. The rest is kept as pieces of text, which each request joins. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
+#include "tessera/model/image_fields.h"
 
 struct property {
     const char *name, *schema;
@@ -16,72 +17,40 @@ struct property {
 
 #define UUID_PATTERN \
     "^([0-9a-fA-F]){8}-([0-9a-fA-F]){4}-([0-9a-fA-F]){4}-([0-9a-fA-F]){4}-([0-9a-fA-F]){12}$"
-#define DISK_FORMATS                                                                             \
-    "[null,\"ami\",\"ari\",\"aki\",\"vhd\",\"vhdx\",\"vmdk\",\"raw\",\"qcow2\",\"vdi\",\"iso\"," \
-    "\"ploop\"]"
-#define CONTAINER_FORMATS \
-    "[null,\"ami\",\"ari\",\"aki\",\"bare\",\"ovf\",\"ova\",\"docker\",\"compressed\"]"
 #define TEXT(description) "{\"type\":\"string\",\"description\":\"" description "\"}"
 #define READ_ONLY(description) \
     "{\"type\":\"string\",\"readOnly\":true,\"description\":\"" description "\"}"
 #define EXTRA(description) \
     "{\"type\":\"string\",\"is_base\":false,\"description\":\"" description "\"}"
 
+/* Each kind of value in the words of JSON Schema. */
+static const struct {
+    const char *type, *rules;
+} value_schemas[] = {
+    [VALUE_CUSTOM] = {"string", ""},
+    [VALUE_TEXT] = {"string", ""},
+    [VALUE_TEXT_NULL] = {"string", ""},
+    [VALUE_TIME] = {"string", ""},
+    [VALUE_UUID] = {"string", "\"pattern\":\"" UUID_PATTERN "\","},
+    [VALUE_UUID_NULL] = {"string", "\"pattern\":\"" UUID_PATTERN "|^nokernel$\","},
+    [VALUE_BOOL] = {"boolean", ""},
+    [VALUE_COUNT] = {"integer", "\"minimum\":0,\"maximum\":2147483647,"},
+    [VALUE_INT_NULL] = {"integer", ""},
+    [VALUE_TAGS] = {"array", "\"items\":{\"type\":\"string\",\"maxLength\":255},"},
+    [VALUE_LOCATIONS] =
+        {"array",
+         "\"items\":{\"type\":\"object\",\"required\":[\"url\",\"metadata\"],"
+         "\"properties\":{\"url\":{\"type\":\"string\",\"maxLength\":255},\"metadata\":{\"type\":"
+         "\"object\"},\"validation_data\":{\"type\":\"object\",\"additionalProperties\":false,"
+         "\"required\":[\"os_hash_algo\",\"os_hash_value\"],\"properties\":{\"checksum\":{\"type\":"
+         "\"string\",\"minLength\":32,\"maxLength\":32},\"os_hash_algo\":{\"type\":\"string\","
+         "\"maxLength\":64},\"os_hash_value\":{\"type\":\"string\",\"maxLength\":128}}}}},"},
+    [VALUE_WORD] = {"string", ""},
+    [VALUE_WORD_NULL] = {"string", ""},
+};
+
+/* The custom properties that clients know. They follow the fields. */
 static const struct property image_properties[] = {
-    {"id", "{\"type\":\"string\",\"pattern\":\"" UUID_PATTERN "\","
-           "\"description\":\"An identifier for the image\"}"},
-    {"name", "{\"type\":[\"null\",\"string\"],\"maxLength\":255,"
-             "\"description\":\"Descriptive name for the image\"}"},
-    {"status",
-     "{\"type\":\"string\",\"readOnly\":true,\"enum\":[\"queued\",\"saving\",\"active\",\"killed\","
-     "\"deleted\",\"uploading\",\"importing\",\"pending_delete\",\"deactivated\"],"
-     "\"description\":\"Status of the image\"}"},
-    {"visibility",
-     "{\"type\":\"string\",\"enum\":[\"community\",\"public\",\"private\",\"shared\"],"
-     "\"description\":\"Scope of image accessibility\"}"},
-    {"protected",
-     "{\"type\":\"boolean\",\"description\":\"If true, image will not be deletable.\"}"},
-    {"os_hidden", "{\"type\":\"boolean\",\"description\":"
-                  "\"If true, image will not appear in default image list response.\"}"},
-    {"checksum", "{\"type\":[\"null\",\"string\"],\"readOnly\":true,\"maxLength\":32,"
-                 "\"description\":\"md5 hash of image contents.\"}"},
-    {"os_hash_algo", "{\"type\":[\"null\",\"string\"],\"readOnly\":true,\"maxLength\":64,"
-                     "\"description\":\"Algorithm to calculate os_hash_value\"}"},
-    {"os_hash_value", "{\"type\":[\"null\",\"string\"],\"readOnly\":true,\"maxLength\":128,"
-                      "\"description\":\"Hexdigest of the image contents\"}"},
-    {"owner", "{\"type\":[\"null\",\"string\"],\"maxLength\":255,"
-              "\"description\":\"Owner of the image\"}"},
-    {"size", "{\"type\":[\"null\",\"integer\"],\"readOnly\":true,"
-             "\"description\":\"Size of image file in bytes\"}"},
-    {"virtual_size", "{\"type\":[\"null\",\"integer\"],\"readOnly\":true,"
-                     "\"description\":\"Virtual size of image in bytes\"}"},
-    {"container_format", "{\"type\":[\"null\",\"string\"],\"enum\":" CONTAINER_FORMATS ","
-                         "\"description\":\"Format of the container\"}"},
-    {"disk_format", "{\"type\":[\"null\",\"string\"],\"enum\":" DISK_FORMATS ","
-                    "\"description\":\"Format of the disk\"}"},
-    {"created_at", READ_ONLY("Date and time of image registration")},
-    {"updated_at", READ_ONLY("Date and time of the last image modification")},
-    {"tags", "{\"type\":\"array\",\"items\":{\"type\":\"string\",\"maxLength\":255},"
-             "\"description\":\"List of strings related to the image\"}"},
-    {"direct_url", READ_ONLY("URL to access the image file kept in external store")},
-    {"min_ram", "{\"type\":\"integer\",\"minimum\":0,\"maximum\":2147483647,"
-                "\"description\":\"Amount of ram (in MB) required to boot image.\"}"},
-    {"min_disk", "{\"type\":\"integer\",\"minimum\":0,\"maximum\":2147483647,"
-                 "\"description\":\"Amount of disk space (in GB) required to boot image.\"}"},
-    {"self", READ_ONLY("An image self url")},
-    {"file", READ_ONLY("An image file url")},
-    {"schema", READ_ONLY("An image schema url")},
-    {"stores", READ_ONLY("Store in which image data resides. Only present when the operator has "
-                         "enabled multiple stores. May be a comma-separated list of store "
-                         "identifiers.")},
-    {"locations",
-     "{\"type\":\"array\",\"items\":{\"type\":\"object\",\"required\":[\"url\",\"metadata\"],"
-     "\"properties\":{\"url\":{\"type\":\"string\",\"maxLength\":255},\"metadata\":{\"type\":"
-     "\"object\"},\"validation_data\":{\"type\":\"object\",\"additionalProperties\":false,"
-     "\"required\":[\"os_hash_algo\",\"os_hash_value\"],\"properties\":{\"checksum\":{\"type\":"
-     "\"string\",\"minLength\":32,\"maxLength\":32},\"os_hash_algo\":{\"type\":\"string\","
-     "\"maxLength\":64},\"os_hash_value\":{\"type\":\"string\",\"maxLength\":128}}}}},"
-     "\"description\":\"A set of URLs to access the image file kept in external store\"}"},
     {"kernel_id", "{\"type\":[\"null\",\"string\"],\"pattern\":\"" UUID_PATTERN "|^nokernel$\","
                   "\"is_base\":false,\"description\":\"ID of image stored in Glance that should be "
                   "used as the kernel when booting an AMI-style image.\"}"},
@@ -172,9 +141,47 @@ static const struct kind {
      "]"},
 };
 
+/* "gpt" depends on a setting, so image_schema adds it. */
+static void add_words(struct buf *b, const struct image_field *f)
+{
+    const char *before = image_field_takes_null(f) ? "\"enum\":[null," : "\"enum\":[";
+    for (const char *at = f->words; *at != '\0';) {
+        size_t size = strcspn(at, "|");
+        if (size != strlen("gpt") || memcmp(at, "gpt", size) != 0) {
+            (void)buf_printf(b, "%s\"%.*s\"", before, (int)size, at);
+            before = ",";
+        }
+        at += size + (at[size] == '|');
+    }
+    (void)buf_append_str(b, "],");
+}
+
+static void add_image_fields(struct buf *b)
+{
+    for (const struct image_field *f = image_fields; f->name != NULL; f++) {
+        (void)buf_printf(b, "\"%s\":{\"type\":", f->name);
+        (void)buf_printf(b, image_field_takes_null(f) ? "[\"null\",\"%s\"]," : "\"%s\",",
+                         value_schemas[f->kind].type);
+        if (f->class == FIELD_READ_ONLY || f->class == FIELD_HASH) {
+            (void)buf_append_str(b, "\"readOnly\":true,");
+        }
+        if (f->max > 0) {
+            (void)buf_printf(b, "\"maxLength\":%u,", f->max);
+        }
+        if (f->words != NULL) {
+            add_words(b, f);
+        }
+        (void)buf_printf(b, "%s\"description\":\"%s\"},", value_schemas[f->kind].rules,
+                         f->description);
+    }
+}
+
 static void add_one(struct buf *b, const struct kind *k)
 {
     (void)buf_printf(b, "{\"name\":\"%s\",\"properties\":{", k->one);
+    if (k->properties == image_properties) {
+        add_image_fields(b);
+    }
     for (size_t i = 0; i < k->property_count; i++) {
         (void)buf_printf(b, "%s\"%s\":", i == 0 ? "" : ",", k->properties[i].name);
         (void)buf_append_str(b, k->properties[i].schema);

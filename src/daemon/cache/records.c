@@ -12,6 +12,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
+#include "tessera/model/image_fields.h"
 
 enum { RECORDS_BYTES_MAX = 2 << 20, TOKEN_HASH = 32 };
 
@@ -110,37 +111,18 @@ void records_note(struct records *records, const struct http_req *req, int statu
 
 static json_t *common_fields(const struct record *record)
 {
-    static const char *const names[] = {"id",
-                                        "name",
-                                        "status",
-                                        "visibility",
-                                        "owner",
-                                        "protected",
-                                        "os_hidden",
-                                        "tags",
-                                        "size",
-                                        "virtual_size",
-                                        "checksum",
-                                        "os_hash_algo",
-                                        "os_hash_value",
-                                        "disk_format",
-                                        "container_format",
-                                        "min_disk",
-                                        "min_ram",
-                                        "created_at",
-                                        "updated_at",
-                                        "self",
-                                        "file",
-                                        "schema",
-                                        "stores",
-                                        "img_signature",
-                                        "img_signature_hash_method",
-                                        "img_signature_key_type",
-                                        "img_signature_certificate_uuid"};
+    static const char *const signature[] = {"img_signature", "img_signature_hash_method",
+                                            "img_signature_key_type",
+                                            "img_signature_certificate_uuid"};
     json_auto_t *all = json_parse(record->body, record->size);
     json_t *common = json_object();
-    for (size_t i = 0; i < array_len(names); i++) {
-        (void)json_object_set(common, names[i], json_object_get(all, names[i]));
+    for (const struct image_field *f = image_fields; f->name != NULL; f++) {
+        if ((f->flags & FIELD_BY_POLICY) == 0) {
+            (void)json_object_set(common, f->name, json_object_get(all, f->name));
+        }
+    }
+    for (size_t i = 0; i < array_len(signature); i++) {
+        (void)json_object_set(common, signature[i], json_object_get(all, signature[i]));
     }
     return common;
 }

@@ -7,13 +7,14 @@
 #include "image/change.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
-#include "tessera/model/image_status.h"
 #include "tessera/base/json.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/directory.h"
 #include "tessera/meta.h"
+#include "tessera/meta/directory.h"
 #include "tessera/meta/soft_delete.h"
+#include "tessera/model/image_fields.h"
+#include "tessera/model/image_status.h"
 
 enum { PAYLOAD_MAX = 128 * 1024 }; /* beside a command of up to 1.5 MiB */
 
@@ -52,10 +53,8 @@ static bool deletes(const json_t *command)
 
 static json_t *created(const json_t *given, int64_t now_us)
 {
-    json_t *image = json_pack("{s:s, s:i, s:i, s:b, s:s, s:[], s:{}, s:I, s:I}", "status",
-                              image_status_name(IMAGE_QUEUED), "min_disk", 0, "min_ram", 0,
-                              "protected", 0, "visibility", "shared", "tags", "props", "created_at",
-                              (json_int_t)now_us, "updated_at", (json_int_t)now_us);
+    json_t *image = image_fields_new(now_us);
+    (void)json_object_set_new(image, "props", json_object());
     (void)json_object_update(image, (json_t *)(uintptr_t)given);
     return image;
 }
@@ -140,19 +139,14 @@ static json_t *time_of(int64_t us)
 
 json_t *notice_payload(const json_t *image, bool deleted, int64_t now_us)
 {
-    static const char *const plain[] = {
-        "id",         "name",  "min_disk",        "min_ram", "protected",
-        "checksum",   "owner", "disk_format",     "size",    "virtual_size",
-        "visibility", "tags",  "container_format"};
     json_t *out = json_object();
-    for (size_t i = 0; i < array_len(plain); i++) {
-        json_t *value = json_object_get(image, plain[i]);
-        (void)json_object_set_new(out, plain[i], value != NULL ? json_incref(value) : json_null());
+    for (const struct image_field *f = image_fields; f->name != NULL; f++) {
+        if ((f->flags & FIELD_NOTIFIED) != 0) {
+            (void)json_object_set_new(out, f->name, image_field_shown(f, image));
+        }
     }
     json_t *props = json_obj(image, "props");
     (void)json_set_str(out, "status", deleted ? "deleted" : json_str_or(image, "status", ""));
-    (void)json_object_set_new(out, "created_at", time_of(json_int(image, "created_at", 0)));
-    (void)json_object_set_new(out, "updated_at", time_of(json_int(image, "updated_at", 0)));
     (void)json_set_bool(out, "is_public",
                         strcmp(json_str_or(image, "visibility", ""), "public") == 0);
     (void)json_object_set_new(out, "properties",

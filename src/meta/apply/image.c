@@ -8,6 +8,7 @@
 #include "meta/usage.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/model/image_fields.h"
 #include "tessera/model/image_status.h"
 
 /* --- storing -------------------------------------------------------------------------------- */
@@ -123,48 +124,6 @@ static int finish(struct apply *a, const json_t *old, json_t *next, bool visible
 
 /* --- fields that clients set ---------------------------------------------------------------- */
 
-enum field_kind {
-    FIELD_TEXT,
-    FIELD_BOOL,
-    FIELD_INT,
-    FIELD_VISIBILITY,
-    FIELD_TAGS,
-    FIELD_LOCATIONS
-};
-
-static const struct field {
-    const char *name;
-    enum field_kind kind;
-} fields[] = {
-    {"name", FIELD_TEXT},
-    {"owner", FIELD_TEXT},
-    {"disk_format", FIELD_TEXT},
-    {"container_format", FIELD_TEXT},
-    {"protected", FIELD_BOOL},
-    {"os_hidden", FIELD_BOOL},
-    {"min_disk", FIELD_INT},
-    {"min_ram", FIELD_INT},
-    {"visibility", FIELD_VISIBILITY},
-    {"tags", FIELD_TAGS},
-    {"locations", FIELD_LOCATIONS},
-};
-
-static const struct field *field_find(const char *name)
-{
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
-        if (strcmp(fields[i].name, name) == 0) {
-            return &fields[i];
-        }
-    }
-    return NULL;
-}
-
-static bool visibility_ok(const char *v)
-{
-    return v != NULL && (strcmp(v, "public") == 0 || strcmp(v, "private") == 0 ||
-                         strcmp(v, "shared") == 0 || strcmp(v, "community") == 0);
-}
-
 static bool tags_ok(const json_t *tags)
 {
     size_t i;
@@ -200,54 +159,26 @@ static bool locations_ok(const json_t *locations)
     return json_array_size(locations) > 0;
 }
 
-static bool field_ok(const struct field *f, const json_t *v)
+static bool field_ok(const struct image_field *f, const json_t *v)
 {
     switch (f->kind) {
-    case FIELD_TEXT:
+    case VALUE_TEXT_NULL:
+    case VALUE_WORD_NULL: /* the proposing host may know more formats than this one */
         return json_is_null(v) || field_text_ok(json_string_value(v), true, 255);
-    case FIELD_BOOL:
+    case VALUE_BOOL:
         return json_is_boolean(v);
-    case FIELD_INT:
+    case VALUE_COUNT:
         return json_is_integer(v) && json_integer_value(v) >= 0 &&
                json_integer_value(v) <= INT32_MAX;
-    case FIELD_VISIBILITY:
-        return visibility_ok(json_string_value(v));
-    case FIELD_TAGS:
+    case VALUE_WORD:
+        return image_field_takes_word(f, json_string_value(v));
+    case VALUE_TAGS:
         return tags_ok(v);
-    case FIELD_LOCATIONS:
+    case VALUE_LOCATIONS:
         return locations_ok(v);
+    default:
+        return false;
     }
-    return false;
-}
-
-static int compare_text(const void *x, const void *y)
-{
-    return strcmp(*(const char *const *)x, *(const char *const *)y);
-}
-
-/* Sorted, and without duplicates. NULL when out of memory. */
-static json_t *tags_sorted(const json_t *tags)
-{
-    size_t n = json_array_size(tags);
-    const char **texts = malloc((n + 1) * sizeof(*texts));
-    json_t *out = texts == NULL ? NULL : json_array();
-    for (size_t i = 0; i < n && out != NULL; i++) {
-        texts[i] = json_string_value(json_array_get(tags, i));
-    }
-    if (out != NULL && n != 0) {
-        qsort(texts, n, sizeof(*texts), compare_text);
-    }
-    for (size_t i = 0; i < n && out != NULL; i++) {
-        if (i > 0 && strcmp(texts[i], texts[i - 1]) == 0) {
-            continue;
-        }
-        if (json_array_append_new(out, json_string(texts[i])) != 0) {
-            json_decref(out);
-            out = NULL;
-        }
-    }
-    free(texts);
-    return out;
 }
 
 /* Sets the fields of @set in @image. */
@@ -257,15 +188,15 @@ static int set_fields(struct apply *a, json_t *image, json_t *set)
     json_t *value;
     json_object_foreach(set, name, value)
     {
-        const struct field *f = field_find(name);
-        if (f == NULL) {
+        const struct image_field *f = image_field_find(name);
+        if (f == NULL || (!image_field_is_settable(f) && f->class != FIELD_LOCATIONS)) {
             return apply_refuse(a, TSR_EINVAL, "Attribute '%s' cannot be set.", name);
         }
         if (!field_ok(f, value)) {
             return apply_refuse(a, TSR_EINVAL, "Invalid value for attribute '%s'.", name);
         }
-        if (f->kind == FIELD_TAGS) {
-            put_value(a, image, name, tags_sorted(value));
+        if (f->kind == VALUE_TAGS) {
+            put_value(a, image, name, image_fields_sorted_tags(value));
         } else {
             put_copy(a, image, name, value);
         }
@@ -296,37 +227,18 @@ static int set_props(struct apply *a, json_t *props, json_t *set)
 
 static json_t *image_new(struct apply *a, const char *id)
 {
-    json_t *image = json_object();
+    json_t *image = image_fields_new(a->now);
     if (image == NULL) {
         a->w.error = TSR_ENOMEM;
         return NULL;
     }
-    /* In the order of the record's text, so that it needs no sorting. */
-    put_str(a, image, "checksum", NULL);
-    put_str(a, image, "container_format", NULL);
-    put_int(a, image, "created_at", a->now);
-    put_str(a, image, "disk_format", NULL);
     put_str(a, image, "id", id);
     put_str(a, image, "manifest", NULL);
-    put_int(a, image, "min_disk", 0);
-    put_int(a, image, "min_ram", 0);
-    put_str(a, image, "name", NULL);
-    put_str(a, image, "os_hash_algo", NULL);
-    put_str(a, image, "os_hash_value", NULL);
-    put_bool(a, image, "os_hidden", false);
-    put_str(a, image, "owner", NULL);
     put_value(a, image, "placement", json_array());
     put_value(a, image, "props", json_object());
-    put_bool(a, image, "protected", false);
     put_value(a, image, "replicas", json_object());
     put_str(a, image, "session", NULL);
-    put_str(a, image, "size", NULL);
-    put_str(a, image, "status", image_status_name(IMAGE_QUEUED));
-    put_value(a, image, "tags", json_array());
-    put_int(a, image, "updated_at", a->now);
     put_int(a, image, "version", 1);
-    put_str(a, image, "virtual_size", NULL);
-    put_str(a, image, "visibility", "shared");
     return image;
 }
 
@@ -497,7 +409,7 @@ static int change_tags(struct apply *a, const json_t *cmd, json_t *image)
         a->w.error = TSR_ENOMEM;
         return TSR_ENOMEM;
     }
-    put_value(a, image, "tags", tags_sorted(tags));
+    put_value(a, image, "tags", image_fields_sorted_tags(tags));
     return 0;
 }
 

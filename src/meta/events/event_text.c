@@ -1,38 +1,24 @@
 #include "tessera/meta/event_text.h"
 
-#include <string.h>
-
 #include "meta/events/events.h"
-#include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/model/image_fields.h"
 
-static const struct {
-    const char *member; /* of the image's record */
-    const char *field;  /* in `changed` */
-    const char *words;
-} fields[] = {
-    {"name", "name", "name"},
-    {"visibility", "visibility", "visibility"},
-    {"owner", "owner", "owner"},
-    {"protected", "protected", "protection"},
-    {"os_hidden", "os_hidden", "whether it is listed"},
-    {"tags", "tags", "tags"},
-    {"props", "properties", "properties"},
-    {"disk_format", "disk_format", "disk format"},
-    {"container_format", "container_format", "container format"},
-    {"min_disk", "min_disk", "disk needed"},
-    {"min_ram", "min_ram", "memory needed"},
-    {"locations", "locations", "locations"},
-};
+static bool differs(const json_t *old, const json_t *next, const char *member)
+{
+    const json_t *was = json_object_get(old, member), *is = json_object_get(next, member);
+    return was != is && !json_equal(was, is);
+}
 
 json_t *event_text_changed(const json_t *old, const json_t *next)
 {
     json_t *changed = json_array();
-    for (size_t i = 0; i < array_len(fields); i++) {
-        const json_t *was = json_object_get(old, fields[i].member);
-        const json_t *is = json_object_get(next, fields[i].member);
-        if (was != is && !json_equal(was, is)) {
-            (void)json_array_append_new(changed, json_string(fields[i].field));
+    for (unsigned place = 1, last = image_fields_last_place(); place <= last; place++) {
+        const struct image_field *field = image_field_at(place);
+        if (field != NULL && differs(old, next, field->name)) {
+            (void)json_array_append_new(changed, json_string(field->name));
+        } else if (place == IMAGE_PROPERTIES_PLACE && differs(old, next, "props")) {
+            (void)json_array_append_new(changed, json_string("properties"));
         }
     }
     return changed;
@@ -45,14 +31,13 @@ static const char *name_of(const json_t *object, char out[NOTE_NAME])
 }
 
 /* A field of a later version is shown by its name. */
-static const char *words_of(const char *field)
+static const char *words_of(const char *name)
 {
-    for (size_t i = 0; field != NULL && i < array_len(fields); i++) {
-        if (strcmp(fields[i].field, field) == 0) {
-            return fields[i].words;
-        }
+    if (name == NULL) {
+        return "?";
     }
-    return field != NULL ? field : "?";
+    const struct image_field *field = image_field_find(name);
+    return field != NULL && field->in_event != NULL ? field->in_event : name;
 }
 
 json_t *event_text_updated(const json_t *object, const json_t *changed)

@@ -275,7 +275,7 @@ def let_send(process, size):
 
 def upload(lab, results, watch):
     """By a client that knows the address alone: in the middle it moves, then its host is killed."""
-    data = lib.Body(5, 130 * lib.MIB)
+    data = lib.Noise(5, 130 * lib.MIB)
     path = os.path.join(lab.dir, "data.raw")
     with open(path, "wb") as f:
         f.writelines(data.pieces())

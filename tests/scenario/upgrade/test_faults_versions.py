@@ -55,7 +55,7 @@ def alone(cluster, results):
     saved = data + ".saved"
     shutil.copytree(data, saved)
     for what, change, reason in (
-            ("a newer format of the store", lambda: newer_store(store), "format 6, this program knows format 5"),
+            ("a newer format of the store", lambda: newer_store(store), "format 7, this program knows format 6"),
             ("a newer command in the log", lambda: append(raft, 1, '{"op":"image.fly"}'), REASON),
             ("a newer version of a command", lambda: append(raft, 1, '{"op":"batch","commands":[],"v":2}'), REASON),
             ("a newer form of an entry", lambda: append(raft, 2, '{"op":"batch","commands":[]}'), REASON),

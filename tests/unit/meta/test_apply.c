@@ -383,7 +383,7 @@ static void a_store_that_is_not_ours_or_newer_is_refused(void **state)
     check_ok(kv_put(kv, txn, db, key, kv_val_of(value, sizeof(value))));
     check_ok(kv_commit(kv, txn));
     check_code(meta_open(kv, &m, &err), TSR_ENOTSUP);
-    check_str(err.msg, "the metadata store has format 6, this program knows format 5");
+    check_str(err.msg, "the metadata store has format 7, this program knows format 6");
 }
 
 static void no_more_outcomes_are_kept_than_may_be(void **state)

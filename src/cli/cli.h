@@ -50,15 +50,6 @@ struct cli {
     int plain; /* so many of them, at the end, are no options: they stood behind "--" */
 };
 
-/* options.c: the options that all commands have; each fills a field of struct cli. */
-struct cli_global {
-    const char *name;
-    const char *value; /* what it takes; NULL: it is a flag, and its field a bool */
-    const char *help;
-    size_t field;
-};
-extern const struct cli_global cli_globals[];
-
 /* call.c: calls. Both print the reason on failure and return an exit code. */
 int cli_connect(struct cli *cli);         /* login where a token is needed */
 int cli_connect_locally(struct cli *cli); /* the same, but it refuses all but the local socket */
@@ -105,18 +96,17 @@ int cli_wait_ready(struct cli *cli);
 /* Prints what the answer to a join or a restore says about hosts' roles, zones and orders. */
 void cli_print_notes(const json_t *answer);
 
-/* options.c: takes the first "--" out of the words. What follows it is never an option. */
-void cli_end_options(struct cli *cli);
-/* Takes the options that every command has out of the words. */
-void cli_take_globals(struct cli *cli);
-/* Take "--name value" or "--name=value" (or a flag) out of the words. */
-const char *cli_option(struct cli *cli, const char *name);
+/* options.c: a command takes each of its options out of the words, so that its operands remain.
+ * tools/check_options compares these calls with the command's declaration. */
 bool cli_flag(struct cli *cli, const char *name);
-/* The first word that @command has no use for (an option that its usage does not name, or any word
- * where it takes none), or NULL. */
-const char *cli_stray(const struct cli *cli, const struct cli_command *command);
-/* Turns "--file FILE NAME", as `openstack image create` takes it, into "FILE --name NAME". */
-void cli_swap_file_and_name(struct cli *cli, const struct cli_command *command);
+/* The value of the first "--name value" or "--name=value", or NULL. */
+const char *cli_option(struct cli *cli, const char *name);
+/* Converts the @value of the option @name; for NULL, *out stays. False: it is no whole number in
+ * that range, and that was printed. */
+bool cli_number(const char *name, const char *value, int64_t min, int64_t max, int64_t *out);
+/* Both return true, after a line that names the options, if the rule is @broken. */
+bool cli_excludes(bool broken, const char *name, const char *other);
+bool cli_needs(bool broken, const char *name, const char *other);
 /* First line of a file, which the caller frees; NULL with the reason printed, also for an empty
  * one. */
 char *cli_first_line(const char *path);

@@ -73,3 +73,28 @@ const struct cli_command *cli_command_find(int count, char *const *words, int *u
     *used_out = used;
     return command_named(meaning);
 }
+
+size_t cli_option_count(const struct cli_command *command)
+{
+    size_t count = 0;
+    while (command->options != NULL && command->options[count].name != NULL) {
+        count++;
+    }
+    return count;
+}
+
+bool cli_option_matches(const struct cli_option *option, const char *word)
+{
+    size_t size = strcspn(word, "=");
+    return strncmp(option->name, word, size) == 0 && option->name[size] == '\0';
+}
+
+const struct cli_option *cli_option_find(const struct cli_command *command, const char *word)
+{
+    for (size_t i = 0, count = cli_option_count(command); i < count; i++) {
+        if (cli_option_matches(&command->options[i], word)) {
+            return &command->options[i];
+        }
+    }
+    return NULL;
+}

@@ -6,37 +6,37 @@
 
 #include "cli/help/commands.h"
 #include "cli/help/help.h"
-#include "cli/help/suggest.h"
+#include "cli/options.h"
 #include "cli/terminal/confirm.h"
 #include "cli/terminal/interrupt.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
 #include "tessera/sys/inherited.h"
 #include "tessera/sys/output.h"
 
-/* Names are UTF-8. Paths may have any bytes, so commands that take one check their names
- * themselves. */
-static const char *no_text(const struct cli *cli, const struct cli_command *c)
+static int check_and_run(struct cli *cli, const struct cli_command *c)
 {
-    bool paths = strstr(c->args, "FILE") != NULL || strstr(c->args, "DIRECTORY") != NULL;
-    for (int i = 0; i < cli->argc && !paths; i++) {
-        if (!utf8_valid(cli->argv[i], strlen(cli->argv[i]))) {
-            return cli->argv[i];
-        }
+    struct syntax syntax = syntax_check(cli, c);
+    if (syntax.fatal.kind != SYNTAX_GOOD) {
+        help_mistake(c, &syntax.tolerated, false);
+        help_mistake(c, &syntax.fatal, false);
+        return CLI_USAGE;
     }
-    return NULL;
-}
-
-static int refuse_stray(const struct cli_command *c, const char *word)
-{
-    char guess[SUGGESTION];
-    (void)fprintf(stderr, "tessera: %s is not understood here", word);
-    if (suggest_option(c, word, guess)) {
-        (void)fprintf(stderr, "; did you mean %s?", guess);
+    if (syntax.not_text != NULL) {
+        (void)fprintf(stderr, "tessera: %s is not UTF-8 text\n", syntax.not_text);
+        return CLI_REFUSED;
     }
-    (void)fputc('\n', stderr);
-    return CLI_USAGE;
+    /* Other programs have options such as -f and -v. Here such a word has always been a name, and
+     * scripts may rely on that, but whoever meant an option must learn what has happened. */
+    if (syntax.like_option != NULL) {
+        (void)fprintf(stderr,
+                      "tessera: warning: %s is no option of this command, so it counts as a name. "
+                      "If you mean that, put -- before it\n",
+                      syntax.like_option);
+    }
+    int rv = c->run(cli);
+    help_mistake(c, &syntax.tolerated, rv != CLI_USAGE);
+    return rv;
 }
 
 /* A stream has no orientation before its first use (C17 7.21.2). */
@@ -47,8 +47,7 @@ static bool has_printed(void)
 
 static int run(struct cli *cli)
 {
-    int words = 0;
-    const struct cli_command *c = cli_command_find(cli->argc, cli->argv, &words);
+    const struct cli_command *c = options_take_command(cli);
     if (c == NULL) {
         if (cli->argc == 0) {
             help_overview(stderr);
@@ -57,17 +56,7 @@ static int run(struct cli *cli)
         }
         return CLI_USAGE;
     }
-    cli->argc -= words;
-    cli->argv += words;
-    if (strcmp(c->name, "image upload") == 0) {
-        cli_swap_file_and_name(cli, c);
-    }
-    const char *stray = cli_stray(cli, c), *odd = no_text(cli, c);
-    if (stray == NULL && odd != NULL) {
-        (void)fprintf(stderr, "tessera: %s is not UTF-8 text\n", odd);
-        return CLI_REFUSED;
-    }
-    int rv = stray != NULL ? refuse_stray(c, stray) : c->run(cli);
+    int rv = check_and_run(cli, c);
     if (rv == CLI_USAGE && !cli->own_codes) {
         help_usage(c);
     }
@@ -80,8 +69,7 @@ static int run(struct cli *cli)
 static int run_cli(int argc, char **argv)
 {
     struct cli cli = {.argc = argc - 1, .argv = argv + 1};
-    cli_end_options(&cli);
-    cli_take_globals(&cli);
+    options_take_globals(&cli);
     cli.json = cli.format != NULL ? strcmp(cli.format, "json") == 0 : cli.json;
     if (cli.version) {
         return help_version(&cli);

@@ -1,32 +1,47 @@
-#include <ctype.h>
+#include "cli/options.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/cli.h"
 #include "cli/user_file.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
 
-const struct cli_global cli_globals[] = {
-    {"--socket", "PATH", "Use this local socket of a host", offsetof(struct cli, socket)},
-    {"--url", "URL", "Use this API address, such as https://192.0.2.1:9292",
+const struct cli_global options_global[] = {
+    {CLI_VALUE("--socket", "PATH", "Use this local socket of a host"),
+     offsetof(struct cli, socket)},
+    {CLI_VALUE("--url", "URL", "Use this API address, such as https://192.0.2.1:9292"),
      offsetof(struct cli, url)},
-    {"--os-cloud", "NAME", "Log in to this cloud of clouds.yaml", offsetof(struct cli, cloud_name)},
-    {"--ca-file", "FILE", "Verify the server with this CA certificate (PEM)",
+    {CLI_VALUE("--os-cloud", "NAME", "Log in to this cloud of clouds.yaml"),
+     offsetof(struct cli, cloud_name)},
+    {CLI_VALUE("--ca-file", "FILE", "Verify the server with this CA certificate (PEM)"),
      offsetof(struct cli, ca_file)},
-    {"--output", "json|table", "Choose the output format (default: table)",
+    {CLI_VALUE("--output", "json|table", "Choose the output format (default: table)"),
      offsetof(struct cli, format)},
-    {"-o", "json|table", "Short for --output", offsetof(struct cli, format)},
-    {"--json", NULL, "Short for --output json", offsetof(struct cli, json)},
-    {"--quiet", NULL, "Print no progress", offsetof(struct cli, quiet)},
-    {"-q", NULL, "Short for --quiet", offsetof(struct cli, quiet)},
-    {"--version", NULL, "Print the version", offsetof(struct cli, version)},
-    {"--help", NULL, "Show the help of a command", offsetof(struct cli, help)},
-    {"-h", NULL, "Short for --help", offsetof(struct cli, help)},
-    {0},
+    {CLI_VALUE("-o", "json|table", "Short for --output"), offsetof(struct cli, format)},
+    {CLI_FLAG("--json", "Short for --output json"), offsetof(struct cli, json)},
+    {CLI_FLAG("--quiet", "Print no progress"), offsetof(struct cli, quiet)},
+    {CLI_FLAG("-q", "Short for --quiet"), offsetof(struct cli, quiet)},
+    {CLI_FLAG("--version", "Print the version"), offsetof(struct cli, version)},
+    {CLI_FLAG("--help", "Show the help of a command"), offsetof(struct cli, help)},
+    {CLI_FLAG("-h", "Short for --help"), offsetof(struct cli, help)},
+    {.field = 0},
 };
+
+const struct cli_global *options_find_global(const char *word)
+{
+    for (const struct cli_global *g = options_global; g->option.name != NULL; g++) {
+        if (cli_option_matches(&g->option, word)) {
+            return g;
+        }
+    }
+    return NULL;
+}
+
+/* --- the options of a command --------------------------------------------------------------- */
 
 static void take(struct cli *cli, int at, int count)
 {
@@ -66,36 +81,57 @@ bool cli_flag(struct cli *cli, const char *name)
     return false;
 }
 
-/* The option that @word begins with, in a usage line: how many words it takes (0, 1), or -1. */
-static int option_words(const char *usage, const char *word)
+bool cli_number(const char *name, const char *value, int64_t min, int64_t max, int64_t *out)
 {
-    size_t len = strcspn(word, "=");
-    for (const char *at = strstr(usage, "--"); at != NULL; at = strstr(at + 2, "--")) {
-        if (strncmp(at, word, len) == 0 && strchr(" ]|", at[len]) != NULL) { /* or the end */
-            return at[len] == ' ' && strchr("[|", at[len + 1]) == NULL && word[len] == '\0';
-        }
+    if (value != NULL && str_to_i64(value, min, max, out) != 0) {
+        (void)fprintf(stderr, "tessera: %s needs a number between %lld and %lld\n", name,
+                      (long long)min, (long long)max);
+        return false;
     }
-    return -1;
+    return true;
+}
+
+bool cli_excludes(bool broken, const char *name, const char *other)
+{
+    if (broken) {
+        (void)fprintf(stderr, "tessera: %s and %s exclude each other\n", name, other);
+    }
+    return broken;
+}
+
+bool cli_needs(bool broken, const char *name, const char *other)
+{
+    if (broken) {
+        (void)fprintf(stderr, "tessera: %s needs %s\n", name, other);
+    }
+    return broken;
+}
+
+/* --- before the command is known ------------------------------------------------------------ */
+
+bool options_value_follows(const struct cli_option *option, const char *word)
+{
+    return option != NULL && option->value != NULL && strchr(word, '=') == NULL;
 }
 
 /* Whether "--" may be the value of that option, as in "--name --". */
 static bool takes_value(const char *word)
 {
-    for (const struct cli_global *g = cli_globals; g->name != NULL; g++) {
-        if (strcmp(g->name, word) == 0) {
-            return g->value != NULL;
-        }
+    const struct cli_global *g = options_find_global(word);
+    if (g != NULL) {
+        return options_value_follows(&g->option, word);
     }
     const struct cli_command *c;
     for (size_t n = 0; (c = cli_command_at(n)) != NULL; n++) {
-        if (strncmp(word, "--", 2) == 0 && word[2] != 0 && option_words(c->args, word) == 1) {
+        if (options_value_follows(cli_option_find(c, word), word)) {
             return true;
         }
     }
     return false;
 }
 
-void cli_end_options(struct cli *cli)
+/* What follows the first "--" is never an option. */
+static void end_options(struct cli *cli)
 {
     for (int i = 0; i < cli->argc; i++) {
         if (strcmp(cli->argv[i], "--") == 0 && (i == 0 || !takes_value(cli->argv[i - 1]))) {
@@ -109,10 +145,10 @@ void cli_end_options(struct cli *cli)
 static void take_global(struct cli *cli, const struct cli_global *g)
 {
     char *field = (char *)cli + g->field;
-    if (g->value == NULL) {
-        *(bool *)field = cli_flag(cli, g->name) || *(bool *)field;
+    if (g->option.value == NULL) {
+        *(bool *)field = cli_flag(cli, g->option.name) || *(bool *)field;
     } else {
-        const char *value = cli_option(cli, g->name);
+        const char *value = cli_option(cli, g->option.name);
         *(const char **)field = value != NULL ? value : *(const char **)field;
     }
 }
@@ -124,7 +160,7 @@ static bool counts_anywhere(const struct cli_global *g)
     static const char *const names[] = {"--version", "--help",    "-h", "--socket",
                                         "--url",     "--ca-file", "-o", "--quiet"};
     for (size_t i = 0; i < array_len(names); i++) {
-        if (strcmp(names[i], g->name) == 0) {
+        if (strcmp(names[i], g->option.name) == 0) {
             return true;
         }
     }
@@ -133,17 +169,14 @@ static bool counts_anywhere(const struct cli_global *g)
 
 static bool take_later_global(struct cli *cli, int at)
 {
-    const char *word = cli->argv[at];
-    size_t len = strcspn(word, "=");
+    const struct cli_global *g = options_find_global(cli->argv[at]);
     int before = cli->argc;
-    for (const struct cli_global *g = cli_globals; g->name != NULL; g++) {
-        if (!counts_anywhere(g) && strncmp(word, g->name, len) == 0 && g->name[len] == '\0') {
-            cli->argv += at; /* an earlier value may look the same */
-            cli->argc -= at;
-            take_global(cli, g);
-            cli->argv -= at;
-            cli->argc += at;
-        }
+    if (g != NULL && !counts_anywhere(g)) {
+        cli->argv += at; /* an earlier value may look the same */
+        cli->argc -= at;
+        take_global(cli, g);
+        cli->argv -= at;
+        cli->argc += at;
     }
     return cli->argc < before;
 }
@@ -163,35 +196,14 @@ static void expand_yes(struct cli *cli, int at)
  */
 static bool has_value(const struct cli_command *c, const char *word)
 {
-    return c != NULL && (option_words(c->args, word) == 1 || strcmp(word, "--file") == 0);
+    return c != NULL &&
+           (options_value_follows(cli_option_find(c, word), word) || strcmp(word, "--file") == 0);
 }
 
-/* Whether a usage line has anything besides options in brackets. */
-static bool takes_words(const char *usage)
+void options_take_globals(struct cli *cli)
 {
-    while (strncmp(usage, "[--", 3) == 0) {
-        usage += strcspn(usage, "]");
-        usage += strspn(usage, "] ");
-    }
-    return *usage != '\0';
-}
-
-/* Other programs have options such as -f and -v. Here such a word has always been a name, and
- * scripts may rely on that, but whoever meant an option must learn what has happened. */
-static void warn_if_like_option(const struct cli_command *c, const char *word)
-{
-    if (c != NULL && takes_words(c->args) && word[0] == '-' && isalpha((unsigned char)word[1]) &&
-        word[2] == '\0') {
-        (void)fprintf(stderr,
-                      "tessera: warning: %s is no option of this command, so it counts as a name. "
-                      "If you mean that, put -- before it\n",
-                      word);
-    }
-}
-
-void cli_take_globals(struct cli *cli)
-{
-    for (const struct cli_global *g = cli_globals; g->name != NULL; g++) {
+    end_options(cli);
+    for (const struct cli_global *g = options_global; g->option.name != NULL; g++) {
         if (counts_anywhere(g)) {
             take_global(cli, g);
         }
@@ -200,26 +212,13 @@ void cli_take_globals(struct cli *cli)
         const struct cli_command *c = cli_command_find(i, cli->argv, &words);
         expand_yes(cli, i);
         if (!take_later_global(cli, i)) {
-            warn_if_like_option(c, cli->argv[i]);
             i += has_value(c, cli->argv[i]) ? 2 : 1;
         }
     }
 }
 
-const char *cli_stray(const struct cli *cli, const struct cli_command *command)
-{
-    for (int i = 0; i < cli->argc; i++) {
-        bool option = i < cli->argc - cli->plain && strncmp(cli->argv[i], "--", 2) == 0;
-        int words = option ? option_words(command->args, cli->argv[i]) : 0;
-        if (words < 0 || (!option && !takes_words(command->args))) {
-            return cli->argv[i];
-        }
-        i += words;
-    }
-    return NULL;
-}
-
-void cli_swap_file_and_name(struct cli *cli, const struct cli_command *command)
+/* Turns "--file FILE NAME", as `openstack image create` takes it, into "FILE --name NAME". */
+static void swap_file_and_name(struct cli *cli, const struct cli_command *command)
 {
     static char option[sizeof("--name=") + 1024]; /* a name that does not fit is too long anyway */
     const char *file = cli->plain == 0 ? cli_option(cli, "--file") : NULL;
@@ -232,11 +231,26 @@ void cli_swap_file_and_name(struct cli *cli, const struct cli_command *command)
             cli->argv[i] = option;
             break;
         }
-        if (option_words(command->args, cli->argv[i]) == 1) {
+        if (options_value_follows(cli_option_find(command, cli->argv[i]), cli->argv[i])) {
             i++;
         }
     }
     cli->argv[cli->argc++] = (char *)(uintptr_t)file; /* cli_option has freed this place */
+}
+
+const struct cli_command *options_take_command(struct cli *cli)
+{
+    int words = 0;
+    const struct cli_command *c = cli_command_find(cli->argc, cli->argv, &words);
+    if (c == NULL) {
+        return NULL;
+    }
+    cli->argc -= words;
+    cli->argv += words;
+    if (strcmp(c->name, "image upload") == 0) {
+        swap_file_and_name(cli, c);
+    }
+    return c;
 }
 
 char *cli_first_line(const char *path)

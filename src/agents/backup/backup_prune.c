@@ -25,9 +25,7 @@ bool backup_prune_options(struct cli *cli, struct backup_prune *prune)
         const char *text = cli_option(cli, options[rule]);
         int least = rule == KEEP_LAST ? 1 : 0;
         int64_t count = 0;
-        if (text != NULL && str_to_i64(text, least, KEEP_MAX, &count) != 0) {
-            (void)fprintf(stderr, "tessera: %s needs a number between %d and %d\n", options[rule],
-                          least, KEEP_MAX);
+        if (!cli_number(options[rule], text, least, KEEP_MAX, &count)) {
             return false;
         }
         prune->retention.keep[rule] = (size_t)count;

@@ -228,8 +228,7 @@ int cmd_backup_create(struct cli *cli)
     if (!backup_prune_options(cli, &c.prune) || !run_report_option(cli, &run) || cli->argc != 1) {
         return CLI_USAGE;
     }
-    if (init && !data) {
-        (void)fputs("tessera: --init needs --data\n", stderr);
+    if (cli_needs(init && !data, "--init", "--data")) {
         return CLI_USAGE;
     }
     const char *target = cli->argv[0];

@@ -382,10 +382,10 @@ int cmd_backup_schedule(struct cli *cli)
 {
     struct change c = {.cli = cli,
                        .off = cli_flag(cli, "--off"),
-                       .with_secrets = cli_flag(cli, secrets_option),
+                       .with_secrets = cli_flag(cli, "--with-secrets"),
                        .without_secrets = cli_flag(cli, "--without-secrets")};
-    if ((c.with_secrets && c.without_secrets) || !take_time(&c) ||
-        !backup_prune_options(cli, &c.prune) || cli->argc > 1) {
+    if (cli_excludes(c.with_secrets && c.without_secrets, "--with-secrets", "--without-secrets") ||
+        !take_time(&c) || !backup_prune_options(cli, &c.prune) || cli->argc > 1) {
         return CLI_USAGE;
     }
     c.dir = cli->argc == 1 ? cli->argv[0] : NULL;
@@ -393,7 +393,8 @@ int cmd_backup_schedule(struct cli *cli)
     for (size_t i = 0; i < array_len(rules); i++) {
         sets = sets || c.prune.given[i];
     }
-    if ((sets && c.off) || (c.dir != NULL && c.dir[0] == '\0')) {
+    if (cli_excludes(sets && c.off, "--off", "a change of the schedule") ||
+        (c.dir != NULL && c.dir[0] == '\0')) {
         return CLI_USAGE;
     }
     if (c.dir != NULL && !utf8_valid(c.dir, strlen(c.dir))) {

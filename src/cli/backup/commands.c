@@ -1,20 +1,17 @@
 #include "cli/backup/commands.h"
 
-#define KEEP_ARGS \
-    "[--keep N] [--keep-daily N] [--keep-weekly N] [--keep-monthly N] [--keep-yearly N]"
-/* clang-format off */
-#define KEEP_OPTIONS                                                                               \
-    {"--keep N", "Keep the newest N backups, and delete those that no option keeps"},              \
-    {"--keep-daily N", "Keep the last backup of N further days"},                                  \
-    {"--keep-weekly N", "Keep the last backup of N further weeks"},                                \
-    {"--keep-monthly N", "Keep the last backup of N further months"},                              \
-    {"--keep-yearly N", "Keep the last backup of N further years"}
-/* clang-format on */
+#define KEEP_OPTIONS                                                                              \
+    CLI_VALUE("--keep", "N", "Keep the newest N backups, and delete those that no option keeps"), \
+        CLI_VALUE("--keep-daily", "N", "Keep the last backup of N further days"),                 \
+        CLI_VALUE("--keep-weekly", "N", "Keep the last backup of N further weeks"),               \
+        CLI_VALUE("--keep-monthly", "N", "Keep the last backup of N further months"),             \
+        CLI_VALUE("--keep-yearly", "N", "Keep the last backup of N further years")
 
 const struct cli_command cli_backup_commands[] = {
     {
         .name = "backup create",
-        .args = "FILE|DIRECTORY [--data [--init]] [--with-secrets] " KEEP_ARGS " [--every TIME]",
+        .operands = "FILE|DIRECTORY",
+        .layout = "FILE|DIRECTORY [--data [--init]]",
         .group = CLI_GROUP_BACKUP,
         .help = "Back up the cluster's metadata, or its images too",
         .details = "A backup is a copy of image records, projects, users and quotas. With "
@@ -24,12 +21,13 @@ const struct cli_command cli_backup_commands[] = {
                    "is created by --init, or without --data if its name ends with a slash or "
                    "--keep is given; its parent must exist.",
         .options = CLI_OPTIONS(
-            {"--data", "Include the image data; this needs a directory"},
-            {"--init", "Prepare a new or empty directory for --data"},
-            {"--with-secrets", "Include passwords and keys; this works only over the local socket"},
+            CLI_FLAG("--data", "Include the image data; this needs a directory"),
+            CLI_FLAG("--init", "Prepare a new or empty directory for --data"),
+            CLI_FLAG("--with-secrets",
+                     "Include passwords and keys; this works only over the local socket"),
             KEEP_OPTIONS,
-            {"--every TIME",
-             "A timer runs this so often, such as 24h; the status warns if it stops"}),
+            CLI_VALUE("--every", "TIME",
+                      "A timer runs this so often, such as 24h; the status warns if it stops")),
         .examples = CLI_EXAMPLES("tessera backup create tessera.backup",
                                  "tessera backup create /srv/backups --data --init",
                                  "tessera backup create /srv/backups --data --keep 14"),
@@ -37,30 +35,32 @@ const struct cli_command cli_backup_commands[] = {
     },
     {
         .name = "backup schedule",
-        .args = "[DIRECTORY] [--at HH:MM] [--keep N] [--keep-daily N] [--keep-weekly N] "
-                "[--keep-monthly N] [--with-secrets|--without-secrets] [--off]",
+        .operands = "[DIRECTORY]",
+        .layout = "[DIRECTORY] * [--with-secrets|--without-secrets] [--off]",
         .group = CLI_GROUP_BACKUP,
         .help = "Set up or show the nightly backup with image data",
         .details = "Run this as root on one host. It prepares the directory, starts the timers of "
                    "the backup and of its weekly verification, and makes the first backup. What "
                    "you do not name stays as it is. Without arguments it shows the schedule.",
         .options = CLI_OPTIONS(
-            {"--at HH:MM", "Begin within half an hour of this local time (default: 03:00)"},
-            {"--keep N", "Keep the newest N backups (default: 14)"},
-            {"--keep-daily N", "Keep the last backup of N further days"},
-            {"--keep-weekly N", "Keep the last backup of N further weeks"},
-            {"--keep-monthly N", "Keep the last backup of N further months"},
-            {"--with-secrets",
-             "Include passwords and keys, so that users and clients work on after a restore"},
-            {"--without-secrets", "Leave them out (default)"},
-            {"--off", "Stop the timers, and keep the backups"}),
+            CLI_VALUE("--at", "HH:MM",
+                      "Begin within half an hour of this local time (default: 03:00)"),
+            CLI_VALUE("--keep", "N", "Keep the newest N backups (default: 14)"),
+            CLI_VALUE("--keep-daily", "N", "Keep the last backup of N further days"),
+            CLI_VALUE("--keep-weekly", "N", "Keep the last backup of N further weeks"),
+            CLI_VALUE("--keep-monthly", "N", "Keep the last backup of N further months"),
+            CLI_FLAG(
+                "--with-secrets",
+                "Include passwords and keys, so that users and clients work on after a restore"),
+            CLI_FLAG("--without-secrets", "Leave them out (default)"),
+            CLI_FLAG("--off", "Stop the timers, and keep the backups")),
         .examples = CLI_EXAMPLES("tessera backup schedule /srv/backups",
                                  "tessera backup schedule --at 22:00 --keep-monthly 12"),
         .run = cmd_backup_schedule,
     },
     {
         .name = "backup show",
-        .args = "FILE|DIRECTORY",
+        .operands = "FILE|DIRECTORY",
         .group = CLI_GROUP_BACKUP,
         .help = "Verify a backup and show what it contains",
         .details = "This needs no cluster. For a directory with image data, it lists the backups "
@@ -70,7 +70,7 @@ const struct cli_command cli_backup_commands[] = {
     },
     {
         .name = "backup images",
-        .args = "FILE|DIRECTORY",
+        .operands = "FILE|DIRECTORY",
         .group = CLI_GROUP_BACKUP,
         .help = "List the images of a backup with their owners",
         .details = "This needs no cluster. Of a directory with image data, it takes the newest "
@@ -80,22 +80,23 @@ const struct cli_command cli_backup_commands[] = {
     },
     {
         .name = "backup verify",
-        .args = "DIRECTORY [--quick] [--every TIME]",
+        .operands = "DIRECTORY",
         .group = CLI_GROUP_BACKUP,
         .help = "Check that backups with image data can be restored",
         .details = "This reads all files, and needs no cluster. It moves damaged chunks aside, so "
                    "that the next backup fetches them again. On a host, a failure also shows in "
                    "the status.",
-        .options =
-            CLI_OPTIONS({"--quick", "Only check that the chunks exist"},
-                        {"--every TIME",
-                         "A timer runs this so often, such as 7d; the status shows the result"}),
+        .options = CLI_OPTIONS(
+            CLI_FLAG("--quick", "Only check that the chunks exist"),
+            CLI_VALUE("--every", "TIME",
+                      "A timer runs this so often, such as 7d; the status shows the result")),
         .examples = CLI_EXAMPLES("tessera backup verify /srv/backups"),
         .run = cmd_backup_verify,
     },
     {
         .name = "backup offsite",
-        .args = "DIRECTORY [--every TIME] [--name NAME] -- COMMAND...",
+        .operands = "DIRECTORY COMMAND...",
+        .layout = "DIRECTORY * -- COMMAND...",
         .group = CLI_GROUP_BACKUP,
         .help = "Run a program that copies the backups to another site",
         .details =
@@ -104,52 +105,53 @@ const struct cli_command cli_backup_commands[] = {
             "directory no longer has (docs/offsite.md). Backups wait until it has ended, and the "
             "status shows the result. It exits with 0 only if the command does.",
         .options = CLI_OPTIONS(
-            {"--every TIME",
-             "A timer runs this so often, such as 24h; the status warns if it stops"},
-            {"--name NAME", "Tell several copies apart in the status; the default is the program"}),
+            CLI_VALUE("--every", "TIME",
+                      "A timer runs this so often, such as 24h; the status warns if it stops"),
+            CLI_VALUE("--name", "NAME",
+                      "Tell several copies apart in the status; the default is the program")),
         .examples =
             CLI_EXAMPLES("tessera backup offsite /srv/backups -- restic backup /srv/backups"),
         .run = cmd_backup_offsite,
     },
     {
         .name = "backup extract",
-        .args = "DIRECTORY IMAGE OUT [--backup FILE]",
+        .operands = "DIRECTORY IMAGE OUT",
         .group = CLI_GROUP_BACKUP,
         .help = "Get one image out of a backup",
         .details = "This needs no cluster. It takes the image with this id or name from the newest "
                    "backup that has it, and writes the directory OUT for `image import`. A name "
                    "that several projects have used needs the id instead.",
-        .options = CLI_OPTIONS({"--backup FILE", "Use this backup of the directory"}),
+        .options = CLI_OPTIONS(CLI_VALUE("--backup", "FILE", "Use this backup of the directory")),
         .examples = CLI_EXAMPLES("tessera backup extract /srv/backups debian-12 debian-12.export"),
         .run = cmd_backup_extract,
     },
     {
         .name = "backup prune",
-        .args = "DIRECTORY " KEEP_ARGS " [--dry-run] [--force]",
+        .operands = "DIRECTORY",
         .group = CLI_GROUP_BACKUP,
         .help = "Delete old backups, and data that no backup needs",
         .details = "Each complete backup does this too. Use it when the disk is full, or to try "
                    "rules. Without a rule it deletes no backup. It needs no cluster.",
-        .options =
-            CLI_OPTIONS(KEEP_OPTIONS, {"--dry-run", "Only show which backups would be deleted"},
-                        {"--force", "Delete all image data if the directory holds no backup"}),
+        .options = CLI_OPTIONS(
+            KEEP_OPTIONS, CLI_FLAG("--dry-run", "Only show which backups would be deleted"),
+            CLI_FLAG("--force", "Delete all image data if the directory holds no backup")),
         .examples = CLI_EXAMPLES("tessera backup prune /srv/backups"),
         .run = cmd_backup_prune,
     },
     {
         .name = "backup fill",
-        .args = "DIRECTORY [--quick]",
+        .operands = "DIRECTORY",
         .group = CLI_GROUP_BACKUP,
         .help = "Give images their lost data back from a backup",
         .details = "This sends the data of each image that has no whole replica on a running host. "
                    "It exits with 0 only if every image can be served afterwards.",
-        .options = CLI_OPTIONS({"--quick", "Do not hash the replicas that are there"}),
+        .options = CLI_OPTIONS(CLI_FLAG("--quick", "Do not hash the replicas that are there")),
         .examples = CLI_EXAMPLES("tessera backup fill /srv/backups"),
         .run = cmd_backup_fill,
     },
     {
         .name = "restore",
-        .args = "FILE|DIRECTORY [--drill] [--no-data] [--yes]",
+        .operands = "FILE|DIRECTORY",
         .group = CLI_GROUP_BACKUP,
         .help = "Restore a cluster from a backup",
         .details = "Run this on a host that is not in a cluster. Of a directory with image data, "
@@ -157,10 +159,10 @@ const struct cli_command cli_backup_commands[] = {
                    "damaged or if it is unclear which is the newest. After an interruption, the "
                    "same command continues.",
         .options = CLI_OPTIONS(
-            {"--drill", "Rehearse the restore without affecting the real cluster, "
-                        "Keystone's catalog, webhooks or the virtual IP"},
-            {"--no-data", "Restore only the metadata, so that more hosts can join first"},
-            {"--yes", "Take the newest backup that can be read without asking"}),
+            CLI_FLAG("--drill", "Rehearse the restore without affecting the real cluster, "
+                                "Keystone's catalog, webhooks or the virtual IP"),
+            CLI_FLAG("--no-data", "Restore only the metadata, so that more hosts can join first"),
+            CLI_FLAG("--yes", "Take the newest backup that can be read without asking")),
         .examples =
             CLI_EXAMPLES("tessera restore /srv/backups", "tessera restore tessera.backup --drill"),
         .run = cmd_restore,

@@ -3,35 +3,37 @@
 const struct cli_command cli_cache_commands[] = {
     {
         .name = "cache list",
-        .args = "[--zone ZONE] [--image IMAGE] [--tag TAG]",
         .group = CLI_GROUP_STORAGE,
         .help = "List the caches on hypervisors, and their troubles",
-        .options = CLI_OPTIONS({"--zone ZONE", "List only the caches in this zone"},
-                               {"--image IMAGE", "List only those that hold this image"},
-                               {"--tag TAG", "List only those that hold an image with this tag"}),
+        .options = CLI_OPTIONS(
+            CLI_VALUE("--zone", "ZONE", "List only the caches in this zone"),
+            CLI_VALUE("--image", "IMAGE", "List only those that hold this image"),
+            CLI_VALUE("--tag", "TAG", "List only those that hold an image with this tag")),
         .examples = CLI_EXAMPLES("tessera cache list", "tessera cache list --image debian-12"),
         .run = cmd_cache_list,
     },
     {
         .name = "cache warm",
-        .args = "[IMAGE] [--tag TAG] [--on CACHES] [--zone ZONE] [--all] [--wait]",
+        .operands = "[IMAGE]",
         .group = CLI_GROUP_STORAGE,
         .help = "Fetch images into caches before a VM needs them",
         .details = "Name an image or a tag, and choose the caches with one of --on, --zone and "
                    "--all. The order stays in force until you cancel it, and caches evict its "
                    "images last. The same command again joins the same order.",
         .options = CLI_OPTIONS(
-            {"--tag TAG", "Warm all public images, and your project's, that have or get this tag"},
-            {"--on CACHES", "Warm these caches, separated by commas"},
-            {"--zone ZONE", "Warm the caches in this zone"}, {"--all", "Warm all caches"},
-            {"--wait", "Wait for the caches, and exit with 1 if one has failed"}),
+            CLI_VALUE("--tag", "TAG",
+                      "Warm all public images, and your project's, that have or get this tag"),
+            CLI_VALUE("--on", "CACHES", "Warm these caches, separated by commas"),
+            CLI_VALUE("--zone", "ZONE", "Warm the caches in this zone"),
+            CLI_FLAG("--all", "Warm all caches"),
+            CLI_FLAG("--wait", "Wait for the caches, and exit with 1 if one has failed")),
         .examples = CLI_EXAMPLES("tessera cache warm debian-12 --zone rack1 --wait",
                                  "tessera cache warm --tag golden --all"),
         .run = cmd_cache_warm,
     },
     {
         .name = "cache orders",
-        .args = "[ORDER]",
+        .operands = "[ORDER]",
         .group = CLI_GROUP_STORAGE,
         .help = "List the orders to warm caches, or show one",
         .examples = CLI_EXAMPLES("tessera cache orders"),
@@ -39,7 +41,7 @@ const struct cli_command cli_cache_commands[] = {
     },
     {
         .name = "cache cancel",
-        .args = "ORDER",
+        .operands = "ORDER",
         .group = CLI_GROUP_STORAGE,
         .help = "Cancel an order to warm caches",
         .details = "The caches keep its images until they need the space.",
@@ -48,7 +50,7 @@ const struct cli_command cli_cache_commands[] = {
     },
     {
         .name = "cache remove",
-        .args = "CACHE",
+        .operands = "CACHE",
         .group = CLI_GROUP_STORAGE,
         .help = "Revoke a cache's access to the cluster",
         .details = "Image hosts refuse its certificate at once, and other caches after their next "

@@ -279,7 +279,7 @@ int cmd_cert_rotate(struct cli *cli)
     bool finish = cli_flag(cli, "--finish"), cancel = cli_flag(cli, "--cancel"),
          yes = cli_flag(cli, "--yes");
     json_auto_t *change = NULL;
-    if (cli->argc != 0 || (finish && cancel)) {
+    if (cli->argc != 0 || cli_excludes(finish && cancel, "--finish", "--cancel")) {
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);

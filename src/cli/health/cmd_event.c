@@ -193,8 +193,7 @@ static int options_read(struct listing *l)
         (void)fprintf(stderr, "tessera: --since takes 30m, 12h, 7d or 2026-01-31T12:00:00Z\n");
         return CLI_USAGE;
     }
-    if (limit != NULL && str_to_i64(limit, 1, 100000, &l->limit) != 0) {
-        (void)fprintf(stderr, "tessera: --limit takes a number from 1 to 100000\n");
+    if (!cli_number("--limit", limit, 1, 100000, &l->limit)) {
         return CLI_USAGE;
     }
     if (about != NULL && strcmp(about, "images") != 0 && strcmp(about, "cluster") != 0) {

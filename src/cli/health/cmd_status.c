@@ -404,7 +404,8 @@ int cmd_status(struct cli *cli)
     json_auto_t *s = NULL;
     const char *timeout = cli_option(cli, "--timeout");
     bool checks = cli_flag(cli, "--check"), waits = cli_flag(cli, "--wait");
-    if (cli->argc != 0 || (checks && waits) || (timeout != NULL && !waits)) {
+    if (cli->argc != 0 || cli_excludes(checks && waits, "--check", "--wait") ||
+        cli_needs(timeout != NULL && !waits, "--timeout", "--wait")) {
         return CLI_USAGE;
     }
     if (checks) {

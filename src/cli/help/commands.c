@@ -3,7 +3,7 @@
 const struct cli_command cli_help_commands[] = {
     {
         .name = "help",
-        .args = "[COMMAND]",
+        .operands = "[COMMAND]",
         .group = CLI_GROUP_HELP,
         .help = "Show a command's options and examples",
         .examples = CLI_EXAMPLES("tessera help image", "tessera help image upload"),
@@ -11,7 +11,6 @@ const struct cli_command cli_help_commands[] = {
     },
     {
         .name = "version",
-        .args = "",
         .group = CLI_GROUP_HELP,
         .help = "Print the version of this program",
         .examples = CLI_EXAMPLES("tessera version"),

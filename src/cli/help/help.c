@@ -4,9 +4,12 @@
 
 #include "cli/help/commands.h"
 #include "cli/help/suggest.h"
+#include "cli/help/usage.h"
+#include "cli/options.h"
 #include "cli/synonyms.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/version.h"
 
 enum { WIDTH = 80, TERM_COLUMN = 2, TEXT_COLUMN = 26 };
@@ -84,8 +87,9 @@ static void print_entry(FILE *out, const char *term, const char *text)
 static void print_usage(FILE *out, const struct cli_command *c)
 {
     static const char lead[] = "usage: tessera ";
-    (void)fprintf(out, "%s%s%s", lead, c->name, c->args[0] != '\0' ? " " : "");
-    print_wrapped(out, c->args, strlen(lead) + strlen(c->name) + 1, strlen(lead));
+    char_auto_t *args = usage_of_command(c);
+    (void)fprintf(out, "%s%s%s", lead, c->name, args[0] != '\0' ? " " : "");
+    print_wrapped(out, args, strlen(lead) + strlen(c->name) + 1, strlen(lead));
 }
 
 static void print_command(FILE *out, const struct cli_command *c)
@@ -95,9 +99,10 @@ static void print_command(FILE *out, const struct cli_command *c)
     if (c->details != NULL) {
         print_paragraph(out, c->details);
     }
-    for (size_t i = 0; c->options != NULL && c->options[i].name != NULL; i++) {
+    for (size_t i = 0; i < cli_option_count(c); i++) {
+        char_auto_t *term = usage_of_option(&c->options[i]);
         (void)fputs(i == 0 ? "\nOptions:\n" : "", out);
-        print_entry(out, c->options[i].name, c->options[i].help);
+        print_entry(out, term, c->options[i].help);
     }
     for (size_t i = 0; c->examples != NULL && c->examples[i] != NULL; i++) {
         (void)fprintf(out, "%s  %s\n", i == 0 ? "\nExamples:\n" : "", c->examples[i]);
@@ -108,6 +113,43 @@ static void print_command(FILE *out, const struct cli_command *c)
 void help_usage(const struct cli_command *command)
 {
     print_usage(stderr, command);
+}
+
+void help_mistake(const struct cli_command *command, const struct syntax_mistake *m, bool warning)
+{
+    const char *lead = warning ? "tessera: warning:" : "tessera:";
+    const struct cli_option *o = m->option;
+    char guess[SUGGESTION];
+    switch (m->kind) {
+    case SYNTAX_GOOD:
+        return;
+    case SYNTAX_UNKNOWN:
+        (void)fprintf(stderr, "%s %s is not understood here", lead, m->word);
+        if (suggest_option(command, m->word, guess)) {
+            (void)fprintf(stderr, "; did you mean %s?", guess);
+        }
+        break;
+    case SYNTAX_NO_VALUE:
+        (void)fprintf(stderr, "%s %s needs a value (%s)", lead, o->name, o->value);
+        break;
+    case SYNTAX_OPTION_AS_VALUE:
+        (void)fprintf(stderr, "%s %s needs a value (%s), but the option %s follows it", lead,
+                      o->name, o->value, m->word);
+        break;
+    case SYNTAX_UNWANTED_VALUE:
+        (void)fprintf(stderr, "%s %s takes no value", lead, o->name);
+        break;
+    case SYNTAX_REPEATED:
+        (void)fprintf(stderr, "%s %s may be given only once", lead, o->name);
+        break;
+    case SYNTAX_ABSENT:
+        (void)fprintf(stderr, "%s this command needs %s %s", lead, o->name, o->value);
+        break;
+    }
+    if (warning && (m->kind == SYNTAX_NO_VALUE || m->kind == SYNTAX_UNWANTED_VALUE)) {
+        (void)fprintf(stderr, ", so %s has counted as a name", m->word);
+    }
+    (void)fputc('\n', stderr);
 }
 
 /* --- lists of commands ---------------------------------------------------------------------- */
@@ -153,10 +195,11 @@ void help_overview(FILE *out)
 {
     print_list(out, 0, NULL);
     (void)fputs("\nGlobal options:\n", out);
-    for (const struct cli_global *g = cli_globals; g->name != NULL; g++) {
+    for (const struct cli_global *g = options_global; g->option.name != NULL; g++) {
         char term[WIDTH];
-        (void)snprintf(term, sizeof(term), "%s %s", g->name, g->value != NULL ? g->value : "");
-        print_entry(out, term, g->help);
+        (void)snprintf(term, sizeof(term), "%s %s", g->option.name,
+                       g->option.value != NULL ? g->option.value : "");
+        print_entry(out, term, g->option.help);
     }
     print_paragraph(out, where);
     print_paragraph(out, codes);
@@ -210,14 +253,16 @@ void help_unknown(int count, char *const *words)
 static json_t *command_json(const struct cli_command *c)
 {
     json_t *options = json_array(), *examples = json_array();
-    for (const struct cli_option_help *o = c->options; o != NULL && o->name != NULL; o++) {
-        (void)json_array_append_new(options,
-                                    json_pack("{s:s,s:s}", "name", o->name, "help", o->help));
+    char_auto_t *args = usage_of_command(c);
+    for (size_t i = 0; i < cli_option_count(c); i++) {
+        char_auto_t *term = usage_of_option(&c->options[i]);
+        (void)json_array_append_new(
+            options, json_pack("{s:s,s:s}", "name", term, "help", c->options[i].help));
     }
     for (const char *const *e = c->examples; e != NULL && *e != NULL; e++) {
         (void)json_array_append_new(examples, json_string(*e));
     }
-    return tsr_need(json_pack("{s:s,s:s,s:s,s:s,s:s?,s:o,s:o}", "name", c->name, "args", c->args,
+    return tsr_need(json_pack("{s:s,s:s,s:s,s:s,s:s?,s:o,s:o}", "name", c->name, "args", args,
                               "group", groups[c->group], "help", c->help, "details", c->details,
                               "options", options, "examples", examples));
 }
@@ -225,9 +270,10 @@ static json_t *command_json(const struct cli_command *c)
 void help_json(void)
 {
     json_t *options = json_array(), *commands = json_array();
-    for (const struct cli_global *g = cli_globals; g->name != NULL; g++) {
-        (void)json_array_append_new(options, json_pack("{s:s,s:s?,s:s}", "name", g->name, "value",
-                                                       g->value, "help", g->help));
+    for (const struct cli_global *g = options_global; g->option.name != NULL; g++) {
+        (void)json_array_append_new(options,
+                                    json_pack("{s:s,s:s?,s:s}", "name", g->option.name, "value",
+                                              g->option.value, "help", g->option.help));
     }
     for (enum cli_group group = CLI_GROUP_IMAGES; group < CLI_GROUPS; group++) {
         const struct cli_command *c;

@@ -2,7 +2,7 @@
 #ifndef CLI_HELP_HELP_H
 #define CLI_HELP_HELP_H
 
-#include "cli/cli.h"
+#include "cli/syntax.h"
 
 /* Lists all commands by group, and the global options. */
 void help_overview(FILE *out);
@@ -14,5 +14,8 @@ void help_json(void);
 /* These two print to standard error: the usage line, and what to type instead of @words. */
 void help_usage(const struct cli_command *command);
 void help_unknown(int count, char *const *words);
+
+/* Prints one line about @m to standard error, or nothing for SYNTAX_GOOD. */
+void help_mistake(const struct cli_command *command, const struct syntax_mistake *m, bool warning);
 
 #endif

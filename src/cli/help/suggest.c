@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "cli/options.h"
 #include "cli/synonyms.h"
 
 enum { WORD_MAX = 32, FAR = 1000 };
@@ -119,12 +120,12 @@ static void consider_option(const char *word, const char *name, size_t *best, ch
 bool suggest_option(const struct cli_command *command, const char *word, char out[SUGGESTION])
 {
     size_t best = FAR;
-    for (const struct cli_option_help *o = command->options; o != NULL && o->name != NULL; o++) {
+    for (const struct cli_option *o = command->options; o != NULL && o->name != NULL; o++) {
         consider_option(word, o->name, &best, out);
     }
-    for (const struct cli_global *g = cli_globals; g->name != NULL; g++) {
-        if (g->name[1] == '-') { /* any letter is close to a short option */
-            consider_option(word, g->name, &best, out);
+    for (const struct cli_global *g = options_global; g->option.name != NULL; g++) {
+        if (g->option.name[1] == '-') { /* any letter is close to a short option */
+            consider_option(word, g->option.name, &best, out);
         }
     }
     return best < FAR && strcmp(word, out) != 0;

@@ -181,8 +181,7 @@ int cmd_ok_to_stop(struct cli *cli)
     const char *zone = cli_option(cli, "--zone");
     json_auto_t *answer = NULL;
     if (cli_option(cli, "--zone") != NULL || cli_flag(cli, "--zone")) {
-        (void)fputs("tessera: --zone takes one zone, and may be given once\n", stderr);
-        return CLI_USAGE;
+        return CLI_USAGE; /* it must not count as the name of a host (syntax.h) */
     }
     if (cli->argc == 0 && zone == NULL) {
         return CLI_USAGE;

@@ -3,7 +3,6 @@
 const struct cli_command cli_host_commands[] = {
     {
         .name = "host list",
-        .args = "",
         .group = CLI_GROUP_HOSTS,
         .help = "List the hosts with their state and free space",
         .examples = CLI_EXAMPLES("tessera host list"),
@@ -11,7 +10,7 @@ const struct cli_command cli_host_commands[] = {
     },
     {
         .name = "host show",
-        .args = "HOST",
+        .operands = "HOST",
         .group = CLI_GROUP_HOSTS,
         .help = "Show a host's state, addresses and disks",
         .details = "HOST is a name, or an ID from the list of hosts.",
@@ -20,55 +19,56 @@ const struct cli_command cli_host_commands[] = {
     },
     {
         .name = "ok-to-stop",
-        .args = "HOST... [--zone ZONE]",
+        .operands = "HOST...",
         .group = CLI_GROUP_HOSTS,
         .help = "Check whether hosts can be stopped safely",
         .details = "The command reports whether the quorum, the virtual IP or any image depends on "
                    "these hosts. It exits with 1 if so.",
-        .options = CLI_OPTIONS({"--zone ZONE", "Check all hosts of this zone"}),
+        .options = CLI_OPTIONS(CLI_VALUE("--zone", "ZONE", "Check all hosts of this zone")),
         .examples = CLI_EXAMPLES("tessera ok-to-stop host2", "tessera ok-to-stop --zone rack1"),
         .run = cmd_ok_to_stop,
     },
     {
         .name = "host maintenance",
-        .args = "HOST on|off [--wait]",
+        .operands = "HOST on|off",
         .group = CLI_GROUP_HOSTS,
         .help = "Begin or end a short planned stop of a host",
         .details = "The cluster does not rebuild the replicas of a host in maintenance elsewhere.",
-        .options = CLI_OPTIONS({"--wait", "Let the transfers at the virtual IP finish first"}),
+        .options =
+            CLI_OPTIONS(CLI_FLAG("--wait", "Let the transfers at the virtual IP finish first")),
         .examples = CLI_EXAMPLES("tessera host maintenance host2 on --wait",
                                  "tessera host maintenance host2 off"),
         .run = cmd_host_maintenance,
     },
     {
         .name = "drain",
-        .args = "HOST [--yes] [--cancel]",
+        .operands = "HOST",
         .group = CLI_GROUP_HOSTS,
         .help = "Move all replicas off a host before you retire it",
         .details = "The command shows the plan, asks, and reports progress until the host may be "
                    "switched off. The drain continues if you interrupt the command.",
-        .options =
-            CLI_OPTIONS({"--yes", "Do not ask for confirmation"},
-                        {"--cancel", "Cancel the drain, so that the host accepts images again"}),
+        .options = CLI_OPTIONS(
+            CLI_FLAG("--yes", "Do not ask for confirmation"),
+            CLI_FLAG("--cancel", "Cancel the drain, so that the host accepts images again")),
         .examples = CLI_EXAMPLES("tessera drain host2"),
         .run = cmd_drain,
     },
     {
         .name = "host remove",
-        .args = "HOST [--force] [--lose-images] [--yes]",
+        .operands = "HOST",
         .group = CLI_GROUP_HOSTS,
         .help = "Remove a host from the cluster permanently",
         .details = "Drain and stop the host first, unless it is dead.",
         .options = CLI_OPTIONS(
-            {"--force", "Remove the host even though it is up"},
-            {"--lose-images", "Remove the host even if it has the only copy of some data"},
-            {"--yes", "Do not ask for confirmation"}),
+            CLI_FLAG("--force", "Remove the host even though it is up"),
+            CLI_FLAG("--lose-images", "Remove the host even if it has the only copy of some data"),
+            CLI_FLAG("--yes", "Do not ask for confirmation")),
         .examples = CLI_EXAMPLES("tessera host remove host2"),
         .run = cmd_host_remove,
     },
     {
         .name = "host role",
-        .args = "HOST image|witness",
+        .operands = "HOST image|witness",
         .group = CLI_GROUP_HOSTS,
         .help = "Make a host an image host or a witness",
         .details = "A witness counts toward the quorum, but stores no images.",
@@ -77,7 +77,7 @@ const struct cli_command cli_host_commands[] = {
     },
     {
         .name = "host rename",
-        .args = "HOST NEW",
+        .operands = "HOST NEW",
         .group = CLI_GROUP_HOSTS,
         .help = "Rename a host",
         .examples = CLI_EXAMPLES("tessera host rename host2 rack1-b"),
@@ -85,7 +85,6 @@ const struct cli_command cli_host_commands[] = {
     },
     {
         .name = "host allow-virtual-ip",
-        .args = "",
         .group = CLI_GROUP_HOSTS,
         .help = "Let this host's service set a virtual IP",
         .details = "Run this as root, on one host after the other. It grants CAP_NET_ADMIN and "
@@ -96,13 +95,13 @@ const struct cli_command cli_host_commands[] = {
     },
     {
         .name = "host reset",
-        .args = "[--config FILE] [--yes]",
         .group = CLI_GROUP_HOSTS,
         .help = "Make this host forget its cluster, but keep its data",
         .details = "Afterwards the host can join the cluster again, or restore a backup.",
-        .options = CLI_OPTIONS(
-            {"--config FILE", "Read this settings file to find a host that is not running"},
-            {"--yes", "Do not ask for confirmation"}),
+        .options =
+            CLI_OPTIONS(CLI_VALUE("--config", "FILE",
+                                  "Read this settings file to find a host that is not running"),
+                        CLI_FLAG("--yes", "Do not ask for confirmation")),
         .examples = CLI_EXAMPLES("tessera host reset"),
         .run = cmd_host_reset,
     },

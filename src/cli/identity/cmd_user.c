@@ -209,7 +209,7 @@ int cmd_user_create(struct cli *cli)
     const char *domain = cli_option(cli, "--domain"), *file = cli_option(cli, "--password-file");
     struct grant g = {.project = cli_option(cli, "--project")};
     g.role = cli_option(cli, "--role");
-    if (cli->argc != 1 || (g.role != NULL && g.project == NULL)) {
+    if (cli->argc != 1 || cli_needs(g.role != NULL && g.project == NULL, "--role", "--project")) {
         return CLI_USAGE;
     }
     char_auto_t *password = directory_password(file);

@@ -104,8 +104,7 @@ static bool take_flags(struct cli *cli, json_t *fields)
         if (!cli_flag(cli, flags[i].flag)) {
             continue;
         }
-        if (json_object_get(fields, flags[i].key) != NULL) {
-            (void)fprintf(stderr, "tessera: %s and %s exclude each other\n", last, flags[i].flag);
+        if (cli_excludes(json_object_get(fields, flags[i].key) != NULL, last, flags[i].flag)) {
             return false;
         }
         last = flags[i].flag;

@@ -48,8 +48,7 @@ bool vendor_sum_take(struct cli *cli, struct vendor_sum *out)
         if (text == NULL) {
             continue;
         }
-        if (out->option != NULL) {
-            (void)fprintf(stderr, "tessera: %s and %s exclude each other\n", out->option, name);
+        if (cli_excludes(out->option != NULL, out->option, name)) {
             return false;
         }
         if (!checksum_parse(text, &sum) || (algo != NULL && strcmp(sum.algo, algo) != 0)) {

@@ -255,8 +255,9 @@ int cmd_migrate_glance(struct cli *cli)
     struct migration m = {.cli = cli, .plan = o.plan, .dry_run = o.plan || o.check};
     struct site_pins pins = {0};
     if (!migration_take_pins(cli, &pins) || o.from == NULL || cli->argc != 0 ||
-        (o.plan && o.check) || (config != NULL && !o.plan) ||
-        (jobs != NULL && str_to_i64(jobs, 1, JOBS_MAX, &o.jobs) != 0)) {
+        cli_excludes(o.plan && o.check, "--plan", "--check") ||
+        cli_needs(config != NULL && !o.plan, "--glance-config", "--plan") ||
+        !cli_number("--jobs", jobs, 1, JOBS_MAX, &o.jobs)) {
         return CLI_USAGE;
     }
     struct err err = {0};

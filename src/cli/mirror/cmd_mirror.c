@@ -307,8 +307,8 @@ static bool take_options(struct cli *cli, struct mirror *mi)
     if (mi->promote && !mi->adopt) {
         return refuse("--promote ends the way back, which needs --adopt");
     }
-    if (jobs != NULL && str_to_i64(jobs, 1, CHUNKS_WORKERS_MAX, &count) != 0) {
-        return refuse("--jobs needs a number from 1 to 8");
+    if (!cli_number("--jobs", jobs, 1, CHUNKS_WORKERS_MAX, &count)) {
+        return false;
     }
     mi->m.jobs = (unsigned)count;
     if (rate != NULL && (str_to_size(rate, &mi->rate) != 0 || mi->rate < RATE_MIN)) {

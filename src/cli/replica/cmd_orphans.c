@@ -376,7 +376,9 @@ int cmd_orphans(struct cli *cli)
 {
     bool recovers = cli_flag(cli, "--recover"), removes = cli_flag(cli, "--remove");
     bool force = cli_flag(cli, "--force"), yes = cli_flag(cli, "--yes");
-    if ((cli->argc != 0 && !recovers) || (recovers && removes) || (force && !removes)) {
+    if ((cli->argc != 0 && !recovers) ||
+        cli_excludes(recovers && removes, "--recover", "--remove") ||
+        cli_needs(force && !removes, "--force", "--remove")) {
         return CLI_USAGE;
     }
     struct survey s = {.cli = cli,

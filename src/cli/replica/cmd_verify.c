@@ -517,7 +517,7 @@ int cmd_image_verify(struct cli *cli)
                        .after = cli_option(cli, "--after"),
                        .size.began_ms = clock_now_ms()};
     bool all = cli_flag(cli, "--all");
-    if (all == (cli->argc > 0) || (v.after != NULL && !all)) {
+    if (all == (cli->argc > 0) || cli_needs(v.after != NULL && !all, "--after", "--all")) {
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);

@@ -3,19 +3,18 @@
 const struct cli_command cli_replica_commands[] = {
     {
         .name = "replica list",
-        .args = "[--host HOST] [--missing]",
         .group = CLI_GROUP_STORAGE,
         .help = "List which hosts hold which images",
         .options = CLI_OPTIONS(
-            {"--host HOST", "Show only the images of this host"},
-            {"--missing",
-             "Show only images that lack a replica, a zone, or a host that serves them"}),
+            CLI_VALUE("--host", "HOST", "Show only the images of this host"),
+            CLI_FLAG("--missing",
+                     "Show only images that lack a replica, a zone, or a host that serves them")),
         .examples = CLI_EXAMPLES("tessera replica list --missing"),
         .run = cmd_replica_list,
     },
     {
         .name = "image locate",
-        .args = "ID|NAME",
+        .operands = "ID|NAME",
         .group = CLI_GROUP_STORAGE,
         .help = "Show which hosts hold an image",
         .examples = CLI_EXAMPLES("tessera image locate debian-13"),
@@ -23,7 +22,7 @@ const struct cli_command cli_replica_commands[] = {
     },
     {
         .name = "image set-replicas",
-        .args = "ID|NAME N|default",
+        .operands = "ID|NAME N|default",
         .group = CLI_GROUP_STORAGE,
         .help = "Set the number of replicas of one image",
         .details = "With the word default, the cluster's setting applies again.",
@@ -33,35 +32,35 @@ const struct cli_command cli_replica_commands[] = {
     },
     {
         .name = "image verify",
-        .args = "ID|NAME... | --all [--quick] [--after ID]",
+        .operands = "ID|NAME...",
+        .layout = "ID|NAME... | --all",
         .group = CLI_GROUP_STORAGE,
         .help = "Verify the replicas of images and repair damage",
         .details = "Every host reads and hashes its replicas of these images.",
-        .options =
-            CLI_OPTIONS({"--all", "Verify all images, including those that can be undeleted"},
-                        {"--quick", "Check only that the data is present, without hashing it"},
-                        {"--after ID", "Resume an interrupted --all after this image"}),
+        .options = CLI_OPTIONS(
+            CLI_FLAG("--all", "Verify all images, including those that can be undeleted"),
+            CLI_FLAG("--quick", "Check only that the data is present, without hashing it"),
+            CLI_VALUE("--after", "ID", "Resume an interrupted --all after this image")),
         .examples =
             CLI_EXAMPLES("tessera image verify debian-13", "tessera image verify --all --quick"),
         .run = cmd_image_verify,
     },
     {
         .name = "rebalance",
-        .args = "[--dry-run] [--yes] [--plan VERSION] [--cancel]",
         .group = CLI_GROUP_STORAGE,
         .help = "Move replicas until the hosts are equally full",
         .details = "The command shows the plan, asks, and reports progress. The rebalance "
                    "continues if you interrupt the command.",
-        .options = CLI_OPTIONS({"--dry-run", "Show the plan, and move nothing"},
-                               {"--yes", "Do not ask for confirmation"},
-                               {"--plan VERSION", "Run exactly the plan that --dry-run showed"},
-                               {"--cancel", "Cancel the running rebalance"}),
+        .options = CLI_OPTIONS(
+            CLI_FLAG("--dry-run", "Show the plan, and move nothing"),
+            CLI_FLAG("--yes", "Do not ask for confirmation"),
+            CLI_VALUE("--plan", "VERSION", "Run exactly the plan that --dry-run showed"),
+            CLI_FLAG("--cancel", "Cancel the running rebalance")),
         .examples = CLI_EXAMPLES("tessera rebalance --dry-run", "tessera rebalance"),
         .run = cmd_rebalance,
     },
     {
         .name = "scrub start",
-        .args = "",
         .group = CLI_GROUP_STORAGE,
         .help = "Start a scrub on all hosts now",
         .details =
@@ -71,7 +70,6 @@ const struct cli_command cli_replica_commands[] = {
     },
     {
         .name = "scrub status",
-        .args = "",
         .group = CLI_GROUP_STORAGE,
         .help = "Show the progress and findings of each host's scrub",
         .examples = CLI_EXAMPLES("tessera scrub status"),
@@ -79,18 +77,21 @@ const struct cli_command cli_replica_commands[] = {
     },
     {
         .name = "orphans",
-        .args = "[--recover] [--remove] [--force] [--yes] [DIGEST...]",
+        .operands = "[DIGEST...]",
+        .layout = "* [DIGEST...]",
         .group = CLI_GROUP_STORAGE,
         .help = "List, recover or delete data that has no image",
         .details = "Hosts keep data that their records do not explain, such as images that were "
                    "uploaded after a restored backup was made. Fragments are chunks and pieces of "
                    "which no image can be made.",
         .options = CLI_OPTIONS(
-            {"--recover", "Create an image from each orphan, or from the data with these digests"},
-            {"--remove", "Move the orphans of all hosts to the trash"},
-            {"--force",
-             "With --remove, include hosts that are down; they delete theirs when they return"},
-            {"--yes", "Do not ask for confirmation"}),
+            CLI_FLAG("--recover",
+                     "Create an image from each orphan, or from the data with these digests"),
+            CLI_FLAG("--remove", "Move the orphans of all hosts to the trash"),
+            CLI_FLAG(
+                "--force",
+                "With --remove, include hosts that are down; they delete theirs when they return"),
+            CLI_FLAG("--yes", "Do not ask for confirmation")),
         .examples = CLI_EXAMPLES("tessera orphans", "tessera orphans --recover"),
         .run = cmd_orphans,
     },

@@ -54,9 +54,6 @@ endif()
 
 tessera_program(tesserad daemon ${TSR_LAYERS})
 tessera_program(tessera cli ${TSR_CLIENT_LAYERS})
-# Transfers and agents use the command's connection and terminal (LENT_BY_CLI in tools/check_layers).
-target_link_libraries(tsr_client PUBLIC tsr_cli)
-set_property(TARGET tsr_cli PROPERTY LINK_INTERFACE_MULTIPLICITY 4)
 
 include(TesseraInstall)
 

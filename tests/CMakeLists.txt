@@ -67,8 +67,12 @@ endforeach()
 target_link_options(unit_replica_test_threads PRIVATE
     "LINKER:--whole-archive,$<TARGET_FILE:tsr_replica>,$<TARGET_FILE:tsr_chunk>,--no-whole-archive")
 
+# These tests of engines also call their commands.
+target_link_libraries(unit_agents_test_backup_prune PRIVATE tsr_cli)
+target_link_libraries(unit_agents_test_volume_sync PRIVATE tsr_cli)
+
 # unit/agents/volume_world.h plays what is outside of `tessera volume`.
-foreach(played http_client_call clouds_find cli_try_checked disk_host_connect disk_host_await_report volume_settings_load
+foreach(played http_client_call clouds_find connection_try_checked cli_connect_socket disk_host_await_report volume_settings_load
         records_prepare fs_read_file fs_write_file unlink geteuid time sleep usleep nanosleep)
     target_link_options(unit_agents_test_volume_sync PRIVATE "LINKER:--wrap=${played}")
 endforeach()

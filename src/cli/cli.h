@@ -10,9 +10,8 @@
 #include "cli/command.h"
 #include "tessera/base/err.h"
 #include "tessera/base/json.h"
-#include "tessera/client/local_socket.h"
-#include "tessera/client/retry.h"
-#include "tessera/sys/http_client.h"
+#include "tessera/client/connection.h"
+#include "tessera/client/format.h"
 
 enum { CLI_IMAGE_ID = 40 }; /* room for an image's id */
 
@@ -21,60 +20,31 @@ enum { CLI_OK = 0, CLI_FAILED = 1, CLI_USAGE = 2, CLI_REFUSED = 3, CLI_UNAVAILAB
 
 /* What was said on the command line, and how to reach a host. */
 struct cli {
-    const char *socket; /* local socket, or NULL: use OS_AUTH_URL */
-    const char *url;    /* --url: a host's API */
-    const char *ca_file;
+    struct connection conn; /* --socket and --ca-file; cli_connect fills in the rest */
+    const char *url;        /* --url: a host's API */
     const char *cloud_name; /* --os-cloud */
     const char *format;     /* -o */
     bool json;              /* -o json */
     bool quiet, help, version;
-    bool own_codes;      /* what the subcommand returns is no CLI_ code */
-    uint64_t timeout_ms; /* of each call; 0: a minute */
-    /* Called about once a second while a call waits; true ends the call. May be NULL. */
-    bool (*look)(void *arg);
-    void *look_arg;
-    /* Keeps the connection of cli_try for a command that polls; NULL: each call has its own. */
-    struct http_client_session *session;
-    char base[512];      /* "https://host:9292", or "http://localhost" over the socket */
-    json_t *cloud;       /* who logs in, and where (clouds.h); NULL over the socket */
-    json_t *login;       /* what the token says: user, project, catalog; may be NULL */
-    char *token;         /* after login; NULL over the socket */
-    bool knows_users;    /* the cluster does: there is no external Keystone */
-    bool told_age;       /* that an answer was old */
-    bool stale, removed; /* what the host said of itself in its last answer */
-    char image_url[512];
-    char image_id[CLI_IMAGE_ID];     /* of cli_take_image */
-    char found_socket[LOCAL_SOCKET]; /* memory for @socket */
-    int argc;                        /* words left for the subcommand */
+    bool own_codes;              /* what the subcommand returns is no CLI_ code */
+    char image_id[CLI_IMAGE_ID]; /* of cli_take_image */
+    int argc;                    /* words left for the subcommand */
     char **argv;
     int plain; /* so many of them, at the end, are no options: they stood behind "--" */
 };
 
-/* call.c: calls. Both print the reason on failure and return an exit code. */
-int cli_connect(struct cli *cli);         /* login where a token is needed */
+/* login/connect.c: these print the reason for a failure, and return an exit code. */
+int cli_connect(struct cli *cli);         /* logs in where a token is needed */
+int cli_connect_image(struct cli *cli);   /* the same, and calls then go to the image endpoint */
 int cli_connect_locally(struct cli *cli); /* the same, but it refuses all but the local socket */
-/* JSON in (may be NULL, reference kept), JSON out (may be NULL; new reference). @path begins with
- * '/'. */
+int cli_connect_socket(struct cli *cli);  /* uses that socket even if the environment has a login */
+
+/* call.c: the exit code for the result of a transfer or an engine, which is 0 or a TSR_ code. */
+int cli_exit_code(int code);
+/* As connection_try_checked, but it prints the reason for a failure, and returns an exit code. */
 int cli_call(struct cli *cli, const char *method, const char *path, const json_t *body,
              json_t **out);
-/* Same without a word printed: returns the HTTP status, or a negative code. A change waits for an
- * election, but a GET does not. */
-int cli_try(struct cli *cli, const char *method, const char *path, const json_t *body,
-            json_t **out);
-/* The same, and it repeats the request as @retry says. */
-int cli_try_with(struct cli *cli, enum retry_policy retry, const char *method, const char *path,
-                 const json_t *body, json_t **out);
-/* The same, and it waits for an election and while the hosts check their replicas. */
-int cli_try_checked(struct cli *cli, const char *method, const char *path, const json_t *body,
-                    json_t **out);
-/* Why nobody answered: after cli_try returned the negative @status with @answer. */
-const char *cli_trouble(const struct cli *cli, int status, const json_t *answer);
-/* Sends or receives data at the URL of @request, once, with the token and the trust of @cli. Prints
- * nothing, and returns as http_client_call. Thread: any. */
-int cli_transfer(const struct cli *cli, const struct http_client_request *request,
-                 struct http_client_reply *reply, struct err *err);
-/* Percent-encoded for a path or query; the caller frees. */
-char *cli_encode(const char *text);
+/* Prints why the service has answered with the HTTP @status, and returns the exit code. */
 int cli_fail(int status, const json_t *answer);
 
 /* images.c: @fn for every image of the cluster that has data, hidden ones too, until one does not
@@ -107,6 +77,9 @@ bool cli_number(const char *name, const char *value, int64_t min, int64_t max, i
 /* Both return true, after a line that names the options, if the rule is @broken. */
 bool cli_excludes(bool broken, const char *name, const char *other);
 bool cli_needs(bool broken, const char *name, const char *other);
+/* cmd_run.c: takes --every. False: it is no interval, and that was printed. */
+struct run_report;
+bool cli_take_interval(struct cli *cli, struct run_report *run);
 /* First line of a file, which the caller frees; NULL with the reason printed, also for an empty
  * one. */
 char *cli_first_line(const char *path);
@@ -117,7 +90,6 @@ struct table *table_new(const char *const *titles, size_t columns);
 void table_row(struct table *t, const char *const *cells);
 void table_print(struct table *t); /* and frees it */
 void print_json(const json_t *value);
-void format_bytes(int64_t bytes, char out[32]);
 
 /* cmd_cert.c: what is being changed about the cluster's authority, in a sentence; nothing for
  * NULL. */

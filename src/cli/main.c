@@ -8,9 +8,10 @@
 #include "cli/help/help.h"
 #include "cli/options.h"
 #include "cli/terminal/confirm.h"
-#include "cli/terminal/interrupt.h"
+#include "cli/terminal/display.h"
 #include "tessera/base/assert.h"
 #include "tessera/client/clouds.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/sys/inherited.h"
 #include "tessera/sys/output.h"
 
@@ -87,10 +88,10 @@ static int run_cli(int argc, char **argv)
         (void)fprintf(stderr, "tessera: --output (-o) takes json or table\n");
         return CLI_USAGE;
     }
+    observer_set(display_observer(&cli));
     int rv = run(&cli);
-    free(cli.token);
-    json_decref(cli.login);
-    json_decref(cli.cloud);
+    observer_set((struct observer){0});
+    connection_free(&cli.conn);
     return rv;
 }
 

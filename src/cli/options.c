@@ -5,20 +5,20 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/user_file.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
+#include "tessera/client/user_file.h"
 
 const struct cli_global options_global[] = {
     {CLI_VALUE("--socket", "PATH", "Use this local socket of a host"),
-     offsetof(struct cli, socket)},
+     offsetof(struct cli, conn.socket)},
     {CLI_VALUE("--url", "URL", "Use this API address, such as https://192.0.2.1:9292"),
      offsetof(struct cli, url)},
     {CLI_VALUE("--os-cloud", "NAME", "Log in to this cloud of clouds.yaml"),
      offsetof(struct cli, cloud_name)},
     {CLI_VALUE("--ca-file", "FILE", "Verify the server with this CA certificate (PEM)"),
-     offsetof(struct cli, ca_file)},
+     offsetof(struct cli, conn.ca_file)},
     {CLI_VALUE("--output", "json|table", "Choose the output format (default: table)"),
      offsetof(struct cli, format)},
     {CLI_VALUE("-o", "json|table", "Short for --output"), offsetof(struct cli, format)},

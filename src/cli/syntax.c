@@ -54,12 +54,10 @@ static int scan_option(struct scan *s, const struct cli_option *option, const ch
 
 /* In `mirror --from a --spool --adopt DIR`, the last word is the value of --spool. Among the
  * commands without operands, released versions allow this to those that have a required option. */
-static bool allows_operand(const struct scan *s)
+static bool allows_operand(const struct cli_command *c)
 {
-    const struct cli_command *c = s->command;
     for (size_t i = 0; i < cli_option_count(c); i++) {
-        if (c->options[i].times == CLI_EXACTLY_ONCE &&
-            s->found.tolerated.kind == SYNTAX_OPTION_AS_VALUE) {
+        if (c->options[i].times == CLI_EXACTLY_ONCE) {
             return true;
         }
     }
@@ -70,7 +68,7 @@ static bool allows_operand(const struct scan *s)
 static void scan_other(struct scan *s, const char *word, const char *next)
 {
     const struct cli_global *global = options_find_global(word);
-    bool is_operand = !str_starts(word, "--") && allows_operand(s);
+    bool is_operand = !str_starts(word, "--") && allows_operand(s->command);
     if (global != NULL) { /* its first correct use has been taken */
         note(is_operand ? &s->found.tolerated : &s->found.fatal,
              judge_option(&global->option, word, next, true), &global->option, word);
@@ -119,7 +117,7 @@ struct syntax syntax_check(const struct cli *cli, const struct cli_command *comm
             at++;
         }
     }
-    if (at < cli->argc && command->operands == NULL) {
+    if (at < cli->argc && !allows_operand(command)) {
         note(&s.found.fatal, SYNTAX_UNKNOWN, NULL, cli->argv[at]);
     }
     for (size_t i = 0; i < count && s.found.fatal.kind == SYNTAX_GOOD; i++) {

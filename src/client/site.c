@@ -13,6 +13,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/login.h"
+#include "tessera/client/observer.h"
 #include "tessera/client/retry.h"
 
 enum { AGAIN_MAX = 5, HEADER_ROOM = SITE_TOKEN + 32 };
@@ -201,9 +202,8 @@ int site_transfer(struct site_link *link, const char *path,
         if (ms < 0) {
             return status;
         }
-        if (ms >= TOLD_MS && isatty(STDERR_FILENO) == 1) {
-            (void)fprintf(stderr,
-                          "\r\033[Ktessera: %s is busy (HTTP %d); waiting for %lld seconds\n",
+        if (ms >= TOLD_MS) {
+            observer_tell(NOTICE_PAUSE, "%s is busy (HTTP %d); waiting for %lld seconds",
                           link->site->name, status, (long long)(ms / 1000));
         }
         http_client_reply_free(reply);

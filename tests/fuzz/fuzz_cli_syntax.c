@@ -41,7 +41,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     take_declared(&cli, c);
-    fuzz_check(cli.argc == 0 || c->operands != NULL);
     for (int i = 0; i < cli.argc - cli.plain; i++) {
         fuzz_check(strncmp(cli.argv[i], "--", 2) != 0);
     }

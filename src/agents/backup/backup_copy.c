@@ -7,12 +7,12 @@
 
 #include "agents/backup/backup_objects.h"
 #include "agents/backup/backup_threads.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/terminal/meter.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/by_manifest.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/meter.h"
 
 enum { RUN_BYTES = 4 * CHUNK_BYTES_MAX, RUN_CHUNKS = 64 };
 
@@ -234,7 +234,7 @@ int backup_copy_run(struct backup_copy *copy, const char *file, struct err *err)
     struct copying c = {.copy = copy, .lock = PTHREAD_MUTEX_INITIALIZER};
     int rv = backup_dir_each_image(copy->dir, file, add_item, &c, err);
     if (rv == 0) {
-        meter_start(&c.meter, "backed up", 0, copy->quiet);
+        meter_start(&c.meter, "backed up", 0);
         backup_threads_run(work, &c);
         meter_end(&c.meter);
     }

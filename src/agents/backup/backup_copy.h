@@ -9,7 +9,6 @@
 struct backup_copy {
     const struct backup_dir *dir;
     struct site *site;
-    bool quiet;
     const struct id_set *present; /* these chunks are neither looked for nor copied */
     /* The rest adds up over several runs. */
     json_t *reasons; /* an object of the caller: why an image could not be read, by its id */

@@ -15,6 +15,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/observer.h"
 #include "tessera/model/backup_file.h"
 
 enum { FORMAT_VERSION = 1, FORMAT_MAX = 65536 };
@@ -193,7 +194,7 @@ static int take_lock(struct backup_dir *dir, bool alone)
     if (!part_is_taken(errno)) {
         return errno;
     }
-    (void)fprintf(stderr, "tessera: waiting for another program, which holds %s\n", path);
+    observer_problem("waiting for another program, which holds %s", path);
     return flock(dir->lock, how) == 0 ? 0 : errno;
 }
 

@@ -8,8 +8,8 @@
 
 #include <time.h>
 
-#include "cli/user_file.h"
 #include "tessera/base/id.h"
+#include "tessera/client/user_file.h"
 
 struct backup_dir {
     char path[USER_FILE_ROOM - 320];

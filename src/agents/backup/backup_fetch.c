@@ -11,6 +11,7 @@
 #include "agents/backup/backup_order.h"
 #include "client/transfer/transfer.h"
 #include "tessera/base/need.h"
+#include "tessera/client/observer.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/expiry.h"
 
@@ -96,14 +97,14 @@ static bool finish_part(struct backup_fetch *c, int fd, const json_t *earlier, i
         rv = name_by_date(c, began_us, &err);
     }
     if (rv != 0 && rv != TSR_ENOTSUP) {
-        (void)fprintf(stderr, "tessera: %s was not written: %s\n", c->to.path, err.msg);
+        observer_problem("%s was not written: %s", c->to.path, err.msg);
     }
     return rv == 0 || rv == TSR_ENOTSUP;
 }
 
 int backup_fetch(struct backup_fetch *c, int fd)
 {
-    struct cli *cli = c->cli;
+    struct connection *conn = c->conn;
     char url[700];
     json_auto_t *earlier = NULL;
     int64_t began_us = clock_system_us();
@@ -112,19 +113,21 @@ int backup_fetch(struct backup_fetch *c, int fd)
     if (c->folder != NULL) {
         (void)backup_order_list(c->folder, &earlier, &(struct err){0});
     }
-    (void)snprintf(url, sizeof(url), "%s/v1/backup%s", cli->base,
+    (void)snprintf(url, sizeof(url), "%s/v1/backup%s", conn->base,
                    c->secrets ? "?secrets=true" : "");
-    cli->told_age = true; /* the warning about a stale backup says more */
-    int rv = cli_receive(cli, url, fd, c->to.path, &c->bytes);
-    c->stale = cli->stale;
-    if (rv != CLI_OK) {
+    conn->told_age = true; /* the warning about a stale backup says more */
+    int rv = transfer_receive(conn, url, fd, c->to.path, &c->bytes);
+    c->stale = conn->stale;
+    if (rv == TSR_ECANCELED) {
+        observer_problem("interrupted, and nothing was kept");
+    }
+    if (rv != 0) {
         return rv;
     }
-    if (cli->removed) { /* an older host sends a backup all the same */
-        (void)fputs("tessera: this host was removed from the cluster, so what it knows is out of "
-                    "date: make the backup on another host\n",
-                    stderr);
-        return CLI_UNAVAILABLE;
+    if (conn->removed) { /* an older host sends a backup all the same */
+        observer_problem("this host was removed from the cluster, so what it knows is out of date: "
+                         "make the backup on another host");
+        return TSR_EUNAVAILABLE;
     }
-    return c->to.direct || finish_part(c, fd, earlier, began_us) ? CLI_OK : CLI_FAILED;
+    return c->to.direct || finish_part(c, fd, earlier, began_us) ? 0 : TSR_EIO;
 }

@@ -2,11 +2,11 @@
 #ifndef AGENTS_BACKUP_BACKUP_FETCH_H
 #define AGENTS_BACKUP_BACKUP_FETCH_H
 
-#include "cli/cli.h"
-#include "cli/user_file.h"
+#include "tessera/client/connection.h"
+#include "tessera/client/user_file.h"
 
 struct backup_fetch {
-    struct cli *cli;
+    struct connection *conn;
     struct output to;
     bool secrets;
     const char *folder; /* the directory of backups that it goes into, or NULL */
@@ -19,7 +19,7 @@ struct backup_fetch {
 
 /* Writes it to @fd, which output_open returned for c->to, syncs it and reads it back. In a
  * folder, it follows the backups that are there (backup_order.h), and c->to gets another name if
- * this machine's clock is wrong. Prints the reason for a failure, and returns an exit code. */
+ * this machine's clock is wrong. Returns 0, or a code whose cause the observer was told. */
 int backup_fetch(struct backup_fetch *c, int fd);
 
 #endif

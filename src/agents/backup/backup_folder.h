@@ -2,7 +2,7 @@
 #ifndef AGENTS_BACKUP_BACKUP_FOLDER_H
 #define AGENTS_BACKUP_BACKUP_FOLDER_H
 
-#include "cli/user_file.h"
+#include "tessera/client/user_file.h"
 
 /* Reserves DIR/tessera-TIME.backup by making its part. */
 void backup_folder_reserve(const char *dir, char path_out[USER_FILE_ROOM]);

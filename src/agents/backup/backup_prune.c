@@ -13,26 +13,8 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/client/observer.h"
 #include "tessera/model/backup_file.h"
-
-enum { KEEP_MAX = 10000 };
-
-bool backup_prune_options(struct cli *cli, struct backup_prune *prune)
-{
-    static const char *const options[KEEP_RULES] = {"--keep", "--keep-daily", "--keep-weekly",
-                                                    "--keep-monthly", "--keep-yearly"};
-    for (enum retention_rule rule = 0; rule < KEEP_RULES; rule++) {
-        const char *text = cli_option(cli, options[rule]);
-        int least = rule == KEEP_LAST ? 1 : 0;
-        int64_t count = 0;
-        if (!cli_number(options[rule], text, least, KEEP_MAX, &count)) {
-            return false;
-        }
-        prune->retention.keep[rule] = (size_t)count;
-        prune->given[rule] = text != NULL;
-    }
-    return true;
-}
 
 /* --- the backups of this history ------------------------------------------------------------ */
 
@@ -68,8 +50,8 @@ static bool rotates(const struct history *h, const json_t *facts, const json_t *
         return false;
     }
     if (!json_bool(facts, "whole", false)) {
-        (void)fprintf(stderr, "tessera: warning: %s is kept, and does not count: %s\n", path,
-                      json_str_or(facts, "error", ""));
+        observer_problem("warning: %s is kept, and does not count: %s", path,
+                         json_str_or(facts, "error", ""));
         return false;
     }
     return backup_facts_same_history(facts, newest);
@@ -196,8 +178,7 @@ static void spare(struct backup_prune *prune, struct backup *b, size_t images)
                    "most of the library was deleted, so its last backup, %.60s, is kept. Delete "
                    "that file if you do not need them, or rename it to keep it",
                    b->name);
-    (void)fprintf(stderr, "tessera: warning: newer backups lack %zu images: %s\n", images,
-                  prune->advice);
+    observer_problem("warning: newer backups lack %zu images: %s", images, prune->advice);
 }
 
 void backup_prune_report(const struct backup_prune *prune, struct run_report *run)
@@ -242,8 +223,7 @@ static bool prune_history(struct backup_prune *prune, struct history *h)
         struct err err = {0};
         int rv = b->state.kept ? 0 : delete_or_spare(prune, h, b, &err);
         if (rv != 0 && rv != TSR_ENOENT) { /* otherwise another host's command prunes, too */
-            (void)fprintf(stderr, "tessera: %s/%s cannot be deleted: %s\n", h->dir, b->name,
-                          err.msg);
+            observer_problem("%s/%s cannot be deleted: %s", h->dir, b->name, err.msg);
             done = false;
         }
     }
@@ -252,7 +232,7 @@ static bool prune_history(struct backup_prune *prune, struct history *h)
 
 static bool give_up(const char *dir, const char *why)
 {
-    (void)fprintf(stderr, "tessera: no old backup in %s was deleted: %s\n", dir, why);
+    observer_problem("no old backup in %s was deleted: %s", dir, why);
     return false;
 }
 

@@ -4,7 +4,7 @@
 
 #include "agents/backup/backup_survey.h"
 #include "agents/backup/retention.h"
-#include "cli/health/run_report.h"
+#include "tessera/client/run_report.h"
 
 struct backup_prune {
     struct retention retention;
@@ -16,16 +16,13 @@ struct backup_prune {
     char advice[256];
 };
 
-/* Takes --keep and its relatives out of the words. False: one is wrong, and that was printed. */
-bool backup_prune_options(struct cli *cli, struct backup_prune *prune);
-
 /* Applies the rules to @newest, a durable backup in @dir, and to those before it. Only what the
  * files contain decides: a backup can be deleted only if it is whole, of the same cluster and
  * history, and followed by a complete one (backup_order.h). It stays, with a warning, if no kept
  * backup has most of its images. A stale @newest deletes nothing.
  *
  * @survey is NULL unless the directory has image data. False: something could not be read or
- * deleted, and the reason was printed. */
+ * deleted, and the observer was told why. */
 bool backup_prune_run(struct backup_prune *prune, const char *dir, const char *newest,
                       struct backup_survey *survey);
 /* Tells the status of the backups that were kept beyond the rules. */

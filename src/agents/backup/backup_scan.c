@@ -6,6 +6,7 @@
 #include "agents/backup/backup_threads.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/client/observer.h"
 
 struct scanner {
     struct backup_scan *scan;
@@ -53,8 +54,7 @@ static int check_object(void *arg, enum backup_kind kind, const struct chunk_id 
     if (rv != 0) {
         s->left_bad += !moved;
         s->left_unnoted += !moved && !noted;
-        (void)fprintf(stderr, "tessera: %s%s\n", err.msg,
-                      moved ? ", and was moved to the folder `damaged`" : "");
+        observer_problem("%s%s", err.msg, moved ? ", and was moved to the folder `damaged`" : "");
         if (map_put(&s->bad, id, sizeof(*id), s) != 0) {
             tsr_out_of_memory();
         }
@@ -83,11 +83,11 @@ static void scan_folders(void *arg)
     }
 }
 
-void backup_scan_run(struct backup_scan *s, bool quiet)
+void backup_scan_run(struct backup_scan *s)
 {
     (void)pthread_mutex_init(&s->lock, NULL);
     s->knows_unreadable = backup_objects_list_unreadable(s->dir, &s->unreadable) == 0;
-    meter_start(&s->meter, "checked", 0, quiet);
+    meter_start(&s->meter, "checked", 0);
     backup_threads_run(scan_folders, s);
     meter_end(&s->meter);
     (void)pthread_mutex_destroy(&s->lock);

@@ -7,8 +7,8 @@
 #include <pthread.h>
 
 #include "agents/backup/backup_objects.h"
-#include "cli/terminal/meter.h"
 #include "tessera/base/map.h"
+#include "tessera/client/meter.h"
 
 /* It begins as zeros, except for the first four. */
 struct backup_scan {
@@ -29,7 +29,7 @@ struct backup_scan {
     unsigned next; /* folder */
     struct meter meter;
 };
-void backup_scan_run(struct backup_scan *s, bool quiet);
+void backup_scan_run(struct backup_scan *s);
 void backup_scan_free(struct backup_scan *s);
 
 #endif

@@ -7,6 +7,7 @@
 #include "agents/backup/backup_order.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
+#include "tessera/client/observer.h"
 #include "tessera/sys/fs.h"
 
 /* --- what is lacking ------------------------------------------------------------------------ */
@@ -114,21 +115,19 @@ bool backup_survey_judge(struct backup_survey *s, json_t *backup)
     return complete;
 }
 
-void backup_survey_print(const char *file, const json_t *lacking)
+void backup_survey_tell(const char *file, const json_t *lacking)
 {
     enum { SHOWN = 10 };
     char name[200], why[2 * ERR_MSG_SIZE];
     size_t count = json_array_size(lacking);
     for (size_t i = 0; i < count && i < SHOWN; i++) {
         const json_t *image = json_array_get(lacking, i);
-        (void)fprintf(stderr, "tessera: %s lacks data of image %s \"%s\": %s\n", file,
-                      json_str_or(image, "id", ""),
-                      quote_log(json_str_or(image, "name", ""), name, sizeof(name)),
-                      quote_log(json_str_or(image, "error", ""), why, sizeof(why)));
+        observer_problem("%s lacks data of image %s \"%s\": %s", file, json_str_or(image, "id", ""),
+                         quote_log(json_str_or(image, "name", ""), name, sizeof(name)),
+                         quote_log(json_str_or(image, "error", ""), why, sizeof(why)));
     }
     if (count > SHOWN) {
-        (void)fprintf(stderr, "tessera: %s lacks data of %zu more; `-o json` lists all\n", file,
-                      count - SHOWN);
+        observer_problem("%s lacks data of %zu more; `-o json` lists all", file, count - SHOWN);
     }
 }
 

@@ -23,8 +23,8 @@ void backup_survey_free(struct backup_survey *s);
  * is not all there. */
 int backup_survey_lacking(struct backup_survey *s, const char *file, json_t **lacking_out,
                           struct err *err);
-/* Prints the first of those. */
-void backup_survey_print(const char *file, const json_t *lacking);
+/* Tells the observer the first of those. */
+void backup_survey_tell(const char *file, const json_t *lacking);
 bool backup_survey_is_complete(struct backup_survey *s, const char *file);
 /* Adds `lacking` and `complete` to an element of backup_order_list, and returns the latter. */
 bool backup_survey_judge(struct backup_survey *s, json_t *backup);

@@ -2,18 +2,18 @@
  * confirms all that the earlier ones have sent, also if a host has died meanwhile. */
 #include "agents/backup/fill.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "agents/backup/fill_send.h"
-#include "cli/login/connect.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/terminal/progress.h"
-#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
-#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/observer.h"
 #include "tessera/client/retry.h"
+#include "tessera/model/image_status.h"
+#include "tessera/model/reason.h"
 #include "tessera/model/warning_codes.h"
 
 enum { ROUNDS = 5, PAUSE_MS = 2000 };
@@ -21,7 +21,6 @@ enum { LOOK_MS = 100, STATUS_WAIT_MS = 30000 };
 enum { PASSED_ON_MS = 1000 }; /* a report reaches the leader, and from there the other hosts */
 
 struct fill {
-    struct cli *cli;
     const struct backup_dir *dir;
     struct site_link link;
     bool quick;
@@ -45,7 +44,7 @@ struct fill {
 static void show(void *arg, int64_t done)
 {
     struct fill *f = arg;
-    progress_show(f->cli, &f->progress, f->images_left, f->bytes_left - done);
+    observer_work_left(&f->progress, f->images_left, f->bytes_left - done);
 }
 
 /* --- what the hosts have -------------------------------------------------------------------- */
@@ -296,14 +295,13 @@ static void await_status(struct fill *f)
         }
         retry_pause(LOOK_MS);
     }
-    (void)fputs("tessera: warning: every image has a whole replica, but the status does not "
-                "confirm that yet\n",
-                stderr);
+    observer_problem(
+        "warning: every image has a whole replica, but the status does not confirm that yet");
 }
 
 /* --- the result ----------------------------------------------------------------------------- */
 
-static json_t *make_result(const struct fill *f)
+static struct fill_result make_result(const struct fill *f)
 {
     const char *manifest;
     json_t *size;
@@ -312,83 +310,35 @@ static json_t *make_result(const struct fill *f)
     {
         bytes += json_integer_value(size);
     }
-    return tsr_need(json_pack("{s:I,s:I,s:O}", "images", (json_int_t)f->with_data, "bytes", bytes,
-                              "unserved", f->unserved));
+    return (struct fill_result){.images = f->with_data,
+                                .deleted = f->deleted,
+                                .bytes = bytes,
+                                .unserved = json_incref(f->unserved),
+                                .no_room = f->no_room,
+                                .lacks_data = f->lacks_data};
 }
 
-static void print_result(const struct fill *f, const json_t *result)
+int fill_run(struct site *cluster, const struct backup_dir *dir, bool quick,
+             struct fill_result *out, struct err *err)
 {
-    char name[256], images[COUNT_TEXT], size[32];
-    size_t unserved = json_array_size(f->unserved), all = (size_t)f->with_data;
-    (void)fflush(stdout);
-    for (size_t i = 0; i < unserved; i++) {
-        const json_t *image = json_array_get(f->unserved, i);
-        (void)fprintf(stderr, "tessera: image %s (%s) cannot be served: %s\n",
-                      json_str(image, "id"),
-                      quote_log(json_str_or(image, "name", ""), name, sizeof(name)),
-                      json_str(image, "cause"));
-    }
-    if (unserved > 0 && f->lacks_data) {
-        (void)fprintf(stderr,
-                      "tessera: no other backup in this directory has that data, because they "
-                      "share their files. "
-                      "`tessera backup verify %s` moves damaged files aside, and shows which "
-                      "backups are complete without those images. "
-                      "Then copy the missing files back from another site (docs/offsite.md), and "
-                      "run this command again. "
-                      "To go back to an older backup instead, see docs/restore.md\n",
-                      f->dir->path);
-    }
-    if (unserved > 0 && f->no_room) {
-        (void)fputs("tessera: add a disk or let more hosts join, and run this command again\n",
-                    stderr);
-    }
-    if (!f->cli->json && !f->cli->quiet) {
-        format_bytes(json_int(result, "bytes", 0), size);
-        (void)printf("%s came from the backup, and %zu of %s can be served.\n", size,
-                     all - unserved, str_count(images, (int64_t)all, "image"));
-        if (f->deleted > 0) {
-            (void)printf("That count includes %s, which can be undeleted.\n",
-                         str_count(images, f->deleted, "deleted image"));
-        }
-    }
-}
-
-static int fill_and_tell(struct fill *f, json_t **result_out)
-{
-    int rv = run_rounds(f);
-    progress_end(f->cli, &f->progress);
-    if (rv != 0) {
-        (void)fprintf(stderr, "tessera: %s\ntessera: run the same command again to continue\n",
-                      f->err.msg);
-        return rv == TSR_EUNAUTHORIZED || rv == TSR_EFORBIDDEN ? CLI_REFUSED : CLI_UNAVAILABLE;
-    }
-    if (json_array_size(f->unserved) == 0) {
-        await_status(f);
-    }
-    *result_out = make_result(f);
-    print_result(f, *result_out);
-    return json_array_size(f->unserved) == 0 ? CLI_OK : CLI_FAILED;
-}
-
-int fill_run(struct cli *cli, const struct backup_dir *dir, bool quick, json_t **result_out)
-{
-    struct site site;
-    struct fill f = {.cli = cli, .dir = dir, .quick = quick, .too_large = INT64_MAX};
-    *result_out = NULL;
-    if (connect_site(&site, cli, &f.err) != 0) {
-        (void)fprintf(stderr, "tessera: %s\n", f.err.msg);
-        return CLI_REFUSED;
-    }
+    struct fill f = {.dir = dir, .quick = quick, .too_large = INT64_MAX};
     json_auto_t *hashed = json_object(), *hopeless = json_object(), *filled = json_object();
     json_auto_t *unserved = json_array();
-    f.link = site_link_new(&site);
+    f.link = site_link_new(cluster);
     f.hashed = hashed;
     f.hopeless = hopeless;
     f.filled = filled;
     f.unserved = unserved;
-    interrupt_say("Run the same command again to continue.");
-    int rv = fill_and_tell(&f, result_out);
+    int rv = run_rounds(&f);
+    observer_work_end(&f.progress);
+    if (rv == 0 && json_array_size(f.unserved) == 0) {
+        await_status(&f);
+    }
+    if (rv == 0) {
+        *out = make_result(&f);
+    } else {
+        (void)err_set(err, rv, "%s", f.err.msg);
+    }
     json_decref(f.images);
     site_link_free(&f.link);
     return rv;

@@ -4,12 +4,22 @@
 #define AGENTS_BACKUP_FILL_H
 
 #include "agents/backup/backup_dir.h"
-#include "cli/cli.h"
+#include "tessera/client.h"
 
-/* Call it after cli_connect. It prints its progress and the images that cannot be served. CLI_OK:
- * each image had a whole replica on a running host after the last one was sent. @quick: replicas
- * that were there before are not hashed. *result_out: {images, bytes, unserved: [{id, name,
- * cause}]}, or NULL if the cluster stopped answering. */
-int fill_run(struct cli *cli, const struct backup_dir *dir, bool quick, json_t **result_out);
+struct fill_result {
+    int64_t images;  /* all that have data */
+    int64_t deleted; /* those of them that can only be undeleted */
+    int64_t bytes;   /* came from the backup */
+    /* [{id, name, cause}], a new reference. Each other image had a whole replica on a running host
+     * after the last one was sent. */
+    json_t *unserved;
+    bool no_room;    /* an image did not fit */
+    bool lacks_data; /* the directory lacks data of an image */
+};
+
+/* @quick: replicas that were there before are not hashed. It fails, and leaves *out alone, only if
+ * the cluster cannot be asked. */
+int fill_run(struct site *cluster, const struct backup_dir *dir, bool quick,
+             struct fill_result *out, struct err *err);
 
 #endif

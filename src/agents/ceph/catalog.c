@@ -1,5 +1,6 @@
 #include "agents/ceph/catalog.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 
@@ -7,19 +8,20 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/client/connection.h"
 #include "tessera/model/warning_codes.h"
 
 enum { PATH = 1024 };
 
-static int call(struct cli *cli, const char *method, const char *path, const json_t *body,
+static int call(struct connection *conn, const char *method, const char *path, const json_t *body,
                 json_t **out, struct err *err)
 {
     json_auto_t *answer = NULL;
-    int status = cli_try(cli, method, path, body, &answer);
+    int status = connection_try(conn, method, path, body, &answer);
     if (status < 0 || status >= 300) {
         bool late = strcmp(method, "GET") != 0 && (status == 404 || status == 409);
         return err_set(err, late ? TSR_ECONFLICT : TSR_EUNAVAILABLE, "%s",
-                       cli_trouble(cli, status, answer));
+                       connection_trouble(conn, status, answer));
     }
     if (out == NULL) {
         return 0;
@@ -32,10 +34,10 @@ static int call(struct cli *cli, const char *method, const char *path, const jso
     return 0;
 }
 
-int ceph_catalog_ask(struct cli *cli, struct ceph_catalog *c, struct err *err)
+int ceph_catalog_ask(struct connection *conn, struct ceph_catalog *c, struct err *err)
 {
-    int rv = call(cli, "GET", "/v1/ceph", NULL, &c->service, err);
-    if (rv == 0 && cli->stale) {
+    int rv = call(conn, "GET", "/v1/ceph", NULL, &c->service, err);
+    if (rv == 0 && conn->stale) {
         return err_set(err, TSR_EUNAVAILABLE, "this host has no quorum");
     }
     return rv;
@@ -47,20 +49,20 @@ bool ceph_catalog_is_current(const struct ceph_catalog *c)
 }
 
 /* An old page could lack the entry that keeps a temporary name from being removed. */
-static int read_all(struct cli *cli, const char *what, json_t *by_id, struct err *err)
+static int read_all(struct connection *conn, const char *what, json_t *by_id, struct err *err)
 {
     json_auto_t *page = NULL;
     do {
         char path[PATH];
-        char_auto_t *marker = cli_encode(json_str_or(page, "next", ""));
+        char_auto_t *marker = connection_encode(json_str_or(page, "next", ""));
         (void)snprintf(path, sizeof(path), "/v1/ceph/%s%s%s", what, page != NULL ? "?marker=" : "",
                        marker);
-        int rv = call(cli, "GET", path, NULL, &page, err);
+        int rv = call(conn, "GET", path, NULL, &page, err);
         if (rv != 0) {
             return rv;
         }
         const json_t *list = json_arr(page, what);
-        if (cli->stale || list == NULL) {
+        if (conn->stale || list == NULL) {
             return err_set(err, TSR_EUNAVAILABLE, "this host has no current list of %s", what);
         }
         for (size_t i = 0; i < json_array_size(list); i++) {
@@ -73,7 +75,7 @@ static int read_all(struct cli *cli, const char *what, json_t *by_id, struct err
     return 0;
 }
 
-int ceph_catalog_read(struct cli *cli, struct ceph_catalog *c, struct err *err)
+int ceph_catalog_read(struct connection *conn, struct ceph_catalog *c, struct err *err)
 {
     json_decref(c->images);
     json_decref(c->entries);
@@ -81,11 +83,11 @@ int ceph_catalog_read(struct cli *cli, struct ceph_catalog *c, struct err *err)
     c->images = tsr_need(json_object());
     c->entries = tsr_need(json_object());
     c->read_at = NULL;
-    int rv = read_all(cli, "entries", c->entries, err);
+    int rv = read_all(conn, "entries", c->entries, err);
     if (rv != 0) {
         return rv;
     }
-    rv = read_all(cli, "images", c->images, err);
+    rv = read_all(conn, "images", c->images, err);
     c->read_at = rv == 0 ? json_incref(c->service) : NULL;
     return rv;
 }
@@ -113,33 +115,34 @@ void ceph_catalog_free(struct ceph_catalog *c)
     json_decref(c->read_at);
 }
 
-int ceph_catalog_put(struct cli *cli, const char *id, json_t **entry, json_t *fields,
+int ceph_catalog_put(struct connection *conn, const char *id, json_t **entry, json_t *fields,
                      struct err *err)
 {
     char path[PATH];
     json_auto_t *body = tsr_need(fields);
     (void)json_set_int(body, "version", json_int(*entry, "version", 0));
     (void)snprintf(path, sizeof(path), "/v1/ceph/entries/%s", id);
-    return call(cli, "PUT", path, body, entry, err);
+    return call(conn, "PUT", path, body, entry, err);
 }
 
-int ceph_catalog_delete(struct cli *cli, const char *id, const json_t *entry, struct err *err)
+int ceph_catalog_delete(struct connection *conn, const char *id, const json_t *entry,
+                        struct err *err)
 {
     char path[PATH];
     (void)snprintf(path, sizeof(path), "/v1/ceph/entries/%s?version=%lld", id,
                    (long long)json_int(entry, "version", 0));
-    return call(cli, "DELETE", path, NULL, NULL, err);
+    return call(conn, "DELETE", path, NULL, NULL, err);
 }
 
-int ceph_catalog_check_not_split(struct cli *cli, struct err *err)
+int ceph_catalog_check_not_split(struct connection *conn, struct err *err)
 {
     json_auto_t *status = NULL;
-    int rv = call(cli, "GET", "/v1/status", NULL, &status, err);
+    int rv = call(conn, "GET", "/v1/status", NULL, &status, err);
     if (rv != 0) {
         return rv;
     }
     const json_t *warnings = json_arr(status, "warnings");
-    if (cli->stale || warnings == NULL) {
+    if (conn->stale || warnings == NULL) {
         return err_set(err, TSR_EUNAVAILABLE, "this host has no current status");
     }
     for (size_t i = 0; i < json_array_size(warnings); i++) {
@@ -160,18 +163,4 @@ void ceph_catalog_temporary(const struct ceph_catalog *c, char *out, size_t size
     tsr_assert(getrandom(random, sizeof(random), 0) == sizeof(random));
     hex_encode(random, sizeof(random), hex);
     (void)snprintf(out, size, "%s%s", json_str_or(c->service, "temp_prefix", ""), hex);
-}
-
-int ceph_catalog_open(struct cli *cli, struct ceph_catalog *c)
-{
-    int rv = cli_connect(cli);
-    if (rv != CLI_OK) {
-        return rv;
-    }
-    rv = cli_call(cli, "GET", "/v1/ceph", NULL, &c->service);
-    if (rv == CLI_OK && json_str(c->service, "pool") == NULL) {
-        (void)fputs("tessera: this host does not have the setting ceph_pool\n", stderr);
-        return CLI_REFUSED;
-    }
-    return rv;
 }

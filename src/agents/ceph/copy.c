@@ -2,10 +2,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/login/connect.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -114,17 +114,17 @@ static int pipe_error(const struct pipe *p, struct err *err)
 /* --- the daemon ----------------------------------------------------------------------------- */
 
 /* Returns 0 for a good answer. */
-static int transfer(struct cli *cli, const char *id, struct http_client_request *req,
+static int transfer(struct connection *conn, const char *id, struct http_client_request *req,
                     struct pipe *p, struct err *err)
 {
     char url[URL];
     struct http_client_reply reply = {0};
     struct err why = {0};
-    (void)snprintf(url, sizeof(url), "%s/v2/images/%.64s/file", cli->base, id);
+    (void)snprintf(url, sizeof(url), "%s/v2/images/%.64s/file", conn->base, id);
     req->url = url;
     req->stop = is_canceled;
     req->arg = p;
-    int rv = cli_transfer(cli, req, &reply, &why), status = reply.status;
+    int rv = connection_transfer(conn, req, &reply, &why), status = reply.status;
     json_auto_t *answer = reply.body.size > 0 ? json_parse(reply.body.data, reply.body.size) : NULL;
     const char *message = json_str_or(json_obj(answer, "error"), "message", "it was refused");
     const char *what = p->imports ? "download" : "upload";
@@ -156,14 +156,14 @@ static int give(void *arg, const void *data, size_t size)
 }
 
 /* rbd is not killed after a failed download, because Ceph would then keep its image busy. */
-static int import(struct cli *cli, struct pipe *p, const char *id, struct checksum_state *sum,
-                  struct err *err)
+static int import(struct connection *conn, struct pipe *p, const char *id,
+                  struct checksum_state *sum, struct err *err)
 {
     struct http_client_request req = {0};
     req.write_body = give;
-    req.stall_timeout_ms = CLI_CALL_MS + p->rbd->timeout_ms;
+    req.stall_timeout_ms = CONNECTION_CALL_MS + p->rbd->timeout_ms;
     p->sink = tsr_need(sink_open(p->fd, SINK_STREAM, sum));
-    int rv = transfer(cli, id, &req, p, err);
+    int rv = transfer(conn, id, &req, p, err);
     pipe_waits(p, true);
     int error = sink_close(p->sink);
     if (pipe_close(p) != 0) {
@@ -178,8 +178,8 @@ static int import(struct cli *cli, struct pipe *p, const char *id, struct checks
     return rv;
 }
 
-int ceph_copy_in(struct cli *cli, const struct ceph_rbd *r, const json_t *image, const char *name,
-                 struct err *err)
+int ceph_copy_in(struct connection *conn, const struct ceph_rbd *r, const json_t *image,
+                 const char *name, struct err *err)
 {
     struct pipe p = {.rbd = r, .name = name, .imports = true};
     struct checksum_state sum;
@@ -191,7 +191,7 @@ int ceph_copy_in(struct cli *cli, const struct ceph_rbd *r, const json_t *image,
         rv = pipe_open(&p, err);
     }
     if (rv == 0) {
-        rv = import(cli, &p, json_str_or(image, "id", ""), &sum, err);
+        rv = import(conn, &p, json_str_or(image, "id", ""), &sum, err);
     }
     checksum_free(&sum);
     return rv;
@@ -234,7 +234,7 @@ static long take(void *arg, void *out, size_t size)
     return p->rv != 0 ? p->rv : n;
 }
 
-static int upload(struct cli *cli, struct pipe *p, struct err *err)
+static int upload(struct connection *conn, struct pipe *p, struct err *err)
 {
     static const char *const headers[] = {"X-Tessera-Ceph: read-back"};
     struct http_client_request req = {0};
@@ -245,11 +245,12 @@ static int upload(struct cli *cli, struct pipe *p, struct err *err)
     req.read_body = take;
     req.read_size = p->left;
     req.stall_timeout_ms = ANSWER_MS;
-    return transfer(cli, p->name, &req, p, err);
+    return transfer(conn, p->name, &req, p, err);
 }
 
-/* Without @cli, the data is only hashed. */
-static int export(struct cli *cli, struct pipe *p, char hash_out[CEPH_HASH], struct err *err)
+/* Without @conn, the data is only hashed. */
+static int export(struct connection *conn, struct pipe *p, char hash_out[CEPH_HASH],
+                  struct err *err)
 {
     char_auto_t *piece = tsr_need(malloc(PIPE_BYTES));
     uint8_t sum[DIGEST_MAX];
@@ -258,7 +259,7 @@ static int export(struct cli *cli, struct pipe *p, char hash_out[CEPH_HASH], str
         return rv;
     }
     p->digest = tsr_need(digest_new(DIGEST_SHA512));
-    rv = cli != NULL ? upload(cli, p, err) : 0;
+    rv = conn != NULL ? upload(conn, p, err) : 0;
     while (rv == 0 && take(p, piece, PIPE_BYTES) > 0) {
     }
     digest_final(p->digest, sum);
@@ -278,9 +279,9 @@ int ceph_copy_hash(const struct ceph_rbd *r, const char *name, int64_t size,
     return ceph_copy_back(NULL, r, name, size, hash_out, err);
 }
 
-int ceph_copy_back(struct cli *cli, const struct ceph_rbd *r, const char *name, int64_t size,
-                   char hash_out[CEPH_HASH], struct err *err)
+int ceph_copy_back(struct connection *conn, const struct ceph_rbd *r, const char *name,
+                   int64_t size, char hash_out[CEPH_HASH], struct err *err)
 {
     struct pipe p = {.rbd = r, .name = name, .left = size};
-    return export(cli, &p, hash_out, err);
+    return export(conn, &p, hash_out, err);
 }

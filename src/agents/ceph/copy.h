@@ -5,19 +5,20 @@
 
 #include "agents/ceph/rbd.h"
 #include "tessera/base/digest.h"
+#include "tessera/client/connection.h"
 
 enum { CEPH_HASH = 2 * DIGEST_MAX + 1 };
 
 /* Downloads @image into the new RBD image @name. 0: rbd has got all data, which had the image's
  * size and hash, and has ended well. */
-int ceph_copy_in(struct cli *cli, const struct ceph_rbd *r, const json_t *image, const char *name,
-                 struct err *err);
+int ceph_copy_in(struct connection *conn, const struct ceph_rbd *r, const json_t *image,
+                 const char *name, struct err *err);
 /* The SHA-512 of the snapshot of @name, which must have @size bytes. */
 int ceph_copy_hash(const struct ceph_rbd *r, const char *name, int64_t size,
                    char hash_out[CEPH_HASH], struct err *err);
 /* The same, and it uploads the data to the image with the id @name. TSR_EUNPROCESSABLE: the daemon
  * refuses this data. TSR_ECONFLICT: the image takes none now. */
-int ceph_copy_back(struct cli *cli, const struct ceph_rbd *r, const char *name, int64_t size,
-                   char hash_out[CEPH_HASH], struct err *err);
+int ceph_copy_back(struct connection *conn, const struct ceph_rbd *r, const char *name,
+                   int64_t size, char hash_out[CEPH_HASH], struct err *err);
 
 #endif

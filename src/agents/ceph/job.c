@@ -44,7 +44,7 @@ static json_t *for_this_setting(const struct ceph_job *j, json_t *fields)
 
 static int put(struct ceph_job *j, json_t *fields)
 {
-    return ceph_catalog_put(&j->cli, j->name, &j->entry, for_this_setting(j, fields), &j->err);
+    return ceph_catalog_put(&j->conn, j->name, &j->entry, for_this_setting(j, fields), &j->err);
 }
 
 static int put_ready(struct ceph_job *j, const char *rbd_id, const char *hash)
@@ -155,7 +155,7 @@ static int finish(struct ceph_job *j)
 
 static int write_copy(struct ceph_job *j, struct ceph_info *info)
 {
-    int rv = ceph_copy_in(&j->cli, &j->rbd, j->image, j->temp, &j->err);
+    int rv = ceph_copy_in(&j->conn, &j->rbd, j->image, j->temp, &j->err);
     if (rv != 0) {
         return rv;
     }
@@ -277,7 +277,7 @@ static int check(struct ceph_job *j)
  * copies in a former pool. */
 static int leave_former_pool(struct ceph_job *j, const struct ceph_info *info)
 {
-    if (info != NULL && ceph_catalog_check_not_split(&j->cli, NULL) == 0) {
+    if (info != NULL && ceph_catalog_check_not_split(&j->conn, NULL) == 0) {
         (void)ceph_rbd_remove(&j->rbd, j->name, info, NULL);
     }
     return put(j, json_pack("{s:s}", "state", "writing"));
@@ -315,7 +315,7 @@ static int read_back(struct ceph_job *j)
     if (json_str(j->image, "sha512") != NULL) {
         rv = compare(j, &info, hash);
     } else {
-        rv = ceph_copy_back(&j->cli, &j->rbd, j->name, info.size, hash, &j->err);
+        rv = ceph_copy_back(&j->conn, &j->rbd, j->name, info.size, hash, &j->err);
         j->lasting = rv == TSR_EUNPROCESSABLE;
     }
     if (rv == TSR_EFORBIDDEN && info.data_pool[0] != '\0') {
@@ -354,7 +354,7 @@ static int remove_copy(struct ceph_job *j)
 {
     tsr_assert(strcmp(json_str_or(j->entry, "image", ""), "deleted") == 0);
     tsr_assert(!ceph_plan_is_unproven(j->entry));
-    int rv = ceph_catalog_check_not_split(&j->cli, &j->err);
+    int rv = ceph_catalog_check_not_split(&j->conn, &j->err);
     if (rv != 0) {
         j->lasting = rv == TSR_EAGAIN;
         return rv;
@@ -366,7 +366,7 @@ static int remove_copy(struct ceph_job *j)
     rv = remove_name(j, j->name);
     if (rv == TSR_EEXIST) {
         j->action = CEPH_FORGET;
-        return ceph_catalog_delete(&j->cli, j->name, j->entry, &j->err);
+        return ceph_catalog_delete(&j->conn, j->name, j->entry, &j->err);
     }
     return rv == TSR_ECONFLICT && !j->listed ? 0 : rv;
 }
@@ -389,7 +389,7 @@ static int act(struct ceph_job *j)
     case CEPH_REFRESH:
         return put(j, json_deep_copy(j->entry));
     case CEPH_FORGET:
-        return ceph_catalog_delete(&j->cli, j->name, j->entry, &j->err);
+        return ceph_catalog_delete(&j->conn, j->name, j->entry, &j->err);
     case CEPH_TAKEN:
         return fail_as_taken(j);
     case CEPH_MISS:
@@ -458,8 +458,8 @@ static void record_failure(struct ceph_job *j, int rv)
     bool known = json_equal(json_object_get(entry, "error"), json_object_get(j->entry, "error")) &&
                  json_equal(json_object_get(entry, "state"), json_object_get(j->entry, "state"));
     if (!known || !is_here(j)) {
-        (void)ceph_catalog_put(&j->cli, j->name, &j->entry, for_this_setting(j, json_incref(entry)),
-                               NULL);
+        (void)ceph_catalog_put(&j->conn, j->name, &j->entry,
+                               for_this_setting(j, json_incref(entry)), NULL);
     }
 }
 

@@ -11,6 +11,7 @@
 
 #include "agents/ceph/plan.h"
 #include "agents/ceph/rbd.h"
+#include "tessera/client/connection.h"
 
 struct ceph_job {
     enum ceph_action action;
@@ -20,7 +21,7 @@ struct ceph_job {
     bool listed, temp_listed;
     bool former;   /* `rbd` has a former pool, in which the snapshot was posted */
     bool last_try; /* the entry gets to tell even a failure that may pass */
-    struct cli cli;
+    struct connection conn;
     struct ceph_rbd rbd;
     /* After a failure: */
     struct err err;

@@ -5,18 +5,14 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "cli/health/run_report.h"
 #include "tessera/base/assert.h"
-#include "tessera/model/duration.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/run_report.h"
 #include "tessera/sys/process.h"
 
 enum {
-    TIMEOUT_MS = 60000,
-    TIMEOUT_MIN_MS = 1000,
-    TIMEOUT_MAX_MS = 24 * 3600 * 1000,
     OUTPUT_MAX = 256 << 20,
     OPENED_IN_A_TIMEOUT = 1000,
     SAMPLE_BYTES = 64 << 10,
@@ -28,23 +24,6 @@ static const uint64_t no_deadline_ms = UINT64_MAX / 2;
 static const int64_t removed_in_a_timeout = INT64_C(16) << 30;
 
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
-
-bool ceph_rbd_options(struct cli *cli, struct ceph_rbd *out)
-{
-    const char *user = cli_option(cli, "--ceph-user"), *timeout = cli_option(cli, "--timeout");
-    int64_t ms = TIMEOUT_MS;
-    if (timeout != NULL &&
-        (duration_parse(timeout, &ms) != 0 || ms < TIMEOUT_MIN_MS || ms > TIMEOUT_MAX_MS)) {
-        (void)fputs("tessera: --timeout needs a duration between 1s and 24h, such as 60s\n",
-                    stderr);
-        return false;
-    }
-    user = user == NULL ? "tessera" : str_starts(user, "client.") ? strchr(user, '.') + 1 : user;
-    *out = (struct ceph_rbd){.user = user, .timeout_ms = (uint64_t)ms};
-    out->conf = cli_option(cli, "--ceph-conf");
-    out->keyring = cli_option(cli, "--keyring");
-    return true;
-}
 
 int ceph_rbd_choose(struct ceph_rbd *r, const char *setting, struct err *err)
 {

@@ -7,9 +7,10 @@
 #ifndef AGENTS_CEPH_RBD_H
 #define AGENTS_CEPH_RBD_H
 
-#include "cli/cli.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/err.h"
 #include "tessera/base/id.h"
+#include "tessera/base/json.h"
 
 enum { CEPH_NAME = 256, CEPH_RBD_ID = 64 };
 
@@ -29,9 +30,6 @@ struct ceph_info {
     bool is_protected; /* the snapshot that was asked for */
 };
 
-/* Takes --ceph-conf, --ceph-user, --keyring and --timeout out of the words. False: the timeout is
- * no duration, and that was printed. */
-bool ceph_rbd_options(struct cli *cli, struct ceph_rbd *out);
 /* @setting is FSID/POOL. */
 int ceph_rbd_choose(struct ceph_rbd *r, const char *setting, struct err *err);
 /* TSR_ECONFLICT: the Ceph that answers has another FSID. rbd itself ignores the FSID. */

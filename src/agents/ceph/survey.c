@@ -221,14 +221,14 @@ static void list_former_pools(struct ceph_survey *s, const struct ceph_rbd *r)
     }
 }
 
-int ceph_survey_take(struct ceph_survey *s, struct cli *cli, const struct ceph_rbd *r,
+int ceph_survey_take(struct ceph_survey *s, struct connection *conn, const struct ceph_rbd *r,
                      struct err *err)
 {
     s->count = 0;
     json_decref(s->names_before);
     s->names_before = s->names;
     s->names = NULL;
-    int rv = ceph_catalog_is_current(&s->catalog) ? 0 : ceph_catalog_read(cli, &s->catalog, err);
+    int rv = ceph_catalog_is_current(&s->catalog) ? 0 : ceph_catalog_read(conn, &s->catalog, err);
     if (rv != 0) {
         return rv;
     }

@@ -5,6 +5,7 @@
 #include "agents/ceph/catalog.h"
 #include "agents/ceph/plan.h"
 #include "agents/ceph/rbd.h"
+#include "tessera/client/connection.h"
 
 /* Each lane has workers of its own, so that slow tasks of one kind hold up no other kind. */
 enum ceph_lane {
@@ -41,7 +42,7 @@ struct ceph_survey {
 
 /* Call ceph_catalog_ask first. TSR_EUNAVAILABLE is the daemon's failure, and any other is Ceph's.
  * There are no tasks after a failure. */
-int ceph_survey_take(struct ceph_survey *s, struct cli *cli, const struct ceph_rbd *r,
+int ceph_survey_take(struct ceph_survey *s, struct connection *conn, const struct ceph_rbd *r,
                      struct err *err);
 void ceph_survey_free(struct ceph_survey *s);
 

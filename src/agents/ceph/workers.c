@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -9,8 +10,6 @@
 #include <unistd.h>
 
 #include "agents/ceph/job.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/user_file.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/backoff.h"
 #include "tessera/base/digest.h"
@@ -18,6 +17,9 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/observer.h"
+#include "tessera/client/user_file.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/loop.h"
 
@@ -49,7 +51,7 @@ struct worker {
 };
 
 struct ceph_workers {
-    struct cli *cli;
+    struct connection *conn;
     bool for_ever;
     struct pool *threads;
     int bell; /* an eventfd that workers ring */
@@ -63,13 +65,13 @@ struct ceph_workers {
 /* The service and a command by hand would take an image from each other in turns. A name in the
  * kernel's table of sockets keeps them apart, needs no directory, and ends with its process. Safety
  * does not depend on it (job.h). False: another has the name. */
-static bool claim(const struct cli *cli, const char *name, int *fd_out)
+static bool claim(const struct connection *conn, const char *name, int *fd_out)
 {
     char text[USER_FILE_ROOM + CEPH_NAME];
-    char_auto_t *host = realpath(cli->socket, NULL);
+    char_auto_t *host = realpath(conn->socket, NULL);
     uint8_t sum[DIGEST_MAX];
     struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "\0tessera-ceph-"};
-    (void)snprintf(text, sizeof(text), "%s %s", name, host != NULL ? host : cli->socket);
+    (void)snprintf(text, sizeof(text), "%s %s", name, host != NULL ? host : conn->socket);
     digest_of(DIGEST_SHA256, text, strlen(text), sum);
     hex_encode(sum, digest_size(DIGEST_SHA256), strchr(address.sun_path + 1, '\0'));
     *fd_out = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -103,7 +105,7 @@ static bool begin(struct ceph_workers *workers, struct worker *w, const struct c
 {
     struct memo *m = map_get(&workers->memos, t->name, strlen(t->name));
     int fd = -1;
-    if (!claim(workers->cli, t->name, &fd)) {
+    if (!claim(workers->conn, t->name, &fd)) {
         m->stage = CLAIMED;
         return false;
     }
@@ -116,23 +118,22 @@ static bool begin(struct ceph_workers *workers, struct worker *w, const struct c
                                .temp_listed = t->c.temp_listed,
                                .former = t->c.former,
                                .last_try = m->tries + 1 >= TRIES,
-                               .cli = *workers->cli,
+                               .conn = *workers->conn,
                                .rbd = *r};
     if (t->c.former) {
         (void)ceph_rbd_choose(&w->job.rbd, t->c.pool, NULL); /* it was the setting once */
     }
-    w->job.cli.look = w->job.rbd.stop = is_canceled;
-    w->job.cli.look_arg = w->job.rbd.arg = w;
+    w->job.conn.look = w->job.rbd.stop = is_canceled;
+    w->job.conn.look_arg = w->job.rbd.arg = w;
     (void)str_copy(w->job.name, sizeof(w->job.name), t->name);
     ceph_catalog_temporary(&s->catalog, w->job.temp, sizeof(w->job.temp));
     return true;
 }
 
-static void tell(const struct ceph_workers *workers, const struct ceph_job *job, const char *text)
+static void tell(const struct ceph_job *job, const char *text)
 {
-    if (text != NULL && !workers->cli->quiet && !workers->cli->json) {
-        (void)printf("%s: %s\n", job->name, text);
-        (void)fflush(stdout);
+    if (text != NULL) {
+        observer_tell(NOTICE_DONE, "%s: %s", job->name, text);
     }
 }
 
@@ -154,12 +155,11 @@ static void judge(struct ceph_workers *workers, const struct ceph_job *job, int 
     }
     m->due_ms = clock_now_ms() + backoff_after(m->tries++, PAUSE_FIRST_MS, PAUSE_MAX_MS);
     if (rv == 0) {
-        tell(workers, job, done[job->action]);
+        tell(job, done[job->action]);
     } else if (waits) {
-        tell(workers, job,
-             m->tries == 1 ? "it leaves the pool when nothing uses it any more" : NULL);
+        tell(job, m->tries == 1 ? "it leaves the pool when nothing uses it any more" : NULL);
     } else if (rv != TSR_ECONFLICT || job->last_try) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", job->name, job->err.msg);
+        observer_problem("%s: %s", job->name, job->err.msg);
     }
     if (!workers->for_ever && (waits || job->lasting || job->last_try)) {
         m->stage = waits ? POSTPONED : GIVEN_UP;
@@ -179,10 +179,10 @@ static void end(struct ceph_workers *workers, struct worker *w)
 
 /* --- all jobs ------------------------------------------------------------------------------- */
 
-struct ceph_workers *ceph_workers_new(struct cli *cli, bool for_ever)
+struct ceph_workers *ceph_workers_new(struct connection *conn, bool for_ever)
 {
     struct ceph_workers *workers = tsr_need(calloc(1, sizeof(*workers)));
-    workers->cli = cli;
+    workers->conn = conn;
     workers->for_ever = for_ever;
     workers->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     map_init(&workers->memos);

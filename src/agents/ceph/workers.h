@@ -1,9 +1,10 @@
-/* Runs the tasks of a survey on the workers of their lanes, prints their outcomes, and remembers
+/* Runs the tasks of a survey on the workers of their lanes, tells their outcomes, and remembers
  * failures so that they are tried again after growing pauses. Thread: the main one. */
 #ifndef AGENTS_CEPH_WORKERS_H
 #define AGENTS_CEPH_WORKERS_H
 
 #include "agents/ceph/survey.h"
+#include "tessera/client/connection.h"
 
 struct ceph_workers;
 
@@ -17,7 +18,7 @@ struct ceph_load {
 };
 
 /* @for_ever: no task is ever given up. */
-struct ceph_workers *ceph_workers_new(struct cli *cli, bool for_ever);
+struct ceph_workers *ceph_workers_new(struct connection *conn, bool for_ever);
 /* Cancels the jobs, and waits for them. */
 void ceph_workers_free(struct ceph_workers *workers);
 

@@ -1,6 +1,7 @@
 /* New volumes. The request that creates one is not idempotent, and its answer may be lost. So each
  * request carries a random order number, which is stored here first and is used until its volume
  * has a record. That number proves that this machine created the volume, and exposes duplicates. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
@@ -290,6 +291,6 @@ int volume_format(struct volume_host *h, struct volume *v, struct err *err)
     }
     (void)unlink(state_file(h, "unusable", path));
     (void)unlink(state_file(h, "refused", path));
-    host_say(h, v, "was created with %lld GiB", (long long)v->size_gib);
+    volume_say(v, "was created with %lld GiB", (long long)v->size_gib);
     return record_enter(v, VOLUME_IN_USE, err);
 }

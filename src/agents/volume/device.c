@@ -11,10 +11,10 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "cli/disk/owner.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/disk_owner.h"
 #include "tessera/sys/mounts.h"
 #include "tessera/sys/process.h"
 

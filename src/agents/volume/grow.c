@@ -61,7 +61,7 @@ int volume_fit(struct volume_host *h, struct volume *v, struct err *err)
             return rv;
         }
     }
-    host_say(h, v, "has %lld GiB", (long long)gib);
+    volume_say(v, "has %lld GiB", (long long)gib);
     v->size_gib = gib;
     v->failed_growths = 0;
     return record_save(v, err);
@@ -143,7 +143,7 @@ int volume_grow(struct volume_host *h, struct volume *v, struct err *err)
     note_failure(v);
     v->refused = rv == TSR_ENOTSUP || rv == TSR_ETOOBIG;
     if (rv == TSR_ENOTSUP) {
-        host_say(h, v, "cannot be extended while it is attached, or its pool has no room");
+        volume_say(v, "cannot be extended while it is attached, or its pool has no room");
         return 0;
     }
     return err_wrap(err, rv, "a full volume was not extended");

@@ -2,15 +2,18 @@
 
 #include <libgen.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/disk/host.h"
 #include "tessera/base/need.h"
-#include "tessera/model/reason.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/disk_host.h"
+#include "tessera/client/observer.h"
 #include "tessera/model/installed.h"
+#include "tessera/model/reason.h"
 
 /* --- the daemon ----------------------------------------------------------------------------- */
 
@@ -19,11 +22,11 @@ static int call(struct volume_host *h, const char *method, const char *path, jso
                 json_t **out, struct err *err)
 {
     json_auto_t *answer = NULL;
-    int status = cli_try_checked(h->cli, method, path, body, &answer), rv = 0;
+    int status = connection_try_checked(h->conn, method, path, body, &answer), rv = 0;
     const char *message = json_str_or(json_obj(answer, "error"), "message", "tesserad refused");
     if (status < 0) {
-        rv = err_set(err, TSR_EUNAVAILABLE, "%s: %s", h->cli->socket,
-                     cli_trouble(h->cli, status, answer));
+        rv = err_set(err, TSR_EUNAVAILABLE, "%s: %s", h->conn->socket,
+                     connection_trouble(h->conn, status, answer));
     } else if (status != 200) {
         int code = status == 404 ? TSR_ENOENT : status >= 500 ? TSR_EUNAVAILABLE : TSR_ECONFLICT;
         rv = reason_set(err, code, reason_of_reply(status, answer), "%s", message);
@@ -35,10 +38,8 @@ static int call(struct volume_host *h, const char *method, const char *path, jso
     return rv;
 }
 
-/* Volumes belong to this machine, so the OS_* variables must not lead to another one. */
 static void greet_daemon(struct volume_host *h)
 {
-    (void)disk_host_connect(h->cli); /* it cannot fail for a socket */
     int rv = call(h, "GET", "/v1/host/disks", NULL, &h->daemon, &h->silent);
     enum reason reason = reason_of(rv, &h->silent);
     if (reason == REASON_NO_CLUSTER || reason == REASON_NEW_HOST) {
@@ -75,7 +76,7 @@ const json_t *host_disk(const struct volume_host *h, const struct volume *v)
 
 void host_await_disk(struct volume_host *h, const struct volume *v)
 {
-    disk_host_await_report(h->cli, json_int(h->daemon, "host_id", 0), v->dir);
+    disk_host_await_report(h->conn, json_int(h->daemon, "host_id", 0), v->dir);
     (void)call(h, "GET", "/v1/host/disks", NULL, &h->daemon, NULL);
 }
 
@@ -156,16 +157,13 @@ static int load(struct volume_host *h, bool lock, struct err *err)
     return records_load(&h->settings, &h->volumes, err);
 }
 
-int host_open(struct volume_host *h, struct cli *cli, const char *config, bool lock,
+int host_open(struct volume_host *h, struct connection *conn, const char *config, bool lock,
               struct err *err)
 {
-    *h = (struct volume_host){.cli = cli, .lock = -1, .cinder.cloud_name = h->settings.cloud};
+    *h = (struct volume_host){.conn = conn, .lock = -1, .cinder.cloud_name = h->settings.cloud};
     config = config != NULL ? config : installed_path(INSTALLED_VOLUME_SETTINGS);
     h->config = config;
     prefer_own_clouds(config);
-    if (geteuid() != 0 || cli->url != NULL) {
-        return err_set(err, TSR_EFORBIDDEN, "only root on the host itself can manage its volumes");
-    }
     int rv = load(h, lock, err);
     greet_daemon(h);
     return rv;
@@ -181,30 +179,12 @@ void host_close(struct volume_host *h)
     }
 }
 
-void host_say(const struct volume_host *h, const struct volume *v, const char *fmt, ...)
+void volume_say(const struct volume *v, const char *fmt, ...)
 {
+    char_auto_t *text = NULL;
     va_list args;
-    if (h->cli->quiet || h->cli->json) {
-        return;
-    }
-    (void)printf("volume %s ", v->id);
     va_start(args, fmt);
-    (void)vprintf(fmt, args);
+    int size = vasprintf(&text, fmt, args);
     va_end(args);
-    (void)putchar('\n');
-    (void)fflush(stdout);
-}
-
-int host_fail(struct err *err)
-{
-    size_t size = strlen(err->msg);
-    for (size_t i = 0; i < size; i++) {
-        err->msg[i] = (unsigned char)err->msg[i] < ' ' ? ' ' : err->msg[i];
-    }
-    while (size > 0 && (err->msg[size - 1] == ' ' || !utf8_valid(err->msg, size))) {
-        err->msg[--size] = '\0';
-    }
-    (void)fprintf(stderr, "tessera: %s\n", err->msg);
-    int status = err_http_status(err->code);
-    return status == 503 ? CLI_UNAVAILABLE : status >= 500 ? CLI_FAILED : CLI_REFUSED;
+    observer_tell(NOTICE_DONE, "volume %s %s", v->id, (char *)tsr_need(size >= 0 ? text : NULL));
 }

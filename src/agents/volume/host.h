@@ -5,12 +5,12 @@
 #ifndef AGENTS_VOLUME_HOST_H
 #define AGENTS_VOLUME_HOST_H
 
-#include "cli/cli.h"
 #include "agents/volume/cinder.h"
 #include "agents/volume/record.h"
+#include "tessera/client/connection.h"
 
 struct volume_host {
-    struct cli *cli;
+    struct connection *conn;
     const char *config; /* the path of the settings */
     struct volume_settings settings;
     struct cinder cinder;
@@ -21,16 +21,13 @@ struct volume_host {
     char cluster[UUID_TEXT + 1], id[24];
 };
 
-/* host.c. Call host_close also after a failure. */
-int host_open(struct volume_host *h, struct cli *cli, const char *config, bool lock,
+/* host.c. @conn leads to this machine's socket. Call host_close also after a failure. */
+int host_open(struct volume_host *h, struct connection *conn, const char *config, bool lock,
               struct err *err);
 void host_close(struct volume_host *h);
 int host_need_daemon(const struct volume_host *h, struct err *err);
 /* Tells the operator what was done to a volume. */
-void host_say(const struct volume_host *h, const struct volume *v, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
-/* Prints the cause in one line, and returns the exit code. */
-int host_fail(struct err *err);
+void volume_say(const struct volume *v, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Asks the daemon to add, adopt, drain or remove the volume's disk. @flag may be NULL. */
 int host_disk_call(struct volume_host *h, const struct volume *v, const char *verb,
                    const char *flag, struct err *err);

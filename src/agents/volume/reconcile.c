@@ -274,7 +274,7 @@ static int mount_device(struct run *r, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    host_say(r->h, v, "is mounted at %s", v->dir);
+    volume_say(v, "is mounted at %s", v->dir);
     r->sight.mount = MOUNT_WORKING;
     if (v->failed_mounts > 0) {
         v->failed_mounts = 0;

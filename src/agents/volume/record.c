@@ -14,6 +14,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/observer.h"
 #include "tessera/sys/fs.h"
 
 enum { FORMAT = 1, RECORD_BYTES_MAX = 1 << 20, LOCK_WAIT_MS = 600000, LOCK_PAUSE_MS = 100 };
@@ -105,8 +106,8 @@ int records_lock(const struct volume_settings *s, struct err *err)
         if (flock(fd, LOCK_EX | LOCK_NB) == 0) {
             return fd;
         }
-        if (ms == 20 * LOCK_PAUSE_MS && isatty(STDERR_FILENO) == 1) {
-            (void)fputs("tessera: waiting for another volume command\n", stderr);
+        if (ms == 20 * LOCK_PAUSE_MS) {
+            observer_tell(NOTICE_PAUSE, "waiting for another volume command");
         }
         (void)usleep(LOCK_PAUSE_MS * 1000);
     }

@@ -75,7 +75,7 @@ static int drain(struct volume_host *h, struct volume *v, struct err *err)
         return rv;
     }
     if (opens && h->settings.count_max > 0) {
-        host_say(h, v, "is the last one; the next sync creates another, unless count_max is 0");
+        volume_say(v, "is the last one; the next sync creates another, unless count_max is 0");
     }
     return record_enter(v, VOLUME_DRAINING, err);
 }

@@ -11,17 +11,19 @@
 #include "agents/backup/backup_dir.h"
 #include "agents/backup/backup_facts.h"
 #include "agents/backup/backup_folder.h"
-#include "cli/terminal/interrupt.h"
 #include "cli/backup/commands.h"
-#include "agents/backup/dir_report.h"
+#include "cli/backup/data_report.h"
+#include "cli/backup/dir_report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 
 /* --- create --------------------------------------------------------------------------------- */
 
 struct creation {
+    struct cli *cli;
     struct backup_fetch file;
     struct backup_prune prune;
     bool in_folder;
@@ -57,7 +59,7 @@ static int write_backup(struct creation *c, const char *path)
         return CLI_FAILED;
     }
     interrupt_catch();
-    int rv = backup_fetch(&c->file, fd);
+    int rv = cli_exit_code(backup_fetch(&c->file, fd));
     if (rv == CLI_OK && !to->direct && c->file.stale) {
         rename_stale(c);
     }
@@ -78,12 +80,12 @@ static void print_created(const struct creation *c, const char *path)
     if (c->file.to.standard) {
         return; /* nothing but the backup goes there */
     }
-    if (c->file.cli->json) {
+    if (c->cli->json) {
         json_auto_t *out =
             json_pack("{s:s,s:I,s:b,s:b}", "file", path, "bytes", (json_int_t)c->file.bytes,
                       "secrets", c->file.secrets, "stale", c->file.stale);
         print_json(out);
-    } else if (!c->file.cli->quiet) {
+    } else if (!c->cli->quiet) {
         format_bytes(c->file.bytes, size);
         (void)printf("%s: %s, without image data (--data includes it)\n", path, size);
     }
@@ -131,12 +133,12 @@ static bool means_directory(const char *target, bool keeps)
 static int create_with_data(struct creation *c, const char *target, bool init,
                             struct run_report *run)
 {
-    int rv = cli_connect(c->file.cli);
+    int rv = cli_connect(c->cli);
     if (rv != CLI_OK) {
         return rv;
     }
     bool is_new = !backup_dir_is(target);
-    bool vanished = is_new && dir_report_had_backup(c->file.cli, run->subject);
+    bool vanished = is_new && dir_report_had_backup(c->cli, run->subject);
     if (init && vanished) {
         (void)fprintf(stderr,
                       "tessera: warning: %s had backups, which are not there now. If their disk is "
@@ -146,12 +148,18 @@ static int create_with_data(struct creation *c, const char *target, bool init,
     if (init && !make_directory(target)) {
         return CLI_FAILED;
     }
-    run_report_begin(c->file.cli, run);
-    rv = backup_data_create(&c->file, target, init, &c->prune, run);
-    if (rv != CLI_OK && is_new && !init && !vanished) {
+    run_report_begin(&c->cli->conn, run);
+    struct backup_data job = {.file = &c->file, .prune = &c->prune, .path = target, .init = init};
+    int code = backup_data_create(&job);
+    if (job.durable) {
+        data_report_print(c->cli, &job);
+    }
+    data_report_end(c->cli, &job, run, code);
+    backup_data_free(&job);
+    if (code != 0 && is_new && !init && !vanished) {
         (void)fputs("tessera: to make a new directory of backups, add --init\n", stderr);
     }
-    return rv;
+    return cli_exit_code(code);
 }
 
 static int write_and_prune(struct creation *c, const char *target)
@@ -198,11 +206,11 @@ static int create_without_data(struct creation *c, const char *target, struct ru
     if (!c->in_folder && strlen(target) >= USER_FILE_ROOM) {
         return CLI_USAGE;
     }
-    int rv = cli_connect(c->file.cli);
+    int rv = cli_connect(c->cli);
     if (rv != CLI_OK) {
         return rv;
     }
-    run_report_begin(c->file.cli, run);
+    run_report_begin(&c->cli->conn, run);
     rv = write_and_prune(c, target);
     if (rv == CLI_OK && !c->file.to.direct) {
         run_report_count(run,
@@ -214,18 +222,19 @@ static int create_without_data(struct creation *c, const char *target, struct ru
     }
     if (run->every_ms > 0) {
         const char *cause = rv != CLI_OK ? "the command's output has the cause" : NULL;
-        run_report_end(c->file.cli, run, c->file.stale ? "the backup may be stale" : cause, NULL);
+        run_report_end(&c->cli->conn, run, c->file.stale ? "the backup may be stale" : cause, NULL);
     }
     return rv;
 }
 
 int cmd_backup_create(struct cli *cli)
 {
-    struct creation c = {.file = {.cli = cli, .secrets = cli_flag(cli, "--with-secrets")}};
+    struct creation c = {.cli = cli,
+                         .file = {.conn = &cli->conn, .secrets = cli_flag(cli, "--with-secrets")}};
     struct run_report run = {.kind = "backup"};
     bool data = cli_flag(cli, "--data"), init = cli_flag(cli, "--init");
     char subject[USER_FILE_ROOM];
-    if (!backup_prune_options(cli, &c.prune) || !run_report_option(cli, &run) || cli->argc != 1) {
+    if (!cmd_backup_take_rules(cli, &c.prune) || !cli_take_interval(cli, &run) || cli->argc != 1) {
         return CLI_USAGE;
     }
     if (cli_needs(init && !data, "--init", "--data")) {

@@ -9,11 +9,11 @@
 #include "agents/backup/backup_order.h"
 #include "cli/backup/commands.h"
 #include "cli/image/export_folder.h"
-#include "cli/terminal/meter.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/meter.h"
 #include "tessera/client/sink.h"
 #include "tessera/model/backup_file.h"
 #include "tessera/model/image_fields.h"
@@ -213,7 +213,7 @@ static int copy_chunks(const struct extraction *x, const struct manifest *m, int
     struct sink *sink = tsr_need(sink_open(fd, 0, sum));
     struct meter meter;
     int rv = 0, error = 0;
-    meter_start(&meter, NULL, 0, x->cli->quiet);
+    meter_start(&meter, NULL, 0);
     for (uint32_t n = 0; n < m->count && rv == 0 && error == 0; n++) {
         rv = backup_objects_read_chunk(x->dir, m, n, chunk, err);
         if (rv == 0) {

@@ -1,20 +1,88 @@
 /* tessera backup fill */
 #include <string.h>
 
-#include "cli/backup/commands.h"
 #include "agents/backup/fill.h"
+#include "cli/backup/commands.h"
+#include "tessera/base/need.h"
+#include "tessera/base/quote.h"
+#include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 
 /* It is not refused, because a mirror or an import has the same data as its source. */
 static void warn_if_foreign(struct cli *cli, const struct backup_dir *dir)
 {
     json_auto_t *status = NULL;
-    if (dir->cluster_id[0] != '\0' && cli_try(cli, "GET", "/v1/status", NULL, &status) == 200 &&
+    if (dir->cluster_id[0] != '\0' &&
+        connection_try(&cli->conn, "GET", "/v1/status", NULL, &status) == 200 &&
         strcmp(json_str_or(status, "cluster_id", dir->cluster_id), dir->cluster_id) != 0) {
         (void)fprintf(stderr,
                       "tessera: warning: %s belongs to another cluster, %s. Only images that this "
                       "cluster lists get data from it\n",
                       dir->path, dir->cluster_id);
     }
+}
+
+static void print_result(const struct cli *cli, const struct backup_dir *dir,
+                         const struct fill_result *r)
+{
+    char name[256], images[COUNT_TEXT], size[32];
+    size_t unserved = json_array_size(r->unserved), all = (size_t)r->images;
+    (void)fflush(stdout);
+    for (size_t i = 0; i < unserved; i++) {
+        const json_t *image = json_array_get(r->unserved, i);
+        (void)fprintf(stderr, "tessera: image %s (%s) cannot be served: %s\n",
+                      json_str(image, "id"),
+                      quote_log(json_str_or(image, "name", ""), name, sizeof(name)),
+                      json_str(image, "cause"));
+    }
+    if (unserved > 0 && r->lacks_data) {
+        (void)fprintf(stderr,
+                      "tessera: no other backup in this directory has that data, because they "
+                      "share their files. "
+                      "`tessera backup verify %s` moves damaged files aside, and shows which "
+                      "backups are complete without those images. "
+                      "Then copy the missing files back from another site (docs/offsite.md), and "
+                      "run this command again. "
+                      "To go back to an older backup instead, see docs/restore.md\n",
+                      dir->path);
+    }
+    if (unserved > 0 && r->no_room) {
+        (void)fputs("tessera: add a disk or let more hosts join, and run this command again\n",
+                    stderr);
+    }
+    if (!cli->json && !cli->quiet) {
+        format_bytes(r->bytes, size);
+        (void)printf("%s came from the backup, and %zu of %s can be served.\n", size,
+                     all - unserved, str_count(images, (int64_t)all, "image"));
+        if (r->deleted > 0) {
+            (void)printf("That count includes %s, which can be undeleted.\n",
+                         str_count(images, r->deleted, "deleted image"));
+        }
+    }
+}
+
+int cmd_backup_fill_from(struct cli *cli, const struct backup_dir *dir, bool quick,
+                         json_t **json_out)
+{
+    struct site site;
+    struct fill_result r;
+    struct err err = {0};
+    *json_out = NULL;
+    if (connection_site(&site, &cli->conn, &err) != 0) {
+        (void)fprintf(stderr, "tessera: %s\n", err.msg);
+        return CLI_REFUSED;
+    }
+    interrupt_say("Run the same command again to continue.");
+    int rv = fill_run(&site, dir, quick, &r, &err);
+    if (rv != 0) {
+        (void)fprintf(stderr, "tessera: %s\ntessera: run the same command again to continue\n",
+                      err.msg);
+        return cli_exit_code(rv) == CLI_REFUSED ? CLI_REFUSED : CLI_UNAVAILABLE;
+    }
+    print_result(cli, dir, &r);
+    *json_out = tsr_need(json_pack("{s:I,s:I,s:o}", "images", (json_int_t)r.images, "bytes",
+                                   (json_int_t)r.bytes, "unserved", r.unserved));
+    return json_array_size(r.unserved) == 0 ? CLI_OK : CLI_FAILED;
 }
 
 int cmd_backup_fill(struct cli *cli)
@@ -33,7 +101,7 @@ int cmd_backup_fill(struct cli *cli)
     int rv = cli_connect(cli);
     if (rv == CLI_OK) {
         warn_if_foreign(cli, &dir);
-        rv = fill_run(cli, &dir, quick, &result);
+        rv = cmd_backup_fill_from(cli, &dir, quick, &result);
     }
     if (result != NULL && cli->json) {
         print_json(result);

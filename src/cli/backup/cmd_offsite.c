@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "cli/backup/commands.h"
-#include "agents/backup/dir_report.h"
+#include "cli/backup/dir_report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -126,7 +126,7 @@ int cmd_backup_offsite(struct cli *cli)
     struct dir_report report = {.cli = cli, .run.kind = "offsite"};
     struct err err = {0};
     const char *name = cli_option(cli, "--name");
-    if (!run_report_option(cli, &report.run) || cli->plain == 0 || cli->argc != cli->plain + 1) {
+    if (!cli_take_interval(cli, &report.run) || cli->plain == 0 || cli->argc != cli->plain + 1) {
         return CLI_USAGE;
     }
     char **argv = tsr_need(calloc((size_t)cli->plain + 1, sizeof(*argv)));

@@ -72,7 +72,7 @@ int cmd_backup_prune(struct cli *cli)
     struct backup_prune prune = {.dry_run = cli_flag(cli, "--dry-run"), .deleted = deleted};
     int64_t freed = 0;
     bool force = cli_flag(cli, "--force");
-    if (!backup_prune_options(cli, &prune) || cli->argc != 1) {
+    if (!cmd_backup_take_rules(cli, &prune) || cli->argc != 1) {
         return CLI_USAGE;
     }
     if (backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_WRITE, &err) != 0 ||
@@ -98,4 +98,22 @@ int cmd_backup_prune(struct cli *cli)
         print_pruned(&prune, freed);
     }
     return CLI_OK;
+}
+
+bool cmd_backup_take_rules(struct cli *cli, struct backup_prune *prune)
+{
+    enum { KEEP_MAX = 10000 };
+    static const char *const options[KEEP_RULES] = {"--keep", "--keep-daily", "--keep-weekly",
+                                                    "--keep-monthly", "--keep-yearly"};
+    for (enum retention_rule rule = 0; rule < KEEP_RULES; rule++) {
+        const char *text = cli_option(cli, options[rule]);
+        int least = rule == KEEP_LAST ? 1 : 0;
+        int64_t count = 0;
+        if (!cli_number(options[rule], text, least, KEEP_MAX, &count)) {
+            return false;
+        }
+        prune->retention.keep[rule] = (size_t)count;
+        prune->given[rule] = text != NULL;
+    }
+    return true;
 }

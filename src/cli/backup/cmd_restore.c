@@ -10,15 +10,14 @@
 #include "agents/backup/backup_facts.h"
 #include "agents/backup/backup_survey.h"
 #include "cli/backup/commands.h"
-#include "agents/backup/fill.h"
 #include "cli/backup/restore_choice.h"
-#include "cli/health/run_report.h"
 #include "cli/host/sandbox.h"
 #include "client/transfer/transfer.h"
-#include "cli/user_file.h"
-#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/client/retry.h"
+#include "tessera/client/run_report.h"
+#include "tessera/client/user_file.h"
+#include "tessera/model/reason.h"
 
 enum { RESTART_MS = 5000, LOOK_MS = 100 };
 
@@ -59,13 +58,14 @@ static int send_backup(const struct restore *r, int fd, int64_t size, json_t **a
 {
     char url[700];
     json_auto_t *answer = NULL;
-    (void)snprintf(url, sizeof(url), "%s/v1/restore%s", r->cli->base, r->drill ? "/drill" : "");
+    (void)snprintf(url, sizeof(url), "%s/v1/restore%s", r->cli->conn.base,
+                   r->drill ? "/drill" : "");
     /* The backup may hold back a virtual IP, which a drill never takes. */
     int rv = r->drill ? CLI_OK : sandbox_prepare(r->cli, false);
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = cli_send(r->cli, "POST", url, fd, r->file, size, "", &answer);
+    rv = cli_exit_code(transfer_send(&r->cli->conn, "POST", url, fd, r->file, size, &answer));
     if (rv != CLI_OK) {
         return rv;
     }
@@ -83,7 +83,7 @@ static json_t *ask_status(struct cli *cli)
 {
     for (unsigned ms = 0; ms < RESTART_MS; ms += LOOK_MS) {
         json_auto_t *answer = NULL;
-        int status = cli_try(cli, "GET", "/v1/status", NULL, &answer);
+        int status = connection_try(&cli->conn, "GET", "/v1/status", NULL, &answer);
         enum reason reason = reason_of_reply(status, answer);
         if (status == 200 || reason == REASON_NO_CLUSTER || reason == REASON_NEW_HOST) {
             return status == 200 ? json_incref(answer) : NULL;
@@ -160,7 +160,7 @@ static void report_backup(const struct restore *r)
     }
     struct run_report run = {.kind = "backup", .subject = run_report_path(r->dir->path, subject)};
     run_report_past(
-        r->cli, &run, (backup_dir_time_us(&now) - json_int(facts, "made_at_us", 0)) / 1000,
+        &r->cli->conn, &run, (backup_dir_time_us(&now) - json_int(facts, "made_at_us", 0)) / 1000,
         json_pack("{s:O,s:i}", "images", json_object_get(facts, "images"), "lacking_images", 0));
 }
 
@@ -195,7 +195,7 @@ static bool all_image_hosts_are_down(struct cli *cli)
 static int fill(const struct restore *r, json_t **data_out)
 {
     if (!all_image_hosts_are_down(r->cli)) {
-        return fill_run(r->cli, r->dir, false, data_out);
+        return cmd_backup_fill_from(r->cli, r->dir, false, data_out);
     }
     (void)fprintf(stderr,
                   "tessera: the image data was not restored, because no host that stores images is "

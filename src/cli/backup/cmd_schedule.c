@@ -138,7 +138,7 @@ static void expect(struct cli *cli, const char *kind, const char *dir, const cha
 {
     struct run_report run = {.kind = kind, .subject = dir};
     if (duration_parse(every, &run.every_ms) == 0) {
-        run_report_begin(cli, &run);
+        run_report_begin(&cli->conn, &run);
     }
 }
 
@@ -148,7 +148,7 @@ static void wait_until_reported(struct cli *cli)
     enum { WAIT_MS = 5000, LOOK_MS = 100 };
     for (unsigned ms = 0; ms < WAIT_MS; ms += LOOK_MS) {
         json_auto_t *status = NULL;
-        if (cli_try(cli, "GET", "/v1/status", NULL, &status) != 200 ||
+        if (connection_try(&cli->conn, "GET", "/v1/status", NULL, &status) != 200 ||
             json_bool(json_obj(schedule_place_host(status), "report"), "backup_timer", true)) {
             return;
         }
@@ -316,7 +316,7 @@ static int check_host(struct cli *cli, bool changes)
     if (rv != CLI_OK) {
         return rv;
     }
-    pid_t pid = systemd_process_at(cli->socket);
+    pid_t pid = systemd_process_at(cli->conn.socket);
     if (pid == 0 && (rv = cli_call(cli, "GET", "/v1/status", NULL, NULL)) != CLI_OK) {
         return rv;
     }
@@ -385,7 +385,7 @@ int cmd_backup_schedule(struct cli *cli)
                        .with_secrets = cli_flag(cli, "--with-secrets"),
                        .without_secrets = cli_flag(cli, "--without-secrets")};
     if (cli_excludes(c.with_secrets && c.without_secrets, "--with-secrets", "--without-secrets") ||
-        !take_time(&c) || !backup_prune_options(cli, &c.prune) || cli->argc > 1) {
+        !take_time(&c) || !cmd_backup_take_rules(cli, &c.prune) || cli->argc > 1) {
         return CLI_USAGE;
     }
     c.dir = cli->argc == 1 ? cli->argv[0] : NULL;

@@ -6,7 +6,7 @@
 #include "agents/backup/backup_scan.h"
 #include "agents/backup/backup_survey.h"
 #include "cli/backup/commands.h"
-#include "agents/backup/dir_report.h"
+#include "cli/backup/dir_report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
@@ -44,7 +44,7 @@ static void print_lacking(const char *file, const json_t *lacking, json_t *told)
             (void)json_array_append(untold, image);
         }
     }
-    backup_survey_print(file, untold);
+    backup_survey_tell(file, untold);
     size_t again = json_array_size(lacking) - json_array_size(untold);
     if (again > 0) {
         (void)fprintf(stderr, "tessera: %s lacks data of %s, as a newer backup does\n", file,
@@ -252,7 +252,7 @@ static int verify(struct verification *v)
         return complain(v);
     }
     if (!v->quick) {
-        backup_scan_run(&scan, v->cli->quiet);
+        backup_scan_run(&scan);
     }
     v->checked_files = scan.files;
     v->bad_files = (int64_t)scan.bad.count;
@@ -284,7 +284,7 @@ int cmd_backup_verify(struct cli *cli)
 {
     struct verification v = {.cli = cli, .quick = cli_flag(cli, "--quick")};
     struct dir_report report = {.cli = cli, .run.kind = "verify"};
-    if (!run_report_option(cli, &report.run) || cli->argc != 1) {
+    if (!cli_take_interval(cli, &report.run) || cli->argc != 1) {
         return CLI_USAGE;
     }
     dir_report_begin(&report, cli->argv[0], NULL);
@@ -318,7 +318,7 @@ int cmd_backup_verify_for_copy(const struct cli *cli, const struct backup_dir *d
     silent.quiet = true;
     struct verification v = {.cli = &silent, .for_copy = true};
     struct backup_scan scan = {.dir = dir, .since_us = last_run_began_us(dir)};
-    backup_scan_run(&scan, cli->quiet);
+    backup_scan_run(&scan);
     int rv = conclude(&v, &scan);
     backup_scan_free(&scan);
     if (rv != CLI_OK) {

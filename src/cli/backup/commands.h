@@ -20,7 +20,14 @@ int cmd_backup_verify_for_copy(const struct cli *cli, const struct backup_dir *d
 int cmd_backup_offsite(struct cli *cli);
 int cmd_backup_extract(struct cli *cli);
 int cmd_backup_prune(struct cli *cli);
+/* Takes --keep and its relatives out of the words. False: one is wrong, and that was printed. */
+struct backup_prune;
+bool cmd_backup_take_rules(struct cli *cli, struct backup_prune *prune);
 int cmd_backup_fill(struct cli *cli);
+/* Runs fill_run after cli_connect, and prints its result for people. CLI_OK: all images can be
+ * served. *json_out: {images, bytes, unserved}, or NULL if the cluster stopped answering. */
+int cmd_backup_fill_from(struct cli *cli, const struct backup_dir *dir, bool quick,
+                         json_t **json_out);
 int cmd_restore(struct cli *cli);
 
 #endif

@@ -103,7 +103,7 @@ static void print_choice(const struct backup_dir *dir, const json_t *backups, co
 {
     char path[USER_FILE_ROOM], images[COUNT_TEXT];
     bool branched = backup_order_is_branched(backups);
-    backup_survey_print(shown_path(dir, chosen, path), json_arr(chosen, "lacking"));
+    backup_survey_tell(shown_path(dir, chosen, path), json_arr(chosen, "lacking"));
     (void)fputs("These backups can be read:\n", stderr);
     for (size_t i = 0; i < json_array_size(backups); i++) {
         const json_t *backup = json_array_get(backups, i);

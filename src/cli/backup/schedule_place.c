@@ -8,14 +8,14 @@
 #include <sys/stat.h>
 
 #include "agents/backup/backup_dir.h"
-#include "agents/backup/dir_report.h"
+#include "cli/backup/dir_report.h"
 #include "cli/host/systemd.h"
 #include "tessera/base/hosts.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/mounts.h"
 #include "tessera/model/installed.h"
+#include "tessera/sys/mounts.h"
 
 /* Follows the links in the part of the absolute @path that exists. The caller frees the result. */
 static char *resolve(const char *path)
@@ -126,7 +126,8 @@ const json_t *schedule_place_host(const json_t *status)
 void schedule_place_describe(struct cli *cli, const char *dir, bool scheduled, json_t *facts)
 {
     json_auto_t *status = NULL;
-    if (cli->socket == NULL || cli_try(cli, "GET", "/v1/status", NULL, &status) != 200) {
+    if (cli->conn.socket == NULL ||
+        connection_try(&cli->conn, "GET", "/v1/status", NULL, &status) != 200) {
         return;
     }
     if (is_beside_data(status, dir)) {

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "cli/cache/commands.h"
-#include "cli/terminal/meter.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -13,7 +12,7 @@ int cache_call(struct cli *cli, const char *method, const char *prefix, const ch
                json_t **out)
 {
     char path[1024];
-    char_auto_t *encoded = cli_encode(word);
+    char_auto_t *encoded = connection_encode(word);
     int size = encoded != NULL ? snprintf(path, sizeof(path), "%s%s", prefix, encoded) : -1;
     if (word[0] == '\0' || size < 0 || (size_t)size >= sizeof(path)) {
         (void)fputs("tessera: the name is empty or too long\n", stderr);

@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "cli/cache/commands.h"
-#include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/sys/clock.h"
 
 static bool is_text(const char *word)

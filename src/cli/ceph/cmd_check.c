@@ -5,6 +5,7 @@
 
 #include "agents/ceph/catalog.h"
 #include "agents/ceph/copy.h"
+#include "cli/ceph/access.h"
 #include "cli/ceph/commands.h"
 #include "cli/env_file.h"
 #include "cli/health/doctor.h"
@@ -141,7 +142,7 @@ static int check(struct cli *cli, struct ceph_rbd *r, struct ceph_catalog *c, st
     }
     rv = json_bool(c->service, "drill", true) ? 0 : check_data(r, c, err);
     /* Without the entries, a right to a former pool would look needless. */
-    if (rv != 0 || ceph_catalog_read(cli, c, NULL) != 0) {
+    if (rv != 0 || ceph_catalog_read(&cli->conn, c, NULL) != 0) {
         return rv;
     }
     return find_open_pools(r, c, f, err);
@@ -181,10 +182,10 @@ int cmd_ceph_check(struct cli *cli)
     struct ceph_rbd r;
     struct err err = {0};
     struct findings f = {0};
-    if (!ceph_rbd_options(cli, &r) || cli->argc != 0) {
+    if (!ceph_access_options(cli, &r) || cli->argc != 0) {
         return CLI_USAGE;
     }
-    int rv = ceph_catalog_open(cli, &catalog);
+    int rv = ceph_access_catalog(cli, &catalog);
     if (rv == CLI_OK) {
         rv = check(cli, &r, &catalog, &f, &err) == 0 ? CLI_OK : CLI_FAILED;
         print_outcome(cli, &catalog, &r, &f, rv == CLI_OK ? NULL : err.msg);
@@ -214,7 +215,7 @@ static void diagnose(struct doctor *d, struct ceph_rbd *r)
     struct ceph_catalog catalog = {0};
     struct err err = {0};
     struct findings f = {0};
-    if (ceph_catalog_ask(d->cli, &catalog, NULL) == 0 &&
+    if (ceph_catalog_ask(&d->cli->conn, &catalog, NULL) == 0 &&
         check(d->cli, r, &catalog, &f, &err) != 0) {
         doctor_find(d, "CEPH_UNUSABLE",
                     "Check ceph_pool, Ceph's health, and the files and the user in "
@@ -247,7 +248,7 @@ void ceph_check_for_doctor(struct doctor *d)
          word = strtok_r(NULL, " \t", &rest)) {
         words[given.argc++] = word;
     }
-    if (!ceph_rbd_options(&given, &r)) {
+    if (!ceph_access_options(&given, &r)) {
         doctor_find(d, "SETTINGS_WRONG", "Correct the settings file.", "%s has a wrong --timeout",
                     options_file);
         return;

@@ -1,8 +1,9 @@
 /* tessera ceph list: what the cluster has recorded about each image's copy. It does not ask Ceph.
  */
 #include "agents/ceph/catalog.h"
-#include "cli/ceph/commands.h"
 #include "agents/ceph/plan.h"
+#include "cli/ceph/access.h"
+#include "cli/ceph/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -65,7 +66,7 @@ static int list(struct cli *cli, struct ceph_catalog *catalog)
     struct err err = {0};
     const char *id;
     json_t *value;
-    if (ceph_catalog_read(cli, catalog, &err) != 0) {
+    if (ceph_catalog_read(&cli->conn, catalog, &err) != 0) {
         (void)fprintf(stderr, "tessera: %s\n", err.msg);
         return CLI_UNAVAILABLE;
     }
@@ -92,7 +93,7 @@ static int list(struct cli *cli, struct ceph_catalog *catalog)
 int cmd_ceph_list(struct cli *cli)
 {
     struct ceph_catalog catalog = {0};
-    int rv = cli->argc != 0 ? CLI_USAGE : ceph_catalog_open(cli, &catalog);
+    int rv = cli->argc != 0 ? CLI_USAGE : ceph_access_catalog(cli, &catalog);
     if (rv == CLI_OK) {
         rv = list(cli, &catalog);
     }

@@ -3,15 +3,16 @@
 #include <signal.h>
 #include <string.h>
 
-#include "cli/ceph/commands.h"
 #include "agents/ceph/workers.h"
-#include "cli/health/run_report.h"
-#include "cli/terminal/interrupt.h"
+#include "cli/ceph/access.h"
+#include "cli/ceph/commands.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/run_report.h"
 #include "tessera/sys/clock.h"
 
 enum {
@@ -53,7 +54,7 @@ static bool is_about_ceph(int code)
 
 static int check_turn(struct sync *s, struct err *err)
 {
-    int rv = ceph_catalog_ask(s->cli, &s->survey.catalog, err);
+    int rv = ceph_catalog_ask(&s->cli->conn, &s->survey.catalog, err);
     const json_t *service = s->survey.catalog.service;
     const char *pool = json_str(service, "pool");
     s->taking_over = false;
@@ -111,7 +112,7 @@ static int look(struct sync *s, struct err *err)
     s->outdated = false;
     s->listed_ms = clock_now_ms();
     bool audits = s->survey.audit = s->listed_ms >= s->next_audit_ms;
-    rv = ceph_survey_take(&s->survey, s->cli, &s->rbd, err);
+    rv = ceph_survey_take(&s->survey, &s->cli->conn, &s->rbd, err);
     if (audits && !s->survey.audit) {
         uint64_t rest_ms = (clock_now_ms() - s->listed_ms) * AUDIT_REST_FACTOR;
         s->next_audit_ms = clock_now_ms() + (rest_ms > AUDIT_MS && rv == 0 ? rest_ms : AUDIT_MS);
@@ -203,7 +204,7 @@ static void count_unprotected(struct sync *s, struct run_report *run)
     struct ceph_catalog fresh = {0};
     if (ceph_catalog_is_current(&s->survey.catalog)) {
         count_catalog(&s->survey.catalog, run);
-    } else if (ceph_catalog_read(s->cli, &fresh, NULL) == 0) {
+    } else if (ceph_catalog_read(&s->cli->conn, &fresh, NULL) == 0) {
         count_catalog(&fresh, run);
     }
     ceph_catalog_free(&fresh);
@@ -224,7 +225,8 @@ static void report(struct sync *s, bool last)
         return;
     }
     count_unprotected(s, &run);
-    run_report_end(s->cli, &run, code != 0 ? s->trouble.msg : NULL, json_incref(s->survey.facts));
+    run_report_end(&s->cli->conn, &run, code != 0 ? s->trouble.msg : NULL,
+                   json_incref(s->survey.facts));
     json_decref(s->reported);
     s->reported = json_incref(now);
     s->reported_ms = clock_now_ms();
@@ -350,19 +352,19 @@ int cmd_ceph_sync(struct cli *cli)
 {
     struct sync s = {.cli = cli, .survey.adopt = cli_flag(cli, "--adopt")};
     bool for_ever = cli_flag(cli, "--watch");
-    if (!ceph_rbd_options(cli, &s.rbd) || cli->argc != 0) {
+    if (!ceph_access_options(cli, &s.rbd) || cli->argc != 0) {
         return CLI_USAGE;
     }
-    int rv = for_ever ? cli_connect(cli) : ceph_catalog_open(cli, &s.survey.catalog);
-    if (rv == CLI_OK && cli->socket == NULL) {
+    int rv = for_ever ? cli_connect(cli) : ceph_access_catalog(cli, &s.survey.catalog);
+    if (rv == CLI_OK && cli->conn.socket == NULL) {
         (void)fputs("tessera: this command works only over the local socket of a host\n", stderr);
         rv = CLI_REFUSED;
     }
     if (rv == CLI_OK) {
         (void)signal(SIGPIPE, SIG_IGN); /* rbd may end while it gets data */
         interrupt_catch();
-        cli->look = s.rbd.stop = interrupt_stops;
-        s.workers = ceph_workers_new(cli, for_ever);
+        cli->conn.look = s.rbd.stop = interrupt_stops;
+        s.workers = ceph_workers_new(&cli->conn, for_ever);
         rv = for_ever ? watch(&s) : pass(&s);
         ceph_workers_free(s.workers);
     }

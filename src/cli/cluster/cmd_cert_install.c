@@ -9,9 +9,9 @@
 #include "cli/cluster/commands.h"
 #include "cli/terminal/confirm.h"
 #include "cli/terminal/progress.h"
-#include "cli/user_file.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/user_file.h"
 #include "tessera/sys/cert_about.h"
 #include "tessera/sys/clock.h"
 

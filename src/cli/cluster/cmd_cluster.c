@@ -5,14 +5,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/cluster/commands.h"
 #include "cli/cli.h"
+#include "cli/cluster/commands.h"
 #include "cli/health/checklist.h"
 #include "cli/host/sandbox.h"
-#include "tessera/model/reason.h"
 #include "tessera/base/hosts.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/model/reason.h"
 
 enum { READY_WAIT_MS = 60000, GONE_MS = 15000, ADDRESS_WAIT_MS = 15000, POLL_MS = 100 };
 
@@ -27,7 +27,7 @@ int cli_wait_ready(struct cli *cli)
     unsigned gone = 0;
     for (unsigned waited = 0; waited < READY_WAIT_MS && gone < GONE_MS; waited += POLL_MS) {
         json_auto_t *status = NULL;
-        int http = cli_try(cli, "GET", "/v1/status", NULL, &status);
+        int http = connection_try(&cli->conn, "GET", "/v1/status", NULL, &status);
         bool ready = http == 200 && json_bool(status, "ready", false) &&
                      json_str(status, "cluster_id") != NULL &&
                      json_array_size(json_arr(status, "hosts")) > 0;
@@ -61,16 +61,17 @@ static void print_next_steps(struct cli *cli, const json_t *answer, const json_t
 {
     /* The admin endpoint is at the virtual IP if there is one, so its URL outlives this host. */
     json_auto_t *endpoint = NULL;
-    (void)cli_try(cli, "GET", "/v1/admin-endpoint", NULL, &endpoint);
+    (void)connection_try(&cli->conn, "GET", "/v1/admin-endpoint", NULL, &endpoint);
     const char *url = json_str_or(endpoint, "url", json_str(answer, "api_url"));
-    if (url != NULL && cli_try(cli, "GET", "/ui/", NULL, NULL) == 200) { /* it can be turned off */
+    if (url != NULL &&
+        connection_try(&cli->conn, "GET", "/ui/", NULL, NULL) == 200) { /* it can be turned off */
         (void)printf("web UI: %s/ui/\n", url);
     }
     checklist_print(status);
     /* An image without an owner cannot be shared. A host cannot look up the projects of a Keystone.
      */
     bool knows_projects =
-        cli_try(cli, "GET", "/identity/v3/projects?name=admin", NULL, NULL) == 200;
+        connection_try(&cli->conn, "GET", "/identity/v3/projects?name=admin", NULL, NULL) == 200;
     (void)printf("\nNext steps:\n"
                  "  Upload an image with `tessera image upload FILE --owner %s`.\n"
                  "  To add a host, run `tessera cluster token create` here, and then\n"
@@ -103,7 +104,7 @@ static bool is_virtual_ip(const char *text)
 static bool has_address(struct cli *cli)
 {
     json_auto_t *status = NULL;
-    if (cli_try(cli, "GET", "/v1/status", NULL, &status) != 200) {
+    if (connection_try(&cli->conn, "GET", "/v1/status", NULL, &status) != 200) {
         return false;
     }
     const json_t *address = json_obj(json_obj(status, "service"), "address");
@@ -182,9 +183,9 @@ static void advise_joined(struct cli *cli)
 {
     json_auto_t *status = NULL, *answer = NULL;
     enum sandbox_state state = sandbox_look(cli);
-    if (cli_try(cli, "GET", "/v1/status", NULL, &status) != 200 ||
+    if (connection_try(&cli->conn, "GET", "/v1/status", NULL, &status) != 200 ||
         json_arr(status, "setup") == NULL ||
-        cli_try(cli, "GET", "/v1/settings", NULL, &answer) != 200) {
+        connection_try(&cli->conn, "GET", "/v1/settings", NULL, &answer) != 200) {
         return;
     }
     const json_t *settings = json_arr(answer, "settings");
@@ -256,7 +257,7 @@ int cmd_cluster_init(struct cli *cli)
     if (ready && address != NULL) {
         rv = set_virtual_ip(cli, address);
     }
-    if (ready && cli_try(cli, "GET", "/v1/status", NULL, &status) == 200) {
+    if (ready && connection_try(&cli->conn, "GET", "/v1/status", NULL, &status) == 200) {
         (void)json_object_set(answer, "setup", json_arr(status, "setup"));
     }
     if (answer != NULL && cli->json) {

@@ -6,10 +6,10 @@
 #include "cli/cluster/commands.h"
 #include "cli/help/suggest.h"
 #include "tessera/base/assert.h"
-#include "tessera/model/config.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/model/config.h"
 
 static char *value_text(const json_t *value)
 {
@@ -146,7 +146,7 @@ int cmd_config_get(struct cli *cli)
 static void explain_refusal(struct cli *cli, const struct config_setting *s)
 {
     json_auto_t *answer = NULL;
-    if (s == NULL && cli_try(cli, "GET", "/v1/settings", NULL, &answer) == 200) {
+    if (s == NULL && connection_try(&cli->conn, "GET", "/v1/settings", NULL, &answer) == 200) {
         print_nearest(answer, cli->argv[0]);
     }
 }
@@ -167,7 +167,7 @@ static int put(struct cli *cli)
         return CLI_REFUSED;
     }
     json_auto_t *body = tsr_need(json_pack("{s:o}", "value", value));
-    char_auto_t *name = cli_encode(cli->argv[0]), *path = NULL;
+    char_auto_t *name = connection_encode(cli->argv[0]), *path = NULL;
     tsr_assert(asprintf(&path, "/v1/settings/%s", name) >= 0);
     int rv = cli_connect(cli);
     if (rv != CLI_OK) {

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/cluster/commands.h"
 #include "cli/cli.h"
+#include "cli/cluster/commands.h"
 #include "tessera/base/str.h"
 
 static void print_endpoint(struct cli *cli, const json_t *e)
@@ -38,7 +38,7 @@ static bool has_moved(struct cli *cli, const json_t *before, const char *wanted)
     for (int i = 0; i < LOOKS && !moved; i++) {
         json_auto_t *now = NULL;
         (void)usleep(PAUSE_MS * 1000);
-        moved = cli_try(cli, "GET", "/v1/admin-endpoint", NULL, &now) == 200 &&
+        moved = connection_try(&cli->conn, "GET", "/v1/admin-endpoint", NULL, &now) == 200 &&
                 json_int(now, "epoch", 0) > json_int(before, "epoch", 0) &&
                 json_int(now, "host_id", 0) != json_int(before, "host_id", 0) &&
                 (wanted == NULL || strcmp(json_str_or(now, "host", ""), wanted) == 0);
@@ -69,8 +69,8 @@ static int ask_until_moved(struct cli *cli, const json_t *body)
 int cmd_endpoint_move_to(struct cli *cli, const char *wanted, bool wait)
 {
     json_auto_t *before = NULL;
-    bool may_break =
-        cli->socket == NULL && cli_try(cli, "GET", "/v1/admin-endpoint", NULL, &before) == 200;
+    bool may_break = cli->conn.socket == NULL &&
+                     connection_try(&cli->conn, "GET", "/v1/admin-endpoint", NULL, &before) == 200;
     json_auto_t *body = json_pack("{s:s*,s:o*}", "host", wanted, "wait", wait ? json_true() : NULL);
     int rv = body != NULL ? ask_until_moved(cli, body) : CLI_USAGE;
     if (rv == CLI_UNAVAILABLE && may_break && has_moved(cli, before, wanted)) {

@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "cli/cluster/commands.h"
-#include "tessera/base/str.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/str.h"
 
 enum { RESTART_WAIT_MS = 60000, POLL_MS = 100 };
 
@@ -90,7 +90,7 @@ static int await_generation(struct cli *cli, const char *before)
 {
     for (unsigned waited = 0; waited < RESTART_WAIT_MS; waited += POLL_MS) {
         json_auto_t *status = NULL;
-        bool done = cli_try(cli, "GET", "/v1/status", NULL, &status) == 200 &&
+        bool done = connection_try(&cli->conn, "GET", "/v1/status", NULL, &status) == 200 &&
                     json_bool(status, "ready", false) &&
                     strcmp(json_str_or(json_obj(status, "generation"), "id", before), before) != 0;
         if (done) {
@@ -198,7 +198,7 @@ void two_hosts_check_fence(struct doctor *d)
 {
     const char *remedy = fence_remedy(d);
     json_auto_t *answer = NULL;
-    int http = cli_try(d->cli, "POST", "/v1/fence/status", NULL, &answer);
+    int http = connection_try(&d->cli->conn, "POST", "/v1/fence/status", NULL, &answer);
     const char *host = json_str_or(answer, "host", "?"), *power = json_str_or(answer, "power", "");
     if (http == 200 && strcmp(power, "unknown") == 0) {
         doctor_find(d, "FENCE_HOOK_FAILS", remedy,

@@ -7,11 +7,11 @@
 #include <unistd.h>
 
 #include "cli/disk/commands.h"
-#include "cli/disk/host.h"
-#include "cli/disk/owner.h"
-#include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/str.h"
+#include "tessera/client/disk_host.h"
+#include "tessera/client/disk_owner.h"
+#include "tessera/client/interrupt.h"
 
 #define DISKS "/v1/host/disks"
 
@@ -62,7 +62,7 @@ static int begin(struct change *c, struct cli *cli)
                               "on the disk's host, without --url\n");
         return CLI_REFUSED;
     }
-    int rv = disk_host_connect(cli);
+    int rv = cli_connect_socket(cli);
     if (rv != CLI_OK) {
         return rv;
     }
@@ -134,7 +134,7 @@ static int take_disk(struct cli *cli, const char *route, const char *flag)
         return end(&c, rv, "");
     }
     bool given = !state_is(&c, "hung") && give_to_service(&c, &before);
-    cli->timeout_ms = SCAN_MS;
+    cli->conn.timeout_ms = SCAN_MS;
     rv = post(&c, route, flag);
     if (given && rv == CLI_REFUSED) {
         (void)disk_owner_give(c.path, before.st_uid, before.st_gid);
@@ -149,8 +149,8 @@ static int take_disk(struct cli *cli, const char *route, const char *flag)
     }
     if (rv == CLI_OK && state_is(&c, "ok")) {
         warn_if_not_mounted(&c);
-        cli->timeout_ms = 0;
-        disk_host_await_report(cli, json_int(c.host, "host_id", 0), c.path);
+        cli->conn.timeout_ms = 0;
+        disk_host_await_report(&cli->conn, json_int(c.host, "host_id", 0), c.path);
     }
     char outcome[64];
     (void)snprintf(outcome, sizeof(outcome), "is %s",

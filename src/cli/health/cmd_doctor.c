@@ -188,7 +188,7 @@ static bool examine_settings(struct doctor *d)
 {
     struct cli *cli = d->cli;
     struct err err = {0};
-    bool chooses_socket = cli->socket == NULL && cli->url == NULL;
+    bool chooses_socket = cli->conn.socket == NULL && cli->url == NULL;
     if (chooses_socket && d->config_path == NULL && !local_socket_has_host()) {
         doctor_find(d, "NOT_A_HOST",
                     "Run this on a host, or log in and name a host with --url. If this host's "
@@ -201,16 +201,16 @@ static bool examine_settings(struct doctor *d)
         d->config_path != NULL && access(d->config_path, R_OK) != 0 && errno == EACCES;
     bool loaded = d->config_path == NULL || config_load(&d->cfg, d->config_path, &err) == 0;
     if (chooses_socket) {
-        local_socket_of(&d->cfg, cli->found_socket);
-        cli->socket = cli->found_socket;
+        local_socket_of(&d->cfg, cli->conn.found_socket);
+        cli->conn.socket = cli->conn.found_socket;
     }
-    if (cli->socket != NULL && local_socket_is_forbidden(cli->socket)) {
-        find_no_access(d, cli->socket);
+    if (cli->conn.socket != NULL && local_socket_is_forbidden(cli->conn.socket)) {
+        find_no_access(d, cli->conn.socket);
         return false;
     }
     if (unreadable) {
         find_no_access(d, d->config_path);
-        return cli->socket == NULL || access(cli->socket, W_OK) == 0;
+        return cli->conn.socket == NULL || access(cli->conn.socket, W_OK) == 0;
     }
     if (!loaded) {
         doctor_find(d, "SETTINGS_WRONG", "Correct the settings file.", "%s", err.msg);
@@ -232,14 +232,14 @@ static int examine(struct doctor *d)
     if (rv != CLI_OK) {
         return rv;
     }
-    int http = cli_try(d->cli, "GET", "/v1/status", NULL, &status);
+    int http = connection_try(&d->cli->conn, "GET", "/v1/status", NULL, &status);
     d->runs = http > 0;
     if (cmd_status_is_cache(status)) {
         check_cluster(d, status);
     } else if (http == 200) {
         json_t *later = NULL;
         two_hosts_check_fence(d); /* its outcome is part of the status */
-        bool fresh = cli_try(d->cli, "GET", "/v1/status", NULL, &later) == 200;
+        bool fresh = connection_try(&d->cli->conn, "GET", "/v1/status", NULL, &later) == 200;
         json_decref(fresh ? status : later);
         status = fresh ? later : status;
         check_cluster(d, status);
@@ -257,10 +257,10 @@ static int examine(struct doctor *d)
                     "rejoin, follow the status of another host instead.",
                     "%s", json_str_or(json_obj(status, "error"), "message", "the host refuses"));
     } else if (d->cli->url != NULL) {
-        char url[sizeof(d->cli->base)];
+        char url[sizeof(d->cli->conn.base)];
         doctor_find(d, "NOT_RUNNING", "Run `tessera doctor` on that host.",
-                    "%s does not answer: %s", redact_url(d->cli->base, url, sizeof(url)),
-                    cli_trouble(d->cli, http, status));
+                    "%s does not answer: %s", redact_url(d->cli->conn.base, url, sizeof(url)),
+                    connection_trouble(&d->cli->conn, http, status));
     } else {
         doctor_machine(d);
     }
@@ -274,8 +274,8 @@ int cmd_doctor(struct cli *cli)
     if (cli->argc != 0) {
         return CLI_USAGE;
     }
-    if (cli->socket == NULL && cli->url == NULL && d.config_path == NULL) {
-        cli->socket = clouds_getenv("TESSERA_SOCKET"); /* options go before the environment */
+    if (cli->conn.socket == NULL && cli->url == NULL && d.config_path == NULL) {
+        cli->conn.socket = clouds_getenv("TESSERA_SOCKET"); /* options go before the environment */
     }
     if (d.config_path == NULL && access(installed_path(INSTALLED_HOST_SETTINGS), F_OK) == 0) {
         d.config_path = installed_path(INSTALLED_HOST_SETTINGS);

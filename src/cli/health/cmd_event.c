@@ -7,8 +7,8 @@
 #include <time.h>
 
 #include "cli/cli.h"
-#include "cli/terminal/table.h"
 #include "cli/health/commands.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/base/width.h"
@@ -117,11 +117,11 @@ static void put_events(const struct cli *cli, const json_t *list)
 /* The login ended: a new one. */
 static bool login_again(struct cli *cli)
 {
-    if (cli->token == NULL) {
+    if (cli->conn.token == NULL) {
         return false;
     }
-    free(cli->token);
-    cli->token = NULL;
+    free(cli->conn.token);
+    cli->conn.token = NULL;
     return cli_connect(cli) == CLI_OK;
 }
 
@@ -129,7 +129,7 @@ static void wait_for_host(const struct cli *cli, int status, const json_t *answe
 {
     if (first) {
         (void)fprintf(stderr, "tessera: %s; trying again\n",
-                      status < 0 ? cli_trouble(cli, status, answer)
+                      status < 0 ? connection_trouble(&cli->conn, status, answer)
                                  : "the host cannot answer at the moment");
     }
     (void)nanosleep(&(struct timespec){.tv_sec = PAUSE_S}, NULL);
@@ -143,7 +143,7 @@ static int follow(const struct listing *l, int64_t after)
         json_auto_t *page = NULL;
         (void)snprintf(path, sizeof(path), "/v1/events?after=%lld&wait=%d%s", (long long)after,
                        WAIT_S, l->filter);
-        int status = cli_try(l->cli, "GET", path, NULL, &page);
+        int status = connection_try(&l->cli->conn, "GET", path, NULL, &page);
         if (status == 200) {
             put_events(l->cli, json_arr(page, "events"));
             after = json_int(page, "next", after);

@@ -3,16 +3,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/terminal/meter.h"
-#include "cli/terminal/table.h"
 #include "cli/health/commands.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 
 /* "/v1/jobs/ID"; the caller frees. */
 static char *path_of(const char *id)
 {
-    char_auto_t *name = cli_encode(id);
+    char_auto_t *name = connection_encode(id);
     char *path = NULL;
     tsr_assert(asprintf(&path, "/v1/jobs/%s", name) >= 0);
     return path;

@@ -5,13 +5,12 @@
 
 #include "cli/cli.h"
 #include "cli/disk/commands.h"
-#include "cli/host/hosts.h"
 #include "cli/health/commands.h"
 #include "cli/health/rest.h"
-#include "cli/terminal/meter.h"
+#include "cli/host/hosts.h"
 #include "tessera/base/assert.h"
-#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
+#include "tessera/model/reason.h"
 
 bool cmd_status_is_cache(const json_t *status)
 {
@@ -126,13 +125,13 @@ static int check(struct cli *cli)
 {
     json_auto_t *s = NULL;
     cli->own_codes = true;
-    cli->timeout_ms = CHECK_TIMEOUT_MS;
+    cli->conn.timeout_ms = CHECK_TIMEOUT_MS;
     if (cli_connect(cli) != CLI_OK) {
         return say(CHECK_UNKNOWN, "no host could be asked: the reason is on standard error");
     }
-    int status = cli_try(cli, "GET", "/v1/status", NULL, &s), code;
+    int status = connection_try(&cli->conn, "GET", "/v1/status", NULL, &s), code;
     if (status < 0) {
-        code = say(CHECK_UNKNOWN, cli_trouble(cli, status, s));
+        code = say(CHECK_UNKNOWN, connection_trouble(&cli->conn, status, s));
     } else if (status >= 300) {
         code = say(status < 500 ? CHECK_UNKNOWN : CHECK_ERROR,
                    json_str_or(json_obj(s, "error"), "message", "the service refused"));
@@ -308,8 +307,8 @@ static void print_advice(const json_t *s)
 static void advise_new_host(struct cli *cli)
 {
     json_auto_t *answer = NULL;
-    cli->timeout_ms = 1000;
-    int status = cli_try(cli, "GET", "/v1/status", NULL, &answer);
+    cli->conn.timeout_ms = 1000;
+    int status = connection_try(&cli->conn, "GET", "/v1/status", NULL, &answer);
     if (reason_of_reply(status, answer) == REASON_NEW_HOST) {
         (void)fputs("\nIf this host is new, do one of these:\n"
                     "  Form a new cluster with `tessera cluster init`.\n"
@@ -413,7 +412,7 @@ int cmd_status(struct cli *cli)
     }
     int rv = waits ? rest_await(cli, timeout) : cli_connect(cli);
     if (rv != CLI_OK || (rv = cli_call(cli, "GET", "/v1/status", NULL, &s)) != CLI_OK) {
-        if (rv == CLI_UNAVAILABLE && cli->socket != NULL && !cli->json) {
+        if (rv == CLI_UNAVAILABLE && cli->conn.socket != NULL && !cli->json) {
             advise_new_host(cli);
         }
         return rv;

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/terminal/meter.h"
 #include "tessera/model/duration.h"
 #include "tessera/sys/clock.h"
 
@@ -47,7 +46,7 @@ static int give_up(struct cli *cli, int status, const json_t *answer, uint64_t w
 {
     char waited[32];
     if (status < 0) {
-        (void)fprintf(stderr, "tessera: %s\n", cli_trouble(cli, status, answer));
+        (void)fprintf(stderr, "tessera: %s\n", connection_trouble(&cli->conn, status, answer));
         return CLI_UNAVAILABLE;
     }
     if (status == 404) {
@@ -85,10 +84,10 @@ int rest_await(struct cli *cli, const char *timeout)
     json_auto_t *told = NULL;
     uint64_t began_ms = clock_now_ms(), told_ms = began_ms;
     bool has_answered = false;
-    cli->timeout_ms = ANSWER_MS;
+    cli->conn.timeout_ms = ANSWER_MS;
     for (;;) {
         json_auto_t *answer = NULL;
-        int status = cli_try(cli, "GET", path, NULL, &answer);
+        int status = connection_try(&cli->conn, "GET", path, NULL, &answer);
         if (status == 200 && json_bool(answer, "at_rest", false)) {
             return CLI_OK;
         }

@@ -6,10 +6,10 @@
 #include "cli/host/commands.h"
 #include "cli/host/hosts.h"
 #include "cli/terminal/confirm.h"
-#include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/sys/clock.h"
 
 static void print_meaning(const json_t *plan)

@@ -68,7 +68,7 @@ static void warn_of_orphans(struct cli *cli, const char *name)
     json_t *item;
     size_t i;
     bool kept, away = false;
-    (void)cli_try(cli, "GET", "/v1/status", NULL, &status);
+    (void)connection_try(&cli->conn, "GET", "/v1/status", NULL, &status);
     kept = json_obj(status, "generation") != NULL;
     json_array_foreach(json_arr(status, "notes"), i, item)
     {

@@ -10,15 +10,15 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/terminal/confirm.h"
+#include "cli/host/commands.h"
 #include "cli/host/hosts.h"
 #include "cli/host/reset_cost.h"
-#include "cli/user_file.h"
-#include "cli/host/commands.h"
+#include "cli/terminal/confirm.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/owner.h"
-#include "tessera/model/reset.h"
+#include "tessera/client/user_file.h"
 #include "tessera/model/installed.h"
+#include "tessera/model/reset.h"
+#include "tessera/sys/owner.h"
 
 enum { POLL_MS = 100, CALL_MS = 15000, START_S = 10, RESTART_S = 60, HOSTS_FILE_MAX = 1 << 20 };
 
@@ -44,22 +44,22 @@ static int choose_host(struct reset *r, const struct config *cfg, const char *co
 {
     struct cli *cli = r->cli;
     char lock[LOCAL_SOCKET + 8];
-    local_socket_of(cfg, cli->found_socket);
-    if (cli->socket == NULL || same_file(cli->socket, cli->found_socket)) {
-        cli->socket = cli->found_socket;
+    local_socket_of(cfg, cli->conn.found_socket);
+    if (cli->conn.socket == NULL || same_file(cli->conn.socket, cli->conn.found_socket)) {
+        cli->conn.socket = cli->conn.found_socket;
         (void)str_copy(r->data_dir, sizeof(r->data_dir), cfg->data_dir);
         return CLI_OK;
     }
     if (config_path != NULL) {
         (void)fprintf(stderr, "tessera: the host of %s has the socket %s, not %s\n", config_path,
-                      cli->found_socket, cli->socket);
+                      cli->conn.found_socket, cli->conn.socket);
         return CLI_REFUSED;
     }
-    const char *slash = strrchr(cli->socket, '/');
-    int length = slash != NULL ? (int)(slash - cli->socket) : 0;
-    (void)snprintf(lock, sizeof(lock), "%.*s/lock", length, cli->socket);
+    const char *slash = strrchr(cli->conn.socket, '/');
+    int length = slash != NULL ? (int)(slash - cli->conn.socket) : 0;
+    (void)snprintf(lock, sizeof(lock), "%.*s/lock", length, cli->conn.socket);
     if (slash != NULL && strcmp(slash, "/admin.sock") == 0 && access(lock, F_OK) == 0) {
-        (void)snprintf(r->data_dir, sizeof(r->data_dir), "%.*s", length, cli->socket);
+        (void)snprintf(r->data_dir, sizeof(r->data_dir), "%.*s", length, cli->conn.socket);
     }
     return CLI_OK;
 }
@@ -69,11 +69,11 @@ static int find_host(struct reset *r, const char *config_path)
     struct config cfg;
     struct err err = {0};
     const char *named = getenv("TESSERA_SOCKET"), *path = config_path;
-    if (r->cli->socket == NULL && config_path == NULL && named != NULL && named[0] != '\0') {
-        r->cli->socket = named;
+    if (r->cli->conn.socket == NULL && config_path == NULL && named != NULL && named[0] != '\0') {
+        r->cli->conn.socket = named;
     }
     if (path == NULL && access(installed_path(INSTALLED_HOST_SETTINGS),
-                               r->cli->socket != NULL ? R_OK : F_OK) == 0) {
+                               r->cli->conn.socket != NULL ? R_OK : F_OK) == 0) {
         path = installed_path(INSTALLED_HOST_SETTINGS);
     }
     if (config_init_defaults(&cfg) != 0) {
@@ -117,7 +117,7 @@ static int wait_until_reset(struct reset *r)
 {
     for (time_t end = time(NULL) + RESTART_S; time(NULL) < end; (void)usleep(POLL_MS * 1000)) {
         json_auto_t *state = NULL;
-        bool done = cli_try(r->cli, "GET", "/v1/reset", NULL, &state) == 200 &&
+        bool done = connection_try(&r->cli->conn, "GET", "/v1/reset", NULL, &state) == 200 &&
                     !json_bool(state, "needed", true);
         if (done) {
             return CLI_OK;
@@ -137,7 +137,7 @@ static int reset_running(struct reset *r, const json_t *state)
     if (!json_bool(state, "needed", true)) {
         return CLI_OK;
     }
-    int http = cli_try(r->cli, "GET", "/v1/status", NULL, &status);
+    int http = connection_try(&r->cli->conn, "GET", "/v1/status", NULL, &status);
     int rv = confirm(r, http == 200 ? status : NULL);
     if (rv != CLI_OK) {
         return rv;
@@ -188,7 +188,8 @@ static int reset_stopped(struct reset *r, bool *held_out)
 static int try_reset(struct reset *r, bool *held_out)
 {
     json_auto_t *state = NULL;
-    int http = cli_try(r->cli, "GET", "/v1/reset", NULL, &state), rv = CLI_UNAVAILABLE;
+    int http = connection_try(&r->cli->conn, "GET", "/v1/reset", NULL, &state),
+        rv = CLI_UNAVAILABLE;
     if (http == 200) {
         rv = reset_running(r, state);
     } else if (http == 404) {
@@ -238,7 +239,7 @@ int cmd_host_reset(struct cli *cli)
     }
     int rv = find_host(&r, config_path);
     bool held = rv == CLI_OK;
-    cli->timeout_ms = CALL_MS;
+    cli->conn.timeout_ms = CALL_MS;
     for (time_t end = time(NULL) + START_S; held && time(NULL) < end;) {
         held = false;
         rv = try_reset(&r, &held);
@@ -248,14 +249,14 @@ int cmd_host_reset(struct cli *cli)
         (void)fprintf(stderr,
                       "tessera: nothing answers at %s. To reset a host that is not running, name "
                       "its settings: `tessera host reset --config FILE`\n",
-                      cli->socket);
+                      cli->conn.socket);
         return CLI_UNAVAILABLE;
     }
     if (held) {
         (void)fprintf(stderr,
                       "tessera: a process uses %s, but does not answer at %s: stop tesserad, and "
                       "run the command again. Nothing was changed\n",
-                      r.data_dir, cli->socket);
+                      r.data_dir, cli->conn.socket);
         return CLI_UNAVAILABLE;
     }
     if (rv == CLI_OK && (cli->json || !cli->quiet)) {

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "cli/cluster/commands.h"
-#include "cli/host/hosts.h"
 #include "cli/host/commands.h"
+#include "cli/host/hosts.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
@@ -17,7 +17,7 @@ static void warn_of_cost(struct cli *cli, const char *name)
     json_auto_t *status = NULL;
     json_t *host;
     size_t i;
-    int http = cli_try(cli, "GET", "/v1/status", NULL, &status);
+    int http = connection_try(&cli->conn, "GET", "/v1/status", NULL, &status);
     json_array_foreach(json_arr(json_obj(http == 200 ? status : NULL, "tolerance"), "hosts"), i,
                        host)
     {
@@ -153,7 +153,7 @@ static void print_stop(const json_t *answer)
 
 static void add_encoded(struct buf *path, const char *before, const char *text)
 {
-    char_auto_t *encoded = cli_encode(text);
+    char_auto_t *encoded = connection_encode(text);
     (void)buf_printf(path, "%s%s", before, encoded);
 }
 

@@ -11,7 +11,7 @@
 
 char *host_path(const char *host, const char *more)
 {
-    char_auto_t *name = cli_encode(host);
+    char_auto_t *name = connection_encode(host);
     char *path = NULL;
     tsr_assert(asprintf(&path, "/v1/hosts/%s%s", name, more) >= 0);
     return path;
@@ -81,7 +81,7 @@ void host_warn_of_failed_disks(struct cli *cli, const json_t *status, const char
     json_t *id;
     size_t i;
     char_auto_t *path = host_path(name, "/ok-to-stop");
-    bool known = cli_try(cli, "GET", path, NULL, &answer) == 200;
+    bool known = connection_try(&cli->conn, "GET", path, NULL, &answer) == 200;
     json_t *images = json_arr(answer, "unseen_images");
     if (!known || images == NULL || json_array_size(images) > 0) {
         (void)fprintf(

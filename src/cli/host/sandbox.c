@@ -8,11 +8,11 @@
 
 #include "cli/host/commands.h"
 #include "cli/host/systemd.h"
-#include "tessera/model/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
 #include "tessera/model/installed.h"
+#include "tessera/model/reason.h"
 
 static const char unit[] = "tesserad.service";
 /* It sorts before the operator's override.conf, which therefore wins. */
@@ -47,7 +47,7 @@ static enum sandbox_state capabilities_of(pid_t pid, const char *set)
 
 enum sandbox_state sandbox_look(const struct cli *cli)
 {
-    pid_t pid = systemd_process_at(cli->socket);
+    pid_t pid = systemd_process_at(cli->conn.socket);
     enum sandbox_state state = capabilities_of(pid, "CapPrm:");
     if (state != SANDBOX_CLOSED) {
         return state;
@@ -122,7 +122,7 @@ void sandbox_advise(enum sandbox_state state)
 int sandbox_prepare(struct cli *cli, bool needed)
 {
     json_auto_t *answer = NULL;
-    int http = cli_try(cli, "GET", "/v1/status", NULL, &answer);
+    int http = connection_try(&cli->conn, "GET", "/v1/status", NULL, &answer);
     enum reason reason = reason_of_reply(http, answer);
     if ((reason != REASON_NEW_HOST && reason != REASON_NO_CLUSTER) ||
         (!needed && clouds_getenv("TESSERA_KEEP_SANDBOX") != NULL)) {
@@ -163,15 +163,16 @@ int sandbox_allow_virtual_ip(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    int http = cli_try(cli, "GET", "/v1/status", NULL, &status);
+    int http = connection_try(&cli->conn, "GET", "/v1/status", NULL, &status);
     if (http < 0) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", cli->socket, cli_trouble(cli, http, status));
+        (void)fprintf(stderr, "tessera: %s: %s\n", cli->conn.socket,
+                      connection_trouble(&cli->conn, http, status));
         return CLI_UNAVAILABLE;
     }
     enum sandbox_state state = sandbox_look(cli);
     if (state == SANDBOX_OPEN) {
         /* It may have them only because of a line in its file, which the operator may remove. */
-        bool is_ours = geteuid() == 0 && systemd_runs(systemd_process_at(cli->socket));
+        bool is_ours = geteuid() == 0 && systemd_runs(systemd_process_at(cli->conn.socket));
         if (is_ours && (!systemd_drop_in(unit, drop_in_name, drop_in) ||
                         !systemd_do(SYSTEMD_WORDS("daemon-reload")))) {
             return CLI_FAILED;

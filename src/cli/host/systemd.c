@@ -9,10 +9,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "cli/user_file.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/user_file.h"
 #include "tessera/sys/process.h"
 
 /* A stop waits for transfers, and a first backup reads the whole library. */

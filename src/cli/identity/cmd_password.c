@@ -49,8 +49,8 @@ static int send_own(struct cli *cli, const char *id, const char *old, const char
 /* @given: the new password, or NULL to ask for it. */
 static int change_own(struct cli *cli, const char *given)
 {
-    const char *id = json_str(json_obj(cli->login, "user"), "id");
-    const char *known = settings_text(cli->cloud, "password");
+    const char *id = json_str(json_obj(cli->conn.login, "user"), "id");
+    const char *known = settings_text(cli->conn.cloud, "password");
     char_auto_t *old = id == NULL      ? NULL
                        : known != NULL ? tsr_need(strdup(known))
                                        : secret_ask("Current password: ");
@@ -66,8 +66,8 @@ static int change_own(struct cli *cli, const char *given)
  * same holds for administrators of a domain, unless it is Default, where the user admin is. */
 static bool means_own(const struct cli *cli)
 {
-    const json_t *user = json_obj(cli->login, "user");
-    const char *domain = json_str_or(json_obj(cli->login, "domain"), "id", "default");
+    const json_t *user = json_obj(cli->conn.login, "user");
+    const char *domain = json_str_or(json_obj(cli->conn.login, "domain"), "id", "default");
     if (cli->argc == 0 && strcmp(domain, "default") != 0) {
         return true;
     }

@@ -39,7 +39,8 @@ int cmd_project_list(struct cli *cli)
     }
     if (domain != NULL) {
         (void)snprintf(path, sizeof(path), "/identity/v3/projects?domain_id=%s", d.domain);
-    } else if (cli_try(cli, "GET", "/identity/v3/projects?limit=1", NULL, NULL) == 403) {
+    } else if (connection_try(&cli->conn, "GET", "/identity/v3/projects?limit=1", NULL, NULL) ==
+               403) {
         (void)str_copy(path, sizeof(path), "/identity/v3/auth/projects"); /* the user's own */
     }
     rv = cli_call(cli, "GET", path, NULL, &answer);
@@ -60,9 +61,10 @@ static int find_project(struct directory *d, const char *word, bool in_domain,
     json_auto_t *own = NULL;
     json_t *project;
     size_t i;
-    const char *id = NULL, *logged_in = json_str_or(json_obj(d->cli->login, "project"), "id", "");
-    if (cli_try(d->cli, "GET", "/identity/v3/projects?limit=1", NULL, NULL) == 403) {
-        (void)cli_try(d->cli, "GET", "/identity/v3/auth/projects", NULL, &own);
+    const char *id = NULL,
+               *logged_in = json_str_or(json_obj(d->cli->conn.login, "project"), "id", "");
+    if (connection_try(&d->cli->conn, "GET", "/identity/v3/projects?limit=1", NULL, NULL) == 403) {
+        (void)connection_try(&d->cli->conn, "GET", "/identity/v3/auth/projects", NULL, &own);
     }
     json_array_foreach(json_arr(own, "projects"), i, project)
     {
@@ -84,7 +86,7 @@ static int read_if_allowed(struct cli *cli, const char *path, const char *key, j
 {
     json_auto_t *first = NULL;
     json_auto_t *second = NULL;
-    int status = cli_try(cli, "GET", path, NULL, &first);
+    int status = connection_try(&cli->conn, "GET", path, NULL, &first);
     int rv = status == 200 || status == 403 ? CLI_OK : cli_call(cli, "GET", path, NULL, &second);
     *out = json_incref(json_object_get(status == 200 ? first : second, key));
     return rv;
@@ -177,7 +179,7 @@ int cmd_project_show(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    const char *own = json_str(json_obj(cli->login, "project"), "id");
+    const char *own = json_str(json_obj(cli->conn.login, "project"), "id");
     if (cli->argc == 0 && own == NULL) {
         (void)fputs("tessera: name a project, because you are not logged in to one\n", stderr);
         return CLI_REFUSED;

@@ -23,12 +23,13 @@ static char *project_name(struct cli *cli, const char *id)
 {
     char path[200];
     json_auto_t *answer = NULL;
-    const json_t *own = json_obj(cli->login, "project");
+    const json_t *own = json_obj(cli->conn.login, "project");
     if (strcmp(json_str_or(own, "id", ""), id) == 0) {
         return tsr_need(strdup(json_str_or(own, "name", id)));
     }
     (void)snprintf(path, sizeof(path), "/identity/v3/projects/%.100s", id);
-    int status = strcmp(id, "default") == 0 ? 0 : cli_try(cli, "GET", path, NULL, &answer);
+    int status =
+        strcmp(id, "default") == 0 ? 0 : connection_try(&cli->conn, "GET", path, NULL, &answer);
     return tsr_need(
         strdup(status == 200 ? json_str_or(json_obj(answer, "project"), "name", id) : id));
 }
@@ -63,7 +64,7 @@ static void print_quota(struct cli *cli, const json_t *quota)
 /* The caller frees. */
 static char *path_of(const char *project)
 {
-    char_auto_t *name = cli_encode(project);
+    char_auto_t *name = connection_encode(project);
     char *path = NULL;
     tsr_assert(asprintf(&path, "/v1/quotas/%s", name) >= 0);
     return path;
@@ -72,11 +73,11 @@ static char *path_of(const char *project)
 /* Whether the caller means the project of the login, and may not see the quotas of others. */
 static bool sees_only_own(struct cli *cli)
 {
-    const json_t *own = json_obj(cli->login, "project");
+    const json_t *own = json_obj(cli->conn.login, "project");
     bool meant = cli->argc == 0 || strcmp(cli->argv[0], json_str_or(own, "id", "")) == 0 ||
                  strcmp(cli->argv[0], json_str_or(own, "name", "")) == 0;
-    return meant && cli->token != NULL &&
-           cli_try(cli, "GET", "/v1/quotas/default", NULL, NULL) == 403;
+    return meant && cli->conn.token != NULL &&
+           connection_try(&cli->conn, "GET", "/v1/quotas/default", NULL, NULL) == 403;
 }
 
 /* @project NULL: that of the login. */

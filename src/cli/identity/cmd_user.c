@@ -117,7 +117,7 @@ static int send_grant(struct cli *cli, const struct grant *g, bool give)
     char path[DIRECTORY_PATH];
     (void)snprintf(path, sizeof(path), "/identity/v3/projects/%s/users/%s/roles/%s", g->project_id,
                    g->user_id, g->role_id);
-    if (!give && cli_try(cli, "GET", path, NULL, NULL) == 404 && !cli->stale) {
+    if (!give && connection_try(&cli->conn, "GET", path, NULL, NULL) == 404 && !cli->conn.stale) {
         (void)fprintf(stderr, "tessera: the user was not granted the role %s on project %s\n",
                       g->role, g->project);
         return CLI_REFUSED;
@@ -172,7 +172,7 @@ static int grant_or_remove(struct cli *cli, struct grant *g, const json_t *user)
     (void)str_copy(g->user_id, sizeof(g->user_id), json_str_or(user, "id", ""));
     (void)snprintf(path, sizeof(path), "/identity/v3/users/%s", g->user_id);
     int rv = send_grant(cli, g, true);
-    if (rv != CLI_OK && cli_try(cli, "DELETE", path, NULL, NULL) != 204) {
+    if (rv != CLI_OK && connection_try(&cli->conn, "DELETE", path, NULL, NULL) != 204) {
         (void)fprintf(stderr,
                       "tessera: the user may exist without the role: run `tessera user delete %s`, "
                       "and try again\n",
@@ -251,7 +251,7 @@ int cmd_user_delete(struct cli *cli)
 
 static int confirm_disabling(const struct cli *cli, const char *id, bool yes)
 {
-    if (strcmp(json_str_or(json_obj(cli->login, "user"), "id", ""), id) == 0) {
+    if (strcmp(json_str_or(json_obj(cli->conn.login, "user"), "id", ""), id) == 0) {
         (void)fprintf(
             stderr, "tessera: %s is the user of your own login; use another login to disable it\n",
             cli->argv[0]);

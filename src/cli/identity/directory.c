@@ -21,14 +21,15 @@ int directory_open(struct directory *d, struct cli *cli, const char *domain)
     if (rv != CLI_OK) {
         return rv;
     }
-    if (!cli->knows_users && cli_try(cli, "GET", "/identity/v3", NULL, NULL) == 404) {
+    if (!cli->conn.knows_users &&
+        connection_try(&cli->conn, "GET", "/identity/v3", NULL, NULL) == 404) {
         (void)fputs("tessera: an external Keystone manages the users and projects of this service: "
                     "use `openstack user` and `openstack project`\n",
                     stderr);
         return CLI_REFUSED;
     }
     (void)str_copy(d->domain, sizeof(d->domain),
-                   json_str_or(json_obj(cli->login, "domain"), "id", "default"));
+                   json_str_or(json_obj(cli->conn.login, "domain"), "id", "default"));
     return domain != NULL ? directory_find(d, "domain", domain, d->domain) : CLI_OK;
 }
 
@@ -47,7 +48,7 @@ static int look_up(struct directory *d, const char *kind, const char *encoded,
     (void)snprintf(plural, sizeof(plural), "%.10ss", kind);
     (void)snprintf(path, sizeof(path), "/identity/v3/%s/%s", plural, encoded);
     const json_t *found =
-        cli_try(d->cli, "GET", path, NULL, &one) == 200 ? json_obj(one, kind) : NULL;
+        connection_try(&d->cli->conn, "GET", path, NULL, &one) == 200 ? json_obj(one, kind) : NULL;
     if (found == NULL) {
         (void)snprintf(path, sizeof(path), "/identity/v3/%s?name=%s%s%s", plural, encoded,
                        is_in_domain(kind) ? "&domain_id=" : "",
@@ -63,7 +64,7 @@ int directory_find(struct directory *d, const char *kind, const char *word,
                    char id_out[DIRECTORY_ID])
 {
     bool possible = word[0] != '\0' && strlen(word) <= NAME_BYTES_MAX; /* "" would be no filter */
-    char_auto_t *encoded = cli_encode(word);
+    char_auto_t *encoded = connection_encode(word);
     int rv = possible ? look_up(d, kind, encoded, id_out) : CLI_OK;
     if (rv == CLI_OK && (!possible || id_out[0] == '\0')) {
         (void)fprintf(
@@ -100,7 +101,7 @@ int directory_delete(struct directory *d, const char *kind, const char *id, cons
                      bool yes)
 {
     char path[DIRECTORY_PATH];
-    if (strcmp(json_str_or(json_obj(d->cli->login, kind), "id", ""), id) == 0) {
+    if (strcmp(json_str_or(json_obj(d->cli->conn.login, kind), "id", ""), id) == 0) {
         (void)fprintf(stderr,
                       "tessera: %s is the %s of your own login; use another login to delete it\n",
                       name, kind);
@@ -130,7 +131,7 @@ json_t *directory_domain_names(struct directory *d)
     json_auto_t *answer = NULL;
     json_t *names = tsr_need(json_object()), *domain;
     size_t i;
-    (void)cli_try(d->cli, "GET", "/identity/v3/domains", NULL, &answer);
+    (void)connection_try(&d->cli->conn, "GET", "/identity/v3/domains", NULL, &answer);
     json_array_foreach(json_arr(answer, "domains"), i, domain)
     {
         (void)json_set_str(names, json_str_or(domain, "id", ""), json_str(domain, "name"));
@@ -140,8 +141,8 @@ json_t *directory_domain_names(struct directory *d)
 
 bool directory_has_role(const struct cli *cli, const char *role)
 {
-    const json_t *roles = json_arr(cli->login, "roles");
-    bool found = cli->login == NULL;
+    const json_t *roles = json_arr(cli->conn.login, "roles");
+    bool found = cli->conn.login == NULL;
     for (size_t i = 0; i < json_array_size(roles); i++) {
         found = found || str_ieq(json_str_or(json_array_get(roles, i), "name", ""), role);
     }

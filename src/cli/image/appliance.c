@@ -6,11 +6,11 @@
 #include "cli/image/send.h"
 #include "cli/image/unfinished.h"
 #include "cli/image/upload_run.h"
-#include "cli/terminal/interrupt.h"
+#include "tessera/archive/unpack.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/archive/unpack.h"
+#include "tessera/client/interrupt.h"
 
 struct appliance {
     struct cli *cli;

@@ -10,12 +10,11 @@
 #include "cli/image/kind.h"
 #include "cli/image/nova_values.h"
 #include "cli/image/selection.h"
-#include "cli/login/connect.h"
 #include "cli/terminal/confirm.h"
 #include "tessera/base/buf.h"
-#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/model/image_status.h"
 
 /* --- set and unset -------------------------------------------------------------------------- */
 
@@ -25,7 +24,7 @@ static int send_tags(struct cli *cli, const char *method, const json_t *tags)
     int rv = CLI_OK;
     for (size_t i = 0; i < json_array_size(tags) && rv == CLI_OK; i++) {
         buf_auto_t path = {0};
-        char_auto_t *tag = cli_encode(json_string_value(json_array_get(tags, i)));
+        char_auto_t *tag = connection_encode(json_string_value(json_array_get(tags, i)));
         (void)buf_printf(&path, "/v2/images/%s/tags/%s", cli->image_id, tag);
         rv = cli_call(cli, method, tsr_need(path.data), NULL, NULL);
     }
@@ -125,7 +124,7 @@ static void advise_promotion(struct cli *cli, const char *id)
     char path[128];
     json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v1/mirror/images/%.64s", id);
-    if (cli_try(cli, "GET", path, NULL, &answer) == 200 &&
+    if (connection_try(&cli->conn, "GET", path, NULL, &answer) == 200 &&
         json_str(json_obj(answer, "mark"), "gone") != NULL) {
         (void)fprintf(stderr,
                       "tessera: the image is still mirrored, so a run will delete it again unless "

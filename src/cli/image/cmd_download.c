@@ -9,10 +9,9 @@
 
 #include "cli/image/commands.h"
 #include "cli/image/images.h"
-#include "cli/login/connect.h"
 #include "cli/terminal/confirm.h"
 #include "client/transfer/download.h"
-#include "cli/user_file.h"
+#include "tessera/client/user_file.h"
 
 /* --- into a file ---------------------------------------------------------------------------- */
 
@@ -69,7 +68,7 @@ static int into_file(struct cli *cli, const json_t *image, const struct output *
     if (replaces) {
         (void)umask(077); /* the old file may be private */
     }
-    int rv = cli_download_part(cli, image, to->part);
+    int rv = cli_exit_code(download_to_part(&cli->conn, image, to->part));
     if (rv != CLI_OK) {
         return rv;
     }
@@ -128,7 +127,9 @@ static int into_stream(struct cli *cli, const json_t *image, const struct output
                     stderr);
         rv = CLI_USAGE;
     }
-    if (rv == CLI_OK && (rv = cli_download(cli, image, fd, to->path)) != CLI_OK && disk) {
+    if (rv == CLI_OK &&
+        (rv = cli_exit_code(download_to_stream(&cli->conn, image, fd, to->path))) != CLI_OK &&
+        disk) {
         (void)fprintf(stderr, "tessera: %s may be partly overwritten\n", to->path);
     }
     return output_close(to, fd, rv == CLI_OK) || rv != CLI_OK ? rv : CLI_FAILED;

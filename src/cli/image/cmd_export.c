@@ -7,10 +7,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/transfer/download.h"
 #include "cli/image/commands.h"
 #include "cli/image/export_folder.h"
 #include "cli/image/images.h"
+#include "client/transfer/download.h"
 
 enum { PATH_ROOM = 4096 };
 
@@ -35,7 +35,7 @@ static void read_replicas(struct cli *cli, const char *id, json_t *image)
     char path[600];
     json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
-    if (cli_try(cli, "GET", path, NULL, &answer) == 200 &&
+    if (connection_try(&cli->conn, "GET", path, NULL, &answer) == 200 &&
         json_int(answer, "replicas_wanted", 0) > 0) {
         (void)json_object_set(image, "replicas_wanted", json_object_get(answer, "replicas_wanted"));
     }
@@ -46,7 +46,7 @@ static int write_data(struct cli *cli, const char *dir, const json_t *image)
     char part[PATH_ROOM], path[PATH_ROOM];
     (void)snprintf(path, sizeof(path), "%.4000s/data", dir);
     (void)snprintf(part, sizeof(part), "%.4000s/data.part", dir);
-    int rv = cli_download_part(cli, image, part);
+    int rv = cli_exit_code(download_to_part(&cli->conn, image, part));
     if (rv == CLI_OK && rename(part, path) != 0) {
         (void)fprintf(stderr, "tessera: %s: %s\n", path, strerror(errno));
         (void)unlink(part);

@@ -14,14 +14,14 @@
 #include "cli/image/image_patch.h"
 #include "cli/image/images.h"
 #include "cli/image/project.h"
-#include "cli/login/connect.h"
-#include "cli/terminal/interrupt.h"
+#include "cli/image/send.h"
 #include "cli/terminal/table.h"
 #include "client/transfer/pieces.h"
 #include "client/transfer/transfer.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/client/metadata.h"
 #include "tessera/model/image_fields.h"
 #include "tessera/model/image_status.h"
@@ -33,9 +33,7 @@
 /* Where the images are: the catalog says it, where there is a login. */
 static void image_url(const struct cli *cli, const char *id, const char *rest, char out[1400])
 {
-    char base[sizeof(cli->base)];
-    connect_image_base(cli, base);
-    (void)snprintf(out, 1400, "%s/v2/images/%.255s%s", base, id, rest);
+    (void)snprintf(out, 1400, "%s/v2/images/%.255s%s", cli->conn.image_url, id, rest);
 }
 
 static int refused(const struct cli *cli, int status, const json_t *answer)
@@ -43,7 +41,7 @@ static int refused(const struct cli *cli, int status, const json_t *answer)
     if (status >= 0) {
         return cli_fail(status, answer);
     }
-    (void)fprintf(stderr, "tessera: %s\n", cli_trouble(cli, status, answer));
+    (void)fprintf(stderr, "tessera: %s\n", connection_trouble(&cli->conn, status, answer));
     return CLI_UNAVAILABLE;
 }
 
@@ -53,7 +51,7 @@ static int restore_answer(struct cli *cli, const char *id, const char *member, c
     char path[700];
     json_auto_t *body = json_pack("{s:s}", "status", status), *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members/%.255s", id, member);
-    int got = cli_try(cli, "PUT", path, body, &answer);
+    int got = connection_try(&cli->conn, "PUT", path, body, &answer);
     if (got == 403) {
         char_auto_t *project = print_safe(member), *answered = print_safe(status);
         (void)fprintf(stderr,
@@ -76,7 +74,7 @@ static int add_members(struct cli *cli, const char *id, const json_t *members)
         (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members", id);
         json_t *body = json_pack("{s:s}", "member", member);
         json_auto_t *answer = NULL;
-        int got = cli_try(cli, "POST", path, body, &answer);
+        int got = connection_try(&cli->conn, "POST", path, body, &answer);
         rv = got == 200 || got == 409 ? CLI_OK : refused(cli, got, answer);
         json_decref(body);
         if (rv == CLI_OK && strcmp(status, "pending") != 0) {
@@ -98,7 +96,7 @@ static void give_up(struct cli *cli, const char *upload)
 {
     char path[128];
     (void)snprintf(path, sizeof(path), "/v1/uploads/%.36s", upload);
-    (void)cli_try(cli, "DELETE", path, NULL, NULL);
+    (void)connection_try(&cli->conn, "DELETE", path, NULL, NULL);
 }
 
 /* The service lists only the uploads of the caller's project, and the image may belong to another.
@@ -107,7 +105,7 @@ static void give_up_unlisted(struct cli *cli, const char *id)
 {
     char upload[ERR_ID_SIZE];
     json_auto_t *body = json_pack("{s:s, s:i}", "image", id, "size", 1), *answer = NULL;
-    int status = cli_try(cli, "POST", "/v1/uploads", body, &answer);
+    int status = connection_try(&cli->conn, "POST", "/v1/uploads", body, &answer);
     if (status == 201) {
         give_up(cli, json_str_or(answer, "id", ""));
     } else if (reason_of_reply(status, answer) == REASON_UPLOAD_EXISTS &&
@@ -128,7 +126,7 @@ static void give_up_other_data(struct cli *cli, const char *id, const struct imp
     if (!from->again) {
         return;
     }
-    (void)cli_try(cli, "GET", "/v1/uploads", NULL, &answer);
+    (void)connection_try(&cli->conn, "GET", "/v1/uploads", NULL, &answer);
     json_array_foreach(json_arr(answer, "uploads"), i, upload)
     {
         if (strcmp(json_str_or(upload, "image", ""), id) == 0) {
@@ -143,12 +141,12 @@ static void give_up_other_data(struct cli *cli, const char *id, const struct imp
 
 /* Pieces are sent with the digests that the file has now, so it must still be the file that was
  * checked. Programs can put the time of modification back, but not that of the last change. */
-static bool is_still_checked(struct cli *cli, struct exported *files)
+static bool is_still_checked(struct exported *files)
 {
     struct stat now;
     return (fstat(files->fd, &now) == 0 && now.st_ctim.tv_sec == files->was.st_ctim.tv_sec &&
             now.st_ctim.tv_nsec == files->was.st_ctim.tv_nsec) ||
-           exported_check(files, cli->quiet);
+           exported_check(files);
 }
 
 /* In pieces, without the zeros. The next attempt continues that, unless it makes another image.
@@ -158,14 +156,14 @@ static bool send_in_pieces(struct cli *cli, const char *id, const struct import_
 {
     struct file_range file = {
         .fd = from->files->fd, .size = FILE_RANGE_ALL, .was = from->files->was};
-    struct pieces p = {.cli = cli,
+    struct pieces p = {.conn = &cli->conn,
                        .file = {.ranges = &file, .count = 1},
                        .path = from->files->path,
                        .size = from->files->sum.size,
                        .keeps = !from->new_id,
                        .undone = from->new_id};
     bool useless = false;
-    if (p.size <= PIECES_FROM || !stall_begin(&p.stall, NULL, cli->quiet)) {
+    if (p.size <= PIECES_FROM || !send_choose_wait(&p.stall, NULL)) {
         return false;
     }
     p.stall.undone = from->new_id;
@@ -177,17 +175,17 @@ static bool send_in_pieces(struct cli *cli, const char *id, const struct import_
     if (rv == CLI_OK && (found == PIECES_NONE || strcmp(p.image, id) != 0)) {
         give_up_other_data(cli, id, from);
         (void)str_copy(p.image, sizeof(p.image), id);
-        rv = pieces_begin(&p);
+        rv = cli_exit_code(pieces_begin(&p));
     }
-    if (rv == CLI_OK && !is_still_checked(cli, from->files)) {
+    if (rv == CLI_OK && !is_still_checked(from->files)) {
         rv = CLI_FAILED;
     }
     if (!from->new_id) {
         interrupt_say("\n" GOES_ON);
     }
-    *rv_out = rv == CLI_OK ? pieces_send(&p, &useless) : rv;
+    *rv_out = rv == CLI_OK ? cli_exit_code(pieces_send(&p, &useless)) : rv;
     if (*rv_out != CLI_OK && interrupt_came()) {
-        (void)fputs(from->new_id ? CLI_INTERRUPTED : GOES_ON, stderr);
+        (void)fputs(from->new_id ? SEND_INTERRUPTED : GOES_ON, stderr);
     }
     pieces_free(&p);
     return true;
@@ -207,8 +205,12 @@ static int send_data(struct cli *cli, const char *id, const struct import_source
     int rv = CLI_OK;
     if (!send_in_pieces(cli, id, from, &rv)) {
         give_up_other_data(cli, id, from);
-        rv = cli_send_checked(cli, url, from->files->fd, from->files->path, &from->files->sum,
-                              from->new_id ? CLI_INTERRUPTED : "tessera: interrupted\n");
+        int sent = transfer_send_checked(&cli->conn, url, from->files->fd, from->files->path,
+                                         &from->files->sum);
+        if (sent == TSR_ECANCELED) {
+            (void)fputs(from->new_id ? SEND_INTERRUPTED : "tessera: interrupted\n", stderr);
+        }
+        rv = cli_exit_code(sent);
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
     if (rv != CLI_OK) {
@@ -286,7 +288,7 @@ static int renew(struct cli *cli, const json_t *image, const json_t *body)
     }
     json_array_foreach(json_arr(old, "members"), i, member)
     {
-        char_auto_t *project = cli_encode(json_str_or(member, "member_id", ""));
+        char_auto_t *project = connection_encode(json_str_or(member, "member_id", ""));
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members/%.600s", id, project);
         if (rv != CLI_OK) {
             return rv;
@@ -308,12 +310,12 @@ static void set_replicas(struct cli *cli, const char *id, const json_t *record)
     }
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
     json_auto_t *body = json_pack("{s:O}", "replicas", number);
-    int status = cli_try(cli, "PUT", path, body, &answer);
+    int status = connection_try(&cli->conn, "PUT", path, body, &answer);
     if (status != 204) {
         (void)fprintf(stderr,
                       "tessera: warning: image %s has as many replicas as others, not %lld: %s\n",
                       id, (long long)json_integer_value(number),
-                      status < 0 ? cli_trouble(cli, status, answer)
+                      status < 0 ? connection_trouble(&cli->conn, status, answer)
                                  : json_str_or(json_obj(answer, "error"), "message", "refused"));
     }
 }
@@ -324,8 +326,8 @@ static json_t *try_image(struct cli *cli, const char *id)
     char path[600];
     json_auto_t *image = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
-    bool found =
-        cli_try(cli, "GET", path, NULL, &image) == 200 && json_str(image, "status") != NULL;
+    bool found = connection_try(&cli->conn, "GET", path, NULL, &image) == 200 &&
+                 json_str(image, "status") != NULL;
     return found ? json_incref(image) : NULL;
 }
 
@@ -370,7 +372,7 @@ static void tell_deleted(struct cli *cli, int status, const char *id)
 {
     char path[600];
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id != NULL ? id : "");
-    if (status != 409 || id == NULL || cli_try(cli, "GET", path, NULL, NULL) != 404) {
+    if (status != 409 || id == NULL || connection_try(&cli->conn, "GET", path, NULL, NULL) != 404) {
         return;
     }
     if (deleted_is_kept(cli, id)) {
@@ -392,7 +394,7 @@ static int create(struct cli *cli, struct import_source *from, const json_t *bod
     const json_t *record = from->record;
     const char *id = json_str(body, "id");
     json_auto_t *answer = NULL;
-    int status = cli_try(cli, "POST", "/v2/images", body, &answer), rv = CLI_OK;
+    int status = connection_try(&cli->conn, "POST", "/v2/images", body, &answer), rv = CLI_OK;
     json_t *image = status == 409 && id != NULL ? find_existing(cli, id) : NULL;
     if (status == 201) {
         image = json_incref(answer);
@@ -446,7 +448,7 @@ static int fill(struct cli *cli, const char *id, const struct import_source *fro
 static void tell_new_owner(const struct cli *cli, const struct import_source *from,
                            const json_t *image)
 {
-    const json_t *own = json_obj(cli->login, "project");
+    const json_t *own = json_obj(cli->conn.login, "project");
     const char *before = json_str(from->record, "owner"), *now = json_str_or(image, "owner", "");
     if (from->owner != NULL || before == NULL || strcmp(before, now) == 0) {
         return;
@@ -471,7 +473,7 @@ static int import_image(struct cli *cli, struct import_source *from)
     }
     if (from->owner != NULL) {
         (void)json_set_str(body, "owner", from->owner);
-    } else if (cli->socket == NULL) {
+    } else if (cli->conn.socket == NULL) {
         (void)json_object_del(body, "owner");
     }
     if (was_not_inspected(from)) {
@@ -515,7 +517,7 @@ int cmd_image_import(struct cli *cli)
         return CLI_USAGE;
     }
     /* The check may take longer than a login lasts, so it comes first. */
-    bool whole = exported_open(&files, cli->argv[0]) && exported_check(&files, cli->quiet);
+    bool whole = exported_open(&files, cli->argv[0]) && exported_check(&files);
     from.record = files.record;
     int rv = whole ? cli_connect(cli) : CLI_FAILED;
     if (rv == CLI_OK && from.owner != NULL) {

@@ -9,16 +9,16 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/image/commands.h"
 #include "cli/image/file_format.h"
 #include "cli/image/image_patch.h"
 #include "cli/image/images.h"
-#include "cli/user_file.h"
 #include "cli/image/wrong_format.h"
-#include "cli/image/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/client/user_file.h"
 #include "tessera/inspect.h"
 
 /* The results of --all. */

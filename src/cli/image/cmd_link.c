@@ -3,10 +3,9 @@
 
 #include "cli/image/commands.h"
 #include "cli/image/images.h"
-#include "cli/login/connect.h"
 #include "tessera/base/assert.h"
-#include "tessera/model/duration.h"
 #include "tessera/base/str.h"
+#include "tessera/model/duration.h"
 
 enum { LINK_ID = 16, LINK_PATH = 128 };
 
@@ -125,7 +124,7 @@ int cmd_image_unlink(struct cli *cli)
     if (rv != CLI_OK || (rv = images_read_pages(cli, path, "links", links)) != CLI_OK) {
         return rv;
     }
-    if (cli->stale) { /* the list may lack links that work on other hosts */
+    if (cli->conn.stale) { /* the list may lack links that work on other hosts */
         (void)fputs("tessera: nothing was revoked, because this host has no quorum\n", stderr);
         return CLI_UNAVAILABLE;
     }

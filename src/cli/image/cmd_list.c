@@ -9,7 +9,6 @@
 #include "cli/image/order.h"
 #include "cli/image/project.h"
 #include "cli/image/wrong_format.h"
-#include "cli/login/connect.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"

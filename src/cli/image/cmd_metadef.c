@@ -7,12 +7,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/login/connect.h"
-#include "cli/terminal/confirm.h"
-#include "cli/user_file.h"
 #include "cli/image/commands.h"
+#include "cli/terminal/confirm.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/user_file.h"
 #include "tessera/sys/fs.h"
 
 #define NAMESPACES "/v2/metadefs/namespaces"
@@ -49,7 +48,7 @@ static json_t *read_namespace(struct load *l, const char *path)
 /* A protected one must lose its protection first. */
 static int remove_old(struct load *l, const char *name)
 {
-    char_auto_t *word = cli_encode(name);
+    char_auto_t *word = connection_encode(name);
     char path[PATH_MAX_BYTES];
     json_auto_t *open = json_pack("{s:s, s:b}", "namespace", name, "protected", 0);
     (void)snprintf(path, sizeof(path), NAMESPACES "/%s", word);
@@ -64,11 +63,11 @@ static int load_file(struct load *l, const char *path)
         return CLI_OK; /* the others may be good */
     }
     const char *name = json_str(space, "namespace");
-    int status = cli_try(l->cli, "POST", NAMESPACES, space, &answer), rv = CLI_OK;
+    int status = connection_try(&l->cli->conn, "POST", NAMESPACES, space, &answer), rv = CLI_OK;
     if (status == 409 && l->replace && (rv = remove_old(l, name)) == CLI_OK) {
         json_decref(answer);
         answer = NULL;
-        status = cli_try(l->cli, "POST", NAMESPACES, space, &answer);
+        status = connection_try(&l->cli->conn, "POST", NAMESPACES, space, &answer);
     }
     if (rv != CLI_OK) {
         l->failed++;
@@ -77,7 +76,7 @@ static int load_file(struct load *l, const char *path)
     } else if (status == 409) {
         l->there++;
     } else {
-        tell(l, path, cli_trouble(l->cli, status, answer));
+        tell(l, path, connection_trouble(&l->cli->conn, status, answer));
         /* Without rights or without a service the next file fares no better. */
         rv = status < 0 || status == 503      ? CLI_UNAVAILABLE
              : status == 401 || status == 403 ? CLI_REFUSED

@@ -5,7 +5,6 @@
 #include "cli/image/commands.h"
 #include "cli/image/images.h"
 #include "cli/image/project.h"
-#include "cli/login/connect.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
@@ -13,7 +12,7 @@ enum { MEMBER_PATH = 3 * PROJECT_ID_TEXT + 128 };
 
 static void member_path(const char *id, const char *project, char out[MEMBER_PATH])
 {
-    char_auto_t *encoded = cli_encode(project);
+    char_auto_t *encoded = connection_encode(project);
     (void)snprintf(out, MEMBER_PATH, "/v2/images/%.64s/members/%s", id, encoded);
 }
 
@@ -23,7 +22,8 @@ static json_t *find_member(struct cli *cli, const char *id, const char *project)
     char path[MEMBER_PATH];
     json_t *member = NULL;
     member_path(id, project, path);
-    if (cli_try(cli, "GET", path, NULL, &member) != 200 || json_str(member, "member_id") == NULL) {
+    if (connection_try(&cli->conn, "GET", path, NULL, &member) != 200 ||
+        json_str(member, "member_id") == NULL) {
         json_decref(member);
         return NULL;
     }

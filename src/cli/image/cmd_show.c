@@ -7,7 +7,6 @@
 #include "cli/image/images.h"
 #include "cli/image/project.h"
 #include "cli/image/wrong_format.h"
-#include "cli/login/connect.h"
 #include "cli/replica/commands.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
@@ -141,7 +140,7 @@ static json_t *read_task(struct cli *cli, const json_t *image)
         return NULL;
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/tasks", json_str_or(image, "id", ""));
-    (void)cli_try(cli, "GET", path, NULL, &reply);
+    (void)connection_try(&cli->conn, "GET", path, NULL, &reply);
     json_array_foreach(json_arr(reply, "tasks"), i, task)
     {
         if (strcmp(json_str_or(task, "status", ""), importing ? "processing" : "failure") == 0) {
@@ -157,7 +156,7 @@ static json_t *read_ceph(struct cli *cli, const json_t *image)
     char path[128];
     json_auto_t *reply = NULL;
     (void)snprintf(path, sizeof(path), "/v1/ceph/images/%.64s", json_str_or(image, "id", ""));
-    return cli_try(cli, "GET", path, NULL, &reply) == 200 ? json_incref(reply) : NULL;
+    return connection_try(&cli->conn, "GET", path, NULL, &reply) == 200 ? json_incref(reply) : NULL;
 }
 
 static void print_ceph(const json_t *ceph)
@@ -220,7 +219,7 @@ static void print_members(struct cli *cli, const char *id, const json_t *names)
     json_t *member;
     size_t i;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members", id);
-    (void)cli_try(cli, "GET", path, NULL, &reply);
+    (void)connection_try(&cli->conn, "GET", path, NULL, &reply);
     json_array_foreach(json_arr(reply, "members"), i, member)
     {
         (void)printf("%sshared with project ", i == 0 ? "\n" : "");
@@ -273,7 +272,7 @@ int cmd_image_show(struct cli *cli)
     }
     /* Only administrators see which hosts hold the image. */
     (void)snprintf(path, sizeof(path), "/v1/images/%.64s/replicas", json_str_or(image, "id", ""));
-    (void)cli_try(cli, "GET", path, NULL, &placed);
+    (void)connection_try(&cli->conn, "GET", path, NULL, &placed);
     json_auto_t *task = read_task(cli, image);
     json_auto_t *ceph = read_ceph(cli, image);
     if (cli->json) {

@@ -15,12 +15,12 @@
 #include "cli/image/upload_run.h"
 #include "cli/image/wrong_format.h"
 #include "cli/terminal/confirm.h"
-#include "cli/user_file.h"
 #include "client/transfer/pieces.h"
 #include "tessera/archive/ovf_folder.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/user_file.h"
 
 /* Only its last sector shows that a stream is a fixed VHD, and by then the image exists. */
 static int correct_format(struct cli *cli, const char *id, struct source *s)
@@ -134,15 +134,14 @@ static int prepare(struct cli *cli, const struct upload_options *o, struct sourc
         source_unpack(s, o->disk);
     }
     if (s->unpacked != NULL && o->rewrites) {
-        unpacked_rewrite_vmdk(s->unpacked, o->verified != NULL ? &o->verified->rewrite : NULL,
-                              cli->quiet);
+        unpacked_rewrite_vmdk(s->unpacked, o->verified != NULL ? &o->verified->rewrite : NULL);
     }
     int rv = check_before_work(cli, o, s, fields);
-    if (rv != CLI_OK || (rv = source_check_sum(cli, s)) != CLI_OK || o->convert == NULL) {
+    if (rv != CLI_OK || (rv = source_check_sum(s)) != CLI_OK || o->convert == NULL) {
         return rv;
     }
     bool was_stream = s->size < 0; /* then only its copy shows how large the disk is */
-    if ((rv = convert_prepare(cli, s, fields)) != CLI_OK ||
+    if ((rv = convert_prepare(s, fields)) != CLI_OK ||
         (was_stream && (rv = check_before_work(cli, o, s, fields)) != CLI_OK)) {
         return rv;
     }
@@ -287,7 +286,7 @@ int cmd_image_upload(struct cli *cli)
     good = good && fields_take(cli, fields);
     o.unpack = cli_flag(cli, "--unpack") || o.disk != NULL;
     o.strict = cli_flag(cli, "--strict");
-    if (!good || cli->argc != 1 || !stall_begin(&o.stall, minutes, cli->quiet)) {
+    if (!good || cli->argc != 1 || !send_choose_wait(&o.stall, minutes)) {
         return CLI_USAGE;
     }
     o.source = cli->argv[0];

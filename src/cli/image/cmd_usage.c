@@ -7,7 +7,6 @@
 #include "cli/image/deleted.h"
 #include "cli/image/kind.h"
 #include "cli/image/project.h"
-#include "cli/login/connect.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -133,7 +132,7 @@ int cmd_usage(struct cli *cli)
     }
     json_auto_t *names = project_names(cli, NULL), *rows = tsr_need(json_object());
     struct usage u = {.names = names, .rows = rows};
-    if (cli_try(cli, "GET", "/v1/quotas/default", NULL, NULL) == 403) {
+    if (connection_try(&cli->conn, "GET", "/v1/quotas/default", NULL, NULL) == 403) {
         rv = project_own(cli, u.only);
     }
     if (rv != CLI_OK || (rv = cli_each_image(cli, add_image, &u)) != CLI_OK ||

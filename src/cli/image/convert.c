@@ -11,10 +11,10 @@
 #include <unistd.h>
 
 #include "cli/image/wrong_format.h"
-#include "cli/terminal/interrupt.h"
+#include "tessera/archive/converter.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
-#include "tessera/archive/converter.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/sys/scratch.h"
 
 enum { PIECE = 1 << 20 };
@@ -90,13 +90,13 @@ static int replace_file(struct source *s, int fd)
     return 0;
 }
 
-static int copy_stream(struct source *s, int fd, bool quiet)
+static int copy_stream(struct source *s, int fd)
 {
     char_auto_t *piece = tsr_need(malloc(PIECE));
     struct meter meter;
     int64_t copied = 0;
     long n;
-    meter_start(&meter, "read", 0, quiet);
+    meter_start(&meter, "read", 0);
     while ((n = source_read_data(s, piece, PIECE)) > 0 && !interrupt_came()) {
         int rv = scratch_append(fd, piece, (size_t)n, 0);
         if (rv != 0) {
@@ -114,13 +114,13 @@ static int copy_stream(struct source *s, int fd, bool quiet)
     return s->err.code;
 }
 
-static int make_seekable(struct source *s, const json_t *fields, bool quiet)
+static int make_seekable(struct source *s, const json_t *fields)
 {
     int fd = scratch_open(scratch_user_dir());
     if (fd < 0) {
         return scratch_explain(&s->err, fd, scratch_user_dir());
     }
-    int rv = copy_stream(s, fd, quiet);
+    int rv = copy_stream(s, fd);
     if (rv != 0) {
         (void)close(fd);
         return rv;
@@ -210,10 +210,10 @@ static int convert(struct source *s, const struct input *in, const char *target)
     return replace_file(s, fd);
 }
 
-int convert_prepare(const struct cli *cli, struct source *s, const json_t *fields)
+int convert_prepare(struct source *s, const json_t *fields)
 {
     bool is_file = s->size >= 0 && s->disk == NULL;
-    return is_file || make_seekable(s, fields, cli->quiet) == 0 ? CLI_OK : source_failed(s);
+    return is_file || make_seekable(s, fields) == 0 ? CLI_OK : source_failed(s);
 }
 
 int convert_source(const struct cli *cli, struct source *s, const char *target, const char **format)

@@ -21,7 +21,7 @@ struct convert_result convert_foresee_stream(const struct upload_options *o, con
 int convert_check_program(void);
 /* Makes @s a temporary file, unless it is a file of its own already. @fields: the image's
  * properties that the user gave. */
-int convert_prepare(const struct cli *cli, struct source *s, const json_t *fields);
+int convert_prepare(struct source *s, const json_t *fields);
 /* Then makes it a temporary file in the format @target. An ISO image stays as it is, and so does a
  * disk that is in that format already, unless Nova would refuse it. *@format is what the user has
  * declared, or NULL, and becomes the format of the result. */

@@ -8,10 +8,10 @@
 #include "cli/image/project.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
-#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/model/image_status.h"
 
 static const char list_path[] = "/v1/deleted-images";
 
@@ -42,7 +42,7 @@ int deleted_each(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image
                  void *arg)
 {
     json_auto_t *entries = json_array();
-    if (cli_try(cli, "GET", list_path, NULL, NULL) == 404) {
+    if (connection_try(&cli->conn, "GET", list_path, NULL, NULL) == 404) {
         return CLI_OK;
     }
     int rv = images_read_pages(cli, list_path, "deleted_images", entries);
@@ -56,8 +56,9 @@ int deleted_each(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image
 int64_t deleted_delay(struct cli *cli)
 {
     json_auto_t *page = NULL;
-    return cli_try(cli, "GET", list_path, NULL, &page) == 200 ? json_int(page, "delete_delay", 0)
-                                                              : 0;
+    return connection_try(&cli->conn, "GET", list_path, NULL, &page) == 200
+               ? json_int(page, "delete_delay", 0)
+               : 0;
 }
 
 /* --- finding -------------------------------------------------------------------------------- */
@@ -68,7 +69,7 @@ bool deleted_is_kept(struct cli *cli, const char *id)
     (void)str_copy(path, sizeof(path), list_path);
     for (;;) {
         json_auto_t *page = NULL;
-        if (cli_try(cli, "GET", path, NULL, &page) != 200) {
+        if (connection_try(&cli->conn, "GET", path, NULL, &page) != 200) {
             return false;
         }
         const json_t *entries = json_arr(page, "deleted_images");

@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/user_file.h"
 #include "tessera/base/scoped.h"
+#include "tessera/client/user_file.h"
 #include "tessera/sys/fs.h"
 
 int export_folder_write_record(const char *dir, json_t *image)

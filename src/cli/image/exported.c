@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/terminal/interrupt.h"
-#include "cli/terminal/meter.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/meter.h"
 #include "tessera/model/image_status.h"
 
 enum { RECORD_MAX = 4 * 1024 * 1024 };
@@ -71,7 +71,7 @@ bool exported_open(struct exported *e, const char *dir)
     return e->was.st_size == e->sum.size || refuse(e->path, "it is not as long as the image is");
 }
 
-bool exported_check(struct exported *e, bool quiet)
+bool exported_check(struct exported *e)
 {
     char piece[128 * 1024];
     struct meter meter;
@@ -80,7 +80,7 @@ bool exported_check(struct exported *e, bool quiet)
         return true;
     }
     checksum_reset(&e->sum);
-    meter_start(&meter, "checked", 0, quiet);
+    meter_start(&meter, "checked", 0);
     while (!interrupt_came() && (n = pread(e->fd, piece, sizeof(piece), (off_t)e->sum.got)) > 0) {
         checksum_add(&e->sum, piece, (size_t)n);
         meter_set(&meter, e->sum.got, e->sum.size);

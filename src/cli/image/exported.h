@@ -5,8 +5,8 @@
 
 #include <sys/stat.h>
 
-#include "cli/user_file.h"
 #include "tessera/client/checksum.h"
+#include "tessera/client/user_file.h"
 
 struct exported {
     json_t *record;
@@ -21,7 +21,7 @@ struct exported {
 bool exported_open(struct exported *e, const char *dir);
 /* Reads all data, and compares it with the record's checksum. A signal that was caught ends it
  * without a message. */
-bool exported_check(struct exported *e, bool quiet);
+bool exported_check(struct exported *e);
 void exported_close(struct exported *e);
 
 #endif

@@ -69,7 +69,7 @@ static int check_pending(struct cli *cli, const json_t *image, const char *proje
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members/%.64s",
                    json_str_or(image, "id", ""), project);
     bool own = strcmp(json_str_or(image, "owner", ""), project) == 0;
-    bool absent = own || cli_try(cli, "GET", path, NULL, NULL) == 404;
+    bool absent = own || connection_try(&cli->conn, "GET", path, NULL, NULL) == 404;
     int rv = absent ? CLI_OK : cli_call(cli, "GET", path, NULL, &member);
     *out = strcmp(json_str_or(member, "status", ""), "pending") == 0;
     return rv;

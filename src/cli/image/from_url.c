@@ -8,15 +8,14 @@
 #include "cli/image/fields.h"
 #include "cli/image/images.h"
 #include "cli/image/wrong_format.h"
-#include "cli/login/connect.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/terminal/meter.h"
 #include "cli/terminal/progress.h"
+#include "tessera/archive/unpack.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/archive/unpack.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/meter.h"
 
 #define GOES_ON "tessera: the import may continue in the cluster, as image %s\n"
 #define ONLY_DESCRIPTOR                                                                       \
@@ -86,7 +85,7 @@ static int check_service(struct cli *cli, const char *id, const char *option)
 {
     char path[PATH_TEXT];
     (void)snprintf(path, sizeof(path), "/v1/images/%s/links", id);
-    int status = cli_try(cli, "GET", path, NULL, NULL);
+    int status = connection_try(&cli->conn, "GET", path, NULL, NULL);
     if (status == 404 || status == 300) {
         (void)fprintf(stderr,
                       "tessera: this service would ignore %s, which needs Tessera 0.3 or later\n",
@@ -123,13 +122,13 @@ static int read_task(struct cli *cli, const char *id, json_t **task_out)
     json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%s/tasks", id);
     int status = progress_look(cli, path, &answer);
-    int rv = status == 401 ? connect_login_again(cli) : CLI_OK;
+    int rv = status == 401 ? cli_exit_code(connection_log_in_again(&cli->conn)) : CLI_OK;
     if (rv != CLI_OK) {
         return rv;
     }
     rv = status != 200 ? cli_call(cli, "GET", path, NULL, &answer) : CLI_OK;
     *task_out = json_incref(json_array_get(json_arr(answer, "tasks"), 0));
-    if (rv == CLI_OK && *task_out == NULL && !cli->stale) {
+    if (rv == CLI_OK && *task_out == NULL && !cli->conn.stale) {
         (void)fputs("tessera: the service shows no task for the import\n", stderr);
         return CLI_FAILED;
     }
@@ -168,7 +167,7 @@ static int await(struct cli *cli, const struct upload_options *import, const cha
     int rv = CLI_OK;
     bool waited = false;
     unsigned pause_ms = FIRST_PAUSE_MS;
-    meter_start(&meter, "imported", 0, cli->quiet);
+    meter_start(&meter, "imported", 0);
     while (rv == CLI_OK && !has_status(task, "success") && !has_status(task, "failure")) {
         bool waits = json_bool(task, "waiting", false);
         if (!waits) {

@@ -20,7 +20,7 @@ void image_patch_add(json_t *changes, const char *op, const char *key, json_t *v
                                                    "value", value));
 }
 
-/* Returns the HTTP status or a negative code, as cli_try. */
+/* Returns the HTTP status or a negative code, as connection_try. */
 static int try_patch(struct cli *cli, const char *id, const json_t *changes, json_t **answer_out)
 {
     char path[300];
@@ -28,7 +28,7 @@ static int try_patch(struct cli *cli, const char *id, const json_t *changes, jso
         return 200;
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
-    return cli_try(cli, "PATCH", path, changes, answer_out);
+    return connection_try(&cli->conn, "PATCH", path, changes, answer_out);
 }
 
 int image_patch_call(struct cli *cli, const char *id, const json_t *changes)
@@ -36,7 +36,7 @@ int image_patch_call(struct cli *cli, const char *id, const json_t *changes)
     json_auto_t *answer = NULL;
     int status = try_patch(cli, id, changes, &answer);
     if (status < 0) {
-        (void)fprintf(stderr, "tessera: %s\n", cli_trouble(cli, status, answer));
+        (void)fprintf(stderr, "tessera: %s\n", connection_trouble(&cli->conn, status, answer));
         return CLI_UNAVAILABLE;
     }
     return status == 200 ? CLI_OK : cli_fail(status, answer);

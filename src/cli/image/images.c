@@ -8,11 +8,11 @@
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
-#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/model/image_status.h"
 
 enum { MATCHES_SHOWN = 5 };
 
@@ -93,7 +93,7 @@ json_t *images_about(struct cli *cli, const json_t *image)
     char path[128];
     json_auto_t *about = NULL;
     (void)snprintf(path, sizeof(path), "/v1/images/%.64s/about", json_str_or(image, "id", ""));
-    return cli_try(cli, "GET", path, NULL, &about) == 200 ? json_incref(about) : NULL;
+    return connection_try(&cli->conn, "GET", path, NULL, &about) == 200 ? json_incref(about) : NULL;
 }
 
 /* Whether there is an image with this id, or nobody can say. */
@@ -101,7 +101,7 @@ static bool is_id(struct cli *cli, const char *word)
 {
     char path[64];
     (void)snprintf(path, sizeof(path), "/v2/images/%.36s", word);
-    return uuid_valid(word) && cli_try(cli, "GET", path, NULL, NULL) != 404;
+    return uuid_valid(word) && connection_try(&cli->conn, "GET", path, NULL, NULL) != 404;
 }
 
 /* The lists in which a name is looked up, as parameters. Every member of every project may make a
@@ -116,7 +116,7 @@ static bool is_id(struct cli *cli, const char *word)
  */
 static int find_by_name(struct cli *cli, const char *scope, const char *word, json_t *found)
 {
-    char_auto_t *name = cli_encode(word);
+    char_auto_t *name = connection_encode(word);
     int rv = CLI_OK;
     for (int hidden = 0; hidden <= 1 && rv == CLI_OK && json_array_size(found) == 0; hidden++) {
         json_auto_t *page = NULL;
@@ -225,7 +225,8 @@ static int find_unlisted(struct cli *cli, const char *word, json_t *found, json_
     json_auto_t *all = json_array();
     int rv = find_by_name(cli, COMMUNITY, word, all);
     /* A fixed token shows no roles, and may be a tenant's. */
-    bool is_admin = cli->socket != NULL || (cli->login != NULL && directory_has_role(cli, "admin"));
+    bool is_admin =
+        cli->conn.socket != NULL || (cli->conn.login != NULL && directory_has_role(cli, "admin"));
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *image = json_array_get(all, i);
         bool counts = is_admin || json_str(image, "owner") == NULL;
@@ -238,7 +239,7 @@ static int find_unlisted(struct cli *cli, const char *word, json_t *found, json_
 static void tell_if_foreign(const struct cli *cli, const json_t *image)
 {
     const char *owner = json_str(image, "owner");
-    const char *own = json_str_or(json_obj(cli->login, "project"), "id", "");
+    const char *own = json_str_or(json_obj(cli->conn.login, "project"), "id", "");
     if (owner != NULL && strcmp(owner, own) != 0 &&
         strcmp(json_str_or(image, "visibility", ""), "community") == 0) {
         char_auto_t *shown = print_safe(owner);
@@ -340,7 +341,8 @@ int images_report(struct cli *cli, const char *id, const char *what)
     char path[128];
     json_auto_t *image = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    if (cli_try(cli, "GET", path, NULL, &image) != 200) { /* the change was made all the same */
+    if (connection_try(&cli->conn, "GET", path, NULL, &image) !=
+        200) { /* the change was made all the same */
         json_decref(image);
         image = json_pack("{s:s}", "id", id);
     }
@@ -363,7 +365,7 @@ void cli_discard_image(struct cli *cli, const char *id)
 {
     char path[128];
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    int status = cli_try(cli, "DELETE", path, NULL, NULL);
+    int status = connection_try(&cli->conn, "DELETE", path, NULL, NULL);
     if (status != 204 && status != 404) {
         (void)fprintf(stderr, "tessera: image %s stays without data: delete it\n", id);
     }

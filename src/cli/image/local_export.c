@@ -46,7 +46,7 @@ static int ask_service(struct cli *cli, const struct upload_options *o, json_t *
     }
     source_complete_body(f->body, o, format, fields);
     /* A fixed token does not show its project, and an image is only continued for its owner. */
-    bool knows_owner = cli->socket != NULL || o->run->owner[0] != 0;
+    bool knows_owner = cli->conn.socket != NULL || o->run->owner[0] != 0;
     /* An operator may allow only certain properties, and the upload must work all the same. */
     json_auto_t *marked = tsr_need(json_copy(f->body));
     (void)json_set_str(marked, UNFINISHED_MARK, "");
@@ -108,22 +108,21 @@ static int open_seekable(struct cli *cli, const struct upload_options *o, json_t
         return rv;
     }
     json_auto_t *offer = NULL;
-    (void)cli_try(cli, "GET", "/v1/uploads", NULL, &offer);
+    (void)connection_try(&cli->conn, "GET", "/v1/uploads", NULL, &offer);
     struct verified_options how = {.given = fields,
                                    .rewrites = o->rewrites,
                                    .hashes = o->convert == NULL,
-                                   .chunk_bytes = json_int(offer, "digest_chunk_bytes", 0),
-                                   .quiet = cli->quiet};
+                                   .chunk_bytes = json_int(offer, "digest_chunk_bytes", 0)};
     return verified_read(&x->source, &how, x->disks, x->count, x->digest);
 }
 
 /* --- a zip, or a compressed OVA ------------------------------------------------------------- */
 
-static int hash_file(const struct cli *cli, struct local_export *x)
+static int hash_file(struct local_export *x)
 {
     struct source *s = &x->source;
     struct meter meter;
-    meter_start(&meter, "read", 0, cli->quiet);
+    meter_start(&meter, "read", 0);
     int rv = range_digest(&s->view, 0, s->file.was.st_size, DIGEST_SHA256, &meter, x->digest);
     meter_end(&meter);
     if (rv != 0) {
@@ -159,7 +158,7 @@ static int open_packed(struct cli *cli, const struct upload_options *o, json_t *
         (void)json_array_append_new(f->sizes, json_integer(0)); /* not known yet */
     }
     int rv = ask_service(cli, o, fields, first.format, f);
-    return rv == CLI_OK && f->may_mark ? hash_file(cli, x) : rv;
+    return rv == CLI_OK && f->may_mark ? hash_file(x) : rv;
 }
 
 /* --- both ----------------------------------------------------------------------------------- */

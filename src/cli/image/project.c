@@ -18,12 +18,12 @@ bool project_has_form_of_id(const char *word)
 
 /* Adds the ids of the projects at @path that @word names to the keys of @found. Returns the status.
  */
-static int collect(struct cli *identity, const char *path, const char *word, json_t *found)
+static int collect(struct connection *identity, const char *path, const char *word, json_t *found)
 {
     json_auto_t *answer = NULL, *projects = json_array();
     json_t *project;
     size_t i;
-    int status = cli_try(identity, "GET", path, NULL, &answer);
+    int status = connection_try(identity, "GET", path, NULL, &answer);
     (void)json_array_extend(projects, json_arr(answer, "projects"));
     (void)json_array_append(projects, json_obj(answer, "project"));
     json_array_foreach(projects, i, project)
@@ -37,14 +37,15 @@ static int collect(struct cli *identity, const char *path, const char *word, jso
 }
 
 /* The same connection, but to the identity service. */
-static struct cli identity_of(const struct cli *cli)
+static struct connection identity_of(const struct cli *cli)
 {
-    struct cli identity = *cli;
-    const char *auth_url = cli->socket == NULL ? settings_text(cli->cloud, "auth_url") : NULL;
-    if (auth_url != NULL && !cli->knows_users) {
+    struct connection identity = cli->conn;
+    const char *auth_url =
+        cli->conn.socket == NULL ? settings_text(cli->conn.cloud, "auth_url") : NULL;
+    if (auth_url != NULL && !cli->conn.knows_users) {
         login_root(auth_url, identity.base, sizeof(identity.base));
     } else {
-        (void)snprintf(identity.base, sizeof(identity.base), "%.500s/identity", cli->base);
+        (void)snprintf(identity.base, sizeof(identity.base), "%.500s/identity", cli->conn.base);
     }
     return identity;
 }
@@ -52,9 +53,9 @@ static struct cli identity_of(const struct cli *cli)
 /* Returns 200 if all projects were searched, and otherwise the status of that attempt. */
 static int search(const struct cli *cli, const char *word, json_t *found)
 {
-    struct cli identity = identity_of(cli);
+    struct connection identity = identity_of(cli);
     char path[3 * PROJECT_ID_TEXT + 32];
-    char_auto_t *encoded = cli_encode(word);
+    char_auto_t *encoded = connection_encode(word);
     (void)snprintf(path, sizeof(path), "/v3/projects/%s", encoded);
     int by_id = collect(&identity, path, word, found), status = 200;
     if (json_object_size(found) == 0) {
@@ -134,14 +135,14 @@ json_t *project_names(const struct cli *cli, const json_t *images)
     json_t *names = tsr_need(json_object());
     json_auto_t *all = NULL;
     json_auto_t *own = NULL;
-    add_name(names, json_obj(cli->login, "project"));
+    add_name(names, json_obj(cli->conn.login, "project"));
     if (images != NULL && names_all_owners(names, images)) {
         return names;
     }
-    struct cli identity = identity_of(cli);
+    struct connection identity = identity_of(cli);
     identity.timeout_ms = NAMES_MS;
-    if (cli_try(&identity, "GET", "/v3/projects", NULL, &all) == 403) {
-        (void)cli_try(&identity, "GET", "/v3/auth/projects", NULL, &own);
+    if (connection_try(&identity, "GET", "/v3/projects", NULL, &all) == 403) {
+        (void)connection_try(&identity, "GET", "/v3/auth/projects", NULL, &own);
     }
     const json_t *projects = json_arr(own != NULL ? own : all, "projects");
     for (size_t i = 0; i < json_array_size(projects); i++) {
@@ -152,7 +153,7 @@ json_t *project_names(const struct cli *cli, const json_t *images)
 
 int project_own(const struct cli *cli, char id_out[PROJECT_ID_TEXT])
 {
-    const char *id = json_str(json_obj(cli->login, "project"), "id");
+    const char *id = json_str(json_obj(cli->conn.login, "project"), "id");
     if (id == NULL) {
         (void)fputs("tessera: this needs a login to a project\n", stderr);
         return CLI_REFUSED;

@@ -30,7 +30,7 @@ static int list_matching(struct cli *cli, const struct filter *f, json_t *images
 /* NULL: the image is taken. A tenant's list also has the public images of others. */
 static const char *why_left_out(const struct cli *cli, const struct filter *f, const json_t *image)
 {
-    const char *own = json_str_or(json_obj(cli->login, "project"), "id", "");
+    const char *own = json_str_or(json_obj(cli->conn.login, "project"), "id", "");
     if (!directory_has_role(cli, "admin") &&
         strcmp(json_str_or(image, "owner", ""), json_str_or(f->fields, "owner", own)) != 0) {
         return "it belongs to another project";

@@ -6,6 +6,7 @@
 
 #include "cli/image/source.h"
 
+#define SEND_INTERRUPTED "tessera: interrupted, and the new image is deleted\n"
 #define SEND_GOES_ON "tessera: interrupted. Run the same command again within a day to continue\n"
 
 /* @body creates the image, and @fields are the part of it that the user has asked for. If they have
@@ -13,5 +14,10 @@
  * it failed, and notes the outcome in o->run. */
 int send_image(struct cli *cli, const struct upload_options *o, struct source *s,
                const json_t *body, const json_t *fields, char id_out[CLI_IMAGE_ID]);
+
+/* @minutes: the value of --wait, or NULL. Without it, the command waits for a day on a terminal.
+ * Scripts keep what they know: five minutes for hosts, and none for room. Returns false, with the
+ * reason printed, if @minutes is no number. */
+bool send_choose_wait(struct stall *stall, const char *minutes);
 
 #endif

@@ -7,11 +7,11 @@
 
 #include "cli/image/verified.h"
 #include "cli/image/wrong_format.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/user_file.h"
+#include "tessera/archive/ovf_folder.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/archive/ovf_folder.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/user_file.h"
 
 /* --- the verdict ---------------------------------------------------------------------------- */
 
@@ -318,10 +318,10 @@ void source_unpack(struct source *s, const char *disk)
     }
 }
 
-int source_check_sum(const struct cli *cli, struct source *s)
+int source_check_sum(struct source *s)
 {
     if (s->size >= 0) {
-        return vendor_sum_check_file(&s->sum, s->file.fd, s->size, s->path, cli->quiet);
+        return vendor_sum_check_file(&s->sum, s->file.fd, s->size, s->path);
     }
     if (s->unpacked == NULL) {
         vendor_sum_begin(&s->sum);

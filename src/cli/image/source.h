@@ -13,8 +13,8 @@
 #include "cli/image/from_url.h"
 #include "cli/image/unpacked.h"
 #include "cli/image/vendor_sum.h"
-#include "cli/terminal/meter.h"
 #include "client/transfer/stall.h"
+#include "tessera/client/meter.h"
 
 struct source {
     struct file_range file;     /* its fd is -1 for a folder, and for a `disk` */
@@ -57,7 +57,7 @@ void source_complete_body(json_t *body, const struct upload_options *o, const ch
 /* Unpacks the data from now on, if it is packed. @disk: see unpack_choose; may be NULL. */
 void source_unpack(struct source *s, const char *disk);
 /* A plain file is compared with its vendor's checksum now, and a stream while it is read. */
-int source_check_sum(const struct cli *cli, struct source *s);
+int source_check_sum(struct source *s);
 /* The disk_format of a stream. An error of reading it comes again when the data is sent. */
 const char *source_look_at_head(struct source *s);
 /* Finds the format, unless @format is given, and makes the body that creates the image. */

@@ -23,13 +23,13 @@ enum {
     BEGIN_MS = 2000 /* a run that lives sends data so soon after it makes an image */
 };
 
-/* Returns the status, as cli_try. It waits for an election. */
+/* Returns the status, as connection_try. It waits for an election. */
 static int call_image(struct cli *cli, const char *method, const char *id, const json_t *body,
                       json_t **out)
 {
     char path[128];
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    return cli_try_with(cli, RETRY_UPLOAD_START, method, path, body, out);
+    return connection_try_with(&cli->conn, RETRY_UPLOAD_START, method, path, body, out);
 }
 
 /* --- the mark ------------------------------------------------------------------------------- */
@@ -115,15 +115,16 @@ bool unfinished_is_marked(struct cli *cli, const char *id)
  * has none. Returns an exit code. */
 static int list_named(struct cli *cli, const char *owner, const char *name, json_t *images)
 {
-    char_auto_t *encoded_name = cli_encode(name), *encoded_owner = cli_encode(owner);
+    char_auto_t *encoded_name = connection_encode(name), *encoded_owner = connection_encode(owner);
     json_auto_t *page = NULL;
     json_auto_t *path =
         tsr_need(json_sprintf("/v2/images?visibility=all&limit=1000&name=eq:%s%s%s", encoded_name,
                               owner[0] != 0 ? "&owner=" : "", encoded_owner));
-    int status = cli_try_with(cli, RETRY_UPLOAD_START, "GET", json_string_value(path), NULL, &page);
+    int status = connection_try_with(&cli->conn, RETRY_UPLOAD_START, "GET", json_string_value(path),
+                                     NULL, &page);
     if (status < 0 || status >= 500 || retry_is_busy(status)) {
         (void)fprintf(stderr, "tessera: the images of an earlier run cannot be looked up: %s\n",
-                      cli_trouble(cli, status < 0 ? status : TSR_EUNAVAILABLE, page));
+                      connection_trouble(&cli->conn, status < 0 ? status : TSR_EUNAVAILABLE, page));
         return CLI_UNAVAILABLE;
     }
     const json_t *listed = json_arr(page, "images");
@@ -240,7 +241,7 @@ void unfinished_discard(struct cli *cli, const char *id)
 {
     json_auto_t *image = NULL;
     retry_pause(BEGIN_MS);
-    if (call_image(cli, "GET", id, NULL, &image) == 200 && !cli->stale &&
+    if (call_image(cli, "GET", id, NULL, &image) == 200 && !cli->conn.stale &&
         image_status_in(image, IMAGE_QUEUED)) {
         cli_discard_image(cli, id);
     }

@@ -11,13 +11,13 @@
 #include <unistd.h>
 
 #include "cli/image/image_patch.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/terminal/meter.h"
+#include "tessera/archive/ovf_folder.h"
+#include "tessera/archive/plain.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
-#include "tessera/archive/ovf_folder.h"
-#include "tessera/archive/plain.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/meter.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/scratch.h"
 
@@ -56,7 +56,7 @@ struct unpacked *unpacked_new(int fd, struct ovf_folder *folder, struct digest *
 }
 
 /* Files are read twice, which needs no room. Only a pipe needs a temporary copy. */
-void unpacked_rewrite_vmdk(struct unpacked *u, const struct unpack_rewrite *known, bool quiet)
+void unpacked_rewrite_vmdk(struct unpacked *u, const struct unpack_rewrite *known)
 {
     struct stat st;
     bool is_file =
@@ -68,7 +68,7 @@ void unpacked_rewrite_vmdk(struct unpacked *u, const struct unpack_rewrite *know
     }
     u->rewrite.can_repeat = u->folder != NULL || u->start >= 0;
     u->rewrite.scratch_dir = u->rewrite.can_repeat ? NULL : scratch_user_dir();
-    meter_start(&u->meter, "read", 0, quiet);
+    meter_start(&u->meter, "read", 0);
 }
 
 void unpacked_free(struct unpacked *u)

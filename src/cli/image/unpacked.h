@@ -16,9 +16,9 @@ struct unpacked;
 struct unpacked *unpacked_new(int fd, struct ovf_folder *folder, struct digest *digest,
                               const char *disk);
 /* Before the first read: an exported VMDK is made fit for Nova and Cinder. The first read may then
- * take as long as reading all data, and shows its progress unless @quiet. @known: what an earlier
+ * take as long as reading all data, and shows its progress. @known: what an earlier
  * reading has found, or NULL. */
-void unpacked_rewrite_vmdk(struct unpacked *u, const struct unpack_rewrite *known, bool quiet);
+void unpacked_rewrite_vmdk(struct unpacked *u, const struct unpack_rewrite *known);
 void unpacked_free(struct unpacked *u); /* NULL is fine */
 /* Before the first read: reads up to the beginning of the disk. Returns 1 if the long search for a
  * VMDK's footer comes next, 0 if not, or an error. */

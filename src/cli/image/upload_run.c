@@ -2,11 +2,10 @@
 
 #include "cli/image/fields.h"
 #include "cli/image/unfinished.h"
-#include "cli/login/connect.h"
-#include "cli/terminal/interrupt.h"
 #include "client/transfer/refusal.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/sys/clock.h"
 
 enum { FRESH_MS = 5000 }; /* a login costs the service a password hash */
@@ -17,7 +16,7 @@ static int log_in(struct cli *cli, struct upload_run *run, json_t *fields)
     if (rv != CLI_OK || (rv = fields_resolve(cli, fields)) != CLI_OK) {
         return rv;
     }
-    const char *own = json_str_or(json_obj(cli->login, "project"), "id", "");
+    const char *own = json_str_or(json_obj(cli->conn.login, "project"), "id", "");
     (void)str_copy(run->owner, sizeof(run->owner), json_str_or(fields, "owner", own));
     run->login_ms = clock_now_ms();
     return CLI_OK;
@@ -29,7 +28,7 @@ void upload_run_renew(struct cli *cli, struct upload_run *run)
 {
     if (clock_now_ms() - run->login_ms > FRESH_MS && !interrupt_came()) {
         json_auto_t *why = NULL;
-        (void)connect_login_renew(cli, &why);
+        (void)connection_try_renewal(&cli->conn, &why);
         run->login_ms = clock_now_ms();
     }
 }
@@ -51,7 +50,8 @@ int upload_run_connect(struct cli *cli, struct upload_run *run, json_t *fields)
 static int ask(struct cli *cli, json_t *body, json_t *sizes, json_t **answer_out)
 {
     json_auto_t *question = tsr_need(json_pack("{s:O, s:O}", "image", body, "sizes", sizes));
-    int status = cli_try_with(cli, RETRY_NEVER, "POST", "/v1/uploads/check", question, answer_out);
+    int status = connection_try_with(&cli->conn, RETRY_NEVER, "POST", "/v1/uploads/check", question,
+                                     answer_out);
     bool explained = json_str(json_obj(*answer_out, "error"), "message") != NULL;
     return explained && (status == 400 || status == 403 || status == 413) ? status : 0;
 }
@@ -66,7 +66,7 @@ int upload_run_check(struct cli *cli, const struct upload_run *run, json_t *body
         (status == 413 && unfinished_may_exist(cli, run->owner, json_str_or(body, "name", "")))) {
         return CLI_OK;
     }
-    return upload_refused(status, answer);
+    return cli_exit_code(upload_refused(status, answer));
 }
 
 int upload_run_check_export(struct cli *cli, json_t *body, json_t *missing, size_t disks)
@@ -74,7 +74,7 @@ int upload_run_check_export(struct cli *cli, json_t *body, json_t *missing, size
     json_auto_t *answer = NULL;
     int status = ask(cli, body, missing, &answer);
     if (status != 413 || disks == 1) {
-        return status == 0 ? CLI_OK : upload_refused(status, answer);
+        return status == 0 ? CLI_OK : cli_exit_code(upload_refused(status, answer));
     }
     int rv = cli_fail(status, answer);
     (void)fprintf(stderr,

@@ -7,9 +7,7 @@
 #include <unistd.h>
 
 #include "cli/image/from_url.h"
-#include "cli/terminal/meter.h"
 #include "client/transfer/pieces_sums.h"
-#include "cli/user_file.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/checksums.h"
 #include "tessera/base/id.h"
@@ -17,6 +15,8 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
+#include "tessera/client/meter.h"
+#include "tessera/client/user_file.h"
 #include "tessera/sys/http_client.h"
 
 enum { REDIRECTS_MAX = 5, LIST_MS = 120000, LOCATION_MAX = 4096 };
@@ -183,8 +183,7 @@ static int compare(const struct vendor_sum *v, const char *hex, struct err *err)
                    hex, SHOWN, v->hex, strlen(v->hex) > SHOWN ? "..." : "");
 }
 
-int vendor_sum_check_file(const struct vendor_sum *v, int fd, int64_t size, const char *path,
-                          bool quiet)
+int vendor_sum_check_file(const struct vendor_sum *v, int fd, int64_t size, const char *path)
 {
     char hex[DIGEST_TEXT];
     struct meter meter;
@@ -192,7 +191,7 @@ int vendor_sum_check_file(const struct vendor_sum *v, int fd, int64_t size, cons
     if (v->algo == NULL) {
         return CLI_OK;
     }
-    meter_start(&meter, "checked", 0, quiet);
+    meter_start(&meter, "checked", 0);
     int rv = range_digest(FILE_VIEW_OF(fd), 0, size, kind_of(v), &meter, hex);
     meter_end(&meter);
     if (rv == 0 && compare(v, hex, &err) == 0) {

@@ -24,8 +24,7 @@ bool vendor_sum_take(struct cli *cli, struct vendor_sum *out);
 /* Reads the list, if there is one, and finds the checksum of @source, a path or a URL. */
 int vendor_sum_look_up(struct vendor_sum *v, const char *source);
 /* Compares the first @size bytes of a file. */
-int vendor_sum_check_file(const struct vendor_sum *v, int fd, int64_t size, const char *path,
-                          bool quiet);
+int vendor_sum_check_file(const struct vendor_sum *v, int fd, int64_t size, const char *path);
 
 /* Makes v->digest for data that is read only once. It stays NULL if no checksum is known. */
 void vendor_sum_begin(struct vendor_sum *v);

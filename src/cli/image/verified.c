@@ -203,7 +203,7 @@ int verified_read(struct source *s, const struct verified_options *o, struct ver
         begin_lane(r, &r->lanes[n], &disks[n]);
     }
     vendor_sum_begin(&s->sum);
-    meter_start(&meter, "read", 0, o->quiet);
+    meter_start(&meter, "read", 0);
     int code = read_all(r, &meter);
     meter_end(&meter);
     if (code == 0) {

@@ -28,7 +28,6 @@ struct verified_options {
     bool rewrites;       /* see unpack_rewrite_vmdk */
     bool hashes;         /* the disks will be sent in pieces, as they are */
     int64_t chunk_bytes; /* see piece_sums */
-    bool quiet;
 };
 
 /* Reads all of @s, and compares its vendor's checksum too. @digest_out stands for all files of the

@@ -128,7 +128,7 @@ int wrong_format_correct(struct cli *cli)
     }
     json_auto_t *found = NULL;
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/inspect", id);
-    if (cli_try(cli, "GET", path, NULL, &found) == 200) {
+    if (connection_try(&cli->conn, "GET", path, NULL, &found) == 200) {
         wrong_format_note_obstacle(cli, id, json_str(found, "nova"));
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);

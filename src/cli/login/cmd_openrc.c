@@ -4,11 +4,11 @@
 
 #include "cli/cli.h"
 #include "cli/login/commands.h"
-#include "cli/user_file.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
+#include "tessera/client/user_file.h"
 #include "tessera/sys/cert_about.h"
 
 enum { CA_FILE_MAX = 4 * 1024 * 1024 };
@@ -17,7 +17,7 @@ enum { CA_FILE_MAX = 4 * 1024 * 1024 };
 static void put(char **path, const char *name, const char *value)
 {
     char *longer = NULL;
-    char_auto_t *encoded = value != NULL ? cli_encode(value) : NULL;
+    char_auto_t *encoded = value != NULL ? connection_encode(value) : NULL;
     if (encoded == NULL) {
         return;
     }
@@ -40,9 +40,9 @@ static const char *authority_in_ca_file(struct cli *cli)
 {
     buf_auto_t trusted = {0};
     json_auto_t *all = NULL;
-    if (cli->socket == NULL || cli->ca_file == NULL ||
-        user_file_load(cli->ca_file, CA_FILE_MAX, &trusted) != 0 ||
-        cli_try(cli, "GET", "/v1/certs", NULL, &all) != 200) {
+    if (cli->conn.socket == NULL || cli->conn.ca_file == NULL ||
+        user_file_load(cli->conn.ca_file, CA_FILE_MAX, &trusted) != 0 ||
+        connection_try(&cli->conn, "GET", "/v1/certs", NULL, &all) != 200) {
         return NULL;
     }
     const char *own = json_str_or(json_array_get(json_arr(all, "authorities"), 0), "pem", "");
@@ -71,8 +71,8 @@ int cmd_openrc(struct cli *cli)
         print_json(answer);
     } else if (rv == CLI_OK) {
         (void)fputs(json_str_or(answer, "openrc", ""), stdout);
-        if (cli->ca_file != NULL) {
-            put_ca_file(cli->ca_file);
+        if (cli->conn.ca_file != NULL) {
+            put_ca_file(cli->conn.ca_file);
         }
     }
     return rv;

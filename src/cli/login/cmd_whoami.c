@@ -40,28 +40,28 @@ static void print_login(const json_t *login, const char *endpoint)
 
 int cmd_whoami(struct cli *cli)
 {
-    char url[sizeof(cli->image_url)];
+    char url[sizeof(cli->conn.image_url)];
     int rv = cli_connect(cli);
-    if (rv == CLI_OK && cli->socket != NULL) { /* nothing has shown yet that it may be used */
+    if (rv == CLI_OK && cli->conn.socket != NULL) { /* nothing has shown yet that it may be used */
         rv = cli_call(cli, "GET", "/versions", NULL, NULL);
     }
     if (rv != CLI_OK) {
         return rv;
     }
-    (void)redact_url(cli->image_url, url, sizeof(url));
+    (void)redact_url(cli->conn.image_url, url, sizeof(url));
     if (cli->json) {
-        json_auto_t *answer =
-            json_pack("{s:O?,s:O?,s:O?,s:O?}", "user", json_obj(cli->login, "user"), "project",
-                      json_obj(cli->login, "project"), "domain", json_obj(cli->login, "domain"),
-                      "roles", json_arr(cli->login, "roles"));
-        (void)json_set_str(answer, "endpoint", cli->socket == NULL ? url : NULL);
-        (void)json_set_str(answer, "socket", cli->socket);
+        json_auto_t *answer = json_pack(
+            "{s:O?,s:O?,s:O?,s:O?}", "user", json_obj(cli->conn.login, "user"), "project",
+            json_obj(cli->conn.login, "project"), "domain", json_obj(cli->conn.login, "domain"),
+            "roles", json_arr(cli->conn.login, "roles"));
+        (void)json_set_str(answer, "endpoint", cli->conn.socket == NULL ? url : NULL);
+        (void)json_set_str(answer, "socket", cli->conn.socket);
         print_json(answer);
-    } else if (cli->socket != NULL) {
+    } else if (cli->conn.socket != NULL) {
         (void)printf("User      the cluster's administrator, without a login\nSocket    %s\n",
-                     cli->socket);
+                     cli->conn.socket);
     } else {
-        print_login(cli->login, url);
+        print_login(cli->conn.login, url);
     }
     return CLI_OK;
 }

@@ -5,17 +5,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/login/connect.h"
 #include "agents/copy/migrate/closing.h"
-#include "cli/migrate/commands.h"
 #include "agents/copy/migrate/data.h"
 #include "agents/copy/migrate/glance_rules.h"
 #include "agents/copy/migrate/pairs.h"
-#include "agents/copy/migrate/report.h"
+#include "cli/migrate/commands.h"
+#include "cli/migrate/migration.h"
+#include "cli/migrate/report.h"
 #include "cli/terminal/confirm.h"
-#include "cli/terminal/interrupt.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 
 enum { JOBS = 4, JOBS_MAX = 32 };
 
@@ -27,11 +27,10 @@ struct options {
 
 /* --- the two sides -------------------------------------------------------------------------- */
 
-static int open_tessera(struct migration *m, struct err *err)
+static int open_tessera(struct cli *cli, struct migration *m, struct err *err)
 {
-    struct cli *cli = m->cli;
     json_auto_t *status = NULL;
-    int rv = connect_site(&m->target, cli, err);
+    int rv = connection_site(&m->target, &cli->conn, err);
     if (rv != 0) {
         return rv;
     }
@@ -40,10 +39,11 @@ static int open_tessera(struct migration *m, struct err *err)
     if (got == 300 || got == 404 || (got == 200 && json_arr(status, "hosts") == NULL)) {
         return err_set(err, TSR_EINVAL,
                        "%.120s is not a Tessera service: name a host with --url, or its --socket",
-                       cli->base);
+                       cli->conn.base);
     }
-    if (got == TSR_ECONNECT && cli->socket != NULL) {
-        return err_set(err, got, "%.120s: %.300s", cli->socket, cli_trouble(cli, got, NULL));
+    if (got == TSR_ECONNECT && cli->conn.socket != NULL) {
+        return err_set(err, got, "%.120s: %.300s", cli->conn.socket,
+                       connection_trouble(&cli->conn, got, NULL));
     }
     if (got != 200) {
         return got < 0 ? got : TSR_EINVAL;
@@ -126,11 +126,11 @@ static void compare_metadefs(struct migration *m)
     }
 }
 
-static int check(struct migration *m)
+static int check(const struct cli *cli, struct migration *m)
 {
     migration_each(m, compare_item, false);
     compare_metadefs(m);
-    report_end(m, true);
+    report_end(cli, m, true);
     return report_left_out(m) > 0 || json_array_size(m->deleted) > 0 ? CLI_FAILED : CLI_OK;
 }
 
@@ -140,7 +140,8 @@ static int compare_size(const void *a, const void *b)
     return x->size < y->size ? 1 : x->size > y->size ? -1 : 0;
 }
 
-static int move(struct migration *m, const struct options *o, struct closing *closing)
+static int move(const struct cli *cli, struct migration *m, const struct options *o,
+                struct closing *closing)
 {
     struct err err = {0};
     interrupt_say("\ntessera: interrupted. Run the same command again to continue\n");
@@ -150,7 +151,7 @@ static int move(struct migration *m, const struct options *o, struct closing *cl
     if (atomic_load(&m->stopped)) {
         (void)fprintf(stderr, "tessera: %s. Run the same command again to continue\n",
                       m->stopped_by.msg);
-        report_end(m, false);
+        report_end(cli, m, false);
         return CLI_UNAVAILABLE;
     }
     /* An image may have been closed at the source while it waited for its turn or for its data. */
@@ -162,12 +163,13 @@ static int move(struct migration *m, const struct options *o, struct closing *cl
     if (o->remove) {
         remove_deleted(m);
     }
-    report_end(m, false);
+    report_end(cli, m, false);
     bool undone = report_left_out(m) > 0 || (o->remove && json_array_size(m->deleted) > 0);
     return rv != 0 ? migration_say(&err) : undone ? CLI_FAILED : CLI_OK;
 }
 
-static int survey_and_move(struct migration *m, const struct options *o, struct closing *closing)
+static int survey_and_move(const struct cli *cli, struct migration *m, const struct options *o,
+                           struct closing *closing)
 {
     struct err err = {0};
     if (migration_survey(m, &err) != 0 || pairs_add_owners(m, &err) != 0 ||
@@ -175,7 +177,7 @@ static int survey_and_move(struct migration *m, const struct options *o, struct 
         return migration_say(&err);
     }
     if (o->check) {
-        return check(m);
+        return check(cli, m);
     }
     int rv = migration_quotas(m, &err);
     if (rv != 0) {
@@ -184,8 +186,8 @@ static int survey_and_move(struct migration *m, const struct options *o, struct 
     struct site_link link = site_link_new(&m->target);
     int64_t room = migration_room(m, &link), bytes = report_bytes_to_copy(m);
     site_link_free(&link);
-    if (o->plan || (!m->cli->quiet && !m->cli->json)) {
-        report_plan(m, o->plan ? measure(m) : 0, room);
+    if (o->plan || (!cli->quiet && !cli->json)) {
+        report_plan(cli, m, o->plan ? measure(m) : 0, room);
     }
     if (o->plan) {
         return CLI_OK;
@@ -206,10 +208,10 @@ static int survey_and_move(struct migration *m, const struct options *o, struct 
                        str_count(images, (int64_t)json_array_size(m->deleted), "image"));
         rv = cli_confirm_loss(o->yes, text);
     }
-    return rv == CLI_OK ? move(m, o, closing) : rv;
+    return rv == CLI_OK ? move(cli, m, o, closing) : rv;
 }
 
-static int run(struct migration *m, const struct options *o)
+static int run(const struct cli *cli, struct migration *m, const struct options *o)
 {
     struct closing closing = {
         .m = m, .every_ms = CLOSING_EVERY_MS, .list_copies = list_copies, .close = migration_close};
@@ -221,25 +223,26 @@ static int run(struct migration *m, const struct options *o)
     if (!m->dry_run) {
         closing_start(&closing);
     }
-    int code = survey_and_move(m, o, &closing);
+    int code = survey_and_move(cli, m, o, &closing);
     closing_stop(&closing);
     return code;
 }
 
 /* --- the command ---------------------------------------------------------------------------- */
 
-static int connect_and_run(struct migration *m, const struct options *o, struct site_pins *pins)
+static int connect_and_run(struct cli *cli, struct migration *m, const struct options *o,
+                           struct site_pins *pins)
 {
     struct err err = {0};
     if (remote_open(&m->source, "Glance", "Keystone", o->from, pins, &err) != 0 ||
         site_open(&m->source.keystone, &err) != 0) {
         return migration_say(&err);
     }
-    int rv = migration_connect(m->cli, o->from);
+    int rv = migration_connect(cli, o->from);
     if (rv != CLI_OK) {
         return rv;
     }
-    return open_tessera(m, &err) == 0 ? run(m, o) : migration_say(&err);
+    return open_tessera(cli, m, &err) == 0 ? run(cli, m, o) : migration_say(&err);
 }
 
 int cmd_migrate_glance(struct cli *cli)
@@ -252,7 +255,7 @@ int cmd_migrate_glance(struct cli *cli)
                         .force = cli_flag(cli, "--force"),
                         .yes = cli_flag(cli, "--yes"),
                         .jobs = JOBS};
-    struct migration m = {.cli = cli, .plan = o.plan, .dry_run = o.plan || o.check};
+    struct migration m = {.plan = o.plan, .dry_run = o.plan || o.check};
     struct site_pins pins = {0};
     if (!migration_take_pins(cli, &pins) || o.from == NULL || cli->argc != 0 ||
         cli_excludes(o.plan && o.check, "--plan", "--check") ||
@@ -265,10 +268,11 @@ int cmd_migrate_glance(struct cli *cli)
     if (o.plan && glance_rules_read(config, &rules, &err) != 0) {
         return migration_say(&err);
     }
+    m.on_listed = cli->json || cli->quiet ? NULL : report_begin;
     m.glance_rules = rules;
     m.jobs = (unsigned)o.jobs;
     migration_init(&m);
-    int rv = connect_and_run(&m, &o, &pins);
+    int rv = connect_and_run(cli, &m, &o, &pins);
     migration_free(&m);
     return rv;
 }

@@ -5,18 +5,19 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/health/run_report.h"
-#include "cli/login/connect.h"
 #include "agents/copy/migrate/closing.h"
-#include "cli/mirror/commands.h"
-#include "agents/copy/mirror/mirror.h"
 #include "agents/copy/mirror/chunks.h"
-#include "cli/terminal/interrupt.h"
+#include "agents/copy/mirror/mirror.h"
+#include "cli/migrate/migration.h"
+#include "cli/mirror/commands.h"
+#include "cli/mirror/report.h"
 #include "tessera/base/assert.h"
-#include "tessera/model/duration.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/run_report.h"
+#include "tessera/model/duration.h"
 #include "tessera/model/installed.h"
 
 enum { JOBS = 4, RATE_MIN = 16 * 1024 };
@@ -85,7 +86,7 @@ static int copy_data(struct mirror *mi, struct err *err)
         all = copy_each(mi, ACTION_FILL); /* what has begun comes first */
         all = copy_each(mi, ACTION_CREATE) && all;
         mi->chunks = NULL;
-        progress_end(mi->m.cli, &mi->progress);
+        observer_work_end(&mi->progress);
     }
     mi->link_bytes = atomic_load(&chunks.link_bytes);
     mi->reused_bytes = atomic_load(&chunks.reused_bytes);
@@ -231,14 +232,16 @@ static int follow(struct mirror *mi, struct closing *closing, struct err *err)
 }
 
 /* Returns the exit code. If that is not CLI_OK, @err says why. */
-static int run(struct mirror *mi, struct closing *closing, json_t **facts_out, struct err *err)
+static int run(struct cli *cli, struct mirror *mi, struct closing *closing, json_t **facts_out,
+               struct err *err)
 {
     struct migration *m = &mi->m;
     char images[COUNT_TEXT];
-    if (connect_site(&m->target, m->cli, err) != 0 || site_open(&m->source.keystone, err) != 0) {
+    if (connection_site(&m->target, &cli->conn, err) != 0 ||
+        site_open(&m->source.keystone, err) != 0) {
         return migration_say(err);
     }
-    if (mi->adopt && connect_site(&mi->own_images, m->cli, err) != 0) {
+    if (mi->adopt && connection_site(&mi->own_images, &cli->conn, err) != 0) {
         return migration_say(err);
     }
     mi->own_images.name = m->target.name = "this cluster";
@@ -259,9 +262,10 @@ static int run(struct mirror *mi, struct closing *closing, json_t **facts_out, s
                       str_count(images, mi->followed, "promoted image"));
     }
     interrupt_say("\ntessera: interrupted. The next run continues\n");
-    mirror_announce(mi);
+    mirror_report_scope(cli, mi);
     int rv = follow(mi, closing, err);
-    *facts_out = mirror_summary(mi);
+    json_auto_t *result = mirror_summary(mi, facts_out);
+    mirror_report_result(cli, mi, result);
     if (rv != 0) {
         return migration_say(err);
     }
@@ -360,7 +364,7 @@ static void forget_runs(struct cli *cli, const char *subject)
     json_auto_t *status = NULL;
     json_t *line;
     size_t i;
-    (void)cli_try(cli, "GET", "/v1/status", NULL, &status);
+    (void)connection_try(&cli->conn, "GET", "/v1/status", NULL, &status);
     json_array_foreach(json_arr(status, "runs"), i, line)
     {
         char path[128];
@@ -374,10 +378,9 @@ static void forget_runs(struct cli *cli, const char *subject)
 
 /* A source that does not answer is a failed run, which this cluster must hear of. A slip at the
  * keyboard is none, because no good run would ever end its warning. */
-static int connect_and_run(struct mirror *mi, struct run_report *report,
+static int connect_and_run(struct cli *cli, struct mirror *mi, struct run_report *report,
                            const struct site_pins *pins)
 {
-    struct cli *cli = mi->m.cli;
     struct err err = {0};
     json_t *facts = NULL;
     struct closing closing = {.m = &mi->m,
@@ -398,10 +401,10 @@ static int connect_and_run(struct mirror *mi, struct run_report *report,
         return rv;
     }
     if (!mi->m.dry_run) {
-        run_report_begin(cli, report);
+        run_report_begin(&cli->conn, report);
     }
     if (opened) {
-        code = run(mi, &closing, &facts, &err);
+        code = run(cli, mi, &closing, &facts, &err);
     }
     if (mi->ended) {
         forget_runs(cli, report->subject);
@@ -413,25 +416,25 @@ static int connect_and_run(struct mirror *mi, struct run_report *report,
     if (facts != NULL && !atomic_load(&mi->m.stopped)) {
         mirror_count_unprotected(mi, report);
     }
-    run_report_end(cli, report, code == CLI_OK ? NULL : err.msg, facts);
+    run_report_end(&cli->conn, report, code == CLI_OK ? NULL : err.msg, facts);
     return code;
 }
 
 int cmd_mirror(struct cli *cli)
 {
     json_auto_t *tags = json_array();
-    struct mirror mi = {.m = {.cli = cli}, .tags = tags, .delay_ms = delay_ms};
+    struct mirror mi = {.tags = tags, .delay_ms = delay_ms};
     struct run_report report = {
         .kind = "mirror", .subject = cli_option(cli, "--from"), .own_line = true};
     struct site_pins pins = {0};
     char spool[4096];
     if (!take_options(cli, &mi) || !migration_take_pins(cli, &pins) ||
-        !run_report_option(cli, &report) || report.subject == NULL || cli->argc != 0 ||
+        !cli_take_interval(cli, &report) || report.subject == NULL || cli->argc != 0 ||
         !choose_spool(&mi, spool, sizeof(spool))) {
         return CLI_USAGE;
     }
     migration_init(&mi.m);
-    int rv = connect_and_run(&mi, &report, &pins);
+    int rv = connect_and_run(cli, &mi, &report, &pins);
     for (size_t n = 0; n < mi.m.count; n++) {
         json_decref(mi.outcomes[n].strangers);
         json_decref(mi.outcomes[n].dropped);

@@ -2,13 +2,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/image/deleted.h"
-#include "cli/login/connect.h"
 #include "agents/copy/migrate/pairing.h"
 #include "agents/copy/migrate/pairs.h"
 #include "agents/copy/migrate/state.h"
-#include "cli/mirror/commands.h"
 #include "agents/copy/mirror/mirror.h"
+#include "cli/image/deleted.h"
+#include "cli/migrate/migration.h"
+#include "cli/mirror/commands.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
@@ -37,7 +37,7 @@ static int session_open(struct session *s, struct cli *cli)
     if (code != CLI_OK) {
         return code;
     }
-    if (connect_site(&s->site, cli, &s->err) != 0) {
+    if (connection_site(&s->site, &cli->conn, &s->err) != 0) {
         return migration_say(&s->err);
     }
     s->site.name = "this cluster";

@@ -2,11 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/login/connect.h"
-#include "cli/mirror/commands.h"
 #include "agents/copy/mirror/mirror.h"
+#include "cli/migrate/migration.h"
+#include "cli/mirror/commands.h"
 #include "cli/terminal/confirm.h"
-#include "cli/terminal/meter.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/model/warning_codes.h"
@@ -20,7 +19,7 @@ static void collect(void *arg, const json_t *mark)
 
 static int open_site(struct cli *cli, struct site *site, struct err *err)
 {
-    int rv = connect_site(site, cli, err);
+    int rv = connection_site(site, &cli->conn, err);
     site->name = "this cluster";
     return rv;
 }
@@ -157,7 +156,7 @@ static void warn_unpaired(struct cli *cli)
     json_auto_t *status = NULL;
     json_t *warning;
     size_t i;
-    (void)cli_try(cli, "GET", "/v1/status", NULL, &status);
+    (void)connection_try(&cli->conn, "GET", "/v1/status", NULL, &status);
     json_array_foreach(json_arr(status, "warnings"), i, warning)
     {
         if (strcmp(json_str_or(warning, "code", ""), WARNING_OWNERS_UNPAIRED) == 0) {

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/terminal/confirm.h"
 #include "cli/replica/commands.h"
+#include "cli/terminal/confirm.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/hosts.h"
@@ -32,7 +32,7 @@ struct survey {
 
 static const char *reason_of(struct cli *cli, int status, const json_t *answer)
 {
-    return status < 0 ? cli_trouble(cli, status, answer)
+    return status < 0 ? connection_trouble(&cli->conn, status, answer)
                       : json_str_or(json_obj(answer, "error"), "message", "the service refused");
 }
 
@@ -86,14 +86,14 @@ static void note_row(struct survey *s, const char *host, const json_t *answer)
 static void ask_host(struct survey *s, const char *host, int64_t id)
 {
     char path[900], after[65] = "";
-    char_auto_t *name = cli_encode(host);
+    char_auto_t *name = connection_encode(host);
     json_t *answer = NULL;
     const char *trouble = NULL;
     do {
         json_decref(answer);
         (void)snprintf(path, sizeof(path), "/v1/hosts/%.765s/orphans%s%s", name,
                        s->orphans != NULL ? "?after=" : "", after);
-        int status = cli_try(s->cli, "GET", path, NULL, &answer);
+        int status = connection_try(&s->cli->conn, "GET", path, NULL, &answer);
         if (status != 200) {
             trouble = reason_of(s->cli, status, answer);
         } else if (json_bool(answer, "stale", false)) {
@@ -119,10 +119,10 @@ static void ask_host(struct survey *s, const char *host, int64_t id)
 static bool witness_has_orphans(struct cli *cli, const char *host)
 {
     char path[900];
-    char_auto_t *name = cli_encode(host);
+    char_auto_t *name = connection_encode(host);
     json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v1/hosts/%.765s/orphans", name);
-    return cli_try(cli, "GET", path, NULL, &answer) == 200 &&
+    return connection_try(&cli->conn, "GET", path, NULL, &answer) == 200 &&
            json_int(answer, "count", 0) + json_int(answer, "pieces", 0) +
                    json_int(answer, "chunks", 0) >
                0;
@@ -193,11 +193,11 @@ static int remove_listed(struct survey *s)
     json_object_foreach(s->listings, host, listing)
     {
         char path[1000];
-        char_auto_t *name = cli_encode(host);
+        char_auto_t *name = connection_encode(host);
         json_auto_t *answer = NULL;
         (void)snprintf(path, sizeof(path), "/v1/hosts/%.765s/orphans?listing=%.64s", name,
                        json_string_value(listing));
-        int status = cli_try(s->cli, "DELETE", path, NULL, &answer);
+        int status = connection_try(&s->cli->conn, "DELETE", path, NULL, &answer);
         if (status != 204) {
             (void)fprintf(stderr, "tessera: the orphans of host %s were not removed: %s\n", host,
                           status == 405 ? "upgrade the host that this command talks to first"
@@ -262,7 +262,7 @@ static int recover_one(struct cli *cli, json_t *orphan)
     json_t *answer = NULL;
     json_auto_t *body = json_pack("{s:O}", "hosts", json_arr(orphan, "hosts"));
     (void)snprintf(path, sizeof(path), "/v1/orphans/%s/recover", json_str(orphan, "manifest"));
-    int status = cli_try_with(cli, RETRY_ORPHAN, "POST", path, body, &answer);
+    int status = connection_try_with(&cli->conn, RETRY_ORPHAN, "POST", path, body, &answer);
     if (status == 200) {
         (void)json_object_update(orphan, answer);
     } else {
@@ -300,7 +300,7 @@ static int recover_all(struct survey *s)
     const char *manifest;
     int64_t recovered = 0, failed = 0;
     int status = 0;
-    cli->timeout_ms = RECOVER_MS;
+    cli->conn.timeout_ms = RECOVER_MS;
     json_object_foreach(s->orphans, manifest, orphan)
     {
         status = recover_one(cli, orphan);

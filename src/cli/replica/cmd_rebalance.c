@@ -4,10 +4,10 @@
 
 #include "cli/replica/commands.h"
 #include "cli/terminal/confirm.h"
-#include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/sys/clock.h"
 
 static void print_plan(const json_t *plan)
@@ -138,7 +138,7 @@ static int order(struct cli *cli, const char *version, bool yes, const json_t *p
 static bool renew_plan(struct cli *cli, json_t **plan)
 {
     json_auto_t *now = NULL;
-    if (cli_try(cli, "GET", "/v1/rebalance", NULL, &now) != 200 || is_running(now) ||
+    if (connection_try(&cli->conn, "GET", "/v1/rebalance", NULL, &now) != 200 || is_running(now) ||
         json_equal(json_object_get(now, "version"), json_object_get(*plan, "version"))) {
         return false;
     }

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/terminal/table.h"
 #include "cli/replica/commands.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
@@ -69,7 +69,7 @@ int cmd_image_locate(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    char_auto_t *id = cli_encode(cli->argv[0]), *path = NULL;
+    char_auto_t *id = connection_encode(cli->argv[0]), *path = NULL;
     tsr_assert(asprintf(&path, "/v1/images/%s/replicas", id) >= 0);
     rv = cli_call(cli, "GET", path, NULL, &answer);
     if (rv == CLI_OK && cli->json) {
@@ -197,7 +197,8 @@ static void print_image(const json_t *image)
 static char *list_path(const char *host, bool missing, const char *marker)
 {
     struct buf path = {0};
-    char_auto_t *name = cli_encode(host != NULL ? host : ""), *after = cli_encode(marker);
+    char_auto_t *name = connection_encode(host != NULL ? host : ""),
+                *after = connection_encode(marker);
     (void)buf_printf(&path, "/v1/replicas?marker=%s%s%s%s", after, host != NULL ? "&host=" : "",
                      host != NULL ? name : "", missing ? "&missing=true" : "");
     tsr_assert(!path.failed);

@@ -37,7 +37,7 @@ static void tell_who_scrubs(struct cli *cli)
     json_t *host;
     size_t i;
     const char *who = "all hosts";
-    int status = cli_try(cli, "GET", "/v1/hosts", NULL, &answer);
+    int status = connection_try(&cli->conn, "GET", "/v1/hosts", NULL, &answer);
     json_array_foreach(json_arr(status == 200 ? answer : NULL, "hosts"), i, host)
     {
         const char *why = cmd_scrub_host_has_images(host) ? why_not_now(host) : NULL;

@@ -10,13 +10,12 @@
 #include "cli/cli.h"
 #include "cli/image/deleted.h"
 #include "cli/replica/commands.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/terminal/meter.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
-#include "tessera/model/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/model/reason.h"
 #include "tessera/sys/clock.h"
 
 enum { HEAL_WAIT_MS = 120000, HEAL_STALL_MS = 10000, HEAL_LOOK_S = 2 };
@@ -108,7 +107,7 @@ static int64_t verify_replica(struct cli *cli, struct verify *v, const char *id,
         json_auto_t *answer = NULL;
         json_auto_t *body = json_pack("{s:s,s:I,s:b,s:O}", "host", host, "from", (json_int_t)next,
                                       "quick", quick, "job", v->job);
-        int status = cli_try(cli, "POST", path, body, &answer);
+        int status = connection_try(&cli->conn, "POST", path, body, &answer);
         v->listed = true;
         if (status == 200) {
             damaged += json_int(answer, "bad", 0) + json_int(answer, "gone", 0);
@@ -117,7 +116,7 @@ static int64_t verify_replica(struct cli *cli, struct verify *v, const char *id,
             note_progress(v, id, host, json_int(answer, "bytes", 0),
                           count > 0 ? (double)next / (double)count : 1);
         } else {
-            const char *why = cli_trouble(cli, status, answer);
+            const char *why = connection_trouble(&cli->conn, status, answer);
             v->canceled = v->canceled || reason_of_reply(status, answer) == REASON_JOB_CANCELED;
             *why_out = json_string(why);
             damaged = -1;
@@ -132,7 +131,7 @@ static bool is_deleted(struct cli *cli, const char *id)
 {
     char path[600];
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
-    return cli_try(cli, "GET", path, NULL, NULL) == 404;
+    return connection_try(&cli->conn, "GET", path, NULL, NULL) == 404;
 }
 
 static void note(struct verify *v, const char *id, const char *host, int64_t damaged, json_t *why)
@@ -232,7 +231,7 @@ static int verify_image(struct cli *cli, const json_t *image, void *arg)
         return CLI_OK;
     }
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
-    if (cli_try(cli, "GET", path, NULL, &answer) != 200) {
+    if (connection_try(&cli->conn, "GET", path, NULL, &answer) != 200) {
         json_decref(answer);
         answer = NULL;
         int rv = is_deleted(cli, id) ? CLI_OK : cli_call(cli, "GET", path, NULL, &answer);
@@ -290,7 +289,7 @@ static bool turned_unavailable(struct cli *cli, struct verify *v, json_t *one)
     char path[600];
     json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
-    (void)cli_try(cli, "GET", path, NULL, &answer);
+    (void)connection_try(&cli->conn, "GET", path, NULL, &answer);
     if (json_str(answer, "unavailable") != NULL && !json_bool(v->whole, id, false)) {
         json_set_str(v->unavailable, id, json_str(answer, "unavailable"));
     }
@@ -507,7 +506,7 @@ static void end_job(struct cli *cli, const struct verify *v)
 {
     char path[64];
     (void)snprintf(path, sizeof(path), "/v1/jobs/%.24s", json_str_or(v->job, "id", ""));
-    (void)cli_try(cli, "DELETE", path, NULL, NULL);
+    (void)connection_try(&cli->conn, "DELETE", path, NULL, NULL);
 }
 
 int cmd_image_verify(struct cli *cli)

@@ -5,7 +5,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/terminal/meter.h"
 #include "tessera/sys/clock.h"
 
 enum { MINUTE_MS = 60 * 1000, WAIT_MS = 1000, SHARE = 5 };
@@ -20,7 +19,8 @@ int64_t progress_bytes_left(struct cli *cli, const char *kind, const char *subje
     json_t *job;
     size_t i;
     int64_t left = otherwise;
-    int status = cli->quiet || cli->json ? 0 : cli_try(cli, "GET", "/v1/jobs", NULL, &answer);
+    int status =
+        cli->quiet || cli->json ? 0 : connection_try(&cli->conn, "GET", "/v1/jobs", NULL, &answer);
     json_array_foreach(json_arr(status == 200 ? answer : NULL, "jobs"), i, job)
     {
         int64_t all = json_int(job, "bytes_total", -1), done = json_int(job, "bytes_done", -1);
@@ -34,7 +34,7 @@ int64_t progress_bytes_left(struct cli *cli, const char *kind, const char *subje
 
 int progress_look(struct cli *cli, const char *path, json_t **out)
 {
-    int status = cli_try_with(cli, RETRY_PROGRESS, "GET", path, NULL, out);
+    int status = connection_try_with(&cli->conn, RETRY_PROGRESS, "GET", path, NULL, out);
     if (status < 200 || status >= 300) {
         json_decref(*out);
         *out = NULL;

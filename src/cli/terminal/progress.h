@@ -3,11 +3,12 @@
 #define CLI_TERMINAL_PROGRESS_H
 
 #include "cli/cli.h"
+#include "tessera/client/observer.h"
 
 /* Asks how far the work is: a GET, as by cli_call. The work continues while the cluster chooses a
  * leader or a host restarts, so a failure that may pass is tolerated for a minute. */
 int progress_ask(struct cli *cli, const char *path, json_t **out);
-/* The same, but prints nothing. Returns the status or an error code, as cli_try. */
+/* The same, but prints nothing. Returns the status or an error code, as connection_try. */
 int progress_look(struct cli *cli, const char *path, json_t **out);
 
 /* What is left of a job, in bytes, with the images of which only a part has arrived. @subject may
@@ -15,11 +16,6 @@ int progress_look(struct cli *cli, const char *path, json_t **out);
 int64_t progress_bytes_left(struct cli *cli, const char *kind, const char *subject,
                             int64_t otherwise);
 
-/* What is left of something, told now and then. Zero-initialised before the first call. */
-struct progress {
-    uint64_t began_ms, shown_ms;
-    int64_t began_images, began_bytes;
-};
 /* How long the rest takes, in seconds, if @images and @bytes took @ms. */
 uint64_t progress_left(int64_t images, int64_t bytes, uint64_t ms, int64_t images_left,
                        int64_t bytes_left);

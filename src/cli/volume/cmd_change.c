@@ -2,26 +2,26 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/terminal/confirm.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/volume/commands.h"
 #include "agents/volume/connector.h"
 #include "agents/volume/host.h"
+#include "cli/terminal/confirm.h"
+#include "cli/volume/commands.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 
 static int begin(struct volume_host *h, struct cli *cli, const char *config, struct err *err)
 {
-    int rv = host_open(h, cli, config, true, err);
+    int rv = volumes_open(h, cli, config, true, err);
     return rv != 0 ? rv : host_need_daemon(h, err);
 }
 
-static int end(struct volume_host *h, int rv, struct err *err)
+static int end(const struct cli *cli, struct volume_host *h, int rv, struct err *err)
 {
     if (rv == 0) {
-        volumes_print_result(h);
+        volumes_print_result(cli, h);
     }
     host_close(h);
-    return rv == 0 ? CLI_OK : host_fail(err);
+    return rv == 0 ? CLI_OK : volumes_fail(err);
 }
 
 /* @word is a mount point, an id or the beginning of an id. NULL: @err says why there is none. */
@@ -108,7 +108,7 @@ int cmd_volume_grow(struct cli *cli)
         rv = another ? add(&h, &err)
                      : grow(&h, cli->argv[0], cli->argc > 1 ? cli->argv[1] : NULL, &err);
     }
-    return end(&h, rv, &err);
+    return end(cli, &h, rv, &err);
 }
 
 /* --- retire --------------------------------------------------------------------------------- */
@@ -156,13 +156,13 @@ int cmd_volume_retire(struct cli *cli)
     }
     struct volume *v = begin(&h, cli, config, &err) == 0 ? choose(&h, cli->argv[0], &err) : NULL;
     if (v == NULL || volume_retire(&h, v, accept_loss, &err) != 0) {
-        return end(&h, err.code, &err);
+        return end(cli, &h, err.code, &err);
     }
     (void)str_copy(id, sizeof(id), v->id);
     interrupt_say("the drain goes on, and the timer deletes the volume after it");
     int rv = follow_retirement(&h, id, &err);
     if (rv == TSR_EAGAIN) {
-        host_say(&h, v, "is being drained; `tessera disk list` shows what is left");
+        volume_say(v, "is being drained; `tessera disk list` shows what is left");
     }
     while (rv == TSR_EAGAIN) {
         report_stall(&h, id, output);
@@ -176,7 +176,7 @@ int cmd_volume_retire(struct cli *cli)
     if (rv == 0 && !cli->quiet && !cli->json) {
         (void)printf("volume %s is retired\n", id);
     }
-    return end(&h, rv, &err);
+    return end(cli, &h, rv, &err);
 }
 
 /* --- adopt ---------------------------------------------------------------------------------- */
@@ -266,5 +266,5 @@ int cmd_volume_adopt(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = begin(&h, cli, config, &err);
-    return end(&h, rv != 0 ? rv : adopt(&h, cli->argv[0], is_off, &err), &err);
+    return end(cli, &h, rv != 0 ? rv : adopt(&h, cli->argv[0], is_off, &err), &err);
 }

@@ -2,9 +2,9 @@
  */
 #include <string.h>
 
-#include "cli/volume/commands.h"
 #include "agents/volume/device.h"
 #include "agents/volume/host.h"
+#include "cli/volume/commands.h"
 #include "tessera/base/assert.h"
 
 static const char *state_of(const struct volume_host *h, const struct volume *v)
@@ -47,9 +47,9 @@ static json_t *describe_own(const struct volume_host *h)
     return json_pack("{s:o}", "volumes", rows);
 }
 
-void volumes_print_result(const struct volume_host *h)
+void volumes_print_result(const struct cli *cli, const struct volume_host *h)
 {
-    if (h->cli->json) {
+    if (cli->json) {
         json_auto_t *out = describe_own(h);
         print_json(out);
     }
@@ -78,7 +78,7 @@ static void print_rows(const json_t *rows)
     table_print(table);
 }
 
-static int list(struct volume_host *h, bool all, struct err *err)
+static int list(const struct cli *cli, struct volume_host *h, bool all, struct err *err)
 {
     json_auto_t *found = NULL, *others = json_array();
     json_t *volume;
@@ -98,7 +98,7 @@ static int list(struct volume_host *h, bool all, struct err *err)
     }
     json_auto_t *out = describe_own(h);
     (void)json_array_extend(json_arr(out, "volumes"), others);
-    if (h->cli->json) {
+    if (cli->json) {
         print_json(out);
     } else {
         print_rows(json_arr(out, "volumes"));
@@ -115,7 +115,7 @@ int cmd_volume_list(struct cli *cli)
     if (cli->argc != 0) {
         return CLI_USAGE;
     }
-    bool listed = host_open(&h, cli, config, false, &err) == 0 && list(&h, all, &err) == 0;
+    bool listed = volumes_open(&h, cli, config, false, &err) == 0 && list(cli, &h, all, &err) == 0;
     host_close(&h);
-    return listed ? CLI_OK : host_fail(&err);
+    return listed ? CLI_OK : volumes_fail(&err);
 }

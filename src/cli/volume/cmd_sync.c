@@ -4,9 +4,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/volume/commands.h"
 #include "agents/volume/device.h"
 #include "agents/volume/host.h"
+#include "cli/volume/commands.h"
 #include "tessera/model/warning_codes.h"
 
 enum { WARNINGS_MAX = 8, TRIM_EVERY_S = 24 * 3600 };
@@ -19,7 +19,7 @@ struct sync {
 
 static void warn(struct sync *s, const char *code, struct err *err)
 {
-    int exit_code = host_fail(err);
+    int exit_code = volumes_fail(err);
     s->exit_code = s->exit_code != CLI_OK ? s->exit_code : exit_code;
     if (json_array_size(s->warnings) < WARNINGS_MAX) {
         (void)json_array_append_new(s->warnings,
@@ -50,7 +50,7 @@ static int decide_wanted(struct volume_host *h, bool *wanted, struct err *err)
     json_array_foreach(json_arr(self, "roles"), i, role)
     {
         if (json_is_string(role) && strcmp(json_string_value(role), "image") == 0) {
-            *wanted = h->settings.count_max > 0 && !h->cli->removed;
+            *wanted = h->settings.count_max > 0 && !h->conn->removed;
         }
     }
     return rv != 0 || *wanted == json_bool(h->daemon, "volumes_wanted", false)
@@ -98,18 +98,18 @@ static void sync_volumes(struct sync *s)
     }
 }
 
-static void report(struct sync *s)
+static void report(const struct cli *cli, struct sync *s)
 {
     struct volume_host *h = &s->host;
     struct err err = h->silent;
     if (h->silent.code == TSR_EAGAIN) {
-        if (!h->cli->quiet && !h->cli->json) {
+        if (!cli->quiet && !cli->json) {
             (void)puts("this host is not part of a cluster yet, so no volume is created");
         }
     } else if (h->daemon == NULL || host_tell(h, "warnings", json_incref(s->warnings), &err) != 0) {
-        s->exit_code = host_fail(&err);
+        s->exit_code = volumes_fail(&err);
     }
-    volumes_print_result(h);
+    volumes_print_result(cli, h);
 }
 
 int cmd_volume_sync(struct cli *cli)
@@ -120,9 +120,9 @@ int cmd_volume_sync(struct cli *cli)
         return CLI_USAGE;
     }
     struct sync s = {.warnings = json_array()};
-    if (host_open(&s.host, cli, config, true, &err) == 0) {
+    if (volumes_open(&s.host, cli, config, true, &err) == 0) {
         sync_volumes(&s);
-        report(&s);
+        report(cli, &s);
     } else {
         warn(&s, WARNING_VOLUME_FAILED, &err);
         if (s.host.daemon != NULL && err.code != TSR_ENOENT) { /* nobody reads the timer's output */

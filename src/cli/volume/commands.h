@@ -15,8 +15,13 @@ int cmd_volume_grow(struct cli *cli);
 int cmd_volume_retire(struct cli *cli);
 int cmd_volume_adopt(struct cli *cli);
 
+/* As host_open, for a user who may do that. */
+int volumes_open(struct volume_host *h, struct cli *cli, const char *config, bool lock,
+                 struct err *err);
+/* Prints the cause in one line, and returns the exit code. */
+int volumes_fail(struct err *err);
 /* With -o json, prints this host's volumes as the result of a command. */
-void volumes_print_result(const struct volume_host *h);
+void volumes_print_result(const struct cli *cli, const struct volume_host *h);
 /* Checks the volumes.conf beside the daemon's settings, and its connector. */
 void doctor_volumes(struct doctor *d);
 

@@ -1,28 +1,30 @@
 #include "client/transfer/download.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/login/connect.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/terminal/meter.h"
-#include "cli/user_file.h"
 #include "tessera/base/str.h"
 #include "tessera/client/checksum.h"
+#include "tessera/client/connection.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/meter.h"
+#include "tessera/client/observer.h"
 #include "tessera/client/sink.h"
 #include "tessera/client/sources.h"
+#include "tessera/client/user_file.h"
 #include "tessera/model/chunk_stream.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/http_resume.h"
 
-#define RUN_AGAIN "tessera: run the same command again to continue\n"
+#define RUN_AGAIN "run the same command again to continue"
 
 enum { HOSTS_MS = 3000 };
 
 struct download {
-    struct cli *cli;
+    struct connection *conn;
     const char *id, *name;
     int fd;
     bool leaves_holes; /* in a file that ends here, instead of writing zeros */
@@ -53,7 +55,7 @@ static void take_head(void *arg, const struct http_client_reply *reply)
     if (http_resume_head(&d->body, reply, d->encoded ? NULL : &d->wrong) != 0) {
         d->asks_plain = true;
     }
-    cli_tell_age(d->cli, reply);
+    connection_note_age(d->conn, reply);
 }
 
 static int take_data(void *arg, const void *data, size_t size)
@@ -92,7 +94,7 @@ static int transfer(struct download *d, struct http_client_request *req,
     int64_t before = d->body.got;
     d->encoded = false;
     d->stream = (struct chunk_stream){.write = take_data, .arg = d};
-    int rv = cli_transfer(d->cli, req, reply, err);
+    int rv = connection_transfer(d->conn, req, reply, err);
     chunk_stream_free(&d->stream);
     d->asks_plain = d->asks_plain || (d->encoded && d->body.got == before);
     return rv;
@@ -140,7 +142,7 @@ static void attempt(struct download *d)
     if (d->sources.now == 0 && d->sources.count > 1 && !d->redirected) {
         headers[req.header_count++] = "X-Tessera-Redirect: yes";
     }
-    if (!d->asks_plain && d->cli->socket == NULL) {
+    if (!d->asks_plain && d->conn->socket == NULL) {
         headers[req.header_count++] = CHUNK_STREAM_REQUEST;
     }
     req.headers = headers;
@@ -177,13 +179,13 @@ static void attempt(struct download *d)
 /* Asks for the other hosts now, because a dead host cannot name them. Other services have none. */
 static void find_sources(struct download *d)
 {
-    struct cli asker = *d->cli;
+    struct connection asker = *d->conn;
     json_t *answer = NULL, *host;
     size_t i;
-    connect_image_base(d->cli, asker.base);
+    memcpy(asker.base, asker.image_url, sizeof(asker.base));
     asker.timeout_ms = HOSTS_MS;
     if (asker.socket == NULL) {
-        (void)cli_try(&asker, "GET", "/v1/endpoints", NULL, &answer);
+        (void)connection_try(&asker, "GET", "/v1/endpoints", NULL, &answer);
     }
     sources_init(&d->sources, asker.base, clock_now_ms());
     json_array_foreach(json_arr(answer, "endpoints"), i, host)
@@ -198,12 +200,12 @@ static void find_sources(struct download *d)
 /* A long download outlives its token. The host that said so is one that answers. */
 static bool log_in_again(struct download *d)
 {
-    char before[sizeof(d->cli->base)];
+    char before[sizeof(d->conn->base)];
     json_t *why = NULL;
-    (void)str_copy(before, sizeof(before), d->cli->base);
-    (void)str_copy(d->cli->base, sizeof(before), d->sources.all[d->sources.now].url);
-    d->renewed = connect_login_renew(d->cli, &why) == 201;
-    (void)str_copy(d->cli->base, sizeof(before), before);
+    (void)str_copy(before, sizeof(before), d->conn->base);
+    (void)str_copy(d->conn->base, sizeof(before), d->sources.all[d->sources.now].url);
+    d->renewed = connection_try_renewal(d->conn, &why) == 201;
+    (void)str_copy(d->conn->base, sizeof(before), before);
     json_decref(why);
     return d->renewed;
 }
@@ -241,12 +243,12 @@ static bool continues(struct download *d)
     return pause_ms >= 0;
 }
 
-/* Fetches what is missing, and checks all data. Prints nothing. Returns whether it is the image's.
+/* Fetches what is missing, and checks all data. Tells nothing. Returns whether it is the image's.
  */
 static bool fetch(struct download *d)
 {
     d->body.whole = d->body.got > 0 && d->body.got == d->sum.size;
-    meter_start(&d->meter, NULL, d->body.got, d->cli->quiet);
+    meter_start(&d->meter, NULL, d->body.got);
     for (bool more = !d->body.whole; more; more = continues(d)) {
         attempt(d);
     }
@@ -260,18 +262,18 @@ static bool fetch(struct download *d)
 static int report_failure(const struct download *d)
 {
     if (d->error != 0) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", d->name, strerror(d->error));
-        return CLI_FAILED;
+        observer_problem("%s: %s", d->name, strerror(d->error));
+        return TSR_EIO;
     }
     if (d->wrong.code != 0) {
-        (void)fprintf(stderr, "tessera: %s\n", d->wrong.msg);
-        return CLI_FAILED;
+        observer_problem("%s", d->wrong.msg);
+        return TSR_ECORRUPT;
     }
     if (d->first_status < 0) {
-        (void)fprintf(stderr, "tessera: %s\n", cli_trouble(d->cli, d->first_status, d->answer));
-        return CLI_UNAVAILABLE;
+        observer_problem("%s", connection_trouble(d->conn, d->first_status, d->answer));
+        return TSR_EUNAVAILABLE;
     }
-    return cli_fail(d->first_status, d->answer);
+    return connection_refused(d->first_status, d->answer);
 }
 
 static void start_over(struct download *d)
@@ -287,7 +289,7 @@ static bool download_open(struct download *d, const json_t *image)
     struct err err = {0};
     d->id = json_str_or(image, "id", "");
     if (checksum_init(&d->sum, image, &err) != 0) {
-        (void)fprintf(stderr, "tessera: the image cannot be checked: %s\n", err.msg);
+        observer_problem("the image cannot be checked: %s", err.msg);
         return false;
     }
     start_over(d);
@@ -301,12 +303,12 @@ static void download_close(struct download *d)
     json_decref(d->answer);
 }
 
-int cli_download(struct cli *cli, const json_t *image, int fd, const char *name)
+int download_to_stream(struct connection *conn, const json_t *image, int fd, const char *name)
 {
-    struct download d = {.cli = cli, .fd = fd, .name = name};
-    int rv = CLI_FAILED;
+    struct download d = {.conn = conn, .fd = fd, .name = name};
+    int rv = TSR_EIO;
     if (download_open(&d, image)) {
-        rv = fetch(&d) ? CLI_OK : report_failure(&d);
+        rv = fetch(&d) ? 0 : report_failure(&d);
     }
     download_close(&d);
     return rv;
@@ -351,18 +353,18 @@ static bool fetch_into_part(struct download *d)
     return good && d->error == 0;
 }
 
-int cli_download_part(struct cli *cli, const json_t *image, const char *path)
+int download_to_part(struct connection *conn, const json_t *image, const char *path)
 {
-    struct download d = {.cli = cli, .name = path, .leaves_holes = true};
-    interrupt_say("\n" RUN_AGAIN);
+    struct download d = {.conn = conn, .name = path, .leaves_holes = true};
+    interrupt_say("\ntessera: " RUN_AGAIN "\n");
     d.fd = download_open(&d, image) ? part_open(path, 0666) : -1;
-    int rv = CLI_FAILED;
+    int rv = TSR_EIO;
     if (d.fd >= 0) {
-        rv = fetch_into_part(&d) ? CLI_OK : report_failure(&d);
+        rv = fetch_into_part(&d) ? 0 : report_failure(&d);
     }
-    if (d.fd >= 0 && rv != CLI_OK) {
+    if (d.fd >= 0 && rv != 0) {
         if (!has_ended(&d) && may_pass(d.first_status) && d.body.got > 0) {
-            (void)fputs(RUN_AGAIN, stderr);
+            observer_problem(RUN_AGAIN);
         } else {
             (void)unlink(path);
         }

@@ -8,15 +8,14 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/login/connect.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/terminal/meter.h"
-#include "cli/terminal/progress.h"
 #include "client/transfer/refusal.h"
 #include "client/transfer/transfer.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/meter.h"
+#include "tessera/client/observer.h"
 #include "tessera/client/pieces_protocol.h"
 #include "tessera/model/reason.h"
 
@@ -24,13 +23,13 @@ enum { ASK_MS = 20000, LOOK_MS = 200, PAUSE_MS = 1000 };
 enum { CHECK_FIRST_MS = 20, CHECK_STEP_MS = 5 };
 enum { FULL_PAUSE_MS = 8000 /* a refused piece was sent for nothing */, FULL_SOON_MS = 2000 };
 
-/* The login has ended. Returns 201, or as cli_try with the reason in *why_out. */
+/* The login has ended. Returns 201, or as connection_try with the reason in *why_out. */
 static int log_in_again(struct pieces *p, json_t **why_out)
 {
     static const char ended[] = "the login has expired, and the service does not accept it again. "
                                 "Log in again, and run the same command ";
     json_t *why = NULL;
-    int status = connect_login_renew(p->cli, &why);
+    int status = connection_try_renewal(p->conn, &why);
     if (status >= 400 && status < 500) {
         json_decref(why);
         why = json_pack("{s:{s:s+}}", "error", "message", ended,
@@ -48,19 +47,19 @@ static int ask_hosts(struct pieces *p, const char *method, const char *path, con
 {
     json_t *answer = NULL, *url;
     size_t i;
-    int status = cli_try(p->cli, method, path, body, &answer);
-    json_array_foreach(p->cli->socket == NULL ? json_arr(p->upload, "hosts") : NULL, i, url)
+    int status = connection_try(p->conn, method, path, body, &answer);
+    json_array_foreach(p->conn->socket == NULL ? json_arr(p->upload, "hosts") : NULL, i, url)
     {
         if ((status >= 0 && status < 500) || !json_is_string(url)) {
             break;
         }
-        char before[sizeof(p->cli->base)];
-        (void)str_copy(before, sizeof(before), p->cli->base);
-        (void)str_copy(p->cli->base, sizeof(p->cli->base), json_string_value(url));
+        char before[sizeof(p->conn->base)];
+        (void)str_copy(before, sizeof(before), p->conn->base);
+        (void)str_copy(p->conn->base, sizeof(p->conn->base), json_string_value(url));
         json_auto_t *other = NULL;
-        int its = cli_try(p->cli, method, path, body, &other);
+        int its = connection_try(p->conn, method, path, body, &other);
         if (its < 0 || its >= 500) {
-            (void)str_copy(p->cli->base, sizeof(p->cli->base), before);
+            (void)str_copy(p->conn->base, sizeof(p->conn->base), before);
         }
         /* A host's own address may be hidden from this client, so its silence explains nothing. */
         if (its >= 0) {
@@ -74,7 +73,7 @@ static int ask_hosts(struct pieces *p, const char *method, const char *path, con
         answer = NULL;
         status = log_in_again(p, &answer);
         if (status == 201) {
-            status = cli_try(p->cli, method, path, body, &answer);
+            status = connection_try(p->conn, method, path, body, &answer);
         }
     }
     *out = answer;
@@ -95,7 +94,7 @@ static bool look(void *arg)
     return interrupt_came();
 }
 
-/* Pauses before the next attempt. CLI_OK: there is one. */
+/* Pauses before the next attempt. 0: there is one. */
 static int wait_for_hosts(struct pieces *p)
 {
     unsigned pause = PAUSE_MS;
@@ -104,14 +103,14 @@ static int wait_for_hosts(struct pieces *p)
     }
     for (unsigned ms = 0; ms < pause; ms += LOOK_MS) {
         if (interrupt_came()) {
-            return CLI_FAILED;
+            return TSR_ECANCELED;
         }
         if (!stall_look(&p->stall)) {
             return stall_end(&p->stall);
         }
         retry_pause(LOOK_MS);
     }
-    return CLI_OK;
+    return 0;
 }
 
 /* No host did what was asked, and asking again may help. */
@@ -123,29 +122,29 @@ static bool is_trouble(int status)
 static void note_trouble(struct pieces *p, int status, const json_t *answer)
 {
     stall_fails(&p->stall, status < 0 ? STALL_SILENT : STALL_REFUSED,
-                cli_trouble(p->cli, status, answer));
+                connection_trouble(p->conn, status, answer));
 }
 
 int pieces_refused(const struct pieces *p, int status, const json_t *answer)
 {
     if (status < 0) {
-        (void)fprintf(stderr, "tessera: %s\n", cli_trouble(p->cli, status, answer));
-        return CLI_UNAVAILABLE;
+        observer_problem("%s", connection_trouble(p->conn, status, answer));
+        return TSR_EUNAVAILABLE;
     }
     return upload_refused(status, answer);
 }
 
 /* The upload is being checked. That has followed the pieces and often ends at once, so the pauses
- * begin short and grow. CLI_OK: ask again. */
+ * begin short and grow. 0: ask again. */
 static int wait_checked(struct pieces *p, struct meter *meter)
 {
     meter_set(meter, json_int(p->upload, "bytes_checked", 0), p->size);
-    if (p->cli->session == NULL) { /* a handshake costs both sides far more than the question */
-        p->cli->session = http_client_session_new();
+    if (p->conn->session == NULL) { /* a handshake costs both sides far more than the question */
+        p->conn->session = http_client_session_new();
     }
     unsigned pause = CHECK_FIRST_MS + p->looks++ * CHECK_STEP_MS;
     retry_pause(pause < PAUSE_MS ? pause : PAUSE_MS);
-    return CLI_OK;
+    return 0;
 }
 
 static int tell_failed(const struct pieces *p, bool *useless_out)
@@ -183,7 +182,7 @@ static int seal(struct pieces *p, bool *moved_out)
 {
     json_t *sealed = NULL;
     int rv;
-    if ((rv = pieces_compare_file(p)) != CLI_OK || (rv = pieces_compare_sent(p)) != CLI_OK) {
+    if ((rv = pieces_compare_file(p)) != 0 || (rv = pieces_compare_sent(p)) != 0) {
         return rv;
     }
     json_t *body = tsr_need(json_pack("{s:s}", "digest", p->sums.digest));
@@ -191,7 +190,7 @@ static int seal(struct pieces *p, bool *moved_out)
     json_decref(body);
     /* 409: a piece was lost or replaced just now, which the next step finds out */
     bool again = is_trouble(status) || status == 409;
-    rv = status == 202 || again ? CLI_OK : pieces_refused(p, status, sealed);
+    rv = status == 202 || again ? 0 : pieces_refused(p, status, sealed);
     *moved_out = status == 202;
     if (is_trouble(status)) {
         note_trouble(p, status, sealed);
@@ -203,7 +202,7 @@ static int seal(struct pieces *p, bool *moved_out)
     return rv;
 }
 
-/* Does the next step, depending on the service's answer. CLI_OK: ask again. */
+/* Does the next step, depending on the service's answer. 0: ask again. */
 static int step(struct pieces *p, struct meter *checking, bool *moved_out, bool *useless_out)
 {
     if (is(p, PIECES_CHECKING)) {
@@ -224,17 +223,17 @@ static int take_upload(struct pieces *p, json_t *upload)
     json_decref(p->upload);
     p->upload = json_incref(upload);
     if (bytes <= 0 || json_int(upload, "piece_count", 0) != (p->size - 1) / bytes + 1) {
-        (void)fprintf(stderr, "tessera: the service's answer cannot be used\n");
-        return CLI_FAILED;
+        observer_problem("the service's answer cannot be used");
+        return TSR_EPROTO;
     }
     return pieces_hash(p, bytes, json_int(upload, "digest_chunk_bytes", 0));
 }
 
-/* What the service has by now. CLI_OK: go on. *moved_out becomes false if no host can tell. */
+/* What the service has by now. 0: go on. *moved_out becomes false if no host can tell. */
 static int refresh(struct pieces *p, bool *moved_out)
 {
     json_t *now = NULL;
-    int status = pieces_ask(p, "GET", "", NULL, &now), rv = CLI_OK;
+    int status = pieces_ask(p, "GET", "", NULL, &now), rv = 0;
     if (status == 200) {
         rv = take_upload(p, now);
     } else if (is_trouble(status)) {
@@ -278,7 +277,7 @@ static int compare_result(struct pieces *p)
             rv = status == 200 ? pieces_compare_image(p, image) : pieces_refused(p, status, image);
         }
         json_decref(image);
-        if (!again || rv != CLI_OK) {
+        if (!again || rv != 0) {
             return rv;
         }
     }
@@ -292,12 +291,11 @@ static bool is_useless(struct pieces *p, bool data_refused)
     if (!p->changed) {
         return data_refused && !p->anonymous;
     }
-    if (p->resumed || (!is(p, PIECES_COMPLETE) && refresh(p, &moved) != CLI_OK)) {
+    if (p->resumed || (!is(p, PIECES_COMPLETE) && refresh(p, &moved) != 0)) {
         return false;
     }
     if (is(p, PIECES_CHECKING) || is(p, PIECES_COMPLETE)) {
-        (void)fprintf(stderr, "tessera: image %s stays, with the data from before the change\n",
-                      p->image);
+        observer_problem("image %s stays, with the data from before the change", p->image);
         return false;
     }
     return true;
@@ -309,7 +307,7 @@ static int take_turn(struct pieces *p, struct meter *checking, bool *useless_out
     bool moved = p->upload == NULL;
     int rv;
     if (interrupt_came()) {
-        return CLI_FAILED;
+        return TSR_ECANCELED;
     }
     if (!p->sealed && pieces_file_changed(p)) {
         return pieces_changed(p);
@@ -317,15 +315,15 @@ static int take_turn(struct pieces *p, struct meter *checking, bool *useless_out
     if (is(p, PIECES_FAILED) && p->sealed) {
         return tell_failed(p, useless_out);
     }
-    if (p->upload != NULL && (rv = step(p, checking, &moved, useless_out)) != CLI_OK) {
+    if (p->upload != NULL && (rv = step(p, checking, &moved, useless_out)) != 0) {
         return rv;
     }
-    if ((rv = refresh(p, &moved)) != CLI_OK) {
+    if ((rv = refresh(p, &moved)) != 0) {
         return rv;
     }
     if (moved) {
         stall_arrived(&p->stall);
-        return CLI_OK;
+        return 0;
     }
     meter_end(checking);
     return wait_for_hosts(p);
@@ -334,26 +332,26 @@ static int take_turn(struct pieces *p, struct meter *checking, bool *useless_out
 int pieces_send(struct pieces *p, bool *useless_out)
 {
     struct meter checking;
-    int rv = CLI_OK;
+    int rv = 0;
     stall_flows(&p->stall); /* the time of the hashing was no waiting */
-    p->cli->timeout_ms = ASK_MS;
-    p->cli->look = look;
-    p->cli->look_arg = p;
-    meter_start(&checking, "checked", 0, p->cli->quiet);
-    while (rv == CLI_OK && !is(p, PIECES_COMPLETE)) {
+    p->conn->timeout_ms = ASK_MS;
+    p->conn->look = look;
+    p->conn->look_arg = p;
+    meter_start(&checking, "checked", 0);
+    while (rv == 0 && !is(p, PIECES_COMPLETE)) {
         rv = take_turn(p, &checking, useless_out);
     }
     meter_end(&checking);
-    http_client_session_free(p->cli->session);
-    p->cli->session = NULL;
-    if (rv == CLI_OK) {
+    http_client_session_free(p->conn->session);
+    p->conn->session = NULL;
+    if (rv == 0) {
         rv = compare_result(p);
     }
-    if (rv == CLI_REFUSED && p->stall.kind == STALL_FULL && nothing_arrived(p)) {
+    if (rv == TSR_EFORBIDDEN && p->stall.kind == STALL_FULL && nothing_arrived(p)) {
         *useless_out = true; /* there is nothing to continue */
     }
     *useless_out = is_useless(p, *useless_out);
-    p->cli->look = NULL;
+    p->conn->look = NULL;
     return rv;
 }
 
@@ -372,13 +370,13 @@ int pieces_begin(struct pieces *p)
     p->confirmed = 0;
     json_decref(p->upload);
     p->upload = NULL;
-    p->cli->look = look;
-    p->cli->look_arg = p;
+    p->conn->look = look;
+    p->conn->look_arg = p;
     stall_flows(&p->stall);
-    while (rv == CLI_OK && p->upload == NULL && !p->resumed) {
+    while (rv == 0 && p->upload == NULL && !p->resumed) {
         json_decref(answer);
         answer = NULL;
-        status = cli_try_with(p->cli, RETRY_UPLOAD_START, "POST", path, body, &answer);
+        status = connection_try_with(p->conn, RETRY_UPLOAD_START, "POST", path, body, &answer);
         if (status == 201) {
             rv = take_upload(p, answer);
             (void)str_copy(p->id, sizeof(p->id), json_str_or(answer, "id", ""));
@@ -389,10 +387,10 @@ int pieces_begin(struct pieces *p)
             stall_fails(&p->stall, STALL_FULL, json_str(json_obj(answer, "error"), "message"));
             rv = wait_for_hosts(p);
         } else {
-            rv = interrupt_came() ? CLI_FAILED : pieces_refused(p, status, answer);
+            rv = interrupt_came() ? TSR_ECANCELED : pieces_refused(p, status, answer);
         }
     }
-    p->cli->look = NULL;
+    p->conn->look = NULL;
     json_decref(answer);
     json_decref(body);
     return rv;

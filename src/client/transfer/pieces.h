@@ -1,20 +1,22 @@
 /* tessera image upload, in pieces (docs/uploads.md): sends several at a time through several hosts,
  * and continues where an earlier run was interrupted. The file is hashed first, and only pieces
- * with those digests are sent, kept from an earlier run, or accepted as the image's data. */
+ * with those digests are sent, kept from an earlier run, or accepted as the image's data.
+ *
+ * A function that returns an error code has told the observer its cause. */
 #ifndef CLIENT_TRANSFER_PIECES_H
 #define CLIENT_TRANSFER_PIECES_H
 
-#include "cli/cli.h"
+#include "client/transfer/pieces_sums.h"
 #include "client/transfer/send_limit.h"
 #include "client/transfer/stall.h"
-#include "client/transfer/pieces_sums.h"
+#include "tessera/client/connection.h"
 
 enum { PIECES_FROM = 32 * 1024 * 1024 };  /* smaller files are not worth continuing */
 enum { PIECES_USUAL = 32 * 1024 * 1024 }; /* the size of the pieces in a fingerprint */
 
 /* An upload into one image. */
 struct pieces {
-    struct cli *cli;
+    struct connection *conn;
     struct file_view file;
     const char *path;
     int64_t size;
@@ -45,17 +47,17 @@ enum pieces_found { PIECES_FOUND, PIECES_NONE, PIECES_NOT_TAKEN, PIECES_NO_ANSWE
 /* Looks for an unfinished upload of this file. @image: {"name", "disk_format", "container_format"},
  * as a new image would have them. PIECES_FOUND: the ids of upload and image are set;
  * PIECES_NOT_TAKEN: the service does not accept pieces; PIECES_NO_ANSWER: nobody can tell, and the
- * reason is printed. */
+ * observer knows why. */
 enum pieces_found pieces_find(struct pieces *p, const json_t *image);
 /* Whether the image @have is as a command would make it that asks for the fields @want. */
 bool pieces_image_has_fields(const json_t *have, const json_t *want);
-/* Makes p->sums those of pieces of this size, by chunks unless @chunk_bytes is 0. Prints the reason
+/* Makes p->sums those of pieces of this size, by chunks unless @chunk_bytes is 0. Tells the reason
  * for a failure, once. */
 int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes);
 /* A new one, into p->image. With p->joins, it may be the one that the image has already. */
 int pieces_begin(struct pieces *p);
-/* Sends what is missing, and waits until the image is active. CLI_OK: the image has exactly the
- * file. Prints the reason for a failure. *useless_out: nobody can use the image. */
+/* Sends what is missing, and waits until the image is active. 0: the image has exactly the
+ * file.  *useless_out: nobody can use the image. */
 int pieces_send(struct pieces *p, bool *useless_out);
 void pieces_free(struct pieces *p);
 
@@ -66,23 +68,23 @@ int pieces_ask(struct pieces *p, const char *method, const char *more, const jso
                json_t **out);
 /* Continues the upload @id if it is of this file, and otherwise fails with p->foreign. */
 int pieces_join(struct pieces *p, const char *id);
-/* Sends everything that is missing once. CLI_OK: ask again. *moved_out: some pieces arrived. */
+/* Sends everything that is missing once. 0: ask again. *moved_out: some pieces arrived. */
 int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out);
-/* Reports a refusal, and what helps. Returns the exit code. */
+/* Reports a refusal, and what helps. Returns the error code. */
 int pieces_refused(const struct pieces *p, int status, const json_t *answer);
 
-/* --- pieces_compare.c: all that return an exit code print the reason for a failure ----------- */
+/* --- pieces_compare.c ------------------------------------------------------------------------- */
 /* Reports that the file has changed. */
 int pieces_changed(struct pieces *p);
 /* Reports the @code of range_digest. */
 int pieces_unreadable(struct pieces *p, int code);
 /* A quick look: whether the file has another size or time of modification than at the start. */
 bool pieces_file_changed(const struct pieces *p);
-/* CLI_OK: the file still has p->sums. It is read again if it may have been written to. */
+/* 0: the file still has p->sums. It is read again if it may have been written to. */
 int pieces_compare_file(struct pieces *p);
-/* CLI_OK: no host lists a piece with other data. The seal and the result are compared as well. */
+/* 0: no host lists a piece with other data. The seal and the result are compared as well. */
 int pieces_compare_sent(struct pieces *p);
-/* CLI_OK: a complete upload with this @digest has exactly the file. */
+/* 0: a complete upload with this @digest has exactly the file. */
 int pieces_compare_digest(struct pieces *p, const char *digest);
 /* The same for its active @image, because hosts of older versions show no digest. */
 int pieces_compare_image(struct pieces *p, const json_t *image);

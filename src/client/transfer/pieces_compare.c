@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/transfer/pieces.h"
+#include "tessera/client/observer.h"
 
 /* --- the file ------------------------------------------------------------------------------- */
 
@@ -15,8 +16,8 @@ bool pieces_file_changed(const struct pieces *p)
 int pieces_changed(struct pieces *p)
 {
     p->changed = true;
-    (void)fprintf(stderr, "tessera: %s changed while it was sent: start again\n", p->path);
-    return CLI_FAILED;
+    observer_problem("%s changed while it was sent: start again", p->path);
+    return TSR_ECONFLICT;
 }
 
 int pieces_unreadable(struct pieces *p, int code)
@@ -25,19 +26,19 @@ int pieces_unreadable(struct pieces *p, int code)
         return pieces_changed(p);
     }
     if (code != TSR_ECANCELED) {
-        (void)fprintf(stderr, "tessera: %s cannot be read: %s\n", p->path, err_text(code));
+        observer_problem("%s cannot be read: %s", p->path, err_text(code));
     }
-    return CLI_FAILED;
+    return TSR_EIO;
 }
 
 static int read_sums(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes,
                      struct piece_sums *out)
 {
     struct meter meter;
-    meter_start(&meter, "read", 0, p->cli->quiet);
+    meter_start(&meter, "read", 0);
     int rv = piece_sums_read(&p->file, p->size, piece_bytes, chunk_bytes, &meter, out);
     meter_end(&meter);
-    return rv == 0 ? CLI_OK : pieces_unreadable(p, rv);
+    return rv == 0 ? 0 : pieces_unreadable(p, rv);
 }
 
 int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes)
@@ -46,12 +47,12 @@ int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes)
         (p->sums.piece_bytes != piece_bytes || p->sums.chunk_bytes != chunk_bytes)) {
         struct piece_sums sums = {0};
         /* New sums stand for verified bytes only if the file still has the old ones. */
-        p->hash_failed = read_sums(p, piece_bytes, chunk_bytes, &sums) != CLI_OK ||
-                         (p->verified && pieces_compare_file(p) != CLI_OK);
+        p->hash_failed = read_sums(p, piece_bytes, chunk_bytes, &sums) != 0 ||
+                         (p->verified && pieces_compare_file(p) != 0);
         piece_sums_free(&p->sums);
         p->sums = sums;
     }
-    return p->hash_failed ? CLI_FAILED : CLI_OK;
+    return p->hash_failed ? TSR_EIO : 0;
 }
 
 /* Programs can put the time of modification back, but not that of the last change. That one also
@@ -64,11 +65,11 @@ int pieces_compare_file(struct pieces *p)
         return pieces_changed(p);
     }
     if (S_ISREG(p->file.ranges[0].was.st_mode) ? change == FILE_SAME : p->read_twice) {
-        return CLI_OK;
+        return 0;
     }
     file_view_accept_touch(&p->file);
     int rv = read_sums(p, p->sums.piece_bytes, p->sums.chunk_bytes, &again);
-    if (rv == CLI_OK && strcmp(again.digest, p->sums.digest) != 0) {
+    if (rv == 0 && strcmp(again.digest, p->sums.digest) != 0) {
         rv = pieces_changed(p);
     }
     piece_sums_free(&again);
@@ -81,9 +82,9 @@ int pieces_compare_file(struct pieces *p)
 static int has_other_data(struct pieces *p, const char *what)
 {
     p->foreign = true;
-    (void)fprintf(stderr, "tessera: %s %s has different data from %s: another client wrote to it\n",
-                  what, p->image, p->path);
-    return CLI_FAILED;
+    observer_problem("%s %s has different data from %s: another client wrote to it", what, p->image,
+                     p->path);
+    return TSR_ECONFLICT;
 }
 
 int pieces_compare_sent(struct pieces *p)
@@ -92,7 +93,7 @@ int pieces_compare_sent(struct pieces *p)
     bool differs = pieces_ask(p, "GET", "/pieces", NULL, &answer) == 200 &&
                    !piece_sums_match(&p->sums, json_arr(answer, "pieces"));
     json_decref(answer);
-    return differs ? has_other_data(p, "the upload of image") : CLI_OK;
+    return differs ? has_other_data(p, "the upload of image") : 0;
 }
 
 const char *image_sha512(const json_t *image)
@@ -106,16 +107,16 @@ static int compare_sha512(struct pieces *p, const char *of_image)
 {
     char own[DIGEST_TEXT];
     struct meter meter;
-    meter_start(&meter, "compared", 0, p->cli->quiet);
+    meter_start(&meter, "compared", 0);
     int rv = range_digest(&p->file, 0, p->size, DIGEST_SHA512, &meter, own);
     meter_end(&meter);
     if (rv != 0) {
         return pieces_unreadable(p, rv);
     }
-    if ((rv = pieces_compare_file(p)) != CLI_OK) {
+    if ((rv = pieces_compare_file(p)) != 0) {
         return rv;
     }
-    return strcmp(own, of_image) == 0 ? CLI_OK : has_other_data(p, "image");
+    return strcmp(own, of_image) == 0 ? 0 : has_other_data(p, "image");
 }
 
 int pieces_compare_digest(struct pieces *p, const char *digest)
@@ -132,7 +133,7 @@ int pieces_compare_image(struct pieces *p, const json_t *image)
     if (!p->resumed && p->confirmed >= p->size) { /* by the SHA-256 of each piece */
         return pieces_compare_file(p);
     }
-    (void)fprintf(stderr, "tessera: image %s has no SHA-512, so it cannot be compared with %s\n",
-                  p->image, p->path);
-    return CLI_FAILED;
+    observer_problem("image %s has no SHA-512, so it cannot be compared with %s", p->image,
+                     p->path);
+    return TSR_ENOTSUP;
 }

@@ -7,6 +7,7 @@
 
 #include "client/transfer/pieces.h"
 #include "tessera/base/str.h"
+#include "tessera/client/observer.h"
 #include "tessera/client/pieces_protocol.h"
 
 static bool has_tag(const json_t *image, const json_t *tag)
@@ -45,8 +46,8 @@ static bool image_fits(struct pieces *p, const char *id, const json_t *image)
     char path[128];
     json_t *have = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    bool fits =
-        cli_try(p->cli, "GET", path, NULL, &have) == 200 && pieces_image_has_fields(have, image);
+    bool fits = connection_try(p->conn, "GET", path, NULL, &have) == 200 &&
+                pieces_image_has_fields(have, image);
     json_decref(have);
     return fits;
 }
@@ -59,32 +60,29 @@ static bool upload_fits(struct pieces *p, const json_t *upload)
     int64_t chunk_bytes = json_int(upload, "digest_chunk_bytes", 0);
     char path[PIECES_PATH];
     json_t *answer = NULL;
-    if (fingerprint != NULL && (pieces_hash(p, PIECES_USUAL, chunk_bytes) != CLI_OK ||
+    if (fingerprint != NULL && (pieces_hash(p, PIECES_USUAL, chunk_bytes) != 0 ||
                                 strcmp(fingerprint, p->sums.digest) != 0)) {
         return false;
     }
     (void)pieces_protocol_path(json_str_or(upload, "id", ""), "/pieces", path);
-    int status = cli_try(p->cli, "GET", path, NULL, &answer);
+    int status = connection_try(p->conn, "GET", path, NULL, &answer);
     const json_t *pieces = json_arr(answer, "pieces");
     int64_t bytes = json_int(upload, "piece_bytes", 0);
     bool fits = json_array_size(pieces) == 0 /* they are compared again before the seal */
                     ? fingerprint != NULL && status != 404
-                    : bytes > 0 && pieces_hash(p, bytes, chunk_bytes) == CLI_OK &&
+                    : bytes > 0 && pieces_hash(p, bytes, chunk_bytes) == 0 &&
                           piece_sums_match(&p->sums, pieces);
     json_decref(answer);
     return fits;
 }
 
 /* The user may wonder about two images of one name. */
-static void tell_other(const struct pieces *p, const char *image)
+static void tell_other(const char *image)
 {
-    if (!p->cli->quiet) {
-        (void)fprintf(
-            stderr,
-            "tessera: image %s has the same name, and an unfinished upload of other data. "
-            "If nobody continues that, the hosts delete both within a day\n",
-            image);
-    }
+    observer_tell(NOTICE_REMARK,
+                  "image %s has the same name, and an unfinished upload of other data. If nobody "
+                  "continues that, the hosts delete both within a day",
+                  image);
 }
 
 static bool find_among(struct pieces *p, const json_t *uploads, const json_t *image)
@@ -108,7 +106,7 @@ static bool find_among(struct pieces *p, const json_t *uploads, const json_t *im
         (void)str_copy(other, sizeof(other), into);
     }
     if (other[0] != '\0' && !p->hash_failed) {
-        tell_other(p, other);
+        tell_other(other);
     }
     return false;
 }
@@ -116,14 +114,14 @@ static bool find_among(struct pieces *p, const json_t *uploads, const json_t *im
 enum pieces_found pieces_find(struct pieces *p, const json_t *image)
 {
     json_t *answer = NULL;
-    int status = cli_try_with(p->cli, RETRY_ELECTION, "GET", "/v1/uploads", NULL, &answer);
+    int status = connection_try_with(p->conn, RETRY_ELECTION, "GET", "/v1/uploads", NULL, &answer);
     const json_t *uploads = json_arr(answer, "uploads");
     enum pieces_found found = PIECES_NOT_TAKEN;
     if (status == 200 && uploads != NULL) {
         p->offered_chunk_bytes = json_int(answer, "digest_chunk_bytes", 0);
         found = find_among(p, uploads, image) ? PIECES_FOUND : PIECES_NONE;
     } else if (status < 0) { /* one large request would fare no better */
-        (void)fprintf(stderr, "tessera: %s\n", cli_trouble(p->cli, status, answer));
+        observer_problem("%s", connection_trouble(p->conn, status, answer));
         found = PIECES_NO_ANSWER;
     }
     json_decref(answer);
@@ -140,5 +138,5 @@ int pieces_join(struct pieces *p, const char *id)
     }
     p->resumed = json_int(upload, "size", -1) == p->size && upload_fits(p, upload);
     p->foreign = !p->resumed && !p->hash_failed;
-    return p->resumed ? CLI_OK : CLI_FAILED;
+    return p->resumed ? 0 : TSR_ECONFLICT;
 }

@@ -10,13 +10,14 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/terminal/interrupt.h"
-#include "cli/terminal/meter.h"
 #include "client/transfer/pieces.h"
 #include "tessera/base/assert.h"
-#include "tessera/model/reason.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/meter.h"
+#include "tessera/client/observer.h"
 #include "tessera/client/pieces_protocol.h"
 #include "tessera/http/send_hosts.h"
+#include "tessera/model/reason.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/loop.h"
 
@@ -242,7 +243,7 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
     s->moved_ms = clock_now_ms();
     req.connect_timeout_ms = CONNECT_MS;
     req.send_timeout_ms = SENT_MS;
-    int rv = cli_transfer(r->p->cli, &req, &reply, &err);
+    int rv = connection_transfer(r->p->conn, &req, &reply, &err);
     if (rv == 0) {
         s->taken_back = false; /* the reply was faster */
         understood = take_reply(s, &reply, host);
@@ -330,8 +331,8 @@ static void hosts_of(struct round *r, const json_t *upload)
 {
     json_t *url;
     size_t i;
-    r->hosts[r->host_count++] = r->p->cli->base;
-    if (r->p->cli->socket != NULL) {
+    r->hosts[r->host_count++] = r->p->conn->base;
+    if (r->p->conn->socket != NULL) {
         return;
     }
     json_array_foreach(json_arr(upload, "hosts"), i, url)
@@ -404,11 +405,11 @@ static int round_run(struct round *r, struct meter *meter)
 static void slow_down(struct pieces *p, int cause, bool moved)
 {
     if (send_limit_cut(&p->limit)) {
-        if (retry_is_timeout(cause) && !p->cli->quiet) {
-            (void)fprintf(stderr,
-                          "tessera: a request took too long for a proxy (HTTP %d), so fewer pieces "
-                          "are sent at once\n",
-                          cause);
+        if (retry_is_timeout(cause)) {
+            observer_tell(
+                NOTICE_REMARK,
+                "a request took too long for a proxy (HTTP %d), so fewer pieces are sent at once",
+                cause);
         }
     } else if (!moved) { /* data that only flows must not keep the command going for ever */
         stall_fails(&p->stall, STALL_REFUSED,
@@ -417,18 +418,18 @@ static void slow_down(struct pieces *p, int cause, bool moved)
     }
 }
 
-/* One round of sending. CLI_OK: ask again. *moved_out: some pieces arrived. */
+/* One round of sending. 0: ask again. *moved_out: some pieces arrived. */
 int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out)
 {
     struct round r = {.p = p, .piece_bytes = p->sums.piece_bytes};
     struct meter meter;
-    int rv = CLI_OK;
+    int rv = 0;
     hosts_of(&r, p->upload);
     if (missing_of(&r, p->upload) != 0) {
-        (void)fprintf(stderr, "tessera: %s\n", err_text(TSR_ENOMEM));
-        return CLI_FAILED;
+        observer_problem("%s", err_text(TSR_ENOMEM));
+        return TSR_ENOMEM;
     }
-    meter_start(&meter, "sent", bytes_there(&r), p->cli->quiet);
+    meter_start(&meter, "sent", bytes_there(&r));
     int run = round_run(&r, &meter);
     meter_end(&meter);
     int refused = atomic_load(&r.refused);
@@ -446,8 +447,8 @@ int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out)
         slow_down(p, atomic_load(&r.cut), *moved_out);
     }
     if (run != 0) {
-        (void)fprintf(stderr, "tessera: %s\n", err_text(run));
-        rv = CLI_FAILED;
+        observer_problem("%s", err_text(run));
+        rv = TSR_EINTERNAL;
     } else if (atomic_load(&r.changed)) {
         rv = pieces_changed(p);
     } else if (atomic_load(&r.unreadable) != 0) {

@@ -4,13 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/terminal/interrupt.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/err.h"
 #include "tessera/base/id.h"
-#include "tessera/model/manifest.h"
 #include "tessera/base/sparse.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/model/manifest.h"
 #include "tessera/sys/loop.h"
 
 enum { THREADS = 3, BLOCK = 1 << 16 };

@@ -5,9 +5,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "cli/terminal/meter.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/json.h"
+#include "tessera/client/meter.h"
 #include "tessera/sys/file_view.h"
 
 enum { SUM_BYTES = 32, SUM_TEXT = 2 * SUM_BYTES + 1, DIGEST_TEXT = 2 * DIGEST_MAX + 1 };

@@ -2,8 +2,9 @@
 
 #include <stdio.h>
 
-#include "cli/cli.h"
 #include "tessera/base/assert.h"
+#include "tessera/client/connection.h"
+#include "tessera/client/observer.h"
 #include "tessera/model/reason.h"
 
 static const struct advice {
@@ -42,17 +43,16 @@ bool upload_lacks_room(int status, const json_t *answer)
 int upload_refused(int status, const json_t *answer)
 {
     if (retry_is_timeout(status)) {
-        (void)fprintf(stderr,
-                      "tessera: upload failed: the request took too long (HTTP %d). A proxy in "
-                      "between may have to allow more time for it\n",
-                      status);
-        return CLI_UNAVAILABLE;
+        observer_problem("upload failed: the request took too long (HTTP %d). A proxy in between "
+                         "may have to allow more time for it",
+                         status);
+        return TSR_EUNAVAILABLE;
     }
     enum reason reason = reason_of_reply(status, answer);
-    int rv = cli_fail(status, answer);
+    int rv = connection_refused(status, answer);
     for (size_t i = 0; i < array_len(advices); i++) {
         if (advices[i].status == status && advices[i].reason == reason) {
-            (void)fprintf(stderr, "tessera: %s\n", advices[i].text);
+            observer_problem("%s", advices[i].text);
             break;
         }
     }

@@ -6,7 +6,7 @@
 
 /* Whether the disks of the hosts are full: that can pass. Limits have the same status. */
 bool upload_lacks_room(int status, const json_t *answer);
-/* Prints the service's reason, and what helps. Returns the exit code, as cli_fail. */
+/* Tells the service's reason, and what helps. Returns as connection_refused. */
 int upload_refused(int status, const json_t *answer);
 
 #endif

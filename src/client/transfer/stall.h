@@ -1,5 +1,5 @@
-/* What the command tells the user while an upload does not get on, and how long it waits. It gives
- * the reason once, within seconds, and on a terminal it shows the time. Only the main thread calls
+/* What the observer is told while an upload does not get on, and how long it waits. It gives
+ * the reason once, within seconds, and then the time that has passed. Only the main thread calls
  * this. */
 #ifndef CLIENT_TRANSFER_STALL_H
 #define CLIENT_TRANSFER_STALL_H
@@ -9,8 +9,7 @@
 
 struct stall {
     uint64_t hosts_ms, room_ms; /* how long it waits for hosts, and for room on their disks */
-    bool quiet;
-    bool undone; /* an upload that ends early cannot be continued */
+    bool undone;                /* an upload that ends early cannot be continued */
     /* private */
     uint64_t since_ms, shown_ms; /* when something arrived last */
     uint64_t full_ms;            /* when hosts first had no room after that; 0: they had */
@@ -19,10 +18,7 @@ struct stall {
     char why[400];
 };
 
-/* @minutes: what the user said, or NULL. Without that, the command waits for a day on a terminal.
- * Scripts keep what they know: five minutes for hosts, and none for room. Returns false, with the
- * reason printed, if @minutes is no number. */
-bool stall_begin(struct stall *p, const char *minutes, bool quiet);
+void stall_begin(struct stall *p, uint64_t hosts_ms, uint64_t room_ms);
 /* Something arrived: all is well. */
 void stall_arrived(struct stall *p);
 /* Data flows. That proves nothing after hosts refused what had flowed to them. */
@@ -34,7 +30,7 @@ void stall_fails(struct stall *p, enum stall_kind kind, const char *why);
 bool stall_full_unsure(const struct stall *p);
 /* Tells the user when it is time. Call it about once a second. Returns whether to go on. */
 bool stall_look(struct stall *p);
-/* stall_look said no: tells how it goes on, and returns the exit code. */
+/* stall_look said no: tells how it goes on, and returns the error code. */
 int stall_end(const struct stall *p);
 /* Whether it waits, and has said so. */
 bool stall_told(const struct stall *p);

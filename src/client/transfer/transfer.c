@@ -5,10 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/login/connect.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/terminal/meter.h"
 #include "tessera/client/checksum.h"
+#include "tessera/client/connection.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/meter.h"
+#include "tessera/client/observer.h"
 #include "tessera/client/sink.h"
 
 enum { LOOKED_THROUGH_MS = 3600 * 1000 /* what was sent, before the answer comes */ };
@@ -16,7 +17,6 @@ enum { LOOKED_THROUGH_MS = 3600 * 1000 /* what was sent, before the answer comes
 struct file_transfer {
     int fd, error; /* error: errno of the file */
     const char *name;
-    const char *interrupted;    /* what a signal that ends the transfer leaves, for the user */
     struct checksum_state *sum; /* of the data that is sent; may be NULL */
     int64_t received;
     bool changed; /* the file does not have that checksum */
@@ -58,47 +58,46 @@ static void show(void *arg, int64_t sent, int64_t to_send, int64_t received, int
     }
 }
 
-static int run_transfer(struct cli *cli, struct http_client_request *req, const char *url,
+static int run_transfer(struct connection *conn, struct http_client_request *req, const char *url,
                         struct file_transfer *t, struct http_client_reply *reply)
 {
     struct err err = {0};
-    meter_start(&t->meter, NULL, 0, cli->quiet);
+    meter_start(&t->meter, NULL, 0);
     req->url = url;
     req->progress = show;
     req->stop = interrupt_stops;
     req->arg = t;
-    int rv = cli_transfer(cli, req, reply, &err);
+    int rv = connection_transfer(conn, req, reply, &err);
     meter_end(&t->meter);
     if (rv != 0) {
         if (interrupt_came()) {
-            (void)fputs(t->interrupted, stderr);
-            return CLI_FAILED;
+            return TSR_ECANCELED;
         }
         if (t->error != 0 || t->changed) {
-            (void)fprintf(stderr, "tessera: %s: %s\n", t->name,
-                          t->changed ? "it changed while it was sent" : strerror(t->error));
-            return CLI_FAILED;
+            observer_problem("%s: %s", t->name,
+                             t->changed ? "it changed while it was sent" : strerror(t->error));
+            return TSR_EIO;
         }
         json_t *why = json_pack("{s:{s:s}}", "error", "message", err.msg);
-        (void)fprintf(stderr, "tessera: %s\n", cli_trouble(cli, rv, why));
+        observer_problem("%s", connection_trouble(conn, rv, why));
         json_decref(why);
-        return CLI_UNAVAILABLE;
+        return TSR_EUNAVAILABLE;
     }
-    cli_tell_age(cli, reply);
-    return CLI_OK;
+    connection_note_age(conn, reply);
+    return 0;
 }
 
-int cli_receive(struct cli *cli, const char *url, int fd, const char *name, int64_t *size_out)
+int transfer_receive(struct connection *conn, const char *url, int fd, const char *name,
+                     int64_t *size_out)
 {
     struct http_client_request req = {0};
     struct http_client_reply reply = {0};
-    struct file_transfer t = {
-        .fd = fd, .name = name, .interrupted = "tessera: interrupted, and nothing was kept\n"};
+    struct file_transfer t = {.fd = fd, .name = name};
     req.write_body = put_piece;
-    int rv = run_transfer(cli, &req, url, &t, &reply);
-    if (rv == CLI_OK && reply.status != 200) {
+    int rv = run_transfer(conn, &req, url, &t, &reply);
+    if (rv == 0 && reply.status != 200) {
         json_t *answer = json_parse(reply.body.data, reply.body.size);
-        rv = cli_fail(reply.status, answer);
+        rv = connection_refused(reply.status, answer);
         json_decref(answer);
     }
     *size_out = t.received;
@@ -106,8 +105,8 @@ int cli_receive(struct cli *cli, const char *url, int fd, const char *name, int6
     return rv;
 }
 
-static int send_file(struct cli *cli, const char *method, const char *url, struct file_transfer *t,
-                     int64_t size, json_t **answer_out)
+static int send_file(struct connection *conn, const char *method, const char *url,
+                     struct file_transfer *t, int64_t size, json_t **answer_out)
 {
     struct http_client_request req = {0};
     struct http_client_reply reply = {0};
@@ -117,29 +116,29 @@ static int send_file(struct cli *cli, const char *method, const char *url, struc
     req.read_body = take_piece;
     req.read_size = size;
     req.stall_timeout_ms = LOOKED_THROUGH_MS;
-    int rv = run_transfer(cli, &req, url, t, &reply);
-    if (rv == CLI_OK) {
+    int rv = run_transfer(conn, &req, url, t, &reply);
+    if (rv == 0) {
         *answer_out = reply.body.size > 0 ? json_parse(reply.body.data, reply.body.size) : NULL;
-        rv = reply.status < 300 ? CLI_OK : cli_fail(reply.status, *answer_out);
+        rv = reply.status < 300 ? 0 : connection_refused(reply.status, *answer_out);
     }
     http_client_reply_free(&reply);
     return rv;
 }
 
-int cli_send(struct cli *cli, const char *method, const char *url, int fd, const char *name,
-             int64_t size, const char *interrupted, json_t **answer_out)
+int transfer_send(struct connection *conn, const char *method, const char *url, int fd,
+                  const char *name, int64_t size, json_t **answer_out)
 {
-    struct file_transfer t = {.fd = fd, .name = name, .interrupted = interrupted};
-    return send_file(cli, method, url, &t, size, answer_out);
+    struct file_transfer t = {.fd = fd, .name = name};
+    return send_file(conn, method, url, &t, size, answer_out);
 }
 
-int cli_send_checked(struct cli *cli, const char *url, int fd, const char *name,
-                     struct checksum_state *sum, const char *interrupted)
+int transfer_send_checked(struct connection *conn, const char *url, int fd, const char *name,
+                          struct checksum_state *sum)
 {
-    struct file_transfer t = {.fd = fd, .name = name, .interrupted = interrupted, .sum = sum};
+    struct file_transfer t = {.fd = fd, .name = name, .sum = sum};
     json_t *answer = NULL;
     checksum_reset(sum);
-    int rv = send_file(cli, "PUT", url, &t, sum->size, &answer);
+    int rv = send_file(conn, "PUT", url, &t, sum->size, &answer);
     json_decref(answer);
     return rv;
 }

@@ -10,6 +10,7 @@
 #include "agents/ceph/job.h"
 #include "agents/ceph/survey.h"
 #include "tessera/base/str.h"
+#include "tessera/client/connection.h"
 #include "test.h"
 
 #define FSID "11111111-2222-3333-4444-555555555555"
@@ -259,10 +260,10 @@ int ceph_rbd_remove(const struct ceph_rbd *r, const char *name, const struct cep
 }
 
 /* An image's id stands for its data, and for the hash of that. */
-int ceph_copy_in(struct cli *cli, const struct ceph_rbd *r, const json_t *image, const char *name,
-                 struct err *err)
+int ceph_copy_in(struct connection *conn, const struct ceph_rbd *r, const json_t *image,
+                 const char *name, struct err *err)
 {
-    (void)cli;
+    (void)conn;
     (void)r;
     struct rbd_image *made = step() ? make(name, "half") : NULL;
     if (made == NULL || !step()) {
@@ -283,10 +284,10 @@ int ceph_copy_hash(const struct ceph_rbd *r, const char *name, int64_t size,
     return outcome(found != NULL ? 0 : TSR_EIO, err);
 }
 
-int ceph_copy_back(struct cli *cli, const struct ceph_rbd *r, const char *name, int64_t size,
-                   char hash_out[CEPH_HASH], struct err *err)
+int ceph_copy_back(struct connection *conn, const struct ceph_rbd *r, const char *name,
+                   int64_t size, char hash_out[CEPH_HASH], struct err *err)
 {
-    (void)cli;
+    (void)conn;
     (void)r;
     (void)size;
     int rv;
@@ -346,9 +347,10 @@ static int change(struct image *image, const char *path, const json_t *body, jso
     return 200;
 }
 
-int cli_try(struct cli *cli, const char *method, const char *path, const json_t *body, json_t **out)
+int connection_try(struct connection *conn, const char *method, const char *path,
+                   const json_t *body, json_t **out)
 {
-    (void)cli;
+    (void)conn;
     int status = 200;
     if (!step()) {
         return TSR_ECONNECT;
@@ -366,29 +368,17 @@ int cli_try(struct cli *cli, const char *method, const char *path, const json_t 
     return outcome(0, NULL) == 0 ? status : TSR_ETIMEOUT;
 }
 
-const char *cli_trouble(const struct cli *cli, int status, const json_t *answer)
+const char *connection_trouble(const struct connection *conn, int status, const json_t *answer)
 {
-    (void)cli;
+    (void)conn;
     (void)status;
     (void)answer;
     return "refused";
 }
 
-char *cli_encode(const char *text)
+char *connection_encode(const char *text)
 {
     return strdup(text);
-}
-
-int cli_connect(struct cli *cli)
-{
-    (void)cli;
-    return CLI_FAILED;
-}
-
-int cli_call(struct cli *cli, const char *method, const char *path, const json_t *body,
-             json_t **out)
-{
-    return cli_try(cli, method, path, body, out) == 200 ? CLI_OK : CLI_FAILED;
 }
 
 /* --- commands, and the people of the cloud -------------------------------------------------- */
@@ -396,12 +386,12 @@ int cli_call(struct cli *cli, const char *method, const char *path, const json_t
 /* Returns whether there was something to do. */
 static bool pass(struct ceph_survey *s)
 {
-    struct cli cli = {0};
+    struct connection conn = {0};
     struct ceph_rbd r = {.fsid = FSID, .pool = "images"};
     struct err err = {0};
     s->audit = self == NULL || chance(3);
-    if (ceph_catalog_ask(&cli, &s->catalog, &err) != 0 ||
-        ceph_survey_take(s, &cli, &r, &err) != 0) {
+    if (ceph_catalog_ask(&conn, &s->catalog, &err) != 0 ||
+        ceph_survey_take(s, &conn, &r, &err) != 0) {
         return true;
     }
     bool worked = s->unsure;
@@ -623,9 +613,9 @@ static void only_a_deletion_of_this_cluster_removes(void **state)
 
 static int check_for_split(const char *status, bool stale)
 {
-    struct cli cli = {.stale = stale};
+    struct connection conn = {.stale = stale};
     w = (struct world){.status = status};
-    return ceph_catalog_check_not_split(&cli, NULL);
+    return ceph_catalog_check_not_split(&conn, NULL);
 }
 
 static void only_a_current_status_rules_out_a_split(void **state)

@@ -12,6 +12,7 @@
 
 #include "agents/volume/device.h"
 #include "agents/volume/host.h"
+#include "cli/cli.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "test.h"
@@ -289,12 +290,12 @@ static int change_disk(const char *path, const json_t *body)
     return 200;
 }
 
-PLAYED(int, cli_try_checked, struct cli *cli, const char *method, const char *path,
+PLAYED(int, connection_try_checked, struct connection *conn, const char *method, const char *path,
        const json_t *body, json_t **out)
 {
     enum outcome outcome = fate(path);
     int status = acts(outcome) ? change_disk(path, body) : 500;
-    (void)cli;
+    (void)conn;
     (void)method;
     if (outcome != WORKS || status != 200) {
         return outcome == WORKS || outcome == REFUSES ? status : TSR_ECONNECT;
@@ -312,15 +313,15 @@ PLAYED(int, cli_try_checked, struct cli *cli, const char *method, const char *pa
     return 200;
 }
 
-PLAYED(int, disk_host_connect, struct cli *cli)
+PLAYED(int, cli_connect_socket, struct cli *cli)
 {
-    cli->socket = "played";
+    cli->conn.socket = "played";
     return 0;
 }
 
-PLAYED(void, disk_host_await_report, struct cli *cli, int64_t host_id, const char *path)
+PLAYED(void, disk_host_await_report, struct connection *conn, int64_t host_id, const char *path)
 {
-    (void)cli;
+    (void)conn;
     (void)host_id;
     (void)path;
 }

@@ -90,7 +90,7 @@ static bool export_is_whole(const char *fields, const char *data)
         FILE *file = fopen(test_path(dir, "data"), "w");
         check(file != NULL && fputs(data, file) >= 0 && fclose(file) == 0);
     }
-    bool whole = exported_open(&e, dir) && exported_check(&e, true);
+    bool whole = exported_open(&e, dir) && exported_check(&e);
     exported_close(&e);
     return whole;
 }

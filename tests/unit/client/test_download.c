@@ -7,7 +7,6 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "cli/image/image_patch.h"
 #include "client/transfer/download.h"
 #include "client/transfer/transfer.h"
 #include "tessera/base/str.h"
@@ -26,7 +25,7 @@ static struct {
     int fd;
     pthread_t thread;
     struct sockaddr_un address;
-    struct cli cli;
+    struct connection conn;
     char file[512];
 } host;
 
@@ -73,7 +72,9 @@ static void host_start(const char *const *replies, const char *content)
     check(str_copy(host.file, sizeof(host.file), test_path(dir, "file")));
     FILE *file = fopen(host.file, "w");
     check(file != NULL && fputs(content, file) >= 0 && fclose(file) == 0);
-    host.cli = (struct cli){.socket = host.address.sun_path, .image_url = "http://localhost"};
+    host.conn = (struct connection){.socket = host.address.sun_path,
+                                    .base = "http://localhost",
+                                    .image_url = "http://localhost"};
     host.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     check_ok(bind(host.fd, (struct sockaddr *)&host.address, sizeof(host.address)));
     check_ok(listen(host.fd, 4));
@@ -108,29 +109,29 @@ static void the_part_ends_as_the_image_or_is_not_called_whole(void **state)
         int code;
         const char *after;
     } rows[] = {
-        {MD5, "", {ALL "0123", PART("4-5/10") "45", PART("6-9/*") "6789"}, CLI_OK, "0123456789"},
-        {MD5, "", {ALL "0123", REFUSAL("503"), ALL "0123456789"}, CLI_OK, "0123456789"},
-        {MD5, "0123", {PART("4-9/10") "456789"}, CLI_OK, "0123456789"},
-        {MD5, "0123", {ALL "0123456789"}, CLI_OK, "0123456789"},
-        {MD5, "0123456789", {NULL}, CLI_OK, "0123456789"},
+        {MD5, "", {ALL "0123", PART("4-5/10") "45", PART("6-9/*") "6789"}, 0, "0123456789"},
+        {MD5, "", {ALL "0123", REFUSAL("503"), ALL "0123456789"}, 0, "0123456789"},
+        {MD5, "0123", {PART("4-9/10") "456789"}, 0, "0123456789"},
+        {MD5, "0123", {ALL "0123456789"}, 0, "0123456789"},
+        {MD5, "0123456789", {NULL}, 0, "0123456789"},
         /* a part of nearly the same image */
-        {MD5, "012x", {PART("4-9/10") "456789", ALL "0123456789"}, CLI_OK, "0123456789"},
-        {MD5, "012x", {ALL "0123456789", ALL "0123456789"}, CLI_OK, "0123456789"},
-        {MD5, "012345678x", {ALL "0123456789"}, CLI_OK, "0123456789"},
-        {MD5, "0123456789x", {ALL "0123456789"}, CLI_OK, "0123456789"},
-        {MD5, "", {ALL "0123", PART("4-9/10") "45678x"}, CLI_FAILED, "(deleted)"},
-        {MD5, "0123", {REFUSAL("503")}, CLI_UNAVAILABLE, "0123"},
-        {MD5, "0123", {REFUSAL("404")}, CLI_REFUSED, "(deleted)"},
+        {MD5, "012x", {PART("4-9/10") "456789", ALL "0123456789"}, 0, "0123456789"},
+        {MD5, "012x", {ALL "0123456789", ALL "0123456789"}, 0, "0123456789"},
+        {MD5, "012345678x", {ALL "0123456789"}, 0, "0123456789"},
+        {MD5, "0123456789x", {ALL "0123456789"}, 0, "0123456789"},
+        {MD5, "", {ALL "0123", PART("4-9/10") "45678x"}, TSR_ECORRUPT, "(deleted)"},
+        {MD5, "0123", {REFUSAL("503")}, TSR_EUNAVAILABLE, "0123"},
+        {MD5, "0123", {REFUSAL("404")}, TSR_EFORBIDDEN, "(deleted)"},
         /* without a checksum */
-        {NULL, "012x", {ALL "0123456789"}, CLI_OK, "0123456789"},
-        {NULL, "", {"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n0123"}, CLI_FAILED, "(deleted)"},
-        {NULL, "", {"HTTP/1.0 200 OK\r\n\r\n0123"}, CLI_UNAVAILABLE, "0123"},
+        {NULL, "012x", {ALL "0123456789"}, 0, "0123456789"},
+        {NULL, "", {"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n0123"}, TSR_ECORRUPT, "(deleted)"},
+        {NULL, "", {"HTTP/1.0 200 OK\r\n\r\n0123"}, TSR_EUNAVAILABLE, "0123"},
     };
     (void)state;
     for (size_t i = 0; i < array_len(rows); i++) {
         json_t *image = json_pack("{s:s,s:i,s:s?}", "id", "i", "size", 10, "checksum", rows[i].md5);
         host_start(rows[i].replies, rows[i].before);
-        check_int(cli_download_part(&host.cli, image, host.file), rows[i].code);
+        check_int(download_to_part(&host.conn, image, host.file), rows[i].code);
         host_stop();
         check_str(file_text(), rows[i].after);
         check(rows[i].replies[host.count] == NULL);
@@ -144,7 +145,7 @@ static void a_stream_gets_every_byte_once(void **state)
     (void)state;
     host_start((const char *[]){ALL "0123", ALL "012345", PART("6-9/10") "6789", NULL}, "");
     int fd = open(host.file, O_WRONLY | O_APPEND | O_CLOEXEC);
-    check_int(cli_download(&host.cli, image, fd, "stream"), CLI_OK);
+    check_int(download_to_stream(&host.conn, image, fd, "stream"), 0);
     host_stop();
     close(fd);
     check_str(file_text(), "0123456789");
@@ -162,8 +163,8 @@ static void a_file_that_has_changed_is_never_sent_whole(void **state)
         check_ok(checksum_init(&sum, image, NULL));
         host_start((const char *[]){"", NULL}, contents[i]);
         int fd = open(host.file, O_RDONLY | O_CLOEXEC);
-        check_int(cli_send_checked(&host.cli, "http://localhost/", fd, "data", &sum, ""),
-                  CLI_FAILED);
+        check_int(transfer_send_checked(&host.conn, "http://localhost/", fd, "data", &sum),
+                  TSR_EIO);
         host_stop();
         close(fd);
         const char *body = strstr(host.asked[0], "\r\n\r\n");
@@ -181,20 +182,17 @@ static void every_change_waits_for_an_election(void **state)
     (void)state;
     for (size_t i = 0; i < array_len(methods); i++) {
         host_start((const char *[]){no_leader, "HTTP/1.1 200 OK\r\n\r\n{}", NULL}, "");
-        check_int(cli_connect(&host.cli), CLI_OK);
-        check_int(cli_try(&host.cli, methods[i], "/v1/any", NULL, NULL), 200);
+        check_int(connection_try(&host.conn, methods[i], "/v1/any", NULL, NULL), 200);
         host_stop();
     }
 }
 
 static void a_patch_waits_for_an_election(void **state)
 {
-    json_auto_t *changes = json_array();
+    json_auto_t *changes = json_pack("[{s:s,s:s}]", "op", "remove", "path", "/color");
     (void)state;
-    image_patch_add(changes, "remove", "color", NULL);
     host_start((const char *[]){no_leader, "HTTP/1.1 200 OK\r\n\r\n{}", NULL}, "");
-    check_int(cli_connect(&host.cli), CLI_OK);
-    check_int(image_patch_call(&host.cli, "id", changes), CLI_OK);
+    check_int(connection_try(&host.conn, "PATCH", "/v2/images/id", changes, NULL), 200);
     host_stop();
     check(strstr(host.asked[1], "application/openstack-images-v2.1-json-patch") != NULL);
 }

@@ -13,7 +13,7 @@
 enum { PIECE = 2 * 65536, SIZE = 9 * PIECE + 17 };
 
 static uint8_t data[SIZE];
-static struct cli cli = {.quiet = true};
+static struct connection conn;
 static struct file_range file;
 static struct pieces p;
 
@@ -23,7 +23,7 @@ static int file_open(void **state)
     (void)state;
     file = (struct file_range){.fd = mkstemp(path), .size = FILE_RANGE_ALL};
     p = (struct pieces){
-        .cli = &cli, .file = {.ranges = &file, .count = 1}, .path = "the file", .size = SIZE};
+        .conn = &conn, .file = {.ranges = &file, .count = 1}, .path = "the file", .size = SIZE};
     memset(data, 0, sizeof(data));
     return file.fd >= 0 && unlink(path) == 0 && ftruncate(file.fd, SIZE) == 0
                ? fstat(file.fd, &file.was)
@@ -161,11 +161,11 @@ static void ranges_have_the_sums_of_their_bytes_as_a_stream(void **state)
 static void verified_bytes_get_other_sums_only_if_they_are_unchanged(void **state)
 {
     (void)state;
-    check_int(pieces_hash(&p, PIECE, 0), CLI_OK);
+    check_int(pieces_hash(&p, PIECE, 0), 0);
     p.verified = true;
-    check_int(pieces_hash(&p, PIECE, CHUNK), CLI_OK);
+    check_int(pieces_hash(&p, PIECE, CHUNK), 0);
     poke(PIECE, 1);
-    check_int(pieces_hash(&p, PIECE, 0), CLI_FAILED);
+    check_int(pieces_hash(&p, PIECE, 0), TSR_EIO);
 }
 
 static void a_file_that_is_too_short_or_unreadable_has_no_sums(void **state)
@@ -187,7 +187,7 @@ static void one_other_byte_in_any_piece_that_has_arrived_is_found(void **state)
 {
     (void)state;
     json_t *arrived = json_array();
-    check_int(pieces_hash(&p, PIECE, 0), CLI_OK);
+    check_int(pieces_hash(&p, PIECE, 0), 0);
     for (size_t n = 0; n < p.sums.count; n++) {
         char text[SUM_TEXT];
         piece_sums_text(&p.sums, n, text);
@@ -213,12 +213,12 @@ static void one_other_byte_in_any_piece_that_has_arrived_is_found(void **state)
 static void the_data_decides_whether_a_file_has_changed(void **state)
 {
     (void)state;
-    check_int(pieces_hash(&p, PIECE, 0), CLI_OK);
+    check_int(pieces_hash(&p, PIECE, 0), 0);
     poke(5 * PIECE, 0);
-    check_int(pieces_compare_file(&p), CLI_OK);
+    check_int(pieces_compare_file(&p), 0);
     poke(5 * PIECE, 1);
     check(!pieces_file_changed(&p));
-    check_int(pieces_compare_digest(&p, p.sums.digest), CLI_FAILED);
+    check_int(pieces_compare_digest(&p, p.sums.digest), TSR_ECONFLICT);
     check(p.changed && !p.foreign);
 }
 
@@ -228,8 +228,8 @@ static void a_disk_is_read_again_although_its_times_are_the_same(void **state)
     check_ok(close(file.fd));
     file.fd = open("/dev/urandom", O_RDONLY); /* a device whose data is never the same */
     check_ok(fstat(file.fd, &file.was));
-    check_int(pieces_hash(&p, PIECE, 0), CLI_OK);
-    check_int(pieces_compare_file(&p), CLI_FAILED);
+    check_int(pieces_hash(&p, PIECE, 0), 0);
+    check_int(pieces_compare_file(&p), TSR_ECONFLICT);
     check(p.changed);
 }
 
@@ -246,21 +246,21 @@ static void only_an_image_with_the_bytes_of_the_file_is_a_success(void **state)
     (void)state;
     char sha512[DIGEST_TEXT], other[DIGEST_TEXT];
     poke(PIECE, 1);
-    check_int(pieces_hash(&p, PIECE, 0), CLI_OK);
+    check_int(pieces_hash(&p, PIECE, 0), 0);
     hex_digest(DIGEST_SHA512, data, SIZE, sha512);
-    check_int(pieces_compare_digest(&p, p.sums.digest), CLI_OK);
-    check_int(compare_image("sha512", sha512), CLI_OK);
-    check_int(compare_image(NULL, NULL), CLI_FAILED);
+    check_int(pieces_compare_digest(&p, p.sums.digest), 0);
+    check_int(compare_image("sha512", sha512), 0);
+    check_int(compare_image(NULL, NULL), TSR_ENOTSUP);
     p.confirmed = SIZE;
-    check_int(compare_image(NULL, NULL), CLI_OK);
+    check_int(compare_image(NULL, NULL), 0);
     p.resumed = true;
-    check_int(compare_image("sha256", sha512), CLI_FAILED);
+    check_int(compare_image("sha256", sha512), TSR_ENOTSUP);
     check(!p.foreign);
     data[SIZE - 1] = 1;
     hex_digest(DIGEST_SHA512, data, SIZE, other);
-    check_int(compare_image("sha512", other), CLI_FAILED);
+    check_int(compare_image("sha512", other), TSR_ECONFLICT);
     check(p.foreign && !p.changed);
-    check_int(pieces_compare_digest(&p, other + 64), CLI_FAILED);
+    check_int(pieces_compare_digest(&p, other + 64), TSR_ECONFLICT);
 }
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, file_open, file_close)

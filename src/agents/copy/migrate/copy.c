@@ -8,10 +8,11 @@
 #include "agents/copy/migrate/pairs.h"
 #include "agents/copy/migrate/state.h"
 #include "tessera/base/assert.h"
-#include "tessera/model/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/client/checksum.h"
+#include "tessera/client/format.h"
 #include "tessera/client/retry.h"
+#include "tessera/model/image_status.h"
 #include "tessera/sys/clock.h"
 
 enum { SENDING_MS = 20000, POLL_MS = 250, LISTED_MS = 600000 };

@@ -10,6 +10,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
+#include "tessera/client/connection.h"
 #include "tessera/client/retry.h"
 
 /* --- is it this cluster? -------------------------------------------------------------------- */
@@ -75,7 +76,8 @@ int migration_each_origin(struct migration *m, int (*fn)(void *arg, const json_t
 {
     site_link_auto_t link = site_link_new(&m->target);
     char marker[64] = "";
-    char_auto_t *from = cli_encode(m->source.origin); /* for older hosts, which ignore "all" */
+    char_auto_t *from =
+        connection_encode(m->source.origin); /* for older hosts, which ignore "all" */
     do {
         char path[1024];
         json_auto_t *page = NULL;

@@ -9,7 +9,6 @@
 
 #include "agents/copy/migrate/glance_conf.h"
 #include "agents/copy/migrate/glance_files.h"
-#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -146,30 +145,4 @@ int glance_rules_read(const char *path, json_t **out, struct err *err)
     json_object_set_new(*out, "changes", changes);
     json_object_set_new(*out, "unchecked", unchecked);
     return 0;
-}
-
-static void print_list(const char *heading, const json_t *sentences)
-{
-    for (size_t i = 0; i < json_array_size(sentences); i++) {
-        char_auto_t *text = print_safe(json_string_value(json_array_get(sentences, i)));
-        (void)printf("%s  %s\n", i == 0 ? heading : "", text);
-    }
-}
-
-void glance_rules_print(const json_t *rules)
-{
-    json_auto_t *lines = json_array();
-    const char *name;
-    json_t *value;
-    json_object_foreach(json_obj(rules, "settings"), name, value)
-    {
-        json_array_append_new(lines, json_sprintf("%s = %s", name, json_string_value(value)));
-    }
-    print_list("\nGive each host these settings, and the files that they name, before you copy:\n",
-               lines);
-    print_list("\nChange these lines in the hosts' copies of the files:\n",
-               json_arr(rules, "changes"));
-    print_list("\nThese options of Glance have no matching setting:\n",
-               json_arr(rules, "unmatched"));
-    print_list("\nThe plan could not check this:\n", json_arr(rules, "unchecked"));
 }

@@ -8,6 +8,5 @@
 /* Reads the glance-api.conf at @path, which may be NULL, and the files that Glance finds beside it.
  * *out is the result of glance_conf_match, with "changes" and "unchecked": [sentence]. */
 int glance_rules_read(const char *path, json_t **out, struct err *err);
-void glance_rules_print(const json_t *rules);
 
 #endif

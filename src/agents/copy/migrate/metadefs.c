@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "agents/copy/migrate/migration.h"
-#include "agents/copy/migrate/report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/client/connection.h"
 
 /* --- comparing ------------------------------------------------------------------------------ */
 
@@ -111,7 +111,7 @@ static int bring(struct worker *w, const char *name, bool dry_run, enum step *st
     char path[1200];
     const char *changed = NULL;
     json_auto_t *here = NULL, *there = NULL;
-    char_auto_t *encoded = cli_encode(name);
+    char_auto_t *encoded = connection_encode(name);
     (void)snprintf(path, sizeof(path), "/v2/metadefs/namespaces/%.1000s", encoded);
     int rv = read_one(&w->source, path, &here, err);
     *step_out = STEP_SAME;
@@ -165,7 +165,7 @@ static void bring_page(struct worker *w, const json_t *page, bool dry_run)
         int rv = bring(w, name, dry_run, &step, &why);
         (void)json_array_append_new(w->m->metadefs,
                                     json_pack("{s:s,s:i,s:o}", "namespace", name, "step", (int)step,
-                                              "why", report_reason(rv != 0 ? why.msg : NULL)));
+                                              "why", migration_reason(rv != 0 ? why.msg : NULL)));
     }
 }
 

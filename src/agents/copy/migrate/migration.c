@@ -6,10 +6,11 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/observer.h"
 #include "tessera/sys/loop.h"
 
 enum { JOBS_MAX = 32, POLL_MS = 100 };
@@ -128,11 +129,11 @@ static void watch(struct round *r, unsigned jobs, int64_t images, int64_t bytes)
         (void)nanosleep(&pause, NULL);
         if (bytes >= 0) {
             int64_t left = bytes - atomic_load(&r->m->sent);
-            progress_show(r->m->cli, &progress, images - atomic_load(&r->m->images_ended),
-                          left > 0 ? left : 0);
+            observer_work_left(&progress, images - atomic_load(&r->m->images_ended),
+                               left > 0 ? left : 0);
         }
     }
-    progress_end(r->m->cli, &progress);
+    observer_work_end(&progress);
 }
 
 void migration_each(struct migration *m,
@@ -155,4 +156,16 @@ void migration_each(struct migration *m,
     }
     watch(&r, count, images, progress ? bytes : -1);
     thread_pool_free(pool);
+}
+
+json_t *migration_reason(const char *why)
+{
+    if (why == NULL || utf8_valid(why, strlen(why))) {
+        return why != NULL ? json_string(why) : json_null();
+    }
+    char_auto_t *plain = tsr_need(strdup(why));
+    for (char *p = plain; *p != '\0'; p++) {
+        *p = (unsigned char)*p < 0x80 ? *p : '?';
+    }
+    return json_string(plain);
 }

@@ -4,14 +4,15 @@
 
 #include <stdatomic.h>
 
-#include "cli/cli.h"
-#include "agents/copy/migrate/remote.h"
 #include "agents/copy/migrate/merge.h"
+#include "agents/copy/migrate/remote.h"
 #include "agents/copy/migrate/step.h"
 #include "tessera/base/map.h"
 
+enum { ITEM_ID = 40 };
+
 struct item {
-    char id[40], owner[68];
+    char id[ITEM_ID], owner[68];
     char *name;
     enum step step;
     enum merge_conflict conflict;
@@ -36,9 +37,10 @@ struct rules {
 };
 
 struct migration {
-    struct cli *cli;
     struct remote source;
     struct site target;
+    /* The survey has listed the images, and now begins to examine them. May be NULL. */
+    void (*on_listed)(const struct migration *m);
     unsigned jobs;
     bool plan;          /* it checks all that it would copy */
     bool dry_run;       /* it changes nothing */
@@ -84,7 +86,6 @@ struct worker {
     uint64_t pairs_read_ms; /* when that was */
 };
 
-/* Call it when `cli` is set. */
 void migration_init(struct migration *m);
 void migration_free(struct migration *m);
 /* Adds an item, which may move the others. */
@@ -92,13 +93,9 @@ struct item *migration_add(struct migration *m, const char *id, const char *name
 struct worker migration_worker(struct migration *m);
 void migration_worker_free(struct worker *w);
 
-/* command.c: takes all --fingerprint out of the words. False: one is invalid, and that was printed.
- */
-bool migration_take_pins(struct cli *cli, struct site_pins *pins);
-/* As cli_connect, after the source @from was opened, whose variables must not select the target. */
-int migration_connect(struct cli *cli, const char *from);
-/* Prints @err, and returns its exit code. */
-int migration_say(const struct err *err);
+/* A reason as JSON; null for NULL. It may have been cut within a character, or come from a service
+ * that sends other texts than UTF-8. */
+json_t *migration_reason(const char *why);
 
 /* Calls @fn for each item, from several threads. @progress: show how far it is. If @fn fails, the
  * item keeps the reason in `why`. The call ends early when the migration is stopped. */

@@ -10,6 +10,7 @@
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/connection.h"
 #include "tessera/sys/clock.h"
 
 enum { STORED_AT_ONCE = 1000, TRIES = 3, PAIRS_A_MS = 5 };
@@ -21,7 +22,7 @@ int pairs_read_at(struct site_link *link, const char *query, json_t *all, struct
     char marker[512] = "", path[2048];
     do {
         json_auto_t *page = NULL;
-        char_auto_t *encoded = cli_encode(marker);
+        char_auto_t *encoded = connection_encode(marker);
         (void)snprintf(path, sizeof(path), "%s%s", query, encoded);
         int status = site_call(link, "GET", path, NULL, &page, err);
         if (status == 404) {

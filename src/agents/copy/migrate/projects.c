@@ -7,6 +7,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/connection.h"
 
 /* One of the two identity services. */
 struct side {
@@ -21,7 +22,7 @@ static int read_page(struct side *s, const char *things, const char *key, const 
                      json_t *all, struct err *err)
 {
     char path[1024];
-    char_auto_t *encoded = cli_encode(value);
+    char_auto_t *encoded = connection_encode(value);
     json_auto_t *answer = NULL;
     json_t *thing;
     size_t i;

@@ -7,6 +7,8 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/client/connection.h"
+#include "tessera/client/format.h"
 
 enum { PROJECT_SHOWN = 100 };
 #define MIB (INT64_C(1) << 20)
@@ -38,7 +40,7 @@ static int ask(struct site_link *link, const char *folder, const char *project, 
                struct err *err)
 {
     char path[700];
-    char_auto_t *encoded = cli_encode(project);
+    char_auto_t *encoded = connection_encode(project);
     (void)snprintf(path, sizeof(path), "%s/%.600s", folder, encoded);
     return site_call(link, "GET", path, NULL, out, err);
 }

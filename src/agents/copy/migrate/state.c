@@ -4,10 +4,11 @@
 #include <string.h>
 
 #include "agents/copy/migrate/pairs.h"
-#include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/connection.h"
+#include "tessera/model/image_status.h"
 
 /* In a merge base: {project: true} */
 static const char state_revoked[] = "os_glance_revoked";
@@ -52,7 +53,7 @@ static int set_member(struct site_link *to, const char *id, const char *project,
 {
     char path[700];
     int got = 200;
-    char_auto_t *encoded = cli_encode(project);
+    char_auto_t *encoded = connection_encode(project);
     if (was == NULL) {
         json_auto_t *body = json_pack("{s:s}", "member", project);
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members", id);
@@ -71,7 +72,7 @@ static int set_member(struct site_link *to, const char *id, const char *project,
 static int remove_member(struct site_link *to, const char *id, const char *project, struct err *err)
 {
     char path[700];
-    char_auto_t *encoded = cli_encode(project);
+    char_auto_t *encoded = connection_encode(project);
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members/%.500s", id, encoded);
     int got = site_call(to, "DELETE", path, NULL, NULL, err);
     return got == 404 ? 0 : migration_code(got);

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "agents/copy/migrate/migration.h"
-#include "agents/copy/migrate/report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -284,7 +283,9 @@ int migration_survey(struct migration *m, struct err *err)
     map_init(&s.there);
     int rv = list_both(&s);
     if (rv == 0) {
-        report_begin(m);
+        if (m->on_listed != NULL) {
+            m->on_listed(m);
+        }
         m->ceph = m->ceph || (m->plan && has_ceph_store(&s.w.source));
         migration_each(m, migration_judge, false);
     }

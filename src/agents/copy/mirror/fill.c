@@ -6,14 +6,14 @@
 
 #include "agents/copy/mirror/gather.h"
 #include "agents/copy/mirror/mirror.h"
-#include "cli/terminal/progress.h"
 #include "tessera/base/need.h"
-#include "tessera/model/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/sparse.h"
 #include "tessera/base/str.h"
+#include "tessera/client/observer.h"
 #include "tessera/client/pieces_protocol.h"
 #include "tessera/client/retry.h"
+#include "tessera/model/reason.h"
 #include "tessera/sys/clock.h"
 
 enum { ROUNDS_MAX = 5, PIECE_MAX = 256 << 20, POLL_MAX_MS = 500, STALLED_MS = 600000 };
@@ -89,8 +89,8 @@ static int send_piece(struct filling *f, int64_t number, int64_t piece_bytes, ch
     } while (retry_again(&retry, rv));
     if (rv == 0) {
         gather_release(&f->gather, offset, size);
-        progress_show(f->mi->m.cli, &f->mi->progress, f->mi->images_left,
-                      f->mi->bytes_later + (int64_t)(left - size));
+        observer_work_left(&f->mi->progress, f->mi->images_left,
+                           f->mi->bytes_later + (int64_t)(left - size));
     }
     return rv;
 }

@@ -4,16 +4,17 @@
 
 #include "agents/copy/migrate/state.h"
 #include "agents/copy/mirror/mirror.h"
-#include "tessera/model/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/connection.h"
+#include "tessera/model/reason.h"
 
 static int read_page(struct site_link *link, const char *marker, json_t **page_out,
                      struct history *out, struct err *err)
 {
     char path[256];
     const char *name = link->site->name;
-    char_auto_t *encoded = cli_encode(marker);
+    char_auto_t *encoded = connection_encode(marker);
     (void)snprintf(path, sizeof(path), "/v1/mirror?marker=%.200s", encoded);
     int status = site_call(link, "GET", path, NULL, page_out, err);
     if (status == 300 || status == 404) {

@@ -3,11 +3,11 @@
 #ifndef AGENTS_COPY_MIRROR_MIRROR_H
 #define AGENTS_COPY_MIRROR_MIRROR_H
 
-#include "cli/health/run_report.h"
 #include "agents/copy/migrate/migration.h"
 #include "agents/copy/mirror/decide.h"
-#include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
+#include "tessera/client/observer.h"
+#include "tessera/client/run_report.h"
 
 enum { MIRROR_TAGS = 32, MIRROR_ID = 65 };
 
@@ -170,13 +170,14 @@ int mirror_fill(struct mirror *mi, struct site_link *here, const json_t *image, 
 int mirror_put(struct site_link *here, const char *path, struct http_client_request *request,
                struct err *err);
 
-/* summary.c: prints what the way back takes over, before it does. */
-void mirror_announce(const struct mirror *mi);
+/* summary.c: returns [{id, name, code, why}] of the images that the way back takes over, or else
+ * of those that stay. */
+json_t *mirror_scope(const struct mirror *mi, bool taken);
 /* Whether every image has arrived, and none needs an operator. */
 bool mirror_is_complete(const struct mirror *mi);
-/* Prints the result. Returns its numbers, of which `left_out` counts the images that
- * need an operator. */
-json_t *mirror_summary(const struct mirror *mi);
+/* Returns the result, with its notes and problems. *facts_out has only its numbers, of which
+ * `left_out` counts the images that need an operator. */
+json_t *mirror_summary(const struct mirror *mi, json_t **facts_out);
 /* Counts the images that have no current copy, for the status. */
 void mirror_count_unprotected(const struct mirror *mi, struct run_report *report);
 

@@ -4,8 +4,9 @@
 
 #include "agents/copy/migrate/state.h"
 #include "agents/copy/mirror/mirror.h"
-#include "tessera/model/image_status.h"
+#include "tessera/client/observer.h"
 #include "tessera/client/retry.h"
+#include "tessera/model/image_status.h"
 #include "tessera/sys/clock.h"
 
 enum { SECOND_MS = 1000 };
@@ -106,9 +107,8 @@ static int promote_one(struct site_link *here, const json_t *mark, json_t *resul
         (void)json_array_append(json_arr(result, "deleted_at_source"), listed);
         /* A full quota must not hold up a failover. */
         if (mirror_restore_owner(here, id, NULL) != 0) {
-            (void)fprintf(
-                stderr, "tessera: %s may have no owner; its property %s then names the last one\n",
-                id, mirror_former_owner);
+            observer_problem("%s may have no owner; its property %s then names the last one", id,
+                             mirror_former_owner);
         }
     }
     if (!metadata_has_data(mark)) {

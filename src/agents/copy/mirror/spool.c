@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "tessera/base/str.h"
+#include "tessera/client/observer.h"
 
 static const char suffix[] = ".spooled";
 enum { DIGITS = 64, NAME = DIGITS + sizeof(suffix) };
@@ -50,7 +51,7 @@ int spool_open(struct spool *s, const char *path, struct err *err)
         return 0;
     }
     if (errno == EWOULDBLOCK) {
-        (void)fprintf(stderr, "tessera: waiting for another run that uses %s\n", path);
+        observer_problem("waiting for another run that uses %s", path);
     }
     return flock(s->fd, LOCK_EX) == 0 ? 0 : fail(s, err);
 }

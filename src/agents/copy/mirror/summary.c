@@ -1,10 +1,9 @@
-/* Tells what a run has done, and which images it has left as they are. */
+/* Sums up what a run has done, and which images it has left as they are. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agents/copy/mirror/mirror.h"
-#include "cli/terminal/table.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
@@ -93,8 +92,7 @@ bool mirror_is_complete(const struct mirror *mi)
 
 /* --- what the way back takes over ----------------------------------------------------------- */
 
-/* Returns [{id, name, code, why}] of the images that it takes over, or else of those that stay. */
-static json_t *scope_of(const struct mirror *mi, bool taken)
+json_t *mirror_scope(const struct mirror *mi, bool taken)
 {
     bool first = mi->way_back == WAY_BACK_FIRST_SITE;
     json_t *list = json_array();
@@ -113,37 +111,6 @@ static json_t *scope_of(const struct mirror *mi, bool taken)
         }
     }
     return list;
-}
-
-static void print_scope(const char *heading, const json_t *list)
-{
-    if (json_array_size(list) > 0) {
-        (void)puts(heading);
-    }
-    for (size_t n = 0; n < json_array_size(list); n++) {
-        const json_t *r = json_array_get(list, n);
-        char_auto_t *name = print_safe(json_str(r, "name"));
-        (void)printf("  %s (%s): %s\n", json_str(r, "id"), name, json_str(r, "why"));
-    }
-}
-
-void mirror_announce(const struct mirror *mi)
-{
-    char images[COUNT_TEXT];
-    if (mi->m.cli->json || mi->m.cli->quiet) {
-        return;
-    }
-    json_auto_t *taken = scope_of(mi, true), *left = scope_of(mi, false);
-    print_scope(
-        mi->way_back == WAY_BACK_FIRST_SITE
-            ? "The way back takes these images over. At its end the source has only copies of them:"
-            : "The way back makes these images read-only copies of the source's:",
-        taken);
-    if (json_array_size(left) > 0) {
-        (void)printf("It leaves the source %s of its own, which -o json lists.\n",
-                     str_count(images, (int64_t)json_array_size(left), "image"));
-    }
-    (void)fflush(stdout);
 }
 
 /* --- the result ----------------------------------------------------------------------------- */
@@ -228,18 +195,6 @@ static json_t *plan_of(const struct mirror *mi)
     return plan;
 }
 
-static void print_plan(const json_t *plan)
-{
-    char images[COUNT_TEXT];
-    for (size_t n = 0; n < json_array_size(plan); n++) {
-        const json_t *step = json_array_get(plan, n);
-        char_auto_t *name = print_safe(json_str(step, "name"));
-        printf("A run would %s %s (%s).\n", json_str(step, "action"), json_str(step, "id"), name);
-    }
-    printf("That is %s. This dry run has changed nothing.\n",
-           str_count(images, (int64_t)json_array_size(plan), "image"));
-}
-
 static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *result)
 {
     const struct item *i = &mi->m.items[n];
@@ -279,107 +234,14 @@ static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *r
     }
 }
 
-/* Whether the next run will not say it again. */
-static bool is_said_once(const json_t *remark)
-{
-    static const char *const codes[] = {"reactivated",    "reverted", "deleted_at_source",
-                                        "fetched_again",  "widened",  "conflict",
-                                        "members_dropped"};
-    for (size_t n = 0; n < array_len(codes); n++) {
-        if (strcmp(json_str(remark, "code"), codes[n]) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* A source that was replaced would fill the log with one line for each image, in every run. */
-static void print_remarks(const json_t *list)
-{
-    enum { LINES_MAX = 20 };
-    size_t repeated = 0;
-    for (size_t n = 0; n < json_array_size(list); n++) {
-        const json_t *r = json_array_get(list, n);
-        if (!is_said_once(r) && ++repeated > LINES_MAX) {
-            continue;
-        }
-        char_auto_t *name = print_safe(json_str(r, "name")), *why = print_safe(json_str(r, "why"));
-        (void)fprintf(stderr, "tessera: %s (%s): %s\n", json_str(r, "id"), name, why);
-    }
-    if (repeated > LINES_MAX) {
-        (void)fprintf(stderr, "tessera: and %zu more; -o json lists all\n", repeated - LINES_MAX);
-    }
-}
-
-/* No later run names these images again, so even a quiet one must. */
-static void print_access_notes(const json_t *notes)
-{
-    json_auto_t *chosen = json_array();
-    for (size_t n = 0; n < json_array_size(notes); n++) {
-        json_t *note = json_array_get(notes, n);
-        const char *code = json_str(note, "code");
-        if (strcmp(code, "widened") == 0 || strcmp(code, "conflict") == 0 ||
-            strcmp(code, "members_dropped") == 0) {
-            json_array_append(chosen, note);
-        }
-    }
-    print_remarks(chosen);
-}
-
-static void print_pair_notes(const json_t *notes)
-{
-    for (size_t n = 0; n < json_array_size(notes); n++) {
-        char_auto_t *note = print_safe(json_string_value(json_array_get(notes, n)));
-        (void)fprintf(stderr, "tessera: %s\n", note);
-    }
-}
-
-static void print_result(const struct mirror *mi, json_t *result)
-{
-    char images[COUNT_TEXT], link[32], reused[32];
-    const char *id;
-    json_t *project;
-    if (mi->new_generation) {
-        (void)fputs("tessera: the source was restored or recovered since it showed some of the "
-                    "images\n",
-                    stderr);
-    }
-    json_object_foreach(json_obj(result, "missing_projects"), id, project)
-    {
-        char_auto_t *name = print_safe(json_string_value(project));
-        (void)fprintf(stderr,
-                      "tessera: the source's project %s has no partner here, so its users lack its "
-                      "private and shared images; see `tessera project pairs`\n",
-                      name);
-    }
-    print_remarks(json_arr(result, "notes"));
-    if (mi->m.dry_run) {
-        print_plan(json_arr(result, "plan"));
-        return;
-    }
-    format_bytes(mi->link_bytes, link);
-    format_bytes(mi->reused_bytes, reused);
-    printf("The mirror has %s: %lld copied, %lld updated, %lld deactivated, %lld deleted. %s "
-           "crossed the link, and %s were here already.\n",
-           str_count(images, json_int(result, "images", 0), "current image"),
-           (long long)json_int(result, "copied", 0), (long long)json_int(result, "updated", 0),
-           (long long)json_int(result, "deactivated", 0), (long long)json_int(result, "deleted", 0),
-           link, reused);
-    if (mi->promoted != NULL) {
-        printf("Promoted %s. Point clients at this site, and run `tessera mirror --from source "
-               "--adopt` at the other one.\n",
-               str_count(images, (int64_t)json_array_size(mi->promoted), "image"));
-    }
-}
-
-json_t *mirror_summary(const struct mirror *mi)
+json_t *mirror_summary(const struct mirror *mi, json_t **facts_out)
 {
     json_t *facts =
         json_pack("{s:i,s:i,s:i,s:i,s:i,s:i,s:i,s:I,s:I,s:I}", "images", 0, "copied", 0, "updated",
                   0, "deleted", 0, "reactivated", 0, "deleted_here", 0, "unfinished", 0,
                   "deactivated", (json_int_t)atomic_load(&mi->deactivated), "link_bytes",
                   (json_int_t)mi->link_bytes, "reused_bytes", (json_int_t)mi->reused_bytes);
-    json_auto_t *result =
+    json_t *result =
         json_pack("{s:s,s:s,s:s,s:b,s:[],s:[],s:{}}", "from", mi->from, "cluster",
                   mi->source.cluster, "generation", mi->source.generation, "new_generation",
                   mi->new_generation, "notes", "problems", "missing_projects");
@@ -388,27 +250,17 @@ json_t *mirror_summary(const struct mirror *mi)
     }
     (void)json_object_update(result, facts);
     (void)json_object_set(result, "pair_notes", mi->m.pair_notes);
-    (void)json_object_set_new(result, "taken_over", scope_of(mi, true));
-    (void)json_object_set_new(result, "left_to_source", scope_of(mi, false));
+    (void)json_object_set_new(result, "taken_over", mirror_scope(mi, true));
+    (void)json_object_set_new(result, "left_to_source", mirror_scope(mi, false));
     if (mi->promoted != NULL) {
         (void)json_object_set(result, "promoted", mi->promoted);
     }
     if (mi->m.dry_run) {
         (void)json_object_set_new(result, "plan", plan_of(mi));
     }
-    if (mi->m.cli->json) {
-        print_json(result);
-    } else {
-        print_pair_notes(mi->m.pair_notes);
-        print_remarks(json_arr(result, "problems"));
-    }
-    if (!mi->m.cli->json && !mi->m.cli->quiet) {
-        print_result(mi, result);
-    } else if (!mi->m.cli->json) {
-        print_access_notes(json_arr(result, "notes"));
-    }
     (void)json_set_int(facts, "left_out", (int64_t)json_array_size(json_arr(result, "problems")));
-    return facts;
+    *facts_out = facts;
+    return result;
 }
 
 /* --- for the status ------------------------------------------------------------------------- */

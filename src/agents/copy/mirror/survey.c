@@ -178,7 +178,7 @@ static void add_unlisted(struct survey *s)
     void *value;
     while (map_next(&s->known, &at, &key, &size, &value) != 0) {
         struct known *k = value;
-        char id[CLI_IMAGE_ID] = "";
+        char id[ITEM_ID] = "";
         if (!k->done && k->name != NULL && size < sizeof(id)) {
             memcpy(id, key, size);
             (void)add_item(s->mi, id, k->name, (struct outcome){.action = ACTION_IGNORE});

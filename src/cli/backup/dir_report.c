@@ -1,4 +1,4 @@
-#include "agents/backup/dir_report.h"
+#include "cli/backup/dir_report.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,13 +11,13 @@ enum { ASK_MS = 5000 };
 /* The work needs no cluster, so a run by hand logs in only if an option says where. */
 static bool find_cluster(struct cli *cli, bool scheduled)
 {
-    if (scheduled || cli->socket != NULL || cli->url != NULL || cli->cloud_name != NULL) {
+    if (scheduled || cli->conn.socket != NULL || cli->url != NULL || cli->cloud_name != NULL) {
         return cli_connect(cli) == CLI_OK;
     }
-    cli->socket = clouds_getenv("TESSERA_SOCKET");
-    if (cli->socket == NULL) {
-        local_socket_find(cli->found_socket);
-        cli->socket = cli->found_socket;
+    cli->conn.socket = clouds_getenv("TESSERA_SOCKET");
+    if (cli->conn.socket == NULL) {
+        local_socket_find(cli->conn.found_socket);
+        cli->conn.socket = cli->conn.found_socket;
     }
     return cli_connect(cli) == CLI_OK;
 }
@@ -39,9 +39,10 @@ static const json_t *find_run(const json_t *status, const char *kind, const char
 static json_t *read_status(const struct cli *cli)
 {
     json_auto_t *status = NULL;
-    struct cli call = *cli;
+    struct connection call = cli->conn;
     call.timeout_ms = ASK_MS;
-    return cli_try(&call, "GET", "/v1/status", NULL, &status) == 200 ? json_incref(status) : NULL;
+    return connection_try(&call, "GET", "/v1/status", NULL, &status) == 200 ? json_incref(status)
+                                                                            : NULL;
 }
 
 bool dir_report_had_backup(const struct cli *cli, const char *dir)
@@ -70,7 +71,7 @@ void dir_report_begin(struct dir_report *r, const char *dir, const char *name)
     r->run.own_line = true;
     r->connected = find_cluster(r->cli, r->run.every_ms > 0);
     if (r->connected) {
-        run_report_begin(r->cli, &r->run);
+        run_report_begin(&r->cli->conn, &r->run);
     } else {
         (void)fputs("tessera: warning: the status will not show this run\n", stderr);
     }
@@ -79,6 +80,6 @@ void dir_report_begin(struct dir_report *r, const char *dir, const char *name)
 void dir_report_end(const struct dir_report *r, const char *error, json_t *facts)
 {
     if (r->connected && (r->run.every_ms > 0 || concerns_cluster(r, error != NULL))) {
-        run_report_end(r->cli, &r->run, error, json_incref(facts));
+        run_report_end(&r->cli->conn, &r->run, error, json_incref(facts));
     }
 }

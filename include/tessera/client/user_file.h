@@ -1,8 +1,8 @@
 /* Files that the user names, to read and to write. "-" is standard input or standard output; a file
- * of that name is "./-". Unless it says otherwise, a function prints the reason when it fails.
+ * of that name is "./-". Unless it says otherwise, a function tells the observer why it fails.
  */
-#ifndef CLI_USER_FILE_H
-#define CLI_USER_FILE_H
+#ifndef TESSERA_CLIENT_USER_FILE_H
+#define TESSERA_CLIENT_USER_FILE_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -13,17 +13,17 @@
 
 enum { USER_FILE_ROOM = 4096 };
 
-/* Prints the path, and what the errno value @error means. */
+/* Tells the path, and what the errno value @error means. */
 void user_file_complain(const char *path, int error);
 bool user_file_is_standard(const char *path);
-/* As open(), to read: -1 with errno. Prints nothing. */
+/* As open(), to read: -1 with errno. Tells nothing. */
 int user_file_open(const char *path, int flags);
 
 /* Opens @path to read; -1: it cannot be read. *size_out: what there is to read, or -1 for a pipe,
  * and for devices other than disks. */
 int user_file_read(const char *path, int64_t *size_out);
 /* Appends all of a small file or a pipe to @out. Returns 0 or an errno value, which is EFBIG for
- * more than @max bytes. Prints nothing. */
+ * more than @max bytes. Tells nothing. */
 struct buf;
 int user_file_load(const char *path, size_t max, struct buf *out);
 

@@ -6,7 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/user_file.h"
+#include "tessera/client/observer.h"
+#include "tessera/client/user_file.h"
 
 /* The name may belong to another file by now: the one that had it was whole and got its own. */
 static bool still_has(int fd, const char *path)
@@ -45,7 +46,7 @@ int part_open(const char *path, mode_t mode)
         }
         int error = lock(fd); /* some network file systems have no locks */
         if (part_is_taken(error)) {
-            (void)fprintf(stderr, "tessera: %s: another command writes to it\n", path);
+            observer_problem("%s: another command writes to it", path);
             (void)close(fd);
             return -1;
         }

@@ -1,4 +1,4 @@
-#include "cli/disk/owner.h"
+#include "tessera/client/disk_owner.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -84,7 +84,10 @@ static int give_opened(int fd, struct gift *g, int depth)
     if (st.st_dev != g->device || !(is_dir || (S_ISREG(st.st_mode) && st.st_nlink == 1))) {
         return 0;
     }
-    int error = !is_dir ? 0 : depth < DEPTH_MAX ? give_content(fd, g, depth) : ELOOP;
+    if (is_dir && depth >= DEPTH_MAX) {
+        return ELOOP;
+    }
+    int error = is_dir ? give_content(fd, g, depth) : 0;
     return error == 0 && fchownat(fd, "", g->uid, g->gid, AT_EMPTY_PATH) != 0 ? errno : error;
 }
 

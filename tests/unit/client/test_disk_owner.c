@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/disk/owner.h"
+#include "tessera/client/disk_owner.h"
 #include "tessera/base/assert.h"
 #include "test.h"
 

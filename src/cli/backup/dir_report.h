@@ -1,9 +1,10 @@
 /* Brings the result of a verification or an off-site copy to the status. A run under a timer always
  * reports. A run by hand reports a failure with the cluster's own directory, and its end. */
-#ifndef AGENTS_BACKUP_DIR_REPORT_H
-#define AGENTS_BACKUP_DIR_REPORT_H
+#ifndef CLI_BACKUP_DIR_REPORT_H
+#define CLI_BACKUP_DIR_REPORT_H
 
-#include "cli/health/run_report.h"
+#include "cli/cli.h"
+#include "tessera/client/run_report.h"
 
 struct dir_report {
     struct cli *cli;

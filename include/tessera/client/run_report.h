@@ -2,22 +2,22 @@
  * metrics then show its last good run, and the images that it does not protect. They warn of these,
  * and of a run that has failed or is overdue.
  *
- *     struct run_report run = {.kind = "backup", .subject = dir};
- *     if (!run_report_option(cli, &run)) return CLI_USAGE;
- *     ... cli_connect ...
- *     run_report_begin(cli, &run);
+ *     struct run_report run = {.kind = "backup", .subject = dir, .every_ms = interval};
+ *     run_report_begin(conn, &run);
  *     ... the work ...
  *     run_report_count(&run, (struct unprotected){.reason = "lost", .images = n, .why = "..."});
- *     run_report_end(cli, &run, good ? NULL : "the disk is full", json_pack("{s:I}", "images", n));
+ *     run_report_end(conn, &run, good ? NULL : "the disk is full", json_pack("{s:I}", "images",
+ * n));
  *
- * A report that does not arrive is a warning on standard error, and changes no exit code. */
-#ifndef CLI_HEALTH_RUN_REPORT_H
-#define CLI_HEALTH_RUN_REPORT_H
+ * A report that does not arrive causes a warning, and does not fail the run. */
+#ifndef TESSERA_CLIENT_RUN_REPORT_H
+#define TESSERA_CLIENT_RUN_REPORT_H
 
-#include "cli/cli.h"
-#include "cli/user_file.h"
+#include "tessera/client/connection.h"
+#include "tessera/client/user_file.h"
 
-enum { RUN_REASONS_MAX = 12 };
+enum { RUN_REASONS_MAX = 12, RUN_EVERY_MIN_MS = 1000 };
+#define RUN_EVERY_MAX_MS (INT64_C(366) * 24 * 3600 * 1000)
 
 /* The images that have no current copy for one reason. */
 struct unprotected {
@@ -39,20 +39,19 @@ struct run_report {
     size_t reason_count;
 };
 
-/* Takes `--every DURATION` out of the words. False: it is no interval, and that was printed. */
-bool run_report_option(struct cli *cli, struct run_report *run);
 /* The subject for a file or directory. Returns @out. */
 const char *run_report_path(const char *path, char out[USER_FILE_ROOM]);
 /* Call this before the work reads anything, because a good run's age counts from here. */
-void run_report_begin(struct cli *cli, struct run_report *run);
+void run_report_begin(struct connection *conn, struct run_report *run);
 /* Sets the number for one reason, whose texts must stay valid until run_report_end. Report a zero,
  * too: without any count, the status does not know that all images are protected. */
 void run_report_count(struct run_report *run, struct unprotected count);
 /* @error: NULL for a good run, or else a short cause that names no image. @facts: NULL, or at most
  * 16 whole numbers under names such as "new_bytes". Takes the reference. */
-void run_report_end(struct cli *cli, const struct run_report *run, const char *error,
+void run_report_end(struct connection *conn, const struct run_report *run, const char *error,
                     json_t *facts);
 /* Reports a good run that began @age_ms ago, unless that is in the future or over a year ago. */
-void run_report_past(struct cli *cli, const struct run_report *run, int64_t age_ms, json_t *facts);
+void run_report_past(struct connection *conn, const struct run_report *run, int64_t age_ms,
+                     json_t *facts);
 
 #endif

@@ -8,9 +8,10 @@
 #include <unistd.h>
 #include <wchar.h>
 
-#include "cli/user_file.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/observer.h"
+#include "tessera/client/user_file.h"
 #include "tessera/sys/fs.h"
 
 /* Replaces a link by the name of its file, which need not exist yet. Returns 0 or errno. */
@@ -76,13 +77,13 @@ int output_open(const struct output *o, mode_t mode)
         }
         return fd;
     }
-    (void)fwide(stdout, -1); /* this may be standard output, to which main.c must add nothing */
+    (void)fwide(stdout,
+                -1); /* this may be standard output, to which the program must add nothing */
     /* With O_EXCL, Linux refuses a disk that is mounted, or is part of a RAID or volume group. */
     int fd =
         o->standard ? dup(STDOUT_FILENO) : open(o->path, O_WRONLY | O_EXCL | O_NOCTTY | O_CLOEXEC);
     if (fd < 0 && errno == EBUSY) {
-        (void)fprintf(stderr, "tessera: %s is in use, for example by a mounted file system\n",
-                      o->path);
+        observer_problem("%s is in use, for example by a mounted file system", o->path);
     } else if (fd < 0) {
         user_file_complain(o->path, errno);
     }

@@ -1,6 +1,6 @@
-/* Root gives a disk to the service's user, who cannot take it. Private to cli/. */
-#ifndef CLI_DISK_OWNER_H
-#define CLI_DISK_OWNER_H
+/* Root gives a disk to the service's user, who cannot take it. */
+#ifndef TESSERA_CLIENT_DISK_OWNER_H
+#define TESSERA_CLIENT_DISK_OWNER_H
 
 #include <stdbool.h>
 #include <sys/types.h>

@@ -1,11 +1,9 @@
-#include "agents/copy/migrate/report.h"
+#include "cli/migrate/report.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agents/copy/migrate/glance_rules.h"
-#include "cli/terminal/meter.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
@@ -143,23 +141,11 @@ static void print_warnings(const struct migration *m)
 
 /* --- for programs --------------------------------------------------------------------------- */
 
-json_t *report_reason(const char *why)
-{
-    if (why == NULL || utf8_valid(why, strlen(why))) {
-        return why != NULL ? json_string(why) : json_null();
-    }
-    char_auto_t *plain = tsr_need(strdup(why));
-    for (char *p = plain; *p != '\0'; p++) {
-        *p = (unsigned char)*p < 0x80 ? *p : '?';
-    }
-    return json_string(plain);
-}
-
 static json_t *item_json(const struct item *i)
 {
-    json_t *item =
-        json_pack("{s:s,s:s,s:s,s:I,s:o}", "id", i->id, "name", i->name, "step",
-                  step_names[i->step], "size", (json_int_t)i->size, "why", report_reason(i->why));
+    json_t *item = json_pack("{s:s,s:s,s:s,s:I,s:o}", "id", i->id, "name", i->name, "step",
+                             step_names[i->step], "size", (json_int_t)i->size, "why",
+                             migration_reason(i->why));
     (void)json_set_str(item, "conflict", merge_conflict_text(i->conflict));
     (void)json_set_bool(item, "widened", i->widened);
     return item;
@@ -192,7 +178,7 @@ static void print_all(const struct migration *m, int64_t rate, int64_t room)
             (void)json_array_append_new(
                 definitions, json_pack("{s:s?,s:s,s:o}", "namespace", json_str(d, "namespace"),
                                        "step", step_names[json_int(d, "step", 0)], "why",
-                                       report_reason(json_str(d, "why"))));
+                                       migration_reason(json_str(d, "why"))));
         }
     }
     json_auto_t *out = json_pack(
@@ -343,25 +329,49 @@ static void print_private(const struct migration *m)
     }
 }
 
-void report_begin(const struct migration *m)
+static void print_list(const char *heading, const json_t *sentences)
 {
-    if (!m->cli->json && !m->cli->quiet) {
-        char images[COUNT_TEXT], url[SITE_URL];
-        (void)printf("%s in Glance at %s\n", str_count(images, (int64_t)m->count, "image"),
-                     redact_url(m->source.site.servers[0].url, url, sizeof(url)));
-        if (m->source.remembered) {
-            (void)printf(
-                "The catalog names this cluster now; that URL is the one that it named before.\n");
-        }
-        (void)fflush(stdout); /* what is in them takes a while to find out */
+    for (size_t i = 0; i < json_array_size(sentences); i++) {
+        char_auto_t *text = print_safe(json_string_value(json_array_get(sentences, i)));
+        (void)printf("%s  %s\n", i == 0 ? heading : "", text);
     }
 }
 
-void report_plan(const struct migration *m, int64_t rate, int64_t room)
+static void print_rules(const json_t *rules)
+{
+    json_auto_t *lines = json_array();
+    const char *name;
+    json_t *value;
+    json_object_foreach(json_obj(rules, "settings"), name, value)
+    {
+        json_array_append_new(lines, json_sprintf("%s = %s", name, json_string_value(value)));
+    }
+    print_list("\nGive each host these settings, and the files that they name, before you copy:\n",
+               lines);
+    print_list("\nChange these lines in the hosts' copies of the files:\n",
+               json_arr(rules, "changes"));
+    print_list("\nThese options of Glance have no matching setting:\n",
+               json_arr(rules, "unmatched"));
+    print_list("\nThe plan could not check this:\n", json_arr(rules, "unchecked"));
+}
+
+void report_begin(const struct migration *m)
+{
+    char images[COUNT_TEXT], url[SITE_URL];
+    (void)printf("%s in Glance at %s\n", str_count(images, (int64_t)m->count, "image"),
+                 redact_url(m->source.site.servers[0].url, url, sizeof(url)));
+    if (m->source.remembered) {
+        (void)printf(
+            "The catalog names this cluster now; that URL is the one that it named before.\n");
+    }
+    (void)fflush(stdout); /* what is in them takes a while to find out */
+}
+
+void report_plan(const struct cli *cli, const struct migration *m, int64_t rate, int64_t room)
 {
     char size[32], free_text[32], speed[32], time[32];
     int64_t bytes = report_bytes_to_copy(m);
-    if (m->cli->json) {
+    if (cli->json) {
         print_all(m, rate, room);
         return;
     }
@@ -393,16 +403,16 @@ void report_plan(const struct migration *m, int64_t rate, int64_t room)
         print_conflicts(m);
     }
     print_warnings(m);
-    glance_rules_print(m->glance_rules);
+    print_rules(m->glance_rules);
     if (m->plan) {
         print_private(m);
     }
 }
 
-void report_end(const struct migration *m, bool dry_run)
+void report_end(const struct cli *cli, const struct migration *m, bool dry_run)
 {
     char size[32];
-    if (m->cli->json) {
+    if (cli->json) {
         print_all(m, 0, -1);
         return;
     }
@@ -416,7 +426,7 @@ void report_end(const struct migration *m, bool dry_run)
                      copied == 1 ? "" : "s", size, count_step(m, STEP_CHANGED, STEP_CHANGED),
                      count_step(m, STEP_SAME, STEP_SAME));
     }
-    if (!dry_run && m->cli->quiet && json_array_size(m->pair_notes) > 0) {
+    if (!dry_run && cli->quiet && json_array_size(m->pair_notes) > 0) {
         print_warnings(m); /* no plan has shown them, and no later run will */
     }
     print_count(m->removed, "image was", "images were", "deleted in Tessera");

@@ -1,8 +1,7 @@
-/* Sizes and durations for people. */
+#include "tessera/client/format.h"
+
 #include <stdio.h>
 
-#include "cli/cli.h"
-#include "cli/terminal/meter.h"
 #include "tessera/base/assert.h"
 
 void format_bytes(int64_t bytes, char out[32])

@@ -1,4 +1,4 @@
-#include "cli/disk/host.h"
+#include "tessera/client/disk_host.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,16 +7,6 @@
 #include "tessera/sys/clock.h"
 
 enum { REPORT_MS = 500, REPORT_WAIT_MS = 15000 }; /* hosts report to the leader twice a second */
-
-int disk_host_connect(struct cli *cli)
-{
-    cli->socket = cli->socket != NULL ? cli->socket : getenv("TESSERA_SOCKET");
-    if (cli->socket == NULL || cli->socket[0] == '\0') {
-        local_socket_find(cli->found_socket);
-        cli->socket = cli->found_socket;
-    }
-    return cli_connect(cli);
-}
 
 const json_t *disk_host_find(const json_t *host, const char *path)
 {
@@ -41,12 +31,12 @@ static bool is_reported(const json_t *hosts, int64_t host_id, const char *path)
     return false;
 }
 
-void disk_host_await_report(struct cli *cli, int64_t host_id, const char *path)
+void disk_host_await_report(struct connection *conn, int64_t host_id, const char *path)
 {
     uint64_t end = clock_now_ms() + REPORT_WAIT_MS;
     for (bool done = false; !done && clock_now_ms() < end;) {
         json_auto_t *status = NULL;
-        done = cli_try(cli, "GET", "/v1/status", NULL, &status) != 200 ||
+        done = connection_try(conn, "GET", "/v1/status", NULL, &status) != 200 ||
                is_reported(json_arr(status, "hosts"), host_id, path);
         (void)usleep(REPORT_MS * 1000); /* also at the end, when the other hosts get the report */
     }

@@ -1,37 +1,29 @@
-#include "cli/health/run_report.h"
+#include "tessera/client/run_report.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "tessera/base/assert.h"
-#include "tessera/model/duration.h"
-#include "tessera/model/reason.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/observer.h"
+#include "tessera/model/reason.h"
 #include "tessera/sys/clock.h"
 
-enum { TEXT_MAX = 255, REPORT_MS = 15000, EVERY_MIN_MS = 1000 };
-static const int64_t every_max_ms = INT64_C(366) * 24 * 3600 * 1000;
-
-bool run_report_option(struct cli *cli, struct run_report *run)
-{
-    const char *every = cli_option(cli, "--every");
-    if (every != NULL && (duration_parse(every, &run->every_ms) != 0 ||
-                          run->every_ms < EVERY_MIN_MS || run->every_ms > every_max_ms)) {
-        (void)fputs("tessera: --every needs a duration between 1s and 366d, such as 24h\n", stderr);
-        return false;
-    }
-    return true;
-}
+enum { TEXT_MAX = 255, REPORT_MS = 15000 };
 
 /* Links are not followed, so that the name stays the same while the disk is not mounted. */
 const char *run_report_path(const char *path, char out[USER_FILE_ROOM])
 {
     char_auto_t *here = path[0] != '/' ? getcwd(NULL, 0) : NULL;
-    const char *rest = str_starts(path, "./") ? path + 2 : strcmp(path, ".") == 0 ? "" : path;
-    (void)snprintf(out, USER_FILE_ROOM, "%s%s%s", here != NULL ? here : "",
-                   here != NULL && here[1] != '\0' ? "/" : "", rest);
+    const char *rest = str_starts(path, "./") ? path + 2 : path;
+    const char *slash = here != NULL && here[1] != '\0' ? "/" : "";
+    if (strcmp(path, ".") == 0) {
+        rest = "";
+    }
+    (void)snprintf(out, USER_FILE_ROOM, "%s%s%s", here != NULL ? here : "", slash, rest);
     for (size_t size = strlen(out); size > 1 && out[size - 1] == '/'; size--) {
         out[size - 1] = '\0';
     }
@@ -81,12 +73,12 @@ static json_t *counts_json(const struct run_report *run)
     return list;
 }
 
-static void send_report(struct cli *cli, const struct run_report *run, const char *outcome,
+static void send_report(struct connection *conn, const struct run_report *run, const char *outcome,
                         json_t *body)
 {
     char subject[1024];
     json_auto_t *answer = NULL;
-    struct cli call = *cli;
+    struct connection call = *conn;
     bool url = strstr(run->subject, "://") != NULL;
     call.timeout_ms = REPORT_MS;
     call.look = NULL; /* an interrupted run is reported, too */
@@ -101,42 +93,44 @@ static void send_report(struct cli *cli, const struct run_report *run, const cha
     if (run->reason_count > 0) {
         json_object_set_new(body, "unprotected", counts_json(run));
     }
-    int status = cli_try(&call, "POST", "/v1/runs", body, &answer);
+    int status = connection_try(&call, "POST", "/v1/runs", body, &answer);
     bool older = reason_of_reply(status, answer) == REASON_UNKNOWN_REQUEST;
     if (status == 204 || strcmp(outcome, "started") == 0 || (older && run->every_ms == 0)) {
         return;
     }
-    /* A run that failed without a host has printed that cause already. */
+    /* A run that failed without a host has told that cause already. */
     if (strcmp(outcome, "failed") == 0 && (status < 0 || status == 503)) {
-        (void)fputs("tessera: warning: this failure could not be reported to the cluster\n",
-                    stderr);
+        observer_problem("warning: this failure could not be reported to the cluster");
         return;
     }
-    (void)fprintf(stderr, "tessera: warning: the status will not show this run: %s\n",
-                  older ? "the host runs an older version" : cli_trouble(cli, status, answer));
+    observer_problem("warning: the status will not show this run: %s",
+                     older ? "the host runs an older version"
+                           : connection_trouble(conn, status, answer));
 }
 
-void run_report_begin(struct cli *cli, struct run_report *run)
+void run_report_begin(struct connection *conn, struct run_report *run)
 {
     run->began_ms = clock_now_ms();
     if (run->every_ms > 0) { /* so that it becomes overdue even if no run ever ends */
         json_auto_t *body = json_object();
-        send_report(cli, run, "started", body);
+        send_report(conn, run, "started", body);
     }
 }
 
-void run_report_end(struct cli *cli, const struct run_report *run, const char *error, json_t *facts)
+void run_report_end(struct connection *conn, const struct run_report *run, const char *error,
+                    json_t *facts)
 {
     uint64_t took_ms = run->began_ms != 0 ? clock_now_ms() - run->began_ms : 0;
     json_auto_t *body = json_pack("{s:I,s:o*,s:o*}", "took_ms", (json_int_t)took_ms, "facts", facts,
                                   "error", error != NULL ? short_text(error) : NULL);
-    send_report(cli, run, error == NULL ? "good" : "failed", body);
+    send_report(conn, run, error == NULL ? "good" : "failed", body);
 }
 
-void run_report_past(struct cli *cli, const struct run_report *run, int64_t age_ms, json_t *facts)
+void run_report_past(struct connection *conn, const struct run_report *run, int64_t age_ms,
+                     json_t *facts)
 {
     json_auto_t *body = json_pack("{s:I,s:o*}", "took_ms", (json_int_t)age_ms, "facts", facts);
-    if (age_ms >= 0 && age_ms <= every_max_ms) {
-        send_report(cli, run, "good", body);
+    if (age_ms >= 0 && age_ms <= RUN_EVERY_MAX_MS) {
+        send_report(conn, run, "good", body);
     }
 }

@@ -1,7 +1,7 @@
 /* What ends the command from outside: Ctrl+C, an order to stop (SIGTERM), and a terminal that is
  * closed (SIGHUP). */
-#ifndef CLI_TERMINAL_INTERRUPT_H
-#define CLI_TERMINAL_INTERRUPT_H
+#ifndef TESSERA_CLIENT_INTERRUPT_H
+#define TESSERA_CLIENT_INTERRUPT_H
 
 #include <stdbool.h>
 

@@ -1,4 +1,4 @@
-#include "cli/terminal/interrupt.h"
+#include "tessera/client/interrupt.h"
 
 #include <signal.h>
 #include <stddef.h>

@@ -1,18 +1,15 @@
-/* What the commands that copy from another service share: options, the login, and exit codes. */
+#include "cli/migrate/migration.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agents/copy/migrate/migration.h"
 #include "tessera/client/clouds.h"
 
 int migration_say(const struct err *err)
 {
     (void)fprintf(stderr, "tessera: %s\n", err->msg);
-    return err->code == TSR_EUNAVAILABLE || err->code == TSR_ECONNECT || err->code == TSR_ETIMEOUT
-               ? CLI_UNAVAILABLE
-           : err->code == TSR_EFORBIDDEN || err->code == TSR_EUNAUTHORIZED ? CLI_REFUSED
-                                                                           : CLI_FAILED;
+    return err->code != 0 ? cli_exit_code(err->code) : CLI_FAILED;
 }
 
 bool migration_take_pins(struct cli *cli, struct site_pins *pins)

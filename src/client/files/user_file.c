@@ -1,4 +1,4 @@
-#include "cli/user_file.h"
+#include "tessera/client/user_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,11 +12,12 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
+#include "tessera/client/observer.h"
 #include "tessera/sys/fs.h"
 
 void user_file_complain(const char *path, int error)
 {
-    (void)fprintf(stderr, "tessera: %s: %s\n", path, strerror(error));
+    observer_problem("%s: %s", path, strerror(error));
 }
 
 bool user_file_is_standard(const char *path)
@@ -54,7 +55,10 @@ static int64_t size_of(int fd, const struct stat *st)
 {
     if (!S_ISBLK(st->st_mode)) { /* a part of standard input may have been read already */
         int64_t at = S_ISREG(st->st_mode) ? (int64_t)lseek(fd, 0, SEEK_CUR) : -1;
-        return at < 0 ? -1 : st->st_size > at ? (int64_t)st->st_size - at : 0;
+        if (at < 0) {
+            return -1;
+        }
+        return st->st_size > at ? (int64_t)st->st_size - at : 0;
     }
     off_t end = lseek(fd, 0, SEEK_END);
     return lseek(fd, 0, SEEK_SET) == 0 ? (int64_t)end : -1;
@@ -64,7 +68,10 @@ int user_file_read(const char *path, int64_t *size_out)
 {
     struct stat st = {0};
     int fd = user_file_open(path, O_RDONLY);
-    int error = fd < 0 || fstat(fd, &st) != 0 ? errno : S_ISDIR(st.st_mode) ? EISDIR : 0;
+    int error = fd < 0 || fstat(fd, &st) != 0 ? errno : 0;
+    if (S_ISDIR(st.st_mode)) {
+        error = EISDIR;
+    }
     if (error != 0) {
         user_file_complain(path, error);
         if (fd >= 0) {

@@ -1,0 +1,13 @@
+/* Prints what a run of a mirror is about to do, and what it has done. */
+#ifndef CLI_MIRROR_REPORT_H
+#define CLI_MIRROR_REPORT_H
+
+#include "agents/copy/mirror/mirror.h"
+#include "cli/cli.h"
+
+/* Prints what the way back takes over, before it does. */
+void mirror_report_scope(const struct cli *cli, const struct mirror *mi);
+/* @result is that of mirror_summary. */
+void mirror_report_result(const struct cli *cli, const struct mirror *mi, json_t *result);
+
+#endif

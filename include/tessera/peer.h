@@ -43,7 +43,8 @@
     X(RENEW, 20)        /* cache -> host: a new certificate */                        \
     X(CACHE_CHUNK, 21)  /* cache -> host or cache: one chunk under a grant */         \
     X(NEED, 22)         /* does anything on your host need what my trash has? */      \
-    X(SEAL_STEPS, 23)   /* how far has the seal of this session got? */
+    X(SEAL_STEPS, 23)   /* how far has the seal of this session got? */               \
+    X(CHUNK_PULL, 24)   /* fetch this chunk from that host, under a session */
 
 enum peer_call_type {
 #define X(name, number) PEER_##name = number,

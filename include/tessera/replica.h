@@ -46,6 +46,8 @@ struct replica_ctx {
     uint32_t chunk_bytes;
     struct replica_pin_limits pin_limits;
     struct replica_spill spill;
+    struct replica_relay *relay;      /* NULL: uploads send each copy themselves */
+    struct pull_source *pull_sources; /* private to pull_serve.c */
     uint8_t boot[4]; /* random for each process: the ids of its sessions begin with these bytes */
     const int *write_replicas; /* the setting, which may change; NULL: its default */
     struct {                   /* the writer's: the last piece that was nothing but zeros */
@@ -104,6 +106,8 @@ bool replica_writer_write(struct replica_writer *w, const void *data, size_t siz
  * also is one chunk of the data that is written, the digest is not computed again, and each peer is
  * asked for the chunk before it is sent. */
 void replica_writer_next_is(struct replica_writer *w, const struct chunk_id *chunk);
+/* That chunk was unpacked from @frame, unless this is NULL, so it need not be packed again. */
+void replica_writer_next_frame(struct replica_writer *w, const void *frame, size_t size);
 /* There are no more bytes. Seals the data on all hosts, and then calls @cb once; @w is gone
  * afterwards. 0: at least seals_min hosts have a durable replica. Call replica_session_end after
  * the activation was decided, to end the session's reservations. */

@@ -340,6 +340,16 @@ void bufpool_put(struct bufpool *p, void *buffer)
     serve(p);
 }
 
+bool bufpool_charge(struct bufpool *p, size_t bytes)
+{
+    return budget_take(p->options.budget, bytes);
+}
+
+void bufpool_refund(struct bufpool *p, size_t bytes)
+{
+    budget_return(p->options.budget, NULL, bytes);
+}
+
 void bufpool_wait(struct bufpool *p, struct bufpool_waiter *waiter)
 {
     tsr_assert(waiter->cb != NULL);

@@ -223,6 +223,17 @@ static int webhook_open(struct daemon *d)
     return webhook_new(&options, &d->webhook);
 }
 
+static struct replica_ctx *relay_context(void *arg, struct loop *loop)
+{
+    struct daemon *d = arg;
+    for (unsigned i = 0; i < d->worker_count && !atomic_load(&d->stopping); i++) {
+        if (d->workers[i].loop == loop) {
+            return &d->workers[i].replica;
+        }
+    }
+    return NULL;
+}
+
 static int open_services(struct daemon *d, struct err *err)
 {
     int rv = worker_peer_client(d, d->control, &d->peers);
@@ -238,6 +249,9 @@ static int open_services(struct daemon *d, struct err *err)
         return err_set(err, rv != 0 ? rv : TSR_ENOMEM, "cannot create services");
     }
     replica_serve(&d->service, d->chunks, d->cpu_pool);
+    d->relay.context = relay_context;
+    d->relay.arg = d;
+    replica_relay_serve(&d->service, &d->relay);
     d->pieces.piece_bytes = IMAGE_PIECE_BYTES;
     d->pieces.offers_chunk_digests = !digest_parts_are_cheap();
     d->pieces.life_ms = d->cfg.stage_life_ms;

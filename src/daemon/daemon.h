@@ -28,6 +28,7 @@
 #include "tessera/meta.h"
 #include "tessera/peer.h"
 #include "tessera/replica.h"
+#include "tessera/replica/relay.h"
 #include "tessera/sys/cert_file.h"
 
 enum { WORKERS_MAX = 64, PATH_BYTES = 1200 };
@@ -234,6 +235,7 @@ struct daemon {
     struct replicator *replicator_seen; /* what cluster may ask for statistics */
     struct image_limits limits;
     struct pieces_host pieces;
+    struct replica_relay relay;
     struct pieces_supervisor *pieces_supervisor; /* on the first worker's loop */
     struct import_rules import;
     struct pool *fetch_pool, *resolve_pool; /* downloads of imports, and their names */

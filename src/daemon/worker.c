@@ -260,7 +260,7 @@ static int open_spill(struct worker *w)
 }
 
 /* Fills in what replicas and images of this worker need. */
-static void describe_replica(const struct daemon *d, struct worker *w)
+static void describe_replica(struct daemon *d, struct worker *w)
 {
     w->replica = (struct replica_ctx){
         .loop = w->loop,
@@ -273,6 +273,7 @@ static void describe_replica(const struct daemon *d, struct worker *w)
         .upload_buffers = w->upload,
         .relay_buffers = w->relay,
         .repair_buffers = w->repair,
+        .relay = &d->relay,
         .chunk_bytes = d->files.me.chunk_bytes,
     };
     memcpy(w->replica.boot, d->boot, sizeof(w->replica.boot));

@@ -282,7 +282,7 @@ static void ask_next(struct fetch *f)
     drop_frame(f);
     f->host = sources_pick(f->o.sources, &f->tried);
     if (f->host < 0) {
-        if (f->search.unreachable && ++f->round < ROUNDS) {
+        if (f->search.unreachable && (f->o.flags & FETCH_ONCE) == 0 && ++f->round < ROUNDS) {
             timer_start(&f->timer, ROUND_PAUSE_MS);
         } else {
             finish(f, search_end(&f->search, f->o.ctx, f->o.sources));

@@ -50,6 +50,7 @@ enum fetch_flags {
     FETCH_BLOCKED = 8, /* the caller has tried the copy here, and search_is_blocked */
     /* the caller needs many chunks, and none of them urgently, so they are hashed in runs */
     FETCH_MANY = 16,
+    FETCH_ONCE = 32, /* there is no second round, because the caller has another way */
 };
 
 struct fetch;

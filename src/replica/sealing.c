@@ -14,6 +14,7 @@
 
 #include <stdlib.h>
 
+#include "replica/frames.h"
 #include "replica/wire.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -21,7 +22,6 @@
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/seal_steps.h"
 #include "tessera/replica.h"
-#include "tessera/sys/chunk_codec.h"
 
 enum {
     SEAL_TIMEOUT_MS = 120 * 1000,
@@ -115,7 +115,7 @@ static void call_host(struct sealing *s, enum peer_call_type type, const struct 
         .type = type,
         .head = {s->head, WIRE_SESSION_ID},
         .body = body,
-        .zstd_body = {s->frame.data, s->frame.size},
+        .zstd_body = frames_bytes(&s->frame),
         .timeout_ms =
             SEAL_TIMEOUT_MS + (type == PEER_SEAL ? s->o.image->size / VERIFY_BYTES_PER_MS : 0),
         .cb = cb,
@@ -260,8 +260,7 @@ static size_t size_of(const struct manifest *image, const struct chunk_id *id)
 
 static void sent(struct sealing *s, int status)
 {
-    free(s->frame.data);
-    s->frame = (struct chunk_frame){0};
+    frames_free(s->o.ctx->upload_buffers, &s->frame);
     s->calling = false;
     if (status != 0 || s->canceled) {
         finish(s, status != 0 ? status : TSR_ECANCELED);
@@ -294,7 +293,7 @@ static void send_here(struct sealing *s, size_t size)
     s->put.data = s->buffer;
     s->put.size = size;
     s->put.frame = s->frame.data;
-    s->put.frame_size = s->frame.size;
+    s->put.frame_size = frames_bytes(&s->frame).size;
     s->calling = true;
     chunk_put(s->o.ctx->chunks, &s->put);
 }
@@ -302,8 +301,8 @@ static void send_here(struct sealing *s, size_t size)
 static void pack(struct work *work)
 {
     struct sealing *s = container_of(work, struct sealing, packing);
-    s->frame.data = chunk_codec_pack_new(s->buffer, size_of(s->o.image, &s->missing[s->missing_at]),
-                                         &s->frame.size);
+    s->frame = frames_pack(s->o.ctx->upload_buffers, s->buffer,
+                           size_of(s->o.image, &s->missing[s->missing_at]));
 }
 
 static void packed(struct work *work)
@@ -323,11 +322,12 @@ static void fetched_cb(void *arg, int status, size_t size)
     struct sealing *s = arg;
     s->fetch = NULL;
     s->progress_ms = loop_now_ms(s->o.ctx->loop);
+    s->frame = frames_adopt(s->o.ctx->upload_buffers, s->frame);
     if (status != 0) {
         finish(s, TSR_EUNAVAILABLE);
     } else if (is_here(s)) {
         send_here(s, size);
-    } else if (s->frame.data != NULL) {
+    } else if (s->frame.size > 0) {
         packed(&s->packing);
     } else {
         s->packing = (struct work){.loop = s->o.ctx->loop, .run = pack, .done = packed};

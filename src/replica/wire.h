@@ -3,6 +3,7 @@
  *
  *   CHUNK_HAVE    session 16, count u32, ids         -> head: one byte for each id (enum wire_have)
  *   CHUNK_PUT     session 16, id 32; body: data      -> head: existed u8
+ *   CHUNK_PULL    session 16, id 32, source u64, size u32, batch u8 -> head: existed u8
  *   CHUNK_GET     id 32                              -> body: data
  *   MANIFEST_GET  id 32                              -> body: encoded manifest
  *   SEAL          session 16, id 32; body: manifest  -> 0, or TSR_ENOENT with body: missing ids
@@ -15,6 +16,7 @@
 #ifndef REPLICA_WIRE_H
 #define REPLICA_WIRE_H
 
+#include <endian.h>
 #include <string.h>
 
 #include "tessera/chunk.h"
@@ -22,6 +24,7 @@
 enum {
     WIRE_SESSION_ID = SESSION_ID_SIZE + 32, /* head of CHUNK_PUT and SEAL */
     WIRE_HAVE_ONE = SESSION_ID_SIZE + 4 + 32,
+    WIRE_PULL = WIRE_SESSION_ID + 8 + 4 + 1,
     WIRE_HAVE_MAX = 16 * 1024, /* ids in one question */
     WIRE_NEED_ENTRY = 1 + 32,
     WIRE_NEED_MAX = 1024, /* entries in one question */
@@ -47,6 +50,15 @@ static inline void wire_have_one(uint8_t *out, const uint8_t *session, const str
     memcpy(out, session, SESSION_ID_SIZE);
     memcpy(out + SESSION_ID_SIZE, one, 4);
     memcpy(out + SESSION_ID_SIZE + 4, id->bytes, 32);
+}
+
+static inline void wire_pull(uint8_t *out, const uint8_t *session, const struct chunk_id *id,
+                             uint64_t source, uint32_t size, bool batch)
+{
+    wire_session_id(out, session, id);
+    memcpy(out + WIRE_SESSION_ID, &(uint64_t){htole64(source)}, 8);
+    memcpy(out + WIRE_SESSION_ID + 8, &(uint32_t){htole32(size)}, 4);
+    out[WIRE_PULL - 1] = batch;
 }
 
 #endif

@@ -3,10 +3,11 @@
  *
  * The cutter fills a buffer with a chunk. The cpu pool computes its SHA-256, for several chunks in
  * parallel, and the running MD5 and SHA-512, which each need the chunks in order and so use cores
- * of their own. A zero chunk is only counted. Any other chunk is stored here and sent to each peer,
- * and the buffer is free when all have finished. A writer uses few buffers, and pauses the
- * source when the pool is empty (writer_feed.c). There is no other flow control: the digests and
- * the hosts set the pace, except for a slow host that the upload does not need (writer_pace.c).
+ * of their own. A zero chunk is only counted. Any other chunk is stored here and on each peer
+ * (writer_relay.c), and the buffer is free when all have finished. A writer uses few buffers, and
+ * pauses the source when the pool is empty (writer_feed.c). There is no other flow control: the
+ * digests and the hosts set the pace, except for a slow host that the upload does not need
+ * (writer_pace.c).
  *
  * Before it sends a chunk, the writer asks a peer whether it has the chunk, but only while that is
  * likely. It asks for the first chunk, and continues as long as the answer is yes. If a peer
@@ -25,7 +26,6 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/sparse.h"
 #include "tessera/chunk/packing.h"
-#include "tessera/sys/chunk_codec.h"
 
 /* --- failing --------------------------------------------------------------------------------- */
 
@@ -67,11 +67,11 @@ static void slot_unuse(struct writer_slot *slot)
     void *data = slot->data;
     if (slot->stored > 0) {
         writer_note_holders(w, slot->holders);
+        writer_feed_chunk_left(w, slot->began_ms); /* zeros say nothing about the hosts' pace */
     }
     list_remove(&slot->node);
     w->held--;
-    writer_feed_chunk_left(w, slot->began_ms);
-    free(slot->frame);
+    frames_free(w->ctx->upload_buffers, &slot->frame);
     free(slot);
     bufpool_put(w->ctx->upload_buffers, data); /* may wake our own waiter */
 }
@@ -104,6 +104,12 @@ static void stored_on(struct writer_slot *slot, struct writer_host *host)
     host->retried = false;
 }
 
+void writer_send_stored(struct writer_send *send, struct peer_bytes head)
+{
+    stored_on(send->slot, send->host);
+    send->host->ask = send->host->ask || (head.size == 1 && *(const uint8_t *)head.data != 0);
+}
+
 static void put_sent_cb(struct peer_call *call, int status, struct peer_bytes head,
                         struct peer_bytes body)
 {
@@ -117,8 +123,8 @@ static void put_sent_cb(struct peer_call *call, int status, struct peer_bytes he
     if (status != 0) {
         send_failed(send, status);
     } else {
-        stored_on(send->slot, send->host);
-        send->host->ask = send->host->ask || (head.size == 1 && *(const uint8_t *)head.data != 0);
+        writer_relay_put_done(send);
+        writer_send_stored(send, head);
     }
     writer_slot_done(send->slot);
 }
@@ -157,9 +163,9 @@ void writer_send_put(struct writer_send *send)
         .type = PEER_CHUNK_PUT,
         .head = {send->head, WIRE_SESSION_ID},
         .body = {slot->data, slot->size},
-        .zstd_body = {slot->frame, slot->frame_size},
+        .zstd_body = frames_bytes(&slot->frame),
         .timeout_ms = WRITER_CALL_MS,
-        .more = more_follow(send),
+        .more = more_follow(send) && writer_relay_allows_run(send),
         .cb = put_sent_cb,
         .arg = send,
     };
@@ -196,11 +202,8 @@ static void send_lacked(struct writer_host *host)
             continue;
         }
         send->lacked = send->active = false;
-        if (writer_host_takes(host) && w->status == 0 && !w->aborted) {
-            writer_send_put(send);
-        } else {
-            writer_slot_done(send->slot);
-        }
+        send->slot->lackers |= writer_host_bit(host);
+        writer_slot_done(send->slot);
     }
     w->busy--;
 }
@@ -283,16 +286,28 @@ void writer_put_here(struct writer_slot *slot)
     slot->put.id = slot->id;
     slot->put.data = slot->data;
     slot->put.size = slot->size;
-    slot->put.frame = slot->frame;
-    slot->put.frame_size = slot->frame_size;
+    slot->put.frame = slot->frame.data;
+    slot->put.frame_size = frames_bytes(&slot->frame).size;
     slot->putting = true;
     chunk_put(w->ctx->chunks, &slot->put);
+}
+
+struct writer_send *writer_send_begin(struct writer_slot *slot, struct writer_host *host)
+{
+    struct replica_writer *w = slot->w;
+    struct writer_send *send = &slot->sends[host - w->hosts];
+    host->moved_ms = writer_host_busy(host) ? host->moved_ms : loop_now_ms(w->ctx->loop);
+    *send = (struct writer_send){.slot = slot, .host = host};
+    slot->uses++;
+    w->busy++;
+    return send;
 }
 
 /* Starts to send the chunk to each working host that neither has it nor is getting it. */
 static void offer(struct writer_slot *slot)
 {
     struct replica_writer *w = slot->w;
+    uint32_t peers = 0;
     if (!slot->named || slot->stored == 0 || w->status != 0 || w->aborted) {
         return;
     }
@@ -303,18 +318,16 @@ static void offer(struct writer_slot *slot)
         if (gets || !writer_host_takes(host) || (slot->holders & writer_host_bit(host)) != 0) {
             continue;
         }
-        host->moved_ms = writer_host_busy(host) ? host->moved_ms : loop_now_ms(w->ctx->loop);
-        *send = (struct writer_send){.slot = slot, .host = host};
-        slot->uses++;
-        w->busy++;
         if (host->self) {
+            (void)writer_send_begin(slot, host);
             writer_put_here(slot);
-        } else if (host->ask || slot->known) {
-            send_ask(send);
+        } else if ((host->ask || slot->known) && (slot->lackers & writer_host_bit(host)) == 0) {
+            send_ask(writer_send_begin(slot, host));
         } else {
-            writer_send_put(send);
+            peers |= writer_host_bit(host);
         }
     }
+    writer_relay_send(slot, peers);
 }
 
 void writer_offer_all(struct replica_writer *w)
@@ -330,8 +343,9 @@ void writer_offer_all(struct replica_writer *w)
 void writer_encode(struct writer_slot *slot)
 {
     slot->stored = slot->zero ? 0 : sparse_bytes(slot->data, slot->size);
-    if (slot->stored > 0 && (slot->travels || chunks_packing(slot->w->ctx->chunks))) {
-        slot->frame = chunk_codec_pack_new(slot->data, slot->size, &slot->frame_size);
+    if (slot->stored > 0 && slot->frame.size == 0 &&
+        (slot->travels || chunks_packing(slot->w->ctx->chunks))) {
+        slot->frame = frames_pack(slot->w->ctx->upload_buffers, slot->data, slot->size);
     }
 }
 
@@ -351,7 +365,7 @@ void writer_named(struct writer_slot *slot)
         slot->id = (struct chunk_id){0};
     }
     w->manifest.chunks[slot->n] = slot->id; /* all zero for a zero chunk */
-    w->stored += chunk_room(slot->stored, chunks_packing(w->ctx->chunks) ? slot->frame_size : 0);
+    w->stored += chunk_room(slot->stored, chunks_packing(w->ctx->chunks) ? slot->frame.size : 0);
     slot->named = true;
 }
 
@@ -415,6 +429,8 @@ void writer_dispatch(struct replica_writer *w)
     slot->known = w->known && slot->size == w->cutter.chunk_bytes;
     if (slot->known) {
         slot->id = w->next;
+        slot->frame = w->next_frame;
+        w->next_frame = (struct chunk_frame){0};
     }
     slot->travels = will_travel(slot);
     w->known = false;

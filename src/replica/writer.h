@@ -1,9 +1,11 @@
 /* Private parts of the writer. writer_feed.c takes the data, writer.c names and sends the chunks,
- * writer_digests.c hashes all data, writer_hosts.c manages the set of hosts, writer_pace.c finds
- * slow ones, writer_spares.c replaces them, and writer_seal.c turns their copies into replicas. */
+ * writer_relay.c and writer_bypass.c choose their way, writer_digests.c hashes all data,
+ * writer_hosts.c manages the set of hosts, writer_pace.c finds slow ones, writer_spares.c replaces
+ * them, and writer_seal.c turns their copies into replicas. */
 #ifndef REPLICA_WRITER_H
 #define REPLICA_WRITER_H
 
+#include "replica/frames.h"
 #include "replica/spill.h"
 #include "replica/sealing.h"
 #include "replica/wire.h"
@@ -19,6 +21,12 @@ enum {
     WRITER_LAG_MS = 2000,        /* how long they wait for one that write_replicas does not need */
     WRITER_SILENT_MS =
         30 * 1000, /* how long other uploads wait for the buffers of a silent source */
+};
+
+/* How fast a peer finishes calls of one type. */
+struct writer_timing {
+    uint64_t usual_ms; /* a moving average, without the wait for earlier calls; 0: unknown */
+    uint64_t end_ms;   /* of the last one */
 };
 
 struct writer_host {
@@ -42,6 +50,13 @@ struct writer_host {
     bool awaited;    /* the upload is waiting for nothing but such hosts */
     uint64_t lag_ms; /* how long that has been so lately */
 
+    /* writer_relay.c */
+    struct writer_timing puts, pulls;
+    bool cannot_pull; /* its release is older than 0.7.0 */
+
+    /* writer_bypass.c */
+    uint64_t relay_lag_ms; /* how long it has lately kept a link idle */
+
     /* dropped: is it back? */
     struct peer_call probe;
     uint8_t probe_head[WIRE_HAVE_ONE];
@@ -63,7 +78,7 @@ struct writer_send {
     bool lacked;    /* the host has answered that it lacks the chunk; it counts as active */
     bool withdrawn; /* it was canceled, which says nothing about the host */
     bool waits;     /* for room: writer_full.c */
-    uint8_t head[WIRE_HAVE_ONE > WIRE_SESSION_ID ? WIRE_HAVE_ONE : WIRE_SESSION_ID];
+    uint8_t head[WIRE_PULL]; /* the longest */
 };
 
 /* One chunk on its way. */
@@ -75,19 +90,25 @@ struct writer_slot {
     uint8_t *data;
     size_t size;
     struct chunk_id id;
-    bool known;       /* the id was given */
-    bool zero;        /* the chunk is all zeros, which were not copied into `data` */
-    bool putting;     /* `put` is under way */
-    size_t stored;    /* size without the zeros; 0: a zero chunk */
-    unsigned uses;    /* how many operations use the buffer: digests, local put, sends */
-    uint32_t holders; /* the hosts that have stored it, as a set of bits */
-    bool named;       /* `id` is valid */
-    bool travels;     /* a peer will probably need it */
-    void *frame;      /* sys/chunk_codec.h; NULL: it is sent plain */
-    size_t frame_size;
+    bool known;               /* the id was given */
+    bool zero;                /* the chunk is all zeros, which were not copied into `data` */
+    bool putting;             /* `put` is under way */
+    size_t stored;            /* size without the zeros; 0: a zero chunk */
+    unsigned uses;            /* how many operations use the buffer: digests, local put, sends */
+    uint32_t holders;         /* the hosts that have stored it, as a set of bits */
+    bool named;               /* `id` is valid */
+    bool travels;             /* a peer will probably need it */
+    struct chunk_frame frame; /* frames.h */
     struct digest_work naming;
     struct chunk_put put;
-    bool put_waits; /* for room on this host */
+    bool put_waits;   /* for room on this host */
+    uint32_t lackers; /* the peers that have said that they lack it */
+
+    /* writer_relay.c */
+    uint32_t deferred;          /* the peers that wait until another one has it */
+    struct writer_host *source; /* the peer that got it last, or NULL */
+    bool bypassed;              /* a pull of it has failed */
+
     struct writer_send sends[];
 };
 
@@ -137,6 +158,7 @@ struct replica_writer {
     bool drains_fast; /* the last chunk that left the memory had not stayed there long */
     bool known;       /* the next chunk has the id `next`, which needs no digest */
     struct chunk_id next;
+    struct chunk_frame next_frame;
 
     /* writer_spares.c */
     bool may_settle;
@@ -144,6 +166,15 @@ struct replica_writer {
     uint32_t holder_sets[32]; /* of the chunks that have left the memory */
     size_t holder_set_count;
     uint64_t away_ms; /* for how long no host of one of these sets has answered */
+
+    /* writer_relay.c */
+    struct writer_host *first; /* the peer that got the last put, or NULL */
+    bool run_goes_on;          /* it was promised another one */
+
+    /* writer_bypass.c */
+    bool bypassed;
+    uint64_t bypass_ms, bypass_end_ms; /* how long the last bypass lasts, and until when */
+    bool link_idles; /* the upload waits for relays, while a link has nothing to carry */
 
     struct list slots;
     struct writer_chain chains[2]; /* MD5 and SHA-512; for a piece, SHA-256 or none */
@@ -179,9 +210,34 @@ bool writer_waits(struct writer_host *host, int status);
 /* Called once a second, and when the writer ends: repeats the puts that wait, or ends them. */
 void writer_waits_tick(struct replica_writer *w);
 void writer_put_here(struct writer_slot *slot);
+/* Counts a new operation of the slot, which the caller then starts. */
+struct writer_send *writer_send_begin(struct writer_slot *slot, struct writer_host *host);
 void writer_send_put(struct writer_send *send);
 /* Computes the slot's `stored` and `frame`. Thread: the cpu pool. */
 void writer_encode(struct writer_slot *slot);
+/* A put or a pull has succeeded, with this @head in its reply. */
+void writer_send_stored(struct writer_send *send, struct peer_bytes head);
+/* The set @peers needs the chunk. Starts a put or a pull for those whose turn it is. */
+void writer_relay_send(struct writer_slot *slot, uint32_t peers);
+/* Whether the peer may be promised the next chunk too, which costs the others their turn. */
+bool writer_relay_allows_run(const struct writer_send *send);
+void writer_relay_put_done(struct writer_send *send);
+/* Whether a peer depends on another one at the moment, so that a delay cannot be blamed on it. */
+bool writer_relay_is_busy(const struct replica_writer *w);
+/* Whether a call of this type is under way, and was not canceled. */
+bool writer_send_is_open(const struct writer_send *send, enum peer_call_type type);
+unsigned writer_host_open_calls(const struct writer_host *host, enum peer_call_type type);
+struct writer_timing *writer_relay_timing(const struct writer_send *send);
+/* How long the call has had its turn. */
+uint64_t writer_relay_call_ms(const struct writer_send *send);
+/* How long a put to the fastest peer other than @but usually takes; 0: unknown. */
+uint64_t writer_relay_put_ms(const struct replica_writer *w, const struct writer_host *but);
+/* For a while, the writer sends each copy itself. @host and @why are for the log. */
+void writer_bypass(const struct writer_host *host, const char *why);
+/* Called after every completion, @passed_ms after the last call. @blocked: the upload waits for
+ * nothing but hosts. */
+void writer_bypass_tick(struct replica_writer *w, bool blocked, uint64_t passed_ms,
+                        uint64_t recovered_ms);
 /* The slot's `id` and `stored` were computed. */
 void writer_named(struct writer_slot *slot);
 /* One operation of a slot has ended. */

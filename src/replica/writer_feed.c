@@ -339,6 +339,15 @@ void replica_writer_next_is(struct replica_writer *w, const struct chunk_id *chu
 {
     w->known = writer_feed_empty(w) && w->cutter.fill == 0;
     w->next = *chunk;
+    frames_free(w->ctx->upload_buffers, &w->next_frame);
+}
+
+void replica_writer_next_frame(struct replica_writer *w, const void *frame, size_t size)
+{
+    tsr_assert(w->next_frame.data == NULL);
+    if (w->known && frame != NULL) {
+        w->next_frame = frames_copy(w->ctx->upload_buffers, frame, size);
+    }
 }
 
 /* Copies whole chunks straight into buffers, as far as there are any. */

@@ -50,6 +50,22 @@ bool writer_host_busy(const struct writer_host *host)
     return false;
 }
 
+bool writer_send_is_open(const struct writer_send *send, enum peer_call_type type)
+{
+    return send->active && !send->withdrawn && send->call.type == type;
+}
+
+unsigned writer_host_open_calls(const struct writer_host *host, enum peer_call_type type)
+{
+    unsigned count = 0;
+    list_each(node, &host->w->slots)
+    {
+        const struct writer_slot *slot = container_of(node, struct writer_slot, node);
+        count += writer_send_is_open(&slot->sends[host - host->w->hosts], type);
+    }
+    return count;
+}
+
 /* Counts hosts that have everything, and with @gaps also those that have only a part. */
 static size_t hosts_left(const struct replica_writer *w, bool gaps)
 {
@@ -132,7 +148,9 @@ static void drop_stalled(struct replica_writer *w)
     }
     for (size_t i = 0; stored && i < w->host_count; i++) {
         const struct writer_send *send = &slot->sends[i];
-        if (send->active && !send->withdrawn && now - send->call.moved_ms >= WRITER_STALL_MS &&
+        bool direct = send->call.type != PEER_CHUNK_PULL; /* a pull shows no progress here */
+        if (send->active && direct && !send->withdrawn &&
+            now - send->call.moved_ms >= WRITER_STALL_MS &&
             hosts_left(w, true) > writer_seals_least(w)) {
             writer_host_fail(&w->hosts[i], TSR_ETIMEOUT);
         }

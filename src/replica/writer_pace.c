@@ -3,7 +3,8 @@
  * A host is awaited while the source is paused, all other work on the chunks in memory is done, and
  * write_replicas other hosts have stored them. That time adds to the host's lag, and a quarter of
  * all other time is taken off again. So a host that is just the last of equals gathers none. A host
- * that slows the upload down by more than a fifth reaches WRITER_LAG_MS sooner or later.
+ * that slows the upload down by more than a fifth reaches WRITER_LAG_MS sooner or later. While
+ * peers pass chunks on to each other, writer_bypass.c must first end that.
  *
  * Such a host gets no more chunks, and its replicator fetches them after the upload. It stays in
  * the set, and is used again if another one fails (writer_spares.c). */
@@ -31,8 +32,8 @@ static bool has_quorum(const struct replica_writer *w, uint32_t without)
     return count >= writer_quorum(w);
 }
 
-/* The hosts that are awaited now, as a set of bits. */
-static uint32_t awaited_hosts(struct replica_writer *w)
+/* If the upload waits for nothing but hosts: these, as a set of bits. */
+static uint32_t blocking_hosts(struct replica_writer *w)
 {
     uint32_t hosts = 0;
     if (w->status != 0 || w->aborted || (w->phase == WRITER_OPEN && !w->paused)) {
@@ -50,6 +51,18 @@ static uint32_t awaited_hosts(struct replica_writer *w)
         }
         if (storing < slot->uses) {
             return 0;
+        }
+    }
+    return hosts;
+}
+
+/* While peers depend on each other, any of them may be the cause, so all or none are awaited. */
+static uint32_t awaited_hosts(struct replica_writer *w)
+{
+    uint32_t hosts = blocking_hosts(w);
+    if (hosts != 0 && writer_relay_is_busy(w)) {
+        for (size_t i = 0; i < w->host_count; i++) {
+            hosts |= !w->hosts[i].self && writer_host_takes(&w->hosts[i]) ? 1u << i : 0;
         }
     }
     return has_quorum(w, hosts) ? hosts : 0;
@@ -82,4 +95,5 @@ void writer_pace_tick(struct replica_writer *w)
             writer_leave_behind(host);
         }
     }
+    writer_bypass_tick(w, blocking_hosts(w) != 0, passed, recovered);
 }

@@ -214,6 +214,7 @@ void writer_end(struct replica_writer *w)
     w->phase = WRITER_ENDING;
     timer_stop(&w->timer);
     writer_keep_alive_end(w);
+    frames_free(w->ctx->upload_buffers, &w->next_frame);
     writer_drop_buffer(w);
     struct replica_result result;
     int status = w->aborted ? TSR_ECANCELED : fill_result(w, &result);

@@ -135,7 +135,8 @@ static void replace_hanging(struct replica_writer *w)
     for (size_t i = 0; i < w->host_count; i++) {
         struct writer_host *host = &w->hosts[i];
         if (writer_host_takes(host) && !writer_host_busy(host)) {
-            patience_ms = WRITER_LAG_MS;
+            bool awaits_relay = !host->self && writer_relay_is_busy(w);
+            patience_ms = awaits_relay ? patience_ms : WRITER_LAG_MS;
         } else if (writer_host_takes(host) &&
                    (hanging == NULL || host->moved_ms < hanging->moved_ms)) {
             hanging = host;
@@ -143,6 +144,10 @@ static void replace_hanging(struct replica_writer *w)
     }
     if (next == NULL || writer_host_busy(next) || hanging == NULL ||
         loop_now_ms(w->ctx->loop) - hanging->moved_ms < patience_ms << w->replacements) {
+        return;
+    }
+    if (writer_host_open_calls(hanging, PEER_CHUNK_PULL) > 0) { /* its source may be the cause */
+        writer_bypass(hanging, "silent");
         return;
     }
     w->replacements++;

@@ -24,6 +24,7 @@ struct host {
     uint64_t id;
     unsigned slot;
     uint64_t life; /* counts restarts; messages for an earlier life are dropped */
+    uint64_t sent;
     bool there, down;
     const struct peer_service *service;
     struct list calls;           /* open calls made by this host; its loop's */
@@ -523,6 +524,7 @@ static void message_send(struct message *m, uint64_t delay_ms)
     }
     struct link *link = &m->to->from[m->from->slot];
     bool idle = list_empty(&link->queue);
+    m->from->sent += m->body_size;
     m->unsent = m->head_size + m->body_size;
     list_push(&link->queue, &m->node);
     if (idle) {
@@ -714,4 +716,9 @@ void sim_peers_stats(struct sim_peers *peers, struct sim_peers_stats *out)
     pthread_mutex_lock(&peers->mutex);
     *out = peers->stats;
     pthread_mutex_unlock(&peers->mutex);
+}
+
+uint64_t sim_peers_sent(struct sim_peers *peers, uint64_t host_id)
+{
+    return host_find(peers, host_id)->sent;
 }

@@ -52,5 +52,7 @@ struct sim_peers_stats {
     uint64_t limited_bytes; /* that have passed a link with a bandwidth */
 };
 void sim_peers_stats(struct sim_peers *peers, struct sim_peers_stats *out);
+/* The bytes of chunks and manifests that a host has sent over links with a bandwidth. */
+uint64_t sim_peers_sent(struct sim_peers *peers, uint64_t host_id);
 
 #endif

@@ -282,6 +282,12 @@ static void open_worker(struct sim_host *h)
     };
 }
 
+static struct replica_ctx *only_context(void *ctx, struct loop *loop)
+{
+    (void)loop;
+    return ctx;
+}
+
 static int open_services(struct sim_host *h)
 {
     uint8_t boot[4];
@@ -292,6 +298,9 @@ static int open_services(struct sim_host *h)
     memcpy(h->image.boot, boot, sizeof(boot));
     memcpy(h->replica.boot, boot, sizeof(boot));
     replica_serve(&h->service, h->chunks, h->cpu_pool);
+    h->relay = (struct replica_relay){.context = only_context, .arg = &h->replica};
+    h->replica.relay = &h->relay;
+    replica_relay_serve(&h->service, &h->relay);
     address_open(h);
     struct cluster_options options = {
         .loop = h->control,

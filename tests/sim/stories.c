@@ -175,6 +175,7 @@ static const struct story stories[] = {
     STORY(leader_loses_large_messages, .hosts = 3),
     {.name = "crash_during_index_check", .tell = story_crash_during_index_check, .hosts = 3},
     {.name = "thin_link", .tell = story_thin_link, .hosts = 2},
+    {.name = "relay", .tell = story_relay, .hosts = 4},
     {.name = "sparse_disk", .tell = story_sparse_disk, .hosts = 2},
     {.name = "slow_seal", .tell = story_slow_seal, .hosts = 2},
     {.name = "slow_election_of_two", .tell = story_slow_election, .hosts = 2, .fencing = true},

@@ -27,7 +27,7 @@ enum {
 struct transfer {
     struct sim_host *h;
     uint8_t *data;
-    size_t size, at;
+    size_t size, at, replicas;
     struct replica_writer *writer;
     struct replica_reader *reader;
     struct chunk_id manifest;
@@ -62,7 +62,7 @@ static void upload_sealed(void *arg, int status, const struct replica_result *re
                           const struct err *err)
 {
     struct transfer *t = arg;
-    if (status != 0 || result->sealed_count != 2) {
+    if (status != 0 || result->sealed_count != t->replicas) {
         world_fail(t->h->w, "slow work fails: an upload %s",
                    status != 0 ? err->msg : "leaves out a host that was working");
     }
@@ -87,19 +87,18 @@ static void upload_more(void *arg)
     replica_writer_finish(t->writer, upload_sealed, t);
 }
 
-/* Prepares an upload of random chunks that @h and @other must both store. No image names its
- * session, as with a piece, so @other ends the session if it hears nothing of it. */
-static void upload_open(struct transfer *t, struct sim_host *h, struct sim_host *other,
-                        size_t chunks)
+/* Prepares an upload of random chunks that all @hosts must store. No image names its
+ * session, as with a piece, so a peer ends the session if it hears nothing of it. */
+static void upload_open_on(struct transfer *t, struct sim_host *h, const uint64_t *hosts,
+                           size_t count, size_t chunks)
 {
-    uint64_t hosts[] = {h->n, other->n};
     struct replica_writer_options o = {.hosts = hosts,
-                                       .host_count = 2,
+                                       .host_count = count,
                                        .seals_min = 2,
                                        .on_drain = upload_more,
                                        .on_fail = upload_failed,
                                        .arg = t};
-    *t = (struct transfer){.h = h, .size = chunks * SIM_CHUNK_BYTES};
+    *t = (struct transfer){.h = h, .size = chunks * SIM_CHUNK_BYTES, .replicas = count};
     t->data = malloc(t->size);
     tsr_assert(t->data != NULL);
     loop_random(h->worker, t->data, t->size);
@@ -107,6 +106,12 @@ static void upload_open(struct transfer *t, struct sim_host *h, struct sim_host 
     memcpy(o.session, h->replica.boot, sizeof(h->replica.boot));
     tsr_assert(replica_writer_open(&h->replica, &o, &t->writer) == 0);
     replica_writer_may_settle(t->writer);
+}
+
+static void upload_open(struct transfer *t, struct sim_host *h, struct sim_host *other,
+                        size_t chunks)
+{
+    upload_open_on(t, h, (uint64_t[]){h->n, other->n}, 2, chunks);
 }
 
 /* --- downloads ------------------------------------------------------------------------------ */
@@ -182,6 +187,28 @@ void story_thin_link(struct world *w)
     }
     wait_for(w, uploads, UPLOADS);
     download_often(&uploads[0], other);
+}
+
+/* Host 1 receives two uploads, and may keep no replica. The first crosses no link twice. During the
+ * second, two of its peers lose each other. */
+void story_relay(struct world *w)
+{
+    const uint64_t hosts[] = {2, 3, world_below(w, 2) == 0 ? 1 : 4};
+    struct transfer t;
+    net_bandwidth(w, fault_between(w, 100, 3000));
+    upload_open_on(&t, &w->hosts[1], hosts, 3, 24);
+    upload_more(&t);
+    wait_for(w, &t, 1);
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        story_expect(w, sim_peers_sent(w->peers, n) <= t.size + t.size / 10);
+    }
+    net_bandwidth(w, 100);
+    upload_open_on(&t, &w->hosts[1], hosts, 3, 24);
+    upload_more(&t);
+    world_for(w, world_below(w, 1200));
+    net_cut(w, 2, 3, true);
+    wait_for(w, &t, 1);
+    net_heal(w);
 }
 
 /* The digests need half a minute for a run of zeros, during which there is nothing to send. */

@@ -30,6 +30,7 @@ void story_crash_during_index_check(struct world *w);
 
 /* stories_slow.c */
 void story_thin_link(struct world *w);
+void story_relay(struct world *w);
 void story_sparse_disk(struct world *w);
 void story_slow_seal(struct world *w);
 void story_slow_election(struct world *w);

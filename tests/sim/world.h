@@ -44,6 +44,7 @@
 #include "tessera/cluster/endpoint.h"
 #include "tessera/cluster/generation.h"
 #include "tessera/image.h"
+#include "tessera/replica/relay.h"
 
 enum {
     SIM_HOSTS_MAX = 8, /* with those that replace others */
@@ -296,6 +297,7 @@ struct sim_host {
     struct peer_service service;
     struct peer_service served; /* as the host filled it, before copies.c listened in */
     struct replica_ctx replica;
+    struct replica_relay relay;
     struct image_ctx image;
     struct buf_budget budget[3];
 };

@@ -81,6 +81,11 @@ void *bufpool_get(struct bufpool *pool);
 /* Returns a buffer. This may call the first waiters. */
 void bufpool_put(struct bufpool *pool, void *buffer);
 
+/* Counts other memory towards the pool's budget, until it is refunded. False: the budget has no
+ * room for it. Thread: any. */
+bool bufpool_charge(struct bufpool *pool, size_t bytes);
+void bufpool_refund(struct bufpool *pool, size_t bytes);
+
 /* Queues @waiter, first come first served. Its callback gets a buffer from within a later
  * bufpool_put or bufpool_poll. Call it only after bufpool_get has returned NULL. */
 void bufpool_wait(struct bufpool *pool, struct bufpool_waiter *waiter);

@@ -275,7 +275,7 @@ static bool pass_on(struct pass *p, const struct replica_piece *data)
     if (data->chunk == NULL) {
         return pipeline_write(p->pipeline, data->data, data->size);
     }
-    pipeline_next_is(p->pipeline, data->chunk);
+    pipeline_next_is(p->pipeline, data->chunk, data->frame, data->frame_size);
     return pipeline_trade(p->pipeline, replica_reader_buffer(p->reader), data->size);
 }
 
@@ -335,6 +335,7 @@ static void read_piece(struct assembly *a)
         return;
     }
     replica_reader_in_memory(p->reader);
+    replica_reader_with_frames(p->reader);
 }
 
 static void advance(struct assembly *a)

@@ -173,7 +173,7 @@ bool image_upload_write(struct image_upload *u, const void *data, size_t size)
 void image_upload_next_is(struct image_upload *u, const struct chunk_id *chunk)
 {
     if (u->err.code == 0) {
-        pipeline_next_is(u->pipeline, chunk);
+        pipeline_next_is(u->pipeline, chunk, NULL, 0);
     }
 }
 

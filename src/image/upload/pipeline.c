@@ -368,10 +368,12 @@ void pipeline_hash_on(struct pipeline *p, struct pool *pool)
     }
 }
 
-void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk)
+void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk, const void *frame,
+                      size_t frame_size)
 {
     if (p->state == PIPELINE_OPEN && p->writer != NULL) {
         replica_writer_next_is(p->writer, chunk);
+        replica_writer_next_frame(p->writer, frame, frame_size);
     }
 }
 

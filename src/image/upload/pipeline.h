@@ -87,8 +87,9 @@ bool pipeline_receive(struct pipeline *p, const void *data, size_t size);
 bool pipeline_store(struct pipeline *p, const void *data, size_t size);
 /* See replica_writer_hash_on. It has no effect before the pipeline is open and has its hosts. */
 void pipeline_hash_on(struct pipeline *p, struct pool *pool);
-/* See replica_writer_next_is. */
-void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk);
+/* See replica_writer_next_is and replica_writer_next_frame. */
+void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk, const void *frame,
+                      size_t frame_size);
 /* As pipeline_write, but see replica_writer_trade. */
 bool pipeline_trade(struct pipeline *p, void **buffer, size_t size);
 /* Whether it takes bytes without a pause. */

@@ -5,6 +5,7 @@
 #include "../chunk/fixture.h"
 #include "sim_peer.h"
 #include "tessera/replica.h"
+#include "tessera/replica/relay.h"
 
 enum { HOSTS = 4, BUFFERS = 16 };
 
@@ -14,6 +15,7 @@ struct cluster {
     struct host_env envs[HOSTS + 1]; /* by id, from 1 */
     struct peer_service services[HOSTS + 1];
     struct replica_ctx ctx[HOSTS + 1];
+    struct replica_relay relays[HOSTS + 1];
     bool up[HOSTS + 1];
 };
 
@@ -25,6 +27,20 @@ static inline struct bufpool *cluster_pool(void)
     return pool;
 }
 
+static inline struct replica_ctx *only_context(void *ctx, struct loop *loop)
+{
+    (void)loop;
+    return ctx;
+}
+
+static inline void cluster_serve_pulls(struct cluster *c, unsigned id)
+{
+    c->relays[id].context = only_context;
+    c->relays[id].arg = &c->ctx[id];
+    c->ctx[id].relay = &c->relays[id];
+    replica_relay_serve(&c->services[id], &c->relays[id]);
+}
+
 /* The store of a host is closed and opened again; what others send is served by the new one. */
 static inline void cluster_store_again(struct cluster *c, unsigned id)
 {
@@ -33,6 +49,7 @@ static inline void cluster_store_again(struct cluster *c, unsigned id)
     replica_serve_end(&c->services[id]);
     memset(&c->services[id], 0, sizeof c->services[id]);
     replica_serve(&c->services[id], c->envs[id].chunks, &c->v.pools[2].base);
+    cluster_serve_pulls(c, id);
     c->ctx[id].chunks = c->envs[id].chunks;
 }
 
@@ -41,6 +58,7 @@ static inline void cluster_host_up(struct cluster *c, unsigned id)
     env_open(&c->envs[id]);
     memset(&c->services[id], 0, sizeof c->services[id]);
     replica_serve(&c->services[id], c->envs[id].chunks, &c->v.pools[2].base);
+    cluster_serve_pulls(c, id);
     c->ctx[id].chunks = c->envs[id].chunks;
     c->ctx[id].peers = sim_peers_add(c->peers, id, &c->v.loop, &c->services[id]);
     c->up[id] = true;

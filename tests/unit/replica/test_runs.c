@@ -234,7 +234,7 @@ static void an_upload_over_a_thin_link_keeps_its_hosts_and_its_pace(void **state
     sim_peers_bandwidth(c.peers, THIN);
     uint64_t single_ms = upload_ms(1, SIZE / 2);
     need_batches();
-    check(upload_ms(2, SIZE / 2) <= single_ms + single_ms / 50);
+    assert_in_range(upload_ms(2, SIZE / 2), 0, single_ms + single_ms / 50);
 }
 
 /* --- reading pieces back -------------------------------------------------------------------- */

@@ -239,7 +239,7 @@ static void uploads_that_share_few_buffers_all_end(void **state)
                 }
             }
         }
-        virtual_ready_step(&c.v);
+        virtual_step(&c.v, c.v.now_ns); /* no time passes */
     }
     for (unsigned i = 0; i < 12; i++) {
         replica_writer_finish(u[i].w, upload_done, &u[i]);

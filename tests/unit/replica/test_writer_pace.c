@@ -9,10 +9,10 @@ static const uint64_t three[] = {1, 2, 3};
 
 /* --- slow hosts ----------------------------------------------------------------------------- */
 
-/* A host that serves one call of a type after the other, each after a delay. */
+/* A host that serves one call of a type after the other, each after a delay. Pulls count as puts.
+ */
 static struct brake {
-    peer_handler_fn serve;
-    void *arg;
+    struct peer_service real;
     uint64_t each_ms;
     struct timer timer;
     struct peer_request *queue[QUEUE];
@@ -22,7 +22,8 @@ static struct brake {
 static void brake_release(struct timer *timer)
 {
     struct brake *b = container_of(timer, struct brake, timer);
-    b->serve(b->arg, b->queue[b->served++ % QUEUE]);
+    struct peer_request *req = b->queue[b->served++ % QUEUE];
+    b->real.handlers[req->type].fn(b->real.handlers[req->type].arg, req);
     if (b->served < b->came) {
         timer_start(timer, b->each_ms);
     }
@@ -40,17 +41,18 @@ static void brake_take(void *arg, struct peer_request *req)
 static void slow_down(unsigned host, enum peer_call_type type, uint64_t each_ms)
 {
     struct brake *b = &brakes[host];
-    *b = (struct brake){.serve = c.services[host].handlers[type].fn,
-                        .arg = c.services[host].handlers[type].arg,
-                        .each_ms = each_ms};
+    *b = (struct brake){.real = c.services[host], .each_ms = each_ms};
     timer_init(&b->timer, &c.v.loop, brake_release);
     c.services[host].handlers[type].fn = brake_take;
     c.services[host].handlers[type].arg = b;
+    if (type == PEER_CHUNK_PUT) {
+        c.services[host].handlers[PEER_CHUNK_PULL] = c.services[host].handlers[type];
+    }
 }
 
 static void end(void)
 {
-    virtual_sleep(&c.v, 70 * 1000); /* the brakes serve what they still have */
+    virtual_sleep(&c.v, QUEUE * 8000); /* the brakes serve what they still have */
     cluster_end(&c);
 }
 

@@ -171,6 +171,20 @@ static void try_next_host(struct cache_role *r, int status)
     end_round(r);
 }
 
+/* A reply may change the order of the hosts. The old position could then be that of a host which is
+ * cut off, whose reply would bring the outdated order back. */
+static size_t position_of(struct cache_role *r, uint64_t host)
+{
+    uint64_t hosts[SWARM_HOSTS_MAX];
+    size_t count = role_hosts(r, hosts, SWARM_HOSTS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        if (hosts[i] == host) {
+            return i;
+        }
+    }
+    return 0;
+}
+
 static void on_reported(struct peer_call *call, int status, struct peer_bytes head,
                         struct peer_bytes body)
 {
@@ -199,6 +213,7 @@ static void on_reported(struct peer_call *call, int status, struct peer_bytes he
     p->failure = 0;
     p->heard_ms = loop_now_ms(r->loop);
     p->hosts_us = json_int(reply, "now_us", 0);
+    p->host = position_of(r, call->host_id);
     p->host += json_arr(reply, "warm") == NULL || !stored; /* it has no quorum, or is older */
     follow_orders(r->cache, reply);
     if (!json_bool(reply, "renew", false) || !renew(r, call->host_id)) {

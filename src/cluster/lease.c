@@ -72,12 +72,6 @@ json_t *lease_record(struct cluster *c)
 
 /* --- what every host knows ------------------------------------------------------------------ */
 
-void lease_note_record(struct cluster *c, const json_t *record)
-{
-    atomic_store(&c->lease->recorded_host, (uint64_t)json_int(record, "host", 0));
-    atomic_store(&c->lease->recorded_epoch, (uint64_t)json_int(record, "epoch", 0));
-}
-
 uint64_t lease_holder(struct cluster *c)
 {
     return atomic_load(&c->lease->recorded_host);
@@ -90,9 +84,14 @@ uint64_t lease_patience_ms(struct cluster *c)
     return busy ? LEASE_PATIENCE_MS : LEASE_EXPIRY_MS;
 }
 
-void lease_publish(struct cluster *c)
+void lease_refresh(struct cluster *c)
 {
     struct lease *lease = c->lease;
+    json_auto_t *record = lease_record(c);
+    if (record != NULL) {
+        atomic_store(&lease->recorded_host, (uint64_t)json_int(record, "host", 0));
+        atomic_store(&lease->recorded_epoch, (uint64_t)json_int(record, "epoch", 0));
+    }
     atomic_store(&lease->until_ms, lease->sent_ms == 0 ? 0 : lease->sent_ms + LEASE_VALID_MS);
     atomic_store(&lease->held, lease_held(c));
 }
@@ -292,7 +291,8 @@ void lease_on_leader(struct cluster *c)
     c->lease->answered_ms = cluster_now(c); /* the last answer of the previous leader is unknown */
 }
 
-uint64_t lease_unrenewed_ms(struct cluster *c)
+/* For how long this host has run and led without answering a renewal. */
+static uint64_t lease_unrenewed_ms(struct cluster *c)
 {
     return leading_since(c, c->lease->answered_ms);
 }

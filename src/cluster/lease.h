@@ -20,10 +20,10 @@ enum {
 struct lease *lease_new(void); /* release it with free() */
 
 /* Every host. */
-void lease_note_record(struct cluster *c, const json_t *record); /* of the endpoint, in the store */
+/* Reads the record in the store, and brings the answer of lease_health up to date. */
+void lease_refresh(struct cluster *c);
 uint64_t lease_holder(struct cluster *c); /* according to that record; 0: there is none */
 bool lease_held(struct cluster *c);       /* whether this host may act as the admin endpoint now */
-void lease_publish(struct cluster *c);    /* brings the answer of lease_health up to date */
 void lease_health(struct cluster *c, struct cluster_health *out); /* its fields; any thread */
 uint64_t lease_patience_ms(struct cluster *c); /* for how long a silent holder is waited for */
 void lease_op_show(struct cluster_op *op);
@@ -38,8 +38,6 @@ bool lease_has_new_leader(struct cluster *c); /* that renewal did not go to the 
 void lease_on_leader(struct cluster *c); /* this host has just become the leader */
 /* It has not run for a while, and that time does not count against the holder. */
 void lease_discount_pause(struct cluster *c);
-/* For how long it has run and led without answering a renewal. */
-uint64_t lease_unrenewed_ms(struct cluster *c);
 bool lease_is_moving(struct cluster *c); /* a move or a grant has begun, and has no outcome yet */
 void lease_on_renew(struct cluster_op *op);
 void lease_duty(struct cluster *c);        /* grants the role again after the lease has ended */

@@ -119,15 +119,7 @@ void state_publish(struct cluster *c)
     atomic_store(&state->removed, belonging_removed(c));
     atomic_store(&state->behind, st->installing || st->behind > BEHIND_MAX);
     free(st);
-    struct meta_view *view = NULL;
-    json_auto_t *endpoint = NULL;
-    if (meta_view_open(c->o.meta, &view) == 0) {
-        if (meta_endpoint_get(view, &endpoint) == 0) {
-            lease_note_record(c, endpoint);
-        }
-        meta_view_close(view);
-    }
-    lease_publish(c);
+    lease_refresh(c);
 }
 
 void cluster_health(struct cluster *c, struct cluster_health *out)

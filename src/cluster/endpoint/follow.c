@@ -64,20 +64,6 @@ static void tell_facts(struct cluster *c)
     endpoint_consider(e, &facts);
 }
 
-static void read_record(struct cluster *c)
-{
-    struct meta_view *view = NULL;
-    json_t *record = NULL;
-    if (meta_view_open(c->o.meta, &view) != 0) {
-        return;
-    }
-    if (meta_endpoint_get(view, &record) == 0) {
-        lease_note_record(c, record);
-        json_decref(record);
-    }
-    meta_view_close(view);
-}
-
 static void on_again(struct timer *timer)
 {
     struct endpoint_record *r = container_of(timer, struct endpoint_record, again);
@@ -100,7 +86,7 @@ static void on_record(struct meta_watch *watch, unsigned kinds)
     if ((kinds & META_ENDPOINT) == 0 || c->closing) {
         return;
     }
-    read_record(c);
+    lease_refresh(c);
     struct endpoint_record *r = endpoint_record(c->o.endpoint);
     r->changed_ms = cluster_now(c);
     tell_facts(c);

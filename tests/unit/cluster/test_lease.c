@@ -221,12 +221,6 @@ void endpoint_put_address(struct cluster *cluster, json_t *record, const struct 
     (void)cluster, (void)record, (void)holder;
 }
 
-bool endpoint_borrowed_by(struct cluster *cluster, uint64_t host)
-{
-    (void)cluster, (void)host;
-    return false;
-}
-
 void consensus_status(struct consensus *consensus, struct consensus_status *out)
 {
     (void)consensus, (void)out;

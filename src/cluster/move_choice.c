@@ -61,6 +61,8 @@ static const struct rule {
      .cause = MOVE_HUNG_DISK},
     {DUTY_HOLD_ADDRESS, FLAW_ISOLATED, 0, LONG_WAIT_MS, BY_TRIAL, .cause = MOVE_ISOLATED},
     {DUTY_HOLD_ADDRESS, FLAWS_GOING_AWAY, 0, 0, BY_NOTHING, .cause = MOVE_MAINTENANCE},
+    {DUTY_LEAD, MOVE_GIVES_VOTE, 0, 0, BY_NOTHING,
+     .why = "this host is about to give its vote away"},
     {DUTY_LEAD, FLAW_WITNESS, 0, 0, BY_TRIAL, .why = "this host is a witness"},
 };
 _Static_assert(array_len(rules) == MOVE_RULES, "each rule has its case in the memory");
@@ -92,6 +94,10 @@ static bool would_help(const struct move_view *v, const struct rule *r,
 {
     if (r->flaw == 0) {
         return to->borrows && rank_of(r, to) == 0;
+    }
+    if (r->flaw == MOVE_GIVES_VOTE) { /* a leader that cannot commit may never have got a report */
+        return to->succeeds &&
+               ((to->flaws & FLAW_UNHEARD) == 0 || (from->flaws & FLAW_NO_COMMIT) != 0);
     }
     bool about_disks = (r->flaw & (FLAWS_DISK_HANGS | FLAW_SLOW_LOG)) != 0;
     if (rank_of(r, to) >= fitness_rank(r->duty, r->flaw) ||
@@ -183,7 +189,7 @@ static bool is_due(const struct move_view *v, const struct rule *r, const struct
     if (r->duty == DUTY_HOLD_ADDRESS) {
         return !v->address_moves;
     }
-    return !v->keeps_lead && (!v->address_moves || (r->flaw & STALLS_CHANGES) != 0);
+    return !v->keeps_lead && (!v->address_moves || (r->flaw & from->flaws & STALLS_CHANGES) != 0);
 }
 
 /* A trial may have been committed just because the disk is back. So its host must say once more

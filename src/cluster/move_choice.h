@@ -6,6 +6,9 @@
 #include "cluster/endpoint/move_cause.h"
 #include "tessera/cluster.h"
 
+/* The flaws for which one of two hosts gives its vote to the other one. */
+enum { MOVE_GIVES_VOTE = FLAW_STOPPING | FLAW_NO_COMMIT | FLAW_MAINTENANCE };
+
 struct move_host {
     uint64_t id;
     unsigned flaws;
@@ -13,6 +16,7 @@ struct move_host {
     bool serving;       /* its transfers at the virtual IP make progress */
     bool borrows;       /* it has the virtual IP without the role */
     bool voter;
+    bool succeeds;   /* of two hosts, it is to become the only voter (members/pair.c) */
     bool only_votes; /* it answers heartbeats, but nothing larger gets through */
     uint64_t log_index, sync_ms;
 };
@@ -29,7 +33,7 @@ struct move_view {
 };
 
 /* What one round passes on to the next. It begins as zeros. */
-enum { MOVE_RULES = 15 };
+enum { MOVE_RULES = 16 };
 struct move_memory {
     struct move_case {
         uint64_t from, since_ms; /* since then, leaving that host would have helped */

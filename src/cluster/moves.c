@@ -18,6 +18,7 @@
 #include "cluster/lease.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/membership.h"
+#include "cluster/members/pair.h"
 #include "cluster/members/rejoin.h"
 #include "cluster/move_choice.h"
 #include "cluster/probes/data_path.h"
@@ -112,6 +113,7 @@ static size_t describe(struct cluster *c, const struct consensus_status *st,
 {
     struct placement_host places[CLUSTER_HOSTS_MAX];
     size_t count = health_places(c, records, places);
+    uint64_t successor = pair_successor(c, records);
     for (size_t i = 0; i < count; i++) {
         uint64_t id = places[i].id;
         const struct host_seen *seen = health_seen(c, id);
@@ -120,6 +122,7 @@ static size_t describe(struct cluster *c, const struct consensus_status *st,
                                     .report_ms = seen != NULL ? seen->report_ms : 0,
                                     .serving = is_serving(health_report(c, id)),
                                     .borrows = endpoint_borrowed_by(c, id),
+                                    .succeeds = id == successor,
                                     .sync_ms = (uint64_t)health_report(c, id)->sync_ms};
     }
     for (unsigned m = 0; m < st->member_count; m++) {
@@ -183,7 +186,10 @@ static void hand_over(struct cluster *c, const struct host *to, const struct mov
     struct moves *moves = c->moves;
     tsr_assert(moves->hands_over_for == 0 && !membership_is_changing(c));
     bool slow = choice->flaw == FLAW_SLOW_LOG;
-    moves->handover_next_ms = cluster_now(c) + (slow ? HANDOVER_SLOW_PAUSE_MS : HANDOVER_PAUSE_MS);
+    if (choice->flaw != MOVE_GIVES_VOTE) { /* the handover of a vote cannot wait so long */
+        moves->handover_next_ms =
+            cluster_now(c) + (slow ? HANDOVER_SLOW_PAUSE_MS : HANDOVER_PAUSE_MS);
+    }
     if (consensus_transfer(c->o.consensus, to != NULL ? to->raft_id : 0, handed_over, c) == 0) {
         moves->hands_over_for = choice->flaw;
         cluster_pend(c);

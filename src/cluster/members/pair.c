@@ -1,7 +1,7 @@
 /* Two hosts without a witness. Both must agree to every change, so the cluster would stop whenever
  * one of them is away. Therefore a host that stops, is in maintenance or has a full disk first
- * gives the leadership and then its vote to the other one. It gets the vote back like any standby
- * that has caught up.
+ * gives the leadership (move_choice.c) and then its vote to the other one. It gets the vote back
+ * like any standby that has caught up.
  *
  * A host that crashes cannot do that. Whether the other one may then go on serving, keep the
  * address or take over depends on whether it is "in step": whether its log certainly has every
@@ -43,7 +43,6 @@ enum {
     IDLE_TICK_MS = 500, /* in a cluster of another size */
     BREAK_MS = 2000,    /* a process that did not run for so long may have been given up */
     LEADERLESS_MS = 1500,
-    TRANSFER_PAUSE_MS = 1000,
 };
 
 /* The host that is further away gives its vote to the other one. */
@@ -73,7 +72,7 @@ static void note_other(struct pair *p)
         p->other.survives = report->able[ABILITY_SURVIVES];
         p->other.knows_records = report->able[ABILITY_SURVIVOR_RECORD];
         p->other.fences = report->fences;
-        p->other.fences_late = json_bool(report->json, "fences_late", false);
+        p->other.fences_late = report->able[ABILITY_FENCES_LATE];
         p->other.may_kill = report->fences && !json_bool(report->json, "fence_cuts_power", false);
         p->other.fence_timeout_ms = timeout_ms > 0 ? (uint64_t)timeout_ms : 0;
     }
@@ -238,36 +237,15 @@ static bool has_offered(struct pair *p)
            (uint64_t)json_int(offer, "membership", 0) == p->now.membership;
 }
 
-static void transferred(void *arg, int status)
+static bool takes_vote(struct pair *p)
 {
-    (void)status; /* the next round tries again */
-    cluster_unpend(arg);
+    return has_offered(p) && !p->c->stopping;
 }
 
-/* Hands the leadership over, but not in the middle of a move of the admin endpoint, and not to a
- * silent host. A leader that cannot commit waits for neither, because it would never finish the
- * move, and may never have got a report. */
-static void give_leadership(struct pair *p)
+uint64_t pair_successor(struct cluster *c, const struct hosts *hosts)
 {
-    struct cluster *c = p->c;
-    bool good_moment = !lease_is_moving(c) && health_fresh(c, raft_id_host(p->now.other));
-    if (cluster_now(c) < p->transfer_next_ms ||
-        !(good_moment || health_cannot(c, c->o.self).commit)) {
-        return;
-    }
-    if (consensus_transfer(c->o.consensus, p->now.other, transferred, c) == 0) {
-        p->transfer_next_ms = cluster_now(c) + TRANSFER_PAUSE_MS;
-        cluster_pend(c);
-    }
-}
-
-/* This host is elected, but cannot apply the first entry of its term, so its duties do not run. */
-static void decline_leadership(struct pair *p)
-{
-    hosts_auto_t *hosts = NULL;
-    if (hosts_read(p->c, &hosts) == 0 && gives_way(p, hosts)) {
-        give_leadership(p);
-    }
+    struct pair *p = pair_refresh(c);
+    return gives_way(p, hosts) && !takes_vote(p) ? raft_id_host(p->now.other) : 0;
 }
 
 static void removal_sent(struct cluster *c, void *arg, int status, json_t *result,
@@ -307,11 +285,8 @@ struct voters_change pair_duty(struct cluster *c, const struct hosts *hosts,
     if (change.step == VOTERS_REMOVE) {
         return !both_vote(p) || knows_removal(p) ? change : nothing;
     }
-    if (has_offered(p) && !c->stopping) {
+    if (takes_vote(p)) {
         return (struct voters_change){VOTERS_DEMOTE, other};
-    }
-    if (gives_way(p, hosts)) {
-        give_leadership(p);
     }
     enum absence absence = absence_of(c, hosts, raft_id_host(other));
     bool away =
@@ -445,8 +420,8 @@ void pair_report(struct cluster *c, json_t *report)
 {
     struct pair *p = pair_refresh(c);
     json_set_bool(report, "in_step", p->in_step_ms != 0);
-    if (p->now.other != 0) {
-        json_set_bool(report, "fences_late", !p->o.fences_early);
+    if (p->o.fences_early) {
+        json_object_del(report, "fences_late");
     }
     if (p->o.fence != NULL) {
         json_set_bool(report, "fences", true);
@@ -504,9 +479,6 @@ static void on_tick(struct timer *timer)
         cluster_kick(c);
     } else if (p->now.other != 0 && p->now.leader == p->now.other) {
         offer_vote(p);
-    } else if (both_vote(p) && p->now.leader != 0 && !c->leader &&
-               health_cannot(c, c->o.self).commit) {
-        decline_leadership(p);
     }
     survivor_record_tick(c);
     fence_tick(c);

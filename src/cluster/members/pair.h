@@ -36,6 +36,8 @@ void pair_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
 /* Leader: the change of the voters to make now, instead of @change. */
 struct voters_change pair_duty(struct cluster *c, const struct hosts *hosts,
                                struct voters_change change);
+/* Leader: the other host, if it should lead now and then be the only voter. Otherwise 0. */
+uint64_t pair_successor(struct cluster *c, const struct hosts *hosts);
 /* Leader: that host is stopping, and new data shall not wait for it. */
 bool pair_host_leaves(struct cluster *c, uint64_t host);
 /* The process stops. Whether it should wait until the other host has its vote back; and whether it

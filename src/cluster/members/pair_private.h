@@ -60,7 +60,6 @@ struct pair {
     bool pending_unknown;          /* this release cannot tell what they revoke */
     bool leaving;                  /* the process stops, and has given the admin endpoint away */
     /* leader */
-    uint64_t transfer_next_ms;
     bool paired;          /* the other host may still believe that there are two voters */
     uint64_t unpaired_ms; /* when that ended */
     uint64_t removal_sent;

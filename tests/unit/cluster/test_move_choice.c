@@ -298,6 +298,35 @@ static void a_flawless_borrower_gets_the_role(void **state)
     check_int(moves_after(), -1);
 }
 
+static void one_of_two_hosts_gives_the_address_away_before_the_leadership(void **state)
+{
+    (void)state;
+    begin(2, 1);
+    hosts[0].flaws = FLAW_MAINTENANCE;
+    hosts[1].succeeds = true;
+    check_int(round_after(0).step, CHOICE_ADDRESS);
+    view.holder = 2;
+    check_int(round_after(0).step, CHOICE_LEADERSHIP);
+    hosts[1].succeeds = false;
+    check_int(moves_after(), -1);
+}
+
+static void only_a_full_one_of_two_hosts_waits_for_no_move_and_no_report(void **state)
+{
+    (void)state;
+    static const unsigned flaws[] = {FLAW_STOPPING, FLAW_MAINTENANCE, FLAW_NO_COMMIT};
+    for (size_t i = 0; i < array_len(flaws); i++) {
+        for (unsigned obstacles = 0; obstacles < 4; obstacles++) {
+            begin(2, 2);
+            hosts[0].flaws = flaws[i];
+            hosts[1].succeeds = true;
+            hosts[1].flaws = (obstacles & 1) != 0 ? FLAW_UNHEARD : 0;
+            view.address_moves = (obstacles & 2) != 0;
+            check_int(moves_after(), obstacles == 0 || flaws[i] == FLAW_NO_COMMIT ? 0 : -1);
+        }
+    }
+}
+
 static void the_next_leader_has_the_longest_log_and_all_that_is_committed(void **state)
 {
     (void)state;
@@ -326,4 +355,6 @@ TEST_MAIN(cmocka_unit_test(each_move_helps_and_none_is_undone),
           cmocka_unit_test(a_frozen_leader_is_in_no_hurry_if_it_has_the_virtual_ip),
           cmocka_unit_test(a_slow_log_is_measured_again_before_it_costs_the_leadership),
           cmocka_unit_test(a_flawless_borrower_gets_the_role),
+          cmocka_unit_test(one_of_two_hosts_gives_the_address_away_before_the_leadership),
+          cmocka_unit_test(only_a_full_one_of_two_hosts_waits_for_no_move_and_no_report),
           cmocka_unit_test(the_next_leader_has_the_longest_log_and_all_that_is_committed))

@@ -21,129 +21,18 @@ import time
 import urllib.parse
 
 import lib
-from lib import blame, caches, debian, loop_disk, netlab, pair_lab, remedy, small_disks, vip_transfers
-from lib.fake_keystone import FakeKeystone, token_body
-from lib.vip_watch import IP4, Watch
+from lib import blame, debian, loop_disk, netlab, remedy, small_disks, vip_transfers
+from lib.outage_events import EVENTS, event_row, haproxy_before_survivor
+from lib.outage_lab import (COLUMNS, Lab, check_promised, check_status, check_transfers, crash, download, hang, login, longest_waits, put, reads, snapshot,
+                            start_transfers, table_of, works)
+from lib.vip_watch import Watch
 
 SLOW = True
 ROWS_AT_ONCE = int(os.environ.get("TESSERA_JOBS", "4"))
-WATCH_SECONDS = 15  # by then the cluster has reacted to a fault, unless it waits for a turn to fence
-CONNECT_SECONDS, TRY_SECONDS = 2, 20
-TRIES_AT_ONCE = 3  # of each column
-DISK_MIB = 400
 LAYOUTS = {"two": "two hosts", "hook": "two with a `fence_hook`", "witness": "two with a witness", "three": "three hosts"}
 
 
-class Lab(vip_transfers.LargeImage, pair_lab.Lab):
-    def __init__(self, layout, fault, victim):
-        super().__init__(2 if layout in ("two", "hook") else 3)
-        self.layout, self.fault, self.victim = layout, fault, "host1" if victim == "holder" else "host2"
-        self.witnesses = ["host3"] if layout == "witness" else []
-        self.started, self.images = contextlib.ExitStack(), []
-        self.system_disk = self.image_disk = self.cache = self.keystone = None
-        self.shared_disks, self.transfers, self.must_survive = {}, {}, ()
-
-    def form(self):
-        self.agent, self.settings = os.path.join(self.dir, "agent"), {"virtual_ip": f"{IP4}/24"}
-        if self.layout == "hook":
-            self.write("", pair_lab.AGENT)
-            os.chmod(self.agent, 0o755)
-            self.settings["fence_hook"] = self.agent
-        if self.fault.endswith("_disk"):
-            self.mount_disks(self.host(self.victim)["data_dir"])
-        if self.fault.endswith("_san"):
-            self.mount_san()
-        if self.fault == "large_packets_lost":
-            self.use_jumbo_frames()
-        if self.fault in ("outdated_password", "disabled_trustor", "keystone_route_lost"):
-            self.use_keystone()
-        netlab.NetCluster.form(self)
-        for member in self.members:
-            self.write(f".{member.name}", str(member.process.pid))
-        self.cache = self.started.enter_context(caches.Cache(self, "hv1", address="10.77.1.254"))
-
-    def mount_disks(self, data_dir):
-        faulty = self.fault.endswith(("failed_image_disk", "hung_image_disk", "hung_only_disk"))
-        kind, only = loop_disk.FaultyDisk if faulty else loop_disk.LoopDisk, self.fault.endswith("only_disk")
-        os.rmdir(data_dir)
-        self.system_disk = self.started.enter_context((kind if only else loop_disk.LoopDisk)(data_dir, DISK_MIB))
-        os.chmod(data_dir, 0o700)
-        if only:
-            return
-        self.image_disk = kind(data_dir + "-images", DISK_MIB)
-        self.image_disk.path = os.path.join(data_dir, "blobs")
-        os.mkdir(self.image_disk.path)
-        self.started.enter_context(self.image_disk)
-
-    def mount_san(self):
-        for name in set(self.names()) - set(self.witnesses):
-            data_dir = self.host(name)["data_dir"]
-            os.rmdir(data_dir)
-            self.shared_disks[name] = self.started.enter_context(loop_disk.FaultyDisk(data_dir, DISK_MIB))
-            os.chmod(data_dir, 0o700)
-
-    def use_jumbo_frames(self):
-        for member in self.members:
-            netlab.run("ip", "link", "set", f"p{member.number}", "mtu", "9000")
-            member.inside("ip", "link", "set", "peers", "mtu", "9000")
-
-    def use_keystone(self):
-        """Each host has a password file of its own."""
-        self.keystone = self.started.enter_context(FakeKeystone("10.77.2.254"))
-        self.keystone.password = "right"
-        self.settings.update(identity="keystone", keystone_url=self.keystone.url, keystone_username="tessera")
-        for member in self.members:
-            member.settings["keystone_password_file"] = os.path.join(member.folder, "password")
-            self.set_password(member.name, "right")
-
-    def set_password(self, name, password):
-        path = pathlib.Path(self.member(name).settings["keystone_password_file"])
-        path.touch(0o600)
-        path.write_text(password + "\n", encoding="ascii")
-
-    def authenticate(self, name, account="admin", timeout=30):
-        if not self.keystone:
-            return super().authenticate(name, account, timeout)
-        token = lib.new_id()
-        self.keystone.tokens[token] = token_body(roles=("admin", "member", "reader"))
-        return token, self.keystone.tokens[token]
-
-    def close(self):
-        for disk in (self.system_disk, self.image_disk, *self.shared_disks.values()):
-            if isinstance(disk, loop_disk.FaultyDisk):
-                disk.heal()  # a process that waits for a disk cannot be killed
-        for member in self.members:
-            member.close()
-        self.started.close()
-        super().close()
-
-    def client(self):
-        """It gives up early on a host that is silent, because TCP would wait longer and longer."""
-        client = lib.Client(self, "virtual")
-        client.connect(CONNECT_SECONDS).connect()
-        return client
-
-    def is_settled(self):
-        status = self.status("host1")
-        return all(host["raft_role"] == "voter" and (self.count > 2 or host["report"].get("in_step")) for host in status["hosts"])
-
-    def answers(self):
-        """What the host says that clients reach, or else one that runs."""
-        running = [member for member in self.members if member.process.poll() is None]
-        return (self.status(max(running, key=Watch.has).name) or {})["service"]
-
-
 # ---- faults ------------------------------------------------------------------------------------------
-
-def crash(lab):
-    lab.links(lab.victim, "down")
-    lab.kill(lab.victim)
-    lab.write(f".{lab.victim}", "")
-
-
-def hang(lab):
-    lib.pause(lab.member(lab.victim).process.pid)
-
 
 def cut_from_hosts(lab):
     lab.isolate(lab.victim)
@@ -239,93 +128,13 @@ HIDDEN_FAULTS = {data_port_dropped: "has its data port dropped by a firewall", l
                  hung_only_disk: "has only one disk, which hangs"}
 
 
-# ---- columns -----------------------------------------------------------------------------------------
-
-def login(lab):
-    with lab.client() as client:
-        token = lab.authenticate("virtual", timeout=TRY_SECONDS)[0]
-        return client.call("GET", "/v2/images?name=none", token=token, timeout=TRY_SECONDS).status == 200
-
-
-def reads(lab, image, digest):
-    with lab.client() as client:
-        return client.download(image, timeout=TRY_SECONDS)[:2] == (200, digest)
-
-
-def download(lab):
-    return reads(lab, *lab.images[0])
-
-
-def store(lab, client, chunked):
-    body = lib.Body(lib.new_id(), 20_000)
-    with client:
-        image = client.create("image", timeout=TRY_SECONDS, visibility="private").json()["id"]
-        if client.upload(image, body, chunked, TRY_SECONDS).status != 204:
-            return False
-    lab.images.append((image, body.sha256))
-    return True
-
-
-def put(lab):
-    return store(lab, lab.client(), chunked=False)
-
-
-def snapshot(lab):
-    return store(lab, lab.cache.client(), chunked=True)
-
-
-COLUMNS = {login: "login", download: "download", put: "upload", snapshot: "upload"}  # with the status's answer for each
-
-
-def works(column, lab):
-    with contextlib.suppress(lib.ClusterFailure, KeyError, ValueError, *lib.NETWORK_ERRORS):
-        return column(lab)
-    return False
-
-
-def table_of(corner):
-    """{row: {column: cell}} of the table in the manual whose first cell is that."""
-    text = pathlib.Path(lib.ROOT, "docs", "guarantees.md").read_text(encoding="utf-8")
-    head, _, *rows = (line.strip("| ").split(" | ") for line in text[text.index(f"\n| {corner} |") + 1:].split("\n\n")[0].splitlines())
-    return {cells[0]: dict(zip(head, cells)) for cells in rows}
-
+# ---- what the manual promises -------------------------------------------------------------------------
 
 def promised(layout, fault):
     """{column: the longest wait in seconds, or None if it does not work}, as the manual says."""
     cell = table_of("one host")[{**FAULTS, **HIDDEN_FAULTS, **SECOND_FAULTS}[fault]][LAYOUTS[layout]]
     reading, changing = (None if word in ("takeover", "repair") else int(word) for word in cell.split(" / "))
     return {login: reading, download: reading, put: changing, snapshot: changing}
-
-
-def longest_waits(lab, limits, seconds=WATCH_SECONDS):
-    """{column: seconds, or None if it has never worked}"""
-    began, successes = time.monotonic(), {column: [] for column in COLUMNS}
-    free = {column: threading.Semaphore(TRIES_AT_ONCE) for column in COLUMNS}
-
-    def attempt(column):
-        if works(column, lab):
-            successes[column].append(time.monotonic() - began)
-        free[column].release()
-
-    def is_steady(now):
-        return all(sum(when > now - 5 for when in successes[column]) >= 3 for column in COLUMNS if limits[column])
-
-    now, end = 0, seconds + 2 * max(limit or 0 for limit in limits.values())
-    while now < seconds or (now < end and not is_steady(now)):
-        for column in COLUMNS:
-            if free[column].acquire(blocking=False):
-                threading.Thread(target=attempt, args=(column,), daemon=True).start()
-        time.sleep(1)
-        now = time.monotonic() - began
-    return {column: max(b - a for a, b in zip([0, *times], [*times, now])) if times else None for column, times in successes.items()}
-
-
-# ---- running transfers -------------------------------------------------------------------------------
-
-def start_transfers(lab, promise):
-    lab.transfers = {"download": vip_transfers.Download(lab, step=16 << 10), "upload": vip_transfers.Upload(lab)}
-    lab.must_survive = {"both": ("download", "upload"), "download": ("download",), "none": ()}[promise]
-    time.sleep(2)  # they are old enough to be reported to the other hosts
 
 
 def strike(lab, fault):
@@ -338,29 +147,7 @@ def strike(lab, fault):
         ending.start()
 
 
-def check_transfers(lab, results):
-    transfers, lab.transfers = lab.transfers, {}
-    for transfer in transfers.values():
-        transfer.hurry.set()
-    for kind, transfer in transfers.items():
-        if kind in lab.must_survive:
-            results.check(f"the running {kind} survives", transfer.finish())
-        else:
-            transfer.thread.join(2)
-    if transfers:
-        print("survived:", ", ".join(kind for kind, transfer in transfers.items() if transfer.good) or "none")
-
-
 # ---- rows --------------------------------------------------------------------------------------------
-
-def check_status(lab, results, expected):
-    def said():
-        return {action: lab.answers()[action] for action in expected}
-
-    lib.wait_at_most(lambda: all(one["answer"] in expected[action] for action, one in said().items()), 30, 0.5)
-    for action, one in said().items():
-        results.check(f"the status says {' or '.join(expected[action])} for {action}", one["answer"] in expected[action], str(one))
-
 
 def check_cells(lab, results, limits, waits):
     print("cells:", *(f"{'no' if wait is None else f'{wait:.0f} s':>9}" for wait in waits.values()))
@@ -372,6 +159,18 @@ def check_cells(lab, results, limits, waits):
             results.equal(f"no {column.__name__} is accepted", wait, None)
 
 
+def check_cache_keeps_away(lab, results):
+    """The victim still answers the cache's reports, and says there that it is up."""
+    def requests():
+        return vip_transfers.log_of(lab.member(lab.victim)).count('/stream"')
+
+    before = requests()
+    for _ in range(4):
+        works(snapshot, lab)
+        time.sleep(0.7)
+    results.equal("the cache offers that host no more snapshots", requests(), before)
+
+
 def fault_row(lab, results, fault):
     limits = promised(lab.layout, fault)
     if lab.layout == "hook" and fault in (hang, cut_from_hosts):
@@ -381,6 +180,8 @@ def fault_row(lab, results, fault):
     check_cells(lab, results, limits, waits)
     check_transfers(lab, results)
     check_status(lab, results, {"address": ["yes"], **{COLUMNS[column]: ["yes" if wait else "no"] for column, wait in waits.items()}})
+    if fault is cut_from_hosts and lab.count > 2:
+        check_cache_keeps_away(lab, results)
     results.equal("each acknowledged upload can be read", [image for image, digest in list(lab.images) if not reads(lab, image, digest)], [])
 
 
@@ -537,14 +338,6 @@ def check_cause_is_named(lab, results, fault):
             results.check("the takeover brings uploads back", lib.wait_until(lambda: works(put, lab), 60, 0.5))
 
 
-def check_promised(results, limits, waits):
-    """Where the manual gives no time, the service may work or not, depending on which host has the fault."""
-    print("cells:", *(f"{'no' if wait is None else f'{wait:.0f} s':>9}" for wait in waits.values()))
-    for column, wait in waits.items():
-        if limits[column]:
-            results.timely(f"a {column.__name__} works within {limits[column]} s", wait and wait <= limits[column], str(wait), right=wait)
-
-
 def check_fencing(lab, results):
     """The hosts lose their quorum with a failed disk, with a leader whose disk has hung for a minute, or at the first large change. So one of
     them is switched off."""
@@ -688,101 +481,15 @@ def disabled_trustor(lab, results):
     check_status_agrees(lab, results)
 
 
-# ---- events that cut no transfer ---------------------------------------------------------------------
-
-def forward(members, nets, on):
-    """The switches pass these hosts' frames on, or drop them while the links stay up."""
-    for member, net in itertools.product(members, nets):
-        netlab.run("ip", "link", "set", f"{net[0]}{member.number}", *([netlab.BRIDGE, net] if on else ["no" + netlab.BRIDGE]))
-
-
-def leader_crashes(lab):
-    crash(lab)
-
-
-def links_blink(lab):
-    lab.links(lab.victim, "down")
-    time.sleep(3)
-    lab.links(lab.victim, "up")
-
-
-def live_migration(lab):
-    member = lab.member(lab.victim)
-    hang(lab)
-    forward([member], ("peers", "clients"), False)
-    time.sleep(3)
-    forward([member], ("peers", "clients"), True)
-    member.process.send_signal(signal.SIGCONT)
-
-
-def stand_still(disks, seconds):
-    for disk in disks:
-        disk.hang()
-    time.sleep(seconds)
-    for disk in disks:
-        disk.heal()
-
-
-def backup_on_san(lab):
-    stand_still([lab.shared_disks[lab.victim]], 6)
-
-
-def paused_san(lab):
-    stand_still(lab.shared_disks.values(), 30)
-
-
-def slow_san(lab):
-    for _ in range(30):
-        stand_still(lab.shared_disks.values(), 0.8)
-        time.sleep(0.15)
-
-
-def hosts_switch_reboots(lab):
-    forward(lab.members, ["peers"], False)
-    time.sleep(40)
-    forward(lab.members, ["peers"], True)
-
-
-def clients_switch_reboots(lab):
-    """The ports get their links back before they forward, so the first announcements are lost."""
-    forward(lab.members, ["clients"], False)
-    for up, seconds in ((False, 7), (True, 8)):
-        for name in lab.names():
-            lab.client_port(name, up)
-        time.sleep(seconds)
-    forward(lab.members, ["clients"], True)
-
-
-EVENTS = {  # the row in the manual, and for how many seconds it lasts
-    leader_crashes: ("The leader, which is not the holder, crashes.", 0), links_blink: ("A host's links blink for three seconds.", 3),
-    live_migration: ("A host stands still for three seconds, as in a live migration.", 3),
-    backup_on_san: ("A backup freezes a host's disk for six seconds.", 6), paused_san: ("The disks of all hosts stand still for 30 seconds.", 30),
-    slow_san: ("The disks of all hosts are slow.", 30), hosts_switch_reboots: ("The switch between the hosts reboots for 40 seconds.", 40),
-    clients_switch_reboots: ("The clients' switch reboots for 15 seconds.", 15)}
-
-
-def event_row(lab, results, event):
-    row, seconds = EVENTS[event]
-    limits = {**dict.fromkeys(COLUMNS), download: int(table_of("event")[row]["wait"])}
-    if lab.status("host1")["leader"] != lab.victim:
-        lab.must("host1", "leader", "transfer", lab.victim)
-    start_transfers(lab, "both")
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        happening = pool.submit(event, lab)
-        check_promised(results, limits, longest_waits(lab, limits, seconds + WATCH_SECONDS))
-        happening.result()
-    results.check("everything works afterwards", lib.wait_until(lambda: all(works(column, lab) for column in COLUMNS), 30, 0.5))
-    results.check("the address has stayed", lab.holder() is lab.members[0])
-    results.check("nobody was fenced", not os.path.exists(lab.agent + ".log"))
-
-
 # ---- the table ---------------------------------------------------------------------------------------
 
 ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("holder", "other")),
         *itertools.product(LAYOUTS, (fault.__name__ for fault in HIDDEN_FAULTS), ("holder", "other")),
         *itertools.product(["two"], (fault.__name__ for fault in SECOND_FAULTS), ("holder", "other")),
         *itertools.product(LAYOUTS, ("links_blink", "live_migration", "backup_on_san"), ("holder", "other")),
-        *itertools.product(LAYOUTS, ("paused_san", "slow_san", "clients_switch_reboots"), ["holder"]),
+        *itertools.product(LAYOUTS, ("paused_san", "slow_san", "clients_switch_reboots", "busy_image_disk", "first_name_server_down"), ["holder"]),
+        *itertools.product(("two", "hook"), ("one_corrected_clock", "suspended_clock"), ["holder"]),
+        *itertools.product(["two"], ["haproxy_before_survivor"], ("holder", "other")),
         *itertools.product(("two", "witness", "three"), ["hosts_switch_reboots"], ["holder"]),
         *itertools.product(("witness", "three"), ["leader_crashes"], ["other"]),
         ("two", "crash_in_maintenance", "holder"), ("witness", "witness_dies_too", "holder"), ("witness", "only_replica", "other"),
@@ -800,7 +507,7 @@ def run_row(lab, results):
     lab.store_large()
     results.check("host1 is the holder", Watch.has(lab.members[0])[0])
     stories = (crash_in_maintenance, witness_dies_too, only_replica, crash_after_config_set, data_port_both_ways, outdated_password, disabled_trustor,
-               api_ports_both_ways, keystone_route_lost, idle_failed_only_disk, idle_failed_image_disk, idle_hung_only_disk)
+               api_ports_both_ways, keystone_route_lost, idle_failed_only_disk, idle_failed_image_disk, idle_hung_only_disk, haproxy_before_survivor)
     case = next(case for case in (*FAULTS, *HIDDEN_FAULTS, *SECOND_FAULTS, *EVENTS, *stories) if case.__name__ == lab.fault)
     if case in FAULTS:
         fault_row(lab, results, case)
@@ -817,9 +524,10 @@ def run_row(lab, results):
 
 def run_table(rows):
     def in_process(row):
-        """The row keeps the limits of a test that runs alone, and marks each cell that was only late."""
-        return subprocess.run([sys.executable, __file__, *row], env={**os.environ, "TESSERA_BESIDE": ""}, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, check=False)
+        """The row keeps the limits of a test that runs alone, and marks each cell that was only late. Linux shares the processors
+        between sessions first, so rows in one session would starve together beside other work."""
+        return subprocess.run(["setpriv", "--pdeathsig", "INT", sys.executable, __file__, *row], env={**os.environ, "TESSERA_BESIDE": ""}, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, check=False, start_new_session=True)
 
     results = lib.Results("outages")
     print(" " * 44, *(f"{column.__name__:>9}" for column in COLUMNS), "survived")

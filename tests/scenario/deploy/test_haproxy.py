@@ -1,64 +1,14 @@
 """deploy/haproxy/haproxy.cfg, with a real HAProxy in front of three hosts: slow uploads, lost hosts, a lost majority, links."""
-import os
 import re
 import subprocess
 import sys
 import tempfile
 import time
-import urllib.parse
 
 import lib
-from lib import pki
+from lib.haproxy import Proxy
 
-EXAMPLE = os.path.join(lib.ROOT, "deploy", "haproxy", "haproxy.cfg")
 SILENCE_SECONDS = 3  # in place of the example's 6 minutes
-
-
-class Proxy:
-    """HAProxy with the example's settings, at a port of its own and with certificates of its own."""
-
-    def __init__(self, cluster, folder):
-        self.port, self.folder = lib.free_port_base(1), folder
-        authority = pki.Certificate(folder, "authority")
-        host = pki.Certificate(folder, "proxy", authority, names=["IP:127.0.0.1"])
-        with open(host.file, "a", encoding="utf-8") as f, open(host.key, encoding="utf-8") as key:
-            f.write(key.read())
-        self.context = lib.trusting(authority.file)
-        with open(EXAMPLE, encoding="utf-8") as f:
-            text = f.read()
-        for number, at in enumerate(cluster.hosts(), 1):
-            text = text.replace(f"192.0.2.{10 + number}:9292", urllib.parse.urlparse(at["api_url"]).netloc)
-        for old, new in ((":9292 ssl", f"127.0.0.1:{self.port} ssl"), ("/etc/haproxy/api.pem", host.file), (" 6m", f" {SILENCE_SECONDS}s"),
-                         ("    log /dev/log local0\n", "    log stdout format raw local0\n"),
-                         ("/etc/haproxy/tessera-ca.pem", os.path.join(cluster.dir, "ca.pem"))):
-            assert old in text, f"{EXAMPLE} has no {old}"
-            text = text.replace(old, new)
-        self.config = os.path.join(folder, "haproxy.cfg")
-        with open(self.config, "w", encoding="utf-8") as f:
-            f.write(text)
-        self.process = None
-
-    def __enter__(self):
-        with open(os.path.join(self.folder, "log"), "wb") as log:
-            self.process = subprocess.Popen(["haproxy", "-db", "-f", self.config], stdin=subprocess.DEVNULL,  # pylint: disable=consider-using-with
-                                            stdout=log, stderr=log)
-        return self
-
-    def __exit__(self, *_):
-        self.process.kill()
-        self.process.wait()
-
-    def client(self, cluster, name):
-        """A client that speaks to the proxy, with tokens from the host @name."""
-        client = lib.Client(cluster, name)
-        client.address, client.context = urllib.parse.urlparse(f"https://127.0.0.1:{self.port}"), self.context
-        return client
-
-    def answers(self, cluster, name, path, status):
-        def check():
-            with self.client(cluster, name) as client:
-                return client.call("GET", path, token=False, timeout=5).status == status
-        return lib.wait_until(check, 20, 0.2)
 
 
 def slowly(body, seconds):
@@ -72,7 +22,7 @@ def test(cluster, results):
     names = cluster.names()
     for name in names:
         cluster.configure(name, trusted_proxies="127.0.0.1")
-    with tempfile.TemporaryDirectory() as folder, Proxy(cluster, folder) as proxy:
+    with tempfile.TemporaryDirectory() as folder, Proxy(cluster, folder, f"{SILENCE_SECONDS}s") as proxy:
         checked = subprocess.run(["haproxy", "-c", "-f", proxy.config], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         results.check("HAProxy has nothing to say to the settings", checked.returncode == 0 and "[WARNING]" not in checked.stdout, checked.stdout.strip())
         results.check("requests pass", proxy.answers(cluster, names[0], "/health/live", 200))

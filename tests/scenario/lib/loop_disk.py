@@ -1,4 +1,4 @@
-"""Real disks for tests: ext4 on a loop device. Below a FaultyDisk lies a FUSE file that fails or hangs on request; this module is
+"""Real disks for tests: ext4 on a loop device. Below a FaultyDisk lies a FUSE file that fails, hangs or is slow on request; this module is
 also the program that serves that file. Call debian.own_mounts() first, so that no mount outlives the test."""
 import contextlib
 import errno
@@ -103,7 +103,11 @@ class FaultyDisk(LoopDisk):
     def hang(self):
         self.hangs.touch()
 
+    def limit_reads(self, bytes_a_second):
+        pathlib.Path(self.image + ".rate").symlink_to(str(bytes_a_second))  # a link appears together with its content
+
     def heal(self):
+        pathlib.Path(self.image + ".rate").unlink(missing_ok=True)
         self.fails.unlink(missing_ok=True)
         self.hangs.unlink(missing_ok=True)
         pathlib.Path(self.image + ".unreadable").unlink(missing_ok=True)
@@ -112,7 +116,7 @@ class FaultyDisk(LoopDisk):
 def serve(image, mount):
     """Shows @image at @mount until standard input closes, which it also does when the test is killed. All waiting calls then fail."""
     import fusepy  # pylint: disable=import-outside-toplevel
-    fd = os.open(image, os.O_RDWR)
+    fd, one_at_a_time = os.open(image, os.O_RDWR), threading.Lock()
 
     def obey():
         with contextlib.suppress(FileNotFoundError):
@@ -131,6 +135,8 @@ def serve(image, mount):
             obey()
             if os.path.exists(image + ".unreadable"):
                 raise fusepy.FuseOSError(errno.EIO)
+            with contextlib.suppress(FileNotFoundError), one_at_a_time:
+                time.sleep(size / int(os.readlink(image + ".rate")))
             return os.pread(fd, size, offset)
 
         def write(self, path, data, offset, fh):

@@ -129,6 +129,7 @@ class NetHost:
         self.process = None
         self.settings = {}  # those of this host alone
         self.programs = lib.BIN
+        self.through = ()  # as for start(), but at each start
         os.makedirs(os.path.join(self.folder, "data"), mode=0o700)
         self.holder = subprocess.Popen(  # pylint: disable=consider-using-with,subprocess-popen-preexec-fn
             ["sleep", "infinity"], preexec_fn=lambda: (end_with_parent(), unshare_network()))
@@ -156,7 +157,7 @@ class NetHost:
             os.unlink(self.socket)
         with open(os.path.join(self.folder, "stderr.log"), "ab") as err:
             self.process = subprocess.Popen(  # pylint: disable=consider-using-with,subprocess-popen-preexec-fn
-                ["nsenter", "-t", str(self.holder.pid), "-n", *through, os.path.join(self.programs, "tesserad"), "--config", config],
+                ["nsenter", "-t", str(self.holder.pid), "-n", *self.through, *through, os.path.join(self.programs, "tesserad"), "--config", config],
                 stdin=subprocess.DEVNULL, stdout=err, stderr=err, preexec_fn=end_with_parent)
         if not lib.wait_until(lambda: os.path.exists(self.socket), 20):
             raise lib.ClusterFailure(f"{self.name} did not start")

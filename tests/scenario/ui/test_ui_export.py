@@ -1,16 +1,15 @@
 """An OVA with four disks arrives through Chromium: undisturbed, and through a killed host and two restarts of the page.
 LONG=1: it has 4 GiB of data. Needs Chromium and qemu-img."""
-import hashlib
-import os
 import pathlib
+import shutil
 import subprocess
 import sys
-import tarfile
 
 import lib
-from lib import archives, browser
+from lib import browser
 from lib.ui_person import Person
 from lib.ui_uploads import COUNT, choose_files
+from lib.vsphere_export import Export
 
 LONG_ONLY = True
 SLOW = True
@@ -26,26 +25,6 @@ HOLD_THIRD_DISK = """(() => { const real = fetch;
   window.fetch = (url, init) => (init?.body?.includes('"disk":"3"') ? new Promise(() => (window.holding = true)) : real(url, init)); })()"""
 
 
-def write_export(folder):
-    """Leaves vm.ova, and the disks as their guest sees them in 1.raw to 4.raw."""
-    names = [f"vm-{n}.vmdk" for n in range(1, 5)]
-    for n, name in enumerate(names, 1):
-        with open(folder / f"{n}.raw", "wb") as f:
-            f.seek(lib.MIB)
-            f.writelines(lib.random_pieces(n, DISK_MIB * lib.MIB))
-            f.truncate(2 * DISK_MIB * lib.MIB)
-        subprocess.run(["qemu-img", "convert", "-f", "raw", "-O", "vmdk", "-o", "subformat=streamOptimized", f"{n}.raw", name], cwd=folder, check=True)
-    (folder / "vm.ovf").write_bytes(archives.vsphere(names))
-    with open(folder / "vm.mf", "w", encoding="utf-8") as manifest:
-        for name in ("vm.ovf", *names):
-            with open(folder / name, "rb") as f:
-                print(f"SHA256({name})= {hashlib.file_digest(f, 'sha256').hexdigest()}", file=manifest)
-    with tarfile.open(folder / "vm.ova", "w") as tar:
-        for name in ("vm.ovf", "vm.mf", *names):
-            tar.add(folder / name, name)
-            os.remove(folder / name)
-
-
 class Story:
     def __init__(self, b, cluster, results):
         self.browser, self.cluster, self.results = b, cluster, results
@@ -53,8 +32,9 @@ class Story:
         self.host = next(name for name in cluster.names() if name != self.victim)
         self.folder = pathlib.Path(cluster.dir, "files")
         self.folder.mkdir()
-        write_export(self.folder)
-        self.file = self.folder / "vm.ova"
+        export = Export(self.folder, "vm", [DISK_MIB] * 4)
+        shutil.rmtree(export.folder)
+        self.file, self.raws = export.ova, export.raws
         self.me = None
 
     def open_page(self, *scripts):
@@ -85,7 +65,7 @@ class Story:
             for n, image in enumerate(images, 1):
                 with open(self.folder / "got", "wb") as f:
                     client.download(image["id"], timeout=SECONDS, sink=f.write)
-                compared = subprocess.run(["qemu-img", "compare", "-q", "-f", "raw", "-F", "vmdk", f"{n}.raw", "got"], cwd=self.folder, check=False)
+                compared = subprocess.run(["qemu-img", "compare", "-q", "-f", "raw", "-F", "vmdk", self.raws[n - 1], "got"], cwd=self.folder, check=False)
                 self.results.equal(f"the guest sees the bytes of disk {n}", compared.returncode, 0)
                 client.delete(image["id"])
 

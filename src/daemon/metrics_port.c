@@ -44,3 +44,10 @@ int metrics_port_listen(struct metrics_port *port, const struct config_list *add
     atomic_store(&port->failure, failure);
     return failure;
 }
+
+const char *metrics_port_advice(const struct config *cfg)
+{
+    bool mistaken = !config_is_cache(cfg) && cfg->metrics_listen.count > 0 &&
+                    cfg->host_metrics_listen.count == 0;
+    return mistaken ? "metrics_listen is only for caches: on a host, set host_metrics_listen" : NULL;
+}

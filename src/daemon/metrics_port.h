@@ -7,6 +7,7 @@
 
 #include "tessera/http.h"
 
+struct config;
 struct config_list;
 
 struct metrics_port {
@@ -23,5 +24,7 @@ int metrics_port_init(struct metrics_port *port, struct loop *loop, http_handler
  * not keep it from the others. The list must be the same in each call. */
 int metrics_port_listen(struct metrics_port *port, const struct config_list *addresses,
                         struct err *err);
+/* Returns a line for the operator if a host has only the setting of caches, or else NULL. */
+const char *metrics_port_advice(const struct config *cfg);
 
 #endif

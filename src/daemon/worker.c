@@ -210,12 +210,12 @@ static int open_api(struct worker *w)
 
 static int open_metrics(struct worker *w)
 {
-    const struct config *cfg = &w->d->cfg;
     if (w->number != 0) {
         return 0;
     }
-    if (cfg->metrics_listen.count > 0 && cfg->host_metrics_listen.count == 0) {
-        log_warn("daemon", "metrics_listen is only for caches: on a host, set host_metrics_listen");
+    const char *advice = metrics_port_advice(&w->d->cfg);
+    if (advice != NULL) {
+        log_warn("daemon", "%s", advice);
     }
     return metrics_port_init(&w->d->metrics, w->loop, api_scrape, w->api);
 }

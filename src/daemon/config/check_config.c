@@ -195,6 +195,10 @@ int check_files(struct daemon *d)
     check_secret("webhook_secret_file", d->cfg.webhook_secret_file);
     check_secret("webhook_token_file", d->cfg.webhook_token_file);
     check_as_service_user(&d->cfg);
+    const char *advice = metrics_port_advice(&d->cfg);
+    if (advice != NULL) {
+        (void)fprintf(stderr, "tesserad: warning: %s\n", advice);
+    }
     if (problems == 0) {
         (void)printf("%s: the settings are good\n",
                      d->config_path != NULL ? d->config_path : "no settings file: the defaults");

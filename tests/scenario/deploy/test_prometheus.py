@@ -13,7 +13,7 @@ import urllib.parse
 import urllib.request
 
 import lib
-from lib import blame, machines
+from lib import blame, machines, remedy
 
 DEPLOY = os.path.join(lib.ROOT, "deploy")
 HASTE = "global: {scrape_interval: 1s, evaluation_interval: 1s}\n"
@@ -111,6 +111,8 @@ def busy_port(site, results):
     address = f"127.0.0.1:{port}"
     host, = site.cluster(1, metrics_listen=address)
     results.check("the caches' setting points to the right one", lib.wait_until(lambda: "set host_metrics_listen" in host.log(), 30))
+    checked = remedy.run("tesserad", "--check-config", host.config)
+    results.check("and so does the check of the file", checked.returncode == 0 and "set host_metrics_listen" in checked.stderr, checked.stderr)
     with socket.create_server(("127.0.0.1", port)):  # which also shows that the caches' setting has opened no port
         host.stop().configure(host_metrics_listen=address)
         results.check("a host whose port is in use runs on", host.start().ready() and host.serves(host.upload(seed=1)))

@@ -46,6 +46,7 @@ struct tolerance {
     uint64_t writable;                /* it has room for its log and metadata */
     uint64_t serving;                 /* clients get the data of its replicas, as far as is known */
     uint64_t hiding;                  /* it runs, but cannot read one of its disks or some files */
+    uint64_t denied;                  /* of those: the service's user may not open some files */
     uint64_t in_maintenance, leaving; /* leaving: being drained */
     uint64_t full;                    /* replicas wait there for room */
     uint64_t joining;       /* it joined a moment ago, so its vote and replicas are not due */

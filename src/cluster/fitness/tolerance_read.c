@@ -11,6 +11,21 @@
 #include "tessera/cluster/tolerance.h"
 #include "tessera/base/buf.h"
 
+static bool is_denied(const json_t *disk)
+{
+    return strcmp(json_str_or(disk, "obstacle", ""), "permission") == 0;
+}
+
+static bool has_denied_disk(const struct host *host)
+{
+    for (size_t i = 0; i < json_array_size(host->disks); i++) {
+        if (is_denied(json_array_get(host->disks, i))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Whether @host has a disk that it cannot read, or not all of it. Appends a clause for each to
  * @text, unless that is NULL. A read-only disk hides nothing, and one without an id was never used.
  */
@@ -20,7 +35,7 @@ static bool has_hidden_disk(const struct host *host, struct buf *text)
     bool any = false;
     for (size_t i = 0; i < json_array_size(disks); i++) {
         const json_t *disk = json_array_get(disks, i);
-        bool denied = strcmp(json_str_or(disk, "obstacle", ""), "permission") == 0;
+        bool denied = is_denied(disk);
         bool failed = !json_bool(disk, "usable", true) &&
                       strcmp(json_str_or(disk, "state", ""), "read-only") != 0 &&
                       json_str(disk, "id") != NULL;
@@ -61,6 +76,7 @@ static void read_host(struct tolerance *t, const struct host *host, bool led, in
         {&t->writable, !report->cannot.commit},
         {&t->serving, image && running && !report->cannot.serve},
         {&t->hiding, image && running && has_hidden_disk(host, NULL)},
+        {&t->denied, image && running && has_denied_disk(host)},
         {&t->in_maintenance, host->in_maintenance},
         {&t->leaving, host->leaving},
         {&t->full, report->replicas_no_room > 0},

@@ -74,6 +74,9 @@ static struct service_answer explain_download(const struct service_facts *f)
     if (f->images_unknown) {
         return partly("a host or a disk is away, and its images are not counted yet");
     }
+    if (f->images_denied) {
+        return partly("some images are only on hosts that may not read all of their files");
+    }
     return yes("every image is served");
 }
 

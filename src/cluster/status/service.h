@@ -48,6 +48,7 @@ struct service_facts {
     bool commits_hang;     /* the disks of too many voters do, or those of all such hosts */
     uint64_t images, images_unavailable;
     bool images_unknown; /* some may be unavailable, but they are not counted yet */
+    bool images_denied;  /* some are only on hosts that may not open all of their files */
     bool data_lost;
 };
 

@@ -104,6 +104,8 @@ static void read_images(struct cluster *c, const struct live_tolerance *live,
             facts->images_unavailable += t.groups[i].count;
         } else if (facts->quorum != QUORUM_HELD && holders != 0 && (holders & ~t.hiding) == 0) {
             facts->images_unknown = true; /* nobody can record what was on a failed disk */
+        } else if (holders != 0 && (holders & ~t.denied) == 0) {
+            facts->images_denied = true;
         }
     }
 }

@@ -50,6 +50,7 @@ def check_whole(cluster, results, what, image):
 
 def check_not_lost(cluster, results, what, image):
     results.equal(f"{what}: downloads get 503", downloads(cluster, image), {503})
+    results.check(f"{what}: the status does not promise them", lib.wait_until(lambda: cluster.status(HOST)["service"]["download"]["answer"] != "yes", 20, 0.3))
     said = remedy.on(cluster, HOST, "image", "verify", image).stdout
     results.check(f"{what}: verify finds no damage", "unavailable" in said and "damaged" not in said and "no host has" not in said, said)
     results.equal(f"{what}: nothing is called lost or bad", {w["code"] for w in warnings(cluster)} & {"DATA_LOST", "CHUNK_BAD"}, set())

@@ -43,6 +43,7 @@ static void each_fault_changes_its_own_answers(void **state)
     check_str(ANSWERS(.full_host_in_use = true, .keystone = true), "yppy");
     check_str(ANSWERS(.images_unavailable = 4), "ypyy");
     check_str(ANSWERS(.images_unavailable = 5), "ynyy");
+    check_str(ANSWERS(.images_denied = true), "ypyy");
     check_str(ANSWERS(.images_unknown = true), "ypyy");
     check_str(ANSWERS(.data_lost = true), "ypyy");
     check_str(ANSWERS(.hosts_unreachable = 1), "yyyp");

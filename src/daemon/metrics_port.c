@@ -49,5 +49,6 @@ const char *metrics_port_advice(const struct config *cfg)
 {
     bool mistaken = !config_is_cache(cfg) && cfg->metrics_listen.count > 0 &&
                     cfg->host_metrics_listen.count == 0;
-    return mistaken ? "metrics_listen is only for caches: on a host, set host_metrics_listen" : NULL;
+    return mistaken ? "metrics_listen is only for caches: on a host, set host_metrics_listen"
+                    : NULL;
 }

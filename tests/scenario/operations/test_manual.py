@@ -222,6 +222,7 @@ def lose_quorum(reader, room):
     one = room["host1"]
     one.must("tessera backup schedule --off")
     settle(room)
+    one.must("tessera admin-endpoint move host2")  # the last holder would borrow the address, and give other advice than the page shows
     room["host2"].crash()
     room["host3"].crash()
     reader.follows("recovery.md", "Most voters are lost for good", 3)

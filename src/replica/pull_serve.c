@@ -18,6 +18,7 @@ struct pull_source {
     struct pull_source *next;
     struct source_set set;
     unsigned users;
+    bool announced; /* another pull follows, and already counts in `set.coming` */
 };
 
 struct pull {
@@ -115,13 +116,17 @@ static int pull_start(struct pull *p)
     if (p->source == NULL) {
         return TSR_ENOMEM;
     }
+    uint8_t batch = read_u8(&r);
+    p->source->set.coming -= p->source->announced;
+    p->source->announced = batch == WIRE_BATCH_MORE;
+    p->source->set.coming += p->source->announced;
     struct fetch_options o = {
         .ctx = ctx,
         .pool = ctx->relay_buffers,
         .sources = &p->source->set,
         .id = p->put.id,
         .size = size,
-        .flags = FETCH_ONCE | (read_u8(&r) != 0 ? FETCH_MANY : 0),
+        .flags = FETCH_ONCE | (batch != WIRE_BATCH_NO ? FETCH_MANY : 0),
         .buffer = p->buffer,
         .frame_out = &p->frame,
         .cb = fetched_cb,

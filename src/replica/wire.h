@@ -52,13 +52,20 @@ static inline void wire_have_one(uint8_t *out, const uint8_t *session, const str
     memcpy(out + SESSION_ID_SIZE + 4, id->bytes, 32);
 }
 
+/* Whether the digest of a pulled chunk may wait for those of others. */
+enum wire_batch {
+    WIRE_BATCH_NO,
+    WIRE_BATCH_OPEN, /* for the pulls from that source that are under way */
+    WIRE_BATCH_MORE, /* also for one that follows soon */
+};
+
 static inline void wire_pull(uint8_t *out, const uint8_t *session, const struct chunk_id *id,
-                             uint64_t source, uint32_t size, bool batch)
+                             uint64_t source, uint32_t size, enum wire_batch batch)
 {
     wire_session_id(out, session, id);
     memcpy(out + WIRE_SESSION_ID, &(uint64_t){htole64(source)}, 8);
     memcpy(out + WIRE_SESSION_ID + 8, &(uint32_t){htole32(size)}, 4);
-    out[WIRE_PULL - 1] = batch;
+    out[WIRE_PULL - 1] = (uint8_t)batch;
 }
 
 #endif

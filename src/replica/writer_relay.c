@@ -113,11 +113,35 @@ static void pulled_cb(struct peer_call *call, int status, struct peer_bytes head
     writer_slot_done(send->slot);
 }
 
+/* The source stores the chunks of a run one by one, so their pulls would be hashed in small batches
+ * if each did not announce the next. */
+static enum wire_batch batch_of(const struct writer_send *send)
+{
+    const struct replica_writer *w = send->slot->w;
+    const struct writer_host *source = send->slot->source;
+    if (writer_relay_put_ms(w, NULL) >= RUN_PUT_MS) {
+        return WIRE_BATCH_NO;
+    }
+    if (source == NULL || !writer_feed_in_runs(w)) {
+        return WIRE_BATCH_OPEN;
+    }
+    list_each(node, &w->slots)
+    {
+        const struct writer_slot *slot = container_of(node, struct writer_slot, node);
+        if (slot->n / DIGEST_BATCH == send->slot->n / DIGEST_BATCH &&
+            (slot->deferred & writer_host_bit(send->host)) != 0 &&
+            slot->sends[source - w->hosts].active) {
+            return WIRE_BATCH_MORE;
+        }
+    }
+    return WIRE_BATCH_OPEN;
+}
+
 static void pull(struct writer_send *send, uint64_t source)
 {
     struct writer_slot *slot = send->slot;
     wire_pull(send->head, slot->w->options.session, &slot->id, source, (uint32_t)slot->size,
-              writer_relay_put_ms(slot->w, NULL) < RUN_PUT_MS);
+              batch_of(send));
     send->call = (struct peer_call){
         .host_id = send->host->id,
         .type = PEER_CHUNK_PULL,

@@ -238,7 +238,8 @@ static void a_wrong_pull_is_refused(void **state)
                                  .head = {head, rows[i].head_size},
                                  .cb = note_status,
                                  .arg = &status};
-        wire_pull(head, session, &(struct chunk_id){{1}}, rows[i].source, rows[i].size, false);
+        wire_pull(head, session, &(struct chunk_id){{1}}, rows[i].source, rows[i].size,
+                  WIRE_BATCH_NO);
         peer_call_start(c.ctx[1].peers, &call);
         virtual_sleep(&c.v, 5000);
         check_code(status, rows[i].want);

@@ -45,6 +45,6 @@ long chunk_store_get(struct chunk_store *s, enum chunk_kind kind, const struct c
 /* The mark of packed files stays, whoever the new owner is. */
 int chunk_owner_write(struct fs *fs, const char *dir, const char *cluster_id, uint64_t host_id,
                       const uint8_t store[16]);
-int chunk_owner_mark_packed(struct fs *fs, const char *dir, const struct chunk_owner *owner);
+int chunk_owner_mark_packed(struct fs *fs, const char *dir);
 
 #endif

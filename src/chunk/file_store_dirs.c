@@ -185,7 +185,7 @@ int file_store_mark(struct file_store *fs)
         (rv == 0 && memcmp(owner.uuid, fs->base.uuid, sizeof(owner.uuid)) != 0)) {
         rv = TSR_EIO; /* it is not our disk any more */
     } else if (rv == 0 && !(owner.packed && fs->mark_synced)) {
-        rv = chunk_owner_mark_packed(fs->fs, fs->dir, &owner);
+        rv = chunk_owner_mark_packed(fs->fs, fs->dir);
         fs->mark_synced = rv == 0;
         fs->marked = owner.packed || rv == 0;
     }

@@ -50,9 +50,23 @@ int chunk_owner_write(struct fs *fs, const char *dir, const char *cluster_id, ui
     return write_identity(fs, dir, cluster_id, host_id, store, former.packed);
 }
 
-int chunk_owner_mark_packed(struct fs *fs, const char *dir, const struct chunk_owner *owner)
+/* Only the digit of the version changes, in place. If the disk lost the write of a whole new file,
+ * it would have no identity after the next power cut, and none of its data could be used. */
+int chunk_owner_mark_packed(struct fs *fs, const char *dir)
 {
-    return write_identity(fs, dir, owner->cluster_id, owner->host_id, owner->uuid, true);
+    char path[PATH_MAX_BYTES];
+    struct fs_file *file;
+    (void)snprintf(path, sizeof(path), "%s/identity", dir);
+    int rv = fs_open(fs, path, FS_WRITE, &file);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = fs_pwrite(fs, file, "2", 1, (int64_t)strlen("tessera-store "));
+    if (rv == 0) {
+        rv = fs_sync(fs, file);
+    }
+    fs_close(fs, file);
+    return rv;
 }
 
 int chunk_owner_take(struct fs *fs, const char *dir, const char *cluster_id, uint64_t host_id,

@@ -107,6 +107,11 @@ static void put_run(struct work *work)
     if (rv == TSR_ENOENT) {
         rv = write_chunk(c, put);
     }
+    /* A copy that replaces a bad one belongs to a replica that is sealed already. It counts at
+     * once, so another host may drop its own, and no later seal would make its name durable. */
+    if (rv == 0 && (put->verify || was_bad)) {
+        rv = c->store->ops->sync(c->store, CHUNK_DATA, &put->id, 1);
+    }
     if (rv != 0 && was_bad) {
         req->cause = rv;
         index_step(req, not_healed_step, not_healed_then);

@@ -238,7 +238,9 @@ static void write_data(struct sim_fs *s, struct fs_file *f, const void *data, si
         return;
     }
     int64_t to = (int64_t)offset + s->bad_shift;
-    if (to >= 0)
+    /* The size of a file is metadata, which an overwrite leaves alone wherever its bytes land. */
+    bool misses_file = offset + size <= n->disk.size && to >= (int64_t)n->live.size;
+    if (to >= 0 && !misses_file)
         sim_data_op_add(n, DATA_WRITE, (size_t)to, data, size, false);
 }
 

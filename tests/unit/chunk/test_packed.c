@@ -98,6 +98,31 @@ static void an_image_may_be_a_packed_file(void **state)
     check_code(env_get(&e, 2), TSR_ECORRUPT);
 }
 
+static void a_lost_write_of_the_mark_keeps_the_identity(void **state)
+{
+    (void)state;
+    sim_fs_bad_write(e.fs, "identity", SIM_FS_LOST, 0);
+    check_ok(env_put(&e, 1, 1));
+    sim_fs_drop_caches(e.fs);
+    check(!disk_is_marked());
+    check_ok(env_put(&e, 1, 2));
+    check(disk_is_marked());
+}
+
+static void a_copy_that_replaces_a_lost_one_is_durable(void **state)
+{
+    (void)state;
+    uint8_t data[TEST_CHUNK];
+    struct chunk_get get = {.id = content_id(1), .buffer = data};
+    struct chunk_put put = {.id = get.id, .data = data, .size = sizeof(data), .verify = true};
+    check_ok(env_put(&e, 1, 1));
+    check_ok(wait_call(&e, chunk_get, &get));
+    check(sim_fs_tamper(e.fs, path_of(1, true), SIM_FS_REMOVE, 0));
+    check_ok(wait_call(&e, chunk_put, &put));
+    sim_fs_crash(e.fs, 1, SIM_FS_DROP);
+    check(has(1, true));
+}
+
 static int mark(void *status)
 {
     check(!disk_is_marked());
@@ -256,6 +281,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(files_stay_as_they_are_whatever_the_setting_says),
         TEST(an_image_may_be_a_packed_file),
+        TEST(a_lost_write_of_the_mark_keeps_the_identity),
+        TEST(a_copy_that_replaces_a_lost_one_is_durable),
         TEST(chunks_stay_plain_until_data_dir_is_marked),
         cmocka_unit_test(no_power_cut_leaves_a_packed_file_on_an_unmarked_disk),
         TEST(each_cut_and_each_flipped_bit_is_damage),

@@ -127,17 +127,24 @@ static void restore_host(struct sim_host *h, const struct saved_host *saved, uin
     }
 }
 
+static bool has_all_disks(const struct snapshot *s, struct sim_host *h)
+{
+    each_disk(d, h)
+    {
+        if (s->hosts[h->n].disks[d - h->disks] == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* A bit for each host that has gone back with its log and all its disks. */
 static unsigned hosts_that_forget(const struct snapshot *s)
 {
     unsigned hosts = 0;
     for (unsigned n = 1; n <= s->host_count; n++) {
         struct sim_host *h = &s->w->hosts[n];
-        bool whole = !h->gone && s->hosts[n].raft_fs != NULL;
-        each_disk(d, h)
-        {
-            whole = whole && s->hosts[n].disks[d - h->disks] != NULL;
-        }
+        bool whole = !h->gone && s->hosts[n].raft_fs != NULL && has_all_disks(s, h);
         hosts |= (unsigned)whole << n;
     }
     return hosts;
@@ -162,6 +169,10 @@ static void restore(void *arg)
         }
         owed_damage_end(w);
         owed_hosts_forget(w, hosts_that_forget(s), s->taken_ms);
+        if (w->host_count == 1) {
+            owed_only_host_forgets(w, s->hosts[1].raft_fs != NULL, has_all_disks(s, &w->hosts[1]),
+                                   s->taken_ms);
+        }
         fault_happened(w, s->fault);
         w->two_histories =
             w->two_histories || (s->only != NULL && s->hosts[s->only->n].raft_fs != NULL &&

@@ -18,7 +18,8 @@ struct debt {
     unsigned image;
     uint32_t content;
     bool staged;
-    unsigned released; /* an operator has removed these as orphans */
+    bool log_forgot, disks_forgot; /* those of the only host went back to before the upload */
+    unsigned released;             /* an operator has removed these as orphans */
     uint64_t told_ms;
     unsigned nameless;    /* damage has left a copy on a host without a good manifest */
     unsigned stray;       /* damage has left no copy on a host that has the manifest */
@@ -210,24 +211,43 @@ void owed_damage_end(struct world *w)
     }
 }
 
+static void forget(struct world *w, struct debt *debt, unsigned hosts)
+{
+    unsigned older = 0, held = 0;
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        unsigned there = good_on(&w->hosts[n], debt->content);
+        if ((hosts >> n & 1) != 0) {
+            older |= there;
+        } else if ((there & 1) != 0) {
+            held |= there;
+        }
+    }
+    debt->erased |= older & ~held & ~debt->stray;
+    debt->stray |= older & ~held;
+}
+
 void owed_hosts_forget(struct world *w, unsigned hosts, uint64_t at_ms)
 {
     each_debt(debt, w)
     {
-        if (hosts == 0 || debt->told_ms <= at_ms || !is_open(w, debt)) {
+        if (hosts != 0 && debt->told_ms > at_ms && is_open(w, debt)) {
+            forget(w, debt, hosts);
+        }
+    }
+}
+
+void owed_only_host_forgets(struct world *w, bool log, bool disks, uint64_t at_ms)
+{
+    each_debt(debt, w)
+    {
+        if (debt->told_ms <= at_ms || !is_open(w, debt)) {
             continue;
         }
-        unsigned older = 0, held = 0;
-        for (unsigned n = 1; n <= w->host_count; n++) {
-            unsigned there = good_on(&w->hosts[n], debt->content);
-            if ((hosts >> n & 1) != 0) {
-                older |= there;
-            } else if ((there & 1) != 0) {
-                held |= there;
-            }
+        debt->log_forgot = debt->log_forgot || log;
+        debt->disks_forgot = debt->disks_forgot || disks;
+        if (debt->log_forgot && debt->disks_forgot) {
+            forget(w, debt, 1u << 1);
         }
-        debt->erased |= older & ~held & ~debt->stray;
-        debt->stray |= older & ~held;
     }
 }
 

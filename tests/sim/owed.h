@@ -27,6 +27,8 @@ void owed_damage_end(struct world *w);
 /* These @hosts, a bit for each, are as they were at @at_ms. What they have of a later upload was
  * stored for another image, so it is a stray copy unless another host has the manifest. */
 void owed_hosts_forget(struct world *w, unsigned hosts, uint64_t at_ms);
+/* The same for the only host of a cluster, whose log and disks may go back one after the other. */
+void owed_only_host_forgets(struct world *w, bool log, bool disks, uint64_t at_ms);
 void owed_look(struct world *w); /* a few times a second */
 
 /* Whether a disk has a good copy, also in its trash or its quarantine. */

@@ -7,7 +7,7 @@ import shlex
 import subprocess
 
 import lib
-from lib import machines
+from lib import data_files, machines
 
 V2 = "qemu64,+popcnt,+pni,+sse4.1,+sse4.2,+ssse3"
 V3 = V2 + ",+aes,+avx,+avx2,+bmi1,+bmi2,+f16c,+fma,+abm,+movbe,+xsave"
@@ -46,13 +46,13 @@ def usual_processors(site, results):
         if not results.check(f"{name}: the host starts", host.process.poll() is None and host.ready()):
             return
         results.equal(f"{name}: it hashes in batches only if it can", "libipsec-mb hashes" in host.log()[logged:], has_all)
-        data = bytes(lib.Body(name, 20 * CHUNK))
+        data = bytes(lib.Noise(name, 20 * CHUNK))
         disk.write_bytes(data)
         done = subprocess.run([os.path.join(site.dir, "tessera"), "--socket", host.socket, "image", "upload", disk],
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300, check=False)
         results.check(f"{name}: the command uploads", done.returncode == 0, done.stderr[-300:] if done.returncode else "")
         digests = {hashlib.sha256(data[at:at + CHUNK]).hexdigest() for at in range(0, len(data), CHUNK)}
-        results.equal(f"{name}: the chunks have their true names", digests - {path.name for path in host.data.rglob("*")}, set())
+        results.equal(f"{name}: the chunks have their true names", digests - set(map(data_files.digest_in, host.data.rglob("*"))), set())
 
 
 if __name__ == "__main__":

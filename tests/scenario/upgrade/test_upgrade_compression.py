@@ -6,7 +6,7 @@ import subprocess
 import threading
 
 import lib
-from lib import machines, releases
+from lib import machines, releases, remedy
 from lib.compressible import CALM, CHUNK, disk, first_host, get, new_cache, remote, store
 from lib.data_files import chunk_files
 
@@ -49,7 +49,7 @@ def load(host, images):
         client.result()
 
 
-def upgrade(results, hosts, images, old):
+def upgrade(site, results, hosts, images, old):
     one, two, three = hosts
     with load(three, images):
         for host in (one, two):
@@ -64,7 +64,9 @@ def upgrade(results, hosts, images, old):
         three.stop().start().ready()
         results.equal("because nothing is packed", [packed(host.data / "blobs") for host in hosts], [set()] * 3)
         plain = chunk_files(one.data / "blobs")
-        lib.wait_for(lambda: one.command(*TURN_ON)[0] == 0, 60, 0.5)
+        lib.wait_for(lambda: advised(one), 60, 0.5)
+        advice = next(line for line in one.command("doctor")[1].splitlines() if " ".join(TURN_ON) in line)
+        remedy.follow(site, results, "images are stored uncompressed", advice, one.name)
         images.append(store(two, disk(3)))
     one.settle()
     results.check("with it, each host has packed files", all(packed(host.data / "blobs") for host in hosts))
@@ -79,7 +81,7 @@ def upgraded_cluster(site, results):
     three.join(one)
     machines.await_voters(*hosts)
     images = [store(one, disk(1))]
-    upgrade(results, hosts, images, old)
+    upgrade(site, results, hosts, images, old)
     results.check(f"each host serves all {len(images)} images", all(host.serves(image) for host in hosts for image in images))
 
     cache = new_cache(site, one, old)

@@ -26,7 +26,11 @@ static void take_declared(struct cli *cli, const struct cli_command *c)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char *words[WORDS_MAX];
-    char_auto_t *text = strndup(size > 0 ? (const char *)data : "", size);
+    char_auto_t *text = calloc(size + 1, 1);
+    fuzz_check(text != NULL);
+    if (size > 0) {
+        memcpy(text, data, size);
+    }
     struct cli cli = {.argv = words};
     for (char *rest = text; rest != NULL && cli.argc < WORDS_MAX;) {
         words[cli.argc++] = strsep(&rest, " ");

@@ -139,8 +139,8 @@ int connection_try(struct connection *conn, const char *method, const char *path
 #define LOG_IN "log in: source an RC file, or name a cloud of clouds.yaml with --os-cloud"
 #define NOT_RUNNING "tesserad is not running here, or it uses another data_dir or admin_socket"
 
-/* Why nobody answers on the local socket. A user who has named no socket gets the usual one for
- * lack of a login, and may not have meant this machine at all. */
+/* Explains why the local socket does not answer. Without a login or a named socket, the command
+ * falls back to the default socket, so the user may not have meant this machine at all. */
 static const char *socket_trouble(const struct connection *conn)
 {
     if (local_socket_is_forbidden(conn->socket)) {

@@ -1,10 +1,10 @@
 /* Chooses the way on which a chunk reaches the peers that lack it.
  *
  * If this host sent each copy itself, two peers would halve the speed of an upload. So it sends a
- * chunk to one peer. When that has stored it, the next one is told to pull it from there, and so
- * on. While the first peer keeps up, the order stays the same, so each link carries one steady
- * stream in each direction. Once chunks queue for that peer, another one becomes the first. That
- * shows whether the peer is slow, or this host's own link.
+ * chunk to one peer. When that peer has stored it, this host asks the next peer to pull it from
+ * there, and so on. While the first peer keeps up, the order stays the same, so each link carries
+ * one steady stream in each direction. Once chunks queue for that peer, another one becomes the
+ * first. That shows whether the peer is slow, or this host's own link.
  *
  * The chunk stays in memory until every peer has answered for itself. So a relay that fails or is
  * slow costs only time (writer_bypass.c). A peer of a release before 0.7.0 cannot pull, but others

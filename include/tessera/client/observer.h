@@ -13,7 +13,7 @@
 enum notice {
     NOTICE_PROBLEM, /* the cause of a failure, its remedy, or a warning; the user must see it */
     NOTICE_REMARK,  /* explains something that may surprise, but needs no action */
-    NOTICE_PAUSE,   /* why nothing happens at the moment; only for somebody who is watching */
+    NOTICE_PAUSE,   /* explains a wait, and matters only to a user who is watching */
     NOTICE_DONE,    /* a step of the work that was asked for has ended */
 };
 

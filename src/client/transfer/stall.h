@@ -1,6 +1,6 @@
-/* What the observer is told while an upload does not get on, and how long it waits. It gives
- * the reason once, within seconds, and then the time that has passed. Only the main thread calls
- * this. */
+/* Reports a stalled upload to the observer, and decides how long the upload waits. It reports the
+ * reason once, within seconds, and after that the time that has passed. Only the main thread calls
+ * these functions. */
 #ifndef CLIENT_TRANSFER_STALL_H
 #define CLIENT_TRANSFER_STALL_H
 

@@ -168,6 +168,7 @@ static const struct story stories[] = {
      .virtual_ip = true,
      .fencing = true},
     {.name = "only_copy", .tell = story_only_copy, .hosts = 2, .survivor = true},
+    {.name = "restarts_in_turn", .tell = story_restarts_in_turn, .hosts = 2, .survivor = true},
     STORY(move_to_a_link_that_has_returned, .hosts = 3, .virtual_ip = true),
     STORY(switch_off_a_removed_voter, .hosts = 2),
     STORY(removed_host_keeps_its_replicas, .hosts = 4),

@@ -139,3 +139,25 @@ void story_only_copy(struct world *w)
     story_expect(w, stalls ? world_ms(w) - began_ms <= 2 * STALL_MS
                            : story_images_on(returning) == story_images_on(h));
 }
+
+static bool both_are_ready(struct world *w)
+{
+    struct cluster_health first, second;
+    cluster_health(w->hosts[1].cluster, &first);
+    cluster_health(w->hosts[2].cluster, &second);
+    return first.ready && second.ready;
+}
+
+/* A script restarts the hosts in turn, and stops each as soon as the other one calls itself ready.
+ * That may be before its first report, when the last one still says that it stops. */
+void story_restarts_in_turn(struct world *w)
+{
+    struct sim_host *h = begin(w);
+    for (unsigned i = 0; i < 6; i++, h = other_of(h)) {
+        stop(h);
+        story_upload(other_of(h), 1);
+        world_for(w, fault_between(w, 1, 2 * SIM_SUSPECT_MS));
+        host_start(h);
+        story_expect(w, world_wait(w, both_are_ready, 1, STEP_MS));
+    }
+}

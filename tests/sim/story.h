@@ -53,6 +53,7 @@ void story_fencing_turns(struct world *w);
 void story_survivor_gaps(struct world *w);
 void story_address_ranks(struct world *w);
 void story_only_copy(struct world *w);
+void story_restarts_in_turn(struct world *w);
 
 /* Asks the cluster service of @via, as an operator's command does, and returns the status of its
  * answer in the very moment in which that arrives. Takes the reference to @args. */

@@ -35,6 +35,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/model/warning.h"
+#include "tessera/consensus/contact.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/base/raft_id.h"
 
@@ -328,14 +329,27 @@ static bool may_hand_over(struct pair *p)
     return p->other.hands_over && cluster_now(p->c) - p->led_ms < LEADERLESS_MS;
 }
 
+/* A host that has just started answers heartbeats, and calls itself ready, before its first report
+ * has arrived. Until then the last report is that of its previous process. */
+static bool may_have_returned(struct pair *p)
+{
+    uint64_t other = raft_id_host(p->now.other);
+    return other != 0 && !p->now.other_votes &&
+           (health_stops(p->c, other) || !health_fresh(p->c, other)) &&
+           consensus_hears(p->c->o.consensus, p->now.other, REPORT_EVERY_MS);
+}
+
 bool pair_awaits_return(struct cluster *c)
 {
     struct pair *p = pair_refresh(c);
     hosts_auto_t *hosts = NULL;
-    if (hosts_read(c, &hosts) != 0) {
-        return c->leader && may_hand_over(p);
+    if (!c->leader || may_have_returned(p)) {
+        return c->leader;
     }
-    return c->leader && can_hand_over(p, hosts) &&
+    if (hosts_read(c, &hosts) != 0) {
+        return may_hand_over(p);
+    }
+    return can_hand_over(p, hosts) &&
            (!p->now.other_votes || p->now.changing || !is_up(hosts, raft_id_host(p->now.other)));
 }
 

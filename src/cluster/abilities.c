@@ -108,9 +108,11 @@ void abilities_publish(struct cluster *c)
     bool read = hosts_read(c, &hosts) == 0;
     for (enum ability ability = 0; ability < ABILITY_COUNT; ability++) {
         enum hosts_know know = known_by(c, read ? hosts : NULL, ability);
-        /* An export must go on when a host dies, also under a leader that has never heard it. */
-        if (ability == ABILITY_STAGED_ARCHIVES && know == HOSTS_UNHEARD && read &&
-            hosts->record_count > 0 && find_unknown(c, hosts) == NULL) {
+        /* An export must go on when a host dies, also under a leader that has never heard it. And
+         * the room of packed data can only be recorded while it is stored, as during a restore. */
+        bool by_version = ability == ABILITY_STAGED_ARCHIVES || ability == ABILITY_LEDGER;
+        if (by_version && know == HOSTS_UNHEARD && read && hosts->record_count > 0 &&
+            find_unknown(c, hosts) == NULL) {
             know = HOSTS_KNOW;
         }
         cluster_hosts_know_set(c->o.load, ability, know);

@@ -59,6 +59,12 @@ static void on_sealed(void *arg)
             commands, json_pack("{s:s,s:s,s:I,s:s}", "op", "image.replica", "manifest", manifest,
                                 "host", (json_int_t)sealed->sealed[i], "state", "present"));
     }
+    /* The record may be from a time when the hosts did not compress. */
+    json_t *stored =
+        cluster_stored_command(f->ctx->load, &sealed->manifest, sealed->size, sealed->stored);
+    if (stored != NULL) {
+        json_array_append_new(commands, stored);
+    }
     f->reporting = true;
     f->report = (struct meta_submit){
         .loop = f->ctx->loop,

@@ -24,17 +24,17 @@ struct fill {
     const struct backup_dir *dir;
     struct site_link link;
     bool quick;
-    bool last;         /* this round only looks */
-    bool sent;         /* this round has sent something, so another one must follow */
-    bool busy;         /* the cluster has refused something for now */
-    bool no_room;      /* an image did not fit */
-    bool lacks_data;   /* the directory lacks data of an image */
-    int64_t too_large; /* images that need as much room as that one are not tried */
-    json_t *images;    /* of this round, by id: {name, size, deleted} */
-    json_t *hashed;    /* its keys are manifests whose data a host has hashed during this run */
-    json_t *hopeless;  /* by manifest: why sending it again would not help */
-    json_t *filled;    /* by manifest: its size */
-    json_t *unserved;  /* of this round */
+    bool last;        /* this round only looks */
+    bool sent;        /* this round has sent something, so another one must follow */
+    bool busy;        /* the cluster has refused something for now */
+    bool no_room;     /* an image did not fit */
+    bool lacks_data;  /* the directory lacks data of an image */
+    json_t *images;   /* of this round, by id: {name, size, deleted} */
+    json_t *hashed;   /* its keys are manifests whose data a host has hashed during this run */
+    json_t *hopeless; /* by manifest: why sending it again would not help */
+    json_t *filled;   /* by manifest: its size */
+    json_t *unserved; /* of this round */
+    struct fill_room too_large; /* the least figures among the images that did not fit */
     struct progress progress;
     int64_t with_data, images_left, bytes_left;
     int64_t deleted; /* those of `with_data` that can only be undeleted */
@@ -135,7 +135,9 @@ static int send_image(struct fill *f, const char *id, const char *manifest, int6
     }
     if (outcome == FILL_NO_ROOM) {
         f->no_room = true;
-        f->too_large = send.stored < f->too_large ? send.stored : f->too_large;
+        struct fill_room *least = &f->too_large;
+        least->plain = send.room.plain < least->plain ? send.room.plain : least->plain;
+        least->packed = send.room.packed < least->packed ? send.room.packed : least->packed;
     }
     if (outcome != FILL_NOT_NOW) {
         json_set_str(f->hopeless, manifest, send.err.msg);
@@ -321,7 +323,7 @@ static struct fill_result make_result(const struct fill *f)
 int fill_run(struct site *cluster, const struct backup_dir *dir, bool quick,
              struct fill_result *out, struct err *err)
 {
-    struct fill f = {.dir = dir, .quick = quick, .too_large = INT64_MAX};
+    struct fill f = {.dir = dir, .quick = quick, .too_large = {INT64_MAX, INT64_MAX}};
     json_auto_t *hashed = json_object(), *hopeless = json_object(), *filled = json_object();
     json_auto_t *unserved = json_array();
     f.link = site_link_new(cluster);

@@ -10,6 +10,7 @@
 #include "tessera/client/retry.h"
 
 enum { SEAL_MS = 3600 * 1000 /* the hosts sync everything before they answer */ };
+enum { RETURN_MS = 7000 /* until the hosts have removed the data of a failed request */ };
 
 struct body {
     struct fill_send *s;
@@ -78,6 +79,9 @@ static enum fill_sent put_data(struct fill_send *s, const struct manifest *m)
     if (status >= 0) {
         enum fill_sent sent = judge_reply(s, &reply);
         http_client_reply_free(&reply);
+        if (sent == FILL_NO_ROOM && body.done > 0) {
+            retry_pause(RETURN_MS); /* otherwise the next image would find the disks full */
+        }
         return sent;
     }
     if (body.unreadable) {
@@ -87,7 +91,9 @@ static enum fill_sent put_data(struct fill_send *s, const struct manifest *m)
     return status == TSR_EEOF || status == TSR_EIO ? FILL_NOT_NOW : FILL_NO_ANSWER;
 }
 
-static int check_names(const struct backup_dir *dir, const struct manifest *m, struct err *err)
+/* It fails if a chunk has no file. */
+static int measure(const struct backup_dir *dir, const struct manifest *m, struct fill_room *room,
+                   struct err *err)
 {
     char name[BACKUP_OBJECT_NAME];
     for (uint32_t n = 0; n < m->count; n++) {
@@ -97,19 +103,18 @@ static int check_names(const struct backup_dir *dir, const struct manifest *m, s
             return err_set(err, (int)size, "%s %s", backup_objects_name(BACKUP_CHUNK, id, name),
                            size == TSR_ENOENT ? "is missing" : "cannot be read");
         }
+        room->plain += chunk_id_is_zero(id) ? 0 : (int64_t)manifest_chunk_size(m, n);
+        room->packed += size;
     }
     return 0;
 }
 
 static enum fill_sent send_manifest(struct fill_send *s, const struct manifest *m)
 {
-    if (check_names(s->dir, m, &s->err) != 0) {
+    if (measure(s->dir, m, &s->room, &s->err) != 0) {
         return blame_backup(s);
     }
-    for (uint32_t n = 0; n < m->count; n++) {
-        s->stored += chunk_id_is_zero(&m->chunks[n]) ? 0 : (int64_t)manifest_chunk_size(m, n);
-    }
-    if (s->stored >= s->too_large) {
+    if (s->room.plain >= s->too_large.plain && s->room.packed >= s->too_large.packed) {
         (void)err_set(&s->err, TSR_ENOSPC, "the hosts have no room for it");
         return FILL_NO_ROOM;
     }
@@ -120,7 +125,7 @@ enum fill_sent fill_send(struct fill_send *s)
 {
     struct chunk_id id;
     struct manifest m = {0};
-    s->stored = 0;
+    s->room = (struct fill_room){0};
     if (hex_decode(s->manifest, strlen(s->manifest), id.bytes, sizeof(id.bytes)) != 0) {
         (void)err_set(&s->err, TSR_EPROTO, "its record names no manifest");
         return FILL_FAILED;

@@ -15,15 +15,21 @@ enum fill_sent {
     FILL_NO_ANSWER, /* the host is gone */
 };
 
+/* The room that data takes on hosts that store it plain, and on those that compress it as the
+ * backup does. */
+struct fill_room {
+    int64_t plain, packed;
+};
+
 struct fill_send {
     struct site_link *link;
     const struct backup_dir *dir;
     const char *image, *manifest; /* its id, and the digest in hexadecimal digits */
-    int64_t too_large;            /* data that takes so much room is known not to fit */
+    struct fill_room too_large;   /* data that reaches both figures is known not to fit */
     void (*progress)(void *arg, int64_t done);
     void *arg;
     /* out */
-    int64_t stored; /* the room that it takes */
+    struct fill_room room;
     struct err err; /* unless it was stored */
 };
 enum fill_sent fill_send(struct fill_send *s);

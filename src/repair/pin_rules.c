@@ -42,26 +42,35 @@ int replica_pins_void(struct chunks *chunks, struct meta_view *view, struct chun
 
 /* --- what goes first ------------------------------------------------------------------------ */
 
+int64_t pin_room(const struct image_data *image)
+{
+    return image->stored >= 0 ? image->stored : image->size > 0 ? image->size : 0;
+}
+
+struct sizes {
+    int64_t bytes, room;
+};
+
 struct kept {
     struct chunk_pin pin;
-    int64_t bytes;
+    struct sizes sizes;
     struct evict_rank rank;
 };
 
 static bool take_size(void *arg, const struct image_data *image)
 {
-    *(int64_t *)arg = image->size;
+    *(struct sizes *)arg = (struct sizes){image->size, pin_room(image)};
     return false;
 }
 
 /* Whether the replica is here and would be dropped without the pin. */
 static bool only_pinned(struct replica_ctx *ctx, struct meta_view *view,
-                        const struct chunk_pin *pin, int64_t *bytes_out)
+                        const struct chunk_pin *pin, struct sizes *out)
 {
     enum verdict verdict;
-    *bytes_out = -1; /* no image has this data */
+    out->bytes = -1; /* no image has this data */
     return chunk_manifest_here(ctx->chunks, &pin->manifest) &&
-           image_data_scan(view, &pin->manifest, take_size, bytes_out) == 0 && *bytes_out >= 0 &&
+           image_data_scan(view, &pin->manifest, take_size, out) == 0 && out->bytes >= 0 &&
            wanted_verdict_all(view, &pin->manifest, ctx->self, &verdict) == 0 &&
            verdict != VERDICT_KEEP;
 }
@@ -72,11 +81,11 @@ static int by_use(const void *a, const void *b)
     return evict_compare(&x->rank, &y->rank);
 }
 
-static struct kept kept_of(const struct chunk_pin *pin, int64_t bytes)
+static struct kept kept_of(const struct chunk_pin *pin, struct sizes sizes)
 {
     int64_t since = pin->here_us > pin->asked_us ? pin->here_us : pin->asked_us;
     return (struct kept){
-        .pin = *pin, .bytes = bytes, .rank.used_us = pin->read_us > since ? pin->read_us : since};
+        .pin = *pin, .sizes = sizes, .rank.used_us = pin->read_us > since ? pin->read_us : since};
 }
 
 /* By how much @total exceeds the limits. */
@@ -92,14 +101,14 @@ int replica_pins_excess(struct replica_ctx *ctx, struct meta_view *view, struct 
 {
     struct chunk_pin *pins;
     size_t count, n = 0, taken = 0;
-    int64_t total = 0, freed = 0;
+    int64_t total = 0, freed = 0, bytes = 0;
     int rv = chunk_pins(ctx->chunks, &pins, &count);
     struct kept *kept = rv == 0 && count > 0 ? calloc(count, sizeof(*kept)) : NULL;
     for (size_t i = 0; kept != NULL && i < count; i++) {
-        int64_t bytes;
-        if (only_pinned(ctx, view, &pins[i], &bytes)) {
-            kept[n++] = kept_of(&pins[i], bytes);
-            total += bytes;
+        struct sizes sizes;
+        if (only_pinned(ctx, view, &pins[i], &sizes)) {
+            kept[n++] = kept_of(&pins[i], sizes);
+            total += sizes.room;
         }
     }
     int64_t excess = n > 0 ? excess_of(ctx, total) : 0;
@@ -108,12 +117,13 @@ int replica_pins_excess(struct replica_ctx *ctx, struct meta_view *view, struct 
     }
     while (taken < n && freed < excess) {
         pins[taken] = kept[taken].pin;
-        freed += kept[taken++].bytes;
+        freed += kept[taken].sizes.room;
+        bytes += kept[taken++].sizes.bytes;
     }
     free(kept);
     *out = pins;
     *count_out = taken;
-    *bytes_out = freed;
+    *bytes_out = bytes;
     return rv;
 }
 

@@ -15,5 +15,7 @@ enum pin_state pin_check(struct meta_view *view, const struct chunk_pin *pin,
                          struct image_data *image);
 /* Whether an image of that size may be fetched for a pin. */
 bool pin_has_room(struct replica_ctx *ctx, int64_t bytes);
+/* What a copy of @image takes on the disk, which is what the limits count. */
+int64_t pin_room(const struct image_data *image);
 
 #endif

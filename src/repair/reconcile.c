@@ -19,7 +19,7 @@ static bool check_pinned(struct replicator *r, struct meta_view *view, const str
     bool here = chunk_manifest_here(r->ctx->chunks, id);
     chunks_stats(r->ctx->chunks, &stats);
     if ((!here || failed || stats.lost_count > 0) &&
-        (here || pin_has_room(r->ctx, image.size > 0 ? image.size : 0))) {
+        (here || pin_has_room(r->ctx, pin_room(&image)))) {
         replicator_add_pinned_job(r, id, &image, meta_view_index(view));
     }
     return true;

@@ -11,18 +11,23 @@ static struct chunk_id on_one_and_two(unsigned n)
     return id;
 }
 
-/* Host 3 keeps image @n, asked for at that time. */
-static void keep(unsigned n, int64_t asked_us)
+static void ask_for(unsigned n, const struct chunk_id *id, int64_t asked_us)
 {
-    const uint64_t third[] = {3};
-    struct chunk_id id = on_one_and_two(n);
-    struct chunk_pin pin = {.manifest = id, .asked_us = asked_us};
+    struct chunk_pin pin = {.manifest = *id, .asked_us = asked_us};
     struct chunk_pin_change req = {0};
     (void)str_copy(pin.name, sizeof(pin.name), image_id(n));
     req.pins = &pin;
     req.pin_count = 1;
     check_ok(wait_call(&c.envs[3], chunk_pin_add, &req));
-    (void)cluster_store(&c, 3, n, image_size, third, 1);
+}
+
+/* Host 3 keeps image @n, asked for at that time. */
+static struct chunk_id keep(unsigned n, int64_t asked_us)
+{
+    const uint64_t third[] = {3};
+    struct chunk_id id = on_one_and_two(n);
+    ask_for(n, &id, asked_us);
+    return cluster_store(&c, 3, n, image_size, third, 1);
 }
 
 /* The images that have to go, as "2 1", with what that frees. */
@@ -107,6 +112,40 @@ static void an_image_is_fetched_only_with_room_to_spare(void **state)
     check(!pin_has_room(ctx, 101));
 }
 
+static void record_room(const struct chunk_id *id, int64_t room)
+{
+    char hex[65];
+    hex_encode(id->bytes, sizeof(id->bytes), hex);
+    command("{'op':'image.stored','manifest':'%s','bytes':%lld}", hex, (long long)room);
+}
+
+static void the_limits_count_the_room_of_packed_images(void **state)
+{
+    (void)state;
+    int64_t room = (int64_t)image_size / 3, bytes;
+    for (unsigned n = 1; n <= 3; n++) {
+        struct chunk_id id = keep(n, 100 * n);
+        record_room(&id, room);
+    }
+    c.ctx[3].pin_limits.bytes_max = 3 * room;
+    check_str(going(&bytes), "");
+    c.ctx[3].pin_limits.bytes_max = room;
+    check_str(going(&bytes), "1 2");
+    check_int(bytes, 2 * image_size); /* the API reports the images' sizes */
+}
+
+static void an_image_is_fetched_if_it_fits_packed(void **state)
+{
+    (void)state;
+    struct chunk_id id = on_one_and_two(1);
+    record_room(&id, (int64_t)image_size - 1);
+    c.ctx[3].pin_limits.bytes_max = (int64_t)image_size - 1;
+    ask_for(1, &id, 100);
+    start(3);
+    virtual_sleep(&c.v, 60000);
+    check(chunk_manifest_here(c.envs[3].chunks, &id));
+}
+
 static const struct kv_ops *fake_ops;
 static unsigned scans; /* of the images that have some data */
 
@@ -149,4 +188,6 @@ static void a_replicator_with_all_images_rests(void **state)
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 TEST_MAIN(CASE(a_replicator_with_all_images_rests), CASE(the_least_used_go_until_the_rest_fits),
           CASE(what_lacks_on_the_disk_counts_like_what_is_too_much),
-          CASE(an_image_is_fetched_only_with_room_to_spare))
+          CASE(an_image_is_fetched_only_with_room_to_spare),
+          CASE(the_limits_count_the_room_of_packed_images),
+          CASE(an_image_is_fetched_if_it_fits_packed))

@@ -198,7 +198,8 @@ static int survey_and_move(const struct cli *cli, struct migration *m, const str
         format_bytes(room, have);
         (void)fprintf(stderr,
                       "tessera: %s are to be copied, and Tessera has room for %s: nothing was "
-                      "copied. Zeros take no space, so you can try anyway with --force\n",
+                      "copied. Zeros take no space and most images compress, so you can try anyway "
+                      "with --force\n",
                       need, have);
         return CLI_REFUSED;
     }

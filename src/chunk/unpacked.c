@@ -6,7 +6,13 @@
 void unpacked_init(struct unpacked *u)
 {
     memset(u, 0, sizeof(*u));
+    u->count = UNPACKED_MAX;
     (void)pthread_mutex_init(&u->lock, NULL);
+}
+
+void unpacked_limit(struct unpacked *u, size_t count)
+{
+    u->count = count < UNPACKED_MAX ? count : UNPACKED_MAX;
 }
 
 void unpacked_free(struct unpacked *u)
@@ -28,7 +34,7 @@ static struct unpacked_entry *find(struct unpacked *u, const struct unpacked_key
 static struct unpacked_entry *least_needed(struct unpacked *u)
 {
     struct unpacked_entry *oldest = u->entries;
-    for (struct unpacked_entry *e = u->entries; e < u->entries + UNPACKED_MAX; e++) {
+    for (struct unpacked_entry *e = u->entries; e < u->entries + u->count; e++) {
         if (e->data == NULL) {
             return e;
         }

@@ -18,6 +18,7 @@ struct unpacked_key {
 
 struct unpacked {
     pthread_mutex_t lock;
+    size_t count; /* of the entries that may be used */
     struct unpacked_entry {
         struct unpacked_key key;
         char *data; /* NULL: the entry is free */
@@ -27,6 +28,8 @@ struct unpacked {
 };
 
 void unpacked_init(struct unpacked *u);
+/* Keeps at most @count chunks, but one in any case. Call it before the first one is kept. */
+void unpacked_limit(struct unpacked *u, size_t count);
 void unpacked_free(struct unpacked *u);
 /* Keeps a copy of verified @data if there is memory, in place of the least recently used one. */
 void unpacked_keep(struct unpacked *u, const struct unpacked_key *key, const void *data,

@@ -9,6 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/meta/packed.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/kv_fence.h"
@@ -276,8 +277,12 @@ int image_store_open(struct daemon *d, struct err *err)
     if (rv != 0) {
         store->ops->free(store);
         kv_close(index);
+        return rv;
     }
-    return rv;
+    /* They are not taken from the budget, where idle ones would keep downloads and pulls waiting.
+     */
+    chunks_limit_unpacked(d->chunks, d->relay_budget.limit / 2);
+    return 0;
 }
 
 void image_store_close(struct daemon *d)

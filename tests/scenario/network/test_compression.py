@@ -79,6 +79,21 @@ def room_and_ranges(site, results):
         results.equal("for which the chunk is read once", metric(one, "chunks_read_total") - before, 1)
 
 
+def little_memory(site, results):
+    """The host has four buffers for downloads, and so keeps two chunks unpacked."""
+    host = first_host(site, buffers_relay_bytes=4 * CHUNK)
+    image, _ = store(host, disk(4))
+
+    def reads(*chunks):
+        before = metric(host, "chunks_read_total")
+        for n in chunks:
+            host.call("GET", f"/v2/images/{image}/file", headers={"Range": f"bytes={n * CHUNK}-{n * CHUNK + 99}"})
+        return metric(host, "chunks_read_total") - before
+
+    results.equal("two chunks are read once", reads(0, 1, 0, 1), 2)
+    results.check("of four, at least two are read again", reads(2, 3, 4, 5) == 4 and reads(2, 3, 4, 5) >= 2)
+
+
 def from_an_older_release(site, results):
     each_path(site, results, sender=releases.release("0.6.0"))
 
@@ -106,4 +121,5 @@ def clients_that_stall(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("compression", each_path, room_and_ranges, clients_that_stall, *([from_an_older_release, to_an_older_release] if lib.LONG else [])))
+    raise SystemExit(machines.run("compression", each_path, room_and_ranges, little_memory, clients_that_stall,
+                                  *([from_an_older_release, to_an_older_release] if lib.LONG else [])))

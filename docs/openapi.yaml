@@ -3309,7 +3309,19 @@ paths:
         '200':
           description: OK
           content:
-            application/json: {schema: {type: object, required: [openrc], properties: {openrc: {type: string}}}}
+            application/json:
+              schema:
+                type: object
+                required: [openrc]
+                properties:
+                  openrc: {type: string}
+                  installed_certificate:
+                    description: Only if the installed certificate answers at the file's URL.
+                    type: object
+                    required: [url, pem]
+                    properties:
+                      url: {type: string}
+                      pem: {type: string, description: The certificate and its chain.}
             text/plain: {}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}

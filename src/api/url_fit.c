@@ -135,3 +135,9 @@ void url_fit_endpoint(const struct url_fit *fit, char *url, size_t size)
         (void)str_copy(url, size, fit->origin);
     }
 }
+
+const char *url_fit_installed(const struct url_fit *fit, const char *url)
+{
+    bool installed = fit->hosts != NULL && presented_at(fit, url) == PRESENTED_INSTALLED;
+    return installed ? json_str(fit->record, "cert") : NULL;
+}

@@ -34,5 +34,7 @@ const char *url_fit_choose(const struct url_fit *fit, const char *url);
 /* The same in place, for a URL that stands for the whole cluster, such as one of the catalog. A
  * client of the installed certificate always keeps its name, because that outlives a host. */
 void url_fit_endpoint(const struct url_fit *fit, char *url, size_t size);
+/* The installed certificate with its chain, in PEM, if that answers at @url. Otherwise NULL. */
+const char *url_fit_installed(const struct url_fit *fit, const char *url);
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/identity/face.h"
+#include "api/url_fit.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
@@ -235,6 +236,14 @@ static int write_rc(struct api_req *r, struct meta_view *view, const char *origi
     return rv;
 }
 
+/* Only the caller knows which authorities the file's user trusts, so it gets the certificate. */
+static json_t *render(const struct url_fit *fit, const char *origin, const char *text)
+{
+    const char *chain = url_fit_installed(fit, origin);
+    json_t *installed = chain != NULL ? json_pack("{s:s,s:s}", "url", origin, "pem", chain) : NULL;
+    return json_pack("{s:s,s:o*}", "openrc", text, "installed_certificate", installed);
+}
+
 static void openrc(struct api_req *r)
 {
     char project[IDENT_PROJECT_MAX], origin[512];
@@ -246,6 +255,7 @@ static void openrc(struct api_req *r)
     }
     struct meta_view *view = api_view(r);
     buf_auto_t out = {0};
+    url_fit_auto_t fit = {0};
     if (view == NULL) {
         return;
     }
@@ -262,13 +272,16 @@ static void openrc(struct api_req *r)
         meta_view_close(view);
         return;
     }
-    rv = write_rc(r, view, origin, interface, project, &out);
+    rv = url_fit_open(r, view, &fit);
+    if (rv == 0) {
+        rv = write_rc(r, view, origin, interface, project, &out);
+    }
     meta_view_close(view);
     buf_append(&out, "", 1);
     if (rv != 0 || out.failed) {
         api_error(r, rv != 0 ? rv : TSR_ENOMEM, NULL);
     } else if (format != NULL && strcmp(format, "json") == 0) {
-        api_json(r, 200, json_pack("{s:s}", "openrc", (const char *)out.data));
+        api_json(r, 200, render(&fit, origin, (const char *)out.data));
     } else {
         api_text(r, 200, "text/plain; charset=utf-8", (const char *)out.data);
     }

@@ -36,17 +36,28 @@ static void put_ca_file(const char *path)
 /* The cluster's name and its addresses may have certificates of different authorities, and the RC
  * file's URL must fit its OS_CACERT. On the local socket only that file can tell which one is
  * meant. NULL: it is unknown, as for a path on another machine. */
-static const char *authority_in_ca_file(struct cli *cli)
+static const char *authority_of(struct cli *cli, const char *trusted)
 {
-    buf_auto_t trusted = {0};
     json_auto_t *all = NULL;
-    if (cli->conn.socket == NULL || cli->conn.ca_file == NULL ||
-        user_file_load(cli->conn.ca_file, CA_FILE_MAX, &trusted) != 0 ||
+    if (cli->conn.socket == NULL || trusted == NULL ||
         connection_try(&cli->conn, "GET", "/v1/certs", NULL, &all) != 200) {
         return NULL;
     }
     const char *own = json_str_or(json_array_get(json_arr(all, "authorities"), 0), "pem", "");
-    return cert_accepted(own, trusted.data, NULL) ? "cluster" : "operator";
+    return cert_accepted(own, trusted, NULL) ? "cluster" : "operator";
+}
+
+/* A URL from the settings is handed out whatever certificate answers there. */
+static void warn_of_other_authority(const json_t *installed, const char *path, const char *trusted)
+{
+    const char *chain = json_str(installed, "pem");
+    if (chain != NULL && trusted != NULL && !cert_accepted(chain, trusted, NULL)) {
+        (void)fprintf(stderr,
+                      "tessera: warning: logins with this RC file will fail, because %s answers "
+                      "with the certificate of `tessera cert install`, and %s lacks its CA. Add "
+                      "that CA to the file, or let OS_CACERT name a file that has it\n",
+                      json_str_or(installed, "url", "its URL"), path);
+    }
 }
 
 int cmd_openrc(struct cli *cli)
@@ -55,6 +66,7 @@ int cmd_openrc(struct cli *cli)
     const char *interface = cli_option(cli, "--interface");
     json_auto_t *answer = NULL;
     char_auto_t *path = NULL;
+    buf_auto_t file = {0};
     if (cli->argc > 0) {
         return CLI_USAGE;
     }
@@ -63,17 +75,25 @@ int cmd_openrc(struct cli *cli)
     put(&path, "user", user);
     put(&path, "interface", interface);
     int rv = cli_connect(cli);
-    if (rv == CLI_OK) {
-        put(&path, "authority", authority_in_ca_file(cli));
-        rv = cli_call(cli, "GET", path, NULL, &answer);
+    if (rv != CLI_OK) {
+        return rv;
     }
-    if (rv == CLI_OK && cli->json) {
+    const char *ca_file = cli->conn.ca_file;
+    bool readable = ca_file != NULL && user_file_load(ca_file, CA_FILE_MAX, &file) == 0;
+    const char *trusted = readable ? file.data : NULL;
+    put(&path, "authority", authority_of(cli, trusted));
+    if ((rv = cli_call(cli, "GET", path, NULL, &answer)) != CLI_OK) {
+        return rv;
+    }
+    warn_of_other_authority(json_obj(answer, "installed_certificate"), ca_file, trusted);
+    (void)json_object_del(answer, "installed_certificate");
+    if (cli->json) {
         print_json(answer);
-    } else if (rv == CLI_OK) {
-        (void)fputs(json_str_or(answer, "openrc", ""), stdout);
-        if (cli->conn.ca_file != NULL) {
-            put_ca_file(cli->conn.ca_file);
-        }
+        return CLI_OK;
     }
-    return rv;
+    (void)fputs(json_str_or(answer, "openrc", ""), stdout);
+    if (ca_file != NULL) {
+        put_ca_file(ca_file);
+    }
+    return CLI_OK;
 }

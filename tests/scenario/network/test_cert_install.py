@@ -96,6 +96,14 @@ def urls(results, company, host, password):
     results.check("with public_endpoint, the admin interface has the name",
                   lib.wait_until(lambda: origins(host.must("openrc", "--interface", "admin")) == {named.url}, 20))
     results.equal("but not for the cluster's CA", origins(host.must("openrc", "--interface", "internal", "--ca-file", ca_of(host))), {bare.url})
+    both = pathlib.Path(host.site.dir, "both.pem")
+    both.write_bytes(ca_of(host).read_bytes() + pathlib.Path(company.root.file).read_bytes())
+    done = remedy.tessera("openrc", "--ca-file", str(ca_of(host)), socket=host.socket)
+    results.check("the public interface keeps the name, with a warning that the cluster's CA does not fit", done.returncode == 0 and
+                  origins(done.stdout) == origins(done.stderr) == {named.url} and "will fail" in done.stderr and "will fail" not in done.stdout, done.stderr)
+    results.equal("which adds nothing to the JSON", list(json.loads(remedy.tessera("openrc", "-o", "json", socket=host.socket).stdout)), ["openrc"])
+    results.equal("a file with the company's CA gets no warning, nor does one of another machine",
+                  [remedy.tessera("openrc", "--ca-file", str(file), socket=host.socket).stderr for file in (company.root.file, both, f"{both}.absent")], [""] * 3)
 
 
 def life_of_a_certificate(site, results):

@@ -14,6 +14,7 @@
 #include "cli/host/hosts.h"
 #include "cli/host/reset_cost.h"
 #include "cli/terminal/confirm.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/user_file.h"
 #include "tessera/model/installed.h"
@@ -89,6 +90,19 @@ static int find_host(struct reset *r, const char *config_path)
     return rv == CLI_OK ? cli_connect(r->cli) : rv;
 }
 
+/* A running host stops in order for its reset. One of two then leaves its vote to the other, if
+ * that one is fit to take it, and only the cluster knows that. */
+static bool hands_over(struct cli *cli, const json_t *status)
+{
+    if (json_array_size(json_arr(status, "hosts")) != 2 || !json_bool(status, "ready", false)) {
+        return false;
+    }
+    json_auto_t *answer = NULL;
+    char_auto_t *path = host_path(json_str_or(status, "answered_by", ""), "/ok-to-stop");
+    return connection_try(&cli->conn, "GET", path, NULL, &answer) == 200 &&
+           json_bool(answer, "majority", false);
+}
+
 /* Only the reset of a working voter needs --yes in a script. */
 static int confirm(const struct reset *r, const json_t *status)
 {
@@ -96,7 +110,7 @@ static int confirm(const struct reset *r, const json_t *status)
     struct err err = {0};
     (void)snprintf(path, sizeof(path), "%s/hosts.json", r->data_dir);
     json_auto_t *known = user_file_json(path, HOSTS_FILE_MAX, &err);
-    struct reset_cost cost = reset_cost_of(status, known);
+    struct reset_cost cost = reset_cost_of(status, known, hands_over(r->cli, status));
     bool asks = !r->yes && isatty(STDIN_FILENO) == 1;
     if (asks) {
         (void)fprintf(cli_confirm_stream(),

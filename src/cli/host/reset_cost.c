@@ -30,7 +30,7 @@ static bool is(const json_t *host, const char *key, const char *value)
     return strcmp(json_str_or(host, key, ""), value) == 0;
 }
 
-struct reset_cost reset_cost_of(const json_t *status, const json_t *known)
+struct reset_cost reset_cost_of(const json_t *status, const json_t *known, bool hands_over)
 {
     const char *self = json_str_or(status, "answered_by", "");
     size_t i, voters = 0, others_up = 0;
@@ -59,5 +59,6 @@ struct reset_cost reset_cost_of(const json_t *status, const json_t *known)
     if (!votes) {
         return (struct reset_cost){false, standby};
     }
-    return (struct reset_cost){true, 2 * others_up > voters ? spare_voter : needed_voter};
+    return (struct reset_cost){true,
+                               hands_over || 2 * others_up > voters ? spare_voter : needed_voter};
 }

@@ -10,7 +10,8 @@ struct reset_cost {
 };
 
 /* @status: the answer of a running host to GET /v1/status, or NULL if it gives none. @known: the
- * content of its hosts.json, or NULL. */
-struct reset_cost reset_cost_of(const json_t *status, const json_t *known);
+ * content of its hosts.json, or NULL. @hands_over: the cluster says that it keeps its quorum if
+ * this host stops in order, as one of two does. */
+struct reset_cost reset_cost_of(const json_t *status, const json_t *known, bool hands_over);
 
 #endif

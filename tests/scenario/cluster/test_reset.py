@@ -9,7 +9,7 @@ import shutil
 import subprocess
 
 import lib
-from lib import privileges, remedy
+from lib import machines, privileges, remedy
 
 
 def upload(cluster, name, seed):
@@ -48,8 +48,7 @@ def removed(cluster, results):
     """Two hosts: the one that is removed has the only good copy."""
     image = upload(cluster, "host1", 1)
     done = remedy.on(cluster, "host2", "host", "reset")
-    results.check("a voter that the majority needs says so, and needs --yes",
-                  done.returncode == 3 and "no quorum without it" in done.stderr and "--yes" in done.stderr, done.stderr)
+    results.check("a working voter says so, and needs --yes", done.returncode == 3 and "working voter" in done.stderr and "--yes" in done.stderr, done.stderr)
     results.equal("host2 is removed", remedy.on(cluster, "host1", "host", "remove", "host2", "--force", "--yes").returncode, 0)
     for path in chunks(cluster, "host1"):
         os.unlink(path)
@@ -110,6 +109,18 @@ def without_majority(cluster, results):
     results.equal("host2 takes a restore", remedy.on(cluster, "host2", "restore", f"{cluster.dir}/backup").returncode, 0)
     results.check("its links stay, with the old files", all((home / name).is_symlink() and glob.glob(f"{home}/{name}/before-reset-*/*")
                                                             for name in ("raft", "meta")))
+
+
+def one_of_two(site, results):
+    one, two = site.cluster(2)
+    for leaving, staying in (two, one), (one, two):
+        staying.settle()
+        said = leaving.must("host", "reset", "--yes")
+        results.check(f"{leaving.name} hands its vote over, so the other one accepts changes", staying.serves(staying.upload(1)))
+        results.check("and the reset has not said otherwise", "one voter less" in said and "no changes" not in said, said)
+        lib.wait_for(lambda name=leaving.name, other=staying: other.hosts()[name]["state"] == "down", 30)
+        leaving.join(staying)
+        machines.await_voters(one, two)
 
 
 def two_hosts(cluster, results):
@@ -186,4 +197,5 @@ def only_voter(cluster, results):
 
 if __name__ == "__main__":
     raise SystemExit(max(lib.run_test("reset of two hosts", two_hosts, hosts=2, settings={"replicas": 2}),
-                         lib.run_test("reset of the only voter", only_voter, hosts=1)))
+                         lib.run_test("reset of the only voter", only_voter, hosts=1),
+                         machines.run("reset of one of two", one_of_two)))

@@ -38,7 +38,7 @@ static void the_cost_follows_the_majority_that_is_left(void **state)
     };
     for (size_t i = 0; i < array_len(cases); i++) {
         json_t *status = status_of(cases[i].hosts, cases[i].ready);
-        struct reset_cost cost = reset_cost_of(status, NULL);
+        struct reset_cost cost = reset_cost_of(status, NULL, false);
         check_int(cost.working_voter, cases[i].voter);
         check(strstr(cost.text, cases[i].says) != NULL);
         json_decref(status);
@@ -50,7 +50,7 @@ static void a_removed_host_costs_nothing(void **state)
     (void)state;
     json_t *status = status_of("VVV", false);
     json_object_set_new(status, "warnings", json_pack("[{s:s}]", "code", "HOST_REMOVED"));
-    check_str(reset_cost_of(status, NULL).text, "");
+    check_str(reset_cost_of(status, NULL, false).text, "");
     json_decref(status);
 }
 
@@ -58,9 +58,9 @@ static void a_stopped_host_goes_by_the_hosts_that_it_knew(void **state)
 {
     (void)state;
     json_t *none = json_pack("{s:[]}", "hosts"), *one = json_pack("{s:[{}]}", "hosts");
-    check(strstr(reset_cost_of(NULL, none).text, "only from a backup") != NULL);
-    check(strstr(reset_cost_of(NULL, one).text, "majority") != NULL);
-    check(strstr(reset_cost_of(NULL, NULL).text, "majority") != NULL);
+    check(strstr(reset_cost_of(NULL, none, false).text, "only from a backup") != NULL);
+    check(strstr(reset_cost_of(NULL, one, false).text, "majority") != NULL);
+    check(strstr(reset_cost_of(NULL, NULL, false).text, "majority") != NULL);
     json_decref(none);
     json_decref(one);
 }

@@ -67,12 +67,14 @@ struct job {
     struct repair *repair;
 };
 
-/* Not before due_ms. If there was no room, also not before room_ms, unless there is room now. */
+/* Not before due_ms. If there was no room, also not before room_ms, unless there is room now, or
+ * the host has begun to compress. */
 struct backoff {
     unsigned count;
     uint64_t due_ms;
     uint64_t lacking, room_ms;
     bool stops_at_line;
+    bool plain; /* `lacking` is without compression */
     struct repair_kept kept;
     bool lost; /* no host has all of it, until it is repaired or nobody wants it */
 };

@@ -42,6 +42,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/map.h"
 #include "tessera/base/str.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/chunk/verify.h"
 
 /* --- the end -------------------------------------------------------------------------------- */
@@ -105,6 +106,7 @@ static void note_failure(struct replicator *r, const struct job *job, uint64_t l
     }
     b->due_ms = replicator_now(r) + backoff_after(b->count++, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
     b->lacking = lacking;
+    b->plain = !chunks_packing(r->ctx->chunks);
     b->stops_at_line = job->urgency.stops_at_line;
     b->kept = job->kept;
     replicator_note_lost(b, job);
@@ -321,8 +323,9 @@ void replicator_start_jobs(struct replicator *r)
 bool replicator_waits(struct replicator *r, const struct backoff *b)
 {
     uint64_t now = replicator_now(r);
-    return now < b->due_ms ||
-           (now < b->room_ms && b->lacking > repair_room(r->ctx->chunks, b->stops_at_line));
+    bool needs_less = b->plain && chunks_packing(r->ctx->chunks);
+    return now < b->due_ms || (now < b->room_ms && !needs_less &&
+                               b->lacking > repair_room(r->ctx->chunks, b->stops_at_line));
 }
 
 /* A repair that has failed is not repeated at once. Returns whether that of @id must still wait. If

@@ -116,8 +116,9 @@ static void warn_data(json_t *list, const struct host *host)
     if (missing > 0 && can_fetch && !disks_awaited(report)) {
         char replicas[COUNT_TEXT];
         warning_add(list, (struct warning){.code = WARNING_REPLICAS_LOW, .host = host->name},
-                    "host %s is still fetching %s", host->name,
-                    str_count(replicas, missing, "replica"));
+                    "host %s is still fetching %s%s", host->name,
+                    str_count(replicas, missing, "replica"),
+                    report->replicas_no_room > 0 ? ", but lacks the room to finish" : "");
     }
     if (damage != NULL) {
         warning_add_detail(list, (struct warning){.code = damage,

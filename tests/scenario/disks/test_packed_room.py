@@ -101,5 +101,20 @@ def images_from_before_compression(site, results):
         results.check("a second such host gets a replica", lib.wait_until(lambda: two.files() == one.files(), 40, 0.5), str(one.warnings()))
 
 
+def compression_is_off_for_a_while(site, results):
+    """The plan goes by the room that the image took, and the new host finds out that it needs more."""
+    one, = site.cluster(1)
+    store(one, text(1, 48))
+    one.must("config", "set", "compress_images", "no")
+    with small_hosts(site) as start:
+        two = start()
+        two.join(one)
+        results.check("the status says why the replica is missing",
+                      lib.wait_until(lambda: "lacks the room" in str(one.status()["warnings"]), 40, 0.5), str(one.warnings()))
+        one.must("config", "set", "compress_images", "yes")
+        results.check("it is made when the hosts compress again", lib.wait_until(lambda: two.files() == one.files(), 90, 0.5), str(one.warnings()))
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("packed_room", hosts_of_the_same_size, one_image_does_not_fit, images_from_before_compression))
+    raise SystemExit(machines.run("packed_room", hosts_of_the_same_size, one_image_does_not_fit, images_from_before_compression,
+                                  compression_is_off_for_a_while))

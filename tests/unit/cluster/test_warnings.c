@@ -80,6 +80,8 @@ static void each_thing_that_a_host_tells_gives_its_warning(void **state)
         {"'map_used':838860800,'map_bytes':1048576000",
          "DISK_FULL: the metadata store of host host2 uses 800 of 1000 MiB: no new images"},
         {"'replicas_missing':1", "REPLICAS_LOW: host host2 is still fetching 1 replica"},
+        {"'replicas_missing':2,'replicas_no_room':1",
+         "REPLICAS_LOW: host host2 is still fetching 2 replicas, but lacks the room to finish"},
         {"'damage':'LOG_DAMAGED','damage_reason':'a bit'", "LOG_DAMAGED: host host2: a bit"},
         {"'damage':'STATE_DAMAGED'", "STATE_DAMAGED: host host2: rebuilt"},
         {"'damaged_records':1",

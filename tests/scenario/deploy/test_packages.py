@@ -47,7 +47,8 @@ def build_in(system, commit, name):
 def build(results, folder):
     with debian.System(BUILT_ON) as system:
         system.install("lintian", "ca-certificates")
-        first, second = (digests(build_in(system, "HEAD", again)) for again in ("first", "second"))
+        head = subprocess.check_output(["git", "-C", lib.ROOT, "rev-parse", "HEAD"], text=True).strip()  # somebody may commit meanwhile
+        first, second = (digests(build_in(system, head, again)) for again in ("first", "second"))
         results.check("two builds give the same bytes", len(first) == 11 and first == second, "" if first == second else f"{first}, {second}")
         said = system.run("sh", "-c", "lintian --allow-root --fail-on error,warning /first/*.deb", check=False)
         results.check("lintian finds nothing", said.returncode == 0, said.stdout if said.returncode else "")

@@ -80,6 +80,13 @@ static bool is_last_resort(const struct holding *h, uint64_t now_ms)
            (silence_lasts(h, now_ms) && h->answer_ms - h->unanswered_ms >= wait_ms);
 }
 
+/* The ports of a switch that has rebooted return one by one, and the holder's may be the last. A
+ * host whose own connections wait for the address has nobody to wait for. */
+static bool link_is_new(const struct holding *h, uint64_t now_ms)
+{
+    return h->no_link_ms != 0 && now_ms - h->no_link_ms < h->facts.patience_ms && !h->connected;
+}
+
 /* The rank with which a host without the lease may borrow; VIRTUAL_IP_ONLOOKER: it may not. */
 static enum virtual_ip_rank loan_rank(const struct holding *h, uint64_t now_ms)
 {
@@ -89,7 +96,8 @@ static enum virtual_ip_rank loan_rank(const struct holding *h, uint64_t now_ms)
         return VIRTUAL_IP_ONLOOKER;
     }
     if (f->survivor && is_apart(h)) {
-        bool due = borrowed || f->silent_ms >= f->patience_ms + stagger_ms(h);
+        bool due =
+            borrowed || (f->silent_ms >= f->patience_ms + stagger_ms(h) && !link_is_new(h, now_ms));
         return due ? VIRTUAL_IP_SURVIVOR : VIRTUAL_IP_ONLOOKER;
     }
     /* The hosts have met. Yielding would cut the transfers, so the survivor waits for the role. */
@@ -361,6 +369,7 @@ void holding_done(struct holding *h, uint64_t now_ms, int status)
     enum holding_job job = h->job;
     tsr_assert(job != HOLDING_IDLE);
     h->job = HOLDING_IDLE;
+    h->no_link_ms = status == TSR_EUNAVAILABLE ? now_ms : h->no_link_ms;
     bool awaits_link = status == TSR_EUNAVAILABLE && job == HOLDING_LOOK && h->connected;
     h->look_ms = now_ms + (awaits_link ? RETRY_MS : HOLDING_LOOK_MS);
     if (h->announces && status == 0) {

@@ -69,6 +69,7 @@ struct holding {
     enum neighbours_answer answer; /* to the last probe or watch */
     uint64_t answer_ms;            /* when that ended */
     uint64_t unanswered_ms;        /* since when nobody answers; 0: somebody may have */
+    uint64_t no_link_ms;           /* when a job last found no link to them; 0: none has */
     uint64_t announce_ms;          /* the earliest time to tell them again */
     /* the job that runs now */
     enum holding_job job;

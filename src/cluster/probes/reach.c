@@ -47,7 +47,8 @@ enum {
     PROBE_EVERY_MS = 1000,
     PORTS_EVERY_MS = 2000,
     PROBE_MISSES = 3,
-    SERVING_COUNTS_MS = 3000, /* the probes need a while to succeed again */
+    MISSED_MS = PROBE_MISSES * PROBE_EVERY_MS, /* the time of that many probes */
+    SERVING_COUNTS_MS = 3000,                  /* the probes need a while to succeed again */
     REPORTERS_MIN = 2,
     /* After a fault that hits both directions, the other host's probes have failed too by then. */
     ONE_WAY_MS = 5000,
@@ -173,6 +174,9 @@ void reach_probe(struct cluster *c)
     struct reach *reach = c->probes->reach;
     uint64_t now = cluster_now(c);
     client_network_tick(c, misses_an_api(c));
+    if (!state_ready(c) && state_contact_ms(c) != 0 && now - state_contact_ms(c) >= MISSED_MS) {
+        reach->apart_ms = now;
+    }
     if (c->o.probe == NULL || now - reach->probed_ms < PROBE_EVERY_MS) {
         return;
     }
@@ -232,6 +236,14 @@ void reach_note_blocked(struct cluster *c, bool blocked)
     c->probes->reach->blocked = blocked;
 }
 
+/* While this host was cut off, as by a switch that rebooted, all its probes failed. That says
+ * nothing against the others until it has tried again. */
+static bool was_apart(struct cluster *c)
+{
+    uint64_t apart_ms = c->probes->reach->apart_ms;
+    return state_ready(c) && apart_ms != 0 && cluster_now(c) - apart_ms < MISSED_MS;
+}
+
 void reach_report(struct cluster *c, json_t *report)
 {
     struct reach *reach = c->probes->reach;
@@ -239,9 +251,12 @@ void reach_report(struct cluster *c, json_t *report)
     json_t *list = json_array();
     for (size_t i = 0; i < reach->count; i++) {
         const struct port_probe *r = &reach->probes[i];
-        if (r->misses >= PROBE_MISSES && r->port == REACH_API) {
+        if (r->misses < PROBE_MISSES || was_apart(c)) {
+            continue;
+        }
+        if (r->port == REACH_API) {
             json_array_append_new(list, json_integer((json_int_t)r->host));
-        } else if (r->misses >= PROBE_MISSES) {
+        } else {
             json_array_append_new(ports, json_pack("{s:I,s:s}", "host", (json_int_t)r->host, "port",
                                                    port_names[r->port]));
         }
@@ -323,7 +338,7 @@ static bool blamed_by_other(struct cluster *c, const struct hosts *hosts, struct
 /* The others failed to reach a host while it was off, and say so until they have tried again. */
 static bool just_back(struct cluster *c, const struct host_seen *s)
 {
-    return s->back_ms != 0 && cluster_now(c) - s->back_ms < PROBE_MISSES * PROBE_EVERY_MS;
+    return s->back_ms != 0 && cluster_now(c) - s->back_ms < MISSED_MS;
 }
 
 bool reach_cut(struct cluster *c, uint64_t host)

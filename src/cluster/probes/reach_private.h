@@ -20,6 +20,7 @@ struct reach {
     uint64_t probed_ms;        /* when the APIs were last tried */
     uint64_t ports_probed_ms;  /* when the other ports were */
     uint64_t serving_until_ms; /* until then, this host reports that its transfers make progress */
+    uint64_t apart_ms;         /* when it was last seen to have lost its quorum; 0: never */
     bool blocked;           /* another host says that it cannot connect to this one's consensus */
     struct hosts *contacts; /* the others, while this host has no records of them; or NULL */
     struct host_notes cut;  /* leader: 1 if it has logged that clients cannot reach a host */

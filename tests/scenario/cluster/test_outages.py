@@ -490,7 +490,7 @@ ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("hold
         *itertools.product(LAYOUTS, ("paused_san", "slow_san", "clients_switch_reboots", "busy_image_disk", "first_name_server_down"), ["holder"]),
         *itertools.product(("two", "hook"), ("one_corrected_clock", "suspended_clock"), ["holder"]),
         *itertools.product(["two"], ["haproxy_before_survivor"], ("holder", "other")),
-        *itertools.product(("two", "witness", "three"), ["hosts_switch_reboots"], ["holder"]),
+        *itertools.product(("two", "witness", "three"), ("hosts_switch_reboots", "only_switch_reboots"), ["holder"]),
         *itertools.product(("witness", "three"), ["leader_crashes"], ["other"]),
         ("two", "crash_in_maintenance", "holder"), ("witness", "witness_dies_too", "holder"), ("witness", "only_replica", "other"),
         ("two", "crash_after_config_set", "holder"), ("three", "outdated_password", "other"), ("three", "disabled_trustor", "holder"),

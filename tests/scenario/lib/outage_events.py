@@ -79,6 +79,17 @@ def clients_switch_reboots(lab):
     forward(lab.members, ["clients"], True)
 
 
+def only_switch_reboots(lab):
+    """All links go down, and those of the holder return last."""
+    for name in lab.names():
+        lab.links(name, "down")
+    time.sleep(13)
+    for name in lab.names()[1:]:
+        lab.links(name, "up")
+    time.sleep(2)
+    lab.links("host1", "up")
+
+
 def store_storm_images(lab):
     with lab.client() as client:
         for _ in range(STORM_IMAGES):
@@ -154,6 +165,7 @@ EVENTS = {  # the row in the manual, and for how many seconds it lasts
     backup_on_san: ("A backup freezes a host's disk for six seconds.", 6), paused_san: ("The disks of all hosts stand still for 30 seconds.", 30),
     slow_san: ("The disks of all hosts are slow.", 30), hosts_switch_reboots: ("The switch between the hosts reboots for 40 seconds.", 40),
     clients_switch_reboots: ("The clients' switch reboots for 15 seconds.", 15),
+    only_switch_reboots: ("One switch has all links, and reboots for 15 seconds.", 15),
     busy_image_disk: ("Forty first downloads keep the holder's disk busy for about 40 seconds.", STORM_SECONDS),
     first_name_server_down: ("The hosts are advertised by name, and the first of two name servers is down.", 30),
     one_corrected_clock: ("Two hosts have booted two hours ahead. The holder's clock is corrected, and the other host is stopped.", 6),

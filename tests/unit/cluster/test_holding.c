@@ -305,7 +305,30 @@ static void each_combination_of_facts_gives_the_loan_that_the_manual_names(void 
     }
 }
 
-TEST_MAIN(cmocka_unit_test(in_all_combinations_one_host_of_the_highest_rank_has_the_address),
+static void a_survivor_whose_link_has_returned_waits_for_that_of_the_holder(void **state)
+{
+    (void)state;
+    struct holding_facts f = {
+        .silent_ms = 15000, .patience_ms = LEASE_PATIENCE_MS, .survivor = true};
+    for (int had_clients = 0; had_clients <= 1; had_clients++) {
+        begin();
+        check(!had_clients || borrows_after_ms(&f) > 0);
+        for (unsigned ms = 0; ms < 15000; ms += 100) {
+            now += 100;
+            holding_consider(&h, &f, now);
+            for (enum holding_job job; (job = next(NULL)) != HOLDING_IDLE;) {
+                holding_done(&h, now, job == HOLDING_DROP ? 0 : TSR_EUNAVAILABLE);
+            }
+        }
+        check(!h.on);
+        uint64_t ms = borrows_after_ms(&f);
+        check(had_clients ? ms > 0 && ms <= HOLDING_LOOK_MS
+                          : ms >= LEASE_PATIENCE_MS - HOLDING_LOOK_MS && ms <= LEASE_PATIENCE_MS);
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(a_survivor_whose_link_has_returned_waits_for_that_of_the_holder),
+          cmocka_unit_test(in_all_combinations_one_host_of_the_highest_rank_has_the_address),
           cmocka_unit_test(each_combination_of_facts_gives_the_loan_that_the_manual_names),
           cmocka_unit_test(after_any_faults_exactly_one_host_has_the_address),
           cmocka_unit_test(a_host_without_the_role_only_looks),

@@ -150,7 +150,31 @@ static void the_data_port_is_blamed_if_a_host_that_is_down_answers_for_consensus
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(the_data_port_is_blamed_if_a_host_that_is_down_answers_for_consensus),
+static bool reports_misses(void)
+{
+    json_auto_t *report = json_object();
+    reach_report(w.c, report);
+    return json_array_size(json_arr(report, "unreached")) > 0;
+}
+
+/* After a switch has rebooted, the leader would otherwise take the address from a good holder. */
+static void what_failed_without_a_quorum_is_not_reported_afterwards(void **state)
+{
+    (void)state;
+    begin();
+    answers = 0;
+    w.no_majority = true;
+    passes(15000);
+    w.no_majority = false;
+    passes(1000);
+    check(reach_missed(w.c, 2) && !reports_misses());
+    passes(3000);
+    check(reports_misses());
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(what_failed_without_a_quorum_is_not_reported_afterwards),
+          cmocka_unit_test(the_data_port_is_blamed_if_a_host_that_is_down_answers_for_consensus),
           cmocka_unit_test(each_port_has_its_turn), cmocka_unit_test(one_try_at_a_time),
           cmocka_unit_test(the_third_failure_counts),
           cmocka_unit_test(the_ports_of_a_host_that_is_down_are_left_alone))

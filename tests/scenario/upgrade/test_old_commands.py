@@ -63,12 +63,20 @@ class Operator:
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=120, check=False, env=environment)
         return done.returncode, done.stdout, done.stderr
 
+    def leads(self, name):
+        """Only the leader shows `log_index`, and a busy machine may cause an election."""
+        if self.cluster.leader([name]) != name:
+            self.run(["leader", "transfer", name], name)
+        return self.cluster.leader([name]) == name
+
     def does(self, what, *words, name="host1", network=False, text=True):
         """Notes the exit code and the fields of the answer under @what. Returns the answer."""
         answer = None
         if text:
             code, out, _ = self.run(words, name, network)
             self.seen[what + " (text)"] = (code, columns(out), "")
+        if words[0] == "status" or words[:2] == ("host", "list"):
+            lib.wait_for(lambda: self.leads(name), 60, 0.5)
         code, out, error = self.run([*words, "-o", "json"], name, network)
         with contextlib.suppress(ValueError):
             answer = json.loads(out)

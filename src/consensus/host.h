@@ -144,15 +144,16 @@ struct members {
 /* disk_full.c */
 struct space {
     struct job job;
-    bool found, low;      /* what the check found: a spare segment; hardly any room on the disk */
-    int64_t wanted_bytes; /* with less, the check finds it low */
+    /* What the check found: a spare segment; hardly any room on the disk; no inodes left. */
+    bool found, low, no_inodes;
+    int64_t wanted_bytes;     /* with less, the check finds it low */
     atomic_bool spare_may_go; /* for a write that finds no room */
     bool spare_went;          /* for the last write of the vote */
+    /* Only the control thread uses the rest. The compiler reads neighbouring flags as one word. */
+    uint64_t since_ms; /* when the first of the following began; 0 = there is room */
     bool log_full, store_full, disk_full;
-    /* as low and disk_full: the disk has no inodes left */
-    bool no_inodes, without_inodes;
+    bool without_inodes;   /* the disk is full because it has no inodes left */
     bool keeps_lead;       /* consensus_keep_lead */
-    uint64_t since_ms;     /* when the first of these began; 0 = there is room */
     uint64_t look_ms;      /* when to check for a spare segment again */
     uint64_t again_ms;     /* store: when to try again */
     uint64_t hand_over_ms; /* while leading: when to try to hand over again */

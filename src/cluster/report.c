@@ -57,6 +57,7 @@ enum { BAD_TOLD_MS = 24 * 60 * 60 * 1000 };
 
 struct reports {
     bool sending;                /* this host's last report has not been answered yet */
+    uint64_t sent_ms;            /* when that was sent */
     struct host_notes pulled_ms; /* leader: when it last asked each host for a report */
     struct report_table sent;    /* leader */
     struct report_table_copy received;
@@ -269,13 +270,13 @@ static void take_table(struct cluster *c, json_t *table)
     share_load(c, hosts, n);
 }
 
-static void take_answer(struct cluster *c, json_t *answer)
+static void take_answer(struct cluster *c, json_t *answer, uint64_t waited_ms)
 {
     take_reports(c, json_obj(answer, "reports"));
     take_table(c, answer);
     state_publish_flaws(c);
     learn_lives(c, answer);
-    clock_answered(c, answer);
+    clock_answered(c, answer, waited_ms);
     metadata_space_answered(c, answer);
 }
 
@@ -290,7 +291,7 @@ static void report_done(struct cluster *c, void *arg, int status, json_t *result
         directions_take(c, result); /* of a host that does not lead */
     } else if (status == 0 && result != NULL &&
                report_table_decode(&c->reports->received, result)) {
-        take_answer(c, result);
+        take_answer(c, result, cluster_now(c) - c->reports->sent_ms);
         rejoin_answered(c, result);
         missed_answered(c, result);
     }
@@ -362,6 +363,7 @@ void report_send(struct cluster *c)
         return;
     }
     c->reports->sending = true;
+    c->reports->sent_ms = cluster_now(c);
     json_t *request = tsr_need(json_copy(report));
     (void)json_object_set_new(request, "has_table", report_table_known(&c->reports->received));
     cluster_peer(c, leader, PEER_REPORT, request, 1000, report_done, NULL);
@@ -409,7 +411,7 @@ static bool answer_pull(struct cluster_op *op)
     if (!json_bool(op->args, "pull", false) || c->leader || (leader != 0 && op->from != leader)) {
         return false;
     }
-    take_answer(c, op->args);
+    take_answer(c, op->args, c->o.down_ms); /* this host cannot tell when it was sent */
     op_done(op, 0, make_report(c), NULL);
     return true;
 }

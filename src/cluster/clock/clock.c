@@ -400,12 +400,16 @@ void clock_answer(struct cluster *c, json_t *answer)
     }
 }
 
-void clock_answered(struct cluster *c, const json_t *answer)
+void clock_answered(struct cluster *c, const json_t *answer, uint64_t waited_ms)
 {
     struct cluster_clock *k = c->clock;
     int64_t base_us = base_in(k, answer, "wall_us", INT64_MIN);
     if (c->leader || base_us == INT64_MIN || is_deaf(k)) {
         return;
+    }
+    int64_t ahead_us = k->time_base_us - base_us;
+    if (k->compared && ahead_us > STEP_US && ahead_us <= (int64_t)waited_ms * 1000) {
+        base_us = k->time_base_us; /* the answer was held up, as by a link that blinked */
     }
     const json_t *times = json_obj(answer, "times");
     if (times != NULL) {

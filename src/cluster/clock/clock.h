@@ -16,7 +16,8 @@ void clock_tick(struct cluster *c);
 void clock_report(struct cluster *c, json_t *report);                     /* every host */
 void clock_heard(struct cluster *c, uint64_t host, const json_t *report); /* leader */
 void clock_answer(struct cluster *c, json_t *answer);                     /* leader, to a report */
-void clock_answered(struct cluster *c, const json_t *answer);             /* the others */
+/* The others. @answer may have been on its way for up to @waited_ms. */
+void clock_answered(struct cluster *c, const json_t *answer, uint64_t waited_ms);
 
 /* Whether this process has compared its clock with those of the other hosts, or waited for them. */
 bool clock_is_compared(const struct cluster *c);

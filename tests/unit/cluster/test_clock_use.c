@@ -179,13 +179,29 @@ static int64_t lag_us(void)
 
 /* The leader answers with a time that is so far ahead of this host's own clock. How far the host
  * goes by it. */
-static int64_t hears(int64_t us)
+static int64_t hears_after(int64_t us, uint64_t waited_ms)
 {
     json_t *answer = json_object();
     json_set_int(answer, "wall_us", true_us + off_us[SELF] + us);
-    clock_answered(&c, answer);
+    clock_answered(&c, answer, waited_ms);
     json_decref(answer);
     return ahead_us();
+}
+
+static int64_t hears(int64_t us)
+{
+    return hears_after(us, 0);
+}
+
+static void an_answer_that_was_held_up_does_not_set_the_time_back(void **state)
+{
+    (void)state;
+    int64_t old_us = -2 * (int64_t)FAR_US;
+    begin(false, 2);
+    check_int(hears(0), 0);
+    check_int(hears_after(old_us, 2 * (uint64_t)CLOCK_SKEW_MS), 0);
+    check_int(warned, 0);
+    check_int(hears_after(old_us, CLOCK_SKEW_MS), old_us); /* the wait does not explain it */
 }
 
 static void a_clock_is_corrected_from_two_seconds_until_it_is_within_one(void **state)
@@ -227,7 +243,7 @@ static void an_answer_without_a_time_changes_nothing(void **state)
     (void)state;
     begin(false, 2);
     json_t *answer = json_object();
-    clock_answered(&c, answer); /* of an older version */
+    clock_answered(&c, answer, 0); /* of an older version */
     json_decref(answer);
     check_int(told, 0);
     c.leader = true; /* elected while the answer was on its way */
@@ -384,6 +400,7 @@ static void a_host_that_kept_running_knows_how_long_the_leader_was_off(void **st
 
 #define with(test) cmocka_unit_test_teardown(test, end)
 TEST_MAIN(with(a_clock_is_corrected_from_two_seconds_until_it_is_within_one),
+          with(an_answer_that_was_held_up_does_not_set_the_time_back),
           with(small_differences_do_not_move_the_time),
           with(an_answer_without_a_time_changes_nothing),
           with(a_survivor_keeps_the_time_whatever_happens_to_its_clock),

@@ -316,29 +316,41 @@ static const struct host_report *only_other(struct cluster *c, const struct host
     return count == 1 ? health_report(c, *id_out) : NULL;
 }
 
-/* Whether the only other image host cannot reach the API of @s, and is not at fault itself. */
-static bool blamed_by_other(struct cluster *c, const struct hosts *hosts, struct host_seen *s)
+/* For how long the word of the only other image host must be against @s; 0: it is not. That host
+ * must not be at fault itself. */
+static uint64_t blame_lasts_ms(struct cluster *c, const struct hosts *hosts,
+                               const struct host_seen *s)
 {
-    uint64_t other_id = 0, now = cluster_now(c);
-    uint64_t *since_ms = host_note(&c->probes->reach->blamed_ms, s);
+    uint64_t other_id = 0;
     const struct host_report *own = &s->report, *other = only_other(c, hosts, s->id, &other_id);
-    bool missed = endpoint_seen(c->o.endpoint) != ADDRESS_NONE && other != NULL &&
-                  !other->endpoint_unfit && has(other->unreached, s->id) && !own->serving;
-    bool one_way =
-        missed && !has(own->unreached, other_id) && !json_bool(own->json, "clients_served", false);
-    if (one_way) {
-        *since_ms = *since_ms != 0 ? *since_ms : now;
-        return now - *since_ms >= ONE_WAY_MS;
+    if (endpoint_seen(c->o.endpoint) == ADDRESS_NONE || other == NULL || other->endpoint_unfit ||
+        !has(other->unreached, s->id) || own->serving) {
+        return 0;
     }
-    *since_ms = 0;
-    return missed && client_network_of(own) == CLIENT_NETWORK_SILENT &&
-           client_network_of(other) == CLIENT_NETWORK_ANSWERS;
+    if (!has(own->unreached, other_id) && !json_bool(own->json, "clients_served", false)) {
+        return ONE_WAY_MS;
+    }
+    bool alone = client_network_of(own) == CLIENT_NETWORK_SILENT &&
+                 client_network_of(other) == CLIENT_NETWORK_ANSWERS;
+    return alone ? MISSED_MS : 0;
 }
 
-/* The others failed to reach a host while it was off, and say so until they have tried again. */
-static bool just_back(struct cluster *c, const struct host_seen *s)
+/* When a host or a switch returns, the probes succeed again one by one, and for a moment some
+ * reports are against a host without a fault. So the evidence must last until all have tried again.
+ */
+static bool is_cut(struct cluster *c, const struct hosts *hosts, const struct host *host,
+                   const struct host_seen *s, bool all_missed)
 {
-    return s->back_ms != 0 && cluster_now(c) - s->back_ms < MISSED_MS;
+    uint64_t *since_ms = host_note(&c->probes->reach->blamed_ms, s), now = cluster_now(c);
+    uint64_t lasts_ms = !all_missed && believed(c, s->id) ? MISSED_MS
+                        : host->role == HOST_IMAGE        ? blame_lasts_ms(c, hosts, s)
+                                                          : 0;
+    if (lasts_ms == 0 || !health_fresh(c, s->id)) {
+        *since_ms = 0;
+        return false;
+    }
+    *since_ms = *since_ms != 0 ? *since_ms : now;
+    return now - *since_ms >= lasts_ms;
 }
 
 bool reach_cut(struct cluster *c, uint64_t host)
@@ -361,9 +373,7 @@ void reach_duty(struct cluster *c)
         if (s == NULL || s->report.json == NULL) {
             continue;
         }
-        bool blamed = h->role == HOST_IMAGE && blamed_by_other(c, hosts, s);
-        bool now = (blamed || (cut < image && believed(c, h->id))) && health_fresh(c, h->id) &&
-                   !just_back(c, s);
+        bool now = is_cut(c, hosts, h, s, cut >= image);
         uint64_t *was_cut = host_note(&c->probes->reach->cut, s);
         if (now != (*was_cut != 0)) {
             *was_cut = now;

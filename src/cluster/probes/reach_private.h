@@ -24,7 +24,7 @@ struct reach {
     bool blocked;           /* another host says that it cannot connect to this one's consensus */
     struct hosts *contacts; /* the others, while this host has no records of them; or NULL */
     struct host_notes cut;  /* leader: 1 if it has logged that clients cannot reach a host */
-    struct host_notes blamed_ms; /* leader: since when one other host's word is against it */
+    struct host_notes blamed_ms; /* leader: since when the reports are against a host */
 };
 
 #endif

@@ -44,7 +44,7 @@ static void more_than_half_are_believed(void **state)
             w.hosts[id].silent = (row->silent >> id & 1) != 0;
         }
         cannot_reach(hosts, row->by);
-        passes(DOWN_MS + 2000);
+        passes(DOWN_MS + 5000);
         check_int(reach_cut(w.c, hosts), row->believed);
         check(!reach_cut(w.c, SELF));
     }
@@ -57,7 +57,7 @@ static void a_host_that_is_silent_is_not_cut_off(void **state)
     (void)state;
     service_open(3, 3);
     cannot_reach(3, 1 << 1 | 1 << 2);
-    passes(5000);
+    passes(7000);
     check(reach_cut(w.c, 3));
     w.hosts[3].silent = true;
     passes(DOWN_MS + 2000);
@@ -72,5 +72,19 @@ static void a_host_that_is_silent_is_not_cut_off(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(more_than_half_are_believed),
+/* After a switch has rebooted, the probes of one host succeed a moment before those of another. */
+static void reports_that_are_soon_taken_back_name_no_host(void **state)
+{
+    (void)state;
+    service_open(5, 5);
+    for (unsigned ms = 0; ms < 20000; ms += 250) {
+        cannot_reach(5, ms % 4000 < 2000 ? 1 << 2 | 1 << 3 | 1 << 4 : 0);
+        passes(250);
+        check(!reach_cut(w.c, 5));
+    }
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(reports_that_are_soon_taken_back_name_no_host),
+          cmocka_unit_test(more_than_half_are_believed),
           cmocka_unit_test(a_host_that_is_silent_is_not_cut_off))

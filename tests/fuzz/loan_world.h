@@ -130,6 +130,19 @@ static enum virtual_ip_rank rank_of(const struct loan_host *host)
     return can_serve ? ranks[host->part] : VIRTUAL_IP_ONLOOKER;
 }
 
+/* A survivor first waits for a holder that has lately answered it. */
+static uint64_t settled_ms(struct loan_world *w, enum virtual_ip_rank rank, uint64_t calm_ms)
+{
+    each_loan_host(host, w)
+    {
+        if (rank == VIRTUAL_IP_SURVIVOR && rank_of(host) == rank &&
+            host->h.holder_ms + LEASE_PATIENCE_MS > w->now_ms - calm_ms) {
+            return SETTLED_MS + LEASE_PATIENCE_MS;
+        }
+    }
+    return rank == VIRTUAL_IP_LAST_RESORT ? LAST_RESORT_SETTLED_MS : SETTLED_MS;
+}
+
 /* If any host can serve, exactly one has the address, and the client knows which. It is one with
  * the highest rank. Those that hear it keep no connections. */
 static void check_settled(struct loan_world *w, uint64_t calm_ms)
@@ -144,7 +157,7 @@ static void check_settled(struct loan_world *w, uint64_t calm_ms)
     each_loan_host(host, w)
     {
         enum virtual_ip_rank rank = rank_of(host), decisive = w->parted ? rank : best;
-        if (calm_ms < (decisive == VIRTUAL_IP_LAST_RESORT ? LAST_RESORT_SETTLED_MS : SETTLED_MS)) {
+        if (calm_ms < settled_ms(w, decisive, calm_ms)) {
             continue;
         }
         if (w->parted) {

@@ -454,8 +454,7 @@ struct probe {
     struct virtual_ip_question question;
     int status;
     struct err err;
-    void (*cb)(void *arg, int status); /* one of these two is set */
-    endpoint_probe_cb new_cb;
+    endpoint_probe_cb cb;
     void *arg;
 };
 
@@ -485,33 +484,8 @@ static void probe_run(struct work *work)
 static void probe_done(struct work *work)
 {
     struct probe *p = container_of(work, struct probe, work);
-    if (p->new_cb != NULL) {
-        p->new_cb(p->arg, p->status, &p->err);
-    } else {
-        p->cb(p->arg, p->status == TSR_EEXIST ? TSR_EEXIST : 0);
-    }
+    p->cb(p->arg, p->status, &p->err);
     free(p);
-}
-
-static struct probe *probe_create(const struct endpoint *e, void *arg)
-{
-    struct probe *p = tsr_need(malloc(sizeof(*p)));
-    *p = (struct probe){.work = {.loop = e->o.loop, .run = probe_run, .done = probe_done},
-                        .o = e->o,
-                        .question = {.times = HOLDING_QUESTIONS, .port = e->port},
-                        .arg = arg};
-    return p;
-}
-
-void endpoint_probe(struct endpoint *e, void (*cb)(void *arg, int status), void *arg)
-{
-    if (!endpoint_in_use(e)) {
-        cb(arg, 0);
-        return;
-    }
-    struct probe *p = probe_create(e, arg);
-    p->cb = cb;
-    pool_submit(e->o.pool, &p->work);
 }
 
 static bool is_configured(const struct endpoint *e, const struct network *ip)
@@ -524,19 +498,23 @@ static bool is_configured(const struct endpoint *e, const struct network *ip)
     return false;
 }
 
-void endpoint_probe_new(struct endpoint *e, const struct config_list *ips, endpoint_probe_cb cb,
-                        void *arg)
+void endpoint_probe(struct endpoint *e, const struct config_list *new_ips, endpoint_probe_cb cb,
+                    void *arg)
 {
-    if (e == NULL || e->o.never) {
+    if (new_ips != NULL ? e == NULL || e->o.never : !endpoint_in_use(e)) {
         cb(arg, TSR_ENOENT, NULL);
         return;
     }
-    struct probe *p = probe_create(e, arg);
-    p->new_cb = cb;
-    p->o.ip_count = 0;
-    for (size_t i = 0; i < ips->count && i < ENDPOINT_IPS; i++) {
+    struct probe *p = tsr_need(malloc(sizeof(*p)));
+    *p = (struct probe){.work = {.loop = e->o.loop, .run = probe_run, .done = probe_done},
+                        .o = e->o,
+                        .question = {.times = HOLDING_QUESTIONS, .port = e->port},
+                        .cb = cb,
+                        .arg = arg};
+    p->o.ip_count = new_ips != NULL ? 0 : e->o.ip_count;
+    for (size_t i = 0; new_ips != NULL && i < new_ips->count && i < ENDPOINT_IPS; i++) {
         struct network ip;
-        if (network_parse(ips->items[i], &ip) && !is_configured(e, &ip)) {
+        if (network_parse(new_ips->items[i], &ip) && !is_configured(e, &ip)) {
             p->o.ips[p->o.ip_count++] = ip;
         }
     }
@@ -612,7 +590,7 @@ json_t *endpoint_trouble(const struct endpoint *e)
     if (!endpoint_in_use(e)) {
         return NULL;
     }
-    bool unfit = e->h.trouble != 0;
+    bool unfit = holding_is_unfit(&e->h);
     json_t *out = tsr_need(json_object());
     json_set_bool(out, "unfit", unfit);
     if (endpoint_has_transfers(e, LEASE_RENEW_MS)) { /* a shorter one is over before it is known */

@@ -66,14 +66,12 @@ enum address_state endpoint_seen(const struct endpoint *e);
 /* Gives up @epoch for good. @cb runs when this host no longer has the address, which may be inside
  * this call. */
 void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg), void *arg);
-/* Asks the neighbours for the virtual IP. @cb gets TSR_EEXIST if another machine has it, and 0 if
- * none answers or this host cannot ask. It may run inside this call. */
-void endpoint_probe(struct endpoint *e, void (*cb)(void *arg, int status), void *arg);
-/* The same for those of @ips that are not the virtual IP yet. @cb gets 0 only if this host has
- * asked in vain, or has nothing to ask. With TSR_EEXIST, @err names the address and the machine. */
+/* Asks the neighbours for the virtual IP, or else for those of @new_ips that are not the virtual IP
+ * yet. @cb gets 0 only if this host has asked in vain, or has nothing to ask. With TSR_EEXIST, @err
+ * names the address and the machine that has it. @cb may run inside this call. */
 typedef void (*endpoint_probe_cb)(void *arg, int status, const struct err *err);
-void endpoint_probe_new(struct endpoint *e, const struct config_list *ips, endpoint_probe_cb cb,
-                        void *arg);
+void endpoint_probe(struct endpoint *e, const struct config_list *new_ips, endpoint_probe_cb cb,
+                    void *arg);
 
 /* Another host's report has arrived, directly or through the leader. */
 void endpoint_heard(struct endpoint *e, uint64_t host, const json_t *report);

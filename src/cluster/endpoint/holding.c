@@ -11,6 +11,7 @@ enum {
     LINGER_MS = 8000, /* after the hosts have met, the leader can try two moves in this time */
     RETRY_MS = 300,   /* after a job has failed, while clients wait */
     TAKEN_QUICK = 5,  /* so often in a row, the previous holder may still have it for a moment */
+    STEADY_SETS = 4,  /* after so many in a row, a link that blinked is trusted again */
     /* The hosts may have just met. A borrower with transfers then keeps the address until it gets
      * the role. The holder's quick probes give it the time to notice that, and demand nothing. */
     TAKEN_DEMAND = TAKEN_QUICK - 1,
@@ -87,6 +88,12 @@ static bool link_is_new(const struct holding *h, uint64_t now_ms)
     return h->no_link_ms != 0 && now_ms - h->no_link_ms < h->facts.patience_ms && !h->connected;
 }
 
+/* A holder that goes on without its partner has clients, and its link may only blink. */
+static bool holder_lives(const struct holding *h, uint64_t now_ms)
+{
+    return h->holder_ms != 0 && now_ms - h->holder_ms < LEASE_PATIENCE_MS;
+}
+
 /* The rank with which a host without the lease may borrow; VIRTUAL_IP_ONLOOKER: it may not. */
 static enum virtual_ip_rank loan_rank(const struct holding *h, uint64_t now_ms)
 {
@@ -117,6 +124,7 @@ static void end_loan(struct holding *h)
 void holding_consider(struct holding *h, const struct holding_facts *facts, uint64_t now_ms)
 {
     h->facts = *facts;
+    h->link_losses = facts->named ? h->link_losses : 0;
     if (facts->survivor && is_apart(h)) {
         h->survivor_ms = now_ms;
     }
@@ -160,6 +168,13 @@ void holding_release(struct holding *h, uint64_t epoch)
 void holding_outdate(struct holding *h)
 {
     h->outdated = true;
+}
+
+/* Between two blinks a renewal may reach the leader, whose answer then comes too late to be used.
+ * So the leader sees a living holder, although clients hardly ever find the address. */
+bool holding_is_unfit(const struct holding *h)
+{
+    return h->trouble != 0 || h->link_losses > 1;
 }
 
 bool holding_is_clear(const struct holding *h)
@@ -294,8 +309,21 @@ static bool stands_firm(const struct holding *h)
     return h->on && h->probed && !h->loan;
 }
 
+/* Whether the answer that has just come is that of a holder whose process runs. The kernel of one
+ * that hangs stops answering soon, and for good. A last resort begins later, and yields sooner. */
+static bool proves_holder(const struct holding *h, uint64_t now_ms)
+{
+    uint64_t silent_ms = h->facts.silent_ms;
+    bool outlasts_kernel = silent_ms > LAST_HOLDER_MS || h->answer == NEIGHBOURS_SILENT;
+    return holder_lives(h, now_ms) || h->taken > TAKEN_QUICK ||
+           (outlasts_kernel && silent_ms < LEASE_EXPIRY_MS + LEASE_PATIENCE_MS);
+}
+
 static void note_answer(struct holding *h, uint64_t now_ms, int status)
 {
+    if (status == TSR_EEXIST && h->facts.survivor && proves_holder(h, now_ms)) {
+        h->holder_ms = now_ms;
+    }
     if (status != 0) {
         h->unanswered_ms = 0;
     } else if (!silence_lasts(h, now_ms)) {
@@ -312,9 +340,9 @@ static void note_answer(struct holding *h, uint64_t now_ms, int status)
     h->trouble = status;
 }
 
-static uint64_t probe_pause_ms(const struct holding *h)
+static uint64_t probe_pause_ms(const struct holding *h, uint64_t now_ms)
 {
-    if (h->probed) {
+    if (h->probed || (h->loan && holder_lives(h, now_ms))) {
         return h->loan || h->taken > 0 ? HOLDING_LOOK_MS : HOLDING_REPEAT_MS;
     }
     return (h->taken < TAKEN_QUICK ? RETRY_MS : HOLDING_REPEAT_MS) + (h->loan ? stagger_ms(h) : 0);
@@ -329,9 +357,9 @@ static void probe_done(struct holding *h, uint64_t now_ms, int status)
         h->probe_ms = now_ms + HOLDING_LOOK_MS;
         return;
     }
-    h->probed = status == 0 || stands_firm(h);
+    h->probed = (status == 0 && !(h->loan && holder_lives(h, now_ms))) || stands_firm(h);
     h->taken = status == TSR_EEXIST ? h->taken + 1 : 0;
-    h->probe_ms = now_ms + probe_pause_ms(h);
+    h->probe_ms = now_ms + probe_pause_ms(h, now_ms);
     if (outranked) { /* the host that demands the address needs another probe to take it */
         h->probe_ms += HOLDING_REPEAT_MS + HOLDING_LOOK_MS;
     }
@@ -347,6 +375,7 @@ static void set_done(struct holding *h, uint64_t now_ms, int status)
     if (status == 0) {
         h->on = true;
         h->sets++;
+        h->link_losses = h->sets < STEADY_SETS ? h->link_losses : 0;
         h->kept_ms = h->set_for_ms + HOLDING_LIFE_S * UINT64_C(1000);
         h->gone_ms = now_ms + LEASE_EXPIRY_MS;
     }
@@ -370,6 +399,9 @@ void holding_done(struct holding *h, uint64_t now_ms, int status)
     tsr_assert(job != HOLDING_IDLE);
     h->job = HOLDING_IDLE;
     h->no_link_ms = status == TSR_EUNAVAILABLE ? now_ms : h->no_link_ms;
+    if (status == TSR_EUNAVAILABLE && h->facts.named) {
+        h->link_losses += h->link_losses == 0 ? !holding_held(h, now_ms) : h->trouble != status;
+    }
     bool awaits_link = status == TSR_EUNAVAILABLE && job == HOLDING_LOOK && h->connected;
     h->look_ms = now_ms + (awaits_link ? RETRY_MS : HOLDING_LOOK_MS);
     if (h->announces && status == 0) {

@@ -70,6 +70,7 @@ struct holding {
     uint64_t answer_ms;            /* when that ended */
     uint64_t unanswered_ms;        /* since when nobody answers; 0: somebody may have */
     uint64_t no_link_ms;           /* when a job last found no link to them; 0: none has */
+    uint64_t holder_ms;            /* when the holder last proved to a survivor that it lives */
     uint64_t announce_ms;          /* the earliest time to tell them again */
     /* the job that runs now */
     enum holding_job job;
@@ -88,6 +89,7 @@ struct holding {
     uint64_t kept_ms;                    /* until then the kernel certainly keeps it */
     uint64_t gone_ms;                    /* by then the kernel has certainly removed it */
     unsigned sets;                       /* how often it was set since the last drop */
+    unsigned link_losses;                /* in a row, from one that cost the holder its lease */
     int trouble;                         /* why this host cannot set it; 0: it can */
     uint64_t look_ms, probe_ms, drop_ms; /* the earliest time of the next job of that kind */
 };
@@ -107,6 +109,8 @@ void holding_start_over(struct holding *h);
 
 /* Whether a lease or a loan is valid. */
 bool holding_held(const struct holding *h, uint64_t now_ms);
+/* Whether clients would be better off if another host had the role. */
+bool holding_is_unfit(const struct holding *h);
 /* Whether this host has borrowed the address, has a quorum again, and waits for the role. */
 bool holding_awaits_role(const struct holding *h, uint64_t now_ms);
 /* How the job that runs now asks the neighbours. The port is left to the caller. */

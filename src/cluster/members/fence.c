@@ -336,8 +336,9 @@ static void ask_disk_wait(struct pair *p)
 
 /* --- links, and signs of life ---------------------------------------------------------------- */
 
-static void probe_ended(void *arg, int answer)
+static void probe_ended(void *arg, int answer, const struct err *err)
 {
+    (void)err;
     struct pair *p = arg;
     p->fencing.probing = false;
     p->fencing.unanswered = answer == TSR_EEXIST ? 0 : p->fencing.unanswered + 1;
@@ -359,9 +360,9 @@ static void pinged(struct cluster *c, void *arg, int status, json_t *result)
     (void)result;
     note_ping(arg, status);
     if (status == 0 || c->closing) {
-        probe_ended(arg, TSR_EEXIST);
+        probe_ended(arg, TSR_EEXIST, NULL);
     } else {
-        endpoint_probe(c->o.endpoint, probe_ended, arg); /* another machine has the virtual IP */
+        endpoint_probe(c->o.endpoint, NULL, probe_ended, arg); /* is the virtual IP there? */
     }
 }
 

@@ -138,8 +138,9 @@ static void decide(struct takeover_request *t)
     cluster_unpend(c);
 }
 
-static void address_probed(void *arg, int status)
+static void address_probed(void *arg, int status, const struct err *err)
 {
+    (void)err;
     struct takeover_request *t = arg;
     state_publish(t->op->c);
     if (!is_possible(t)) {
@@ -165,7 +166,7 @@ static void pinged(struct cluster *c, void *arg, int status, json_t *result)
         return;
     }
     if (status != 0 && is_silent(c)) {
-        endpoint_probe(c->o.endpoint, address_probed, t);
+        endpoint_probe(c->o.endpoint, NULL, address_probed, t);
     } else if (status == 0 || cluster_now(c) >= t->until_ms) {
         refuse(t, TSR_ECONFLICT, still_answers);
     } else {

@@ -78,7 +78,7 @@ static void answer_here(struct cluster *c, const json_t *question, cluster_peer_
     struct err err = {0};
     tsr_assert(config_init_defaults(&cfg) == 0);
     (void)config_set(&cfg, "virtual_ip", ips, &err); /* otherwise the list stays empty */
-    endpoint_probe_new(c->o.endpoint, &cfg.virtual_ip, probed, p);
+    endpoint_probe(c->o.endpoint, &cfg.virtual_ip, probed, p);
     config_free(&cfg);
 }
 

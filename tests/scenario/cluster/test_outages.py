@@ -22,7 +22,7 @@ import urllib.parse
 
 import lib
 from lib import blame, debian, loop_disk, netlab, remedy, small_disks, vip_transfers
-from lib.outage_events import EVENTS, event_row, haproxy_before_survivor
+from lib.outage_events import EVENTS, blink, event_row, haproxy_before_survivor
 from lib.outage_lab import (COLUMNS, Lab, check_promised, check_status, check_transfers, crash, download, hang, login, longest_waits, put, reads, snapshot,
                             start_transfers, table_of, works)
 from lib.vip_watch import Watch
@@ -132,7 +132,7 @@ HIDDEN_FAULTS = {data_port_dropped: "has its data port dropped by a firewall", l
 
 def promised(layout, fault):
     """{column: the longest wait in seconds, or None if it does not work}, as the manual says."""
-    cell = table_of("one host")[{**FAULTS, **HIDDEN_FAULTS, **SECOND_FAULTS}[fault]][LAYOUTS[layout]]
+    cell = table_of("one host")[{**FAULTS, **HIDDEN_FAULTS, **SECOND_FAULTS, links_keep_blinking: "has links that keep blinking"}[fault]][LAYOUTS[layout]]
     reading, changing = (None if word in ("takeover", "repair") else int(word) for word in cell.split(" / "))
     return {login: reading, download: reading, put: changing, snapshot: changing}
 
@@ -288,6 +288,18 @@ def only_replica(lab, results):
     results.check("other images can be downloaded", works(download, lab))
     results.check("that image cannot", not works(lambda _: reads(lab, image, digest), lab))
     check_status(lab, results, {"address": ["yes"], "login": ["yes"], "download": ["partly"], "upload": ["yes"]})
+
+
+def links_keep_blinking(lab, results):
+    """The links are never up for long enough to be of use, but the holder's renewals get through."""
+    lab.must("host1", "leader", "transfer", lab.names()[-1 if lab.layout == "three" else 1])
+    limits = promised(lab.layout, links_keep_blinking)
+    start_transfers(lab, "none")
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        blinking = pool.submit(blink, lambda up: lab.links(lab.victim, "up" if up else "down"), 3, 10, 0.7)
+        check_promised(results, limits, longest_waits(lab, limits, 30))
+        blinking.result()
+    check_status(lab, results, dict.fromkeys(("address", "login", "download", "upload"), ["yes"]))
 
 
 # ---- rows in which the status must find the cause by itself ------------------------------------------
@@ -492,6 +504,8 @@ ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("hold
         *itertools.product(["two"], ["haproxy_before_survivor"], ("holder", "other")),
         *itertools.product(("two", "witness", "three"), ("hosts_switch_reboots", "only_switch_reboots"), ["holder"]),
         *itertools.product(("witness", "three"), ["leader_crashes"], ["other"]),
+        *itertools.product(("witness", "three"), ["links_keep_blinking"], ["holder"]),
+        *itertools.product(["two"], ["links_blink_again"], ("holder", "other")), ("two", "blink_while_apart", "holder"),
         ("two", "crash_in_maintenance", "holder"), ("witness", "witness_dies_too", "holder"), ("witness", "only_replica", "other"),
         ("two", "crash_after_config_set", "holder"), ("three", "outdated_password", "other"), ("three", "disabled_trustor", "holder"),
         ("witness", "data_port_both_ways", "other"), ("two", "api_ports_both_ways", "holder"), ("three", "keystone_route_lost", "holder"),
@@ -507,7 +521,8 @@ def run_row(lab, results):
     lab.store_large()
     results.check("host1 is the holder", Watch.has(lab.members[0])[0])
     stories = (crash_in_maintenance, witness_dies_too, only_replica, crash_after_config_set, data_port_both_ways, outdated_password, disabled_trustor,
-               api_ports_both_ways, keystone_route_lost, idle_failed_only_disk, idle_failed_image_disk, idle_hung_only_disk, haproxy_before_survivor)
+               api_ports_both_ways, keystone_route_lost, idle_failed_only_disk, idle_failed_image_disk, idle_hung_only_disk, haproxy_before_survivor,
+               links_keep_blinking)
     case = next(case for case in (*FAULTS, *HIDDEN_FAULTS, *SECOND_FAULTS, *EVENTS, *stories) if case.__name__ == lab.fault)
     if case in FAULTS:
         fault_row(lab, results, case)

@@ -19,6 +19,7 @@ STORM_SECONDS = 32  # without the other reads and the overhead; a disk that hang
 def forward(members, nets, on):
     """The switches pass these hosts' frames on, or drop them while the links stay up."""
     for member, net in itertools.product(members, nets):
+        netlab.run("ip", "link", "set", f"{net[0]}{member.number}", "arp", "off")  # or this machine would answer at a port without a bridge
         netlab.run("ip", "link", "set", f"{net[0]}{member.number}", *([netlab.BRIDGE, net] if on else ["no" + netlab.BRIDGE]))
 
 
@@ -30,6 +31,26 @@ def links_blink(lab):
     lab.links(lab.victim, "down")
     time.sleep(3)
     lab.links(lab.victim, "up")
+
+
+def blink(turn, down_seconds, times, up_seconds=1.5):
+    for _ in range(times):
+        turn(False)
+        time.sleep(down_seconds)
+        turn(True)
+        time.sleep(up_seconds)
+
+
+def links_blink_again(lab):
+    blink(lambda up: lab.links(lab.victim, "up" if up else "down"), 3, 3)
+
+
+def blink_while_apart(lab):
+    forward(lab.members, ["peers"], False)
+    time.sleep(7)
+    blink(lambda up: lab.client_port(lab.victim, up), 3, 1)
+    time.sleep(4)
+    forward(lab.members, ["peers"], True)
 
 
 def live_migration(lab):
@@ -161,6 +182,8 @@ PREPARATIONS = {busy_image_disk: store_storm_images, one_corrected_clock: boot_t
 HOLD_NOTHING_UP = (first_name_server_down, one_corrected_clock)  # the manual's wait holds for all columns
 EVENTS = {  # the row in the manual, and for how many seconds it lasts
     leader_crashes: ("The leader, which is not the holder, crashes.", 0), links_blink: ("A host's links blink for three seconds.", 3),
+    links_blink_again: ("The links of one of two hosts blink three times in a row.", 14),
+    blink_while_apart: ("Two hosts have lost each other, and the holder's link to the clients blinks.", 16),
     live_migration: ("A host stands still for three seconds, as in a live migration.", 3),
     backup_on_san: ("A backup freezes a host's disk for six seconds.", 6), paused_san: ("The disks of all hosts stand still for 30 seconds.", 30),
     slow_san: ("The disks of all hosts are slow.", 30), hosts_switch_reboots: ("The switch between the hosts reboots for 40 seconds.", 40),

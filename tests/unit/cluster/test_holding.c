@@ -327,7 +327,74 @@ static void a_survivor_whose_link_has_returned_waits_for_that_of_the_holder(void
     }
 }
 
-TEST_MAIN(cmocka_unit_test(a_survivor_whose_link_has_returned_waits_for_that_of_the_holder),
+/* Contact ends at 0. The holder answers for the address before @gone_ms, and again from @back_ms.
+ * Returns when the survivor borrows it, or 0 if it never does. */
+static uint64_t survivor_borrows_at_ms(unsigned position, uint64_t gone_ms, uint64_t back_ms)
+{
+    begin();
+    for (uint64_t ms = 0; ms < 40000 && !h.on; ms += 100, now += 100) {
+        struct holding_facts f = {.silent_ms = ms,
+                                  .patience_ms = LEASE_PATIENCE_MS,
+                                  .position = position,
+                                  .survivor = true};
+        holding_consider(&h, &f, now);
+        for (enum holding_job job; (job = next(NULL)) != HOLDING_IDLE;) {
+            bool asks = job == HOLDING_PROBE || job == HOLDING_WATCH;
+            holding_done(&h, now, asks && (ms < gone_ms || ms >= back_ms) ? TSR_EEXIST : 0);
+        }
+    }
+    return h.on ? h.facts.silent_ms : 0;
+}
+
+static void a_survivor_waits_for_a_holder_that_has_outlived_their_contact(void **state)
+{
+    (void)state;
+    for (unsigned position = 0; position < 2; position++) {
+        uint64_t due_ms = LEASE_PATIENCE_MS + position * HOLDING_LOOK_MS;
+        for (uint64_t ms = 0; ms <= LEASE_EXPIRY_MS; ms += 100) { /* a crash, or a hang */
+            check_int(survivor_borrows_at_ms(position, ms, UINT64_MAX), due_ms);
+        }
+        for (uint64_t ms = 5100; ms < 30000; ms += 100) {
+            check_int(survivor_borrows_at_ms(position, ms, ms + 3900), 0);
+            uint64_t at_ms = survivor_borrows_at_ms(position, ms, UINT64_MAX);
+            check(at_ms > ms && at_ms <= ms + LEASE_PATIENCE_MS + HOLDING_LOOK_MS);
+        }
+    }
+}
+
+static void link_is_down_for(uint64_t down_ms, uint64_t up_ms)
+{
+    for (uint64_t ms = 0; ms < down_ms + up_ms; ms += 100, now += 100) {
+        for (enum holding_job job; (job = next(NULL)) != HOLDING_IDLE;) {
+            holding_done(&h, now, job == HOLDING_DROP || ms >= down_ms ? 0 : TSR_EUNAVAILABLE);
+        }
+    }
+}
+
+static void a_holder_whose_link_keeps_blinking_is_unfit_until_that_ends(void **state)
+{
+    (void)state;
+    for (int keeps_role = 0; keeps_role <= 1; keeps_role++) {
+        begin();
+        renewed(1, true);
+        does(HOLDING_SET, 0);
+        link_is_down_for(3000, 1000);
+        check(!holding_is_unfit(&h));
+        link_is_down_for(3000, 1000);
+        check(holding_is_unfit(&h) && h.trouble == 0);
+        for (int i = 0; i < 4 && keeps_role; i++) {
+            check(holding_is_unfit(&h));
+            renewed(1, false);
+            link_is_down_for(0, LEASE_RENEW_MS);
+        }
+        holding_consider(&h, &(struct holding_facts){.named = keeps_role}, now);
+        check(!holding_is_unfit(&h) && h.on == keeps_role);
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(a_survivor_waits_for_a_holder_that_has_outlived_their_contact),
+          cmocka_unit_test(a_holder_whose_link_keeps_blinking_is_unfit_until_that_ends),
+          cmocka_unit_test(a_survivor_whose_link_has_returned_waits_for_that_of_the_holder),
           cmocka_unit_test(in_all_combinations_one_host_of_the_highest_rank_has_the_address),
           cmocka_unit_test(each_combination_of_facts_gives_the_loan_that_the_manual_names),
           cmocka_unit_test(after_any_faults_exactly_one_host_has_the_address),

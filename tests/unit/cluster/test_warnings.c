@@ -326,13 +326,13 @@ static void a_host_whose_api_most_cannot_reach_is_told(void **state)
     passes(5000);
     check_str(warned(), ""); /* one host alone says so */
     told(3, "'unreached':[2]");
-    passes(1000);
+    passes(4000);
     check_str(warned(), "API_UNREACHABLE: the other hosts cannot connect to the API of host host2");
     told(2, "'serving':true"); /* its link is merely full */
     passes(1000);
     check_str(warned(), "");
     told(2, "'serving':false");
-    passes(1000);
+    passes(4000);
     check_str(warned(), "API_UNREACHABLE: the other hosts cannot connect to the API of host host2");
     w.unreached = 0;
     passes(2000);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/identity/face.h"
+#include "tessera/base/str.h"
 #include "tessera/cluster/runs.h"
 #include "tessera/meta/directory.h"
 
@@ -35,7 +36,8 @@ void api_runs_post(struct api_req *r)
 void api_runs_delete(struct api_req *r)
 {
     static const char missing[] = "No run has this id. The status shows the ids.";
-    if (strlen(r->args[0]) >= META_DIR_ID) {
+    size_t size = strlen(r->args[0]);
+    if (size >= META_DIR_ID || !utf8_valid(r->args[0], size)) {
         api_errorf(r, TSR_ENOENT, "%s", missing);
         return;
     }

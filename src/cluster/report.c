@@ -54,6 +54,8 @@
 
 /* The status reports a damaged chunk for a day. */
 enum { BAD_TOLD_MS = 24 * 60 * 60 * 1000 };
+/* A host cannot tell when the leader's question was sent, and TCP repeats one for a long time. */
+enum { PULL_WAITS_MS = 60 * 1000 };
 
 struct reports {
     bool sending;                /* this host's last report has not been answered yet */
@@ -411,7 +413,7 @@ static bool answer_pull(struct cluster_op *op)
     if (!json_bool(op->args, "pull", false) || c->leader || (leader != 0 && op->from != leader)) {
         return false;
     }
-    take_answer(c, op->args, c->o.down_ms); /* this host cannot tell when it was sent */
+    take_answer(c, op->args, PULL_WAITS_MS);
     op_done(op, 0, make_report(c), NULL);
     return true;
 }

@@ -107,6 +107,15 @@ def skip_rest(why):
     raise Skipped(77)
 
 
+def has_ended(pid):
+    """A killed process keeps its sockets and locks until its last thread has returned from the disk, which takes seconds on a busy machine."""
+    try:
+        with open(f"/proc/{pid}/stat", encoding="utf-8", errors="replace") as f:
+            return f.read().rpartition(")")[2].split()[0] in "ZX" and len(os.listdir(f"/proc/{pid}/task")) <= 1
+    except OSError:
+        return True
+
+
 def run_test(name, body, kind=None, **cluster_options):
     """Runs body(cluster, results) on a new Cluster, or one of the subclass @kind; a Python exception is a failed check."""
     results = Results(name)
@@ -413,6 +422,7 @@ class Cluster:
         for pid in pids:
             os.kill(pid, signal.SIGKILL)
         when = time.monotonic()
+        wait_at_most(lambda: all(map(has_ended, pids)), 20, 0.01)
         self.verb("kill", *names)
         return when
 

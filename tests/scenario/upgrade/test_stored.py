@@ -3,16 +3,19 @@
 See stored.py, which also makes the archives. Everything that any account could see then is there, image data included;
 users log in, and the host takes changes and starts again. Backups restore, exports import, and uploads in pieces continue.
 Each disk has its chunks, and a cache serves what it holds. VERSION=969bfc7d opens only that archive."""
+import concurrent.futures
 import hashlib
 import os
+import subprocess
 import sys
 import tempfile
 import time
 
 import lib
-from lib import caches, mirrors, stored
+from lib import caches, mirrors, privileges, stored
 
 SLOW = True
+ARCHIVES_AT_ONCE = 3
 
 
 def ready(cluster):
@@ -189,21 +192,38 @@ def situation(results, archive, name):
             cluster.keep_logs()
 
 
-def main():
-    results = lib.Results("stored data")
+def open_archive(archive):
+    results, path = lib.Results(f"stored data of {archive[:-len('.tar.xz')]}"), os.path.join(stored.FOLDER, archive)
     stored.own_network()
-    archives = [name for name in sorted(os.listdir(stored.FOLDER))
-                if name.endswith(".tar.xz") and name.startswith(os.environ.get("VERSION", ""))]
-    for archive in archives:
-        for name in stored.SITUATIONS:
-            situation(results, os.path.join(stored.FOLDER, archive), name)
-        if not archive.startswith("b0d2e58"):  # that release had none of these
-            files(results, os.path.join(stored.FOLDER, archive))
-        if not archive.startswith(("b0d2e58", "2cc6dcd5")):
-            situation(results, os.path.join(stored.FOLDER, archive), "disks")
-        if not archive.startswith(("b0d2e58", "2cc6dcd5", "969bfc7d")):
-            copies(results, os.path.join(stored.FOLDER, archive))
+    for name in stored.SITUATIONS:
+        situation(results, path, name)
+    if not archive.startswith("b0d2e58"):  # that release had none of these
+        files(results, path)
+    if not archive.startswith(("b0d2e58", "2cc6dcd5")):
+        situation(results, path, "disks")
+    if not archive.startswith(("b0d2e58", "2cc6dcd5", "969bfc7d")):
+        copies(results, path)
     return results.close()
+
+
+def in_process(archive):
+    """The stored ports are the same in each archive, so each needs a network of its own."""
+    return subprocess.run(["setpriv", "--pdeathsig", "INT", sys.executable, "-u", __file__], env={**os.environ, "VERSION": archive}, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
+
+
+def main():
+    archives = [name for name in sorted(os.listdir(stored.FOLDER)) if name.endswith(".tar.xz") and name.startswith(os.environ.get("VERSION", ""))]
+    assert archives, "no archive has that VERSION"
+    if len(archives) == 1:
+        return open_archive(archives[0])
+    privileges.require("namespaces")
+    code = 0
+    with concurrent.futures.ThreadPoolExecutor(ARCHIVES_AT_ONCE) as pool:
+        for done in pool.map(in_process, archives):
+            print(done.stdout, end="", flush=True)
+            code = code or done.returncode
+    return code
 
 
 if __name__ == "__main__":

@@ -36,6 +36,7 @@ def test(cluster, results):
         results.equal("a download passes", client.download(slow)[:2], (200, body.sha256))
 
         cluster.kill(names[2])
+        client.close()  # on a busy machine the kill can take longer than this proxy allows for silence
         wrong = []
         for _ in range(60):  # over the time in which the proxy notices
             try:

@@ -476,11 +476,13 @@ def outdated_password(lab, results):
     lab.kill(lab.victim)
     lab.start(lab.victim)
     results.equal("the holder's status names the standby", warning_of(lab, "host1", "KEYSTONE_UNREACHABLE").get("host"), lab.victim)
+    time.sleep(12)  # the next probe would be due, and no client asks that host meanwhile
+    results.equal("the refused password is tried once", sum(b'"former"' in body for body in lab.keystone.logins), 1)
     results.check("clients notice nothing", all(check_row_as_it_is(lab, results).values()))
     check_status_agrees(lab, results)
     tries = sum(b'"former"' in body for body in lab.keystone.logins)
     requests = vip_transfers.log_of(lab.member(lab.victim)).count('cause="The identity service')  # the cache may ask that host first
-    results.check("but for clients' requests, the refused password is tried once", 1 <= tries <= 1 + requests, f"{tries} for {requests} requests")
+    results.check("only requests of clients make the host try it again", 1 <= tries <= 1 + requests, f"{tries} for {requests} requests")
     lab.set_password(lab.victim, "right")
     results.check("the right one ends the warning", lib.wait_until(lambda: "KEYSTONE_UNREACHABLE" not in blame.codes_of(lab.status("host1")), 60, 0.5))
 

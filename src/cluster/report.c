@@ -54,7 +54,8 @@
 
 /* The status reports a damaged chunk for a day. */
 enum { BAD_TOLD_MS = 24 * 60 * 60 * 1000 };
-/* A host cannot tell when the leader's question was sent, and TCP repeats one for a long time. */
+/* When the leader asks for a report, the host cannot tell how long TCP has held that request up.
+ * It assumes up to this long. */
 enum { PULL_WAITS_MS = 60 * 1000 };
 
 struct reports {

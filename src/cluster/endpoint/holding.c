@@ -88,7 +88,8 @@ static bool link_is_new(const struct holding *h, uint64_t now_ms)
     return h->no_link_ms != 0 && now_ms - h->no_link_ms < h->facts.patience_ms && !h->connected;
 }
 
-/* A holder that goes on without its partner has clients, and its link may only blink. */
+/* Whether the holder has lately answered a survivor. If it is silent now, its link may only be
+ * blinking, and a loan would cut its transfers. */
 static bool holder_lives(const struct holding *h, uint64_t now_ms)
 {
     return h->holder_ms != 0 && now_ms - h->holder_ms < LEASE_PATIENCE_MS;
@@ -309,8 +310,9 @@ static bool stands_firm(const struct holding *h)
     return h->on && h->probed && !h->loan;
 }
 
-/* Whether the answer that has just come is that of a holder whose process runs. The kernel of one
- * that hangs stops answering soon, and for good. A last resort begins later, and yields sooner. */
+/* Whether the answer that has just come shows a holder whose process runs. Two others can answer.
+ * The kernel of a hung holder does so only in the first seconds, and never after a silence. A last
+ * resort does not borrow the address that early, and yields to the first demands. */
 static bool proves_holder(const struct holding *h, uint64_t now_ms)
 {
     uint64_t silent_ms = h->facts.silent_ms;

@@ -1,4 +1,4 @@
-"""Whatever text stands for a name or an id in a path, a read or a deletion is refused without a server error."""
+"""Whatever text stands for a name or an id in a path, no read and no deletion ends in a server error."""
 import re
 import urllib.parse
 

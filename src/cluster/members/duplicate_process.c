@@ -43,7 +43,7 @@
 
 enum {
     ALIVE_MS = 2000,   /* a process counts as alive for at most this long after it was heard */
-    ANSWER_MS = 1000,  /* the leader's message may be this late */
+    ANSWER_MS = 1000,  /* a report, or the leader's word of it, may be this late */
     GIVE_UP_MS = 3000, /* refused as LIVE for this long, without a gap of AGAIN_MS */
     AGAIN_MS = 2000,   /* refusals that are further apart belong to two events */
     /* a report this long after a request to rejoin comes from another process */
@@ -120,6 +120,9 @@ static int assess(struct cluster *c, struct life *l, uint64_t raft_id,
 int cluster_admit(struct cluster *c, uint64_t raft_id, const struct peer_life *life, bool live)
 {
     struct life *l = life->mark != 0 ? life_of(c, raft_id_host(raft_id)) : NULL;
+    if (l != NULL && l->mark == life->mark) {
+        l->gone_ms = 0; /* only its connection had ended */
+    }
     return l != NULL ? assess(c, l, raft_id, life, live) : 0;
 }
 
@@ -183,7 +186,20 @@ static struct peer_life life_in(const json_t *args)
                               .log_end = (uint64_t)json_int(args, "log_end", 0)};
 }
 
-/* The leader accepted that report, @heard_ms ago on our clock; 0: unknown. */
+/* The leader got a report @age_ms ago. Returns that moment on this host's clock, or 0 if it is no
+ * proof that the sender is still alive, because this host has seen its consensus link end. Reports
+ * have connections of their own, so the last one of a process may arrive after that. */
+static uint64_t heard_at(struct cluster *c, const struct life *l, int64_t age_ms)
+{
+    uint64_t now = cluster_now(c);
+    if (age_ms < 0 || (uint64_t)age_ms >= now) {
+        return 0;
+    }
+    uint64_t heard_ms = now - (uint64_t)age_ms;
+    return l->gone_ms != 0 && heard_ms <= l->gone_ms + ANSWER_MS ? 0 : heard_ms;
+}
+
+/* The leader accepted that report at @heard_ms on our clock; 0: unknown. */
 static void take(struct life *l, uint64_t raft_id, const json_t *report, uint64_t heard_ms)
 {
     struct peer_life reported = life_in(report);
@@ -212,26 +228,16 @@ bool duplicate_process_refuses(struct cluster_op *op)
     }
     int rv = assess(c, l, raft_id, &reported, false);
     if (rv == 0) {
-        take(l, raft_id, op->args, cluster_now(c));
+        if (l->mark != reported.mark) {
+            l->gone_ms = 0; /* it was the previous process that ended */
+        }
+        take(l, raft_id, op->args, heard_at(c, l, 0));
         return false;
     }
     op_fail(op, rv, "%s",
             rv == TSR_EEXIST ? "another process of this host is alive"
                              : "this host has an older state of its disk, or a copy");
     return true;
-}
-
-/* The leader says that it got a report @age_ms ago. Returns that moment on this host's clock, or 0
- * if it is no proof that the sender is still alive, because this host has seen its connection end
- * since. */
-static uint64_t heard_at(struct cluster *c, const struct life *l, int64_t age_ms)
-{
-    uint64_t now = cluster_now(c);
-    if (age_ms < 0 || (uint64_t)age_ms >= now) {
-        return 0;
-    }
-    uint64_t heard_ms = now - (uint64_t)age_ms;
-    return l->gone_ms != 0 && heard_ms <= l->gone_ms + ANSWER_MS ? 0 : heard_ms;
 }
 
 void duplicate_process_learn(struct cluster *c, uint64_t host, bool up, int64_t age_ms,

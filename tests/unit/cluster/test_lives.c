@@ -139,6 +139,41 @@ static void a_follower_tells_two_processes_apart_by_the_leaders_word(void **stat
     service_close();
 }
 
+static int reports_as(unsigned life, unsigned starts)
+{
+    json_decref(w.hosts[2].told);
+    w.hosts[2].told = json_pack("{s:i,s:i,s:i,s:i}", "raft_id", 2 << 16 | 1, "life", life, "starts",
+                                starts, "log_end", 900000);
+    tells(2);
+    sim_run_for(w.sim, 10);
+    return w.hosts[2].refused;
+}
+
+/* A report and the end of a consensus link come over two connections, and so in either order. */
+static void the_last_report_of_a_process_does_not_keep_its_successor_out(void **state)
+{
+    (void)state;
+    const struct peer_life second = {.mark = 6, .starts = 2, .log_end = 900000};
+    const struct peer_life third = {.mark = 7, .starts = 3, .log_end = 900000};
+    service_open(2, 2);
+    check_ok(reports_as(5, 1));
+    check_code(cluster_admit(w.c, 2 << 16 | 1, &second, false), TSR_EEXIST);
+    cluster_disconnected(w.c, 2 << 16 | 1);
+    check_ok(reports_as(5, 1));
+    check_ok(cluster_admit(w.c, 2 << 16 | 1, &second, false));
+    check_ok(reports_as(6, 2));
+    check_ok(reports_as(6, 2)); /* the successor counts as alive from its first report on */
+    check_code(reports_as(7, 3), TSR_EEXIST);
+    cluster_disconnected(w.c, 2 << 16 | 1); /* this time only the link breaks, and comes back */
+    check_ok(cluster_admit(w.c, 2 << 16 | 1, &second, false));
+    check_ok(reports_as(6, 2));
+    check_code(cluster_admit(w.c, 2 << 16 | 1, &third, false), TSR_EEXIST);
+    cluster_disconnected(w.c, 2 << 16 | 1); /* it stays broken, but the reports go on */
+    passes(2000);
+    check_code(cluster_admit(w.c, 2 << 16 | 1, &third, false), TSR_EEXIST);
+    service_close();
+}
+
 static void two_processes_that_both_connect_are_told_after_a_while(void **state)
 {
     (void)state;
@@ -260,4 +295,5 @@ TEST_MAIN(cmocka_unit_test(a_host_with_a_damaged_log_comes_back_once_under_its_n
           cmocka_unit_test(who_is_elected_and_cannot_begin_hands_the_reports_round),
           cmocka_unit_test(pings_are_answered_and_nonsense_is_refused),
           cmocka_unit_test(a_follower_tells_two_processes_apart_by_the_leaders_word),
+          cmocka_unit_test(the_last_report_of_a_process_does_not_keep_its_successor_out),
           cmocka_unit_test(two_processes_that_both_connect_are_told_after_a_while))

@@ -59,6 +59,7 @@ struct pair {
     struct consensus_span pending; /* the entries whose commands deny access now */
     bool pending_unknown;          /* this release cannot tell what they revoke */
     bool leaving;                  /* the process stops, and has given the admin endpoint away */
+    bool pinging, ping_failed;     /* the process stops, and asks whether the other host runs */
     /* leader */
     bool paired;          /* the other host may still believe that there are two voters */
     uint64_t unpaired_ms; /* when that ended */

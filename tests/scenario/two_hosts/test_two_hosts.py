@@ -73,6 +73,22 @@ def planned_stops(site, results):
     results.check("the vote returns when maintenance ends", in_step(one, two) and leader.serves(image))
 
 
+def stop_before_hearing(site, results):
+    """The only voter is told to stop when the other host runs again, but has not been heard yet. The pause makes that certain."""
+    one, two = site.cluster(2)
+    in_step(one, two)
+    one.stop()
+    lib.wait_for(lambda: voters(two) == [two.name], 20)
+    time.sleep(1)  # the last answers of host1 no longer count
+    lib.pause(two.process.pid)
+    one.start()
+    two.process.terminate()
+    os.kill(two.process.pid, signal.SIGCONT)
+    results.equal("the only voter stops in order", two.process.wait(60), 0)
+    results.equal("and leaves its vote to a host that it had not heard yet", voters(one), [one.name])
+    results.check("which accepts uploads", one.serves(one.upload(1)))
+
+
 def all_in_maintenance(site, results):
     one, two = site.cluster(2, replicas=2)
     in_step(one, two)
@@ -309,6 +325,6 @@ def older_host_joins(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("two_hosts", planned_stops, removal, off_after_removal, takeover, fencing,
+    raise SystemExit(machines.run("two_hosts", planned_stops, stop_before_hearing, removal, off_after_removal, takeover, fencing,
                                   *([all_in_maintenance, only_voter_crashes, bad_hooks, both_sides, older_release, upgraded_cluster,
                                      older_host_joins] if lib.LONG else [])))

@@ -177,6 +177,18 @@ void net_cut(struct world *w, unsigned from, unsigned to, bool cut)
     }
 }
 
+void net_hold(struct world *w, unsigned from, unsigned to, uint64_t ms)
+{
+    w->arrives_us[from][to] = sim_now_ns(w->sim) / 1000 + ms * 1000;
+    sim_peers_cut(w->peers, from, to, true);
+}
+
+void net_cut_silently(struct world *w, unsigned from, unsigned to)
+{
+    w->cut[from][to] = true;
+    sim_peers_cut(w->peers, from, to, true);
+}
+
 void net_started(struct world *w, unsigned n)
 {
     for (unsigned i = 1; i <= w->host_count; i++) {

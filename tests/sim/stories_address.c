@@ -220,3 +220,21 @@ void story_fencing_turns(struct world *w)
     world_for(w, 28000);
     story_expect(w, pair_fence_calls(w) == (returns ? 4 : 5));
 }
+
+/* As above, but the last messages of the leader arrive about a turn late. In every other run the
+ * follower's still get through until then, so that the late ones include answers to its requests
+ * for votes. Only the follower sees any of this, so its turns must stay where they are. */
+void story_late_heartbeats(struct world *w)
+{
+    (void)begin(w);
+    unsigned leader = host_leader(w)->n, follower = 3 - leader;
+    uint64_t late_ms = fault_between(w, 5000, 9000);
+    w->hooks_hang = true;
+    net_hold(w, leader, follower, late_ms);
+    net_cut(w, follower, leader, w->seed % 2 == 0);
+    world_for(w, 3000);
+    net_cut(w, follower, leader, true);
+    net_cut_silently(w, leader, follower);
+    world_for(w, pair_first_turn_ms(w) + 28000);
+    story_expect(w, pair_fence_calls(w) >= 4); /* of five turns, the follower may skip one */
+}

@@ -48,6 +48,7 @@ void story_harmless(struct world *w);
 void story_late_grant(struct world *w);
 void story_last_holder(struct world *w);
 void story_fencing_turns(struct world *w);
+void story_late_heartbeats(struct world *w);
 
 /* stories_survivor.c */
 void story_survivor_gaps(struct world *w);

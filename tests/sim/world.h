@@ -497,6 +497,10 @@ uint64_t world_below(struct world *w, uint64_t limit);
 extern const struct consensus_net_ops sim_net_ops;
 void net_cut(struct world *w, unsigned from, unsigned to, bool cut); /* one way; calls too */
 void net_break(struct world *w, unsigned from, unsigned to);         /* the connection */
+/* Calls fail, and consensus messages arrive only @ms from now, as when TCP repeats them. */
+void net_hold(struct world *w, unsigned from, unsigned to, uint64_t ms);
+/* Like net_cut, but the connection lives, so that what is on its way still arrives. */
+void net_cut_silently(struct world *w, unsigned from, unsigned to);
 void net_started(struct world *w, unsigned n); /* it has a process: cuts count for its calls */
 void net_heal(struct world *w);
 void net_speed(struct world *w, uint64_t min_us, uint64_t max_us);

@@ -73,7 +73,7 @@ static uint64_t due_ms(const struct pair *p)
 
 static uint64_t silence_ms(const struct pair *p)
 {
-    uint64_t since_ms = p->led_ms > p->now.voting_ms ? p->led_ms : p->now.voting_ms;
+    uint64_t since_ms = p->fencing.led_ms > p->now.voting_ms ? p->fencing.led_ms : p->now.voting_ms;
     uint64_t excused_ms = p->fencing.excused_ms;
     return cluster_now(p->c) - (since_ms > excused_ms ? since_ms : excused_ms);
 }
@@ -440,11 +440,32 @@ static void take_turn(struct pair *p, uint64_t silent_ms)
     }
 }
 
+/* When a broken link returns for a moment, TCP delivers old heartbeats of a leader that has long
+ * stepped down. Only the follower sees them. So a leader that comes back in the same term ends the
+ * silence only when its messages have kept coming for a while. */
+static bool has_working_leader(struct pair *p)
+{
+    struct fencing *f = &p->fencing;
+    if (p->now.leader == 0) {
+        f->again_ms = 0;
+        return false;
+    }
+    if (p->now.term != f->led_term || cluster_now(p->c) - f->led_ms < MARGIN_MS / 2) {
+        return true;
+    }
+    f->back_ms = cluster_now(p->c);
+    f->again_ms = f->again_ms != 0 ? f->again_ms : f->back_ms;
+    return p->now.heard_ms >= f->again_ms + LOOK_MS;
+}
+
 void fence_tick(struct cluster *c)
 {
     struct pair *p = c->pair;
     struct fencing *f = &p->fencing;
-    if (p->now.leader != 0) {
+    if (has_working_leader(p)) {
+        f->led_ms = cluster_now(c);
+        f->led_term = p->now.term;
+        f->again_ms = 0;
         f->failed = false;
         f->link = f->worst_link = LINK_LOST_NONE;
         f->back_ms = 0;

@@ -26,6 +26,8 @@ struct fencing {
     uint64_t
         off_stamp; /* of the hook's files when `off` last failed; that counts until they change */
     char off_failure[ERR_MSG_SIZE];
+    uint64_t led_ms, led_term; /* when a leader was last known to be at work, and its term */
+    uint64_t again_ms;         /* since when that leader is heard again; 0: it is not */
     /* in the present silence */
     enum link_loss link, worst_link; /* at the last probe; at any probe */
     uint64_t back_ms;                /* when a link or the other host came back; 0: neither did */

@@ -43,11 +43,12 @@ void election_vote_written(struct core *core)
 #endif
 }
 
-/* A request for a pre-vote shows nothing, because its sender may not hear the answers. */
+/* A request for a pre-vote shows nothing, because its sender may not hear the answers. Nor does a
+ * vote for a host that has a leader, because it answers a request that is outdated. */
 void election_note_message(struct core *core, const struct message *m)
 {
     if ((m->kind == MESSAGE_VOTE && !m->vote.pre_vote) ||
-        (m->kind == MESSAGE_VOTE_RESULT && m->vote_result.granted)) {
+        (m->kind == MESSAGE_VOTE_RESULT && m->vote_result.granted && core_leader(core) == 0)) {
         core->election.progress_ms = core->now_ms;
     }
 }

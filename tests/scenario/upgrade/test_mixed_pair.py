@@ -27,10 +27,19 @@ class Lab(pair_lab.Lab):
         member.programs = programs
         self.start(name)
 
+    def move_address(self, holder):
+        try:
+            self.must(NEW, "admin-endpoint", "move", holder)
+        except lib.ClusterFailure as failure:  # just after a repair, the call may take a connection that the fault has stalled
+            if "the leader did not answer: try again" not in str(failure):
+                raise
+            if self.holder() is not self.member(holder):
+                self.must(NEW, "admin-endpoint", "move", holder)
+
     def come_together(self, holder):
         lib.wait_for(lambda: self.whole() and self.works(), 90, 0.5)
         if self.holder() is not self.member(holder):
-            self.must(NEW, "admin-endpoint", "move", holder)
+            self.move_address(holder)
         lib.wait_for(lambda: self.holder() is self.member(holder) and self.works(), 60, 0.5)
 
     def answers(self, name):

@@ -81,6 +81,7 @@ struct meta_submit {
     uint64_t term;               /* as in consensus_submit */
     meta_submit_cb cb;
     void *arg;
+    bool unsettled; /* for cb: the command was sent, so it may be applied despite an error */
     /* private */
     struct task task;
     struct consensus_submit submit;

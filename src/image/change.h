@@ -29,8 +29,8 @@ void change_answer(struct image_ctx *ctx, int status, json_t *result, const stru
  * id. */
 bool change_undecided(int status);
 /* Whether to repeat a command that must get through. A host whose log has no room refuses it
- * unsent, which also says nothing of earlier attempts. This is not for commands that the store
- * itself may refuse with TSR_EUNAVAILABLE. */
+ * or cannot learn its outcome, and says nothing of earlier attempts. This is not for commands that
+ * the store itself may refuse with TSR_EUNAVAILABLE. */
 bool change_still_due(int status);
 /* Reads the record of @id in a new view, without checking rights. *image_out: a new reference. */
 int change_read(struct image_ctx *ctx, const char *id, json_t **image_out);

@@ -76,7 +76,8 @@ static void submit_finish(struct meta_submit *req, int status)
 /* There is no outcome. Explains whether the change may still be made. */
 static void explain(struct meta_submit *req, int status)
 {
-    if (consensus_unsettled(&req->submit)) {
+    req->unsettled = consensus_unsettled(&req->submit);
+    if (req->unsettled) {
         err_set(&req->err, status,
                 "The outcome of the change is not known yet (%s). Check it before you repeat the "
                 "change, or repeat it with the same Idempotency-Key.",
@@ -209,6 +210,7 @@ void meta_submit(struct meta *m, struct meta_submit *req)
     struct loop *control = atomic_load(&m->control);
     req->command = NULL;
     req->meta = m;
+    req->unsettled = false;
     req->text = NULL;
     req->result = NULL;
     req->err = (struct err){0};

@@ -81,7 +81,7 @@ static void answered(struct meta_submit *req, int status, json_t *result, const 
         send_later(p, p->activation.patient ? RESEND_MAX_MS : UNKNOWN_PAUSE_MS);
     } else {
         struct err why = *err;
-        bool too_few = status == TSR_EUNAVAILABLE && !p->in_place;
+        bool too_few = status == TSR_EUNAVAILABLE && !req->unsettled && !p->in_place;
         pipeline_fail(p, too_few ? more_replicas_explain(p, &why) : status, &why);
     }
 }

@@ -28,8 +28,9 @@ static void resend_free(struct resend *r)
 static void answered(struct meta_submit *req, int status, json_t *result, const struct err *err)
 {
     struct resend *r = req->arg;
-    /* A full log settles only the first attempt, because an earlier one may have been applied. */
-    bool unknown = change_still_due(status) && (r->pause_ms > 0 || change_undecided(status));
+    /* A full log settles only a first attempt that has not left this host. */
+    bool unknown =
+        change_still_due(status) && (r->pause_ms > 0 || req->unsettled || change_undecided(status));
     if (r->handle != NULL) {
         *r->handle = NULL;
     }

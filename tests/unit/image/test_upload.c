@@ -575,6 +575,23 @@ static void a_full_log_does_not_settle_a_saving_of_unknown_outcome(void **state)
     world_close(&w);
 }
 
+static void a_saving_that_was_sent_before_the_log_filled_up_is_undone(void **state)
+{
+    (void)state;
+    struct world w;
+    struct put p;
+    char id[40];
+    world_open(&w);
+    world_create(&w, raw_body, id);
+    fake.match = "image.saving";
+    fake.fills = 1;
+    check_code(put_start(&p, &w, &w.owner, id, -1, -1), TSR_EUNAVAILABLE);
+    world_is(&w, id, "saving");
+    virtual_sleep(&w.c.v, 60000);
+    world_is(&w, id, "queued");
+    world_close(&w);
+}
+
 static void what_is_left_of_a_body_is_refused(void **state)
 {
     (void)state;
@@ -864,6 +881,7 @@ TEST_MAIN(with_fast_threads(an_upload_turns_the_image_active_with_all_its_facts)
           cmocka_unit_test(without_a_majority_the_client_is_told_soon),
           cmocka_unit_test(an_upload_turns_the_image_active_with_all_its_facts),
           cmocka_unit_test(an_empty_body_makes_an_active_image_of_no_bytes),
+          cmocka_unit_test(a_saving_that_was_sent_before_the_log_filled_up_is_undone),
           cmocka_unit_test(what_is_left_of_a_body_is_refused),
           cmocka_unit_test(other_data_may_follow_a_refusal),
           cmocka_unit_test(who_leaves_before_it_heard_a_refusal_was_cut_off),

@@ -21,6 +21,7 @@ struct consensus {
     const char *match; /* commands with this text ... */
     int lose, refuse;  /* ... so many are done but answered TSR_ETIMEOUT; so many not even done */
     int full;          /* so many more are refused afterwards, because the log has no room */
+    int fills;         /* so many are done, but the log fills up before this host learns that */
     unsigned submits;
     size_t bytes; /* of all commands */
 };
@@ -73,6 +74,10 @@ void consensus_submit(struct consensus *c, struct consensus_submit *req)
         check_ok(fsm->ops->apply(fsm, &e, 1));
         (void)kv_mem_fail_after(c->kv, left);
         p->status = matches && counted(&c->lose) ? TSR_ETIMEOUT : 0;
+        if (matches && counted(&c->fills)) {
+            p->status = TSR_EUNAVAILABLE;
+            req->state[CONSENSUS_UNSETTLED] = req;
+        }
     }
     p->task.run = proposal_answer;
     loop_post(c->loop, &p->task);

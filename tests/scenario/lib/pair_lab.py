@@ -35,7 +35,7 @@ class Lab(netlab.NetCluster):
         def in_step():
             status = self.status("host1") or {}
             hosts = status["hosts"]  # without a leader, their reports are old
-            led = status["ready"] and (self.status("host2") or {})["ready"]  # one alone may only have got old heartbeats
+            led = status["ready"] and (self.status("host2") or {})["ready"]  # old heartbeats can make one of them look ready
             return led and len(hosts) == 2 and all(h["state"] == "up" and h["report"].get("in_step") for h in hosts)
         return lib.wait_until(in_step, 60, 0.2)
 

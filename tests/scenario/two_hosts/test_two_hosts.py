@@ -74,7 +74,8 @@ def planned_stops(site, results):
 
 
 def stop_before_hearing(site, results):
-    """The only voter is told to stop when the other host runs again, but has not been heard yet. The pause makes that certain."""
+    """The test stops host2, the only voter, just after host1 has started. It pauses host2 during that start, so that host2 gets the
+    signal before it has read any message from host1."""
     one, two = site.cluster(2)
     in_step(one, two)
     one.stop()

@@ -10,12 +10,14 @@
 #include "http/session.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
+#include "tessera/base/str.h"
 #include "tessera/http/chunked.h"
 #include "tessera/sys/net.h"
 
 void http_set_header(struct http_req *req, const char *name, const char *value)
 {
     tsr_assert(!req->begun);
+    req->says_caching = req->says_caching || str_ieq(name, "Cache-Control");
     buf_printf(&req->headers, "%s: ", name);
     while (*value != 0) {
         size_t size = strcspn(value, "\r\n");
@@ -75,6 +77,11 @@ static int head_write(struct http_req *req, int status, const char *content_type
         buf_printf(out, "Content-Length: %lld\r\n", (long long)length);
     }
     buf_printf(out, "x-openstack-request-id: %s\r\n", req->id);
+    /* A shared cache does not know that X-Auth-Token is a credential, and would give one user's
+     * reply to the next. So only a handler that says otherwise lets its reply be stored. */
+    if (!req->says_caching) {
+        buf_append_str(out, "Cache-Control: no-store\r\n");
+    }
     if (!s->keep_alive) {
         buf_append_str(out, "Connection: close\r\n");
     } else if (req->head.minor == 0) {

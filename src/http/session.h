@@ -95,6 +95,7 @@ struct http_req {
 
     /* the reply */
     struct buf headers; /* those of the handler */
+    bool says_caching;  /* one of them is Cache-Control */
     struct buf out;     /* head, or head and body */
     bool begun, ended, bodyless, out_sent;
     bool chunked_reply; /* `length` grows with each part, whose framing goes through `out` */

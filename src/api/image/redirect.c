@@ -126,7 +126,6 @@ bool redirect_download(struct api_req *r, const json_t *record)
         return false;
     }
     http_set_header(r->http, "Location", location.data);
-    http_set_header(r->http, "Cache-Control", "no-store");
     api_text(r, 307, "text/plain",
              "This address is about to move. Download the image from the URL in Location.\n");
     return true;

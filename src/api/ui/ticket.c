@@ -101,7 +101,6 @@ static void ticket_make(struct api_req *r)
         api_error(r, rv != 0 ? rv : TSR_ENOMEM, &err);
         return;
     }
-    http_set_header(r->http, "Cache-Control", "no-store");
     api_json(r, 201, json_pack("{s:s,s:i}", "url", url.data, "seconds", TICKET_S));
 }
 

@@ -131,7 +131,6 @@ static void download(struct api_req *r)
 {
     struct caller maker;
     int64_t now = loop_wall_us(r->o->loop);
-    http_set_header(r->http, "Cache-Control", "no-store"); /* a cache would outlive a revocation */
     http_set_header(r->http, "Referrer-Policy", "no-referrer");
     if (r->caller.shares_ended) { /* this host may have missed a revocation */
         refuse(r, TSR_EFORBIDDEN);
@@ -198,7 +197,6 @@ static void reply_created(struct api_req *r)
     json_t *path = json_sprintf("/v1/links/%s/%s", secret, json_str_or(link, "file_name", ""));
     (void)json_object_set_new(shown, "url", json_sprintf("%s%s", base, json_string_value(path)));
     (void)json_object_set_new(shown, "path", path);
-    http_set_header(r->http, "Cache-Control", "no-store");
     api_json(r, 201, shown);
 }
 

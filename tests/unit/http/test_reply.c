@@ -40,8 +40,22 @@ static void a_reply_has_this_head(void **state)
     reply(200, "ok");
     check_str(got(c), "HTTP/1.1 200 OK\r\nDate: Thu, 01 Jan 2026 00:00:01 GMT\r\n"
                       "Content-Type: text/plain\r\nContent-Length: 2\r\n"
-                      "x-openstack-request-id: r1\r\nX-A: bc\r\nX-D: \r\n\r\nok");
+                      "x-openstack-request-id: r1\r\nCache-Control: no-store\r\n"
+                      "X-A: bc\r\nX-D: \r\n\r\nok");
     check(http_server_requests(wire.server) == 0);
+}
+
+static void only_a_handler_allows_caching(void **state)
+{
+    (void)state;
+    struct conn *c = client_asks(GET);
+    http_set_header(wire.req, "cache-control", "max-age=60");
+    reply(200, "ok");
+    check(strstr(got(c), "max-age=60") != NULL && strstr(got(c), "no-store") == NULL);
+    client_forgets(c);
+    client_says(c, GET);
+    reply(404, "no");
+    check(strstr(got(c), "\r\nCache-Control: no-store\r\n") != NULL);
 }
 
 static void the_date_is_that_of_the_reply(void **state)
@@ -311,6 +325,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         wire_test(a_reply_has_this_head),
+        wire_test(only_a_handler_allows_caching),
         wire_test(the_date_is_that_of_the_reply),
         wire_test(head_and_data_arrive_in_order),
         wire_test(a_part_of_a_file_is_sent_behind_the_head),

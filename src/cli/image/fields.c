@@ -41,7 +41,7 @@ bool fields_is_property(const char *key)
     return true;
 }
 
-static bool take_properties(struct cli *cli, json_t *fields)
+bool fields_take_properties(struct cli *cli, json_t *fields, bool *replaced_out)
 {
     const char *pair;
     bool good = true;
@@ -52,6 +52,9 @@ static bool take_properties(struct cli *cli, json_t *fields)
             return false;
         }
         char_auto_t *key = tsr_need(strndup(pair, (size_t)(equals - pair)));
+        if (replaced_out != NULL && strcmp(json_str_or(fields, key, equals + 1), equals + 1) != 0) {
+            *replaced_out = true;
+        }
         good = is_text("--property", pair) && fields_is_property(key) &&
                json_set_str(fields, key, equals + 1) == 0;
     }
@@ -120,7 +123,7 @@ bool fields_take(struct cli *cli, json_t *fields)
     json_auto_t *tags = json_array();
     bool good =
         take_text(cli, "--name", fields, "name") && take_text(cli, "--owner", fields, "owner") &&
-        take_properties(cli, fields) && fields_take_all(cli, "--tag", tags) &&
+        fields_take_properties(cli, fields, NULL) && fields_take_all(cli, "--tag", tags) &&
         take_minimum(cli, "--min-disk", 1 << 30, fields, "min_disk") &&
         take_minimum(cli, "--min-ram", 1 << 20, fields, "min_ram") && take_flags(cli, fields);
     if (json_array_size(tags) > 0) {

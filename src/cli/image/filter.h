@@ -10,6 +10,7 @@ struct filter {
     const char *text, *status, *format, *kind, *age; /* NULL: any */
     json_t *fields;                                  /* as of fields_take */
     bool all, pending, wrong, deleted;
+    bool impossible;   /* a property must have two values */
     bool failed;       /* of the queued images, only those whose import has failed */
     int64_t newest_ms; /* with an age: the latest time of day that matches */
     struct order order;

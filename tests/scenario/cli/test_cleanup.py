@@ -53,6 +53,9 @@ def deleting(results, admin, user, client):
     before = admin.names("--all")
     mistakes(admin, "delete")
     admin("tessera image delete --older-than 1h --yes; tessera image delete base --dry-run")
+    for first, second in (("backup", "snapshot"), ("snapshot", "backup")):
+        admin(f"tessera image delete --all --property image_type={first} --property image_type={second} --yes")
+    results.equal("a property may be given twice with one value", admin.names("--all" + " --property image_type=backup" * 2), ["nightly"])
     done = user.run("tessera image delete --kind snapshot --older-than 0s --dry-run --yes --json")
     results.equal("a dry run shows the selection", sorted(image["name"] for image in json.loads(done.stdout)), ["monday", "tuesday"])
     for reason in ("shelved server", "is protected", "another project"):

@@ -90,6 +90,13 @@ struct chunk_req {
     const struct chunk_id *lost; /* the chunk that the index shall note as lost */
 };
 
+/* A compressor can be wrong, so a frame counts as a copy only when somebody has unpacked it. */
+enum frame_check {
+    FRAME_CHECKED,     /* `data` was unpacked from it */
+    FRAME_CHECK_HERE,  /* it is new, and the store unpacks it before writing it */
+    FRAME_CHECK_THERE, /* it is new, and on its way to a peer: see chunk_put_confirm */
+};
+
 /* Stores one chunk under @session. The caller has computed id = SHA-256 of the data, also for data
  * from peers. 0: the chunk is complete here, and the seal makes it durable. TSR_ENOSPC, TSR_EIO. */
 struct chunk_put {
@@ -100,14 +107,20 @@ struct chunk_put {
     size_t size;
     const void *frame; /* of `data`, if the caller has one; else the store packs it if need be */
     size_t frame_size;
+    enum frame_check check;
     bool verify; /* hash a copy that is here already, even if it was verified before */
     /* out */
     bool existed;
     /* private */
-    bool was_lost;
+    bool was_lost, unconfirmed;
     unsigned ends_seen;
+    uint64_t stamp[4]; /* of the unconfirmed file */
 };
 void chunk_put(struct chunks *c, struct chunk_put *req);
+/* A peer has unpacked the frame of this finished put, and found the chunk's name. Until then, a
+ * file that was written with FRAME_CHECK_THERE is not verified, so the seal or its first reader
+ * would unpack and hash it. Thread: any. */
+void chunk_put_confirm(struct chunks *c, const struct chunk_put *req);
 
 /* Answers which of @ids are here, and reserves these for @session in the same step. A chunk is here
  * only if this host wrote or verified it, so this hashes the others. A bad one goes to the

@@ -3,12 +3,16 @@
  * that in the identity of the disk, which may be moved to another host (file_store.c). */
 #include "tessera/chunk/packing.h"
 
+#include <stdlib.h>
+
 #include "chunk/chunks.h"
 #include "chunk/file_store.h"
+#include "tessera/base/log.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/sparse.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/sys/chunk_codec.h"
+#include "tessera/sys/compress.h"
 
 void chunks_set_packing(struct chunks *c, bool on)
 {
@@ -59,6 +63,16 @@ void packing_follow_disks(struct chunks *c)
     }
 }
 
+static bool frame_is_good(const struct chunk_put *put, const void *frame, size_t frame_size)
+{
+    int rv = compress_check(frame, frame_size, put->data, put->size);
+    if (rv == TSR_ECORRUPT) {
+        log_error("chunk", "compressing a chunk changed its bytes, so it is stored uncompressed: "
+                           "check this host's memory");
+    }
+    return rv == 0;
+}
+
 void *packing_make_file(struct chunks *c, const struct chunk_put *put, size_t *room)
 {
     if (!c->packing) {
@@ -73,8 +87,11 @@ void *packing_make_file(struct chunks *c, const struct chunk_put *put, size_t *r
         return NULL;
     }
     void *file = chunk_file_make(frame, frame_size, put->size);
-    if (file != NULL) {
-        *room = frame_size + CHUNK_FILE_TRAILER;
+    bool checks = own != NULL || put->check == FRAME_CHECK_HERE;
+    if (file == NULL || (checks && !frame_is_good(put, file, frame_size))) {
+        free(file);
+        return NULL;
     }
+    *room = frame_size + CHUNK_FILE_TRAILER;
     return file;
 }

@@ -1,6 +1,8 @@
 /* Storing chunks, and answering which chunks are here. */
 #include "chunk/chunks.h"
 
+#include <string.h>
+
 #include "tessera/base/metric.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/sparse.h"
@@ -66,7 +68,7 @@ static void not_healed_then(struct chunk_req *req)
     req_finish(req, req->cause);
 }
 
-static int write_chunk(struct chunks *c, const struct chunk_put *put)
+static int write_chunk(struct chunks *c, struct chunk_put *put)
 {
     const struct chunk_store_ops *ops = c->store->ops;
     size_t room = sparse_bytes(put->data, put->size);
@@ -84,7 +86,11 @@ static int write_chunk(struct chunks *c, const struct chunk_put *put)
     if (ops->open(c->store, CHUNK_DATA, &put->id, &place) == 0) {
         metric_add(METRIC_chunks_written_total, 1);
         atomic_fetch_add(&c->written_bytes, put->size);
-        if (!place.doubtful) {
+        put->unconfirmed = !place.doubtful && packed != NULL && put->frame != NULL &&
+                           put->check == FRAME_CHECK_THERE;
+        if (put->unconfirmed) {
+            memcpy(put->stamp, place.stamp, sizeof(put->stamp));
+        } else if (!place.doubtful) {
             verified_note(c, &put->id, &place);
         }
         ops->close(c->store, &place);
@@ -102,6 +108,9 @@ static void put_run(struct work *work)
     if (was_bad) { /* we have the good bytes */
         rv = chunk_reject_copy(c, &put->id);
         put->was_lost = true; /* readers may have noted the chunk as lost meanwhile */
+    }
+    if (put->check == FRAME_CHECK_THERE && (put->was_lost || put->verify)) {
+        put->check = FRAME_CHECK_HERE; /* it is for a sealed replica, where it counts at once */
     }
     put->existed = rv == 0;
     if (rv == TSR_ENOENT) {
@@ -143,12 +152,21 @@ void chunk_put(struct chunks *c, struct chunk_put *req)
     if (!put_begin(c, req)) {
         return;
     }
-    req->existed = false;
+    req->existed = req->unconfirmed = false;
     if (req->size == 0 || req->size > c->options.chunk_bytes || chunk_id_is_zero(&req->id)) {
         req_finish(&req->base, TSR_EINVAL);
         return;
     }
     index_step(&req->base, put_step, put_then);
+}
+
+void chunk_put_confirm(struct chunks *c, const struct chunk_put *req)
+{
+    if (req->unconfirmed) {
+        struct chunk_place place = {0};
+        memcpy(place.stamp, req->stamp, sizeof(place.stamp));
+        verified_note(c, &req->id, &place);
+    }
 }
 
 /* --- have ----------------------------------------------------------------------------------- */

@@ -449,8 +449,8 @@ static int frame_copy(struct call_entry *e, const struct frame *f, const void *b
 
 static int frame_prepare(struct call_entry *e)
 {
-    const struct peer_call *call = e->call;
-    bool zstd = e->channel->knows_zstd && call->zstd_body.size > 0;
+    struct peer_call *call = e->call;
+    bool zstd = call->sent_zstd = e->channel->knows_zstd && call->zstd_body.size > 0;
     struct peer_bytes body = zstd ? call->zstd_body : call->body;
     e->size = FRAME_HEADER + call->head.size + body.size;
     struct frame frame = {.type = (uint8_t)call->type,

@@ -65,6 +65,9 @@ static void slot_unuse(struct writer_slot *slot)
         return;
     }
     void *data = slot->data;
+    if (slot->frame_confirmed) {
+        chunk_put_confirm(w->ctx->chunks, &slot->put);
+    }
     if (slot->stored > 0) {
         writer_note_holders(w, slot->holders);
         writer_feed_chunk_left(w, slot->began_ms); /* zeros say nothing about the hosts' pace */
@@ -123,6 +126,9 @@ static void put_sent_cb(struct peer_call *call, int status, struct peer_bytes he
     if (status != 0) {
         send_failed(send, status);
     } else {
+        if (call->sent_zstd) {
+            send->host->takes_frames = send->slot->frame_confirmed = true;
+        }
         writer_relay_put_done(send);
         writer_send_stored(send, head);
     }
@@ -276,6 +282,22 @@ static void put_here_cb(struct chunk_put *req, int status)
     writer_slot_done(slot);
 }
 
+/* A peer unpacks each frame that it gets, so this host saves that work if it expects to send this
+ * one. If it is wrong about that, its seal verifies the file. */
+static enum frame_check who_checks(const struct writer_slot *slot)
+{
+    const struct replica_writer *w = slot->w;
+    if (!slot->frame_is_new) {
+        return FRAME_CHECKED;
+    }
+    for (const struct writer_host *host = w->hosts; host < w->hosts + w->host_count; host++) {
+        if (host->takes_frames && !host->ask && !slot->known && writer_host_takes(host)) {
+            return FRAME_CHECK_THERE;
+        }
+    }
+    return FRAME_CHECK_HERE;
+}
+
 void writer_put_here(struct writer_slot *slot)
 {
     struct replica_writer *w = slot->w;
@@ -288,6 +310,7 @@ void writer_put_here(struct writer_slot *slot)
     slot->put.size = slot->size;
     slot->put.frame = slot->frame.data;
     slot->put.frame_size = frames_bytes(&slot->frame).size;
+    slot->put.check = who_checks(slot);
     slot->putting = true;
     chunk_put(w->ctx->chunks, &slot->put);
 }
@@ -346,6 +369,7 @@ void writer_encode(struct writer_slot *slot)
     if (slot->stored > 0 && slot->frame.size == 0 &&
         (slot->travels || chunks_packing(slot->w->ctx->chunks))) {
         slot->frame = frames_pack(slot->w->ctx->upload_buffers, slot->data, slot->size);
+        slot->frame_is_new = true;
     }
 }
 

@@ -52,6 +52,7 @@ struct writer_host {
 
     /* writer_relay.c */
     struct writer_timing puts, pulls;
+    bool takes_frames; /* it has got one, so its release knows them */
     bool cannot_pull; /* its release is older than 0.7.0 */
 
     /* writer_bypass.c */
@@ -99,6 +100,8 @@ struct writer_slot {
     bool named;               /* `id` is valid */
     bool travels;             /* a peer will probably need it */
     struct chunk_frame frame; /* frames.h */
+    bool frame_is_new;        /* it was packed here, and not taken from a stored chunk */
+    bool frame_confirmed;     /* a peer has unpacked it, and found the chunk's name */
     struct digest_work naming;
     struct chunk_put put;
     bool put_waits;   /* for room on this host */

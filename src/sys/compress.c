@@ -2,10 +2,12 @@
 
 #include <limits.h>
 #include <stdlib.h>
+#include <string.h>
 #include <zstd.h>
 #include <zstd_errors.h>
 
 #include "tessera/base/err.h"
+#include "tessera/base/scoped.h"
 
 enum { LEVEL = 3, QUICK_LEVEL = 1 };
 
@@ -46,6 +48,16 @@ int compress_unpack(const void *frame, size_t frame_size, void *out, size_t size
         return TSR_ENOMEM;
     }
     return unpacked == size ? 0 : TSR_ECORRUPT;
+}
+
+int compress_check(const void *frame, size_t frame_size, const void *data, size_t size)
+{
+    char_auto_t *unpacked = malloc(size + 1);
+    if (unpacked == NULL) {
+        return TSR_ENOMEM;
+    }
+    int rv = compress_unpack(frame, frame_size, unpacked, size);
+    return rv == 0 && memcmp(unpacked, data, size) != 0 ? TSR_ECORRUPT : rv;
 }
 
 bool compress_is_one_frame(const void *frame, size_t frame_size)

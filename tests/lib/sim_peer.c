@@ -309,7 +309,7 @@ static void sim_call_start(struct peer_net *net, struct peer_call *call)
     m->more = call->more;
     m->began_ms = call->began_ms;
     m->item.head = copy_of(call->head);
-    m->is_zstd = peers->zstd && call->zstd_body.size > 0;
+    m->is_zstd = call->sent_zstd = peers->zstd && call->zstd_body.size > 0;
     m->takes_zstd = peers->zstd && call->takes_zstd;
     m->item.body = copy_of(m->is_zstd ? call->zstd_body : call->body);
     m->head_size = call->head.size;

@@ -290,16 +290,23 @@ int64_t backup_objects_put(const struct backup_dir *dir, enum backup_kind kind,
 {
     char name[BACKUP_OBJECT_NAME];
     char_auto_t *frame = NULL;
-    int rv = kind == BACKUP_CHUNK ? compress_frame(data, size, &frame, &size) : 0;
+    size_t file_size = size;
+    int rv = kind == BACKUP_CHUNK ? compress_frame(data, size, &frame, &file_size) : 0;
+    if (frame != NULL && (rv = compress_check(frame, file_size, data, size)) == TSR_ECORRUPT) {
+        return err_set(err, rv,
+                       "%s was not written, because compressing it changed its bytes: check this "
+                       "machine's memory",
+                       backup_objects_name(kind, id, name));
+    }
     if (rv == 0) {
-        rv = put_file(dir, kind, id, frame != NULL ? frame : data, size);
+        rv = put_file(dir, kind, id, frame != NULL ? frame : data, file_size);
     }
     if (rv != 0) {
         return err_set(err, rv, "%s cannot be written: %s", backup_objects_name(kind, id, name),
                        err_text(rv));
     }
     backup_objects_note_readable(dir, kind, id);
-    return (int64_t)size;
+    return (int64_t)file_size;
 }
 
 /* Some network file systems cannot sync a directory, and need not. */

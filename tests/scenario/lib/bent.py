@@ -7,9 +7,9 @@ import lib
 DAY_S = 86400
 
 
-def preloaded(folder):
-    path = os.path.join(folder, "bent.so")
-    subprocess.run(["cc", "-O1", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", path, os.path.join(lib.PROGRAMS, "bent.c"), "-ldl"],
+def preloaded(folder, program="bent"):
+    path = os.path.join(folder, f"{program}.so")
+    subprocess.run(["cc", "-O1", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", path, os.path.join(lib.PROGRAMS, f"{program}.c"), "-ldl"],
                    check=True, timeout=60)
     return path
 

@@ -318,6 +318,7 @@ struct cluster_health {
     bool survivor;    /* the other one is silent, and this one knows every revocation */
     bool frozen;      /* its disk is full or has failed, so it applies no changes */
     bool uninformed;  /* a leader has changes that this host lacks, and they may revoke access */
+    bool lags;        /* a working leader has committed changes that this host waits for in vain */
 };
 void cluster_health(struct cluster *c, struct cluster_health *out);
 

@@ -109,6 +109,9 @@ int identity_check(struct identity *id, struct meta_view *view, const char *toke
  * not longer ago than the window. Everything else (revoked, disabled, roles) must be valid now. */
 int identity_check_expired(struct identity *id, struct meta_view *view, const char *token,
                            int64_t now_us, struct caller *out);
+/* Whether the token is genuine, and has expired or was revoked. No later change can undo that. */
+bool identity_token_ended(struct identity *id, struct meta_view *view, const char *token,
+                          int64_t now_us);
 /* Whether the access rules of the caller's application credential allow the request. 0 (also
  * without rules), TSR_EUNAUTHORIZED, TSR_EUNAVAILABLE (store). */
 int identity_access_check(struct meta_view *view, const struct caller *caller, const char *service,

@@ -1,6 +1,7 @@
 /* Writes replies and errors. Each function ends its request. See face.h. */
 #include "api/error_page.h"
 #include "api/face.h"
+#include "api/stale.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -141,6 +142,12 @@ static void reply_error(struct api_req *r, int status, const char *reason, const
 {
     api_note_caller(r, &r->caller);
     http_note_cause(r->http, message);
+    if (api_stale_doubts_refusal(r, status)) {
+        status = 503;
+        reason = id = NULL;
+        message = "This host lacks recent changes, so it cannot judge this request. Ask again, or "
+                  "ask another host.";
+    }
     if (r->route != NULL && (r->route->flags & API_DATA) != 0 && status == 503 &&
         api_client_repeats(r)) {
         status = 502; /* only clients that can send the data again get 503 */

@@ -12,7 +12,8 @@
  * and has these limits only if an operator has set them.
  *
  * A host that lags behind a leader learns from it what was revoked, or else refuses every user
- * (cluster/members/missed.c).
+ * (cluster/members/missed.c). It does not learn what was created or allowed, so it sends a client
+ * on with 503 where it would refuse a request for good.
  *
  * Users of the local socket are root on this host, and keep all rights. */
 #include "api/stale.h"
@@ -21,6 +22,7 @@
 
 #include "api/request.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/str.h"
 #include "tessera/meta.h"
 #include "tessera/meta/pending.h"
 #include "tessera/meta/soft_delete.h"
@@ -114,6 +116,33 @@ bool api_stale_doubts_link(const struct api_req *r, const char *link_id)
     meta_view_auto_t *view = NULL;
     return r->stale && (!api_stale_survives(r->o) || meta_view_open(r->o->meta, &view) != 0 ||
                         pending_puts_name(view, DIR_LINK, link_id));
+}
+
+static bool may_lack_credentials(const struct api_req *r)
+{
+    const char *token = api_request_token(r);
+    meta_view_auto_t *view = NULL;
+    if (r->o->keystone != NULL || is_login(r)) {
+        return r->o->keystone == NULL;
+    }
+    return token != NULL && str_starts(token, "tsr1.") &&
+           (meta_view_open(r->o->meta, &view) != 0 ||
+            !identity_token_ended(r->o->identity, view, token, loop_wall_us(r->o->loop)));
+}
+
+bool api_stale_doubts_refusal(const struct api_req *r, int status)
+{
+    struct cluster_health health;
+    if (r->confirmed || r->route == NULL || r->o->cluster == NULL) {
+        return false;
+    }
+    bool depends_on_state = status == 401 || status == 403 || status == 404 || status == 409 ||
+                            (status == 400 && api_param(r, "marker") != NULL);
+    if (!depends_on_state) {
+        return false;
+    }
+    cluster_health(r->o->cluster, &health);
+    return health.lags && (status != 401 || may_lack_credentials(r));
 }
 
 bool api_stale_caller(const struct api_options *o, struct caller *caller)

@@ -155,6 +155,20 @@ int identity_check_expired(struct identity *id, struct meta_view *view, const ch
     return rv;
 }
 
+bool identity_token_ended(struct identity *id, struct meta_view *view, const char *token,
+                          int64_t now_us)
+{
+    struct key_query query = {id, view, now_us};
+    struct token t;
+    struct caller caller = {0};
+    if (strnlen(token, TOKEN_TEXT_LONGEST + 1) > TOKEN_TEXT_LONGEST ||
+        token_decode(token, key_of, &query, &t) != 0) {
+        return false;
+    }
+    fill_token(&t, &caller);
+    return t.expires_us <= now_us || check_revoked(view, caller.audit_id) == TSR_EUNAUTHORIZED;
+}
+
 void identity_mac(const struct identity *id, const void *data, size_t size, uint8_t out[32])
 {
     hmac_sha256(id->cluster_key, sizeof(id->cluster_key), data, size, out);

@@ -17,6 +17,7 @@
 
 #include "cluster/members/pair.h"
 #include "cluster/members/private.h"
+#include "cluster/state.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/pending.h"
@@ -35,6 +36,7 @@ struct missed {
     size_t bytes;           /* of those commands */
     uint64_t last;          /* the index up to which they are complete */
     bool asked;             /* the last report has asked for more */
+    uint64_t answered_ms;   /* when the leader last answered that */
     uint64_t incomplete_ms; /* when an answer was last unusable or partial; 0: the last was whole */
     bool changed;           /* since missed_update last said so */
     bool denies;            /* the commands are pending */
@@ -185,6 +187,7 @@ void missed_answered(struct cluster *c, const json_t *table)
         return;
     }
     bool all = keep_part(c, part) && json_bool(part, "all", false);
+    missed->answered_ms = cluster_now(c);
     missed->incomplete_ms = all ? 0 : cluster_now(c);
 }
 
@@ -232,6 +235,16 @@ bool missed_unknown(struct cluster *c)
                cluster_now(c) - missed->incomplete_ms < INCOMPLETE_COUNTS_MS;
     }
     return now->leader != 0 && consensus_lacked(c->o.consensus) > known_index(c);
+}
+
+uint64_t missed_lacked(struct cluster *c)
+{
+    struct missed *missed = c->members->missed;
+    const struct consensus_pair *now = pair_facts(c);
+    if (now->stopped) {
+        return cluster_now(c) - missed->answered_ms < CONTACT_LOST_MS ? missed->last : 0;
+    }
+    return now->leader != 0 ? consensus_lacked(c->o.consensus) : 0;
 }
 
 void missed_close(struct cluster *c)

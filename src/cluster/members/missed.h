@@ -21,6 +21,9 @@ bool missed_denies(struct cluster *c); /* whether missed_deny adds any commands 
 void missed_deny(struct cluster *c, json_t *pending);
 /* Whether a leader has changes that this host has neither applied nor been told. */
 bool missed_unknown(struct cluster *c);
+/* An index that a working leader has committed, and that this host may not have applied. 0: no
+ * leader is known to work. */
+uint64_t missed_lacked(struct cluster *c);
 void missed_close(struct cluster *c);
 
 #endif

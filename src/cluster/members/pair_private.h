@@ -70,6 +70,7 @@ struct pair {
     struct fencing fencing;
     /* What other threads read, through survivor_health. */
     atomic_bool may_survive, survivor, uninformed;
+    atomic_uint_fast64_t lacked; /* missed_lacked */
 };
 
 /* Asks consensus for the present facts, notes whether they end the time in which this host was in

@@ -109,6 +109,7 @@ static void publish(struct cluster *c, bool unanswered)
     }
     collect_pending(p, enabled && alone ? UINT64_MAX : p->pending.last, unanswered);
     atomic_store(&p->uninformed, missed_unknown(c));
+    atomic_store(&p->lacked, missed_lacked(c));
     atomic_store(&p->may_survive, enabled);
     atomic_store(&p->survivor, survivor_serves(c) && !p->pending_unknown);
 }
@@ -123,6 +124,7 @@ void survivor_health(struct cluster *c, struct cluster_health *out)
     out->may_survive = atomic_load(&c->pair->may_survive);
     out->survivor = atomic_load(&c->pair->survivor);
     out->uninformed = atomic_load(&c->pair->uninformed);
+    out->lags = atomic_load(&c->pair->lacked) > consensus_applied(c->o.consensus);
 }
 
 /* A request must not rely on what a timer has seen, because the log may have grown since, or the

@@ -42,7 +42,7 @@ def revocations(cluster, results, client, image, tokens, link):
     client.call("DELETE", f"/v1/images/{image}/links/{link['id']}")
     results.check("so is a revoked link", get(cluster, link["path"], False).status in (404, 503))
     client.patch(image, [{"op": "replace", "path": "/visibility", "value": "private"}])
-    results.equal("and an image that is no longer public", get(cluster, file, tokens["demo"]).status, 403)
+    results.equal("for an image that is no longer public, the client must ask another host", get(cluster, file, tokens["demo"]).status, 503)
     results.equal("its owner still gets it", get(cluster, file, tokens["admin"]).status, 200)
     disk_steps.must(cluster, "host1", "config", "set", "survivor_serves", "yes")
     results.equal("after a change that it cannot judge, it serves nobody", get(cluster, file, tokens["admin"]).status, 503)

@@ -1,0 +1,78 @@
+"""A host whose log lags in a healthy cluster gives the same answer as the others, or 503. It refuses nothing wrongly."""
+import concurrent.futures
+import json
+import os
+
+import lib
+from lib import bent
+
+PATCH = {"Content-Type": "application/openstack-images-v2.1-json-patch"}
+DATA = {"Content-Type": "application/octet-stream"}
+
+
+def login(user):
+    return {"auth": {"identity": {"methods": ["password"], "password": {"user": {"name": user, "password": "secret-123", "domain": {"name": "Default"}}}},
+                     "scope": {"project": {"name": "demo", "domain": {"name": "Default"}}}}}
+
+
+def stored(client, name, **fields):
+    image = client.create(name, **fields).json()["id"]
+    assert client.upload(image, b"data" * 100).status == 204
+    return f"/v2/images/{image}"
+
+
+def new_user(admin, name):
+    def only(kind, called):
+        return admin.call("GET", f"/identity/v3/{kind}?name={called}").json()[kind][0]["id"]
+    user = admin.call("POST", "/identity/v3/users", {"user": {"name": name, "password": "secret-123"}}).json()["user"]["id"]
+    assert admin.call("PUT", f"/identity/v3/projects/{only('projects', 'demo')}/users/{user}/roles/{only('roles', 'member')}").status == 204
+    return admin.call("POST", "/identity/v3/auth/tokens", login(name), token=False).headers["X-Subject-Token"]
+
+
+def changes(cluster, admin, demo):
+    """Makes host3 lag, changes things, and returns {what: (method, path, body, headers, token)}."""
+    gone, off, hidden = stored(demo, "gone"), stored(demo, "off"), stored(admin, "hidden")
+    token, revoked = (cluster.authenticate("host1", "demo")[0] for _ in range(2))
+    admin.call("POST", f"{off}/actions/deactivate")
+    cluster.settle()
+    bent.bend(cluster, "host3", "sync", 20000)
+    fresh, empty = stored(demo, "fresh"), "/v2/images/" + demo.create("empty").json()["id"]
+    newcomer = new_user(admin, "newcomer")
+    demo.call("DELETE", gone)
+    admin.call("POST", f"{off}/actions/reactivate")
+    admin.call("PATCH", hidden, json.dumps([{"op": "replace", "path": "/visibility", "value": "public"}]), PATCH)
+    admin.call("DELETE", "/identity/v3/auth/tokens", None, {"X-Subject-Token": revoked})
+    reads = {"a deleted image": gone, "a reactivated image": f"{off}/file", "a published image": hidden, "a new image": fresh, "its data": f"{fresh}/file",
+             "its members": f"{fresh}/members", "its tasks": f"{fresh}/tasks", "a page behind it": "/v2/images?marker=" + os.path.basename(fresh)}
+    return {**{what: ("GET", path, None, None, token) for what, path in reads.items()},
+            "a new user's token": ("GET", "/v2/images", None, None, newcomer),
+            "a new user's login": ("POST", "/identity/v3/auth/tokens", login("newcomer"), None, False),
+            "a revoked token": ("GET", "/v2/images", None, None, revoked),
+            "a change of a new image": ("PATCH", fresh, json.dumps([{"op": "add", "path": "/a", "value": "b"}]), PATCH, token),
+            "a tag for a new image": ("PUT", f"{fresh}/tags/a", None, None, token),
+            "an upload to a new image": ("PUT", f"{empty}/file", b"data", DATA, token)}
+
+
+def body(cluster, results):
+    cluster.stop("host3")
+    os.environ["LD_PRELOAD"] = bent.preloaded(cluster.dir)
+    cluster.start("host3")
+    del os.environ["LD_PRELOAD"]
+    cluster.settle()
+
+    def status(host, request):
+        with lib.Client(cluster, host) as client:
+            return client.call(*request, timeout=60).status
+    with lib.Client(cluster, "host1", "admin") as admin, lib.Client(cluster, "host1", "demo") as demo:
+        requests = changes(cluster, admin, demo)
+    with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
+        answers = dict(zip(requests, pool.map(lambda request: status("host3", request), requests.values())))
+    bent.bend(cluster, "host3", "sync", 0)
+    results.check("the host lags", 503 in answers.values(), answers)
+    for what, request in requests.items():
+        right = 204 if request[3] is DATA else status("host1", request)
+        results.check(f"{what} gets {right}, or must ask again", answers[what] in (right, 502, 503), answers[what])
+
+
+if __name__ == "__main__":
+    raise SystemExit(lib.run_test("lagging_host", body, hosts=3))

@@ -15,6 +15,7 @@
 #include "base/log_journal.h"
 #include "base/log_queue.h"
 #include "tessera/base/err.h"
+#include "tessera/base/quote.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/log_reopen.h"
 #include "tessera/base/str.h"
@@ -160,12 +161,15 @@ size_t log_escape(char *out, size_t size, const char *text, size_t length)
 {
     static const char digits[] = "0123456789abcdef";
     size_t n = 0;
+    bool in_high = false; /* the first byte of U+0080 to U+009F came last */
     for (size_t i = 0; i < length && n + 4 < size; i++) {
         unsigned char c = (unsigned char)text[i];
-        if (c >= 0x20 && c != 0x7f) {
+        bool high = c == 0xc2 && i + 1 < length && text_control_size(text + i) > 0;
+        if (c >= 0x20 && c != 0x7f && !high && !in_high) {
             out[n++] = (char)c;
             continue;
         }
+        in_high = high;
         out[n++] = '\\';
         if (c == '\n' || c == '\t' || c == '\r') {
             out[n++] = c == '\n' ? 'n' : c == '\t' ? 't' : 'r';

@@ -6,9 +6,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/err.h"
 
-/* The size of the control character at @p; 0: it is none. Those above U+007F have two bytes in
- * UTF-8. */
-static size_t control_size(const char *p)
+size_t text_control_size(const char *p)
 {
     const unsigned char *c = (const unsigned char *)p;
     if (c[0] < 0x20 || c[0] == 0x7f) {
@@ -20,11 +18,23 @@ static size_t control_size(const char *p)
 bool text_has_control(const char *text)
 {
     for (; *text != '\0'; text++) {
-        if (control_size(text) > 0) {
+        if (text_control_size(text) > 0) {
             return true;
         }
     }
     return false;
+}
+
+char *text_replace_controls(char *text, char with)
+{
+    char *out = text;
+    for (const char *p = text; *p != '\0';) {
+        size_t control = text_control_size(p);
+        *out++ = (char)(control > 0 ? with : *p);
+        p += control > 0 ? control : 1;
+    }
+    *out = '\0';
+    return text;
 }
 
 const char *quote_log(const char *text, char *out, size_t size)
@@ -32,7 +42,7 @@ const char *quote_log(const char *text, char *out, size_t size)
     size_t used = 0;
     while (*text != '\0') {
         char piece[12];
-        size_t control = control_size(text), took = control > 0 ? control : 1;
+        size_t control = text_control_size(text), took = control > 0 ? control : 1;
         int n = control == 2   ? snprintf(piece, sizeof(piece), "\\x%02x\\x%02x",
                                           (unsigned char)text[0], (unsigned char)text[1])
                 : control == 1 ? snprintf(piece, sizeof(piece), "\\x%02x", (unsigned char)text[0])
@@ -65,7 +75,7 @@ static void put_single(struct buf *out, const char *text)
 static void put_format(struct buf *out, const char *text)
 {
     while (*text != '\0') {
-        size_t control = control_size(text);
+        size_t control = text_control_size(text);
         if (control == 0) {
             char plain[2] = {*text++, '\0'};
             (void)buf_append_str(out, plain[0] == '%' ? "%" : plain[0] == '\\' ? "\\" : "");

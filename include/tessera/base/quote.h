@@ -10,6 +10,11 @@ struct buf;
 
 /* Does @text hold a control character (U+0000 to U+001F, U+007F to U+009F)? */
 bool text_has_control(const char *text);
+/* The size of the control character at @p; 0: it is none. Those above U+007F have two bytes in
+ * UTF-8, and terminals obey them like the others. */
+size_t text_control_size(const char *p);
+/* Replaces each control character of @text with one byte, and returns @text. */
+char *text_replace_controls(char *text, char with);
 
 /* Escapes quotation marks, backslashes and control characters, for text inside quotation marks in a
  * log line. Text that does not fit into @size bytes is left out. @out is always terminated and

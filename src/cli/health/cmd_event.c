@@ -10,6 +10,9 @@
 #include "cli/health/commands.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/quote.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/width.h"
 
@@ -33,12 +36,8 @@ struct listing {
 /* What users wrote stays text: nothing of it moves the cursor. */
 static void put_text(const char *text, size_t size)
 {
-    for (size_t i = 0; i < size; i++) {
-        const unsigned char *c = (const unsigned char *)text + i;
-        bool second = c[0] == 0xc2 && i + 1 < size && c[1] < 0xa0; /* U+0080 .. 9F */
-        i += second;
-        (void)putchar(second || c[0] < ' ' || c[0] == 0x7f ? ' ' : c[0]);
-    }
+    char_auto_t *part = tsr_need(strndup(text, size));
+    (void)fputs(text_replace_controls(part, ' '), stdout);
 }
 
 /* The bytes of @text that fit into a line, up to the end of a word where there is one. */
@@ -104,8 +103,8 @@ static void put_events(const struct cli *cli, const json_t *list)
     json_array_foreach((json_t *)(uintptr_t)list, i, event)
     {
         if (cli->json) {
-            (void)json_dumpf(event, stdout, JSON_COMPACT | JSON_SORT_KEYS);
-            (void)putchar('\n');
+            char_auto_t *line = print_safe_json(event, JSON_COMPACT);
+            (void)puts(line);
         } else {
             put_event(event);
         }

@@ -9,6 +9,9 @@
 #include "cli/health/rest.h"
 #include "cli/host/hosts.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/quote.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/model/reason.h"
 
@@ -36,8 +39,9 @@ enum { CHECK_TIMEOUT_MS = 8000 /* monitoring gives up after ten seconds */ };
  * follows a '|' as figures. */
 static void put_text(const char *text)
 {
-    for (const char *p = text; *p != '\0'; p++) {
-        (void)putchar((unsigned char)*p < ' ' || *p == '|' ? ' ' : *p);
+    char_auto_t *line = text_replace_controls(tsr_need(strdup(text)), ' ');
+    for (const char *p = line; *p != '\0'; p++) {
+        (void)putchar(*p == '|' ? ' ' : *p);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "cli/image/nova_values.h"
 #include "cli/image/selection.h"
 #include "cli/terminal/confirm.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -220,9 +221,8 @@ static int confirm_named(struct cli *cli, const struct verb *verb, json_t *image
     (void)buf_append_str(&text, consequence(cli, verb, images));
     json_object_foreach(images, id, image)
     {
-        /* As JSON, a name cannot move the cursor. */
-        char_auto_t *name = json_dumps(json_object_get(image, "name"), JSON_ENCODE_ANY);
-        (void)buf_printf(&text, "\n  %s  %s", id, name != NULL ? name : "");
+        char_auto_t *name = print_safe_json(json_object_get(image, "name"), 0);
+        (void)buf_printf(&text, "\n  %s  %s", id, name);
         if (kind_is_shelved(image)) {
             (void)buf_append_str(&text, "\n    Warning: this is probably the only disk of a "
                                         "shelved server, which cannot be unshelved without it.");

@@ -190,12 +190,11 @@ static void print_candidates(const json_t *images)
 {
     for (size_t i = 0; i < json_array_size(images) && i < MATCHES_SHOWN; i++) {
         const json_t *image = json_array_get(images, i);
-        /* As JSON, a name cannot move the cursor. */
-        char_auto_t *name = json_dumps(json_object_get(image, "name"), JSON_ENCODE_ANY);
+        char_auto_t *name = print_safe_json(json_object_get(image, "name"), 0);
         char_auto_t *owner = print_safe(json_str(image, "owner"));
         (void)fprintf(stderr, "  %s  %s, created %s, owner %s  %s\n", json_str_or(image, "id", ""),
                       json_str_or(image, "visibility", ""), json_str_or(image, "created_at", ""),
-                      owner, name != NULL ? name : "");
+                      owner, name);
     }
     if (json_array_size(images) > MATCHES_SHOWN) {
         (void)fputs("  and more\n", stderr);

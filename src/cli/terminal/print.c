@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "cli/terminal/table.h"
+#include "tessera/base/buf.h"
 #include "tessera/base/need.h"
+#include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/width.h"
 
@@ -22,6 +24,23 @@ char *print_safe(const char *cell)
         }
     }
     return text;
+}
+
+char *print_safe_json(const json_t *value, size_t layout)
+{
+    char_auto_t *text = json_dumps(value, layout | JSON_SORT_KEYS | JSON_ENCODE_ANY);
+    struct buf safe = {0};
+    (void)buf_append_str(&safe, "");
+    for (const char *p = text != NULL ? text : ""; *p != '\0';) {
+        size_t plain = strcspn(p, "\x7f\xc2"), control = text_control_size(p + plain);
+        plain += control == 0 && p[plain] != '\0';
+        (void)buf_append(&safe, p, plain);
+        p += plain + control;
+        if (control > 0) {
+            (void)buf_printf(&safe, "\\u%04X", (unsigned char)p[-1]);
+        }
+    }
+    return tsr_need(safe.failed ? NULL : safe.data);
 }
 
 void print_text(const char *text)
@@ -59,6 +78,6 @@ void print_fact_format(const char *label, const char *format, ...)
 
 void print_json(const json_t *value)
 {
-    (void)json_dumpf(value, stdout, JSON_INDENT(2) | JSON_SORT_KEYS | JSON_ENCODE_ANY);
-    (void)putchar('\n');
+    char_auto_t *text = print_safe_json(value, JSON_INDENT(2));
+    (void)puts(text);
 }

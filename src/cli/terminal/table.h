@@ -13,6 +13,9 @@
 size_t table_screen_width(void);
 /* A copy of @cell as print_text shows it, and "-" for NULL. The caller frees it. */
 char *print_safe(const char *cell);
+/* @value as JSON in which all control characters are escaped, also those that JSON would allow.
+ * @layout: jansson's flags. The caller frees it. */
+char *print_safe_json(const json_t *value, size_t layout);
 /* Prints text in which no character breaks lines or moves the cursor. */
 void print_text(const char *text);
 /* The same, cut or filled up to @width columns. */

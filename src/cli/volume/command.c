@@ -4,6 +4,7 @@
 
 #include "agents/volume/host.h"
 #include "cli/volume/commands.h"
+#include "tessera/base/quote.h"
 #include "tessera/base/str.h"
 
 /* Volumes belong to this machine, so the OS_* variables must not lead to another one. */
@@ -20,10 +21,7 @@ int volumes_open(struct volume_host *h, struct cli *cli, const char *config, boo
 
 int volumes_fail(struct err *err)
 {
-    size_t size = strlen(err->msg);
-    for (size_t i = 0; i < size; i++) {
-        err->msg[i] = (unsigned char)err->msg[i] < ' ' ? ' ' : err->msg[i];
-    }
+    size_t size = strlen(text_replace_controls(err->msg, ' '));
     while (size > 0 && (err->msg[size - 1] == ' ' || !utf8_valid(err->msg, size))) {
         err->msg[--size] = '\0';
     }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "tessera/base/quote.h"
 #include "tessera/base/str.h"
 
 static bool parentheses_pair(const char *text)
@@ -21,16 +22,13 @@ void image_name_shown(const struct meta_text *record, char out[IMAGE_NAME_SHOWN]
     size_t size = 0;
     while (size < IMAGE_NAME_SHOWN - sizeof("...") && name[size] != '\0') {
         out[size] = name[size];
-        if ((unsigned char)name[size] < ' ' || name[size] == 127) {
-            out[size] = ' ';
-        }
         size++;
     }
     while (!utf8_valid(out, size)) {
         size--; /* do not cut within a character */
     }
     memcpy(out + size, name[size] != '\0' ? "..." : "", name[size] != '\0' ? 4 : 1);
-    if (!parentheses_pair(out)) {
+    if (!parentheses_pair(text_replace_controls(out, ' '))) {
         for (char *at = out; (at = strpbrk(at, "()")) != NULL;) {
             *at = *at == '(' ? '[' : ']';
         }

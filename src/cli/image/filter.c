@@ -11,6 +11,7 @@
 #include "cli/image/wrong_format.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/letter_case.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -47,7 +48,8 @@ static bool matches(const struct filter *f, const json_t *image)
             return false;
         }
     }
-    return !f->impossible && (f->text == NULL || strcasestr(json_str_or(image, "name", ""), f->text) != NULL) &&
+    return !f->impossible &&
+           (f->text == NULL || letter_case_contains(json_str_or(image, "name", ""), f->text)) &&
            (f->kind == NULL || kind_of_image(image) == kind_named(f->kind)) &&
            (!f->failed || strcmp(images_condition(image), "failed") == 0) &&
            (!f->wrong || wrong_format(image).kind != DATA_UNREMARKABLE ||
@@ -212,7 +214,8 @@ bool filter_take(struct cli *cli, json_t *fields, struct filter *f)
     f->text = cli_option(cli, "--search");
     f->status = cli_option(cli, "--status");
     f->format = cli_option(cli, "--disk-format");
-    if (!fields_take_properties(cli, f->fields, &f->impossible) || !fields_take(cli, f->fields) || !check_status(f->status)) {
+    if (!fields_take_properties(cli, f->fields, &f->impossible) || !fields_take(cli, f->fields) ||
+        !check_status(f->status)) {
         return false;
     }
     f->kind = cli_option(cli, "--kind");

@@ -150,6 +150,21 @@ static int list_deleted(struct cli *cli, const struct filter *f)
     return rv;
 }
 
+/* People take the list of an owner for all that the project has. */
+static int mention_skipped(struct cli *cli, const struct filter *f, const json_t *images)
+{
+    json_auto_t *skipped = json_array();
+    char count[COUNT_TEXT];
+    bool wanted = json_str(f->fields, "owner") != NULL && f->limit == INT64_MAX;
+    int rv = wanted ? filter_choose_skipped(cli, f, images, skipped) : CLI_OK;
+    if (json_array_size(skipped) > 0) {
+        (void)fprintf(stderr,
+                      "tessera: --all also shows that project's hidden and community images: %s\n",
+                      str_count(count, (int64_t)json_array_size(skipped), "more image"));
+    }
+    return rv;
+}
+
 int cmd_image_list(struct cli *cli)
 {
     json_auto_t *fields = json_object();
@@ -166,5 +181,5 @@ int cmd_image_list(struct cli *cli)
         return rv;
     }
     print_list(cli, &f, images);
-    return CLI_OK;
+    return mention_skipped(cli, &f, images);
 }

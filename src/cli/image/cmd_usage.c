@@ -1,5 +1,6 @@
 /* tessera usage: which projects' images take the room. It adds up the images themselves, because
- * the counters of quotas know no kinds, and no images without an owner. */
+ * the counters of quotas know no kinds, and no images without an owner. Only those counters know
+ * the data that is not an image yet. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,10 +23,11 @@ struct usage {
 static json_t *row_of(struct usage *u, const char *project)
 {
     if (json_obj(u->rows, project) == NULL && (u->only[0] == 0 || strcmp(u->only, project) == 0)) {
-        json_t *row = json_pack("{s:s?, s:s?, s:i, s:i, s:i, s:i, s:i}", "project_id",
-                                project[0] != 0 ? project : NULL, "name",
-                                json_str(u->names, project), "images", 0, "size_bytes", 0,
-                                "snapshot_bytes", 0, "backup_bytes", 0, "deleted_bytes", 0);
+        json_t *row =
+            json_pack("{s:s?, s:s?, s:i, s:i, s:i, s:i, s:i, s:i, s:i}", "project_id",
+                      project[0] != 0 ? project : NULL, "name", json_str(u->names, project),
+                      "images", 0, "size_bytes", 0, "snapshot_bytes", 0, "backup_bytes", 0,
+                      "deleted_bytes", 0, "staged_bytes", 0, "unfinished_bytes", 0);
         (void)json_object_set_new(u->rows, project, tsr_need(row));
     }
     return json_obj(u->rows, project);
@@ -59,6 +61,32 @@ static int add_deleted(struct cli *cli, const json_t *image, void *usage)
     return CLI_OK;
 }
 
+/* A quota's size is that of the images, and of the uploads and imports that are under way. */
+static void add_quota(struct usage *u, const json_t *quota)
+{
+    const json_t *used = json_obj(quota, "usage");
+    json_t *row =
+        json_int(used, "uploading", 0) > 0 ? row_of(u, json_str_or(quota, "project_id", "")) : NULL;
+    if (row != NULL) {
+        int64_t more = json_int(used, "size_bytes", 0) - json_int(row, "size_bytes", 0);
+        (void)json_set_int(row, "staged_bytes", json_int(used, "stage_bytes", 0));
+        (void)json_set_int(row, "unfinished_bytes", more > 0 ? more : 0);
+    }
+}
+
+static int add_quotas(struct cli *cli, struct usage *u)
+{
+    json_auto_t *answer = NULL;
+    const char *path = u->only[0] != 0 ? "/v1/quota" : "/v1/quotas?owners=true";
+    int rv = cli_call(cli, "GET", path, NULL, &answer);
+    const json_t *quotas = json_arr(answer, "quotas");
+    add_quota(u, json_obj(answer, "quota"));
+    for (size_t n = 0; n < json_array_size(quotas); n++) {
+        add_quota(u, json_array_get(quotas, n));
+    }
+    return rv;
+}
+
 /* --- printing ------------------------------------------------------------------------------- */
 
 static const char *label_of(const json_t *row)
@@ -66,9 +94,14 @@ static const char *label_of(const json_t *row)
     return json_str_or(row, "name", json_str_or(row, "project_id", "(no project)"));
 }
 
+static int64_t under_way(const json_t *row)
+{
+    return json_int(row, "staged_bytes", 0) + json_int(row, "unfinished_bytes", 0);
+}
+
 static int64_t total_of(const json_t *row)
 {
-    return json_int(row, "size_bytes", 0) + json_int(row, "deleted_bytes", 0);
+    return json_int(row, "size_bytes", 0) + json_int(row, "deleted_bytes", 0) + under_way(row);
 }
 
 static int larger_first(const void *a, const void *b)
@@ -98,27 +131,31 @@ static json_t *sorted_rows(const struct usage *u)
     return sorted;
 }
 
+/* The last two sizes get columns only if a project has such data. */
 static void print_rows(const json_t *rows)
 {
-    static const char *const titles[] = {"PROJECT",    "IMAGES",  "SIZE", "IN SNAPSHOTS",
-                                         "IN BACKUPS", "DELETED", "ID?"};
-    static const char *const keys[] = {"size_bytes", "snapshot_bytes", "backup_bytes",
-                                       "deleted_bytes"};
-    struct table *t = table_new(titles, array_len(titles));
+    static const char *const keys[] = {"size_bytes",    "snapshot_bytes", "backup_bytes",
+                                       "deleted_bytes", "staged_bytes",   "unfinished_bytes"};
+    enum { BEFORE = 2 }; /* the columns before the sizes */
+    const char *titles[] = {"PROJECT",      "IMAGES",     "SIZE",
+                            "IN SNAPSHOTS", "IN BACKUPS", "DELETED",
+                            "STAGED",       "UNFINISHED", NULL};
+    size_t shown = array_len(keys) - 2;
+    for (size_t n = 0; n < json_array_size(rows); n++) {
+        shown = under_way(json_array_get(rows, n)) > 0 ? array_len(keys) : shown;
+    }
+    titles[BEFORE + shown] = "ID?";
+    struct table *t = table_new(titles, BEFORE + shown + 1);
     for (size_t n = 0; n < json_array_size(rows); n++) {
         const json_t *row = json_array_get(rows, n);
         char count[32], sizes[array_len(keys)][32];
+        const char *cells[array_len(titles)] = {label_of(row), count};
         (void)snprintf(count, sizeof(count), "%lld", (long long)json_int(row, "images", 0));
-        for (size_t k = 0; k < array_len(keys); k++) {
+        for (size_t k = 0; k < shown; k++) {
             format_bytes(json_int(row, keys[k], 0), sizes[k]);
+            cells[BEFORE + k] = sizes[k];
         }
-        const char *cells[] = {label_of(row),
-                               count,
-                               sizes[0],
-                               sizes[1],
-                               sizes[2],
-                               sizes[3],
-                               json_str(row, "project_id")};
+        cells[BEFORE + shown] = json_str(row, "project_id");
         table_row(t, cells);
     }
     table_print(t);
@@ -136,7 +173,8 @@ int cmd_usage(struct cli *cli)
         rv = project_own(cli, u.only);
     }
     if (rv != CLI_OK || (rv = cli_each_image(cli, add_image, &u)) != CLI_OK ||
-        (rv = deleted_each(cli, add_deleted, &u)) != CLI_OK) {
+        (rv = deleted_each(cli, add_deleted, &u)) != CLI_OK ||
+        (rv = add_quotas(cli, &u)) != CLI_OK) {
         return rv;
     }
     const char *project;

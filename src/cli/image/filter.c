@@ -125,6 +125,47 @@ int filter_choose(struct cli *cli, const struct filter *f, json_t *images)
     return rv == CLI_OK && (hidden || f->all) ? read_list(cli, &c, true) : rv;
 }
 
+/* A list has the community images of the caller's own project, and those of others only on request.
+ * Where the limit has cut it short, an absent image says nothing. */
+static bool is_skipped(const struct filter *f, const json_t *chosen_ids, const json_t *image)
+{
+    bool whole = (int64_t)json_object_size(chosen_ids) < f->limit;
+    if (json_object_get(chosen_ids, json_str_or(image, "id", "")) != NULL) {
+        return false;
+    }
+    if (json_bool(image, "os_hidden", false) && !json_bool(f->fields, "os_hidden", false)) {
+        return true;
+    }
+    return whole && json_str(f->fields, "visibility") == NULL &&
+           strcmp(json_str_or(image, "visibility", ""), "community") == 0;
+}
+
+int filter_choose_skipped(struct cli *cli, const struct filter *f, const json_t *chosen,
+                          json_t *skipped)
+{
+    if (f->all || f->deleted || f->pending) {
+        return CLI_OK;
+    }
+    json_auto_t *chosen_ids = tsr_need(json_object()), *all = tsr_need(json_array());
+    struct filter wider = *f;
+    wider.all = true;
+    wider.limit = INT64_MAX;
+    struct choice c = {.filter = &wider, .images = all};
+    int rv = json_bool(f->fields, "os_hidden", false) ? CLI_OK : read_list(cli, &c, false);
+    if (rv != CLI_OK || (rv = read_list(cli, &c, true)) != CLI_OK) {
+        return rv;
+    }
+    for (size_t n = 0; n < json_array_size(chosen); n++) {
+        (void)json_set_bool(chosen_ids, json_str_or(json_array_get(chosen, n), "id", ""), true);
+    }
+    for (size_t n = 0; n < json_array_size(all); n++) {
+        if (is_skipped(f, chosen_ids, json_array_get(all, n))) {
+            (void)json_array_append(skipped, json_array_get(all, n));
+        }
+    }
+    return CLI_OK;
+}
+
 void filter_arrange(const struct filter *f, const json_t *names, json_t *images)
 {
     static const struct order newest = {.count = 1, .keys = {{ORDER_CREATED, true}}};

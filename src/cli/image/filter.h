@@ -25,6 +25,10 @@ bool filter_check_narrow(const struct filter *f);
 
 /* Appends the images that match. Then call filter_arrange. */
 int filter_choose(struct cli *cli, const struct filter *f, json_t *images);
+/* Appends the hidden and community images that match, and that @f skips only for lack of --all.
+ * @chosen: from filter_choose. */
+int filter_choose_skipped(struct cli *cli, const struct filter *f, const json_t *chosen,
+                          json_t *skipped);
 /* Sorts them, and applies the limit. @names: see order_sort. */
 void filter_arrange(const struct filter *f, const json_t *names, json_t *images);
 /* Appends those entries of deleted_read_all that match, up to the limit. Their age is that of the

@@ -11,7 +11,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
-static int list_matching(struct cli *cli, const struct filter *f, json_t *images)
+static int list_matching(struct cli *cli, const struct filter *f, json_t *images, json_t *skipped)
 {
     if (f->deleted) {
         json_auto_t *entries = tsr_need(json_array());
@@ -22,17 +22,49 @@ static int list_matching(struct cli *cli, const struct filter *f, json_t *images
         return rv;
     }
     int rv = filter_choose(cli, f, images);
+    if (rv != CLI_OK || (rv = filter_choose_skipped(cli, f, images, skipped)) != CLI_OK) {
+        return rv;
+    }
     json_auto_t *names = order_uses(&f->order, ORDER_OWNER) ? project_names(cli, images) : NULL;
     filter_arrange(f, names, images);
     return rv;
 }
 
-/* NULL: the image is taken. A tenant's list also has the public images of others. */
-static const char *why_left_out(const struct cli *cli, const struct filter *f, const json_t *image)
+static bool policy_allows_deletion(struct cli *cli, const json_t *image)
+{
+    char path[128];
+    json_auto_t *answer = NULL;
+    const char *id = json_str_or(image, "id", "");
+    (void)snprintf(path, sizeof(path), "/v1/rights?images=%.64s", id);
+    if (connection_try(&cli->conn, "GET", path, NULL, &answer) != 200) {
+        return true; /* the deletion itself will show it */
+    }
+    const json_t *rights = json_arr(json_obj(answer, "images"), id);
+    for (size_t n = 0; n < json_array_size(rights); n++) {
+        const char *right = json_string_value(json_array_get(rights, n));
+        if (right != NULL && strcmp(right, "delete_image") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A tenant's list also has the public images of others. A policy file may let a tenant delete such
+ * images, but a filter takes them only if --owner names their project. */
+static bool is_foreign(struct cli *cli, const struct filter *f, const json_t *image)
 {
     const char *own = json_str_or(json_obj(cli->conn.login, "project"), "id", "");
-    if (!directory_has_role(cli, "admin") &&
-        strcmp(json_str_or(image, "owner", ""), json_str_or(f->fields, "owner", own)) != 0) {
+    if (directory_has_role(cli, "admin") || strcmp(json_str_or(image, "owner", ""), own) == 0) {
+        return false;
+    }
+    return json_str(f->fields, "owner") == NULL ||
+           (!f->deleted && !policy_allows_deletion(cli, image));
+}
+
+/* NULL: the image is taken. */
+static const char *why_left_out(struct cli *cli, const struct filter *f, const json_t *image)
+{
+    if (is_foreign(cli, f, image)) {
         return "it belongs to another project";
     }
     if (kind_is_shelved(image)) {
@@ -42,19 +74,33 @@ static const char *why_left_out(const struct cli *cli, const struct filter *f, c
     return !f->deleted && json_bool(image, "protected", false) ? "it is protected" : NULL;
 }
 
+static void say_left_out(const json_t *image, const char *why)
+{
+    char_auto_t *name = print_safe(json_str(image, "name"));
+    (void)fprintf(stderr, "tessera: %s (%s) is left out, because %s\n", name,
+                  json_str_or(image, "id", ""), why);
+}
+
 int selection_make(struct cli *cli, const struct filter *f, json_t *selection)
 {
-    json_auto_t *images = tsr_need(json_array());
-    int rv = list_matching(cli, f, images);
+    json_auto_t *images = tsr_need(json_array()), *skipped = tsr_need(json_array());
+    int rv = list_matching(cli, f, images, skipped);
     for (size_t n = 0; rv == CLI_OK && n < json_array_size(images); n++) {
         json_t *image = json_array_get(images, n);
-        const char *id = json_str_or(image, "id", ""), *why = why_left_out(cli, f, image);
+        const char *why = why_left_out(cli, f, image);
         if (why == NULL) {
-            (void)json_object_set(selection, id, image);
-            continue;
+            (void)json_object_set(selection, json_str_or(image, "id", ""), image);
+        } else {
+            say_left_out(image, why);
         }
-        char_auto_t *name = print_safe(json_str(image, "name"));
-        (void)fprintf(stderr, "tessera: %s (%s) is left out, because %s\n", name, id, why);
+    }
+    for (size_t n = 0; rv == CLI_OK && n < json_array_size(skipped); n++) {
+        const json_t *image = json_array_get(skipped, n);
+        if (!is_foreign(cli, f, image)) {
+            say_left_out(image, json_bool(image, "os_hidden", false)
+                                    ? "it is hidden, and --all was not given"
+                                    : "it is a community image, and --all was not given");
+        }
     }
     return rv;
 }

@@ -69,6 +69,29 @@ def deleting(results, admin, user, client):
     results.equal("a name needs no --yes, and a limit follows the order", kept(admin), ["erp-shelved", "monday", "nightly", "tuesday"])
 
 
+def leaving_out(results, admin, user, client):
+    for name, fields in (("Übung", {}), ("unseen", {"os_hidden": True}), ("given away", {"visibility": "community"})):
+        add(client, name, 1, course="yes", **fields)
+    results.equal("a search ignores the case of every letter", user.names("--search üBUNG"), ["Übung"])
+    done = admin.run("tessera image delete --owner demo --property course=yes --dry-run --json")
+    results.equal("--owner takes no hidden or community image", [image["name"] for image in json.loads(done.stdout)], ["Übung"])
+    results.check("and names them", all(word in done.stderr for word in ("unseen", "given away", "--all")), done.stderr)
+    results.check("a list counts them", "community images: 2 more images" in admin.run("tessera image list --owner demo --property course=yes").stderr)
+    owner, = admin.fields("golden", "owner")
+    results.equal("a tenant's preview has nothing that the tenant cannot delete", json.loads(user(f"tessera image delete --owner {owner} --dry-run --json")), [])
+
+
+def unfinished(results, admin, user, client):
+    results.check("a table without unfinished data has no columns for it", "STAGED" not in admin("tessera usage"))
+    staged, begun = (client.create(name).json()["id"] for name in ("staged", "begun"))
+    assert client.call("PUT", f"/v2/images/{staged}/stage", os.urandom(5120), {"Content-Type": "application/octet-stream"}).status == 204
+    assert client.call("POST", "/v1/uploads", {"image": begun, "size": 7168}).status == 201
+    for shell in (admin, user):
+        rows = [(row["staged_bytes"], row["unfinished_bytes"]) for row in json.loads(shell("tessera usage --json")) if row["name"] == "demo"]
+        results.equal("the usage has staged data and unfinished uploads", rows, [(5120, 7168)])
+    results.check("and so has its table", all(word in admin("tessera usage") for word in ("STAGED", "5.0 KiB", "UNFINISHED", "7.0 KiB")))
+
+
 def purging(results, admin):
     mistakes(admin, "purge")
     admin("tessera image purge --older-than 1h --yes; tessera image purge --owner demo --dry-run")
@@ -90,7 +113,9 @@ def body(cluster, results):
         results.equal("a tenant sees only the own project", usage(user), [("demo", 6, 63, 30, 32, 0)])
         results.equal("backups are a kind of their own", [user.names(f"--all --kind {kind}") for kind in ("image", "backup")], [["base"], ["nightly"]])
         deleting(results, admin, user, client)
-    purging(results, admin)
+        purging(results, admin)
+        leaving_out(results, admin, user, client)
+        unfinished(results, admin, user, client)
 
 
 if __name__ == "__main__":

@@ -33,6 +33,32 @@ static int is_seen(void *caller, struct meta_view *view, json_t *event)
     return image_event_visible(view, caller, event);
 }
 
+static const char *last_occurrence(const char *text, const char *part)
+{
+    const char *last = NULL;
+    for (const char *at = text; (at = strstr(at, part)) != NULL; at++) {
+        last = at;
+    }
+    return last;
+}
+
+/* Anybody can offer an image to any project's id, and must not learn its name from that. Events
+ * that a release before 0.8.0 has stored lack the id. */
+static json_t *text_for_owner(const json_t *event)
+{
+    const char *kind = json_str_or(event, "kind", ""), *text = json_str_or(event, "text", "");
+    const char *member = json_str_or(event, "member", "(unknown)"), *at;
+    if (strcmp(kind, "image.share_answered") == 0 &&
+        (at = strstr(text, " set the shared image \"")) != NULL) {
+        return json_sprintf("Project %s%s", member, at);
+    }
+    if ((strcmp(kind, "image.shared") == 0 || strcmp(kind, "image.unshared") == 0) &&
+        (at = last_occurrence(text, " shared with project ")) != NULL) {
+        return json_sprintf("%.*s shared with project %s.", (int)(at - text), text, member);
+    }
+    return json_incref(json_object_get(event, "text"));
+}
+
 /* A project sees the events of its own images. It sees who did it only if that is one of its own
  * users, and it sees no hosts. */
 static json_t *event_shown(const json_t *event, const char *project)
@@ -47,6 +73,10 @@ static json_t *event_shown(const json_t *event, const char *project)
         json_pack("{s:I,s:s,s:s?,s:s?,s:O?}", "id", (json_int_t)json_int(event, "event", 0), "at",
                   at, "kind", json_str(event, "kind"), "text", json_str(event, "text"), "object",
                   json_obj(event, "object"));
+    if (project != NULL) {
+        json_t *text = text_for_owner(event);
+        (void)json_object_set_new(out, "text", text != NULL ? text : json_null());
+    }
     for (size_t i = 0; i < array_len(texts); i++) {
         bool hidden = !own || (project != NULL && strcmp(texts[i], "host") == 0);
         (void)json_set_str(out, texts[i], hidden ? NULL : json_str(event, texts[i]));

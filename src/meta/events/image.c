@@ -173,6 +173,8 @@ void event_of_member(const struct event_change *c)
                              .image = image,
                              .audited = true};
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);
+    json_auto_t *fields = json_pack("{s:s?}", "member", json_str(member, "member_id"));
+    o.fields = fields; /* the owner reads the id in place of the name */
     json_t *with = event_entry(c->a, DIR_PROJECT, json_str(member, "member_id"));
     event_name(json_str_or(with, "name", json_str(member, "member_id")), project);
     json_decref(with);

@@ -24,12 +24,12 @@ import lib
 from lib import blame, debian, loop_disk, netlab, remedy, small_disks, vip_transfers
 from lib.outage_events import EVENTS, blink, event_row, haproxy_before_survivor
 from lib.outage_lab import (COLUMNS, Lab, check_promised, check_status, check_transfers, crash, download, hang, login, longest_waits, put, reads, snapshot,
-                            start_transfers, table_of, works)
+                            promised_wait, start_transfers, table_of, works)
 from lib.vip_watch import Watch
 
 SLOW = True
 ROWS_AT_ONCE = int(os.environ.get("TESSERA_JOBS", "4"))
-LAYOUTS = {"two": "two hosts", "hook": "two with a `fence_hook`", "witness": "two with a witness", "three": "three hosts"}
+LAYOUTS = {"two": "two hosts", "hook": "two hosts with fencing", "witness": "two hosts and a witness", "three": "three hosts"}
 
 
 # ---- faults ------------------------------------------------------------------------------------------
@@ -132,14 +132,15 @@ HIDDEN_FAULTS = {data_port_dropped: "has its data port dropped by a firewall", l
 
 def promised(layout, fault):
     """{column: the longest wait in seconds, or None if it does not work}, as the manual says."""
-    cell = table_of("one host")[{**FAULTS, **HIDDEN_FAULTS, **SECOND_FAULTS, links_keep_blinking: "has links that keep blinking"}[fault]][LAYOUTS[layout]]
-    reading, changing = (None if word in ("takeover", "repair") else int(word) for word in cell.split(" / "))
+    row = {**FAULTS, **HIDDEN_FAULTS, **SECOND_FAULTS, links_keep_blinking: "has links that keep blinking"}[fault]
+    reading, changing = (promised_wait(requests, row, LAYOUTS[layout]) for requests in ("downloads", "uploads"))
     return {login: reading, download: reading, put: changing, snapshot: changing}
 
 
 def strike(lab, fault):
-    row = table_of("the host that")[{**FAULTS, **HIDDEN_FAULTS}[fault]]
-    start_transfers(lab, row["is the holder" if lab.victim == "host1" else LAYOUTS[lab.layout]])
+    corner, column = ("if the holder", "its running downloads and uploads") if lab.victim == "host1" else ("if another host", LAYOUTS[lab.layout])
+    cell = table_of(corner)[{**FAULTS, **HIDDEN_FAULTS}[fault]][column]
+    start_transfers(lab, {"both may fail": "none", "downloads finish": "download", "both finish": "both"}[cell])
     fault(lab)
     if lab.layout == "hook" and lab.must_survive == ("download",):  # it outlasts the hook, and ends in time for the takeover
         ending = threading.Timer(25, lab.transfers["download"].hurry.set)

@@ -8,8 +8,8 @@ import time
 
 import lib
 from lib import bent, haproxy, netlab
-from lib.outage_lab import (COLUMNS, WATCH_SECONDS, check_promised, check_status, crash, download, hang, login, longest_waits, start_transfers, table_of,
-                            works)
+from lib.outage_lab import (COLUMNS, WATCH_SECONDS, check_promised, check_status, crash, download, hang, login, longest_waits, promised_wait,
+                            start_transfers, table_of, works)
 
 HOUR_S = 3600
 STORM_IMAGES, STORM_IMAGE_BYTES = 40, 2 * lib.MIB
@@ -218,7 +218,7 @@ def event_row(lab, results, event):
 
 def haproxy_before_survivor(lab, results):
     """New clients come through the shipped HAProxy file."""
-    limits = {**dict.fromkeys(COLUMNS), **dict.fromkeys((login, download), int(table_of("one host")["crashes"]["two hosts"].split()[0]))}
+    limits = {**dict.fromkeys(COLUMNS), **dict.fromkeys((login, download), promised_wait("downloads", "crashes", "two hosts"))}
     start_transfers(lab, "download" if lab.victim == "host2" else "none")
     lab.proxy = lab.started.enter_context(haproxy.Proxy(lab, lab.dir))
     lib.wait_for(lambda: all(works(column, lab) for column in COLUMNS), 30, 0.5)

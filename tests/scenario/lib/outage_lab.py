@@ -201,6 +201,12 @@ def table_of(corner):
     return {cells[0]: dict(zip(head, cells)) for cells in rows}
 
 
+def promised_wait(requests, fault, layout):
+    """The manual's longest wait of "downloads" or "uploads" in seconds, or None if they wait for the operator."""
+    cell = table_of(f"{requests} wait, if a host")[fault][layout]
+    return None if cell.startswith("until you ") else int(cell.removesuffix(" s"))
+
+
 def longest_waits(lab, limits, seconds=WATCH_SECONDS):
     """{column: seconds, or None if it has never worked}"""
     began, successes = time.monotonic(), {column: [] for column in COLUMNS}

@@ -1,4 +1,4 @@
-"""The README's commands under "Boot a VM" print what it shows, and `tools/dev-cloud down` leaves no process."""
+"""The commands of docs/dev-cloud.md print what it shows, and `tools/dev-cloud down` leaves no process."""
 import contextlib
 import glob
 import os
@@ -17,7 +17,7 @@ SLOW = True
 
 def steps():
     """[(command, the lines that it prints)]"""
-    block = re.search(r"## Boot a VM\n.*?```console\n(.*?)```", pathlib.Path(lib.ROOT, "README.md").read_text(encoding="utf-8"), re.DOTALL).group(1)
+    block = re.search(r"```console\n(.*?)```", pathlib.Path(lib.ROOT, "docs", "dev-cloud.md").read_text(encoding="utf-8"), re.DOTALL).group(1)
     return [(lines[0], lines[1:]) for lines in map(str.splitlines, re.split(r"^# ", block, flags=re.MULTILINE)[1:])]
 
 

@@ -11,6 +11,7 @@
 #include "identity/keystone/internal.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
@@ -356,6 +357,23 @@ static char *service_token(struct keystone *k, uint64_t stale, uint64_t deadline
 
 /* --- calls ---------------------------------------------------------------------------------- */
 
+/* Keystone repeats the token that it was asked about. A cache that ignores our Cache-Control may
+ * answer with what Keystone has said of another one. A POST is a login, which names a new token. */
+static bool is_about_other_token(const struct keystone_request *q, const char *token,
+                                 const struct http_client_reply *reply)
+{
+    const char *subject = q->own_subject ? token : q->subject;
+    if (subject == NULL || strcmp(q->method, "POST") == 0) {
+        return false;
+    }
+    size_t room = reply->headers.size + 1;
+    char_auto_t *named = tsr_need(calloc(1, room));
+    bool other =
+        http_client_header(reply, "X-Subject-Token", named, room) && strcmp(named, subject) != 0;
+    explicit_bzero(named, room);
+    return other;
+}
+
 static int call_once(struct keystone *k, const struct keystone_request *q, const char *token,
                      struct http_client_reply *reply, struct err *err)
 {
@@ -370,6 +388,12 @@ static int call_once(struct keystone *k, const struct keystone_request *q, const
         (void)snprintf(text, sizeof(text), "Keystone answers HTTP %d", reply->status);
         http_client_reply_free(reply);
         return unavailable(k, err, text);
+    }
+    if (is_about_other_token(q, token, reply)) {
+        http_client_reply_free(reply);
+        return unavailable(k, err,
+                           "the answer to the check of a token is about another token: a proxy "
+                           "between this host and Keystone must not cache its replies");
     }
     return 0;
 }

@@ -110,7 +110,7 @@ struct keystone_request {
 /* Any HTTP status counts as success (0), so check @reply, and free it with http_client_reply_free.
  * With the service user's token, a 401 leads to a second attempt with a new token, and to
  * TSR_EUNAVAILABLE if that does not help. TSR_EUNAVAILABLE also if Keystone does not answer in time
- * or refuses the service user's login. */
+ * or refuses the service user's login, or if the reply is about another token than the subject. */
 int keystone_call(struct keystone *k, const struct keystone_request *request,
                   struct http_client_reply *reply, struct err *err);
 uint64_t keystone_deadline(struct keystone *k);

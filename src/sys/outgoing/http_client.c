@@ -347,6 +347,22 @@ static int64_t body_size(const struct http_client_request *r)
     return r->read_body != NULL ? r->read_size : (int64_t)r->body_size;
 }
 
+/* A proxy does not know that OpenStack's headers are credentials, and Keystone's replies do not say
+ * that they vary by X-Subject-Token. So it would give one user's reply to the next. A login has its
+ * credentials in the body. */
+static bool is_private(const struct http_client_request *r)
+{
+    static const char *const names[] = {"X-Auth-Token:", "X-Subject-Token:"};
+    for (size_t i = 0; i < r->header_count; i++) {
+        for (size_t n = 0; n < sizeof names / sizeof names[0]; n++) {
+            if (strncasecmp(r->headers[i], names[n], strlen(names[n])) == 0) {
+                return true;
+            }
+        }
+    }
+    return has_body(r);
+}
+
 static bool set_headers(struct call *call)
 {
     const struct http_client_request *r = call->request;
@@ -361,6 +377,10 @@ static bool set_headers(struct call *call)
     }
     for (size_t i = 0; i < r->header_count && ok; i++) {
         ok = strpbrk(r->headers[i], "\r\n") == NULL && header_add(call, r->headers[i]);
+    }
+    if (ok && is_private(r)) { /* RFC 9111, 5.2.1; Pragma is for proxies of HTTP/1.0 */
+        ok = header_add(call, "Cache-Control: no-cache, no-store") &&
+             header_add(call, "Pragma: no-cache");
     }
     if (ok && r->until_close) {
         ok = header_add(call, "Connection: close") && SET(CURLOPT_IGNORE_CONTENT_LENGTH, 1L);

@@ -65,6 +65,7 @@ class FakeKeystone:
         self.logins = []       # bodies
         self.validations = []  # (subject, query)
         self.connections = set()
+        self.cache_controls = set()  # (method, path, Cache-Control) of the requests
         self.login = self.validate = None
         self.catalog = Catalog(100)
         fake = self
@@ -82,6 +83,8 @@ class FakeKeystone:
                 super().handle_one_request()
 
             def reply(self, status, headers, data):
+                with fake.lock:
+                    fake.cache_controls.add((self.command, urllib.parse.urlparse(self.path).path, self.headers["Cache-Control"]))
                 self.send_response(status)
                 for name, value in headers.items():
                     self.send_header(name, value)
@@ -155,7 +158,7 @@ class FakeKeystone:
         body = self.tokens.get(subject)
         if body is None:
             return 404, {}, b'{"error": {"code": 404}}'
-        return 200, {"Content-Type": "application/json"}, json.dumps({"token": body}).encode()
+        return 200, {"Content-Type": "application/json", "X-Subject-Token": subject, "Vary": "X-Auth-Token"}, json.dumps({"token": body}).encode()
 
     def asked(self, subject):
         with self.lock:

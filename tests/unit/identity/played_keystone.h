@@ -26,6 +26,7 @@ static struct {
     bool forgetful;   /* it knows no service token, however new */
     /* Checks of this token get 403. If it is among `tokens`, it may still check itself. */
     const char *forbidden;
+    const char *named; /* the X-Subject-Token of its answers about tokens; NULL: they have none */
     unsigned logins, looked_up, changes;
     char secret[64];        /* of the last login */
     int64_t service_life_s; /* 0: SERVICE_LIFE_S */
@@ -146,6 +147,9 @@ static inline void looks_up(const char *path, const struct http_client_request *
     json_t *token = json_object_get(ks.tokens, header_of(q, "X-Subject-Token"));
     int64_t end = 0;
     ks.looked_up++;
+    if (ks.named != NULL) {
+        check_ok(buf_append_str(&reply->headers, ks.named));
+    }
     if (json_object_get(json_obj(token, "application_credential"), "access_rules") != NULL &&
         strcmp(header_of(q, "OpenStack-Identity-Access-Rules"), "1") != 0) {
         token = NULL;

@@ -287,6 +287,28 @@ static void access_rules_bind_users_and_no_services(void **state)
     check_int(ks.looked_up, 2);
 }
 
+static void an_answer_about_another_token_decides_nothing(void **state)
+{
+    (void)state;
+    static char too_long[TOKEN_TEXT_MAX + 100];
+    memset(too_long, 't', sizeof(too_long) - 1);
+    const char *const others[] = {"other", "T", "tt", too_long};
+    char text[ERR_MSG_SIZE];
+    issue("t", "member", 3600);
+    for (size_t i = 0; i < array_len(others); i++) {
+        ks.named = others[i];
+        check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+        check_code(answer("unknown", NULL), TSR_EUNAVAILABLE);
+        check(!keystone_works(k, text, sizeof(text)));
+        check(strstr(text, "is about another token") != NULL);
+    }
+    ks.named = "t";
+    check_ok(answer("t", NULL));
+    ks.named = NULL;
+    check_code(answer("unknown", NULL), TSR_EUNAUTHORIZED);
+    check_int(ks.looked_up, 2 * array_len(others) + 2);
+}
+
 /* --- the service user ----------------------------------------------------------------------- */
 
 static void a_service_token_that_is_refused_is_renewed_once(void **state)
@@ -597,6 +619,7 @@ TEST_MAIN(with(a_token_is_asked_about_once), with(a_token_of_any_length_is_asked
           with(texts_that_are_no_tokens_are_refused_unasked),
           with(a_service_acts_with_a_token_that_has_ended_lately),
           with(access_rules_bind_users_and_no_services),
+          with(an_answer_about_another_token_decides_nothing),
           with(a_service_token_is_looked_up_only_if_it_matters),
           with(a_service_token_that_is_refused_is_renewed_once),
           with(the_service_token_is_renewed_before_its_end), with(each_trouble_has_its_sentence),

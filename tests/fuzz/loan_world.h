@@ -59,7 +59,8 @@ static int ask_neighbours(struct loan_world *w, struct loan_host *host)
                 other->demanded = question.rank;
             }
             w->conflicts += answers(w, host);
-            host->heard_nobody = host->heard_nobody && host->h.on && host->part == LEASED;
+            host->heard_nobody =
+                host->heard_nobody && host->h.address == HOLDING_ON && host->part == LEASED;
             return TSR_EEXIST;
         }
     }
@@ -168,7 +169,7 @@ static void check_settled(struct loan_world *w, uint64_t calm_ms)
         if (answers(w, host)) {
             tsr_assert(rank == best && w->announcer == host);
         } else if (having > 0 && !host->paused && !host->unplugged) {
-            tsr_assert(!host->h.connected);
+            tsr_assert(host->h.address == HOLDING_AWAY);
         }
     }
 }

@@ -158,13 +158,14 @@ static void endpoint_step(struct endpoint *e);
 /* Renewals that come late keep the lease alive, but not the address. */
 static void note_run_out(struct endpoint *e)
 {
-    bool ran_out = e->h.on && !e->h.loan && loop_now_ms(e->o.loop) >= e->h.kept_ms;
+    bool ran_out = e->h.address == HOLDING_ON && !holding_is_borrower(&e->h) &&
+                   loop_now_ms(e->o.loop) >= e->h.kept_ms;
     if (ran_out && !e->ran_out) {
         log_warn("cluster",
                  "the virtual IP has expired on this host, because renewals of its role take more "
                  "than %d ms: look for an overloaded host or a slow network",
                  HOLDING_FRESH_MS);
-    } else if (!ran_out && e->ran_out && e->h.on) {
+    } else if (!ran_out && e->ran_out && e->h.address == HOLDING_ON) {
         log_info("cluster", "the virtual IP is set on this host again");
     }
     e->ran_out = ran_out;
@@ -172,14 +173,14 @@ static void note_run_out(struct endpoint *e)
 
 static void note_loan(struct endpoint *e)
 {
-    bool borrowed = e->h.on && e->h.loan;
+    bool borrowed = e->h.address == HOLDING_ON && holding_is_borrower(&e->h);
     if (borrowed && !e->was_borrowed) {
         log_warn(
             "cluster",
             "this host borrows the virtual IP, because %s and no machine answers for the address",
             e->h.loan_rank == VIRTUAL_IP_LAST_RESORT ? "no quorum confirms a holder"
                                                      : "the other host is silent");
-    } else if (e->was_borrowed && !e->h.on) {
+    } else if (e->was_borrowed && e->h.address != HOLDING_ON) {
         bool forced = e->h.taken > 0 || e->h.trouble != 0;
         log_info("cluster", "this host gives the borrowed virtual IP up: %s",
                  forced ? e->trouble : "it no longer serves alone");
@@ -189,7 +190,7 @@ static void note_loan(struct endpoint *e)
 
 static void note_change(struct endpoint *e)
 {
-    bool on = e->h.on && !e->h.loan;
+    bool on = e->h.address == HOLDING_ON && !holding_is_borrower(&e->h);
     atomic_store(&e->a_kept_ms, on && !e->h.outdated ? e->h.kept_ms : 0);
     note_run_out(e);
     note_loan(e);
@@ -242,7 +243,7 @@ static void job_start(struct endpoint *e, enum holding_job job)
 
 static void waiters_run(struct endpoint *e)
 {
-    while (e->waiters != NULL && !e->h.set && e->h.job == HOLDING_IDLE) {
+    while (e->waiters != NULL && !holding_may_be_set(&e->h) && e->h.job == HOLDING_IDLE) {
         struct waiter *w = e->waiters;
         e->waiters = w->next;
         w->cb(w->arg);
@@ -412,7 +413,7 @@ void endpoint_consider(struct endpoint *e, const struct holding_facts *facts)
 
 bool endpoint_has_transfers(const struct endpoint *e, uint64_t age_ms)
 {
-    return e != NULL && e->h.connected && e->o.net->ops->has_transfers != NULL &&
+    return e != NULL && e->h.address != HOLDING_AWAY && e->o.net->ops->has_transfers != NULL &&
            e->o.net->ops->has_transfers(e->o.net, age_ms);
 }
 
@@ -426,8 +427,8 @@ enum address_state endpoint_seen(const struct endpoint *e)
     if (e == NULL || e->o.ip_count == 0) {
         return ADDRESS_NONE;
     }
-    if (e->h.on && loop_now_ms(e->o.loop) < e->h.kept_ms) {
-        return e->h.loan ? ADDRESS_BORROWED : ADDRESS_HELD;
+    if (e->h.address == HOLDING_ON && loop_now_ms(e->o.loop) < e->h.kept_ms) {
+        return holding_is_borrower(&e->h) ? ADDRESS_BORROWED : ADDRESS_HELD;
     }
     if (e->h.answer == NEIGHBOURS_UNASKED) {
         return ADDRESS_UNKNOWN;
@@ -599,8 +600,9 @@ json_t *endpoint_trouble(const struct endpoint *e)
     if (holding_awaits_role(&e->h, loop_now_ms(e->o.loop))) {
         json_set_bool(out, "borrowed", true);
     }
-    bool taken = e->h.taken >= TAKEN_REPORTED && !e->h.loan; /* a borrower expects the holder */
-    if ((unfit || taken) && !e->o.never) {                   /* else the operator knows */
+    /* A borrower expects the holder to have the address. */
+    bool taken = e->h.taken >= TAKEN_REPORTED && !holding_is_borrower(&e->h);
+    if ((unfit || taken) && !e->o.never) { /* else the operator knows */
         json_set_str(out, "text", e->trouble);
     }
     if (e->hook.status != 0) {

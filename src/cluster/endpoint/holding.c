@@ -3,6 +3,7 @@
 #include "cluster/internal.h"
 #include "cluster/lease.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/sm.h"
 
 enum {
     APART_MS = 1500,        /* without a quorum for longer than an election takes */
@@ -22,12 +23,72 @@ _Static_assert(LEASE_EXPIRY_MS >= (HOLDING_LIFE_S + 1) * 1000,
 _Static_assert(LAST_HOLDER_MS > LEASE_EXPIRY_MS + HOLDING_FRESH_MS,
                "a grantee that does not ask first must come before any loan");
 
+/* --- the states ----------------------------------------------------------------------------- */
+
+static const struct sm_state address_states[] = {
+    [HOLDING_AWAY] = {"away", SM_TO(HOLDING_SETTING)},
+    [HOLDING_SETTING] = {"setting", SM_TO(HOLDING_ON) | SM_TO(HOLDING_DROPPING)},
+    [HOLDING_ON] = {"on", SM_TO(HOLDING_DROPPING)},
+    /* The right may return while drops fail. */
+    [HOLDING_DROPPING] = {"dropping",
+                          SM_TO(HOLDING_WITHDRAWN) | SM_TO(HOLDING_AWAY) | SM_TO(HOLDING_SETTING)},
+    [HOLDING_WITHDRAWN] = {"withdrawn", SM_TO(HOLDING_SETTING) | SM_TO(HOLDING_AWAY)},
+};
+
+static const struct sm_state right_states[] = {
+    [HOLDING_NO_RIGHT] = {"no right", SM_TO(HOLDING_LEASE) | SM_TO(HOLDING_LOAN)},
+    [HOLDING_LEASE] = {"lease", SM_TO(HOLDING_NO_RIGHT) | SM_TO(HOLDING_LOAN)},
+    [HOLDING_LOAN] = {"loan", SM_TO(HOLDING_LOAN_ENDED) | SM_TO(HOLDING_LEASE)},
+    [HOLDING_LOAN_ENDED] = {"loan ended", SM_TO(HOLDING_LOAN) | SM_TO(HOLDING_LEASE)},
+};
+
+static const struct sm_state clearance_states[] = {
+    [HOLDING_UNPROBED] = {"unprobed", SM_TO(HOLDING_CLEARED) | SM_TO(HOLDING_DISPLACED)},
+    [HOLDING_CLEARED] = {"cleared", SM_TO(HOLDING_UNPROBED) | SM_TO(HOLDING_DISPLACED)},
+    /* An address that was handed over is set without a probe. */
+    [HOLDING_DISPLACED] = {"displaced", SM_TO(HOLDING_VACATED) | SM_TO(HOLDING_UNPROBED)},
+    [HOLDING_VACATED] = {"vacated", SM_TO(HOLDING_CLEARED) | SM_TO(HOLDING_DISPLACED)},
+};
+
+bool holding_may_be_set(const struct holding *h)
+{
+    return h->address != HOLDING_AWAY && h->address != HOLDING_WITHDRAWN;
+}
+
+bool holding_is_borrower(const struct holding *h)
+{
+    return h->right == HOLDING_LOAN || h->right == HOLDING_LOAN_ENDED;
+}
+
+static bool was_found_free(const struct holding *h)
+{
+    return h->clearance == HOLDING_CLEARED || h->clearance == HOLDING_VACATED;
+}
+
+/* Whether another machine has had the address since this one last began to set it. */
+static bool was_displaced(const struct holding *h)
+{
+    return h->clearance == HOLDING_DISPLACED || h->clearance == HOLDING_VACATED;
+}
+
+static void grant_clearance(struct holding *h)
+{
+    enum holding_clearance next = was_displaced(h) ? HOLDING_VACATED : HOLDING_CLEARED;
+    sm_move(clearance_states, h->clearance, next);
+}
+
+static void revoke_clearance(struct holding *h)
+{
+    enum holding_clearance next = was_displaced(h) ? HOLDING_DISPLACED : HOLDING_UNPROBED;
+    sm_move(clearance_states, h->clearance, next);
+}
+
 /* --- the right to the address --------------------------------------------------------------- */
 
 bool holding_held(const struct holding *h, uint64_t now_ms)
 {
-    return h->sent_ms != 0 && (h->loan || h->epoch > h->released) &&
-           now_ms < h->sent_ms + LEASE_VALID_MS;
+    bool has_lease = h->right == HOLDING_LEASE && h->epoch > h->released;
+    return (has_lease || h->right == HOLDING_LOAN) && now_ms < h->sent_ms + LEASE_VALID_MS;
 }
 
 static bool is_apart(const struct holding *h)
@@ -43,7 +104,7 @@ static bool role_is_elsewhere(const struct holding *h)
 
 static bool has_borrowed(const struct holding *h, uint64_t now_ms)
 {
-    return h->loan && h->on && now_ms < h->kept_ms;
+    return holding_is_borrower(h) && h->address == HOLDING_ON && now_ms < h->kept_ms;
 }
 
 bool holding_awaits_role(const struct holding *h, uint64_t now_ms)
@@ -71,10 +132,11 @@ static bool is_last_resort(const struct holding *h, uint64_t now_ms)
         return false;
     }
     /* It has had the address last, or has yielded to a borrower that yielded at the same moment. */
-    bool resumes = h->kept_ms != 0 && now_ms < h->kept_ms + HOLDING_KEEP_MS &&
-                   (as_holder || (h->loan && h->loan_rank == VIRTUAL_IP_LAST_RESORT));
+    bool resumes =
+        h->kept_ms != 0 && now_ms < h->kept_ms + HOLDING_KEEP_MS &&
+        (as_holder || (holding_is_borrower(h) && h->loan_rank == VIRTUAL_IP_LAST_RESORT));
     uint64_t wait_ms = resumes ? LAST_HOLDER_MS : LAST_RESORT_MS;
-    if (!resumes || h->displaced) {
+    if (!resumes || was_displaced(h)) {
         wait_ms += stagger_ms(h);
     }
     return has_borrowed(h, now_ms) ||
@@ -85,7 +147,8 @@ static bool is_last_resort(const struct holding *h, uint64_t now_ms)
  * host whose own connections wait for the address has nobody to wait for. */
 static bool link_is_new(const struct holding *h, uint64_t now_ms)
 {
-    return h->no_link_ms != 0 && now_ms - h->no_link_ms < h->facts.patience_ms && !h->connected;
+    return h->no_link_ms != 0 && now_ms - h->no_link_ms < h->facts.patience_ms &&
+           h->address == HOLDING_AWAY;
 }
 
 /* Whether the holder has lately answered a survivor. If it is silent now, its link may only be
@@ -117,8 +180,8 @@ static enum virtual_ip_rank loan_rank(const struct holding *h, uint64_t now_ms)
 
 static void end_loan(struct holding *h)
 {
-    if (h->loan) {
-        h->sent_ms = 0;
+    if (h->right == HOLDING_LOAN) {
+        sm_move(right_states, h->right, HOLDING_LOAN_ENDED);
     }
 }
 
@@ -136,8 +199,8 @@ void holding_consider(struct holding *h, const struct holding_facts *facts, uint
     }
     /* After a pause, the kernel has dropped the address and another host may have it. So a loan
      * that has run out is not renewed, but begins anew with a drop and a probe. */
-    if (holding_held(h, now_ms) ? h->loan : !h->set) {
-        h->loan = true;
+    if (holding_held(h, now_ms) ? h->right == HOLDING_LOAN : !holding_may_be_set(h)) {
+        sm_move(right_states, h->right, HOLDING_LOAN);
         h->loan_rank = rank;
         h->sent_ms = now_ms;
         h->handed_over = false;
@@ -146,17 +209,17 @@ void holding_consider(struct holding *h, const struct holding_facts *facts, uint
 
 void holding_renew(struct holding *h, uint64_t epoch, uint64_t sent_ms, bool handed_over)
 {
+    sm_move(right_states, h->right, HOLDING_LEASE);
     h->epoch = epoch;
     h->sent_ms = sent_ms;
     h->handed_over = handed_over;
-    h->loan = false;
     h->facts.named = true;
 }
 
 void holding_lose(struct holding *h)
 {
-    if (!h->loan) {
-        h->sent_ms = 0;
+    if (h->right == HOLDING_LEASE) {
+        sm_move(right_states, h->right, HOLDING_NO_RIGHT);
     }
 }
 
@@ -180,15 +243,16 @@ bool holding_is_unfit(const struct holding *h)
 
 bool holding_is_clear(const struct holding *h)
 {
-    return !h->set && !h->connected && h->job == HOLDING_IDLE;
+    return h->address == HOLDING_AWAY && h->job == HOLDING_IDLE;
 }
 
 void holding_start_over(struct holding *h)
 {
     tsr_assert(holding_is_clear(h));
     *h = (struct holding){
+        .right = h->right == HOLDING_LEASE ? HOLDING_LEASE : HOLDING_NO_RIGHT,
         .epoch = h->epoch,
-        .sent_ms = h->loan ? 0 : h->sent_ms,
+        .sent_ms = h->sent_ms,
         .released = h->released,
         .facts = h->facts,
         .set_epoch = h->epoch, /* nobody has handed it over, so neighbours are asked first */
@@ -200,10 +264,12 @@ void holding_start_over(struct holding *h)
 struct virtual_ip_question holding_question(const struct holding *h)
 {
     struct virtual_ip_question question = {.times = HOLDING_QUESTIONS};
-    if (h->job == HOLDING_PROBE) {
-        question.rank = h->loan ? h->loan_rank : VIRTUAL_IP_HOLDER;
-        question.demands =
-            h->loan ? question.rank == VIRTUAL_IP_SURVIVOR : h->taken >= TAKEN_DEMAND;
+    if (h->job == HOLDING_PROBE && holding_is_borrower(h)) {
+        question.rank = h->loan_rank;
+        question.demands = h->loan_rank == VIRTUAL_IP_SURVIVOR;
+    } else if (h->job == HOLDING_PROBE) {
+        question.rank = VIRTUAL_IP_HOLDER;
+        question.demands = h->taken >= TAKEN_DEMAND;
     }
     return question;
 }
@@ -213,8 +279,10 @@ struct virtual_ip_question holding_question(const struct holding *h)
  * host has answered. */
 uint64_t holding_grace_end(const struct holding *h, uint64_t now_ms)
 {
-    bool gives_back = h->loan || h->outdated || (h->released == h->set_epoch && h->sent_ms != 0);
-    if (!h->set || !gives_back || h->trouble != 0 || h->taken != 0 || h->drop_ms != 0) {
+    bool gives_back = holding_is_borrower(h) || h->outdated ||
+                      (h->released == h->set_epoch && h->right == HOLDING_LEASE);
+    if (!holding_may_be_set(h) || !gives_back || h->trouble != 0 || h->taken != 0 ||
+        h->drop_ms != 0) {
         return 0;
     }
     uint64_t end = now_ms + VIRTUAL_IP_GRACE_MS;
@@ -231,7 +299,7 @@ static bool is_free(const struct holding *h)
 /* TCP outlasts a gap, so connections wait for as long as the address may return. */
 static bool connections_are_lost(const struct holding *h, uint64_t now_ms)
 {
-    return h->displaced || role_is_elsewhere(h) || h->outdated || h->facts.stopping ||
+    return was_displaced(h) || role_is_elsewhere(h) || h->outdated || h->facts.stopping ||
            now_ms >= h->kept_ms + HOLDING_KEEP_MS;
 }
 
@@ -239,7 +307,8 @@ static bool connections_are_lost(const struct holding *h, uint64_t now_ms)
 static enum holding_job choose(const struct holding *h, uint64_t now_ms, uint64_t *at_out)
 {
     bool held = holding_held(h, now_ms), may = held && h->trouble == 0 && !h->outdated;
-    if (h->set ? !may || h->displaced : h->connected && connections_are_lost(h, now_ms)) {
+    bool must_go = holding_may_be_set(h) && (!may || was_displaced(h));
+    if (must_go || (h->address == HOLDING_WITHDRAWN && connections_are_lost(h, now_ms))) {
         *at_out = h->drop_ms;
         return HOLDING_DROP;
     }
@@ -247,7 +316,7 @@ static enum holding_job choose(const struct holding *h, uint64_t now_ms, uint64_
         *at_out = h->look_ms;
         return held || role_is_elsewhere(h) ? HOLDING_LOOK : HOLDING_WATCH;
     }
-    if (!h->set && !h->probed && !is_free(h)) {
+    if (!holding_may_be_set(h) && !was_found_free(h) && !is_free(h)) {
         *at_out = h->probe_ms;
         return HOLDING_PROBE;
     }
@@ -255,12 +324,23 @@ static enum holding_job choose(const struct holding *h, uint64_t now_ms, uint64_
         *at_out = now_ms;
         return HOLDING_SET;
     }
-    if (h->on && (!h->probed || now_ms >= h->probe_ms)) {
+    if (h->address == HOLDING_ON && (!was_found_free(h) || now_ms >= h->probe_ms)) {
         *at_out = now_ms;
         return HOLDING_PROBE;
     }
     *at_out = h->sent_ms + LEASE_VALID_MS; /* the lease is over then, unless it was renewed */
     return HOLDING_IDLE;
+}
+
+static void set_begins(struct holding *h)
+{
+    enum holding_clearance clearance = was_found_free(h) ? HOLDING_CLEARED : HOLDING_UNPROBED;
+    sm_move(clearance_states, h->clearance, clearance);
+    if (h->address != HOLDING_ON) {
+        sm_move(address_states, h->address, HOLDING_SETTING);
+    }
+    h->set_for_ms = h->sent_ms;
+    h->set_epoch = h->epoch;
 }
 
 /* Later announcements follow an unanswered probe, or they could take another machine's clients. */
@@ -269,14 +349,12 @@ static void job_begins(struct holding *h, enum holding_job job, uint64_t now_ms)
     h->job = job;
     h->resets = job == HOLDING_DROP && connections_are_lost(h, now_ms);
     h->announces = job == HOLDING_SET ? h->sets < HOLDING_ANNOUNCES && h->taken == 0
-                                      : job == HOLDING_PROBE && h->on && now_ms >= h->announce_ms;
+                                      : job == HOLDING_PROBE && h->address == HOLDING_ON &&
+                                            now_ms >= h->announce_ms;
     if (job == HOLDING_SET) {
-        h->set = h->connected = true;
-        h->displaced = false;
-        h->set_for_ms = h->sent_ms;
-        h->set_epoch = h->epoch;
-    } else if (job == HOLDING_DROP && h->set) {
-        h->on = false;
+        set_begins(h);
+    } else if (job == HOLDING_DROP && holding_may_be_set(h)) {
+        sm_move(address_states, h->address, HOLDING_DROPPING);
         h->unanswered_ms = 0;
     }
 }
@@ -288,8 +366,9 @@ enum holding_job holding_next(struct holding *h, uint64_t now_ms, uint64_t *wait
     if (h->job != HOLDING_IDLE) {
         return HOLDING_IDLE;
     }
-    if (!h->set && !holding_held(h, now_ms)) { /* the answers will be old by the next time */
-        h->probed = false;
+    if (!holding_may_be_set(h) &&
+        !holding_held(h, now_ms)) { /* the answers will be old by the next time */
+        revoke_clearance(h);
         h->taken = 0;
         h->probe_ms = 0;
     }
@@ -307,7 +386,7 @@ enum holding_job holding_next(struct holding *h, uint64_t now_ms, uint64_t *wait
 /* A holder that was there first keeps the address, because a borrower is about to yield. */
 static bool stands_firm(const struct holding *h)
 {
-    return h->on && h->probed && !h->loan;
+    return h->address == HOLDING_ON && was_found_free(h) && !holding_is_borrower(h);
 }
 
 /* Whether the answer that has just come shows a holder whose process runs. Two others can answer.
@@ -335,19 +414,27 @@ static void note_answer(struct holding *h, uint64_t now_ms, int status)
     if (status == TSR_EEXIST) {
         h->answer = NEIGHBOURS_ANSWER;
         h->trouble = 0;
-        h->displaced = !stands_firm(h);
         return;
     }
     h->answer = status == 0 ? NEIGHBOURS_SILENT : NEIGHBOURS_UNASKED;
     h->trouble = status;
 }
 
+static void watch_done(struct holding *h, uint64_t now_ms, int status)
+{
+    if (status == TSR_EEXIST) {
+        sm_move(clearance_states, h->clearance, HOLDING_DISPLACED);
+    }
+    note_answer(h, now_ms, status);
+}
+
 static uint64_t probe_pause_ms(const struct holding *h, uint64_t now_ms)
 {
-    if (h->probed || (h->loan && holder_lives(h, now_ms))) {
-        return h->loan || h->taken > 0 ? HOLDING_LOOK_MS : HOLDING_REPEAT_MS;
+    bool borrows = holding_is_borrower(h);
+    if (was_found_free(h) || (borrows && holder_lives(h, now_ms))) {
+        return borrows || h->taken > 0 ? HOLDING_LOOK_MS : HOLDING_REPEAT_MS;
     }
-    return (h->taken < TAKEN_QUICK ? RETRY_MS : HOLDING_REPEAT_MS) + (h->loan ? stagger_ms(h) : 0);
+    return (h->taken < TAKEN_QUICK ? RETRY_MS : HOLDING_REPEAT_MS) + (borrows ? stagger_ms(h) : 0);
 }
 
 static void probe_done(struct holding *h, uint64_t now_ms, int status)
@@ -359,7 +446,13 @@ static void probe_done(struct holding *h, uint64_t now_ms, int status)
         h->probe_ms = now_ms + HOLDING_LOOK_MS;
         return;
     }
-    h->probed = (status == 0 && !(h->loan && holder_lives(h, now_ms))) || stands_firm(h);
+    if (status == 0 && !(holding_is_borrower(h) && holder_lives(h, now_ms))) {
+        grant_clearance(h);
+    } else if (status == TSR_EEXIST && !stands_firm(h)) {
+        sm_move(clearance_states, h->clearance, HOLDING_DISPLACED);
+    } else if (!stands_firm(h)) {
+        revoke_clearance(h);
+    }
     h->taken = status == TSR_EEXIST ? h->taken + 1 : 0;
     h->probe_ms = now_ms + probe_pause_ms(h, now_ms);
     if (outranked) { /* the host that demands the address needs another probe to take it */
@@ -375,7 +468,7 @@ static void set_done(struct holding *h, uint64_t now_ms, int status)
     }
     h->trouble = status;
     if (status == 0) {
-        h->on = true;
+        sm_move(address_states, h->address, HOLDING_ON);
         h->sets++;
         h->link_losses = h->sets < STEADY_SETS ? h->link_losses : 0;
         h->kept_ms = h->set_for_ms + HOLDING_LIFE_S * UINT64_C(1000);
@@ -387,8 +480,9 @@ static void drop_done(struct holding *h, uint64_t now_ms, int status)
 {
     h->drop_ms = now_ms + RETRY_MS;
     if (status == 0 || now_ms >= h->gone_ms) {
-        h->set = h->probed = false;
-        h->connected = h->connected && !h->resets;
+        enum holding_address next = h->resets ? HOLDING_AWAY : HOLDING_WITHDRAWN;
+        sm_move(address_states, h->address, next);
+        revoke_clearance(h);
         h->sets = 0;
         h->probe_ms = h->taken > 0 ? h->probe_ms : 0; /* only a conflict calls for a pause */
         h->drop_ms = h->set_for_ms = 0;
@@ -404,7 +498,8 @@ void holding_done(struct holding *h, uint64_t now_ms, int status)
     if (status == TSR_EUNAVAILABLE && h->facts.named) {
         h->link_losses += h->link_losses == 0 ? !holding_held(h, now_ms) : h->trouble != status;
     }
-    bool awaits_link = status == TSR_EUNAVAILABLE && job == HOLDING_LOOK && h->connected;
+    bool awaits_link =
+        status == TSR_EUNAVAILABLE && job == HOLDING_LOOK && h->address != HOLDING_AWAY;
     h->look_ms = now_ms + (awaits_link ? RETRY_MS : HOLDING_LOOK_MS);
     if (h->announces && status == 0) {
         h->announce_ms = now_ms + HOLDING_REPEAT_MS;
@@ -414,7 +509,7 @@ void holding_done(struct holding *h, uint64_t now_ms, int status)
         h->answer = NEIGHBOURS_UNASKED;
         h->unanswered_ms = 0;
     } else if (job == HOLDING_WATCH) {
-        note_answer(h, now_ms, status);
+        watch_done(h, now_ms, status);
     } else if (job == HOLDING_PROBE) {
         probe_done(h, now_ms, status);
     } else if (job == HOLDING_SET) {

@@ -2,12 +2,16 @@
  * (docs/adr/0004-admin-endpoint-lease.md). Nothing else does. It has no side effects: lease.c and
  * follow.c bring the facts, and endpoint.c does the work.
  *
- *             lease or loan, and
- *             nobody answers          lease, loan or link lost
- *   away ───────────────────────► set ────────────────────────► withdrawn
- *    ▲                             ▲                              │   │
- *    │                             └── back, and nobody answers ──┘   │
- *    └── the address is elsewhere, or time is up: connections reset ──┘
+ * Its state has three parts: where the address is, by what right this host may have it, and whether
+ * the neighbours have left it free. The tables in holding.c list their transitions, and each
+ * change is checked against them. The address usually goes this way:
+ *
+ *       lease or loan, and                       lease, loan or link lost,
+ *       nobody answers                           or another machine has it
+ *   away ───────────────► setting ─────────► on ───────────────► dropping
+ *    ▲                       ▲                                       │
+ *    │                       └─ back, and nobody answers ─┐          ▼
+ *    └─ it is elsewhere, or time is up: connections reset ┴──── withdrawn
  *
  * Invariant: the address is only set within HOLDING_FRESH_MS of a renewal of the lease or loan. */
 #ifndef CLUSTER_ENDPOINT_HOLDING_H
@@ -53,19 +57,43 @@ enum holding_job {
     HOLDING_WATCH, /* a look that also asks the neighbours, for the status and before a loan */
 };
 
+enum holding_address {
+    HOLDING_AWAY,      /* it is not on the interface, and no client has a connection to it here */
+    HOLDING_SETTING,   /* it may be on the interface, but no attempt to set it has succeeded yet */
+    HOLDING_ON,        /* it was set, and the kernel keeps it until kept_ms */
+    HOLDING_DROPPING,  /* it may be on the interface until a drop succeeds, or until gone_ms */
+    HOLDING_WITHDRAWN, /* it is off the interface, and connections wait for it to return */
+};
+
+/* A lease or loan also runs out without a change of state, so ask holding_held. */
+enum holding_right {
+    HOLDING_NO_RIGHT,
+    HOLDING_LEASE,
+    HOLDING_LOAN,
+    HOLDING_LOAN_ENDED, /* until the next lease or loan, this host still counts as a borrower */
+};
+
+enum holding_clearance {
+    HOLDING_UNPROBED,  /* no recent probe has found the address free */
+    HOLDING_CLEARED,   /* no other machine had it when this host took it, or was about to */
+    HOLDING_DISPLACED, /* another machine has it instead of this one */
+    HOLDING_VACATED,   /* a probe has found it free again, but that machine has had the clients */
+};
+
 enum neighbours_answer { NEIGHBOURS_UNASKED, NEIGHBOURS_SILENT, NEIGHBOURS_ANSWER };
 
 /* It starts as zeros. Others may read it, and only holding.c changes it. */
 struct holding {
     /* the lease or loan */
-    uint64_t epoch, sent_ms; /* of the last renewal that was answered; sent_ms 0: there is none */
+    enum holding_right right;
+    uint64_t epoch, sent_ms; /* of the last renewal that was answered; a loan has no epoch */
     uint64_t released;       /* this epoch was given back */
     bool handed_over;        /* the previous holder has removed the address a moment ago */
-    bool loan;               /* sent_ms is that of a loan, which has no epoch */
     enum virtual_ip_rank loan_rank;
     struct holding_facts facts;
     uint64_t survivor_ms; /* when they last showed this host as the survivor */
     /* the neighbours */
+    enum holding_clearance clearance;
     enum neighbours_answer answer; /* to the last probe or watch */
     uint64_t answer_ms;            /* when that ended */
     uint64_t unanswered_ms;        /* since when nobody answers; 0: somebody may have */
@@ -77,12 +105,8 @@ struct holding {
     bool announces; /* if it succeeds, it tells the neighbours */
     bool resets;    /* it is a drop that also ends the connections */
     /* the address */
+    enum holding_address address;
     bool outdated;                       /* the settings name another one, or the process ends */
-    bool set;                            /* the address may be on the interface */
-    bool on;                             /* it was set, and not dropped since */
-    bool connected;                      /* clients may have connections to it on this host */
-    bool displaced;                      /* another machine has it instead of this one */
-    bool probed;                         /* no other machine had it when this host took it */
     unsigned taken;                      /* how often in a row another machine had it */
     uint64_t set_for_ms;                 /* the renewal (its sent_ms) after which it was last set */
     uint64_t set_epoch;                  /* the epoch in which it was last set */
@@ -107,6 +131,10 @@ bool holding_is_clear(const struct holding *h);
 /* The settings name another address, of which nothing is known. The old one must be gone. */
 void holding_start_over(struct holding *h);
 
+/* Whether the address may be on the interface. */
+bool holding_may_be_set(const struct holding *h);
+/* Whether the latest right to the address is, or was, a loan. */
+bool holding_is_borrower(const struct holding *h);
 /* Whether a lease or a loan is valid. */
 bool holding_held(const struct holding *h, uint64_t now_ms);
 /* Whether clients would be better off if another host had the role. */

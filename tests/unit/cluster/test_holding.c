@@ -47,7 +47,7 @@ static void a_host_without_the_role_only_looks(void **state)
     now += HOLDING_LOOK_MS;
     does(HOLDING_LOOK, TSR_ENOENT);
     check_code(h.trouble, TSR_ENOENT);
-    check(!h.set && !h.on);
+    check_int(h.address, HOLDING_AWAY);
 }
 
 static void the_address_is_asked_for_then_set_with_each_renewal(void **state)
@@ -57,9 +57,9 @@ static void the_address_is_asked_for_then_set_with_each_renewal(void **state)
     begin();
     renewed(1, false);
     does(HOLDING_PROBE, 0);
-    check(!h.on);
+    check(h.address != HOLDING_ON);
     does(HOLDING_SET, 0);
-    check(h.on);
+    check(h.address == HOLDING_ON);
     check_int(next(&wait), HOLDING_IDLE);
     check_int(wait, LEASE_VALID_MS);
     for (int i = 0; i < 10; i++) {
@@ -89,7 +89,7 @@ static void an_answer_that_took_too_long_does_not_set_it(void **state)
     check_int(wait, LEASE_VALID_MS - HOLDING_FRESH_MS);
     now = sent + LEASE_VALID_MS;
     does(HOLDING_DROP, 0);
-    check(!h.set && !h.on);
+    check_int(h.address, HOLDING_WITHDRAWN);
 }
 
 static void it_is_dropped_at_once_when_it_is_given_back(void **state)
@@ -103,7 +103,7 @@ static void it_is_dropped_at_once_when_it_is_given_back(void **state)
     check_int(next(NULL), HOLDING_IDLE);
     holding_done(&h, now, 0);
     does(HOLDING_DROP, 0);
-    check(!h.set);
+    check(!holding_may_be_set(&h));
     now += 10;
     h.sent_ms = now; /* a late answer about that epoch */
     check(!holding_held(&h, now));
@@ -118,7 +118,7 @@ static void an_address_that_was_handed_over_is_set_at_once_and_asked_for_later(v
     begin();
     renewed(5, true);
     does(HOLDING_SET, 0);
-    check(h.on);
+    check(h.address == HOLDING_ON);
     does(HOLDING_PROBE, 0);
     check_int(next(NULL), HOLDING_IDLE);
     now += LEASE_RENEW_MS;
@@ -132,12 +132,12 @@ static void an_address_that_was_handed_over_is_set_at_once_and_asked_for_later(v
     does(HOLDING_SET, 0);
     does(HOLDING_PROBE, TSR_EEXIST); /* another machine took it in that moment, and keeps it */
     does(HOLDING_DROP, 0);
-    check(!h.on && h.taken == 1);
+    check(h.address != HOLDING_ON && h.taken == 1);
     now += 300;
     renewed(7, true);
     does(HOLDING_PROBE, 0); /* first, from now on */
     does(HOLDING_SET, 0);
-    check(h.on);
+    check(h.address == HOLDING_ON);
 }
 
 static void without_a_link_the_address_goes_and_comes_back(void **state)
@@ -174,7 +174,7 @@ static void another_machine_keeps_its_address(void **state)
     check_int(next(&wait), HOLDING_IDLE);
     check_int(h.taken, 5);
     check_int(h.trouble, 0); /* it would be no better elsewhere */
-    check(wait == 1700 && !h.set);
+    check(wait == 1700 && !holding_may_be_set(&h));
     now += wait;
     renewed(1, false);
     does(HOLDING_PROBE, 0);
@@ -189,10 +189,10 @@ static void a_kernel_that_refuses_to_drop_it_has_dropped_it_in_the_end(void **st
     renewed(1, false);
     does(HOLDING_PROBE, 0);
     does(HOLDING_SET, 0);
-    h.sent_ms = 0;
+    holding_lose(&h);
     uint64_t began = now;
     unsigned tries = 0;
-    while (h.set) {
+    while (holding_may_be_set(&h)) {
         uint64_t wait;
         if (next(&wait) == HOLDING_DROP) {
             holding_done(&h, now, TSR_EBUSY);
@@ -261,7 +261,7 @@ static uint64_t borrows_after_ms(const struct holding_facts *facts)
         while (next(NULL) != HOLDING_IDLE) {
             holding_done(&h, now, 0);
         }
-        if (h.on) {
+        if (h.address == HOLDING_ON) {
             return ms;
         }
     }
@@ -301,7 +301,8 @@ static void each_combination_of_facts_gives_the_loan_that_the_manual_names(void 
         } else {
             check_int(ms, 0);
         }
-        check(!h.on || h.loan); /* a released epoch is never resumed */
+        check(h.address != HOLDING_ON ||
+              holding_is_borrower(&h)); /* a released epoch is never resumed */
     }
 }
 
@@ -320,7 +321,7 @@ static void a_survivor_whose_link_has_returned_waits_for_that_of_the_holder(void
                 holding_done(&h, now, job == HOLDING_DROP ? 0 : TSR_EUNAVAILABLE);
             }
         }
-        check(!h.on);
+        check(h.address != HOLDING_ON);
         uint64_t ms = borrows_after_ms(&f);
         check(had_clients ? ms > 0 && ms <= HOLDING_LOOK_MS
                           : ms >= LEASE_PATIENCE_MS - HOLDING_LOOK_MS && ms <= LEASE_PATIENCE_MS);
@@ -332,7 +333,7 @@ static void a_survivor_whose_link_has_returned_waits_for_that_of_the_holder(void
 static uint64_t survivor_borrows_at_ms(unsigned position, uint64_t gone_ms, uint64_t back_ms)
 {
     begin();
-    for (uint64_t ms = 0; ms < 40000 && !h.on; ms += 100, now += 100) {
+    for (uint64_t ms = 0; ms < 40000 && h.address != HOLDING_ON; ms += 100, now += 100) {
         struct holding_facts f = {.silent_ms = ms,
                                   .patience_ms = LEASE_PATIENCE_MS,
                                   .position = position,
@@ -343,7 +344,7 @@ static uint64_t survivor_borrows_at_ms(unsigned position, uint64_t gone_ms, uint
             holding_done(&h, now, asks && (ms < gone_ms || ms >= back_ms) ? TSR_EEXIST : 0);
         }
     }
-    return h.on ? h.facts.silent_ms : 0;
+    return h.address == HOLDING_ON ? h.facts.silent_ms : 0;
 }
 
 static void a_survivor_waits_for_a_holder_that_has_outlived_their_contact(void **state)
@@ -388,11 +389,92 @@ static void a_holder_whose_link_keeps_blinking_is_unfit_until_that_ends(void **s
             link_is_down_for(0, LEASE_RENEW_MS);
         }
         holding_consider(&h, &(struct holding_facts){.named = keeps_role}, now);
-        check(!holding_is_unfit(&h) && h.on == keeps_role);
+        check(!holding_is_unfit(&h) && (h.address == HOLDING_ON) == keeps_role);
     }
 }
 
-TEST_MAIN(cmocka_unit_test(a_survivor_waits_for_a_holder_that_has_outlived_their_contact),
+static bool one_in(unsigned *source, unsigned count)
+{
+    return (unsigned)(rand_r(source) >> 8) % count == 0;
+}
+
+static struct holding_facts random_facts(unsigned *source)
+{
+    return (struct holding_facts){.named = one_in(source, 2),
+                                  .stopping = one_in(source, 30),
+                                  .silent_ms = one_in(source, 3) ? 0 : now % 20000,
+                                  .patience_ms = one_in(source, 2) ? 0 : LEASE_PATIENCE_MS,
+                                  .position = one_in(source, 2),
+                                  .survivor = one_in(source, 2),
+                                  .kept_rights = one_in(source, 2),
+                                  .has_transfers = one_in(source, 2),
+                                  .may_stand_in = !one_in(source, 8),
+                                  .partner_demands = one_in(source, 2),
+                                  .all_reclaim = one_in(source, 2)};
+}
+
+/* One call of any kind. Unlike in loan_world.h, the calls and results need not make sense. */
+static void random_call(unsigned *source)
+{
+    static const int failures[] = {TSR_EEXIST, TSR_ECANCELED, TSR_ETIMEOUT, TSR_EUNAVAILABLE,
+                                   TSR_EBUSY};
+    now += one_in(source, 4) ? (unsigned)rand_r(source) % (one_in(source, 30) ? 40000 : 700) : 0;
+    if (one_in(source, 8)) {
+        holding_renew(&h, h.epoch + one_in(source, 3), now - (unsigned)rand_r(source) % 600,
+                      one_in(source, 2));
+    } else if (one_in(source, 5)) {
+        struct holding_facts facts = one_in(source, 4) ? random_facts(source) : h.facts;
+        holding_consider(&h, &facts, now);
+    } else if (one_in(source, 20)) {
+        holding_lose(&h);
+    } else if (one_in(source, 40)) {
+        holding_release(&h, h.epoch);
+    } else if (one_in(source, 500)) {
+        holding_outdate(&h);
+    } else if (h.job == HOLDING_IDLE) {
+        (void)next(NULL);
+    } else {
+        int failure = failures[(unsigned)rand_r(source) % array_len(failures)];
+        holding_done(&h, now, one_in(source, 3) ? failure : 0);
+    }
+}
+
+static void note_transition(uint32_t *seen, unsigned from, unsigned to)
+{
+    *seen |= from == to ? 0 : UINT32_C(1) << (from * (HOLDING_WITHDRAWN + 1) + to);
+}
+
+/* A transition that holding.c does not allow would abort the test. */
+static void any_order_of_calls_takes_only_allowed_transitions_and_all_of_them(void **state)
+{
+    (void)state;
+    uint32_t address = 0, right = 0, clearance = 0;
+    for (unsigned seed = 1; seed <= 300; seed++) {
+        unsigned source = seed;
+        begin();
+        for (int i = 0; i < 2000; i++) {
+            if (h.outdated && holding_is_clear(&h)) {
+                holding_start_over(&h);
+            }
+            struct holding before = h;
+            random_call(&source);
+            note_transition(&address, before.address, h.address);
+            note_transition(&right, before.right, h.right);
+            note_transition(&clearance, before.clearance, h.clearance);
+            if (before.job == HOLDING_IDLE && h.job == HOLDING_SET) {
+                check(holding_held(&h, now) && now < h.sent_ms + HOLDING_FRESH_MS);
+                check(h.clearance == HOLDING_CLEARED || h.handed_over ||
+                      holding_may_be_set(&before));
+            }
+        }
+    }
+    check_int(__builtin_popcount(address), 9);
+    check_int(__builtin_popcount(right), 8);
+    check_int(__builtin_popcount(clearance), 8);
+}
+
+TEST_MAIN(cmocka_unit_test(any_order_of_calls_takes_only_allowed_transitions_and_all_of_them),
+          cmocka_unit_test(a_survivor_waits_for_a_holder_that_has_outlived_their_contact),
           cmocka_unit_test(a_holder_whose_link_keeps_blinking_is_unfit_until_that_ends),
           cmocka_unit_test(a_survivor_whose_link_has_returned_waits_for_that_of_the_holder),
           cmocka_unit_test(in_all_combinations_one_host_of_the_highest_rank_has_the_address),

@@ -16,6 +16,51 @@ if(lib_sources)
     target_link_libraries(tsr_test PUBLIC tessera_flags tsr_archive ${CMOCKA_LIBRARY})
 endif()
 
+# Optimizing a test takes longer than it saves, and without it all builds give the same warnings.
+set(TSR_TEST_OPTIONS -O0 -U_FORTIFY_SOURCE)
+# Half of a test's link time goes into copying the debug information of the libraries. A failed check names its line without it, and
+# the preset dev keeps it for a debugger.
+set(TSR_TEST_LINK_OPTIONS)
+if(CMAKE_BUILD_TYPE STREQUAL Release)
+    list(APPEND TSR_TEST_OPTIONS -g0)
+    set(TSR_TEST_LINK_OPTIONS LINKER:--strip-debug)
+endif()
+
+# A fixture is a header in tests/unit. If it has a source of the same name, that is compiled once.
+file(GLOB fixtures CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/unit ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/*.c)
+list(FILTER fixtures EXCLUDE REGEX "/test_[^/]*$")
+foreach(source IN LISTS fixtures)
+    string(REGEX REPLACE "(.*)/(.*)[.]c" "fixture_\\1_\\2" name ${source})
+    add_library(${name} OBJECT unit/${source})
+    target_include_directories(${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/lib ${CMAKE_SOURCE_DIR}/src)
+    target_link_libraries(${name} PRIVATE tessera_flags)
+    set_source_files_properties(unit/${source} PROPERTIES COMPILE_OPTIONS "${TSR_TEST_OPTIONS}")
+endforeach()
+
+# link_fixtures(target source): links the fixtures that the source includes, directly or through others. Many of them replace functions
+# of the product, so no test may get one that it has not asked for.
+function(link_fixtures target source)
+    set(unread ${source})
+    set(known)
+    while(unread)
+        list(POP_FRONT unread path)
+        get_filename_component(folder ${path} DIRECTORY)
+        file(STRINGS ${path} includes REGEX "^#include \"([.][.]/[^\"]*|[^/\"]*)\"")
+        foreach(line IN LISTS includes)
+            string(REGEX MATCH "\"([^\"]*)\"" quoted "${line}")
+            get_filename_component(header ${CMAKE_MATCH_1} ABSOLUTE BASE_DIR ${folder})
+            if(EXISTS ${header} AND NOT header IN_LIST known)
+                list(APPEND known ${header})
+                list(APPEND unread ${header})
+                string(REGEX REPLACE ".*/([^/]*)/([^/]*)[.]h$" "fixture_\\1_\\2" name ${header})
+                if(TARGET ${name})
+                    target_sources(${target} PRIVATE $<TARGET_OBJECTS:${name}>)
+                endif()
+            endif()
+        endforeach()
+    endwhile()
+endfunction()
+
 # A test that hangs ends then; instrumented programs on a busy machine are some ten times slower.
 set(TSR_TEST_SECONDS 120)
 if(TSR_SANITIZE)
@@ -40,8 +85,9 @@ foreach(layer IN LISTS TSR_LAYERS ITEMS client agents cli daemon)
             target_link_libraries(${name} PRIVATE tsr_test)
         endif()
         target_link_libraries(${name} PRIVATE tessera_flags tsr_${layer} ${CMOCKA_LIBRARY})
-        # Optimizing a test takes longer than it saves, and without it all builds give the same warnings.
-        set_source_files_properties(${source} PROPERTIES COMPILE_OPTIONS "-O0;-U_FORTIFY_SOURCE")
+        link_fixtures(${name} ${source})
+        target_link_options(${name} PRIVATE ${TSR_TEST_LINK_OPTIONS})
+        set_source_files_properties(${source} PROPERTIES COMPILE_OPTIONS "${TSR_TEST_OPTIONS}")
         set(labels unit)
         file(STRINGS ${source} threads REGEX "(pthread_create|thread_pool_new|writer_start)\\(" LIMIT_COUNT 1)
         if(layer STREQUAL cluster) # plans for a million images take minutes there

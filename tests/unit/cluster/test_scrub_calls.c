@@ -1,6 +1,5 @@
 /* What operators ask about the data of a host: a check of one replica in slices, data that belongs
  * to no image, the state of scrubbing; and what the format of an image is. */
-#define PLAYED_OWN_DATA
 #include "service.h"
 
 #include "tessera/meta/directory.h"

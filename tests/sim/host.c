@@ -288,6 +288,11 @@ static struct replica_ctx *only_context(void *ctx, struct loop *loop)
     return ctx;
 }
 
+static void probe(void *arg, struct cluster *cluster, uint64_t key, const char *url)
+{
+    ports_probe(arg, cluster, key, url);
+}
+
 static int open_services(struct sim_host *h)
 {
     uint8_t boot[4];
@@ -324,6 +329,7 @@ static int open_services(struct sim_host *h)
         .contact_age_ms = h->w->pair, /* what the daemon notes in hosts.json; any age will do */
         .repair_after_ms = h->w->repair_after_ms,
         .replicas = (unsigned)h->w->limits.replicas,
+        .probe = probe,
         .arg = h,
     };
     clocks_open(h, &options);

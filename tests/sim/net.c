@@ -180,6 +180,7 @@ void net_cut(struct world *w, unsigned from, unsigned to, bool cut)
 void net_hold(struct world *w, unsigned from, unsigned to, uint64_t ms)
 {
     w->arrives_us[from][to] = sim_now_ns(w->sim) / 1000 + ms * 1000;
+    w->held_until_ms[from][to] = world_ms(w) + ms;
     sim_peers_cut(w->peers, from, to, true);
 }
 

@@ -81,7 +81,7 @@ static void switch_off(struct sim_host *h)
 {
     world_note(h->w, "host %u is switched off", h->n);
     host_crash(h, SIM_FS_RANDOM);
-    h->boots++; /* also if only its process was gone */
+    h->last_crash = SIM_FS_RANDOM; /* also if only its process was gone */
     h->ip_until_ms = 0;
 }
 

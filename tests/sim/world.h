@@ -3,6 +3,7 @@
  *
  * world.c        the run: time, the ring of events, the end of a failed run
  * net.c          consensus messages between hosts
+ * ports.c        connections that only try a port
  * host.c         one host: built as the daemon builds it, crashed, started again, joined anew
  * host_remove.c  hosts that leave for good
  * disks.c        the disks of a host's image data
@@ -418,6 +419,7 @@ struct world {
     unsigned lost[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     uint64_t arrives_us[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     uint64_t cut_ms[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1]; /* when messages could last get lost */
+    uint64_t held_until_ms[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1]; /* by net_hold */
     size_t size_max[SIM_HOSTS_MAX + 1]; /* larger messages from or to that host are lost; 0: none */
     unsigned loss_per_mille;
     bool ports_blocked;           /* pair.c */
@@ -510,6 +512,16 @@ void net_lose_large(struct world *w, unsigned n, size_t size_max);
 /* Image data passes each link at one chunk in @ms. 0: at once. */
 void net_bandwidth(struct world *w, uint64_t chunk_ms);
 void net_log_bandwidth(struct world *w, uint64_t bytes_per_ms); /* for consensus */
+
+/* ports.c */
+enum port_answer { PORT_ACCEPTS, PORT_REFUSES, PORT_SILENT };
+struct sim_host *ports_owner(struct world *w, const char *address); /* or URL */
+/* What becomes of the first packet of a connection. */
+enum port_answer ports_knock(const struct sim_host *from, const struct sim_host *to,
+                             bool data_port);
+uint64_t ports_round_trip_ms(struct world *w);
+/* Calls cluster_probed later. */
+void ports_probe(struct sim_host *h, struct cluster *cluster, uint64_t key, const char *url);
 
 /* host.c */
 void host_make(struct world *w, unsigned n);

@@ -118,7 +118,7 @@ static void note_failed_off(struct pair *p, const char *cause)
 static bool is_silent(const struct pair *p)
 {
     return p->fencing.unanswered >= UNANSWERED_MIN &&
-           (p->c->o.probe == NULL || reach_missed(p->c, raft_id_host(p->now.other)));
+           reach_missed(p->c, raft_id_host(p->now.other));
 }
 
 /* A takeover restarts this host, which would cut its downloads. So it waits a while for those that

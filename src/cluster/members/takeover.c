@@ -111,8 +111,7 @@ static bool is_silent(struct cluster *c)
     /* A standby does not forget its leader, so only the time of the last contact tells. */
     return cluster_now(c) - c->started_ms >= SILENT_MS &&
            cluster_now(c) - state_contact_ms(c) >= SILENT_MS &&
-           (p->now.leader == 0 || !p->now.votes) &&
-           (c->o.probe == NULL || reach_missed(c, raft_id_host(p->now.other)));
+           (p->now.leader == 0 || !p->now.votes) && reach_missed(c, raft_id_host(p->now.other));
 }
 
 static void decide(struct takeover_request *t)

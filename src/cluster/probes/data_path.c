@@ -198,7 +198,7 @@ static bool should_answer(struct cluster *c, const struct host *host)
 void data_path_probe(struct cluster *c)
 {
     hosts_auto_t *hosts = NULL;
-    if (c->o.probe == NULL || c->stopping || hosts_read(c, &hosts) != 0) {
+    if (c->stopping || hosts_read(c, &hosts) != 0) {
         return;
     }
     uint64_t pause_ms = hosts_count(hosts) * (uint64_t)PER_HOST_MS;

@@ -177,7 +177,7 @@ void reach_probe(struct cluster *c)
     if (!state_ready(c) && state_contact_ms(c) != 0 && now - state_contact_ms(c) >= MISSED_MS) {
         reach->apart_ms = now;
     }
-    if (c->o.probe == NULL || now - reach->probed_ms < PROBE_EVERY_MS) {
+    if (now - reach->probed_ms < PROBE_EVERY_MS) {
         return;
     }
     reach->probed_ms = now;

@@ -48,11 +48,11 @@ void backup_timer_report(void *daemon, json_t *report)
     if (t->known) {
         json_set_bool(report, "backup_timer", t->set_up);
     }
-    if (t->looking || loop_now_ms(d->control) < t->next_look_ms || atomic_load(&d->stopping)) {
+    if (t->looking || loop_now_ms(d->control) < t->next_look_ms || atomic_load(&d->host.stopping)) {
         return;
     }
     t->looking = true;
     t->next_look_ms = loop_now_ms(d->control) + LOOK_MS;
     t->work = (struct work){.loop = d->control, .run = look_run, .done = look_done};
-    pool_submit(d->spool_pool, &t->work);
+    pool_submit(d->host.env.imports.spool_pool, &t->work);
 }

@@ -8,7 +8,7 @@
 
 #include "daemon/cache/run.h"
 #include "daemon/config/check_config.h"
-#include "daemon/daemon.h"
+#include "daemon/env.h"
 #include "daemon/storage/data_dir.h"
 #include "daemon/storage/image_store.h"
 #include "daemon/config/unit.h"
@@ -137,7 +137,7 @@ static int read_config(struct daemon *d, const char *path)
     }
     if (fips_check(&err) != 0 || role_check(&d->cfg, &err) != 0 ||
         image_store_check_settings(&d->cfg, &err) != 0 ||
-        host_addresses_of(&d->cfg, &d->addresses, &err) != 0) {
+        host_addresses_of(&d->cfg, &d->host.addresses, &err) != 0) {
         (void)fprintf(stderr, "tesserad: %s\n", err.msg);
         return EXIT_CONFIG;
     }
@@ -186,7 +186,7 @@ static int load_config(struct daemon *d, const char *path)
         return rv == TSR_EEXIST ? EXIT_CONFIG : exit_code_of(rv);
     }
     settings_log(&d->cfg);
-    log_set_host(d->addresses.name);
+    log_set_host(d->host.addresses.name);
     bound_connections(d);
     tell_file_limit();
     tell_fips_mode(&d->cfg);
@@ -208,7 +208,7 @@ static int run(struct daemon *d)
     if (rv != 0) {
         return rv;
     }
-    rv = uv_loop_create("control", &d->control);
+    rv = env_open(d);
     if (rv != 0) {
         log_error("daemon", "cannot create the control loop: %s", err_text(rv));
         return exit_code_of(rv);
@@ -216,7 +216,7 @@ static int run(struct daemon *d)
     if (config_is_cache(&d->cfg)) {
         return role_run_cache(d);
     }
-    rv = host_files_load(d->cfg.data_dir, &d->files, &err);
+    rv = host_files_load(d->cfg.data_dir, &d->host.files, &err);
     if (rv == TSR_ENOENT) {
         return form_run(d);
     }
@@ -292,7 +292,7 @@ int main(int argc, char **argv)
         /* A thread that waits for a hung disk outlives us, and would keep the lock of data_dir. */
         closefrom(STDERR_FILENO + 1);
     }
-    host_files_free(&d->files);
+    host_files_free(&d->host.files);
     config_free(&d->cfg);
     free(d);
     return code;

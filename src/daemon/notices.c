@@ -5,11 +5,11 @@
 
 #include "daemon/daemon.h"
 #include "daemon/config/stored.h"
-#include "daemon/storage/background.h"
 #include "daemon/storage/disk_wait.h"
 #include "daemon/storage/system_disk.h"
-#include "daemon/forming/fork.h"
-#include "daemon/forming/meet.h"
+#include "tessera/host/fork.h"
+#include "tessera/host/meet.h"
+#include "tessera/host/arrive.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/model/warning.h"
@@ -18,12 +18,12 @@
 #include "tessera/sys/clock.h"
 #include "tessera/sys/expiry.h"
 
-enum { REBUILT_TOLD_MS = 70 * 1000, CLOCK_WRONG_S = 24 * 3600 };
+enum { CLOCK_WRONG_S = 24 * 3600 };
 
 static void add(const struct daemon *d, json_t *list, const char *code, const char *text)
 {
-    warning_add_detail(list,
-                       (struct warning){.code = code, .host = d->files.me.name, .detail = text});
+    warning_add_detail(
+        list, (struct warning){.code = code, .host = d->host.files.me.name, .detail = text});
 }
 
 /* The cluster's time is the best that is known, even on a host that hears no other. */
@@ -48,11 +48,11 @@ static void warn_clock(const struct daemon *d, json_t *list)
 static void warn_arrival(const struct daemon *d, json_t *list)
 {
     char text[2 * ERR_MSG_SIZE];
-    if (arrive_unheard(d)) {
+    if (arrive_unheard(&d->host)) {
         (void)snprintf(text, sizeof(text),
                        "it has joined, but no other host has reached it at %.100s since. Correct "
                        "advertise_address or the firewall, and start it again",
-                       d->addresses.raft_address);
+                       d->host.addresses.raft_address);
         add(d, list, WARNING_JOIN_UNHEARD, text);
     }
 }
@@ -154,8 +154,8 @@ void notices_warn(void *daemon, json_t *warnings)
     json_t *notice;
     size_t i;
     keystone_warn(d, own);
-    fork_warn(d, own);
-    meet_warn(d, own);
+    fork_warn(&d->host, own);
+    meet_warn(&d->host, own);
     warn_clock(d, own);
     cert_uses_warn(d, own);
     warn_arrival(d, own);
@@ -179,26 +179,8 @@ void notices_warn(void *daemon, json_t *warnings)
     address_watch_explain(d, warnings);
 }
 
-/* A host that was rebuilt after damage says so for a minute (cluster/members/rejoin.c). Then it
- * forgets that. Otherwise each later start would call a healthy host damaged. */
-static void forget_rebuilt(struct daemon *d)
-{
-    static uint64_t since_ms;
-    uint64_t now = loop_now_ms(d->control);
-    if (d->files.rebuilt_code[0] == '\0') {
-        return;
-    }
-    since_ms = since_ms != 0 ? since_ms : now;
-    if (now - since_ms < REBUILT_TOLD_MS) {
-        return;
-    }
-    d->files.rebuilt_code[0] = d->files.rebuilt_reason[0] = '\0';
-    background_remove_member(d, "host.json", "rebuilt");
-}
-
 void notices_log(struct daemon *d)
 {
-    forget_rebuilt(d);
     const char *log_file = reload_current(d)->log_file;
     if (log_file[0] != '\0') {
         log_follow(log_file);

@@ -7,7 +7,7 @@
  * record, so the other process just waits for the rest. */
 #include <stdlib.h>
 
-#include "daemon/daemon.h"
+#include "daemon/env.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/cluster/probes.h"
@@ -122,9 +122,10 @@ static void on_not_begun(struct task *task)
     finish(container_of(task, struct packet_probe, task));
 }
 
-void probe_packets(void *arg, struct cluster *cluster, uint64_t host, const char *address)
+void probe_packets(struct local_host *h, struct cluster *cluster, uint64_t host,
+                   const char *address)
 {
-    struct daemon *d = arg;
+    struct daemon *d = daemon_of(h);
     struct packet_probe *p = tsr_need(calloc(1, sizeof(*p)));
     *p = (struct packet_probe){.cluster = cluster, .host = host, .task.run = on_not_begun};
     timer_init(&p->timer, d->control, on_look);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/daemon.h"
+#include "daemon/env.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -57,9 +57,9 @@ static bool address_of(const char *url, char *out, size_t size)
     return true;
 }
 
-void probe_api(void *arg, struct cluster *cluster, uint64_t host, const char *api_url)
+void probe_api(struct local_host *h, struct cluster *cluster, uint64_t host, const char *api_url)
 {
-    struct daemon *d = arg;
+    struct daemon *d = daemon_of(h);
     struct probe *p = tsr_need(calloc(1, sizeof(*p)));
     struct conn *conn = NULL;
     char address[300];

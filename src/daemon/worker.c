@@ -1,69 +1,21 @@
 /* One worker: a loop on a thread of its own, with the servers for the API and for peers
- * (SO_REUSEPORT), its own connections to other hosts, its buffers, and its APIs. The main thread
- * builds and frees it while the worker's thread does not run. In between, everything happens on the
- * worker's loop. */
+ * (SO_REUSEPORT), its own connections to other hosts, its APIs, and below them a host_worker. The
+ * main thread builds and frees it while the worker's thread does not run. In between, everything
+ * happens on the worker's loop. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/daemon.h"
+#include "daemon/env.h"
 #include "daemon/config/stored.h"
 #include "daemon/storage/reset.h"
 #include "daemon/memory.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
-#include "tessera/replica/manifests.h"
 
-/* --- where other hosts are ------------------------------------------------------------------ */
-
-static bool peer_address(void *arg, uint64_t host_id, char *out, size_t size)
-{
-    struct daemon *d = arg;
-    struct meta_view *view = NULL;
-    json_auto_t *host = NULL;
-    if (meta_view_open(d->meta, &view) != 0) {
-        return false;
-    }
-    int rv = meta_host_get(view, host_id, &host);
-    meta_view_close(view);
-    const char *address = rv == 0 ? json_str(host, "peer_address") : NULL;
-    if (address != NULL) {
-        (void)snprintf(out, size, "%s", address);
-    }
-    return address != NULL || arrive_address(d, host_id, out, size);
-}
-
-static void peer_ended(void *arg)
-{
-    struct daemon *d = arg;
-    if (d->cluster != NULL) {
-        cluster_parted(d->cluster);
-    }
-}
-
-int worker_peer_client(struct daemon *d, struct loop *loop, struct peer_client **out)
-{
-    int rv = peer_client_new(loop, d->link_tls.peer_client, d->files.me.cluster_id, peer_address, d,
-                             out);
-    if (rv == 0) {
-        peer_client_on_ended(*out, peer_ended);
-    }
-    return rv;
-}
-
-/* --- buffers -------------------------------------------------------------------------------- */
-
-static void poll_buffers(struct task *task)
-{
-    struct worker *w = container_of(task, struct worker, nudge_task);
-    atomic_store(&w->nudged, false);
-    bufpool_poll(w->upload);
-    bufpool_poll(w->relay);
-    bufpool_poll(w->repair);
-}
+/* --- upkeep --------------------------------------------------------------------------------- */
 
 /* The socket needs an inode. A host without one serves its clients, and tries again later. */
 static int listen_locally(struct worker *w, struct err *err)
@@ -87,7 +39,7 @@ static int listen_locally(struct worker *w, struct err *err)
  * and tries again later. */
 static void listen_for_prometheus(struct daemon *d)
 {
-    if (!atomic_load(&d->stopping)) {
+    if (!atomic_load(&d->host.stopping)) {
         (void)metrics_port_listen(&d->metrics, &d->cfg.host_metrics_listen, &(struct err){0});
     }
 }
@@ -97,55 +49,17 @@ static void shrink(struct timer *timer)
 {
     enum { EVERY_MS = 5000 };
     struct worker *w = container_of(timer, struct worker, rest_timer);
-    bufpool_shrink(w->upload);
-    bufpool_shrink(w->relay);
-    bufpool_shrink(w->repair);
+    host_worker_shrink(&w->core);
     peer_client_shrink(w->peers);
     peer_server_shrink(w->peer_server);
     if (w->number == 0) {
-        manifests_shrink(w->d->manifests, loop_now_ms(w->loop));
-        memory_shrink(w->d->cpu_pool);
+        memory_shrink(w->d->host.env.pools.cpu);
         listen_for_prometheus(w->d);
     }
-    if (w->lacks_socket && !atomic_load(&w->d->stopping)) {
+    if (w->lacks_socket && !atomic_load(&w->d->host.stopping)) {
         (void)listen_locally(w, &(struct err){0});
     }
     timer_start(timer, EVERY_MS);
-}
-
-/* Another loop has returned memory to a shared budget. Any thread. */
-static void nudge(void *arg)
-{
-    struct worker *w = arg;
-    if (!atomic_exchange(&w->nudged, true)) {
-        loop_post(w->loop, &w->nudge_task);
-    }
-}
-
-static int open_pool(struct worker *w, struct buf_budget *budget, struct bufpool **out)
-{
-    uint32_t chunk = w->d->files.me.chunk_bytes;
-    struct bufpool_options options = {
-        .buffer_bytes = chunk,
-        .count_max = budget->limit / chunk,
-        /* three pieces, or one and the check; idle ones are returned */
-        .cached_max = digest_batch_is_on() ? 3 * DIGEST_BATCH : 12,
-        .budget = budget,
-        .cache = &budget->cache,
-        .nudge = nudge,
-        .nudge_arg = w,
-    };
-    return bufpool_new(&options, out);
-}
-
-static int open_pools(struct worker *w)
-{
-    struct daemon *d = w->d;
-    int rv = open_pool(w, &d->upload_budget, &w->upload);
-    if (rv == 0) {
-        rv = open_pool(w, &d->relay_budget, &w->relay);
-    }
-    return rv != 0 ? rv : open_pool(w, &d->repair_budget, &w->repair);
 }
 
 /* --- faces ---------------------------------------------------------------------------------- */
@@ -177,7 +91,7 @@ static void admit(void *arg, const json_t *args, struct loop *loop,
                                     .args = json_deep_copy(args),
                                     .cb = admit_done,
                                     .arg = a};
-    cluster_call(d->cluster, &a->call);
+    cluster_call(d->host.cluster, &a->call);
 }
 
 static int open_api(struct worker *w)
@@ -186,21 +100,21 @@ static int open_api(struct worker *w)
     const struct config *cfg = &d->cfg;
     struct api_options options = {
         .loop = w->loop,
-        .meta = d->meta,
+        .meta = d->host.meta,
         .identity = d->identity,
         .keystone = d->keystone,
         .keystone_uri =
             cfg->keystone_public_url[0] != '\0' ? cfg->keystone_public_url : cfg->keystone_url,
-        .cluster = d->cluster,
-        .image = &w->image,
+        .cluster = d->host.cluster,
+        .image = &w->core.image,
         .store_id = cfg->store_id,
-        .host_name = d->files.me.name,
-        .self = d->files.me.host_id,
+        .host_name = d->host.files.me.name,
+        .self = d->host.files.me.host_id,
         .admit = admit,
         .reset = reset_requested,
         .arg = d,
         .draining = &d->draining,
-        .virtual_url = d->addresses.virtual_url,
+        .virtual_url = d->host.addresses.virtual_url,
     };
     settings_api(cfg, &options);
     options.rules = d->rules.policy;
@@ -244,99 +158,35 @@ static int listen_all(struct worker *w, struct err *err)
     return w->number == 0 ? listen_locally(w, err) : 0;
 }
 
-/* The store's folder for unfinished files. Hosts without a store use the folder for conversions,
- * because they convert no images. Both are emptied at the start. */
-static int open_spill(struct worker *w)
-{
-    struct daemon *d = w->d;
-    struct replica_spill *spill = &w->replica.spill;
-    spill->fs = fs_real();
-    spill->pool = d->disk_pool;
-    if (d->chunks != NULL) {
-        return chunk_home_scratch(&d->images, spill->dir, sizeof(spill->dir));
-    }
-    path_join(spill->dir, d->cfg.data_dir, "convert");
-    return fs_mkdirs(spill->fs, spill->dir);
-}
-
-/* Fills in what replicas and images of this worker need. */
-static void describe_replica(struct daemon *d, struct worker *w)
-{
-    w->replica = (struct replica_ctx){
-        .loop = w->loop,
-        .chunks = d->chunks,
-        .manifests = d->manifests,
-        .write_replicas = &d->limits.write_replicas,
-        .peers = peer_client_net(w->peers),
-        .cpu_pool = d->cpu_pool,
-        .self = d->files.me.host_id,
-        .upload_buffers = w->upload,
-        .relay_buffers = w->relay,
-        .repair_buffers = w->repair,
-        .relay = &d->relay,
-        .chunk_bytes = d->files.me.chunk_bytes,
-    };
-    memcpy(w->replica.boot, d->boot, sizeof(w->replica.boot));
-}
-
-static void describe_image(struct daemon *d, struct worker *w)
-{
-    w->image = (struct image_ctx){
-        .loop = w->loop,
-        .meta = d->meta,
-        .replica = &w->replica,
-        .load = d->load,
-        .limits = &d->limits,
-        .self = d->files.me.host_id,
-        .zone = d->cfg.zone,
-        .import = &d->import,
-        .fetch_pool = d->fetch_pool,
-        .shares = d->import_shares,
-        .resolve_pool = d->resolve_pool,
-        .lookups = d->lookup_shares,
-        .convert_pool = d->convert_pool,
-        .spool_pool = d->spool_pool,
-        .convert_dir = d->convert_dir,
-    };
-    memcpy(w->image.boot, d->boot, sizeof(w->image.boot));
-}
-
 int worker_open(struct daemon *d, unsigned number, struct worker *w, struct err *err)
 {
     char name[16];
     (void)snprintf(name, sizeof(name), "worker-%u", number);
     w->d = d;
     w->number = number;
-    w->nudge_task.run = poll_buffers;
     int rv = uv_loop_create(name, &w->loop);
-    if (rv != 0 || (rv = open_pools(w)) != 0 ||
-        (rv = worker_peer_client(d, w->loop, &w->peers)) != 0) {
+    if (rv != 0 || (rv = links_peer_client(d, w->loop, &w->peers)) != 0) {
         return err_set(err, rv, "cannot create worker %u", number);
     }
-    describe_replica(d, w);
-    settings_pins(&d->cfg, &w->replica.pin_limits);
-    rv = open_spill(w);
+    rv = host_worker_open(&d->host, &w->core, w->loop, peer_client_net(w->peers), err);
     if (rv != 0) {
-        return err_set(err, rv, "cannot make %s", w->replica.spill.dir);
+        return rv;
     }
-    describe_image(d, w);
     struct http_options http = {
         .head_timeout_ms = (uint64_t)d->cfg.head_timeout_ms,
         .idle_timeout_ms = (uint64_t)d->cfg.keep_alive_ms,
         .body_timeout_ms = (uint64_t)d->cfg.upload_idle_ms,
         .connections_max = (size_t)(d->connections_max / d->worker_count + 1),
     };
-    if ((rv = image_importer_new(&w->image, &w->importer)) != 0 || (rv = open_api(w)) != 0 ||
-        (rv = open_metrics(w)) != 0 ||
+    if ((rv = open_api(w)) != 0 || (rv = open_metrics(w)) != 0 ||
         (rv = http_server_new(w->loop, &http, api_handle, w->api, &w->http)) != 0) {
         return err_set(err, rv, "cannot create worker %u", number);
     }
-    image_importer_limit(w->importer, &d->import_budget);
     if ((rv = listen_all(w, err)) != 0) {
         return rv;
     }
-    rv = peer_server_new(w->loop, d->link_tls.peer_server, d->files.me.cluster_id,
-                         d->cfg.peer_listen, &d->service,
+    rv = peer_server_new(w->loop, d->link_tls.peer_server, d->host.files.me.cluster_id,
+                         d->cfg.peer_listen, &d->host.service,
                          (size_t)d->cfg.buffers_peer_bytes / d->worker_count, &w->peer_server, err);
     if (rv == 0) {
         timer_init(&w->rest_timer, w->loop, shrink);
@@ -362,8 +212,7 @@ static void rest_wait(struct timer *timer)
     enum { LOOK_MS = 10 };
     struct worker *w = container_of(timer, struct worker, rest_timer);
     if (api_busy(w->api) || metric_get(METRIC_uploads_active) > 0 ||
-        metric_get(METRIC_downloads_active) > 0 || bufpool_in_use(w->upload) > 0 ||
-        bufpool_in_use(w->relay) > 0) {
+        metric_get(METRIC_downloads_active) > 0 || host_worker_busy(&w->core)) {
         timer_start(timer, LOOK_MS);
         return;
     }
@@ -384,7 +233,7 @@ static void importer_closed(void *arg)
 static void metrics_closed(void *arg)
 {
     struct worker *w = arg;
-    image_importer_close(w->importer, importer_closed, w);
+    host_worker_close(&w->core, importer_closed, w);
 }
 
 static void http_closed(void *arg)
@@ -418,9 +267,6 @@ void worker_join(struct worker *w)
 void worker_free(struct worker *w)
 {
     api_free(w->api);
-    image_importer_free(w->importer);
-    bufpool_free(w->upload);
-    bufpool_free(w->relay);
-    bufpool_free(w->repair);
+    host_worker_free(&w->core);
     uv_loop_free(w->loop);
 }

@@ -1,5 +1,5 @@
 /* POST /v1/generation: a host that cannot connect to this one's other ports says to which
- * generation it belongs, and gets this host's in return (daemon/forming/meet.c). It needs no token,
+ * generation it belongs, and gets this host's in return (host/meet.c). It needs no token,
  * because the two may have no secret in common. */
 #include "api/face.h"
 

@@ -1,6 +1,6 @@
 /* A takeover, a recovery or a restore begins a new generation, whose hosts refuse connections under
  * the old one's name. So a cache that reaches no host asks their APIs, as hosts do
- * (forming/meet.c).
+ * (host/meet.c).
  *
  * The statements are signed with the key of grants, which all caches know. So an answer is only a
  * hint: it is tried, and is stored only when a host with a valid certificate answers a report. */
@@ -8,7 +8,8 @@
 #include <string.h>
 
 #include "daemon/cache/role.h"
-#include "daemon/forming/meet.h"
+#include "daemon/forming/meet_call.h"
+#include "tessera/host/meet.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

@@ -32,7 +32,7 @@ static bool has(const char *data_dir, const char *name)
 int role_check(const struct config *cfg, struct err *err)
 {
     const char *dir = cfg->data_dir;
-    json_auto_t *host = form_read_json(dir, "host.json");
+    json_auto_t *host = host_files_read_json(fs_real(), dir, "host.json");
     bool of_cache = has(dir, file_name) || strcmp(json_str_or(host, "role", ""), "cache") == 0;
     bool of_host = !of_cache && (has(dir, "host.json") || has(dir, "meta/data.mdb") ||
                                  has(dir, "blobs") || has(dir, "disks.json"));
@@ -112,7 +112,7 @@ int role_identity_write(const char *data_dir, const json_t *identity)
     if (rv != 0) {
         return rv;
     }
-    rv = form_write_json(data_dir, file_name, identity);
+    rv = host_files_write_json(fs_real(), data_dir, file_name, identity);
     return rv != 0 ? rv : write_fence(data_dir);
 }
 

@@ -36,8 +36,8 @@ static int ask(const struct daemon *d, const char *text, const char *key, json_t
     }
     json_auto_t *request =
         json_pack("{s:s,s:s,s:s,s:s,s:s,s:s}", "cache_secret", token.secret, "csr", csr, "name",
-                  d->addresses.name, "zone", d->cfg.zone, "peer_address", d->addresses.peer_address,
-                  "version", tsr_version);
+                  d->host.addresses.name, "zone", d->cfg.zone, "peer_address",
+                  d->host.addresses.peer_address, "version", tsr_version);
     return form_ask_hosts(d->control, &token, text, request, reply_out, err);
 }
 

@@ -22,7 +22,7 @@ static void save(struct cache_role *r);
 static void write_run(struct work *work)
 {
     struct writing *w = container_of(work, struct writing, work);
-    w->status = form_write_json(w->role->d->cfg.data_dir, file_name, w->notes);
+    w->status = host_files_write_json(fs_real(), w->role->d->cfg.data_dir, file_name, w->notes);
 }
 
 static void write_done(struct work *work)
@@ -64,7 +64,7 @@ static void set(struct cache_role *r, const char *grant, const char *image)
 void upload_notes_load(struct cache_role *r,
                        void (*each)(struct cache_role *r, const char *grant, const char *image))
 {
-    json_t *stored = form_read_json(r->cfg->data_dir, file_name);
+    json_t *stored = host_files_read_json(fs_real(), r->cfg->data_dir, file_name);
     r->uploads.notes = tsr_need(json_object());
     for (void *at = json_object_iter(stored); at != NULL; at = json_object_iter_next(stored, at)) {
         uint8_t secret[UPLOAD_GRANT_BYTES];

@@ -126,10 +126,10 @@ void host_known_address(const struct daemon *d, const char *key, char *out, size
     meta_view_auto_t *view = NULL;
     json_auto_t *record = NULL;
     out[0] = '\0';
-    if (meta_view_open(d->meta, &view) != 0) {
+    if (meta_view_open(d->host.meta, &view) != 0) {
         return;
     }
-    if (meta_host_get(view, d->files.me.host_id, &record) == 0) {
+    if (meta_host_get(view, d->host.files.me.host_id, &record) == 0) {
         const char *text = json_str_or(record, key, "");
         const char *start = strstr(text, "://");
         if (!host_of(start != NULL ? start + 3 : text, out, size)) {
@@ -157,17 +157,17 @@ int host_addresses_keep(struct daemon *d, struct err *err)
     if (d->cfg.advertise_address[0] != '\0' || key == NULL) {
         return 0;
     }
-    if (d->meta != NULL) {
+    if (d->host.meta != NULL) {
         host_known_address(d, key, known, sizeof(known));
     }
-    choose_address(known, d->addresses.name, d->addresses.advertise,
-                   sizeof(d->addresses.advertise));
+    choose_address(known, d->host.addresses.name, d->host.addresses.advertise,
+                   sizeof(d->host.addresses.advertise));
     host_interfaces_text(all, sizeof(all));
-    bool moves = known[0] != '\0' && strcmp(known, d->addresses.advertise) != 0;
+    bool moves = known[0] != '\0' && strcmp(known, d->host.addresses.advertise) != 0;
     log_write(moves ? LOG_WARN : LOG_INFO, "daemon",
               "advertise_address is not set: others reach this host at %s%s%s (interfaces: %s)",
-              d->addresses.advertise, moves ? ", no longer at " : "", moves ? known : "", all);
-    return addresses_set(&d->cfg, &d->addresses, err);
+              d->host.addresses.advertise, moves ? ", no longer at " : "", moves ? known : "", all);
+    return addresses_set(&d->cfg, &d->host.addresses, err);
 }
 
 static void add_name(json_t *list, const char *text)

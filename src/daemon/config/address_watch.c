@@ -17,8 +17,9 @@ enum { LOOK_MS = 2000, HOST_BYTES = 256 };
 static void look_at_advertised(struct daemon *d)
 {
     struct address_watch *w = &d->address_watch;
-    const char *const advertised[] = {d->addresses.api_url + strlen("https://"),
-                                      d->addresses.peer_address, d->addresses.raft_address};
+    const char *const advertised[] = {d->host.addresses.api_url + strlen("https://"),
+                                      d->host.addresses.peer_address,
+                                      d->host.addresses.raft_address};
     for (size_t i = 0; i < array_len(advertised); i++) {
         char host[HOST_BYTES], present[HOST_BYTES];
         uint16_t port = 0;
@@ -44,8 +45,8 @@ static void look_at_record(struct daemon *d)
     struct address_watch *w = &d->address_watch;
     char recorded[HOST_BYTES], advertised[HOST_BYTES];
     uint16_t port = 0;
-    if (d->meta == NULL ||
-        config_address(d->addresses.raft_address, advertised, sizeof(advertised), &port) != 0) {
+    if (d->host.meta == NULL || config_address(d->host.addresses.raft_address, advertised,
+                                               sizeof(advertised), &port) != 0) {
         return;
     }
     host_known_address(d, "raft_address", recorded, sizeof(recorded));
@@ -68,7 +69,7 @@ void address_watch_warn(struct daemon *d, json_t *list)
     }
     if (w->lost[0] != '\0') {
         warning_add_detail(list, (struct warning){.code = WARNING_ADDRESS_LOST,
-                                                  .host = d->files.me.name,
+                                                  .host = d->host.files.me.name,
                                                   .detail = w->lost});
     }
 }
@@ -106,7 +107,7 @@ void address_watch_explain(const struct daemon *d, json_t *warnings)
             json_set_str(
                 warning, "remedy",
                 "This host's address has changed, and that host's may have too: see ADDRESS_LOST.");
-        } else if (foreign[0] != '\0' && strcmp(host, d->files.me.name) == 0) {
+        } else if (foreign[0] != '\0' && strcmp(host, d->host.files.me.name) == 0) {
             json_object_set_new(
                 warning, "remedy",
                 json_sprintf("This machine does not have the address %s. Correct "

@@ -45,10 +45,10 @@ static void worker_apply(struct task *task)
         api.properties = r->use->rules.properties;
         api.virtual_url = r->use->virtual_url;
         api_reconfigure(r->w->api, &api);
-        r->w->image.limits = &r->use->limits;
-        r->w->image.import = &r->use->import;
-        r->w->replica.write_replicas = &r->use->limits.write_replicas;
-        settings_pins(&r->use->cfg, &r->w->replica.pin_limits);
+        r->w->core.image.limits = &r->use->limits;
+        r->w->core.image.import = &r->use->import;
+        r->w->core.replica.write_replicas = &r->use->limits.write_replicas;
+        settings_pins(&r->use->cfg, &r->w->core.replica.pin_limits);
         (void)virtual_ip_listen(r->w, &r->use->cfg, r->tls, &(struct err){0}); /* it logs */
     }
     http_server_set_tls(r->w->http, r->tls);
@@ -165,18 +165,20 @@ static void put_in_use(struct daemon *d, struct config_use *use, struct cluster_
                        struct tls *tls)
 {
     struct webhook_options webhook;
-    settings_limits(d, &use->cfg, &use->limits);
+    settings_limits(&d->host, &use->cfg, &use->limits);
+    settings_meter(d, &use->cfg, &use->limits);
     settings_import(&use->cfg, &use->import);
     virtual_ip_url(&use->cfg, use->virtual_url, sizeof(use->virtual_url));
     use->older = d->live;
     d->live = use;
+    d->host.newest_cfg = &use->cfg;
     d->cfg.drain_timeout_ms = use->cfg.drain_timeout_ms; /* read when the process stops */
     settings_cluster(&use->cfg, cluster);
-    cluster_reconfigure(d->cluster, cluster);
+    cluster_reconfigure(d->host.cluster, cluster);
     keystone_reconfigure(d, &use->cfg, use->virtual_url);
     identity_set_lives(d->identity, use->cfg.token_life_ms * 1000,
                        use->cfg.token_expired_window_ms * 1000);
-    d->pieces.life_ms = use->cfg.stage_life_ms;
+    d->host.pieces.life_ms = use->cfg.stage_life_ms;
     settings_webhook(d, &use->cfg, &webhook);
     webhook_reconfigure(d->webhook, &webhook);
     tell_workers(d, use, tls);
@@ -184,8 +186,8 @@ static void put_in_use(struct daemon *d, struct config_use *use, struct cluster_
 
 void reload_use(struct daemon *d, struct config *cfg)
 {
-    json_auto_t *old_names = host_alt_names(reload_current(d), &d->addresses);
-    json_auto_t *new_names = host_alt_names(cfg, &d->addresses);
+    json_auto_t *old_names = host_alt_names(reload_current(d), &d->host.addresses);
+    json_auto_t *new_names = host_alt_names(cfg, &d->host.addresses);
     struct cluster_options cluster = {0};
     struct config_use *use = tsr_need(calloc(1, sizeof(*use)));
     use->cfg = *cfg;
@@ -246,7 +248,8 @@ void reload_certificate(struct daemon *d)
 {
     enum { AGAIN_MS = 60000 };
     struct err err = {0};
-    if (atomic_load(&d->stopping) || !(certificate_renew(d, reload_current(d)) || d->tls_due)) {
+    if (atomic_load(&d->host.stopping) ||
+        !(certificate_renew(d, reload_current(d)) || d->tls_due)) {
         return;
     }
     cert_store_soon(d);

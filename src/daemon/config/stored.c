@@ -5,9 +5,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "daemon/forming/fork.h"
+#include "tessera/host/fork.h"
 #include "daemon/forming/form.h"
-#include "daemon/storage/background.h"
+#include "tessera/host/background.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -88,7 +88,7 @@ static json_t *merge(const struct daemon *d, const struct config *file, json_t *
         0) { /* a value may need a later one, as suspect_ms needs down_ms */
         put_values(out, file, values, unused);
     }
-    tsr_assert(drill_settings(&d->files.lineage, out, NULL) == 0);
+    tsr_assert(drill_settings(&d->host.files.lineage, out, NULL) == 0);
     return unused;
 }
 
@@ -136,7 +136,7 @@ bool stored_has(const struct daemon *d, const char *name)
 void stored_open(struct daemon *d)
 {
     d->stored = tsr_need(calloc(1, sizeof(*d->stored)));
-    d->stored->values = form_read_json(d->cfg.data_dir, STORED_FILE);
+    d->stored->values = host_files_read_json(fs_real(), d->cfg.data_dir, STORED_FILE);
     config_copy(&d->cfg, &d->stored->file);
     update_wanted(d);
     size_t count;
@@ -163,17 +163,17 @@ void stored_free(struct daemon *d)
 
 int stored_save(const struct daemon *d, const json_t *values)
 {
-    return form_write_json(d->cfg.data_dir, STORED_FILE, values);
+    return host_files_write_json(fs_real(), d->cfg.data_dir, STORED_FILE, values);
 }
 
 /* --- for the cluster ------------------------------------------------------------------------ */
 
 static void follow(void *arg)
 {
-    struct daemon *d = arg;
+    struct daemon *d = daemon_of(arg);
     struct stored *st = d->stored;
     json_auto_t *record = NULL;
-    if (atomic_load(&d->stopping) || settings_read(d->meta, &record) != 0) {
+    if (atomic_load(&d->host.stopping) || settings_read(d->host.meta, &record) != 0) {
         return; /* the last known values stay */
     }
     json_decref(st->held);
@@ -186,7 +186,8 @@ static void follow(void *arg)
     }
     json_decref(st->values);
     st->values = json_incref(values);
-    background_store(d, STORED_FILE, values); /* after a failure, the next start corrects them */
+    /* After a failure, the next start corrects them. */
+    background_store(&d->host, STORED_FILE, values);
     update_wanted(d);
     struct config cfg;
     tsr_assert(stored_merge(d, &st->file, &cfg, NULL) == 0);
@@ -281,7 +282,7 @@ static int check_machine(struct daemon *d, const struct config *cfg, const json_
 
 static int check(void *arg, json_t *changes, struct err *err)
 {
-    struct daemon *d = arg;
+    struct daemon *d = daemon_of(arg);
     struct stored *st = d->stored;
     struct config cfg;
     const char *name;
@@ -344,7 +345,7 @@ static void warn_unused(const struct daemon *d, json_t *warnings, const char *na
     char text[2 * ERR_MSG_SIZE];
     (void)snprintf(text, sizeof(text), "it does not use the cluster's value of %s: %s", name, why);
     warning_add_detail(warnings, (struct warning){.code = WARNING_SETTING_NOT_USED,
-                                                  .host = d->files.me.name,
+                                                  .host = d->host.files.me.name,
                                                   .detail = text});
 }
 
@@ -367,7 +368,7 @@ void stored_warn(const struct daemon *d, json_t *warnings)
         if (awaits_restart(d, s)) {
             warn_unused(d, warnings, s->name, "the change needs a restart");
         }
-        if (json_str(d->stored->hidden, s->name) != NULL && !d->files.lineage.drill) {
+        if (json_str(d->stored->hidden, s->name) != NULL && !d->host.files.lineage.drill) {
             warn_unused(d, warnings, s->name,
                         "the restored backup lacked its secret, so set it again or unset it");
         }
@@ -375,7 +376,7 @@ void stored_warn(const struct daemon *d, json_t *warnings)
             (void)buf_printf(&held, "%s%s", held.size > 0 ? ", " : "", s->name);
         }
     }
-    if (held.size > 0 && !d->files.lineage.drill) {
+    if (held.size > 0 && !d->host.files.lineage.drill) {
         warning_add(warnings, (struct warning){.code = WARNING_SETTINGS_HELD},
                     "the restore holds back settings that act outside the cluster: %s", held.data);
     }
@@ -384,7 +385,7 @@ void stored_warn(const struct daemon *d, json_t *warnings)
 void stored_print_notes(const struct daemon *d)
 {
     struct config cfg;
-    json_auto_t *values = form_read_json(d->cfg.data_dir, STORED_FILE);
+    json_auto_t *values = host_files_read_json(fs_real(), d->cfg.data_dir, STORED_FILE);
     json_auto_t *unused = merge(d, &d->cfg, values, &cfg);
     const char *name;
     json_t *value;

@@ -9,15 +9,9 @@
 #include <unistd.h>
 
 #include "daemon/daemon.h"
-#include "daemon/storage/background.h"
 #include "tessera/base/log.h"
-#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/host.h"
-#include "tessera/sys/fs.h"
-
-/* the value of virtual_ip_interface on a host that never takes the address */
-static const char never[] = "none";
 
 /* An older version did not mark the address, so nothing proves that it is ours. It expires by
  * itself, and until then this host could take it for one of its own. */
@@ -48,74 +42,11 @@ void virtual_ip_clear(const struct config *cfg)
     }
 }
 
-/* A takeover restarts the process, and the dead holder cannot report its clients again. */
-static const char clients_file[] = "clients.json";
-
-void virtual_ip_save_clients(const struct daemon *d)
-{
-    const json_t *heard = endpoint_heard_clients(d->endpoint);
-    if (json_object_size(heard) > 0) {
-        background_store(d, clients_file, heard);
-    }
-}
-
-static void load_clients(struct daemon *d)
-{
-    enum { FILE_MAX = 4 << 20 };
-    char_auto_t *text = NULL;
-    char path[PATH_BYTES];
-    size_t size = 0;
-    path_join(path, d->cfg.data_dir, clients_file);
-    if (fs_read_file(fs_real(), path, FILE_MAX, &text, &size) == 0) {
-        json_auto_t *heard = json_parse(text, size);
-        endpoint_inherit_clients(d->endpoint, heard);
-    }
-    (void)fs_unlink(fs_real(), path);
-}
-
-static void read_addresses(const struct config *cfg, struct endpoint_options *o)
-{
-    o->interface = cfg->virtual_ip_interface;
-    o->never = strcmp(cfg->virtual_ip_interface, never) == 0;
-    for (size_t i = 0; i < cfg->virtual_ip.count && i < ENDPOINT_IPS; i++) {
-        o->ip_count += network_parse(cfg->virtual_ip.items[i], &o->ips[o->ip_count]);
-    }
-}
-
 void virtual_ip_reconfigure(struct daemon *d, const struct config *cfg, const char *url)
 {
     struct endpoint_options o = {.url = url};
-    read_addresses(cfg, &o);
-    endpoint_reconfigure(d->endpoint, &o);
-}
-
-int virtual_ip_open(struct daemon *d, struct err *err)
-{
-    const struct config *cfg = &d->cfg;
-    struct endpoint_options o = {.loop = d->control,
-                                 .net = virtual_ip_system(),
-                                 .url = d->addresses.virtual_url,
-                                 .drain_timeout_ms = &cfg->drain_timeout_ms,
-                                 .hook = cfg->endpoint_hook,
-                                 .host_name = d->files.me.name,
-                                 .host_url = d->addresses.api_url,
-                                 .cluster_id = d->files.me.cluster_id};
-    read_addresses(cfg, &o);
-    int rv = thread_pool_new("endpoint", 1, &d->endpoint_pool);
-    if (rv == 0 && o.hook[0] != '\0') {
-        rv = thread_pool_new("hook", 1, &d->hook_pool);
-    }
-    if (rv != 0) {
-        return err_set(err, rv, "cannot start threads");
-    }
-    o.pool = d->endpoint_pool;
-    o.hook_pool = d->hook_pool;
-    rv = endpoint_new(&o, &d->endpoint);
-    if (rv != 0) {
-        return err_set(err, rv, "cannot start threads");
-    }
-    load_clients(d);
-    return 0;
+    settings_virtual_ips(cfg, &o);
+    endpoint_reconfigure(d->host.endpoint, &o);
 }
 
 /* --- listening ------------------------------------------------------------------------------ */
@@ -259,11 +190,11 @@ int virtual_ip_usable(const struct daemon *d, const struct config *cfg, struct e
 {
     struct endpoint_options o = {0};
     hosts_auto_t *hosts = NULL;
-    if (hosts_load(d->meta, &hosts) != 0) {
+    if (hosts_load(d->host.meta, &hosts) != 0) {
         return err_set(err, TSR_EUNAVAILABLE, "it cannot read the hosts' records");
     }
-    read_addresses(cfg, &o);
-    const struct host *self = hosts_by_id(hosts, d->files.me.host_id);
+    settings_virtual_ips(cfg, &o);
+    const struct host *self = hosts_by_id(hosts, d->host.files.me.host_id);
     bool takes = !o.never && self != NULL && self->role == HOST_IMAGE;
     for (size_t i = 0; i < o.ip_count; i++) {
         const struct host *owner = owner_of(hosts, &o.ips[i]);
@@ -287,7 +218,7 @@ void virtual_ip_check(const struct config *cfg, void (*tell)(const char *setting
         struct network ip;
         struct virtual_ip_place place;
         struct err err = {0};
-        if (strcmp(cfg->virtual_ip_interface, never) == 0 ||
+        if (strcmp(cfg->virtual_ip_interface, SETTINGS_NO_INTERFACE) == 0 ||
             !network_parse(cfg->virtual_ip.items[i], &ip)) {
             continue;
         }

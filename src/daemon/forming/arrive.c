@@ -4,11 +4,12 @@
  * which it joined. If that address is wrong, nobody ever connects. So the host tells the others its
  * present address. An operator then only has to correct advertise_address and restart the host.
  * hosts.json has the hosts to tell, from the reply to the request to join. */
+#include "tessera/host/arrive.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/forming/form.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -22,7 +23,7 @@ enum {
 };
 
 struct arrive {
-    struct daemon *d;
+    struct local_host *h;
     json_t *hosts;
     size_t at; /* the host to tell next */
     struct timer timer;
@@ -32,11 +33,11 @@ struct arrive {
     bool over;
 };
 
-static bool is_new(struct daemon *d)
+static bool is_new(struct local_host *h)
 {
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
-    consensus_status(d->consensus, st);
-    bool fresh = st->applied_index == 0 && st->leader == 0 && d->init_batch == NULL;
+    consensus_status(h->consensus, st);
+    bool fresh = st->applied_index == 0 && st->leader == 0 && h->init_batch == NULL;
     free(st);
     return fresh;
 }
@@ -53,13 +54,13 @@ static void on_announced(struct peer_call *call, int status, struct peer_bytes h
 
 static void tell(struct arrive *a)
 {
-    struct daemon *d = a->d;
+    struct local_host *h = a->h;
     size_t size = 0;
     const json_t *host = json_array_get(a->hosts, a->at % json_array_size(a->hosts));
     json_auto_t *head =
         json_pack("{s:s,s:{s:I,s:s,s:s,s:s}}", "method", "host.moved", "args", "raft_id",
-                  (json_int_t)d->files.me.raft_id, "api_url", d->addresses.api_url, "peer_address",
-                  d->addresses.peer_address, "raft_address", d->addresses.raft_address);
+                  (json_int_t)h->files.me.raft_id, "api_url", h->addresses.api_url, "peer_address",
+                  h->addresses.peer_address, "raft_address", h->addresses.raft_address);
     a->text = tsr_need(head != NULL ? json_text(head, &size) : NULL);
     a->call = (struct peer_call){
         .host_id = (uint64_t)json_int(host, "id", 0),
@@ -69,16 +70,16 @@ static void tell(struct arrive *a)
         .cb = on_announced,
         .arg = a,
     };
-    peer_call_start(peer_client_net(d->peers), &a->call);
+    peer_call_start(h->peers, &a->call);
 }
 
 static void on_timer(struct timer *timer)
 {
     struct arrive *a = container_of(timer, struct arrive, timer);
-    if (atomic_load(&a->d->stopping)) {
+    if (atomic_load(&a->h->stopping)) {
         return;
     }
-    a->over = !is_new(a->d);
+    a->over = !is_new(a->h);
     if (!a->over) {
         if (a->text == NULL) {
             tell(a);
@@ -88,56 +89,56 @@ static void on_timer(struct timer *timer)
 }
 
 /* The hosts of hosts.json, or NULL. */
-static json_t *read_hosts(const struct daemon *d)
+static json_t *read_hosts(const struct local_host *h)
 {
-    json_auto_t *file = form_read_json(d->cfg.data_dir, "hosts.json");
+    json_auto_t *file = host_files_read_json(h->env.fs, h->cfg->data_dir, "hosts.json");
     return json_incref(json_arr(file, "hosts"));
 }
 
-void arrive_prepare(struct daemon *d)
+void arrive_prepare(struct local_host *h)
 {
-    json_t *hosts = is_new(d) ? read_hosts(d) : NULL;
+    json_t *hosts = is_new(h) ? read_hosts(h) : NULL;
     if (json_array_size(hosts) == 0) {
         json_decref(hosts);
         return;
     }
     struct arrive *a = tsr_need(calloc(1, sizeof(*a)));
-    *a = (struct arrive){.d = d, .hosts = hosts, .since_ms = loop_now_ms(d->control)};
-    timer_init(&a->timer, d->control, on_timer);
-    d->arrive = a;
+    *a = (struct arrive){.h = h, .hosts = hosts, .since_ms = loop_now_ms(h->env.control)};
+    timer_init(&a->timer, h->env.control, on_timer);
+    h->arrive = a;
 }
 
-void arrive_start(struct daemon *d)
+void arrive_start(struct local_host *h)
 {
-    if (d->arrive != NULL) {
-        cluster_set_contacts(d->cluster, d->arrive->hosts);
-        timer_start(&d->arrive->timer, TELL_EVERY_MS);
+    if (h->arrive != NULL) {
+        cluster_set_contacts(h->cluster, h->arrive->hosts);
+        timer_start(&h->arrive->timer, TELL_EVERY_MS);
     }
 }
 
-void arrive_free(struct daemon *d)
+void arrive_free(struct local_host *h)
 {
-    if (d->arrive != NULL) {
-        timer_stop(&d->arrive->timer);
-        json_decref(d->arrive->hosts);
-        free(d->arrive);
+    if (h->arrive != NULL) {
+        timer_stop(&h->arrive->timer);
+        json_decref(h->arrive->hosts);
+        free(h->arrive);
     }
 }
 
-bool arrive_address(const struct daemon *d, uint64_t host_id, char *out, size_t size)
+bool arrive_address(const struct local_host *h, uint64_t host_id, char *out, size_t size)
 {
-    const json_t *hosts = d->arrive != NULL ? d->arrive->hosts : NULL;
+    const json_t *hosts = h->arrive != NULL ? h->arrive->hosts : NULL;
     for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *h = json_array_get(hosts, i);
-        if ((uint64_t)json_int(h, "id", 0) == host_id) {
-            return str_copy(out, size, json_str_or(h, "peer_address", ""));
+        const json_t *host = json_array_get(hosts, i);
+        if ((uint64_t)json_int(host, "id", 0) == host_id) {
+            return str_copy(out, size, json_str_or(host, "peer_address", ""));
         }
     }
     return false;
 }
 
-bool arrive_unheard(const struct daemon *d)
+bool arrive_unheard(const struct local_host *h)
 {
-    const struct arrive *a = d->arrive;
-    return a != NULL && !a->over && loop_now_ms(d->control) - a->since_ms > UNHEARD_MS;
+    const struct arrive *a = h->arrive;
+    return a != NULL && !a->over && loop_now_ms(h->env.control) - a->since_ms > UNHEARD_MS;
 }

@@ -1,6 +1,6 @@
-/* A restore and a forced recovery begin a new generation in two steps.
+/* A restore, a forced recovery and a takeover begin a new generation in two steps.
  *
- * fork_begin writes host.json with the generation and `forking`. That one write decides it.
+ * First host.json is written with the generation and `forking`. That one write decides it.
  *
  * The next start runs fork_finish, before any thread, port or image directory is open. It makes
  * this host the only voter, applies one batch to the store, and removes `forking`. The batch
@@ -8,13 +8,13 @@
  * the other hosts as left behind. A restore adds the commands of restore.json. So no part of a host
  * ever runs on the state of the backup itself. After a crash the next start repeats what is
  * missing. */
-#include "daemon/forming/fork.h"
+#include "tessera/host/fork.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/forming/form.h"
+#include "daemon/host/parts.h"
 #include "tessera/base/assert.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/log.h"
@@ -26,33 +26,26 @@
 
 /* --- beginning ------------------------------------------------------------------------------ */
 
-int fork_guard(const char *data_dir, const struct host_files *f)
+int fork_guard(struct fs *fs, const char *data_dir, const struct host_files *f)
 {
     char path[PATH_BYTES];
     path_join(path, data_dir, "raft");
-    return f->lineage.count > 0 ? consensus_mark_forked(fs_real(), path) : 0;
+    return f->lineage.count > 0 ? consensus_mark_forked(fs, path) : 0;
 }
 
-void fork_prepare(struct daemon *d, struct host_files *f, struct generation next)
+void fork_prepare(struct local_host *h, struct host_files *f, struct generation next)
 {
     uint8_t random[16];
-    loop_random(d->control, random, sizeof(random));
+    loop_random(h->env.control, random, sizeof(random));
     next.host = f->me.host_id;
-    next.at_us = loop_wall_us(d->control);
+    next.at_us = loop_wall_us(h->env.control);
     lineage_fork(&f->lineage, next, random);
     f->forking = true;
 }
 
-int fork_begin(struct daemon *d, struct host_files *f, struct generation next)
-{
-    fork_prepare(d, f, next);
-    int rv = fork_guard(d->cfg.data_dir, f);
-    return rv == 0 ? host_files_store(d->cfg.data_dir, f) : rv;
-}
-
 /* --- the batch ------------------------------------------------------------------------------ */
 
-static int leave_hosts(const struct daemon *d, struct meta_view *view, json_t *commands)
+static int leave_hosts(const struct local_host *h, struct meta_view *view, json_t *commands)
 {
     hosts_auto_t *hosts = NULL;
     int rv = hosts_load_in(view, &hosts);
@@ -61,14 +54,14 @@ static int leave_hosts(const struct daemon *d, struct meta_view *view, json_t *c
     }
     hosts_each_record(host, hosts) {
         uint64_t id = host->id;
-        if (id != d->files.me.host_id) {
+        if (id != h->files.me.host_id) {
             (void)json_array_append_new(commands, generation_leave_behind(host));
         }
         /* Uploads would otherwise wait for a second replica until the host has been silent. */
-        if (!d->files.lineage.list[0].restored && host->state != HOST_LEFT) {
+        if (!h->files.lineage.list[0].restored && host->state != HOST_LEFT) {
             (void)json_array_append_new(
                 commands, json_pack("{s:s,s:I,s:s}", "op", "host.state", "id", (json_int_t)id,
-                                    "state", id == d->files.me.host_id ? "up" : "down"));
+                                    "state", id == h->files.me.host_id ? "up" : "down"));
         }
     }
     return 0;
@@ -94,17 +87,17 @@ static int end_imports(struct meta_view *view, json_t *commands)
     return rv;
 }
 
-static int add_restore(const struct daemon *d, struct meta_view *view, json_t *commands)
+static int add_restore(const struct local_host *h, struct meta_view *view, json_t *commands)
 {
-    json_auto_t *file = form_read_json(d->cfg.data_dir, "restore.json");
+    json_auto_t *file = host_files_read_json(h->env.fs, h->cfg->data_dir, "restore.json");
     int rv = json_array_extend(commands, json_arr(file, "commands")) == 0 ? 0 : TSR_ECORRUPT;
-    return rv == 0 && d->files.lineage.drill ? end_imports(view, commands) : rv;
+    return rv == 0 && h->files.lineage.drill ? end_imports(view, commands) : rv;
 }
 
 /* Leaves @commands empty if an earlier start has applied them. */
-static int make_commands(const struct daemon *d, struct meta_view *view, json_t *commands)
+static int make_commands(const struct local_host *h, struct meta_view *view, json_t *commands)
 {
-    const struct lineage *own = &d->files.lineage;
+    const struct lineage *own = &h->files.lineage;
     struct lineage recorded = {0};
     json_auto_t *entry = NULL;
     int rv = meta_dir_get(view, DIR_GENERATION, "current", &entry);
@@ -118,71 +111,71 @@ static int make_commands(const struct daemon *d, struct meta_view *view, json_t 
     if (!own->list[0].takeover) { /* otherwise the records explain all data */
         (void)json_array_append_new(commands, generation_keep_data(own->list[0].at_us));
     }
-    rv = leave_hosts(d, view, commands);
-    return rv == 0 && own->list[0].restored ? add_restore(d, view, commands) : rv;
+    rv = leave_hosts(h, view, commands);
+    return rv == 0 && own->list[0].restored ? add_restore(h, view, commands) : rv;
 }
 
-static int submit(struct daemon *d, json_t *command)
+static int submit(struct local_host *h, json_t *command)
 {
     size_t size = 0;
     int code = 0;
-    json_set_int(command, "born", (int64_t)consensus_applied(d->consensus)); /* as meta_submit */
+    json_set_int(command, "born", (int64_t)consensus_applied(h->consensus)); /* as meta_submit */
     char_auto_t *text = json_text(command, &size);
-    int rv = text != NULL ? consensus_recover_submit(d->consensus, text, size, &code) : TSR_ENOMEM;
+    int rv = text != NULL ? consensus_recover_submit(h->consensus, text, size, &code) : TSR_ENOMEM;
     return rv == 0 && code != 0 ? TSR_ECORRUPT : rv;
 }
 
-static int apply_batch(struct daemon *d)
+static int apply_batch(struct local_host *h)
 {
     struct meta_view *view = NULL;
     json_t *commands = json_array();
     json_auto_t *batch = json_pack("{s:s,s:o}", "op", "batch", "commands", commands);
-    int rv = batch != NULL ? meta_view_open(d->meta, &view) : TSR_ENOMEM;
+    int rv = batch != NULL ? meta_view_open(h->meta, &view) : TSR_ENOMEM;
     if (rv == 0) {
-        rv = make_commands(d, view, commands);
+        rv = make_commands(h, view, commands);
         meta_view_close(view);
     }
-    return rv == 0 && json_array_size(commands) > 0 ? submit(d, batch) : rv;
+    return rv == 0 && json_array_size(commands) > 0 ? submit(h, batch) : rv;
 }
 
 /* The batch's events are only in memory, and this process ends before it leads. */
-static int store_events(struct daemon *d)
+static int store_events(struct local_host *h)
 {
     struct meta_view *view = NULL;
-    int rv = meta_view_open(d->meta, &view);
+    int rv = meta_view_open(h->meta, &view);
     if (rv != 0) {
         return rv;
     }
     json_auto_t *memory = meta_events_memory(view), *command = NULL;
-    rv = memory != NULL
-             ? meta_events_command(d->meta, view, NULL, memory, loop_wall_us(d->control), &command)
-             : TSR_EIO;
+    rv = memory != NULL ? meta_events_command(h->meta, view, NULL, memory,
+                                              loop_wall_us(h->env.control), &command)
+                        : TSR_EIO;
     meta_view_close(view);
-    return command != NULL ? submit(d, command) : rv;
+    return command != NULL ? submit(h, command) : rv;
 }
 
-int fork_finish(struct daemon *d, struct err *err)
+int fork_finish(struct local_host *h, struct err *err)
 {
-    const struct generation *g = &d->files.lineage.list[0];
+    const struct generation *g = &h->files.lineage.list[0];
     char path[PATH_BYTES];
-    int rv = facts_open(d, err);
-    damage_set(&d->damage, "", ""); /* this generation has no other host that could help */
+    int rv = local_host_open_facts(h, err);
+    damage_set(&h->damage, "", ""); /* this generation has no other host that could help */
     if (rv != 0) {
         return rv;
     }
-    if ((rv = consensus_recover(d->consensus)) == 0 && (rv = apply_batch(d)) == 0) {
-        if (g->restored && store_events(d) != 0) {
+    if ((rv = consensus_recover(h->consensus)) == 0 && (rv = apply_batch(h)) == 0) {
+        if (g->restored && store_events(h) != 0) {
             log_warn("daemon", "the events of the restore cannot be stored");
         }
-        d->files.forking = false;
-        rv = host_files_store(d->cfg.data_dir, &d->files);
+        h->files.forking = false;
+        rv = local_host_store_files(h);
     }
     if (rv != 0) {
         return err_set(err, rv, "the %s cannot be completed: %s", generation_cause(g),
                        err_text(rv));
     }
-    path_join(path, d->cfg.data_dir, "restore.json");
-    (void)fs_unlink(fs_real(), path); /* nothing reads it any more */
+    path_join(path, h->cfg->data_dir, "restore.json");
+    (void)fs_unlink(h->env.fs, path); /* nothing reads it any more */
     log_info("daemon", "generation %s begins with a %s at index %llu", g->id, generation_cause(g),
              (unsigned long long)g->index);
     return 0;
@@ -190,17 +183,18 @@ int fork_finish(struct daemon *d, struct err *err)
 
 /* --- afterwards ----------------------------------------------------------------------------- */
 
-void fork_note_images(const struct daemon *d)
+void fork_note_images(const struct local_host *h)
 {
     char noted[GENERATION_ID_TEXT];
-    const char *id = lineage_id(&d->files.lineage);
-    chunk_home_generation(&d->images, noted, sizeof(noted));
+    const char *id = lineage_id(&h->files.lineage);
+    chunk_home_generation(&h->env.images, noted, sizeof(noted));
     if (strcmp(noted, id) == 0) {
         return;
     }
-    int rv = chunk_home_set_generation(&d->images, id);
+    int rv = chunk_home_set_generation(&h->env.images, id);
     if (rv != 0) { /* the next start tries again */
-        log_warn("daemon", "the generation cannot be noted in %s: %s", d->images.dir, err_text(rv));
+        log_warn("daemon", "the generation cannot be noted in %s: %s", h->env.images.dir,
+                 err_text(rv));
     }
 }
 
@@ -228,11 +222,11 @@ static void warn(json_t *warnings, const char *code, const char *text)
 }
 
 /* Returns how many hosts are known to be left behind, and names the first ones. */
-static size_t name_left_behind(const struct daemon *d, char *names, size_t size)
+static size_t name_left_behind(const struct local_host *h, char *names, size_t size)
 {
     hosts_auto_t *hosts = NULL;
     size_t count = 0;
-    if (hosts_load(d->meta, &hosts) != 0) {
+    if (hosts_load(h->meta, &hosts) != 0) {
         return 0; /* the status warns that it cannot read them */
     }
     hosts_each(host, hosts) {
@@ -244,9 +238,9 @@ static size_t name_left_behind(const struct daemon *d, char *names, size_t size)
     return count;
 }
 
-void fork_warn(const struct daemon *d, json_t *warnings)
+void fork_warn(const struct local_host *h, json_t *warnings)
 {
-    const struct lineage *l = &d->files.lineage;
+    const struct lineage *l = &h->files.lineage;
     char when[TIME_TEXT], hosts[COUNT_TEXT], names[120] = "", text[2 * ERR_MSG_SIZE];
     if (l->drill) {
         warn(warnings, WARNING_DRILL,
@@ -254,7 +248,7 @@ void fork_warn(const struct daemon *d, json_t *warnings)
              "webhooks, the endpoint hook and the virtual IP alone");
         return;
     }
-    size_t count = l->count > 0 ? name_left_behind(d, names, sizeof(names)) : 0;
+    size_t count = l->count > 0 ? name_left_behind(h, names, sizeof(names)) : 0;
     if (count == 0) {
         return;
     }

@@ -4,8 +4,8 @@
  * else to do.
  *
  * Init makes the authority, the host's certificate and the keys, the first log with this host as
- * the only voter, and init.json with the first commands, which init.c submits when this host leads.
- * It writes host.json last.
+ * the only voter, and init.json with the first commands, which host/init.c submits when this host
+ * leads. It writes host.json last.
  *
  * Join sends a key and a certificate request to a host that the token names. It uses TLS that
  * trusts only the authority whose fingerprint is in the token. The reply has the certificate, the
@@ -22,7 +22,7 @@
 #include "daemon/daemon.h"
 #include "daemon/config/stored.h"
 #include "daemon/storage/data_dir.h"
-#include "daemon/forming/fork.h"
+#include "tessera/host/fork.h"
 #include "daemon/forming/form.h"
 #include "daemon/storage/reset.h"
 #include "tessera/base/assert.h"
@@ -37,6 +37,7 @@
 #include "tessera/cluster/authority.h"
 #include "tessera/cluster/pair.h"
 #include "tessera/cluster.h"
+#include "tessera/host/rejoin.h"
 #include "tessera/image/metadef.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/http_client.h"
@@ -45,7 +46,6 @@
 #include "tessera/base/raft_id.h"
 
 enum { JOIN_TIMEOUT_MS = 30000, CONNECT_TIMEOUT_MS = 5000, RESTART_DELAY_MS = 50 };
-enum { JSON_FILE_MAX = 1024 * 1024 };
 
 typedef void (*form_cb)(void *arg, int status, json_t *result, const struct err *err);
 
@@ -86,7 +86,7 @@ int form_certificates(struct daemon *d, struct host_files *f, char **ca_key, str
     char_auto_t *csr = NULL;
     char name[128];
     const char *names[CERT_NAMES_MAX];
-    json_auto_t *alt = host_alt_names(&d->cfg, &d->addresses);
+    json_auto_t *alt = host_alt_names(&d->cfg, &d->host.addresses);
     json_t *v;
     size_t count = 0, i;
     json_array_foreach(alt, i, v)
@@ -116,9 +116,9 @@ static json_t *init_cluster(const struct host_files *f, const char *name)
 static json_t *add_host(const struct daemon *d, const struct host_files *f)
 {
     return json_pack("{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s}", "op", "host.add", "name", f->me.name,
-                     "zone", d->cfg.zone, "roles", "image", "api_url", d->addresses.api_url,
-                     "peer_address", d->addresses.peer_address, "raft_address",
-                     d->addresses.raft_address, "version", tsr_version);
+                     "zone", d->cfg.zone, "roles", "image", "api_url", d->host.addresses.api_url,
+                     "peer_address", d->host.addresses.peer_address, "raft_address",
+                     d->host.addresses.raft_address, "version", tsr_version);
 }
 
 static json_t *mark_host_up(const struct host_files *f)
@@ -136,7 +136,7 @@ static json_t *store_authority(json_t *authority)
 static json_t *grant_endpoint(const struct daemon *d, const struct host_files *f)
 {
     return json_pack("{s:s,s:I,s:i,s:s,s:s}", "op", "endpoint.grant", "host",
-                     (json_int_t)f->me.host_id, "epoch", 1, "address", d->addresses.api_url,
+                     (json_int_t)f->me.host_id, "epoch", 1, "address", d->host.addresses.api_url,
                      "reason", "cluster formed");
 }
 
@@ -175,29 +175,11 @@ static int first_commands(struct daemon *d, const struct host_files *f, const ch
     return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
-int form_write_json(const char *dir, const char *name, const json_t *value)
+int form_fork(struct daemon *d, struct host_files *f, struct generation next)
 {
-    char path[PATH_BYTES];
-    size_t size = 0;
-    path_join(path, dir, name);
-    if (value == NULL) {
-        int rv = fs_unlink(fs_real(), path);
-        return rv == TSR_ENOENT ? 0 : rv;
-    }
-    char_auto_t *text = json_text(value, &size);
-    return text != NULL ? fs_write_file(fs_real(), path, text, size) : TSR_ENOMEM;
-}
-
-json_t *form_read_json(const char *dir, const char *name)
-{
-    char_auto_t *text = NULL;
-    char path[PATH_BYTES];
-    size_t size = 0;
-    path_join(path, dir, name);
-    if (fs_read_file(fs_real(), path, JSON_FILE_MAX, &text, &size) != 0) {
-        return NULL;
-    }
-    return json_parse(text, size);
+    fork_prepare(&d->host, f, next);
+    int rv = fork_guard(fs_real(), d->cfg.data_dir, f);
+    return rv == 0 ? host_files_store(d->cfg.data_dir, f) : rv;
 }
 
 int form_remove_leftovers(struct daemon *d)
@@ -212,15 +194,15 @@ int form_remove_leftovers(struct daemon *d)
             return rv;
         }
     }
-    if (d->damage.code[0] != '\0') {
+    if (d->host.damage.code[0] != '\0') {
         static const char *const damaged[] = {"raft", "meta", "certs", "index"};
-        int rv = damage_quarantine(d->cfg.data_dir, d->files.me.raft_id, damaged,
-                                   d->damage.index ? 4 : 3);
-        return rv != 0 ? rv : damage_forget(d->cfg.data_dir);
+        int rv = damage_quarantine(&d->host, d->host.files.me.raft_id, damaged,
+                                   d->host.damage.index ? 4 : 3);
+        return rv != 0 ? rv : damage_forget(&d->host);
     }
     for (size_t i = 0; i < array_len(names); i++) {
         path_join(path, d->cfg.data_dir, names[i]);
-        int rv = remove_tree(path);
+        int rv = remove_tree(fs_real(), path);
         if (rv != 0) {
             return rv;
         }
@@ -251,11 +233,11 @@ static int write_cluster(struct daemon *d, struct host_files *files, const char 
     if (rv != 0) {
         return rv;
     }
-    rv = consensus_bootstrap(fs_real(), path, files->me.raft_id, d->addresses.raft_address);
+    rv = consensus_bootstrap(fs_real(), path, files->me.raft_id, d->host.addresses.raft_address);
     if (rv != 0) {
         return rv;
     }
-    rv = form_write_json(d->cfg.data_dir, "init.json", batch);
+    rv = host_files_write_json(fs_real(), d->cfg.data_dir, "init.json", batch);
     return rv != 0 ? rv : host_files_store(d->cfg.data_dir, files);
 }
 
@@ -270,7 +252,7 @@ static int do_init(struct form *form, const json_t *args, json_t **result_out, s
         return err_set(err, TSR_EINVAL, "admin_password must have 1 to 255 bytes");
     }
     struct chunk_owner owner;
-    if (chunk_home_owner(&d->images, &owner) == 0) {
+    if (chunk_home_owner(&d->host.env.images, &owner) == 0) {
         return err_set(err, TSR_ECONFLICT,
                        "blobs/ in data_dir has images of cluster %.64s: join or restore that "
                        "cluster, or rename blobs/ to make a new one (and disks.json, if it exists)",
@@ -280,13 +262,13 @@ static int do_init(struct form *form, const json_t *args, json_t **result_out, s
     loop_random(d->control, random, sizeof(random));
     uuid_format(random, files.me.cluster_id);
     loop_random(d->control, files.cluster_key, sizeof(files.cluster_key));
-    (void)str_copy(files.me.name, sizeof(files.me.name), d->addresses.name);
+    (void)str_copy(files.me.name, sizeof(files.me.name), d->host.addresses.name);
     files.me.chunk_bytes = (uint32_t)d->cfg.chunk_bytes;
     int rv = write_cluster(d, &files, password != NULL ? password : given,
                            json_str_or(args, "name", "tessera"), err);
     if (rv == 0) {
         *result_out = json_pack("{s:s,s:s,s:s}", "cluster_id", files.me.cluster_id, "host",
-                                files.me.name, "api_url", d->addresses.api_url);
+                                files.me.name, "api_url", d->host.addresses.api_url);
         if (password == NULL) {
             json_set_str(*result_out, "admin_password", given);
         }
@@ -312,14 +294,15 @@ static int take_answer(struct daemon *d, const json_t *answer, struct host_files
         return err_set(err, TSR_EPROTO, "the cluster's answer is incomplete");
     }
     (void)str_copy(f->me.cluster_id, sizeof(f->me.cluster_id), cluster);
-    (void)str_copy(f->me.name, sizeof(f->me.name), json_str_or(answer, "name", d->addresses.name));
+    (void)str_copy(f->me.name, sizeof(f->me.name),
+                   json_str_or(answer, "name", d->host.addresses.name));
     f->fresh = true;
     f->ca_pem = strdup(ca);
     f->cert_pem = strdup(cert);
     if (f->ca_pem == NULL || f->cert_pem == NULL) {
         return TSR_ENOMEM;
     }
-    int rv = chunk_home_take(&d->images, cluster, f->me.host_id, err);
+    int rv = chunk_home_take(&d->host.env.images, cluster, f->me.host_id, err);
     if (rv != 0) {
         return rv;
     }
@@ -329,12 +312,12 @@ static int take_answer(struct daemon *d, const json_t *answer, struct host_files
     }
     if (json_arr(answer, "hosts") != NULL) { /* whom to ask until there is a store */
         json_auto_t *hosts = json_pack("{s:O}", "hosts", json_arr(answer, "hosts"));
-        rv = form_write_json(d->cfg.data_dir, "hosts.json", hosts);
+        rv = host_files_write_json(fs_real(), d->cfg.data_dir, "hosts.json", hosts);
         if (rv != 0) {
             return rv;
         }
     }
-    rv = fork_guard(d->cfg.data_dir, f);
+    rv = fork_guard(fs_real(), d->cfg.data_dir, f);
     if (rv != 0) {
         return rv;
     }
@@ -446,10 +429,10 @@ static json_t *images_of(const struct daemon *d)
 {
     struct chunk_owner owner;
     char generation[GENERATION_ID_TEXT];
-    if (chunk_home_owner(&d->images, &owner) != 0) {
+    if (chunk_home_owner(&d->host.env.images, &owner) != 0) {
         return NULL;
     }
-    chunk_home_generation(&d->images, generation, sizeof(generation));
+    chunk_home_generation(&d->host.env.images, generation, sizeof(generation));
     return json_pack("{s:s,s:I,s:s}", "cluster_id", owner.cluster_id, "host_id",
                      (json_int_t)owner.host_id, "generation", generation);
 }
@@ -486,15 +469,16 @@ static int join_with(struct daemon *d, const json_t *args, struct host_files *fi
     if (rv != 0) {
         return rv;
     }
-    rv = cert_request_new(files->key_pem, d->addresses.name, &csr);
+    rv = cert_request_new(files->key_pem, d->host.addresses.name, &csr);
     if (rv != 0) {
         return rv;
     }
-    json_auto_t *request = json_pack(
-        "{s:s,s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s,s:o}", "secret", token.secret, "csr", csr, "name",
-        d->addresses.name, "zone", d->cfg.zone, "roles", role, "api_url", d->addresses.api_url,
-        "peer_address", d->addresses.peer_address, "raft_address", d->addresses.raft_address,
-        "version", tsr_version, "alt_names", host_alt_names(&d->cfg, &d->addresses));
+    json_auto_t *request =
+        json_pack("{s:s,s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s,s:o}", "secret", token.secret, "csr", csr,
+                  "name", d->host.addresses.name, "zone", d->cfg.zone, "roles", role, "api_url",
+                  d->host.addresses.api_url, "peer_address", d->host.addresses.peer_address,
+                  "raft_address", d->host.addresses.raft_address, "version", tsr_version,
+                  "alt_names", host_alt_names(&d->cfg, &d->host.addresses));
     json_set_bool(request, "generations", true);
     json_set_bool(request, "stored_settings", true);
     json_object_set_new(request, "images_of", images_of(d));
@@ -531,9 +515,8 @@ static void closed(void *arg)
 static void on_restart(struct timer *timer)
 {
     struct form *form = container_of(timer, struct form, restart_timer);
-    atomic_store(&form->d->stopping, true);
-    rejoin_stop(form->d->rejoin);
-    form->d->rejoin = NULL;
+    atomic_store(&form->d->host.stopping, true);
+    rejoin_stop(&form->d->host);
     http_server_close(form->http, 1000, closed, form);
 }
 
@@ -560,7 +543,7 @@ static void on_form(void *arg, const char *verb, const json_t *args, struct loop
     a->task.run = answer_run;
     if (form->formed) {
         a->status = err_set(&a->err, TSR_EEXIST, "this host is part of a cluster already");
-    } else if (strcmp(verb, "join") != 0 && form->d->rejoin != NULL) {
+    } else if (strcmp(verb, "join") != 0 && form->d->host.rejoin != NULL) {
         a->status =
             err_set(&a->err, TSR_EEXIST,
                     "this host waits to rejoin its cluster: to make or restore one here, run "
@@ -598,9 +581,8 @@ static void on_rejoined(void *arg)
 static void on_stop(void *arg)
 {
     struct form *form = arg;
-    atomic_store(&form->d->stopping, true);
-    rejoin_stop(form->d->rejoin);
-    form->d->rejoin = NULL;
+    atomic_store(&form->d->host.stopping, true);
+    rejoin_stop(&form->d->host);
     http_server_close(form->http, 1000, closed, form);
 }
 
@@ -614,7 +596,7 @@ int form_run(struct daemon *d)
     struct form form = {.d = d};
     struct err err = {0};
     struct api_options api = {.loop = d->control,
-                              .host_name = d->addresses.name,
+                              .host_name = d->host.addresses.name,
                               .public_endpoint = "",
                               .internal_endpoint = "",
                               .json_body_max = 1024 * 1024,
@@ -645,8 +627,8 @@ int form_run(struct daemon *d)
         return EXIT_RESOURCES;
     }
     admin_socket_group(&d->cfg);
-    if (d->damage.code[0] != '\0') {
-        rv = rejoin_start(d, form.why, sizeof(form.why), on_rejoined, &form, &d->rejoin);
+    if (d->host.damage.code[0] != '\0') {
+        rv = rejoin_start(&d->host, form.why, sizeof(form.why), on_rejoined, &form);
         if (rv != 0) {
             log_error("daemon", "cannot ask to rejoin: %s", err_text(rv));
             return EXIT_DAMAGED;

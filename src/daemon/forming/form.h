@@ -7,10 +7,9 @@
 /* Makes a host certificate, and also the authority that signs it if there is none in @f and
  * *ca_key. */
 int form_certificates(struct daemon *d, struct host_files *f, char **ca_key, struct err *err);
-/* A @value of NULL removes the file. */
-int form_write_json(const char *dir, const char *name, const json_t *value);
-/* NULL if the file is missing or damaged. */
-json_t *form_read_json(const char *dir, const char *name);
+/* Begins a generation in @f, the files of this host, and stores them. @next has the fork and its
+ * cause. When this returns 0, the next start completes it (host/fork.c). */
+int form_fork(struct daemon *d, struct host_files *f, struct generation next);
 /* Removes what an unfinished attempt may have left. Damaged files are moved away. */
 int form_remove_leftovers(struct daemon *d);
 void form_password(struct loop *loop, char out[25]);

@@ -1,18 +1,19 @@
-/* Hosts of different generations cannot connect to each other (host_tls.c), so a host that is
- * refused asks the other one's API why. Both send a statement of their lineage, and each of them
- * either rejoins the other's generation or warns. A statement also tells where to ask for that, and
- * what the host has (side.c).
+/* Hosts of different generations cannot connect to each other (daemon/certs/host_tls.c), so a host
+ * that is refused asks the other one's API why. Both send a statement of their lineage, and each of
+ * them either rejoins the other's generation or warns. A statement also tells where to ask for
+ * that, and what the host has (side.c).
  *
  * After a restore without secrets the two have no key or authority in common. So the call accepts
  * any certificate, and a statement counts for what it can prove. Only one that is signed with the
  * cluster key makes a host rejoin. Any other one leads to a warning at most, and only if this host
  * asked for it or was restored itself. */
-#include "daemon/forming/meet.h"
+#include "tessera/host/meet.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/host/parts.h"
 #include "daemon/forming/side.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -24,27 +25,18 @@
 #include "tessera/cluster/pair.h"
 #include "tessera/consensus/pair.h"
 #include "tessera/consensus/rollback.h"
-#include "tessera/sys/http_client.h"
 #include "tessera/base/raft_id.h"
 
 enum {
     ASK_EVERY_MS = 1000,
-    CONNECT_TIMEOUT_MS = 1000,
-    ASK_TIMEOUT_MS = 2000,
-    ASK_THREADS = 2,
-    REPLY_MAX = 16 * 1024,
     /* A host that is about to rejoin is heard only for a moment, and needs no warning. */
     WARN_AFTER_MS = 1000,
     FORGET_MS = 6000,
 };
 
 struct question {
-    struct work work;
-    struct daemon *d;
+    struct meet_request req; /* its text is NULL while no call is under way */
     uint64_t host, asked_ms;
-    char url[400];
-    char *text; /* NULL: no call is under way */
-    json_t *answer;
 };
 
 /* A host of another generation that was heard. */
@@ -56,15 +48,14 @@ struct stranger {
 };
 
 struct meet {
-    struct pool *pool; /* NULL until the first question, which most hosts never ask */
     struct question questions[CLUSTER_HOSTS_MAX];
     struct stranger strangers[CLUSTER_HOSTS_MAX];
 };
 
-static struct meet *meet_of(struct daemon *d)
+static struct meet *meet_of(struct local_host *h)
 {
-    d->meet = tsr_need(d->meet != NULL ? d->meet : calloc(1, sizeof(*d->meet)));
-    return d->meet;
+    h->meet = tsr_need(h->meet != NULL ? h->meet : calloc(1, sizeof(*h->meet)));
+    return h->meet;
 }
 
 /* --- what a statement means ----------------------------------------------------------------- */
@@ -161,41 +152,42 @@ static void explain_all(const struct generation_statement *own,
     }
 }
 
-static void describe(const struct daemon *d, struct generation_statement *own)
+static void describe(const struct local_host *h, struct generation_statement *own)
 {
-    *own = (struct generation_statement){.lineage = d->files.lineage};
-    (void)str_copy(own->cluster_id, sizeof(own->cluster_id), d->files.me.cluster_id);
-    (void)str_copy(own->name, sizeof(own->name), d->files.me.name);
+    *own = (struct generation_statement){.lineage = h->files.lineage};
+    (void)str_copy(own->cluster_id, sizeof(own->cluster_id), h->files.me.cluster_id);
+    (void)str_copy(own->name, sizeof(own->name), h->files.me.name);
 }
 
 /* A sole voter that went back to a time before the other host's takeover reaches the same indexes
  * with other changes. */
-static bool has_own_changes(struct daemon *d, const struct generation_statement *own,
+static bool has_own_changes(struct local_host *h, const struct generation_statement *own,
                             const struct generation_statement *received)
 {
-    uint64_t after = d->rejoin == NULL ? rollback_alone_after(d->consensus) : 0;
+    uint64_t after = h->rejoin == NULL ? rollback_alone_after(h->consensus) : 0;
     return after != 0 && own->branch.changed > after && !branch_is_held(own, received);
 }
 
 /* The only other member has left this generation, so no leader will come. The operator may want to
  * keep this side, and the other host may want to rejoin it. */
-static void fork_too(struct daemon *d, const struct generation_statement *received)
+static void fork_too(struct local_host *h, const struct generation_statement *received)
 {
     struct consensus_pair pair;
-    consensus_pair(d->consensus, &pair);
+    consensus_pair(h->consensus, &pair);
     if (!pair.stopped && raft_id_host(pair.other) == received->lineage.list[0].host &&
-        side_leaderless(d) &&
-        strcmp(received->lineage.list[0].parent, lineage_id(&d->files.lineage)) == 0) {
+        side_leaderless(h) &&
+        strcmp(received->lineage.list[0].parent, lineage_id(&h->files.lineage)) == 0) {
         log_warn("daemon", "host %s has another history, so this host goes on alone",
                  received->name);
-        pair_fork_apart(d->cluster, 0);
+        pair_fork_apart(h->cluster, 0);
     }
 }
 
-static struct stranger *note_stranger(struct daemon *d, const struct generation_statement *received)
+static struct stranger *note_stranger(struct local_host *h,
+                                      const struct generation_statement *received)
 {
-    struct stranger *s = stranger_of(meet_of(d), received->name);
-    uint64_t now = loop_now_ms(d->control);
+    struct stranger *s = stranger_of(meet_of(h), received->name);
+    uint64_t now = loop_now_ms(h->env.control);
     s->first_ms = s->last_ms != 0 && now - s->last_ms < FORGET_MS ? s->first_ms : now;
     s->last_ms = now;
     s->branch = received->branch;
@@ -204,73 +196,74 @@ static struct stranger *note_stranger(struct daemon *d, const struct generation_
 
 /* @asked: it is the answer of the address at which this host expects another one. Returns whether
  * the statement counts, and then @own is the answer to it. */
-static bool hear(struct daemon *d, const json_t *json, bool asked, struct generation_statement *own)
+static bool hear(struct local_host *h, const json_t *json, bool asked,
+                 struct generation_statement *own)
 {
     struct generation_statement received;
     const struct generation *fork = NULL;
-    if (atomic_load(&d->stopping) ||
-        generation_statement_parse(json, d->files.cluster_key, &received) != 0 ||
-        strcmp(received.cluster_id, d->files.me.cluster_id) != 0 ||
-        !(received.authentic || asked || lineage_has_restore(&d->files.lineage))) {
+    if (atomic_load(&h->stopping) ||
+        generation_statement_parse(json, h->files.cluster_key, &received) != 0 ||
+        strcmp(received.cluster_id, h->files.me.cluster_id) != 0 ||
+        !(received.authentic || asked || lineage_has_restore(&h->files.lineage))) {
         return false;
     }
-    struct log_position at = side_position(d);
+    struct log_position at = side_position(h);
     enum generation_relation relation =
-        lineage_compare(&d->files.lineage, &at, &received.lineage, &fork);
+        lineage_compare(&h->files.lineage, &at, &received.lineage, &fork);
     if (!received.authentic && (relation == GENERATION_REJOIN || relation == GENERATION_AHEAD)) {
         return false; /* a recovery keeps the cluster key */
     }
-    describe(d, own);
+    describe(h, own);
     if (relation == GENERATION_SAME) {
         return received.authentic;
     }
     if (received.authentic) {
-        side_describe(d, &received.branch, own);
+        side_describe(h, &received.branch, own);
     }
-    if (relation == GENERATION_REJOIN && has_own_changes(d, own, &received)) {
+    if (relation == GENERATION_REJOIN && has_own_changes(h, own, &received)) {
         relation = GENERATION_AHEAD;
     }
-    if (d->rejoin == NULL && relation != GENERATION_EARLIER && (received.authentic || asked)) {
-        survivor_met_generation(d->cluster);
+    if (h->rejoin == NULL && relation != GENERATION_EARLIER && (received.authentic || asked)) {
+        survivor_met_generation(h->cluster);
     }
-    struct stranger *s = note_stranger(d, &received);
+    struct stranger *s = note_stranger(h, &received);
     bool follows =
         relation == GENERATION_REJOIN || (received.authentic && branch_follows(own, &received));
     explain_all(own, &received, relation, fork, follows, s);
-    if (d->rejoin != NULL) {
-        rejoin_heard_of(d->rejoin, follows ? &received : NULL, s->text);
+    if (h->rejoin != NULL) {
+        rejoin_heard_of(h->rejoin, follows ? &received : NULL, s->text);
     } else if (follows) {
-        damage_follow(d, &received, s->text);
+        damage_follow(h, &received, s->text);
     } else if (received.authentic && began_with_rollback(&received.lineage)) {
-        fork_too(d, &received);
+        fork_too(h, &received);
     }
     return true;
 }
 
-json_t *meet_answer(void *daemon, const json_t *statement)
+json_t *meet_answer(void *arg, const json_t *statement)
 {
-    struct daemon *d = daemon;
+    struct local_host *h = arg;
     struct cache_signer grants;
     struct generation_statement received, own;
-    if (cache_signer_init(&grants, d->files.cluster_key) == 0 &&
+    if (cache_signer_init(&grants, h->files.cluster_key) == 0 &&
         generation_statement_parse(statement, grants.key, &received) == 0 &&
         strcmp(received.name, MEET_CACHE_NAME) == 0) { /* see cache/generation.c */
-        describe(d, &own);
+        describe(h, &own);
         return received.authentic ? generation_statement_sign(&own, grants.key) : NULL;
     }
-    return hear(d, statement, false, &own) ? generation_statement_sign(&own, d->files.cluster_key)
+    return hear(h, statement, false, &own) ? generation_statement_sign(&own, h->files.cluster_key)
                                            : NULL;
 }
 
-void meet_warn(const struct daemon *d, json_t *warnings)
+void meet_warn(const struct local_host *h, json_t *warnings)
 {
-    uint64_t now = loop_now_ms(d->control);
-    for (size_t i = 0; d->meet != NULL && i < CLUSTER_HOSTS_MAX; i++) {
-        const struct stranger *s = &d->meet->strangers[i];
+    uint64_t now = loop_now_ms(h->env.control);
+    for (size_t i = 0; h->meet != NULL && i < CLUSTER_HOSTS_MAX; i++) {
+        const struct stranger *s = &h->meet->strangers[i];
         if (s->last_ms - s->first_ms >= WARN_AFTER_MS && now - s->last_ms < FORGET_MS) {
             const char *address =
-                reload_current(d)->virtual_ip.count > 0 ? "; both may have the virtual IP" : "";
-            struct warning w = {.code = WARNING_GENERATION_SPLIT, .host = d->files.me.name};
+                h->newest_cfg->virtual_ip.count > 0 ? "; both may have the virtual IP" : "";
+            struct warning w = {.code = WARNING_GENERATION_SPLIT, .host = h->files.me.name};
             (void)json_set_str(warning_add(warnings, w, "%s%s", s->text, address), "separate_host",
                                s->name);
         }
@@ -279,43 +272,14 @@ void meet_warn(const struct daemon *d, json_t *warnings)
 
 /* --- asking --------------------------------------------------------------------------------- */
 
-json_t *meet_call(const char *api_url, const char *statement)
+static void ask_done(struct meet_request *req)
 {
-    char url[400];
-    json_t *answer = NULL;
-    (void)snprintf(url, sizeof(url), "%.380s/v1/generation", api_url);
-    struct http_client_request req = {.method = "POST",
-                                      .url = url,
-                                      .body = statement,
-                                      .body_size = strlen(statement),
-                                      .content_type = "application/json",
-                                      .any_certificate = true,
-                                      .connect_timeout_ms = CONNECT_TIMEOUT_MS,
-                                      .timeout_ms = ASK_TIMEOUT_MS,
-                                      .reply_max = REPLY_MAX};
-    struct http_client_reply reply = {0};
-    if (http_client_call(&req, &reply, NULL) == 0) {
-        answer = reply.status == 200 ? json_parse(reply.body.data, reply.body.size) : NULL;
-        http_client_reply_free(&reply);
-    }
-    return answer;
-}
-
-static void ask_run(struct work *work)
-{
-    struct question *q = container_of(work, struct question, work);
-    q->answer = atomic_load(&q->d->stopping) ? NULL : meet_call(q->url, q->text);
-}
-
-static void ask_done(struct work *work)
-{
-    struct question *q = container_of(work, struct question, work);
     struct generation_statement own;
-    (void)hear(q->d, q->answer, true, &own);
-    json_decref(q->answer);
-    free(q->text);
-    q->answer = NULL;
-    q->text = NULL;
+    (void)hear(req->h, req->answer, true, &own);
+    json_decref(req->answer);
+    free(req->text);
+    req->answer = NULL;
+    req->text = NULL;
 }
 
 /* A free place, or NULL if @host is being asked or has just been. */
@@ -323,7 +287,7 @@ static struct question *question_for(struct meet *m, uint64_t host, uint64_t now
 {
     struct question *free_one = NULL;
     for (struct question *q = m->questions; q < m->questions + CLUSTER_HOSTS_MAX; q++) {
-        bool taken = q->text != NULL || (q->host != 0 && now - q->asked_ms < ASK_EVERY_MS);
+        bool taken = q->req.text != NULL || (q->host != 0 && now - q->asked_ms < ASK_EVERY_MS);
         if (taken && q->host == host) {
             return NULL;
         }
@@ -342,40 +306,37 @@ static const struct branch *branch_heard(const struct meet *m, uint64_t host)
     return NULL;
 }
 
-void meet_ask(void *daemon, const json_t *host)
+void meet_ask(void *arg, const json_t *host)
 {
-    struct daemon *d = daemon;
+    struct local_host *h = arg;
     const char *url = json_str_or(host, "api_url", "");
-    if (url[0] == '\0' || atomic_load(&d->stopping)) {
+    if (url[0] == '\0' || atomic_load(&h->stopping)) {
         return;
     }
-    struct meet *m = meet_of(d);
-    uint64_t id = (uint64_t)json_int(host, "id", 0), now = loop_now_ms(d->control);
+    struct meet *m = meet_of(h);
+    uint64_t id = (uint64_t)json_int(host, "id", 0), now = loop_now_ms(h->env.control);
     struct question *q = question_for(m, id, now);
-    if (q == NULL || (m->pool == NULL && thread_pool_new("meet", ASK_THREADS, &m->pool) != 0)) {
+    if (q == NULL) {
         return; /* the next refusal leads here again */
     }
     struct generation_statement own;
-    describe(d, &own);
+    describe(h, &own);
     const struct branch *theirs = branch_heard(m, id);
-    if (d->files.lineage.count > 0 || theirs != NULL) { /* otherwise that host is only down */
-        side_describe(d, theirs, &own);
+    if (h->files.lineage.count > 0 || theirs != NULL) { /* otherwise that host is only down */
+        side_describe(h, theirs, &own);
     }
-    json_auto_t *statement = generation_statement_sign(&own, d->files.cluster_key);
-    *q = (struct question){.work = {.loop = d->control, .run = ask_run, .done = ask_done},
-                           .d = d,
+    json_auto_t *statement = generation_statement_sign(&own, h->files.cluster_key);
+    *q = (struct question){.req = {.h = h, .text = json_text(statement, NULL), .done = ask_done},
                            .host = id,
-                           .asked_ms = now,
-                           .text = json_text(statement, NULL)};
-    (void)tsr_need(q->text);
-    (void)str_copy(q->url, sizeof(q->url), url);
-    pool_submit(m->pool, &q->work);
+                           .asked_ms = now};
+    (void)tsr_need(q->req.text);
+    (void)str_copy(q->req.url, sizeof(q->req.url), url);
+    if (h->env.ops->ask_generation(h, &q->req) != 0) {
+        ask_done(&q->req);
+    }
 }
 
-void meet_free(struct daemon *d)
+void meet_free(struct local_host *h)
 {
-    if (d->meet != NULL) {
-        thread_pool_free(d->meet->pool);
-        free(d->meet);
-    }
+    free(h->meet);
 }

@@ -24,21 +24,21 @@ static json_t *own_record(const struct daemon *d)
 {
     meta_view_auto_t *view = NULL;
     json_t *record = NULL;
-    if (meta_view_open(d->meta, &view) != 0) {
+    if (meta_view_open(d->host.meta, &view) != 0) {
         return NULL;
     }
-    return meta_host_get(view, d->files.me.host_id, &record) == 0 ? record : NULL;
+    return meta_host_get(view, d->host.files.me.host_id, &record) == 0 ? record : NULL;
 }
 
 /* From now on this host uses the name that the cluster knows. Returns whether it is another one, so
  * that the certificate may lack it. */
 static bool take_name(struct daemon *d, const struct host *host)
 {
-    if (host->id == 0 || strcmp(d->addresses.called, host->name) == 0 ||
-        !str_copy(d->addresses.called, sizeof(d->addresses.called), host->name)) {
+    if (host->id == 0 || strcmp(d->host.addresses.called, host->name) == 0 ||
+        !str_copy(d->host.addresses.called, sizeof(d->host.addresses.called), host->name)) {
         return false;
     }
-    (void)str_copy(d->files.me.name, sizeof(d->files.me.name), host->name);
+    (void)str_copy(d->host.files.me.name, sizeof(d->host.files.me.name), host->name);
     if (d->cfg.host_name[0] != '\0' && host_had_name(host, d->cfg.host_name)) {
         log_info("daemon",
                  "host_name = %s has no effect, because `tessera host rename` renamed this host to "
@@ -53,11 +53,11 @@ void name_load(struct daemon *d)
     json_auto_t *record = own_record(d);
     struct host host = host_decode(record);
     (void)take_name(d, &host); /* the certificate is looked at next */
-    if (d->cfg.host_name[0] == '\0' && strcmp(d->addresses.name, d->files.me.name) != 0) {
+    if (d->cfg.host_name[0] == '\0' && strcmp(d->host.addresses.name, d->host.files.me.name) != 0) {
         log_info("daemon",
                  "this machine is called %s; in the cluster this host stays %s. To rename it, use "
                  "`tessera host rename %s NEW`",
-                 d->addresses.name, d->files.me.name, d->files.me.name);
+                 d->host.addresses.name, d->host.files.me.name, d->host.files.me.name);
     }
 }
 
@@ -70,7 +70,8 @@ static void renamed(struct cluster_call *call, int status, json_t *result, const
     d->renaming = false;
     if (status == 0) {
         d->name_refused[0] = '\0';
-        log_info("daemon", "host %s is called %s from now on", d->files.me.name, d->cfg.host_name);
+        log_info("daemon", "host %s is called %s from now on", d->host.files.me.name,
+                 d->cfg.host_name);
     } else if (status == TSR_EEXIST || status == TSR_EINVAL) {
         (void)str_copy(d->name_refused, sizeof(d->name_refused),
                        err->msg[0] != '\0' ? err->msg : err_text(status));
@@ -88,7 +89,7 @@ static void ask(struct daemon *d)
                                     .cb = renamed,
                                     .arg = r};
     d->renaming = true;
-    cluster_call(d->cluster, &r->call);
+    cluster_call(d->host.cluster, &r->call);
 }
 
 void name_look(struct daemon *d)

@@ -12,7 +12,7 @@
 
 #include "daemon/daemon.h"
 #include "daemon/config/stored.h"
-#include "daemon/forming/fork.h"
+#include "tessera/host/fork.h"
 #include "daemon/forming/form.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -115,12 +115,12 @@ static int choose_host(struct restore *r, struct err *err)
 {
     struct daemon *d = r->d;
     struct chunk_owner owner;
-    const char *path = d->images.dir;
-    const char *name = d->addresses.name,
+    const char *path = d->host.env.images.dir;
+    const char *name = d->host.addresses.name,
                *cluster = json_str_or(r->backup.header, "cluster_id", "");
     r->hosts = hosts_decode(r->records);
     const struct host *named = host_where(r, name, 0);
-    int rv = chunk_home_owner(&d->images, &owner);
+    int rv = chunk_home_owner(&d->host.env.images, &owner);
     if (rv == TSR_ENOENT) {
         r->host = named != NULL ? named : host_formerly(r->hosts, name);
         return 0;
@@ -169,7 +169,7 @@ static int identify(struct restore *r, struct err *err)
     }
     r->files.lineage.drill = r->drill;
     (void)str_copy(me->name, sizeof(me->name),
-                   r->host != NULL ? r->host->name : r->d->addresses.name);
+                   r->host != NULL ? r->host->name : r->d->host.addresses.name);
     if (key == NULL) {
         loop_random(r->d->control, r->files.cluster_key, sizeof(r->files.cluster_key));
         return 0;
@@ -201,7 +201,7 @@ static void add_other(const struct host *host, json_t *commands)
 
 static void add_host(struct restore *r, json_t *commands)
 {
-    const struct host_addresses *a = &r->d->addresses;
+    const struct host_addresses *a = &r->d->host.addresses;
     enum host_role role = host_role(r->host);
     json_t *add = json_pack("{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s}", "op", "host.add", "name",
                             r->files.me.name, "zone", r->d->cfg.zone, "roles", host_role_name(role),
@@ -384,7 +384,7 @@ static int make_batch(struct restore *r, const char *password, json_t **out)
         commands, json_pack("{s:s,s:I,s:I,s:s,s:s}", "op", "endpoint.grant", "host",
                             (json_int_t)r->files.me.host_id, "epoch",
                             (json_int_t)json_int(r->endpoint, "epoch", 0) + 1, "address",
-                            r->d->addresses.api_url, "reason", "restored from a backup"));
+                            r->d->host.addresses.api_url, "reason", "restored from a backup"));
     int rv =
         json_str(r->backup.header, "cluster_key") == NULL ? add_secrets(r, password, commands) : 0;
     *out = json_pack("{s:o}", "commands", commands);
@@ -403,12 +403,12 @@ static int write_files(struct restore *r, const json_t *batch)
                                       .point = r->backup.point};
     memcpy(source.sha256, r->backup.stream_sha256, sizeof(source.sha256));
     path_join(path, d->cfg.data_dir, "raft");
-    int rv =
-        consensus_restore(fs_real(), path, r->files.me.raft_id, d->addresses.raft_address, &source);
+    int rv = consensus_restore(fs_real(), path, r->files.me.raft_id, d->host.addresses.raft_address,
+                               &source);
     if (rv != 0) {
         return rv;
     }
-    rv = form_write_json(d->cfg.data_dir, "restore.json", batch);
+    rv = host_files_write_json(fs_real(), d->cfg.data_dir, "restore.json", batch);
     if (rv != 0) {
         return rv;
     }
@@ -418,7 +418,7 @@ static int write_files(struct restore *r, const json_t *batch)
     }
     struct generation next = {
         .index = source.point.index, .term = source.point.term, .restored = true};
-    return fork_begin(d, &r->files, next);
+    return form_fork(d, &r->files, next);
 }
 
 /* A reset or empty host cannot know what happened after the backup, so this is always said. */

@@ -19,10 +19,10 @@ enum {
     LEADERLESS_MS = 1500,
 };
 
-static struct consensus_status *status_of(struct daemon *d)
+static struct consensus_status *status_of(struct local_host *h)
 {
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
-    consensus_status(d->consensus, st);
+    consensus_status(h->consensus, st);
     return st;
 }
 
@@ -41,19 +41,19 @@ static unsigned count_voters(const struct consensus_status *st, uint64_t *other_
 }
 
 /* A host that waits to rejoin runs no consensus, but its store may be readable. */
-struct log_position side_position(struct daemon *d)
+struct log_position side_position(struct local_host *h)
 {
     struct log_position at = {0};
     struct fsm_point point;
-    if (d->rejoin != NULL) {
-        struct fsm *fsm = d->meta != NULL && !d->damage.follows ? meta_fsm(d->meta) : NULL;
+    if (h->rejoin != NULL) {
+        struct fsm *fsm = h->meta != NULL && !h->damage.follows ? meta_fsm(h->meta) : NULL;
         at.committed = fsm != NULL && fsm->ops->point(fsm, &point) == 0 ? point.index : 0;
         return at;
     }
-    struct consensus_status *st = status_of(d);
+    struct consensus_status *st = status_of(h);
     at.committed = st->commit_index > st->applied_index ? st->commit_index : st->applied_index;
     at.last_index = st->last_index;
-    at.last_term = consensus_last_term(d->consensus);
+    at.last_term = consensus_last_term(h->consensus);
     if (count_voters(st, &at.partner) != 2 || st->role != CONSENSUS_VOTER) {
         at.partner = 0;
     }
@@ -62,25 +62,25 @@ struct log_position side_position(struct daemon *d)
 }
 
 /* A standby does not forget its leader, so only the time of the last contact tells. */
-static bool is_leaderless(struct daemon *d, const struct consensus_status *st)
+static bool is_leaderless(struct local_host *h, const struct consensus_status *st)
 {
     return st->state != CONSENSUS_LEADER &&
-           loop_now_ms(d->control) - st->contact_ms >= LEADERLESS_MS;
+           loop_now_ms(h->env.control) - st->contact_ms >= LEADERLESS_MS;
 }
 
-bool side_leaderless(struct daemon *d)
+bool side_leaderless(struct local_host *h)
 {
-    struct consensus_status *st = status_of(d);
-    bool leaderless = is_leaderless(d, st);
+    struct consensus_status *st = status_of(h);
+    bool leaderless = is_leaderless(h, st);
     free(st);
     return leaderless;
 }
 
-static void digest_text(struct daemon *d, uint64_t index, char out[BRANCH_DIGEST_TEXT])
+static void digest_text(struct local_host *h, uint64_t index, char out[BRANCH_DIGEST_TEXT])
 {
     uint8_t digest[FSM_DIGEST_SIZE];
     out[0] = '\0';
-    if (index != 0 && meta_digest_at(d->meta, index, digest) == 0) {
+    if (index != 0 && meta_digest_at(h->meta, index, digest) == 0) {
         hex_encode(digest, sizeof(digest), out);
     }
 }
@@ -93,46 +93,47 @@ static bool count_image(void *arg, const struct meta_text *record)
     return true;
 }
 
-static void read_store(struct daemon *d, uint64_t leader, struct generation_statement *own)
+static void read_store(struct local_host *h, uint64_t leader, struct generation_statement *own)
 {
     meta_view_auto_t *view = NULL;
     json_auto_t *record = NULL;
-    if (meta_view_open(d->meta, &view) != 0) {
+    if (meta_view_open(h->meta, &view) != 0) {
         return;
     }
     struct meta_walk walk = {0};
     (void)meta_walk_step_in(&walk, view, SIDE_IMAGES_MAX, count_image, &own->branch.images);
-    if (leader != d->files.me.host_id && meta_host_get(view, leader, &record) == 0) {
+    if (leader != h->files.me.host_id && meta_host_get(view, leader, &record) == 0) {
         generation_contact_parse(record, &own->contact);
     }
 }
 
-void side_describe(struct daemon *d, const struct branch *theirs, struct generation_statement *own)
+void side_describe(struct local_host *h, const struct branch *theirs,
+                   struct generation_statement *own)
 {
-    if (d->rejoin != NULL) {
+    if (h->rejoin != NULL) {
         return;
     }
-    const struct generation *g = &d->files.lineage.list[0];
-    struct consensus_status *st = status_of(d);
+    const struct generation *g = &h->files.lineage.list[0];
+    struct consensus_status *st = status_of(h);
     struct branch *b = &own->branch;
     uint64_t other = 0;
-    b->host = d->files.me.host_id;
+    b->host = h->files.me.host_id;
     /* The reader may have been its leader until a moment ago. */
     b->works =
-        st->ready && !is_leaderless(d, st) &&
+        st->ready && !is_leaderless(h, st) &&
         (st->leader == st->self || (theirs != NULL && raft_id_host(st->leader) != theirs->host));
     b->alone = (count_voters(st, &other) == 1 && other == 0) ||
-               (st->member_count <= 2 && is_leaderless(d, st));
+               (st->member_count <= 2 && is_leaderless(h, st));
     b->changed =
-        rollback_last_command(d->consensus, branch_command_matters, SEARCH_ENTRIES, &b->changed_us);
+        rollback_last_command(h->consensus, branch_command_matters, SEARCH_ENTRIES, &b->changed_us);
     b->only_shared = g->rollback && b->changed <= g->shared;
-    digest_text(d, b->changed, b->digest);
-    digest_text(d, theirs != NULL ? theirs->changed : 0, b->holds);
+    digest_text(h, b->changed, b->digest);
+    digest_text(h, theirs != NULL ? theirs->changed : 0, b->holds);
     own->contact.id = b->host;
-    (void)str_copy(own->contact.name, sizeof(own->contact.name), d->files.me.name);
-    (void)str_copy(own->contact.api_url, sizeof(own->contact.api_url), d->addresses.api_url);
+    (void)str_copy(own->contact.name, sizeof(own->contact.name), h->files.me.name);
+    (void)str_copy(own->contact.api_url, sizeof(own->contact.api_url), h->addresses.api_url);
     (void)str_copy(own->contact.peer_address, sizeof(own->contact.peer_address),
-                   d->addresses.peer_address);
-    read_store(d, b->works ? raft_id_host(st->leader) : b->host, own);
+                   h->addresses.peer_address);
+    read_store(h, b->works ? raft_id_host(st->leader) : b->host, own);
     free(st);
 }

@@ -1,17 +1,18 @@
 /* What a host says in a meeting about its own side (meet.c). Thread: the control loop. */
-#ifndef DAEMON_FORMING_SIDE_H
-#define DAEMON_FORMING_SIDE_H
+#ifndef HOST_SIDE_H
+#define HOST_SIDE_H
 
-#include "daemon/daemon.h"
+#include "tessera/host.h"
 
 enum { SIDE_IMAGES_MAX = 10000 }; /* more are not counted */
 
 /* How far this host's history goes. */
-struct log_position side_position(struct daemon *d);
+struct log_position side_position(struct local_host *h);
 /* Fills in the branch and the contact. @theirs: the branch of the host that will read it, or NULL.
  * A host that waits to rejoin has neither. */
-void side_describe(struct daemon *d, const struct branch *theirs, struct generation_statement *own);
+void side_describe(struct local_host *h, const struct branch *theirs,
+                   struct generation_statement *own);
 /* Whether this host has been without a leader for a while. */
-bool side_leaderless(struct daemon *d);
+bool side_leaderless(struct local_host *h);
 
 #endif

@@ -1,10 +1,10 @@
-/* Connects the cluster service with fence_hook, and carries out its takeover. */
-#ifndef DAEMON_FORMING_TAKEOVER_H
-#define DAEMON_FORMING_TAKEOVER_H
+/* Carries out the takeover that the cluster service has decided. */
+#ifndef HOST_TAKEOVER_H
+#define HOST_TAKEOVER_H
 
-#include "daemon/daemon.h"
+#include "tessera/host.h"
 
-int takeover_open(struct daemon *d, struct err *err); /* after cluster_new */
-void takeover_free(struct daemon *d);
+int takeover_open(struct local_host *h, struct err *err); /* after cluster_new */
+void takeover_free(struct local_host *h);
 
 #endif

@@ -1,8 +1,7 @@
-#include "daemon/storage/background.h"
+#include "tessera/host/background.h"
 
 #include <stdlib.h>
 
-#include "daemon/forming/form.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -10,6 +9,7 @@
 
 struct file_change {
     struct work work;
+    struct fs *fs;
     char data_dir[PATH_BYTES];
     const char *name;
     const char *member; /* to remove; NULL: the whole file becomes @value */
@@ -18,12 +18,12 @@ struct file_change {
 
 static int remove_member(const struct file_change *change)
 {
-    json_auto_t *object = form_read_json(change->data_dir, change->name);
+    json_auto_t *object = host_files_read_json(change->fs, change->data_dir, change->name);
     if (object == NULL) {
         return TSR_EIO;
     }
     (void)json_object_del(object, change->member);
-    return form_write_json(change->data_dir, change->name, object);
+    return host_files_write_json(change->fs, change->data_dir, change->name, object);
 }
 
 static void change_run(struct work *work)
@@ -31,7 +31,7 @@ static void change_run(struct work *work)
     struct file_change *change = container_of(work, struct file_change, work);
     int rv = change->member != NULL
                  ? remove_member(change)
-                 : form_write_json(change->data_dir, change->name, change->value);
+                 : host_files_write_json(change->fs, change->data_dir, change->name, change->value);
     if (rv != 0) {
         bool removes = change->member == NULL && change->value == NULL;
         log_warn("daemon", "%s cannot be %s: %s", change->name, removes ? "removed" : "written",
@@ -41,21 +41,24 @@ static void change_run(struct work *work)
     free(change);
 }
 
-static void submit(const struct daemon *d, const char *name, const char *member, json_t *value)
+static void submit(const struct local_host *h, const char *name, const char *member, json_t *value)
 {
     struct file_change *change = tsr_need(malloc(sizeof(*change)));
-    *change = (struct file_change){
-        .work = {.run = change_run}, .name = name, .member = member, .value = value};
-    (void)str_copy(change->data_dir, sizeof(change->data_dir), d->cfg.data_dir);
-    pool_submit(d->files_pool, &change->work);
+    *change = (struct file_change){.work = {.run = change_run},
+                                   .fs = h->env.fs,
+                                   .name = name,
+                                   .member = member,
+                                   .value = value};
+    (void)str_copy(change->data_dir, sizeof(change->data_dir), h->cfg->data_dir);
+    pool_submit(h->env.pools.files, &change->work);
 }
 
-void background_store(const struct daemon *d, const char *name, const json_t *value)
+void background_store(const struct local_host *h, const char *name, const json_t *value)
 {
-    submit(d, name, NULL, value != NULL ? tsr_need(json_deep_copy(value)) : NULL);
+    submit(h, name, NULL, value != NULL ? tsr_need(json_deep_copy(value)) : NULL);
 }
 
-void background_remove_member(const struct daemon *d, const char *name, const char *member)
+void background_remove_member(const struct local_host *h, const char *name, const char *member)
 {
-    submit(d, name, member, NULL);
+    submit(h, name, member, NULL);
 }

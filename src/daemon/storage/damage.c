@@ -17,32 +17,32 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
-#include "daemon/daemon.h"
-#include "daemon/forming/fork.h"
+#include "daemon/host/parts.h"
+#include "tessera/host/fork.h"
 #include "daemon/storage/recheck.h"
 #include "tessera/base/log.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
-#include "tessera/sys/notify.h"
-#include "tessera/sys/signal.h"
+#include "tessera/host/background.h"
+#include "tessera/host/rejoin.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/model/warning_codes.h"
 
-enum { KEPT = 3, NOTE_MAX = 16 * 1024, NAME_BYTES = 64 };
+enum { KEPT = 3, NOTE_MAX = 16 * 1024, NAME_BYTES = 64, REBUILT_TOLD_MS = 70 * 1000 };
 
 /* --- the note ------------------------------------------------------------------------------- */
 
-int damage_load(const char *data_dir, struct damage *out)
+int damage_load(struct local_host *h)
 {
+    struct damage *out = &h->damage;
     char_auto_t *text = NULL;
     char path[PATH_BYTES];
     size_t size = 0;
     memset(out, 0, sizeof(*out));
-    path_join(path, data_dir, "damage.json");
-    int rv = fs_read_file(fs_real(), path, NOTE_MAX, &text, &size);
+    path_join(path, h->cfg->data_dir, "damage.json");
+    int rv = fs_read_file(h->env.fs, path, NOTE_MAX, &text, &size);
     if (rv != 0) {
         return rv;
     }
@@ -56,15 +56,16 @@ int damage_load(const char *data_dir, struct damage *out)
     const json_t *lineage = json_obj(note, "lineage"); /* one that is damaged is found again */
     out->follows = lineage != NULL && lineage_parse(lineage, &out->lineage) == 0;
     generation_contact_parse(json_obj(note, "contact"), &out->contact);
-    if (out->nonce[0] != '\0' || recheck_confirms(data_dir, out)) {
+    if (out->nonce[0] != '\0' || recheck_confirms(h, out)) {
+        out->noted = true;
         return 0;
     }
     memset(out, 0, sizeof(*out));
-    rv = damage_forget(data_dir);
+    rv = damage_forget(h);
     return rv == 0 ? TSR_ENOENT : rv;
 }
 
-int damage_store(const char *data_dir, const struct damage *damage)
+int damage_store(const struct local_host *h, const struct damage *damage)
 {
     char path[PATH_BYTES];
     size_t size = 0;
@@ -78,15 +79,15 @@ int damage_store(const char *data_dir, const struct damage *damage)
     if (text == NULL) {
         return TSR_ENOMEM;
     }
-    path_join(path, data_dir, "damage.json");
-    return fs_write_file(fs_real(), path, text, size);
+    path_join(path, h->cfg->data_dir, "damage.json");
+    return fs_write_file(h->env.fs, path, text, size);
 }
 
-int damage_forget(const char *data_dir)
+int damage_forget(const struct local_host *h)
 {
     char path[PATH_BYTES];
-    path_join(path, data_dir, "damage.json");
-    int rv = fs_unlink(fs_real(), path);
+    path_join(path, h->cfg->data_dir, "damage.json");
+    int rv = fs_unlink(h->env.fs, path);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
@@ -97,51 +98,35 @@ void damage_set(struct damage *damage, const char *code, const char *reason)
     (void)str_copy(damage->reason, sizeof(damage->reason), reason);
 }
 
-void damage_rebuild(struct daemon *d, const char *code, const char *reason, bool index)
+void damage_rebuild(struct local_host *h, const char *code, const char *reason, bool index)
 {
     struct damage damage;
     damage_set(&damage, code, reason);
     damage.index = index;
     log_error("daemon", "%s: %s: this host stops serving and rebuilds its store", code, reason);
-    if (damage_store(d->cfg.data_dir, &damage) == 0) {
-        exec_self(d->argv);
+    if (damage_store(h, &damage) == 0) {
+        local_host_restart(h);
     }
-    log_exit(EXIT_DAMAGED);
+    local_host_exit(h, EXIT_DAMAGED);
 }
 
-void damage_follow(struct daemon *d, const struct generation_statement *other, const char *reason)
+void damage_follow(struct local_host *h, const struct generation_statement *other,
+                   const char *reason)
 {
     struct damage note;
     damage_set(&note, WARNING_NEW_GENERATION, reason);
     note.follows = true;
     note.lineage = other->lineage;
     note.contact = other->contact;
-    int rv = damage_store(d->cfg.data_dir, &note);
+    int rv = damage_store(h, &note);
     if (rv != 0) {
         log_warn("daemon", "this host cannot rejoin yet: damage.json cannot be written: %s",
                  err_text(rv));
         return;
     }
     log_warn("daemon", "%s", reason);
-    exec_self(d->argv);
-    log_exit(EXIT_RESOURCES);
-}
-
-/* Uses the program's path, so that the process keeps its name, or the kernel's link if the file was
- * replaced. */
-void exec_self(char **argv)
-{
-    char path[PATH_BYTES];
-    /* Opening a large store may take longer than the watchdog waits. manager_serving arms it. */
-    (void)notify_send("WATCHDOG_USEC=0\nSTATUS=Restarting");
-    log_flush();
-    signals_pass_on();
-    ssize_t n = readlink("/proc/self/exe", path, sizeof(path) - 1);
-    if (n > 0) {
-        path[n] = '\0';
-        (void)execv(path, argv);
-    }
-    (void)execv("/proc/self/exe", argv);
+    local_host_restart(h);
+    local_host_exit(h, EXIT_RESOURCES);
 }
 
 /* --- moving aside --------------------------------------------------------------------------- */
@@ -167,93 +152,153 @@ static int by_name(const void *a, const void *b)
 }
 
 /* Names begin with the time, so the oldest come first. */
-static void prune(const char *damaged)
+static void prune(struct fs *fs, const char *damaged)
 {
     struct folders f = {.count = 0};
     char path[PATH_BYTES];
-    if (fs_list(fs_real(), damaged, note_folder, &f) != 0) {
+    if (fs_list(fs, damaged, note_folder, &f) != 0) {
         return;
     }
     qsort(f.names, f.count, NAME_BYTES, by_name);
     for (size_t i = 0; i + KEPT < f.count; i++) {
         path_join(path, damaged, f.names[i]);
-        (void)remove_tree(path); /* what cannot be deleted only takes up space */
+        (void)remove_tree(fs, path); /* what cannot be deleted only takes up space */
     }
 }
 
-static int move_one(const char *data_dir, const char *target, const char *name)
+static int move_one(const struct local_host *h, const char *target, const char *name)
 {
     char from[PATH_BYTES], to[PATH_BYTES];
     struct fs_stat st;
-    path_join(from, data_dir, name);
-    int rv = fs_stat(fs_real(), from, &st);
+    path_join(from, h->cfg->data_dir, name);
+    int rv = fs_stat(h->env.fs, from, &st);
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv;
     }
-    if ((rv = fs_mkdirs(fs_real(), target)) != 0) {
+    if ((rv = fs_mkdirs(h->env.fs, target)) != 0) {
         return rv;
     }
     path_join(to, target, name);
-    return fs_rename(fs_real(), from, to);
+    return fs_rename(h->env.fs, from, to);
 }
 
-int damage_quarantine(const char *data_dir, uint64_t raft_id, const char *const *names,
+int damage_quarantine(struct local_host *h, uint64_t raft_id, const char *const *names,
                       size_t count)
 {
     char damaged[PATH_BYTES], target[PATH_BYTES], folder[NAME_BYTES];
     struct tm tm;
-    time_t now = time(NULL);
+    time_t now = (time_t)(h->env.ops->own_clock_us(h) / 1000000);
     (void)gmtime_r(&now, &tm);
     size_t n = strftime(folder, sizeof(folder), "%Y%m%dT%H%M%SZ", &tm);
     (void)snprintf(folder + n, sizeof(folder) - n, "-%llu",
                    (unsigned long long)raft_id_incarnation(raft_id));
-    path_join(damaged, data_dir, "damaged");
+    path_join(damaged, h->cfg->data_dir, "damaged");
     path_join(target, damaged, folder);
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < count; i++) {
-        rv = move_one(data_dir, target, names[i]);
+        rv = move_one(h, target, names[i]);
     }
     if (rv == 0) {
-        rv = fs_sync_dir(fs_real(), data_dir);
+        rv = fs_sync_dir(h->env.fs, h->cfg->data_dir);
     }
-    prune(damaged);
+    prune(h->env.fs, damaged);
     return rv;
 }
 
-static int discard(struct daemon *d, bool index)
+static int discard(struct local_host *h, bool index)
 {
     static const char *const names[] = {"raft", "meta", "index"};
-    return damage_quarantine(d->cfg.data_dir, d->files.me.raft_id - 1, names, index ? 3 : 2);
+    return damage_quarantine(h, h->files.me.raft_id - 1, names, index ? 3 : 2);
 }
 
-int damage_finish(struct daemon *d, uint64_t raft_id)
+/* host.json says `discard`. */
+static int damage_resume(struct local_host *h)
 {
-    d->files.me.raft_id = raft_id;
-    d->files.discard = true;
-    if (strcmp(d->damage.code, WARNING_NEW_GENERATION) != 0) { /* otherwise no disk needs a check */
-        (void)str_copy(d->files.rebuilt_code, sizeof(d->files.rebuilt_code), d->damage.code);
-        (void)str_copy(d->files.rebuilt_reason, sizeof(d->files.rebuilt_reason), d->damage.reason);
+    int rv = damage_forget(h);
+    if (rv != 0) {
+        return rv;
     }
-    d->files.discard_index = d->damage.index;
-    int rv = host_files_store(d->cfg.data_dir, &d->files);
-    return rv == 0 ? damage_resume(d) : rv;
+    rv = discard(h, h->files.discard_index);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = fork_guard(h->env.fs, h->cfg->data_dir, &h->files);
+    if (rv != 0) {
+        return rv;
+    }
+    h->files.discard = h->files.discard_index = false;
+    h->files.fresh = true;
+    return local_host_store_files(h);
 }
 
-int damage_resume(struct daemon *d)
+int damage_finish(struct local_host *h, uint64_t raft_id)
 {
-    int rv = damage_forget(d->cfg.data_dir);
-    if (rv != 0) {
+    h->files.me.raft_id = raft_id;
+    h->files.discard = true;
+    if (strcmp(h->damage.code, WARNING_NEW_GENERATION) != 0) { /* otherwise no disk needs a check */
+        (void)str_copy(h->files.rebuilt_code, sizeof(h->files.rebuilt_code), h->damage.code);
+        (void)str_copy(h->files.rebuilt_reason, sizeof(h->files.rebuilt_reason), h->damage.reason);
+    }
+    h->files.discard_index = h->damage.index;
+    int rv = local_host_store_files(h);
+    return rv == 0 ? damage_resume(h) : rv;
+}
+
+/* A host that was rebuilt after damage says so for a minute (cluster/members/rejoin.c). Then it
+ * forgets that. Otherwise each later start would call a healthy host damaged. */
+void damage_forget_rebuilt(struct local_host *h)
+{
+    if (h->files.rebuilt_code[0] != '\0' &&
+        loop_now_ms(h->env.control) - h->started_ms >= REBUILT_TOLD_MS) {
+        h->files.rebuilt_code[0] = h->files.rebuilt_reason[0] = '\0';
+        background_remove_member(h, "host.json", "rebuilt");
+    }
+}
+
+/* --- at a start ----------------------------------------------------------------------------- */
+
+/* An earlier process noted damage, so nothing of the old log and store is opened. Returns only if
+ * this host can ask the others. */
+static void noted_damage(struct local_host *h)
+{
+    struct err err = {0};
+    if (h->files.certificate_lost) { /* no other host would listen */
+        log_error(
+            "daemon",
+            "cannot start: %s: %s. And certs/ in data_dir is damaged: put its files back from "
+            "a copy or, if the cluster has other hosts, run `tessera host reset` and join again",
+            h->damage.code, h->damage.reason);
+        local_host_exit(h, EXIT_DAMAGED);
+    }
+    if (h->damage.follows) {
+        h->files.lineage = h->damage.lineage; /* host.json follows when the leader has agreed */
+    }
+    if (!rejoin_possible(h) || h->env.ops->enter_generation(h, &err) != 0) {
+        log_error("daemon", "cannot start: %s: %s", h->damage.code, h->damage.reason);
+        (void)damage_forget(h); /* nobody can confirm the damage, and this host has the only data */
+        local_host_exit(h, EXIT_DAMAGED);
+    }
+}
+
+int damage_look(struct local_host *h)
+{
+    int rv = h->files.discard ? damage_resume(h) : 0;
+    if (rv != 0 || damage_load(h) != 0) {
         return rv;
     }
-    rv = discard(d, d->files.discard_index);
-    if (rv != 0) {
-        return rv;
+    noted_damage(h);
+    return TSR_ECORRUPT;
+}
+
+bool damage_leads_to_rejoin(struct local_host *h, int rv, const char *reason)
+{
+    if (h->damage.noted) {
+        return true;
     }
-    rv = fork_guard(d->cfg.data_dir, &d->files);
-    if (rv != 0) {
-        return rv;
+    if (rv != TSR_ECORRUPT || h->damage.code[0] == '\0' || !rejoin_possible(h) ||
+        h->files.certificate_lost) {
+        return false;
     }
-    d->files.discard = d->files.discard_index = false;
-    d->files.fresh = true;
-    return host_files_store(d->cfg.data_dir, &d->files);
+    (void)str_copy(h->damage.reason, sizeof(h->damage.reason), reason);
+    return true;
 }

@@ -100,7 +100,6 @@ int data_dir_hold(struct daemon *d)
     char path[PATH_BYTES], why[USABLE_WHY];
     struct mount_mark mark;
     const char *dir = d->cfg.data_dir;
-    chunk_home_init(&d->images, fs_real(), dir);
     int rv = fs_mkdirs(fs_real(), dir);
     path_join(path, dir, "lock");
     bool held = rv == 0 && (rv = fs_hold(path)) == TSR_EEXIST;
@@ -202,7 +201,7 @@ static enum reason describe_new(const struct daemon *d, const char *dir, char *w
         (void)str_copy(m.path, sizeof(m.path), "?");
     }
     struct chunk_owner owner;
-    if (chunk_home_owner(&d->images, &owner) == 0) {
+    if (chunk_home_owner(&d->host.env.images, &owner) == 0) {
         (void)snprintf(why, why_size,
                        "This host is not part of a cluster yet, and has images of cluster %.40s. "
                        "Run `tessera cluster join TOKEN` or `tessera restore FILE`.",

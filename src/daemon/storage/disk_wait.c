@@ -31,7 +31,7 @@ static void look(struct work *work)
 static void looked(struct work *work)
 {
     (void)work;
-    if (atomic_load(&the_wait.d->stopping)) {
+    if (atomic_load(&the_wait.d->host.stopping)) {
         return;
     }
     if (the_wait.status == TSR_EIO) {
@@ -47,14 +47,14 @@ static void due(struct timer *timer)
 {
     (void)timer;
     the_wait.work = (struct work){.loop = the_wait.d->control, .run = look, .done = looked};
-    pool_submit(the_wait.d->disk_pool, &the_wait.work);
+    pool_submit(the_wait.d->host.env.pools.disk, &the_wait.work);
 }
 
 void disk_wait_for_operator(struct daemon *d, const char *why)
 {
     (void)str_copy(the_wait.why, sizeof(the_wait.why), why);
     log_error("daemon", "%s", why);
-    consensus_halt(d->consensus);
+    consensus_halt(d->host.consensus);
 }
 
 bool disk_wait_begin(struct daemon *d)

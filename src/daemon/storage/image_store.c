@@ -11,13 +11,11 @@
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/packing.h"
 #include "tessera/meta/packed.h"
-#include "tessera/sys/clock.h"
 #include "tessera/sys/kv_fence.h"
 #include "tessera/sys/loop.h"
 
 enum {
-    CHUNK_RESERVE = 64 * 1024 * 1024, /* left free on each disk */
-    DISK_POOL_MAX = 128,              /* each of its threads may be a reader of the index */
+    DISK_POOL_MAX = 128, /* each of its threads may be a reader of the index */
 };
 static const uint64_t index_map_bytes = UINT64_C(64) << 30;
 
@@ -145,14 +143,14 @@ static void mark_run(struct work *work)
     (void)sem_post(&marking.done);
 }
 
-static int mark_packed(void *arg)
+int image_store_mark_packed(struct local_host *h)
 {
-    struct daemon *d = arg;
+    struct daemon *d = daemon_of(h);
     int rv = TSR_ECANCELED;
     pthread_mutex_lock(&marking.lock);
     if (marking.meta != NULL) {
         marking.work = (struct work){.run = mark_run};
-        pool_submit(d->apply_pool, &marking.work);
+        pool_submit(d->host.env.pools.apply, &marking.work);
         while (sem_wait(&marking.done) != 0) { /* a signal has interrupted it */
         }
         rv = marking.status;
@@ -163,7 +161,7 @@ static int mark_packed(void *arg)
 
 /* --- opening -------------------------------------------------------------------------------- */
 
-static int open_index_once(struct daemon *d, struct kv **out)
+int image_store_open_index(const struct daemon *d, struct kv **out)
 {
     char path[PATH_BYTES];
     path_join(path, d->cfg.data_dir, "index");
@@ -183,19 +181,6 @@ static int open_index_once(struct daemon *d, struct kv **out)
                         KV_SYNC_EACH, out);
 }
 
-/* A damaged chunk index is moved away, because everything in it can be found again on the disks. */
-static int open_index(struct daemon *d, struct kv **out)
-{
-    static const char *const names[] = {"index"};
-    int rv = open_index_once(d, out);
-    if (rv != TSR_ECORRUPT) {
-        return rv;
-    }
-    log_warn("daemon", "the chunk index is damaged: it is moved to damaged/ and rebuilt");
-    rv = damage_quarantine(d->cfg.data_dir, d->files.me.raft_id, names, array_len(names));
-    return rv == 0 ? open_index_once(d, out) : rv;
-}
-
 /* An older release would see only blobs/, and take all other chunks for lost. The pool's threads
  * wait for those of the disks, and it has twice as many, so that a slow disk leaves some free. */
 static int on_list(void *arg, size_t count)
@@ -204,8 +189,8 @@ static int on_list(void *arg, size_t count)
     char path[PATH_BYTES];
     size_t threads = 2 * count * (size_t)d->cfg.disk_threads;
     path_join(path, d->cfg.data_dir, "index");
-    int rv =
-        thread_pool_grow(d->disk_pool, threads < DISK_POOL_MAX ? (unsigned)threads : DISK_POOL_MAX);
+    int rv = thread_pool_grow(d->host.env.pools.disk,
+                              threads < DISK_POOL_MAX ? (unsigned)threads : DISK_POOL_MAX);
     return rv == 0 ? kv_fence(path) : rv;
 }
 
@@ -222,72 +207,20 @@ void image_store_fence_log(const struct daemon *d)
     }
 }
 
-static int open_disks(struct daemon *d, struct chunk_store **out, struct err *err)
+int image_store_open_disks(struct local_host *h, struct disks_options *options,
+                           struct chunk_store **out, struct err *err)
 {
-    const struct disks_options options = {
-        .fs = fs_real(),
-        .data_dir = d->cfg.data_dir,
-        .paths = paths_of(&d->cfg),
-        .path_count = d->cfg.disks.count,
-        .cluster_id = d->files.me.cluster_id,
-        .host_id = d->files.me.host_id,
-        .loop = d->control,
-        .threads = (unsigned)d->cfg.disk_threads,
-        .deadline_ms = (uint64_t)d->cfg.disk_timeout_ms,
-        .refetch_ms = (uint64_t)d->cfg.disk_refetch_ms,
-        .reserve_bytes = CHUNK_RESERVE,
-        .on_list = on_list,
-        .arg = d,
-    };
-    return disks_open(&options, out, err);
-}
-
-int image_store_open(struct daemon *d, struct err *err)
-{
-    struct chunk_store *store = NULL;
-    struct kv *index = NULL;
-    int rv = open_disks(d, &store, err);
-    if (rv != 0) {
-        return rv;
-    }
-    rv = open_index(d, &index);
-    if (rv != 0) {
-        return err_set(err, rv, "the chunk index cannot be opened: %s", err_text(rv));
-    }
-    struct chunks_options options = {
-        .store = store,
-        .index = index,
-        .disk_pool = d->disk_pool,
-        .index_pool = d->index_pool,
-        .cpu_pool = d->cpu_pool,
-        .check_budget = &d->repair_budget,
-        .loop = d->control,
-        .chunk_bytes = d->files.me.chunk_bytes,
-        .verify_always = strcmp(d->cfg.verify_reads, "always") == 0,
-        .reservation_ms = (uint64_t)d->cfg.reservation_life_ms,
-        .reserve_bytes = CHUNK_RESERVE,
-        .trash_keep_ms = (uint64_t)d->cfg.trash_keep_ms,
-        .sleep_ms = clock_sleep_ms,
-        .mark_packed = mark_packed,
-        .arg = d,
-    };
-    marking.meta = d->meta;
+    struct daemon *d = daemon_of(h);
+    options->threads = (unsigned)d->cfg.disk_threads;
+    options->on_list = on_list;
+    options->arg = d;
+    marking.meta = d->host.meta;
     (void)sem_init(&marking.done, 0, 0);
-    rv = chunks_open(&options, &d->chunks, err);
-    if (rv != 0) {
-        store->ops->free(store);
-        kv_close(index);
-        return rv;
-    }
-    /* They are not taken from the budget, where idle ones would keep downloads and pulls waiting.
-     */
-    chunks_limit_unpacked(d->chunks, d->relay_budget.limit / 2);
-    return 0;
+    return disks_open(options, out, err);
 }
 
-void image_store_close(struct daemon *d)
+void image_store_end_marking(void)
 {
-    chunks_close(d->chunks);
     pthread_mutex_lock(&marking.lock);
     marking.meta = NULL;
     pthread_mutex_unlock(&marking.lock);

@@ -1,4 +1,4 @@
-/* This host's image data: its disks, their index, and the chunk service over both. All block. */
+/* The real disks of this host's image data and their index, for host/images.c. All block. */
 #ifndef DAEMON_STORAGE_IMAGE_STORE_H
 #define DAEMON_STORAGE_IMAGE_STORE_H
 
@@ -9,10 +9,13 @@ int image_store_check_settings(const struct config *cfg, struct err *err);
 /* For --check-config: calls @report for each disk that a start would refuse. */
 void image_store_check_disks(const struct config *cfg,
                              void (*report)(const char *setting, const char *text));
-/* Sets d->chunks. */
-int image_store_open(struct daemon *d, struct err *err);
+int image_store_open_index(const struct daemon *d, struct kv **out);
+/* These two are host_env_ops.open_disks and mark_packed. */
+int image_store_open_disks(struct local_host *h, struct disks_options *options,
+                           struct chunk_store **out, struct err *err);
+int image_store_mark_packed(struct local_host *h);
 /* Call it before the metadata store and the apply pool are closed. */
-void image_store_close(struct daemon *d);
+void image_store_end_marking(void);
 
 /* Release 0.1.0 takes the fence in index/ for damage, but it stops at a marked vote record. Call
  * this only while consensus is closed. */

@@ -41,7 +41,7 @@ static void looked(struct work *work)
 {
     char why[200];
     (void)work;
-    if (atomic_load(&the_watch.d->stopping)) {
+    if (atomic_load(&the_watch.d->host.stopping)) {
         return;
     }
     if (the_watch.lost == NULL) {
@@ -59,7 +59,7 @@ static void due(struct timer *timer)
 {
     (void)timer;
     the_watch.work = (struct work){.loop = the_watch.d->control, .run = look, .done = looked};
-    pool_submit(the_watch.d->disk_pool, &the_watch.work);
+    pool_submit(the_watch.d->host.env.pools.disk, &the_watch.work);
 }
 
 void lost_folder_watch(struct daemon *d)

@@ -100,8 +100,9 @@ void mount_mark_write(const struct daemon *d, const char *dir)
     struct places places = {.dir = dir, .mount = m.path};
     list_places(d, &places);
     /* NULL: the path is not valid UTF-8 */
-    json_auto_t *mark = json_pack("{s:s,s:s,s:s,s:s}", "data_dir", dir, "mount", m.path,
-                                  "cluster_id", d->files.me.cluster_id, "host", d->files.me.name);
+    json_auto_t *mark =
+        json_pack("{s:s,s:s,s:s,s:s}", "data_dir", dir, "mount", m.path, "cluster_id",
+                  d->host.files.me.cluster_id, "host", d->host.files.me.name);
     bool stored = false;
     for (unsigned i = 0; mark != NULL && !stored && i < places.count; i++) {
         stored = store_mark(places.files[i], mark);

@@ -10,19 +10,16 @@
  * hour is believed. */
 #include "daemon/storage/recheck.h"
 
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
-#include <unistd.h>
 
+#include "daemon/host/parts.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/scoped.h"
 #include "tessera/chunk.h"
 #include "tessera/consensus.h"
 #include "tessera/meta.h"
-#include "tessera/sys/kv_fence.h"
 #include "tessera/sys/fs.h"
 #include "tessera/sys/kv.h"
 #include "tessera/model/warning_codes.h"
@@ -31,63 +28,43 @@ enum { BELIEVED_S = 3600, NOTE_MAX = 4096, READ_BYTES = 256 * 1024 };
 
 /* --- when it was done ------------------------------------------------------------------------- */
 
-static bool looked_lately(const char *data_dir)
+static int64_t now_s(struct local_host *h)
+{
+    return h->env.ops->own_clock_us(h) / 1000000;
+}
+
+static bool looked_lately(struct local_host *h)
 {
     char_auto_t *text = NULL;
     char path[PATH_BYTES];
     size_t size = 0;
-    path_join(path, data_dir, "second-look.json");
-    if (fs_read_file(fs_real(), path, NOTE_MAX, &text, &size) != 0) {
+    path_join(path, h->cfg->data_dir, "second-look.json");
+    if (fs_read_file(h->env.fs, path, NOTE_MAX, &text, &size) != 0) {
         return false;
     }
     json_auto_t *note = json_parse(text, size);
-    int64_t age = (int64_t)time(NULL) - json_int(note, "at", 0);
+    int64_t age = now_s(h) - json_int(note, "at", 0);
     return age >= -BELIEVED_S && age < BELIEVED_S;
 }
 
-static int note_look(const char *data_dir)
+static int note_look(struct local_host *h)
 {
     char path[PATH_BYTES];
     size_t size = 0;
-    json_auto_t *note = json_pack("{s:I}", "at", (json_int_t)time(NULL));
+    json_auto_t *note = json_pack("{s:I}", "at", (json_int_t)now_s(h));
     char_auto_t *text = note != NULL ? json_text(note, &size) : NULL;
     if (text == NULL) {
         return TSR_ENOMEM;
     }
-    path_join(path, data_dir, "second-look.json");
-    return fs_write_file(fs_real(), path, text, size);
+    path_join(path, h->cfg->data_dir, "second-look.json");
+    return fs_write_file(h->env.fs, path, text, size);
 }
 
-static void forget_look(const char *data_dir)
+static void forget_look(struct local_host *h)
 {
     char path[PATH_BYTES];
-    path_join(path, data_dir, "second-look.json");
-    (void)fs_unlink(fs_real(), path);
-}
-
-/* --- reading from the disk -------------------------------------------------------------------- */
-
-static int drop_one(void *arg, const char *name, bool is_dir)
-{
-    char path[PATH_BYTES];
-    path_join(path, arg, name);
-    int fd = is_dir ? -1 : open(path, O_RDONLY | O_CLOEXEC);
-    if (fd >= 0) {
-        (void)fdatasync(fd); /* only pages that are on the disk can be dropped from memory */
-        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-        (void)close(fd);
-    }
-    return 0;
-}
-
-static void drop_cached(const char *data_dir)
-{
-    static const char *const names[] = {"raft", "meta", "index", "index/2"};
-    for (size_t i = 0; i < array_len(names); i++) {
-        char path[PATH_BYTES];
-        path_join(path, data_dir, names[i]);
-        (void)fs_list(fs_real(), path, drop_one, path);
-    }
+    path_join(path, h->cfg->data_dir, "second-look.json");
+    (void)fs_unlink(h->env.fs, path);
 }
 
 /* --- the checks ------------------------------------------------------------------------------- */
@@ -110,14 +87,12 @@ static int read_records(struct fsm *fsm)
     return rv == TSR_EUNAVAILABLE ? 0 : rv; /* half of a snapshot, which will be received again */
 }
 
-static int check_meta(const char *data_dir)
+static int check_meta(struct local_host *h)
 {
-    char path[PATH_BYTES];
     struct kv *kv = NULL;
     struct meta *meta = NULL;
     struct err err = {0};
-    path_join(path, data_dir, "meta");
-    int rv = kv_lmdb_open_checked(path, meta_databases, meta_database_count, KV_SYNC_LATE, &kv);
+    int rv = h->env.ops->open_store(h, HOST_STORE_META, true, &kv);
     if (rv != 0) {
         return rv;
     }
@@ -131,22 +106,16 @@ static int check_meta(const char *data_dir)
 }
 
 /* A damaged index is made again from blobs/, so nothing else has to be given up. */
-static void check_index(const char *data_dir)
+static void check_index(struct local_host *h)
 {
     static const char *const names[] = {"index"};
-    char path[PATH_BYTES];
     struct kv *kv = NULL;
-    path_join(path, data_dir, "index");
-    int rv = kv_fence_follow(path, sizeof(path));
-    if (rv == 0) {
-        rv = kv_lmdb_open_checked(path, chunk_index_databases, chunk_index_database_count,
-                                  KV_SYNC_EACH, &kv);
-    }
+    int rv = h->env.ops->open_store(h, HOST_STORE_INDEX, true, &kv);
     if (rv == 0) {
         kv_close(kv);
     } else if (rv == TSR_ECORRUPT || rv == TSR_EIO) {
         log_warn("daemon", "the chunk index is damaged: it is moved to damaged/ and rebuilt");
-        (void)damage_quarantine(data_dir, 0, names, array_len(names));
+        (void)damage_quarantine(h, 0, names, array_len(names));
     }
 }
 
@@ -157,38 +126,37 @@ static bool of_files(const struct damage *damage)
            strcmp(damage->code, WARNING_LOG_DAMAGED) == 0;
 }
 
-bool recheck_confirms(const char *data_dir, const struct damage *noted)
+bool recheck_confirms(struct local_host *h, const struct damage *noted)
 {
-    if (!of_files(noted) || looked_lately(data_dir) || note_look(data_dir) != 0) {
+    if (!of_files(noted) || looked_lately(h) || note_look(h) != 0) {
         return true;
     }
-    drop_cached(data_dir);
-    int rv = strcmp(noted->code, WARNING_STATE_DAMAGED) == 0 ? check_meta(data_dir)
+    h->env.ops->drop_cached(h);
+    int rv = strcmp(noted->code, WARNING_STATE_DAMAGED) == 0 ? check_meta(h)
                                                              : 0; /* opening the log checks it */
     if (rv == TSR_ECORRUPT || rv == TSR_EIO) {
         log_warn("daemon", "%s: %s: a second check confirms it", noted->code, noted->reason);
         return true;
     }
     if (rv != 0) { /* the result is unknown, and the start that follows reports what is missing */
-        forget_look(data_dir);
+        forget_look(h);
         return false;
     }
     if (noted->index) {
-        check_index(data_dir);
+        check_index(h);
     }
     log_warn("daemon", "%s was noted (%s), but a second check finds all of it intact: it is used",
              noted->code, noted->reason);
     return false;
 }
 
-void recheck_reset(struct daemon *d)
+void recheck_reset(struct local_host *h)
 {
-    if (!of_files(&d->damage) || looked_lately(d->cfg.data_dir) ||
-        note_look(d->cfg.data_dir) != 0) {
+    if (!of_files(&h->damage) || looked_lately(h) || note_look(h) != 0) {
         return;
     }
-    log_warn("daemon", "%s: %s: this host starts once more to be sure", d->damage.code,
-             d->damage.reason);
-    drop_cached(d->cfg.data_dir);
-    exec_self(d->argv);
+    log_warn("daemon", "%s: %s: this host starts once more to be sure", h->damage.code,
+             h->damage.reason);
+    h->env.ops->drop_cached(h);
+    local_host_restart(h);
 }

@@ -48,13 +48,13 @@ static void step_down(struct task *task)
 {
     struct daemon *d = reset.d;
     (void)task;
-    if (atomic_exchange(&d->stopping, true)) {
+    if (atomic_exchange(&d->host.stopping, true)) {
         return; /* the next start finishes the reset */
     }
     log_info("daemon", "an operator resets this host: starting again");
     atomic_store(&d->draining, true);
-    if (d->cluster != NULL && d->workers_open > 0) {
-        cluster_step_down(d->cluster, restart_soon, NULL);
+    if (d->host.cluster != NULL && d->workers_open > 0) {
+        cluster_step_down(d->host.cluster, restart_soon, NULL);
     } else {
         restart_soon(NULL);
     }
@@ -67,7 +67,7 @@ int reset_requested(bool start, json_t **out, struct err *err)
     bool needed = false;
     int rv = reset_check(fs_real(), d->cfg.data_dir, &needed, err);
     if (rv == 0 && needed && start) {
-        if (atomic_load(&d->stopping) || atomic_exchange(&reset.begun, true)) {
+        if (atomic_load(&d->host.stopping) || atomic_exchange(&reset.begun, true)) {
             return err_set(err, TSR_EBUSY, "tesserad is stopping: try again when it has stopped");
         }
         rv = reset_begin(fs_real(), d->cfg.data_dir, loop_wall_us(d->control) / 1000000, folder,

@@ -44,22 +44,23 @@ static void probe_done(struct work *work)
     (void)work;
     write_probe_end(&the_disk.probe);
     the_disk.failed = the_disk.status != 0;
-    if (the_disk.read_only && !atomic_load(&d->stopping) && disk_wait_reason()[0] == '\0' &&
+    if (the_disk.read_only && !atomic_load(&d->host.stopping) && disk_wait_reason()[0] == '\0' &&
         disk_wait_begin(d)) {
-        consensus_halt(d->consensus);
+        consensus_halt(d->host.consensus);
     }
 }
 
 static void on_tick(struct timer *timer)
 {
     struct daemon *d = the_disk.d;
-    if (atomic_load(&d->stopping) || disk_wait_reason()[0] != '\0') {
+    if (atomic_load(&d->host.stopping) || disk_wait_reason()[0] != '\0') {
         return;
     }
     timer_start(timer, TICK_MS);
-    uint64_t applied = consensus_applied(d->consensus);
+    uint64_t applied = consensus_applied(d->host.consensus);
     the_disk.failed = the_disk.failed && applied == the_disk.probe.writes;
-    uint64_t served = d->chunks != NULL ? chunks_slow_calls(d->chunks, the_disk.device) : 0;
+    uint64_t served =
+        d->host.chunks != NULL ? chunks_slow_calls(d->host.chunks, the_disk.device) : 0;
     if (write_probe_tick(&the_disk.probe, applied, served, TICK_MS)) {
         the_disk.work = (struct work){.loop = d->control, .run = probe_run, .done = probe_done};
         pool_submit(the_disk.pool, &the_disk.work);
@@ -94,7 +95,7 @@ void system_disk_report(struct daemon *d, json_t *report)
         json_set_bool(report, "system_disk_hangs", true);
     }
     if (write_probe_in_doubt(&the_disk.probe) ||
-        (d->chunks != NULL && chunks_disk_in_doubt(d->chunks))) {
+        (d->host.chunks != NULL && chunks_disk_in_doubt(d->host.chunks))) {
         json_set_bool(report, "disk_in_doubt", true);
     }
 }
@@ -108,7 +109,7 @@ void system_disk_warn(json_t *list)
                                : "a write to data_dir has not returned within disk_timeout_ms, so "
                                  "changes there wait: the disk hangs, or a backup has frozen it";
         warning_add_detail(list, (struct warning){.code = WARNING_DISK_ERRORS,
-                                                  .host = d->files.me.name,
+                                                  .host = d->host.files.me.name,
                                                   .reason = "system_disk",
                                                   .detail = what});
     }

@@ -26,7 +26,7 @@ include(TesseraDependencies)
 include(TesseraModules)
 
 # The one dependency rule: a folder may use itself and the folders to its left (docs/internals/architecture.md).
-set(TSR_LAYERS base sys http model inspect archive peer chunk replica cache consensus meta repair cluster identity image api)
+set(TSR_LAYERS base sys http model inspect archive peer chunk replica cache consensus meta repair cluster identity image api host)
 foreach(layer IN LISTS TSR_LAYERS)
     tessera_library(${layer} ${TSR_LAYERS})
 endforeach()

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/host/parts.h"
-#include "daemon/forming/takeover.h"
+#include "host/parts.h"
+#include "host/takeover.h"
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/base/version.h"

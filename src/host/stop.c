@@ -7,8 +7,8 @@
  * are closed one after the other, in reverse order, each on its own loop. */
 #include <stdlib.h>
 
-#include "daemon/host/parts.h"
-#include "daemon/forming/takeover.h"
+#include "host/parts.h"
+#include "host/takeover.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/host/arrive.h"

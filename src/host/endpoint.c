@@ -1,5 +1,5 @@
 /* Opens the part that makes the virtual IP follow the lease (cluster/endpoint/). */
-#include "daemon/host/parts.h"
+#include "host/parts.h"
 #include "tessera/base/scoped.h"
 #include "tessera/host/background.h"
 #include "tessera/host/settings.h"

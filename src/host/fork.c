@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/host/parts.h"
+#include "host/parts.h"
 #include "tessera/base/assert.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/log.h"

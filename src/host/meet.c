@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/host/parts.h"
-#include "daemon/forming/side.h"
+#include "host/parts.h"
+#include "host/side.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"

@@ -1,12 +1,12 @@
 /* A takeover is a forced recovery that the running host begins by itself: it writes the fork and
  * restarts, and fork.c does the rest. */
-#include "daemon/forming/takeover.h"
+#include "host/takeover.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/host/parts.h"
+#include "host/parts.h"
 #include "tessera/host/fork.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"

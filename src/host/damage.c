@@ -18,9 +18,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "daemon/host/parts.h"
+#include "host/parts.h"
 #include "tessera/host/fork.h"
-#include "daemon/storage/recheck.h"
+#include "host/recheck.h"
 #include "tessera/base/log.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"

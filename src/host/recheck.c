@@ -8,12 +8,12 @@
  * second-look.json says when that was last done, and is written before the check. So a process that
  * crashes because of the damage does not check for ever, and damage that shows again within the
  * hour is believed. */
-#include "daemon/storage/recheck.h"
+#include "host/recheck.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/host/parts.h"
+#include "host/parts.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/scoped.h"

@@ -1,4 +1,4 @@
-#include "daemon/forming/side.h"
+#include "host/side.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,7 @@
  * need on its loop. */
 #include <string.h>
 
-#include "daemon/host/parts.h"
+#include "host/parts.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest_batch.h"
 #include "tessera/host/settings.h"

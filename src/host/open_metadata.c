@@ -1,7 +1,7 @@
 /* Opens what a host knows: the metadata store and the consensus log. */
 #include <stdlib.h>
 
-#include "daemon/host/parts.h"
+#include "host/parts.h"
 #include "tessera/host/rejoin.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/host/parts.h"
+#include "host/parts.h"
 #include "tessera/host/background.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"

@@ -1,7 +1,7 @@
 /* Opens this host's image data: its disks, their index, and the chunk service over both. */
 #include <string.h>
 
-#include "daemon/host/parts.h"
+#include "host/parts.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"

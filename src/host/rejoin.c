@@ -18,9 +18,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/host/parts.h"
+#include "host/parts.h"
 #include "tessera/host/meet.h"
-#include "daemon/storage/recheck.h"
+#include "host/recheck.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"

@@ -1,7 +1,7 @@
 /* What a host does when its connections to other hosts have news for it. */
 #include <stdio.h>
 
-#include "daemon/host/parts.h"
+#include "host/parts.h"
 #include "tessera/base/log.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/host/arrive.h"

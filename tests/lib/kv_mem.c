@@ -34,6 +34,7 @@ struct version {
 struct mem_kv {
     struct kv base;
     unsigned count;
+    bool lasts;
     pthread_mutex_t writer; /* held by the write transaction */
     pthread_mutex_t lock;   /* guards all below */
     struct version *current;
@@ -401,6 +402,9 @@ static int op_stat(struct kv *kv, struct kv_stat *out)
 static void op_close(struct kv *kv)
 {
     struct mem_kv *s = self(kv);
+    if (s->lasts) {
+        return;
+    }
     tsr_assert(s->txns == 0);
     forget_unsynced(s);
     version_unref(s->synced);
@@ -503,4 +507,9 @@ bool kv_mem_failed(struct kv *kv)
     bool failed = s->fail_in == 0;
     pthread_mutex_unlock(&s->lock);
     return failed;
+}
+
+void kv_mem_outlast_close(struct kv *kv)
+{
+    self(kv)->lasts = true;
 }

@@ -5,6 +5,8 @@
 #include "tessera/sys/kv.h"
 
 int kv_mem_open(unsigned count, struct kv **kv_out);
+/* From now on kv_close leaves the store as it is, like one in a file, and it is never freed. */
+void kv_mem_outlast_close(struct kv *kv);
 /* A power cut: returns to the state of the last kv_sync. No write transaction may be open, and
  * readers keep what they see. */
 void kv_mem_crash(struct kv *kv);

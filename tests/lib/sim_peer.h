@@ -39,6 +39,9 @@ void sim_peers_lose_large(struct sim_peers *peers, uint64_t from, uint64_t to, s
 void sim_peers_zstd(struct sim_peers *peers, bool known);
 /* The host answers nobody, but keeps running. */
 void sim_peers_down(struct sim_peers *peers, uint64_t host_id, bool down);
+/* Calls to this host end with TSR_ECONNECT unless it @listens and the caller has the same
+ * @protocol. A host that was just added listens, with protocol 0. */
+void sim_peers_port(struct sim_peers *peers, uint64_t host_id, bool listens, uint32_t protocol);
 /* Messages from @from to @to are lost, in this direction only. */
 void sim_peers_cut(struct sim_peers *peers, uint64_t from, uint64_t to, bool cut);
 /* Ends all interruptions and losses, and no host is down. Crashed hosts stay away. */

@@ -2,7 +2,7 @@
 file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(sim ${sim_sources})
 target_include_directories(sim PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/src)
-target_link_libraries(sim PRIVATE tsr_test tessera_flags tsr_image)
+target_link_libraries(sim PRIVATE tsr_test tessera_flags tsr_host)
 
 # A busy machine must not reach this limit. The simulator itself limits the processor time of each seed.
 set(sim_seconds 3600)

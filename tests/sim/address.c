@@ -101,7 +101,7 @@ bool address_here(const struct sim_host *h)
     return world_ms(h->w) < h->ip_until_ms;
 }
 
-static bool has_virtual_ip(const struct world *w)
+bool address_in_use(const struct world *w)
 {
     if (w->story != NULL) {
         return w->story->virtual_ip;
@@ -119,27 +119,7 @@ void address_make(struct sim_host *h)
                                               .withdraw = address_withdraw,
                                               .has_transfers = address_has_transfers};
     h->ip_net.ops = &ops;
-    if (has_virtual_ip(h->w)) {
-        h->ip_pool = sim_pool_new(h->w->sim, h->n, 1, 20, 3000);
-    }
-}
-
-void address_open(struct sim_host *h)
-{
-    struct endpoint_options o = {.loop = h->control,
-                                 .pool = h->ip_pool,
-                                 .net = &h->ip_net,
-                                 .ip_count = 1,
-                                 .interface = "",
-                                 .url = "",
-                                 .hook = "",
-                                 .host_name = h->name};
-    h->endpoint = NULL;
-    if (h->ip_pool != NULL) {
-        h->ip_until_ms = 0; /* a process that begins removes what the last one left */
-        tsr_assert(network_parse("192.0.2.10/24", &o.ips[0]) &&
-                   endpoint_new(&o, &h->endpoint) == 0);
-    }
+    h->ip_pool = sim_pool_new(h->w->sim, h->n, 1, 20, 3000);
 }
 
 /* The last resort does not know when the others are about to set the address. So both may ask at

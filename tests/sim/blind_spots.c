@@ -26,8 +26,8 @@ bool blind_spots_inflict(struct sim_host *h, enum sim_fault fault)
 void blind_spots_prepare(struct world *w)
 {
     w->host_count = world_below(w, 3) == 0 ? 1 : 3 + (world_below(w, 4) == 0);
-    w->limits.replicas = 1 + (int)world_below(w, 2);
-    w->limits.write_replicas = w->limits.replicas;
+    w->replicas = 1 + (int)world_below(w, 2);
+    w->write_replicas = w->replicas;
     w->written_off = true; /* a host that is gone is removed whatever that costs */
 }
 

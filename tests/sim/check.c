@@ -30,7 +30,7 @@ static void check_holder(struct world *w)
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
         struct cluster_health health;
-        if (!h->up || h->fatal) {
+        if (!h->up) {
             continue;
         }
         cluster_health(h->cluster, &health);
@@ -73,7 +73,7 @@ static void check_states(struct world *w)
     static struct consensus_status st;
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
-        if (!h->up || h->fatal) {
+        if (!h->up) {
             continue;
         }
         consensus_status(h->consensus, &st);
@@ -235,7 +235,7 @@ static bool image_settled(struct world *w, const json_t *image, char *why, size_
     if (copies_written_off(w, record_content(image))) {
         return true;
     }
-    unsigned want = (unsigned)json_int(image, "replicas_wanted", w->limits.replicas);
+    unsigned want = (unsigned)json_int(image, "replicas_wanted", w->replicas);
     want = want < hosts_live(w) ? want : hosts_live(w);
     if (json_array_size(json_arr(image, "placement")) < want) {
         (void)snprintf(why, size, "image %s is placed on %zu hosts", id,

@@ -148,7 +148,7 @@ void check_upload(struct sim_host *h, const char *id, uint64_t began_ms)
             prompt += n == h->n || !returns_slowly(&w->hosts[n], began_ms);
         }
     }
-    if (good < (unsigned)w->limits.write_replicas && good < reached && w->kind != RUN_BLIND_SPOTS &&
+    if (good < (unsigned)w->write_replicas && good < reached && w->kind != RUN_BLIND_SPOTS &&
         !world_excuse(w, EXCUSE_slow_return, good >= prompt)) {
         world_fail(w,
                    "too few copies: image %s was acknowledged with %u, and %u hosts could store it",

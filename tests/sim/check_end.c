@@ -108,7 +108,7 @@ static void nudged(void *arg, int status, json_t *result, const struct err *err)
 static void nudge(struct world *w)
 {
     json_t *body = json_pack("{s:s}", "name", "nudge");
-    image_create(&host_any(w)->image, sim_caller(), body, NULL, nudged, NULL);
+    image_create(host_any(w)->image, sim_caller(), body, NULL, nudged, NULL);
     json_decref(body);
 }
 
@@ -276,7 +276,7 @@ static void fetch_one(struct world *w, struct sim_host *h, const json_t *image)
 {
     struct fetch f = {.w = w, .h = h, .content = content_of_md5(json_str(image, "checksum"))};
     (void)snprintf(f.id, sizeof(f.id), "%s", json_str_or(image, "id", ""));
-    int rv = image_download_open(&h->image, sim_caller(), image, NULL, false, fetch_open, &f,
+    int rv = image_download_open(h->image, sim_caller(), image, NULL, false, fetch_open, &f,
                                  &f.download);
     if (rv != 0) {
         world_fail(w, "image %s cannot be opened on host %u: %s", f.id, h->n, err_name(rv));
@@ -372,7 +372,7 @@ void check_end(struct world *w)
     if (!world_wait(w, held, 50, 20000)) {
         world_fail(w, "nobody holds the admin endpoint 20 s after healing");
     }
-    if (w->hosts[1].ip_pool != NULL && !world_wait(w, addressed, 50, 20000)) {
+    if (address_in_use(w) && !world_wait(w, addressed, 50, 20000)) {
         world_fail(w, "nobody has the virtual IP 20 s after healing");
     }
     if (w->kind == RUN_CRASHES) {

@@ -278,8 +278,7 @@ static void try_now(void *arg)
     if (c->through != NULL) { /* the host is paused while the image is created */
         h = c->op == OP_upload ? c->through : host_any(c->w);
     }
-    if (h == NULL || !h->up ||
-        h->fatal) { /* a paused one takes the request and answers when it goes on */
+    if (h == NULL || !h->up) { /* a paused one takes the request and answers when it goes on */
         h = host_any(c->w);
     }
     c->tries++;

@@ -37,7 +37,7 @@ static void do_create(struct run *r)
     json_t *body =
         json_pack("{s:s,s:s,s:s,s:s,s:s}", "id", client_image(r->c), "name", name, "disk_format",
                   "raw", "container_format", "bare", "visibility", "shared");
-    image_create(&r->h->image, sim_caller(), body, r->c->id, changed, r);
+    image_create(r->h->image, sim_caller(), body, r->c->id, changed, r);
     json_decref(body);
 }
 
@@ -62,7 +62,7 @@ static void patch(struct run *r, json_t *body)
     struct err err = {0};
     json_t *ops = NULL;
     tsr_assert(image_patch_parse(body, false, &ops, &err) == 0);
-    image_patch(&r->h->image, sim_caller(), client_image(r->c), ops, false, "", changed, r);
+    image_patch(r->h->image, sim_caller(), client_image(r->c), ops, false, "", changed, r);
     json_decref(ops);
     json_decref(body);
 }
@@ -94,7 +94,7 @@ static void do_tag(struct run *r, bool add)
 {
     char tag[16];
     (void)snprintf(tag, sizeof(tag), "t%u", (unsigned)r->c->value);
-    image_tag(&r->h->image, sim_caller(), client_image(r->c), tag, add, changed, r);
+    image_tag(r->h->image, sim_caller(), client_image(r->c), tag, add, changed, r);
 }
 
 static void do_member(struct run *r, bool add)
@@ -102,11 +102,11 @@ static void do_member(struct run *r, bool add)
     char project[16];
     (void)snprintf(project, sizeof(project), "m%u", (unsigned)r->c->value);
     if (!add) {
-        image_member_remove(&r->h->image, sim_caller(), client_image(r->c), project, changed, r);
+        image_member_remove(r->h->image, sim_caller(), client_image(r->c), project, changed, r);
         return;
     }
     json_t *body = json_pack("{s:s}", "member", project);
-    image_member_add(&r->h->image, sim_caller(), client_image(r->c), body, changed, r);
+    image_member_add(r->h->image, sim_caller(), client_image(r->c), body, changed, r);
     json_decref(body);
 }
 
@@ -125,7 +125,7 @@ static void do_member_status(struct run *r)
     const struct caller *caller = member((unsigned)(r->c->value % SIM_ACCEPTED));
     bool accept = r->c->value >= SIM_ACCEPTED;
     json_t *body = json_pack("{s:s}", "status", accept ? "accepted" : "rejected");
-    image_member_status(&r->h->image, caller, client_image(r->c), caller->project_id, body, changed,
+    image_member_status(r->h->image, caller, client_image(r->c), caller->project_id, body, changed,
                         r);
     json_decref(body);
 }
@@ -162,12 +162,12 @@ void client_change(struct run *r)
         return;
     case OP_deactivate:
     case OP_reactivate:
-        image_set_active(&r->h->image, sim_caller(), client_image(c), c->op == OP_reactivate,
+        image_set_active(r->h->image, sim_caller(), client_image(c), c->op == OP_reactivate,
                          changed, r);
         return;
     case OP_delete:
         owed_asked(c->w, c->image, OP_delete);
-        image_delete(&r->h->image, sim_caller(), client_image(c), changed, r);
+        image_delete(r->h->image, sim_caller(), client_image(c), changed, r);
         return;
     default:
         tsr_assert(false);

@@ -133,7 +133,7 @@ void client_upload(struct run *r)
         image->staged_ms = r->began_ms;
     }
     copies_offered(r->c->w, r->c->content);
-    image_upload_start(&r->h->image, &options, &r->upload);
+    image_upload_start(r->h->image, &options, &r->upload);
 }
 
 /* --- downloads ------------------------------------------------------------------------------ */
@@ -243,7 +243,7 @@ void client_download(struct run *r, struct meta_view *view)
         (void)snprintf(range, sizeof(range), "bytes=%zu-%zu", from,
                        from + (size_t)world_below(c->w, size - from));
     }
-    rv = image_download_open(&r->h->image, sim_caller(), image, part ? range : NULL, false,
+    rv = image_download_open(r->h->image, sim_caller(), image, part ? range : NULL, false,
                              download_open, r, &r->download);
     json_decref(image);
     if (rv != 0 && run_end(r)) {

@@ -49,7 +49,7 @@ void client_import(struct run *r)
         .arg = r,
     };
     owed_asked(r->c->w, r->c->image, OP_import);
-    image_import_start(&r->h->image, &options);
+    image_import_start(r->h->image, &options);
     json_decref(body);
 }
 

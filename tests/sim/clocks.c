@@ -12,7 +12,6 @@
 #include "identity/internal.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/soft_delete.h"
-#include "tessera/sys/clock.h"
 #include "tessera/sys/expiry.h"
 
 enum { DAY_S = 86400, YEAR_S = 365 * DAY_S, LOOK_EVERY_MS = 250, NEAR_ENOUGH_S = 600 };
@@ -22,8 +21,6 @@ const char clocks_deleted_image[] = "00000000-0000-4000-8000-00000000dead";
 static const char planted[] = "planted";
 
 static bool tampered[SIM_HOSTS_MAX + 1]; /* a fault has touched that host's clock */
-static struct expiry_state expiry_states[SIM_HOSTS_MAX + 1];
-static uint64_t stored_for[SIM_HOSTS_MAX + 1]; /* the incarnation that has written that state */
 
 static int64_t true_us(const struct world *w)
 {
@@ -70,9 +67,8 @@ static void fail_early(struct sim_host *h, const char *what)
 
 /* Asks the real housekeeping what it would delete. Nothing is submitted, because sealing a new key
  * takes random bytes that are not the seed's. */
-static void leader_minute(void *arg)
+void clocks_check_housekeeping(struct sim_host *h)
 {
-    struct sim_host *h = arg;
     struct identity *identity = account_identity(h->meta);
     unsigned failing = kv_mem_fail_after(h->meta_kv, 0);
     json_auto_t *commands = housekeeping_commands(identity, h->control);
@@ -134,39 +130,6 @@ bool clocks_settled(struct world *w, char *why, size_t size)
         return false;
     }
     return true;
-}
-
-/* --- a host's process ----------------------------------------------------------------------- */
-
-static void on_clock(void *arg, const struct clock_anchor *anchor)
-{
-    struct sim_host *h = arg;
-    sim_loop_anchor(h->control, anchor);
-    sim_loop_anchor(h->worker, anchor);
-}
-
-static int64_t own_clock_us(void *arg)
-{
-    const struct sim_host *h = arg;
-    return sim_loop_own_clock_us(h->control);
-}
-
-void clocks_open(struct sim_host *h, struct cluster_options *options)
-{
-    struct expiry_state *state = &expiry_states[h->n];
-    if (h->raft_id ==
-        stored_for[h->n]) { /* what the last process published stands for hosts.json */
-        options->agreed_us = state->trust.agreed_us;
-        options->proven_us = state->trust.proven_us;
-    }
-    stored_for[h->n] = h->raft_id;
-    sim_loop_share_expiry(h->control, state);
-    sim_loop_share_expiry(h->worker, state);
-    options->built_us = SIM_START_US - 100 * day_us;
-    options->on_clock = on_clock;
-    options->own_clock_us = own_clock_us;
-    options->leader_minute = leader_minute;
-    on_clock(h, &CLOCK_UNANCHORED); /* a process that begins goes by its own clock */
 }
 
 /* --- faults --------------------------------------------------------------------------------- */

@@ -10,8 +10,7 @@ extern const char clocks_deleted_image[];
 /* Appends commands that make records whose true end is days away: a link, a revocation, an old
  * token key, a join token and a deleted image. */
 void clocks_plant(json_t *commands);
-/* Gives a starting process its time. @options is the one for cluster_new. */
-void clocks_open(struct sim_host *h, struct cluster_options *options);
+void clocks_check_housekeeping(struct sim_host *h); /* once a minute, while it leads */
 
 /* Faults. Each returns whether it happened. */
 bool clocks_jump(struct sim_host *h);

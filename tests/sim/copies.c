@@ -407,12 +407,13 @@ static void on_check(void *arg, struct peer_request *req)
     const struct blob *manifest = blob_at(path);
     tsr_assert(manifest != NULL);
     note_reading(h, manifest->content, (unsigned)req->from_host);
-    h->served.handlers[PEER_CHECK].fn(h->served.handlers[PEER_CHECK].arg, req);
+    h->process->served.handlers[PEER_CHECK].fn(h->process->served.handlers[PEER_CHECK].arg, req);
 }
 
 void copies_watch_checks(struct sim_host *h)
 {
-    h->served = h->service;
-    h->service.handlers[PEER_CHECK].fn = on_check;
-    h->service.handlers[PEER_CHECK].arg = h;
+    struct peer_service *service = &h->process->host.service;
+    h->process->served = *service;
+    service->handlers[PEER_CHECK].fn = on_check;
+    service->handlers[PEER_CHECK].arg = h;
 }

@@ -136,29 +136,22 @@ static struct fs *fs_of(void *arg, const char *path)
     world_fail(h->w, "host %u looks for a disk at %s", h->n, path);
 }
 
-int sim_disks_open(struct sim_host *h, const char *cluster_id, struct chunk_store **out,
+int sim_disks_open(struct sim_host *h, struct disks_options *options, struct chunk_store **out,
                    struct err *err)
 {
     const char *paths[SIM_DISKS_MAX];
-    struct disks_options options = {
-        .fs = h->data_fs,
-        .data_dir = "",
-        .fs_of = fs_of,
-        .paths = paths,
-        .cluster_id = cluster_id,
-        .host_id = h->n,
-        .loop = h->control,
-        .deadline_ms = DISK_DEADLINE_MS,
-        .refetch_ms = h->w->refetch_ms,
-        .arg = h,
-    };
+    struct disks_options own = *options;
+    own.fs = h->data_fs;
+    own.fs_of = fs_of;
+    own.paths = paths;
+    own.arg = h;
     each_disk(d, h)
     {
         if (d->in_settings) {
-            paths[options.path_count++] = d->root;
+            paths[own.path_count++] = d->root;
         }
     }
-    return disks_open(&options, out, err);
+    return disks_open(&own, out, err);
 }
 
 void sim_disks_crash(struct sim_host *h, enum sim_fs_crash_mode mode)

@@ -22,7 +22,7 @@ bool sim_disks_away(struct sim_host *h); /* any of them */
 bool sim_disk_move(struct sim_disk *d, struct sim_host *to);
 /* What the running host says about the disk. NULL: it does not list it. */
 const struct disk_info *sim_disk_listed(const struct sim_disk *d);
-int sim_disks_open(struct sim_host *h, const char *cluster_id, struct chunk_store **out,
+int sim_disks_open(struct sim_host *h, struct disks_options *options, struct chunk_store **out,
                    struct err *err);
 void sim_disks_crash(struct sim_host *h, enum sim_fs_crash_mode mode);
 

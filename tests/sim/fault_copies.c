@@ -168,8 +168,9 @@ static void limit_rate(void *arg)
     struct world *w = arg;
     bool slow = !w->calm && world_ms(w) < w->slow_repair_until_ms;
     for (unsigned n = 1; n <= w->host_count; n++) {
-        if (w->hosts[n].up) {
-            replicator_set_rate(w->hosts[n].replicator, slow ? 4 * SIM_CHUNK_BYTES : 0);
+        const struct sim_host *h = &w->hosts[n];
+        if (h->up && !h->leaving) {
+            replicator_set_rate(h->process->host.replicator, slow ? 4 * SIM_CHUNK_BYTES : 0);
         }
     }
     if (slow) {

@@ -42,6 +42,7 @@ static uint64_t disks_take_time(void *arg)
 void fault_sync_takes(struct sim_host *h, uint64_t ms)
 {
     sim_pool_charge(h->log_pool, ms != 0 ? disks_take_time : NULL, h);
+    sim_pool_charge(h->files_pool, ms != 0 ? disks_take_time : NULL, h);
     sim_pool_charge(h->disk_pool, ms != 0 ? disks_take_time : NULL, h);
     sim_fs_latency(h->raft_fs, SIM_FS_SYNC | SIM_FS_SYNC_DIR, ms * 1000);
     each_disk(d, h)
@@ -70,7 +71,7 @@ bool fault_slow_syncs(struct world *w)
 
 void fault_freeze(struct sim_host *h, uint64_t ms)
 {
-    struct pool *pools[] = {h->log_pool, h->apply_pool, h->index_pool, h->disk_pool};
+    struct pool *pools[] = {h->log_pool, h->apply_pool, h->index_pool, h->files_pool, h->disk_pool};
     for (size_t i = 0; i < array_len(pools); i++) {
         sim_pool_freeze(pools[i], world_ms(h->w) + ms);
     }
@@ -370,7 +371,8 @@ static void bad_write(struct sim_host *h, struct fs *fs, enum sim_fault fault,
     h->fragile = true;
     h->fragile_fs = fs;
     h->rotten_fault = fault;
-    sim_fs_bad_write(fs, "/", kind, shifts[world_below(h->w, array_len(shifts))]);
+    sim_fs_bad_write(fs, fs == h->raft_fs ? "raft/" : "/", kind,
+                     shifts[world_below(h->w, array_len(shifts))]);
     fault_later(h->w, 50, 1500, bad_write_shows, h);
     if (world_below(h->w, 2) == 0) {
         bad_write_hasty(h);

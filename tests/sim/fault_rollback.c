@@ -85,7 +85,7 @@ static void save_host(struct saved_host *saved, struct sim_host *h, unsigned par
 
 /* --- restoring it --------------------------------------------------------------------------- */
 
-/* The simulator does not roll back the membership, because the daemon stores a part of it. */
+/* The simulator does not roll a host back to another incarnation. */
 static bool members_are_steady(struct world *w)
 {
     for (unsigned n = 1; n <= w->host_count; n++) {

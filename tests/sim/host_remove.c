@@ -51,6 +51,7 @@ void host_replace(struct sim_host *h)
     host_crash(h, SIM_FS_KILL);
     copies_spoiled(h);
     h->gone = true;
+    h->has_power = false;
     h->formed = false;
     h->raft_id = 0;
     h->replaced_by = ++w->host_count;

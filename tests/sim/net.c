@@ -12,7 +12,8 @@ struct packet {
     struct world *w;
     unsigned from, to, life, connection;
     uint64_t from_id;
-    bool broken; /* not a message: the connection ended */
+    struct peer_life hello; /* of the sending process */
+    bool broken;            /* not a message: the connection ended */
     size_t size;
     char data[];
 };
@@ -30,12 +31,53 @@ static bool connection_lives(const struct packet *p)
            w->hosts[p->from].raft_id == p->from_id;
 }
 
+struct refusal {
+    struct task task;
+    struct local_host *host;
+    uint64_t by;
+    int code;
+};
+
+static void refusal_arrives(struct task *task)
+{
+    struct refusal r = *container_of(task, struct refusal, task);
+    free(task);
+    host_link_refused(r.host, r.by, r.code);
+}
+
+/* The first message of a connection brings its hello. After a refusal, the sender waits a little
+ * before it connects again. */
+static bool is_admitted(const struct packet *p)
+{
+    struct world *w = p->w;
+    struct sim_host *from = &w->hosts[p->from], *to = &w->hosts[p->to];
+    if (w->greeted[p->from][p->to] == p->connection) {
+        return true;
+    }
+    if (world_ms(w) < w->redial_ms[p->from][p->to]) {
+        return false;
+    }
+    int rv = host_link_admit(&to->process->host, p->from_id, &p->hello, false);
+    if (rv == 0) {
+        w->greeted[p->from][p->to] = p->connection;
+        return true;
+    }
+    w->redial_ms[p->from][p->to] = world_ms(w) + 50 + world_below(w, 450);
+    if (from->up && from->process->host.life.mark == p->hello.mark && !w->cut[p->to][p->from]) {
+        struct refusal *r = malloc(sizeof(*r)); /* left behind if the host dies */
+        tsr_assert(r != NULL);
+        *r = (struct refusal){{.run = refusal_arrives}, &from->process->host, to->raft_id, rv};
+        loop_post(from->control, &r->task);
+    }
+    return false;
+}
+
 static void packet_arrive(void *arg)
 {
     struct packet *p = arg;
     struct world *w = p->w;
     struct sim_host *to = &w->hosts[p->to];
-    if (!to->up || to->life != p->life || to->fatal) {
+    if (!to->up || to->life != p->life) {
         free(p);
         return;
     }
@@ -49,17 +91,17 @@ static void packet_arrive(void *arg)
         if (w->heard[p->from][p->to] < p->connection) {
             w->heard[p->from][p->to] = p->connection;
         }
-        consensus_disconnected(to->consensus, p->from_id);
+        host_link_disconnected(&to->process->host, p->from_id);
         /* A firewall that rejects connections looks like a process that has ended. */
         bool rejected = w->cut[p->to][p->from] && p->connection % 4 == 0;
-        if (rejected || (!w->hosts[p->from].up && w->hosts[p->from].last_crash == SIM_FS_KILL)) {
-            consensus_peer_ended(to->consensus, p->from_id);
+        if (rejected || (!w->hosts[p->from].up && w->hosts[p->from].has_power)) {
+            host_link_refused(&to->process->host, p->from_id, TSR_ECONNECT);
         }
-    } else if (connection_lives(p)) {
+    } else if (connection_lives(p) && is_admitted(p)) {
         w->heard[p->from][p->to] = p->connection;
         uint32_t crc = crc32c(0, p->data, p->size);
         world_mix(w, &crc, sizeof(crc));
-        int rv = consensus_receive(to->consensus, p->from_id, p->data, p->size);
+        int rv = host_link_receive(&to->process->host, p->from_id, p->data, p->size);
         if (rv != 0) {
             world_fail(w, "host %u refuses a message of host %u: %s", p->to, p->from, err_name(rv));
         }
@@ -79,6 +121,7 @@ static struct packet *packet_new(struct world *w, unsigned from, unsigned to, co
     p->connection = w->connection[from][to] + 1; /* from 1 */
     p->from_id = w->hosts[from].raft_id;
     p->broken = data == NULL;
+    p->hello = p->broken ? (struct peer_life){0} : w->hosts[from].process->host.life;
     p->size = size;
     if (size > 0) {
         memcpy(p->data, data, size);
@@ -88,7 +131,7 @@ static struct packet *packet_new(struct world *w, unsigned from, unsigned to, co
 
 void net_break(struct world *w, unsigned from, unsigned to)
 {
-    if (from == to) {
+    if (from == to || w->hosts[from].raft_id == 0) {
         return;
     }
     if (world_below(w, 2) == 0) {
@@ -100,8 +143,7 @@ void net_break(struct world *w, unsigned from, unsigned to)
     sim_after(w->sim, 0, world_below(w, 400000), packet_arrive, packet_free, p);
 }
 
-/* The largest message that passes between two hosts; 0: any. */
-static size_t size_max_of(const struct world *w, unsigned a, unsigned b)
+size_t net_size_max(const struct world *w, unsigned a, unsigned b)
 {
     size_t first = w->size_max[a], second = w->size_max[b];
     return first == 0 || (second != 0 && second < first) ? second : first;
@@ -130,7 +172,7 @@ static void net_send(struct consensus_net *net, uint64_t to_id, const char *addr
         w->cut[from->n][to] || pair_apart(w, from->n, to)) {
         return;
     }
-    if (size_max_of(w, from->n, to) != 0 && size > size_max_of(w, from->n, to)) {
+    if (net_size_max(w, from->n, to) != 0 && size > net_size_max(w, from->n, to)) {
         return;
     }
     if (w->loss_per_mille > 0 && world_below(w, 1000) < w->loss_per_mille) {
@@ -170,7 +212,7 @@ void net_cut(struct world *w, unsigned from, unsigned to, bool cut)
     }
     w->cut[from][to] = cut;
     if (w->hosts[from].life > 0 && w->hosts[to].life > 0) {
-        sim_peers_cut(w->peers, from, to, cut || pair_apart(w, from, to));
+        sim_peers_cut(w->peers, from, to, cut);
     }
     if (cut) {
         net_break(w, from, to);
@@ -194,12 +236,18 @@ void net_started(struct world *w, unsigned n)
 {
     for (unsigned i = 1; i <= w->host_count; i++) {
         if (i != n && w->hosts[i].life > 0) {
-            sim_peers_cut(w->peers, n, i, w->cut[n][i] || pair_apart(w, n, i));
-            sim_peers_cut(w->peers, i, n, w->cut[i][n] || pair_apart(w, n, i));
-            sim_peers_lose_large(w->peers, n, i, size_max_of(w, n, i));
-            sim_peers_lose_large(w->peers, i, n, size_max_of(w, n, i));
+            sim_peers_cut(w->peers, n, i, w->cut[n][i]);
+            sim_peers_cut(w->peers, i, n, w->cut[i][n]);
+            sim_peers_lose_large(w->peers, n, i, net_size_max(w, n, i));
+            sim_peers_lose_large(w->peers, i, n, net_size_max(w, n, i));
         }
     }
+}
+
+void net_ports(struct sim_host *h)
+{
+    const char *generation = lineage_id(&h->lineage);
+    sim_peers_port(h->w->peers, h->n, h->up, crc32c(0, generation, strlen(generation)));
 }
 
 void net_heal(struct world *w)
@@ -229,8 +277,8 @@ void net_lose_large(struct world *w, unsigned n, size_t size_max)
     w->size_max[n] = size_max;
     for (unsigned i = 1; i <= w->host_count; i++) {
         if (i != n && sim_peers_net(w->peers, i) != NULL && sim_peers_net(w->peers, n) != NULL) {
-            sim_peers_lose_large(w->peers, n, i, size_max_of(w, n, i));
-            sim_peers_lose_large(w->peers, i, n, size_max_of(w, n, i));
+            sim_peers_lose_large(w->peers, n, i, net_size_max(w, n, i));
+            sim_peers_lose_large(w->peers, i, n, net_size_max(w, n, i));
         }
     }
 }

@@ -5,17 +5,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/members/pair.h"
+#include "cluster/members/pair_private.h"
 #include "consensus/host.h"
 #include "fault.h"
 #include "revocations.h"
 #include "story.h"
 #include "tessera/base/str.h"
+#include "tessera/consensus/rollback.h"
 
 enum {
-    FENCE_TIMEOUT_MS = 2000,
     FENCE_WORKS_MS = 1500,
-    MEET_MS = 300,
+    LOOK_MS = 300,
     OPERATOR_MS = 13000, /* an operator's takeover has ended by then */
     STOPPED_MS = 16000,  /* the manual asks for a minute, but this must be enough */
 };
@@ -33,7 +33,7 @@ static struct sim_host *other_of(const struct sim_host *h)
 
 static bool has_hook(const struct sim_host *h)
 {
-    if (h->w->story != NULL && h->w->story->survivor) {
+    if (!h->w->pair || (h->w->story != NULL && h->w->story->survivor)) {
         return false;
     }
     if (h->w->story != NULL && h->w->story->virtual_ip) {
@@ -61,8 +61,7 @@ uint64_t pair_fence_calls(const struct world *w)
 
 bool pair_apart(const struct world *w, unsigned a, unsigned b)
 {
-    return w->pair &&
-           strcmp(lineage_id(&w->hosts[a].lineage), lineage_id(&w->hosts[b].lineage)) != 0;
+    return strcmp(lineage_id(&w->hosts[a].lineage), lineage_id(&w->hosts[b].lineage)) != 0;
 }
 
 /* --- the fence device ----------------------------------------------------------------------- */
@@ -81,7 +80,8 @@ static void switch_off(struct sim_host *h)
 {
     world_note(h->w, "host %u is switched off", h->n);
     host_crash(h, SIM_FS_RANDOM);
-    h->last_crash = SIM_FS_RANDOM; /* also if only its process was gone */
+    h->boots += h->has_power; /* if only its process was gone */
+    h->has_power = false;
     h->ip_until_ms = 0;
 }
 
@@ -97,9 +97,9 @@ static void fence_answers(void *arg)
     call->done(call);
 }
 
-static void fence(void *arg, struct fence_call *call)
+static void fence(void *host, struct fence_call *call)
 {
-    struct sim_host *h = arg;
+    struct sim_host *h = sim_host_of(host);
     struct world *w = h->w;
     if (!call->off) {
         sim_after(w->sim, h->n, 1000, fence_answers, NULL, call);
@@ -122,77 +122,54 @@ static void fence(void *arg, struct fence_call *call)
     sim_after(w->sim, h->n, ms * 1000, fence_answers, NULL, call);
 }
 
-/* --- generations ---------------------------------------------------------------------------- */
-
-static void restart_forked(void *arg)
+void pair_describe(struct sim_host *h, struct pair_options *options)
 {
-    struct sim_host *h = arg;
-    uint8_t random[16];
-    if (!h->up || h->life != h->fork_life) {
-        return; /* it crashed before the fork was written */
-    }
-    loop_random(h->control, random, sizeof(random));
-    lineage_fork(&h->lineage, h->fork, random);
-    h->forking = true;
-    host_crash(h, SIM_FS_KILL);
-    host_restart_after(h, fault_between(h->w, 50, 400));
+    options->fence = has_hook(h) ? fence : NULL;
+    options->fences_early = h->w->pair && fences_early(h);
+    (void)snprintf(options->boot, sizeof(options->boot), "%u", h->boots);
 }
 
-static void take_over(void *arg, const struct generation *fork)
+/* --- checks of takeovers -------------------------------------------------------------------- */
+
+static void check_takeover(struct sim_host *h, const struct generation *fork)
 {
-    struct sim_host *h = arg;
     struct world *w = h->w;
+    if (!w->pair) {
+        world_fail(w, "host %u takes over from more than one other host", h->n);
+    }
     check_logs(w);
-    world_note(w, "host %u takes over at %llu", h->n, (unsigned long long)fork->index);
     if (fork->index < check_log_committed(w) || other_of(h)->lineage.count > h->lineage.count) {
         world_fail(w, "host %u takes over with a log up to %llu; committed is %llu", h->n,
                    (unsigned long long)fork->index, (unsigned long long)check_log_committed(w));
     }
     w->pair_events[PAIR_takeover]++;
     other_of(h)->silence_ms += SIM_SUSPECT_MS;
-    h->fork = *fork;
-    h->fork.host = h->n;
-    h->fork_life = h->life;
-    fault_later(w, 100, 110, restart_forked, h);
 }
 
-void pair_fork(struct sim_host *h)
+static void take_over(void *host, const struct generation *fork)
 {
-    int code = 0;
-    json_t *down = json_pack("{s:s,s:i,s:s,s:I}", "op", "host.state", "id", (int)other_of(h)->n,
-                             "state", "down", "born", (json_int_t)h->fork.index);
-    size_t size = 0;
-    char *text = json_text(down, &size);
-    if (consensus_recover(h->consensus) != 0 ||
-        consensus_recover_submit(h->consensus, text, size, &code) != 0 || code != 0) {
-        world_fail(h->w, "host %u cannot complete its takeover", h->n);
+    struct sim_host *h = sim_host_of(host);
+    world_note(h->w, "host %u takes over at %llu", h->n, (unsigned long long)fork->index);
+    if (!h->w->rolled_back) {
+        check_takeover(h, fork);
     }
-    free(text);
-    json_decref(down);
-    consensus_abandon(h->consensus);
-    h->forking = false;
+    h->process->take_over(host, fork);
 }
 
-/* What daemon/forming/meet.c does over the API. */
-static void meet(struct sim_host *h)
+static void on_split(void *arg, const struct rollback_split *split)
 {
-    const struct generation *fork = NULL;
-    struct sim_host *other = other_of(h);
-    struct consensus_pair p;
-    consensus_pair(h->consensus, &p);
-    struct log_position at = {.committed = core_commit(h->consensus->core),
-                              .last_index = core_last_index(h->consensus->core),
-                              .last_term = consensus_last_term(h->consensus),
-                              .partner = p.votes && p.other_votes ? p.other >> 16 : 0};
-    enum generation_relation relation = lineage_compare(&h->lineage, &at, &other->lineage, &fork);
-    if (relation == GENERATION_REJOIN) {
-        h->w->pair_events[PAIR_rejoin]++;
-        host_crash(h, SIM_FS_KILL);
-        h->lineage = other->lineage;
-        host_join_anew(h, false);
-    } else if (relation != GENERATION_EARLIER) {
-        world_fail(h->w, "host %u cannot rejoin after a takeover", h->n);
+    struct sim_host *h = arg;
+    if (!h->w->rolled_back) {
+        world_fail(h->w, "host %u finds a rollback that did not happen: %s", h->n, split->reason);
     }
+    pair_on_split(h->cluster, split);
+}
+
+void pair_listen_in(struct sim_host *h)
+{
+    h->process->take_over = h->cluster->pair->o.take_over;
+    h->cluster->pair->o.take_over = take_over;
+    rollback_watch(h->consensus, on_split, h);
 }
 
 /* Revocations are only samples, so this checks what all of them depend on. */
@@ -213,35 +190,12 @@ static void check_survivor(struct sim_host *h)
     }
 }
 
-static void meet_often(void *arg)
+static void check_survivors(void *arg)
 {
     struct world *w = arg;
-    for (unsigned n = 1; n <= 2; n++) {
-        check_survivor(&w->hosts[n]);
-        if (pair_apart(w, 1, 2) && fault_all_run(w) && !w->cut[1][2] && !w->cut[2][1]) {
-            meet(&w->hosts[n]);
-        }
-    }
-    fault_later(w, MEET_MS, MEET_MS, meet_often, w);
-}
-
-static void on_split(void *arg, const struct rollback_split *split)
-{
-    struct sim_host *h = arg;
-    world_fail(h->w, "host %u finds a rollback that did not happen: %s", h->n, split->reason);
-}
-
-void pair_open(struct sim_host *h)
-{
-    struct pair_options options = {.fence = has_hook(h) ? fence : NULL,
-                                   .fence_timeout_ms = FENCE_TIMEOUT_MS,
-                                   .fences_early = fences_early(h),
-                                   .take_over = take_over,
-                                   .arg = h};
-    h->boots += h->last_crash != SIM_FS_KILL;
-    (void)snprintf(options.boot, sizeof(options.boot), "%u", h->boots);
-    cluster_pair_setup(h->cluster, &options);
-    rollback_watch(h->consensus, on_split, h);
+    check_survivor(&w->hosts[1]);
+    check_survivor(&w->hosts[2]);
+    fault_later(w, LOOK_MS, LOOK_MS, check_survivors, w);
 }
 
 /* --- faults --------------------------------------------------------------------------------- */
@@ -259,7 +213,7 @@ static void process_ends(void *arg)
     }
 }
 
-static void stepped_down(void *arg)
+static void has_left(void *arg)
 {
     struct sim_host *h = arg;
     fault_later(h->w, 1, 200, process_ends, h);
@@ -271,7 +225,7 @@ void pair_stop(struct sim_host *h)
         world_note(h->w, "host %u stops in order", h->n);
         h->leaving = true;
         h->silence_ms += SIM_SUSPECT_MS;
-        cluster_step_down(h->cluster, stepped_down, h);
+        local_host_leave(&h->process->host, has_left, h);
     }
 }
 
@@ -342,7 +296,7 @@ static void hold_off(struct sim_host *h, uint64_t ms)
 static void operator_takes_over(struct sim_host *h)
 {
     struct world *w = h->w;
-    if (other_of(h)->up || !host_runs(h)) {
+    if (other_of(h)->process != NULL || !host_runs(h)) {
         return;
     }
     bool off = world_below(w, 2) == 0;
@@ -446,7 +400,7 @@ void pair_faults_start(struct world *w)
                   KIND(thin_links) | KIND(large_loss) | KIND(drift);
     }
     revocations_start(w);
-    meet_often(w);
+    check_survivors(w);
     fault_later(w, 500, 3000, second_fault, w);
     fault_later(w, 500, 3000, next_fault, w);
 }
@@ -490,7 +444,7 @@ static void come_to_rest(struct world *w)
 static void promise_after_crash(struct world *w, struct sim_host *dead)
 {
     struct sim_host *h = other_of(dead);
-    bool held = holds(h) && h->endpoint != NULL, first = h->n == 1 || !has_hook(dead);
+    bool held = holds(h) && address_in_use(w), first = h->n == 1 || !has_hook(dead);
     host_crash(dead, SIM_FS_RANDOM);
     for (unsigned i = 0; i < 35; i++) {
         world_for(w, 100);
@@ -498,7 +452,7 @@ static void promise_after_crash(struct world *w, struct sim_host *dead)
             world_fail(w, "host %u loses the address with the other voter", h->n);
         }
     }
-    if (!has_hook(h) && h->endpoint != NULL && survivor_enabled(h->cluster)) {
+    if (!has_hook(h) && address_in_use(w) && survivor_enabled(h->cluster)) {
         world_for(w, 3500);
         if (!address_here(h)) {
             world_fail(w, "host %u has not borrowed the address 7 s after the crash", h->n);
@@ -507,7 +461,7 @@ static void promise_after_crash(struct world *w, struct sim_host *dead)
     if (!has_hook(h)) {
         (void)fault_order(h, "takeover", json_object());
     }
-    uint64_t turn_ms = first ? 0 : FENCE_TIMEOUT_MS + 5000;
+    uint64_t turn_ms = first ? 0 : SIM_FENCE_TIMEOUT_MS + 5000;
     uint64_t wait_ms = has_hook(h) ? pair_first_turn_ms(w) + 2500 : 6500;
     if (!world_wait(w, one_serves_alone, 50, wait_ms + FENCE_WORKS_MS + turn_ms)) {
         world_fail(w, "host %u does not take over in time", h->n);

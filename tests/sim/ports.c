@@ -1,12 +1,17 @@
-/* Connections to the three ports of a host, as its probes open them. The kernel answers, so a
- * paused process is reached. A machine without the process refuses at once, and one without power
- * says nothing. The hosts reach each other's API over the same links as the other ports. */
+/* Connections to the three ports of a host, as its probes and questions open them. The kernel
+ * answers, so a paused process is reached. A machine without the process refuses at once, and one
+ * without power says nothing. The hosts reach each other's API over the same links as the other
+ * ports. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "tessera/cluster/probes.h"
+#include "tessera/host/meet.h"
 #include "world.h"
 
 enum { RESEND_MS = 1000, TIMEOUT_MS = 1500 }; /* of TCP's first packet; of the daemon's probe */
+
+enum port_answer { PORT_ACCEPTS, PORT_REFUSES, PORT_SILENT };
 
 struct attempt {
     struct sim_host *from, *to;
@@ -34,20 +39,23 @@ static bool packet_passes(const struct sim_host *from, const struct sim_host *to
            (w->loss_per_mille == 0 || world_below(w, 1000) >= w->loss_per_mille);
 }
 
-enum port_answer ports_knock(const struct sim_host *from, const struct sim_host *to, bool data_port)
+/* What becomes of the first packet of a connection. */
+static enum port_answer knock(const struct sim_host *from, const struct sim_host *to,
+                              bool data_port)
 {
-    bool has_power = to->up || (to->last_crash == SIM_FS_KILL && !to->gone);
-    if (!has_power || (data_port && from->w->ports_blocked) || !packet_passes(from, to) ||
+    if (!to->has_power || (data_port && from->w->ports_blocked) || !packet_passes(from, to) ||
         !packet_passes(to, from)) {
         return PORT_SILENT;
     }
     return to->up ? PORT_ACCEPTS : PORT_REFUSES;
 }
 
-uint64_t ports_round_trip_ms(struct world *w)
+static uint64_t round_trip_ms(struct world *w)
 {
     return 2 * (w->delay_min_us + world_below(w, w->delay_max_us - w->delay_min_us + 1)) / 1000;
 }
+
+/* --- probes of a port ----------------------------------------------------------------------- */
 
 static void attempt_ends(struct timer *timer)
 {
@@ -59,9 +67,9 @@ static void attempt_ends(struct timer *timer)
 static void attempt_knocks(struct timer *timer)
 {
     struct attempt *a = container_of(timer, struct attempt, timer);
-    enum port_answer answer = ports_knock(a->from, a->to, a->data_port);
+    enum port_answer answer = knock(a->from, a->to, a->data_port);
     uint64_t left_ms = a->resent ? TIMEOUT_MS - RESEND_MS : TIMEOUT_MS;
-    uint64_t takes_ms = answer == PORT_SILENT ? UINT64_MAX : ports_round_trip_ms(a->from->w);
+    uint64_t takes_ms = answer == PORT_SILENT ? UINT64_MAX : round_trip_ms(a->from->w);
     if (answer == PORT_SILENT && !a->resent) {
         a->resent = true;
         timer_start(timer, RESEND_MS);
@@ -83,4 +91,100 @@ void ports_probe(struct sim_host *h, struct cluster *cluster, uint64_t key, cons
                           .key = key};
     timer_init(&a->timer, h->control, attempt_knocks);
     timer_start(&a->timer, 0);
+}
+
+/* --- probes of the packet size -------------------------------------------------------------- */
+
+struct measuring {
+    struct timer timer;
+    struct cluster *cluster;
+    unsigned to;
+    struct packet_loss loss;
+};
+
+static void measured(struct timer *timer)
+{
+    struct measuring *m = container_of(timer, struct measuring, timer);
+    cluster_packets_measured(m->cluster, m->to, m->loss);
+    free(m);
+}
+
+void ports_probe_packets(struct sim_host *h, struct cluster *cluster, unsigned to)
+{
+    enum { GIVES_UP_MS = 3000 }; /* the daemon's probe, on a packet that is not acknowledged */
+    struct measuring *m = malloc(sizeof(*m)); /* left behind if the host dies */
+    tsr_assert(m != NULL);
+    *m = (struct measuring){.cluster = cluster, .to = to};
+    enum port_answer answer = knock(h, &h->w->hosts[to], true);
+    unsigned size_max = (unsigned)net_size_max(h->w, h->n, to);
+    uint64_t ms = answer == PORT_SILENT ? TIMEOUT_MS : round_trip_ms(h->w);
+    if (answer == PORT_ACCEPTS && size_max != 0) {
+        m->loss = (struct packet_loss){.arrives = size_max, .lost = size_max + 1};
+        ms += GIVES_UP_MS;
+    }
+    timer_init(&m->timer, h->control, measured);
+    timer_start(&m->timer, ms);
+}
+
+/* --- POST /v1/generation -------------------------------------------------------------------- */
+
+/* Either host may die at any moment, so it is never freed. */
+struct question {
+    struct meet_request *req; /* NULL: it has ended */
+    struct sim_host *from, *to;
+    unsigned from_life;
+    struct cluster_call call;
+    json_t *answer;
+    struct timer timer; /* the asker's: for the deadline, or for the answer on its way */
+};
+
+static void question_ends(struct timer *timer)
+{
+    struct question *q = container_of(timer, struct question, timer);
+    struct meet_request *req = q->req;
+    q->req = NULL;
+    req->answer = q->answer;
+    req->done(req);
+}
+
+static void question_answered(struct cluster_call *call, int status, json_t *result,
+                              const struct err *err)
+{
+    struct question *q = call->arg;
+    (void)err;
+    bool waits = q->req != NULL && q->from->process != NULL && q->from->life == q->from_life;
+    if (waits && packet_passes(q->to, q->from)) {
+        q->answer = status == 0 ? json_deep_copy(result) : NULL;
+        timer_start(&q->timer, round_trip_ms(q->from->w) / 2);
+    }
+}
+
+static void question_arrives(void *arg)
+{
+    struct question *q = arg;
+    if (q->to->up) {
+        cluster_call(q->to->cluster, &q->call);
+    }
+}
+
+void ports_ask_generation(struct sim_host *h, struct meet_request *req)
+{
+    struct world *w = h->w;
+    struct question *q = malloc(sizeof(*q));
+    tsr_assert(q != NULL);
+    *q = (struct question){
+        .req = req, .from = h, .to = ports_owner(w, req->url), .from_life = h->life};
+    timer_init(&q->timer, h->control, question_ends);
+    enum port_answer answer = knock(h, q->to, false);
+    if (answer != PORT_ACCEPTS) {
+        timer_start(&q->timer, answer == PORT_SILENT ? MEET_CONNECT_MS : round_trip_ms(w));
+        return;
+    }
+    q->call = (struct cluster_call){.loop = q->to->worker,
+                                    .method = "generation.meet",
+                                    .args = json_parse(req->text, strlen(req->text)),
+                                    .cb = question_answered,
+                                    .arg = q};
+    timer_start(&q->timer, MEET_TIMEOUT_MS);
+    sim_after(w->sim, 0, round_trip_ms(w) * 1500, question_arrives, NULL, q);
 }

@@ -102,7 +102,7 @@ static void rest_after_a_long_absence(struct world *w)
     story_expect(w, json_array_size(images) == 4);
     for (size_t i = 0; i < json_array_size(images); i++) {
         const json_t *placement = json_arr(json_array_get(images, i), "placement");
-        story_expect(w, json_array_size(placement) == (size_t)w->limits.replicas);
+        story_expect(w, json_array_size(placement) == (size_t)w->replicas);
     }
 }
 

@@ -62,7 +62,7 @@ static void pass(struct world *w, uint64_t ms)
     uint64_t away_ms = 0;
     for (uint64_t at = 0; at < ms; at += LOOK_MS) {
         if (at % 1000 == 0 && host_runs(w->transfer_at)) {
-            image_create(&w->transfer_at->image, sim_caller(), body, NULL, changed, NULL);
+            image_create(w->transfer_at->image, sim_caller(), body, NULL, changed, NULL);
         }
         world_for(w, LOOK_MS);
         away_ms = holder_of(w) == NULL ? away_ms + LOOK_MS : 0;

@@ -103,8 +103,8 @@ static void upload_open_on(struct transfer *t, struct sim_host *h, const uint64_
     tsr_assert(t->data != NULL);
     loop_random(h->worker, t->data, t->size);
     loop_random(h->worker, o.session, sizeof(o.session));
-    memcpy(o.session, h->replica.boot, sizeof(h->replica.boot));
-    tsr_assert(replica_writer_open(&h->replica, &o, &t->writer) == 0);
+    memcpy(o.session, h->image->replica->boot, sizeof(h->image->replica->boot));
+    tsr_assert(replica_writer_open(h->image->replica, &o, &t->writer) == 0);
     replica_writer_may_settle(t->writer);
 }
 
@@ -158,7 +158,7 @@ static void download_often(const struct transfer *upload, struct sim_host *sourc
     struct world *w = source->w;
     struct transfer all[DOWNLOADS];
     uint64_t host = source->n, before = bytes_on_links(w);
-    relay = upload->h->replica;
+    relay = *upload->h->image->replica;
     relay.chunks = NULL;
     for (struct transfer *t = all; t < all + DOWNLOADS; t++) {
         *t = (struct transfer){.h = upload->h, .data = upload->data, .size = upload->size};
@@ -296,7 +296,7 @@ void story_frozen_disk(struct world *w)
     uint64_t ms = fault_between(w, 4000, 15000), fenced = pair_fence_calls(w);
     json_auto_t *body = json_pack("{s:s}", "name", "frozen");
     fault_freeze(h, ms);
-    image_create(&another_host(h)->image, sim_caller(), body, NULL, changed, NULL);
+    image_create(another_host(h)->image, sim_caller(), body, NULL, changed, NULL);
     for (uint64_t end_ms = world_ms(w) + ms + 3000; world_ms(w) < end_ms; world_for(w, 500)) {
         if (pair_fence_calls(w) != fenced || !is_recorded_up(h)) {
             world_fail(w, "slow work fails: host %u is given up while its disk is frozen", h->n);
@@ -333,7 +333,7 @@ void story_frozen_election(struct world *w)
         fault_later(w, 700, 2500, heal, w);
     }
     if (world_below(w, 2) == 0) {
-        image_create(&host_any(w)->image, sim_caller(), body, NULL, changed, NULL);
+        image_create(host_any(w)->image, sim_caller(), body, NULL, changed, NULL);
     }
     world_for(w, world_below(w, 2) == 0 ? 0 : world_below(w, 2500));
     fault_freeze(h, ms);

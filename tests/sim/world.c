@@ -154,11 +154,17 @@ void world_totals(struct world *w)
 
 /* --- time ----------------------------------------------------------------------------------- */
 
-void world_step(struct world *w)
+static void next_event(void *arg)
 {
+    struct world *w = arg;
     if (!sim_step(w->sim)) {
         world_fail(w, "nothing is left to happen");
     }
+}
+
+void world_step(struct world *w)
+{
+    hosts_run(w, next_event, w);
     w->steps++;
     check_step(w);
 }
@@ -204,13 +210,8 @@ struct world *world_new(uint64_t seed, bool trace)
     log_set_sink(log_line, w);
     log_set_level(LOG_INFO);
     w->host_count = world_below(w, 2) == 0 ? 3 : 3 + (unsigned)world_below(w, 3);
-    w->limits = (struct image_limits){.image_size_cap = 1 << 30,
-                                      .property_quota = 128,
-                                      .tag_quota = 128,
-                                      .member_quota = 128,
-                                      .replicas = 2 + (int)world_below(w, 2),
-                                      .write_replicas = 2,
-                                      .upload_idle_ms = 300000};
+    w->replicas = 2 + (int)world_below(w, 2);
+    w->write_replicas = 2;
     w->verify_always = world_below(w, 2) == 0;
     w->snapshot_entries = 40 + world_below(w, 400);
     w->snapshot_trailing = 5 + world_below(w, 60);
@@ -238,7 +239,7 @@ static bool ops_ended(struct world *w)
 static void form(struct world *w)
 {
     world_note(w, "seed %llu: %u hosts, replicas %d, snapshot every %llu",
-               (unsigned long long)w->seed, w->host_count, w->limits.replicas,
+               (unsigned long long)w->seed, w->host_count, w->replicas,
                (unsigned long long)w->snapshot_entries);
     for (unsigned n = 1; n <= w->host_count; n++) {
         host_make(w, n);

@@ -1,10 +1,12 @@
-/* The simulator: whole hosts (everything under the HTTP edge) in one thread, on one virtual clock,
+/* The simulator: whole hosts (src/host and all below it) in one thread, on one virtual clock,
  * from one seed. docs/internals/simulation.md says how to read a run.
  *
  * world.c        the run: time, the ring of events, the end of a failed run
  * net.c          consensus messages between hosts
- * ports.c        connections that only try a port
- * host.c         one host: built as the daemon builds it, crashed, started again, joined anew
+ * ports.c        connections that try a port, or ask for a generation
+ * env.c          the environment in which a host runs
+ * host.c         the hosts' processes: started, ended, crashed
+ * join.c         new machines, and how they come into the cluster
  * host_remove.c  hosts that leave for good
  * disks.c        the disks of a host's image data
  * pair.c         runs with two hosts: stops, fencing, takeovers
@@ -31,6 +33,7 @@
 #ifndef TESSERA_TESTS_SIM_WORLD_H
 #define TESSERA_TESTS_SIM_WORLD_H
 
+#include <setjmp.h>
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -42,10 +45,10 @@
 #include "sim_peer.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/list.h"
-#include "tessera/cluster/endpoint.h"
-#include "tessera/cluster/generation.h"
-#include "tessera/image.h"
-#include "tessera/replica/relay.h"
+#include "tessera/host.h"
+#include "tessera/sys/expiry.h"
+
+#define SIM_VIRTUAL_IP "192.0.2.10"
 
 enum {
     SIM_HOSTS_MAX = 8, /* with those that replace others */
@@ -54,6 +57,7 @@ enum {
     SIM_CHUNKS_MAX = 12, /* of one image */
     SIM_SUSPECT_MS = 2000,
     SIM_DOWN_MS = 5000,
+    SIM_FENCE_TIMEOUT_MS = 2000,
     SIM_INDEX_MAX = 60000,
     SIM_TERM_MAX = 4000,
     SIM_IMAGES_MAX = 400,
@@ -228,13 +232,30 @@ struct sim_disk {
     unsigned asked_life; /* that process has not answered the operator yet */
 };
 
+/* What ends with a host's process. */
+struct sim_process {
+    struct local_host host;
+    struct sim_host *h;
+    struct config cfg;
+    struct host_worker worker;
+    struct expiry_state expiry;
+    char why[2 * ERR_MSG_SIZE + 64]; /* it waits to rejoin */
+
+    /* The host's own functions, before the checks listened in. */
+    struct consensus_events events;
+    struct peer_service served;
+    void (*take_over)(void *arg, const struct generation *fork);
+};
+
 struct sim_host {
     struct world *w;
     unsigned n; /* 1 .. ; host id and group */
     uint64_t raft_id;
+    struct lineage lineage; /* like raft_id, as its last process knew it */
     char name[16];
+    struct host_addresses addresses;
     struct loop *control, *worker;
-    struct pool *log_pool, *apply_pool, *index_pool, *disk_pool, *cpu_pool;
+    struct pool *log_pool, *apply_pool, *index_pool, *files_pool, *disk_pool, *cpu_pool;
     struct fs *raft_fs, *data_fs; /* data_fs has only the list of disks */
     struct sim_disk disks[SIM_DISKS_MAX];
     unsigned disk_count;
@@ -246,22 +267,21 @@ struct sim_host {
     uint64_t ip_shared_ms; /* since when another host has the address too; 0: none has */
     bool link_down;        /* its interface to the clients has no link */
     bool formed;           /* it has an id and may be started */
-    bool up;               /* the process runs */
-    bool fatal;            /* it said that it cannot go on */
+    bool up;               /* the process runs, and does not only wait to rejoin */
+    bool has_power;
     bool failing;          /* a disk call was ordered to fail: refusing to start may be right */
     bool stopping;         /* its disk was ordered to stop with the machine */
     bool io_error;         /* calls on its blobs or their index failed since it started */
     bool rotten;           /* its log was damaged: it may refuse to start */
-    bool rejoining, wants_join;
     bool gone;             /* removed for good */
     bool may_keep_orphans; /* it has run without a disk, or may have lost a manifest */
     unsigned replaced_by;
     bool log_full; /* its log's disk has no room, or had none since it started */
     bool fragile;  /* a write is missing on its disk and shows with the next power cut */
-    enum sim_fault rotten_fault; /* which kind of write */
-    struct fs *fragile_fs;       /* and on which disk */
-    enum sim_fs_crash_mode last_crash;
-    bool prepared; /* it has been up under this id */
+    enum sim_fault rotten_fault;       /* which kind of write */
+    struct fs *fragile_fs;             /* and on which disk */
+    enum sim_fs_crash_mode last_crash; /* what its log has last been through */
+    bool prepared;                     /* it has been up under this id */
     unsigned life;
     uint64_t started_ms; /* of this life */
     unsigned blind_life; /* in that life it trusts a chunk that has rotted since it was hashed */
@@ -277,30 +297,19 @@ struct sim_host {
     bool recorded_up;
 
     /* pair.c */
-    struct lineage lineage;
-    struct generation fork; /* of its last takeover, which it began in fork_life */
-    unsigned fork_life;
     unsigned boots; /* of its machine */
-    bool forking, leaving;
+    bool leaving;
     uint64_t off_until_ms, watched_until_ms;
 
-    /* the process */
     struct consensus_net net;
+    struct sim_process *process; /* NULL: there is none */
+    /* Its parts, while it is up. */
     struct meta *meta;
     struct chunks *chunks;
     struct consensus *consensus;
     struct cluster *cluster;
-    struct endpoint *endpoint; /* NULL: no virtual IP in this run */
-    struct cluster_load *load;
-    struct replicator *replicator;
-    struct scrubber *scrubber;
-    struct image_importer *importer;
-    struct peer_service service;
-    struct peer_service served; /* as the host filled it, before copies.c listened in */
-    struct replica_ctx replica;
-    struct replica_relay relay;
-    struct image_ctx image;
-    struct buf_budget budget[3];
+    struct endpoint *endpoint;
+    struct image_ctx *image;
 };
 
 /* --- clients -------------------------------------------------------------------------------- */
@@ -398,9 +407,14 @@ struct world {
     char ring[RING_LINES][RING_LINE];
     unsigned ring_at;
 
+    /* hosts_run: where a process that ends itself goes on, which one does, and how */
+    jmp_buf *escape;
+    struct sim_host *ending;
+    int exit_code;
+
     unsigned host_count;
     struct sim_host hosts[SIM_HOSTS_MAX + 1]; /* from 1 */
-    struct image_limits limits;
+    int replicas, write_replicas;
     bool verify_always;
     /* The links of consensus: their bytes in a millisecond (0: no limit), until when each is busy,
      * and what they have carried under that limit. */
@@ -417,6 +431,9 @@ struct world {
     unsigned connection[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     unsigned heard[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     unsigned lost[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
+    /* the newest whose hello was accepted; when the next one may follow a refused one */
+    unsigned greeted[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
+    uint64_t redial_ms[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     uint64_t arrives_us[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     uint64_t cut_ms[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1]; /* when messages could last get lost */
     uint64_t held_until_ms[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1]; /* by net_hold */
@@ -504,8 +521,10 @@ void net_hold(struct world *w, unsigned from, unsigned to, uint64_t ms);
 /* Like net_cut, but the connection lives, so that what is on its way still arrives. */
 void net_cut_silently(struct world *w, unsigned from, unsigned to);
 void net_started(struct world *w, unsigned n); /* it has a process: cuts count for its calls */
+void net_ports(struct sim_host *h); /* its generation has changed, or it has begun to listen */
 void net_heal(struct world *w);
 void net_speed(struct world *w, uint64_t min_us, uint64_t max_us);
+size_t net_size_max(const struct world *w, unsigned a, unsigned b); /* that passes; 0: any */
 void net_loss(struct world *w, unsigned per_mille);
 /* As with a wrong MTU, the links of host @n lose messages above @size_max bytes. 0 ends that. */
 void net_lose_large(struct world *w, unsigned n, size_t size_max);
@@ -514,28 +533,35 @@ void net_bandwidth(struct world *w, uint64_t chunk_ms);
 void net_log_bandwidth(struct world *w, uint64_t bytes_per_ms); /* for consensus */
 
 /* ports.c */
-enum port_answer { PORT_ACCEPTS, PORT_REFUSES, PORT_SILENT };
 struct sim_host *ports_owner(struct world *w, const char *address); /* or URL */
-/* What becomes of the first packet of a connection. */
-enum port_answer ports_knock(const struct sim_host *from, const struct sim_host *to,
-                             bool data_port);
-uint64_t ports_round_trip_ms(struct world *w);
-/* Calls cluster_probed later. */
+/* These three are host_env_ops.probe_port, probe_packets and ask_generation. */
 void ports_probe(struct sim_host *h, struct cluster *cluster, uint64_t key, const char *url);
+void ports_probe_packets(struct sim_host *h, struct cluster *cluster, unsigned to);
+void ports_ask_generation(struct sim_host *h, struct meet_request *req);
 
-/* host.c */
+/* env.c */
+struct sim_process *env_new_process(struct sim_host *h);
+struct sim_host *sim_host_of(void *host); /* of a struct local_host */
+
+/* join.c */
 void host_make(struct world *w, unsigned n);
 void host_join_first(struct sim_host *h); /* it never was in the cluster */
 void host_bootstrap(struct sim_host *h);
+/* The operator resets the host (with @blobs on new disks), and asks the others for a new
+ * incarnation until they give one. */
+void host_join_anew(struct sim_host *h, bool blobs);
+
+/* host.c */
+/* Runs @code, during which a host may call host_exits or host_restarts. */
+void hosts_run(struct world *w, void (*code)(void *arg), void *arg);
+void host_exits(struct sim_host *h, int code) __attribute__((noreturn));
+void host_restarts(struct sim_host *h) __attribute__((noreturn));
 void host_start(struct sim_host *h);
 void host_crash(struct sim_host *h, enum sim_fs_crash_mode mode);
 void host_restart_after(struct sim_host *h, uint64_t ms);
 void host_pause(struct sim_host *h, uint64_t ms);
-bool host_runs(const struct sim_host *h);   /* up and not paused */
-unsigned hosts_live(const struct world *w); /* not gone for good */
-/* The host lost its log (and with @blobs everything): crash it, ask the others for a new
- * incarnation until they give one, start it. */
-void host_join_anew(struct sim_host *h, bool blobs);
+bool host_runs(const struct sim_host *h);      /* up and not paused */
+unsigned hosts_live(const struct world *w);    /* not gone for good */
 struct sim_host *host_leader(struct world *w); /* NULL: none that has applied its own entry */
 struct sim_host *host_any(struct world *w);    /* one that runs; NULL: none */
 struct sim_host *host_ahead(struct world *w);  /* that has applied most */
@@ -596,15 +622,15 @@ void blind_spots_end(struct world *w); /* in place of the checks at the end */
 bool pair_apart(const struct world *w, unsigned a, unsigned b); /* their generations differ */
 uint64_t pair_fence_calls(const struct world *w);
 uint64_t pair_first_turn_ms(const struct world *w); /* after so much silence, a host may fence */
-void pair_open(struct sim_host *h);                 /* with its process */
-void pair_stop(struct sim_host *h);                 /* in order; the process ends a little later */
-void pair_fork(struct sim_host *h); /* completes a takeover, and closes consensus again */
+void pair_describe(struct sim_host *h, struct pair_options *options); /* its fence device */
+void pair_listen_in(struct sim_host *h); /* checks the takeovers of its process */
+void pair_stop(struct sim_host *h);      /* in order; the process ends a little later */
 void pair_faults_start(struct world *w);
 void pair_promises(struct world *w); /* on a cluster that has come to rest */
 
 /* address.c */
 void address_make(struct sim_host *h);
-void address_open(struct sim_host *h); /* with its process */
+bool address_in_use(const struct world *w); /* this run has a virtual IP */
 bool address_here(const struct sim_host *h);
 void check_address(struct world *w); /* one machine has it at most */
 

@@ -242,15 +242,16 @@ void hosts_run(struct world *w, void (*code)(void *arg), void *arg)
 
 /* --- the start of a process ----------------------------------------------------------------- */
 
-/* A host that refuses to start: right only if its disk was hurt. */
-static void refused(struct sim_host *h, int rv, const struct err *err)
+/* A host that refuses to start: right only if its disk was hurt. A full disk is no reason, unless
+ * the host @must_write a new log or generation. */
+static void refused(struct sim_host *h, int rv, const struct err *err, bool must_write)
 {
     struct world *w = h->w;
     world_note(w, "host %u does not start: %s (%s)", h->n, err->msg, err_name(rv));
     host_crash(h, h->failing && !h->fragile ? SIM_FS_RANDOM : SIM_FS_KILL);
     if (rv == TSR_ECORRUPT && h->rotten) {
         host_join_anew(h, false);
-    } else if (h->failing || sim_disks_away(h) || (h->log_full && rv == TSR_ENOSPC)) {
+    } else if (h->failing || sim_disks_away(h) || (must_write && h->log_full && rv == TSR_ENOSPC)) {
         h->failing = false;
         host_restart_after(h, 500);
     } else {
@@ -271,13 +272,14 @@ static void rejoined(void *arg)
     host_restarts(h);
 }
 
-/* Only damage, a rollback or another host's takeover may cost a host its log. */
+/* Only damage, a rollback or another host's takeover may cost a host its log. A log that was rolled
+ * back is sound in itself, so only a running host can find that. */
 static void ask_to_rejoin(struct sim_host *h)
 {
     struct sim_process *p = h->process;
     const struct damage *damage = &p->host.damage;
     world_note(h->w, "host %u asks to rejoin: %s: %s", h->n, damage->code, damage->reason);
-    if (!damage->follows && !may_be_damaged(h)) {
+    if (!damage->follows && !(damage->noted ? may_be_damaged(h) : h->rotten)) {
         world_fail(h->w, "host %u gives up its log, though its disk is good: %s", h->n,
                    damage->reason);
     }
@@ -331,6 +333,7 @@ static void process_main(void *arg)
     struct local_host *host = &h->process->host;
     struct err err = {0};
     int rv = host_files_load_identity(h->raft_fs, "", &host->files, &err);
+    bool must_write = host->files.forking || host->files.discard || host->files.fresh;
     if (rv == 0) {
         memcpy(host->files.cluster_key, cluster_key, sizeof(cluster_key));
         h->raft_id = host->files.me.raft_id;
@@ -343,7 +346,7 @@ static void process_main(void *arg)
     } else if (damage_leads_to_rejoin(host, rv, err.msg)) {
         ask_to_rejoin(h);
     } else {
-        refused(h, rv, &err);
+        refused(h, rv, &err, must_write);
     }
 }
 

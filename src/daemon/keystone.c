@@ -9,7 +9,7 @@ bool daemon_leads(void *arg)
 {
     struct daemon *d = arg;
     struct cluster_health health;
-    cluster_health(d->cluster, &health);
+    cluster_health(d->host.cluster, &health);
     return health.leader;
 }
 
@@ -17,7 +17,7 @@ static int limits_open(struct daemon *d)
 {
     struct keystone_limits_options options = {.loop = d->control,
                                               .keystone = d->keystone,
-                                              .meta = d->meta,
+                                              .meta = d->host.meta,
                                               .region = d->cfg.region,
                                               .leads = daemon_leads,
                                               .arg = d};
@@ -45,9 +45,9 @@ int keystone_open(struct daemon *d, struct err *err)
     }
     struct keystone_keeper_options keeper = {.loop = d->control,
                                              .keystone = d->keystone,
-                                             .meta = d->meta,
+                                             .meta = d->host.meta,
                                              .region = d->cfg.region,
-                                             .virtual_url = d->addresses.virtual_url,
+                                             .virtual_url = d->host.addresses.virtual_url,
                                              .timeout_ms = (uint64_t)d->cfg.keystone_timeout_ms,
                                              .leads = daemon_leads,
                                              .arg = d};
@@ -70,7 +70,7 @@ void keystone_reconfigure(struct daemon *d, const struct config *cfg, const char
 
 void keystone_look(struct daemon *d)
 {
-    if (d->keystone != NULL && d->chunks != NULL) { /* no client comes to a witness */
+    if (d->keystone != NULL && d->host.chunks != NULL) { /* no client comes to a witness */
         keystone_probe(d->keystone);
     }
 }
@@ -82,7 +82,8 @@ void keystone_warn(void *daemon, json_t *warnings)
     struct warning w = {.code = WARNING_KEYSTONE_UNREACHABLE, .detail = text};
     if (d->keystone != NULL && !keystone_works(d->keystone, text, sizeof(text))) {
         warning_add_detail(
-            warnings, (struct warning){.code = w.code, .host = d->files.me.name, .detail = text});
+            warnings,
+            (struct warning){.code = w.code, .host = d->host.files.me.name, .detail = text});
     }
     if (d->keystone_limits != NULL &&
         keystone_limits_trouble(d->keystone_limits, text, sizeof(text))) {

@@ -26,6 +26,8 @@ struct host {
     uint64_t life; /* counts restarts; messages for an earlier life are dropped */
     uint64_t sent;
     bool there, down;
+    bool deaf;         /* it makes calls, but nothing listens at its port */
+    uint32_t protocol; /* only hosts with the same one can connect */
     const struct peer_service *service;
     struct list calls;           /* open calls made by this host; its loop's */
     struct list ending;          /* those whose callback is posted */
@@ -172,6 +174,16 @@ static enum fate fate_of(struct host *from, struct host *to, size_t size, uint64
     return fate;
 }
 
+/* The handshake of a new connection fails, which the caller only learns if packets pass. */
+static bool turns_away(struct host *from, struct host *to)
+{
+    pthread_mutex_lock(&from->peers->mutex);
+    bool refuses = to->deaf || to->protocol != from->protocol;
+    from->peers->stats.refused += refuses;
+    pthread_mutex_unlock(&from->peers->mutex);
+    return refuses;
+}
+
 static bool life_is(struct host *host, uint64_t life)
 {
     pthread_mutex_lock(&host->peers->mutex);
@@ -292,6 +304,9 @@ static void sim_call_start(struct peer_net *net, struct peer_call *call)
     uint64_t delay_ms = 0;
     enum fate fate =
         to ? fate_of(host, to, call->head.size + call->body.size, &delay_ms) : IS_REFUSED;
+    if (fate == ARRIVES && turns_away(host, to)) {
+        fate = IS_REFUSED;
+    }
     if (fate == IS_REFUSED) {
         call_complete(c, TSR_ECONNECT);
     }
@@ -602,7 +617,8 @@ struct peer_net *sim_peers_add(struct sim_peers *peers, uint64_t host_id, struct
     host->net.loop = loop;
     host->service = service;
     host->there = true;
-    host->down = false;
+    host->down = host->deaf = false;
+    host->protocol = 0;
     host->life++;
     pthread_mutex_unlock(&peers->mutex);
     return &host->net;
@@ -662,6 +678,16 @@ void sim_peers_down(struct sim_peers *peers, uint64_t host_id, bool down)
     if (broke) {
         tell_broken(peers, host, true);
     }
+}
+
+void sim_peers_port(struct sim_peers *peers, uint64_t host_id, bool listens, uint32_t protocol)
+{
+    pthread_mutex_lock(&peers->mutex);
+    struct host *host = host_find(peers, host_id);
+    tsr_assert(host);
+    host->deaf = !listens;
+    host->protocol = protocol;
+    pthread_mutex_unlock(&peers->mutex);
 }
 
 void sim_peers_cut(struct sim_peers *peers, uint64_t from, uint64_t to, bool cut)

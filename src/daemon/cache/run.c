@@ -279,7 +279,7 @@ int role_run_cache(struct daemon *d)
     }
     if (r.identity != NULL) {
         log_info("daemon", "cache %s cluster=%s peers=%s version=%s",
-                 json_str_or(r.identity, "name", ""), r.cluster_id, d->addresses.peer_address,
+                 json_str_or(r.identity, "name", ""), r.cluster_id, d->host.addresses.peer_address,
                  tsr_version);
         manager_serving(d);
     } else {

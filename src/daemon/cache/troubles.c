@@ -60,7 +60,7 @@ static void check_membership(const struct cache_role *r, json_t *list)
 /* It keeps serving, because the machine may only have been renamed. */
 static void check_name(const struct cache_role *r, json_t *list)
 {
-    const char *now = r->d->addresses.name, *joined = json_str_or(r->identity, "name", now);
+    const char *now = r->d->host.addresses.name, *joined = json_str_or(r->identity, "name", now);
     if (strcmp(now, joined) != 0) {
         add(list, "cache_name_changed",
             "%s has the data_dir of a cache that joined as %s: join it again with a new token", now,

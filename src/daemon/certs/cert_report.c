@@ -40,10 +40,10 @@ static json_t *fingerprints(const char *pem)
 static json_t *facts(const struct daemon *d)
 {
     char_auto_t *api = tls_shown(d->api_tls);
-    bool own = api != NULL && strcmp(api, d->files.cert_pem) != 0;
-    return json_pack("{s:s,s:s*,s:s*,s:o}", "host", d->files.cert_pem, "api", own ? api : NULL,
+    bool own = api != NULL && strcmp(api, d->host.files.cert_pem) != 0;
+    return json_pack("{s:s,s:s*,s:s*,s:o}", "host", d->host.files.cert_pem, "api", own ? api : NULL,
                      "installed", tls_sni_fingerprint(d->api_tls), "trusted",
-                     fingerprints(d->files.ca_pem));
+                     fingerprints(d->host.files.ca_pem));
 }
 
 /* Whether the record says the same. Also true while this host has no record. */
@@ -51,10 +51,10 @@ static bool is_reported(const struct daemon *d, const json_t *now)
 {
     meta_view_auto_t *view = NULL;
     json_auto_t *record = NULL;
-    if (meta_view_open(d->meta, &view) != 0) {
+    if (meta_view_open(d->host.meta, &view) != 0) {
         return true;
     }
-    (void)meta_host_get(view, d->files.me.host_id, &record);
+    (void)meta_host_get(view, d->host.files.me.host_id, &record);
     return record == NULL || json_equal(json_object_get(record, "certificates"), now);
 }
 
@@ -87,5 +87,5 @@ void cert_tell(struct daemon *d)
                                     .cb = on_reported,
                                     .arg = t};
     d->telling = true;
-    cluster_call(d->cluster, &t->call);
+    cluster_call(d->host.cluster, &t->call);
 }

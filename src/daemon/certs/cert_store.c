@@ -27,9 +27,9 @@ struct cert_store {
 
 static struct host_files copy_in_use(const struct daemon *d)
 {
-    return (struct host_files){.ca_pem = tsr_need(strdup(d->files.ca_pem)),
-                               .cert_pem = tsr_need(strdup(d->files.cert_pem)),
-                               .key_pem = tsr_need(strdup(d->files.key_pem))};
+    return (struct host_files){.ca_pem = tsr_need(strdup(d->host.files.ca_pem)),
+                               .cert_pem = tsr_need(strdup(d->host.files.cert_pem)),
+                               .key_pem = tsr_need(strdup(d->host.files.key_pem))};
 }
 
 void cert_store_open(struct daemon *d)
@@ -50,9 +50,9 @@ void cert_store_close(struct daemon *d)
 bool cert_store_is_current(const struct daemon *d)
 {
     const struct host_files *stored = &d->cert_store->stored;
-    return !d->cert_store->busy && strcmp(stored->ca_pem, d->files.ca_pem) == 0 &&
-           strcmp(stored->cert_pem, d->files.cert_pem) == 0 &&
-           strcmp(stored->key_pem, d->files.key_pem) == 0;
+    return !d->cert_store->busy && strcmp(stored->ca_pem, d->host.files.ca_pem) == 0 &&
+           strcmp(stored->cert_pem, d->host.files.cert_pem) == 0 &&
+           strcmp(stored->key_pem, d->host.files.key_pem) == 0;
 }
 
 static void write_run(struct work *work)
@@ -117,7 +117,7 @@ static void write_begin(struct cert_store *s)
     s->busy = true;
     s->writing = copy_in_use(s->d);
     s->work = (struct work){.loop = s->d->control, .run = write_run, .done = write_done};
-    pool_submit(s->d->files_pool, &s->work);
+    pool_submit(s->d->host.env.pools.files, &s->work);
 }
 
 void cert_store_soon(struct daemon *d)

@@ -56,7 +56,7 @@ static int load_served(struct daemon *d, const struct config *cfg, struct cert_u
     const char *names[8];
     size_t count = 0, i;
     struct err why = {0};
-    json_auto_t *list = host_endpoint_names(cfg, &d->addresses);
+    json_auto_t *list = host_endpoint_names(cfg, &d->host.addresses);
     json_t *v;
     json_array_foreach(list, i, v)
     {
@@ -109,7 +109,7 @@ int cert_uses_load(struct daemon *d, const struct config *cfg, struct cert_uses 
     }
     if (!own) {
         struct cert_use *u = use_add(out, NULL, "", new_authority);
-        (void)cert_trusted_facts(d->files.ca_pem, &u->facts, NULL);
+        (void)cert_trusted_facts(d->host.files.ca_pem, &u->facts, NULL);
     }
     if (strcmp(cfg->identity, "keystone") == 0) {
         load_trusted(out, "keystone_ca_file", cfg->keystone_ca_file);
@@ -204,7 +204,8 @@ void cert_uses_warn(const struct daemon *d, json_t *warnings)
         const char *code = assess(u, now_s, text);
         if (code != NULL && u->setting != NULL) {
             warning_add_detail(
-                warnings, (struct warning){.code = code, .host = d->files.me.name, .detail = text});
+                warnings,
+                (struct warning){.code = code, .host = d->host.files.me.name, .detail = text});
         } else if (code != NULL) {
             warning_add(warnings, (struct warning){.code = code, .reason = "ca_certificate"}, "%s",
                         text);

@@ -47,7 +47,7 @@ enum {
  * the clock may have been ahead then. */
 bool clock_plausible(const struct daemon *d, int64_t now_s)
 {
-    return now_s >= built_s() && (d->clock_known || now_s >= d->contact_s - DAY_SECONDS);
+    return now_s >= built_s() && (d->clock_known || now_s >= d->host.contact_s - DAY_SECONDS);
 }
 
 /* At its start, a host renews its certificate before it has compared its clock with anything. */
@@ -67,7 +67,7 @@ struct names {
 
 static struct names names_needed(struct daemon *d, const struct config *cfg)
 {
-    struct names names = {.alt = host_alt_names(cfg, &d->addresses)};
+    struct names names = {.alt = host_alt_names(cfg, &d->host.addresses)};
     size_t i;
     json_t *v;
     json_array_foreach(names.alt, i, v)
@@ -84,10 +84,10 @@ static struct names names_needed(struct daemon *d, const struct config *cfg)
 static int64_t latest_start_s(const struct daemon *d)
 {
     int64_t now_s = loop_wall_us(d->control) / 1000000;
-    if (!time_in_doubt(d) || cert_serves(d->files.cert_pem, NULL, 0, 0, now_s)) {
+    if (!time_in_doubt(d) || cert_serves(d->host.files.cert_pem, NULL, 0, 0, now_s)) {
         return INT64_MAX;
     }
-    json_auto_t *about = cert_about(d->files.cert_pem);
+    json_auto_t *about = cert_about(d->host.files.cert_pem);
     return json_int(about, "from_s", INT64_MAX);
 }
 
@@ -98,7 +98,7 @@ static int sign(struct daemon *d, const struct config *cfg, const struct authori
     char_auto_t *csr = NULL;
     char name[128];
     struct names names = names_needed(d, cfg);
-    peer_cert_name(d->files.me.host_id, d->files.me.cluster_id, name);
+    peer_cert_name(d->host.files.me.host_id, d->host.files.me.cluster_id, name);
     int rv = cert_request_new(key, name, &csr);
     if (rv == 0) {
         rv = cert_sign_since(csr, name, names.at, names.count, latest_start_s(d), CERT_HOST_DAYS,
@@ -122,9 +122,9 @@ static void tell_cluster(struct daemon *d, const struct config *cfg)
 {
     int64_t end_s = 0;
     uint8_t pin[32];
-    if (d->cluster != NULL && cert_not_after(d->files.cert_pem, &end_s) == 0 &&
+    if (d->host.cluster != NULL && cert_not_after(d->host.files.cert_pem, &end_s) == 0 &&
         settings_join_pin(d, cfg, pin, NULL) == 0) {
-        cluster_certificate(d->cluster, end_s, pin);
+        cluster_certificate(d->host.cluster, end_s, pin);
     }
 }
 
@@ -137,20 +137,20 @@ static int take(struct daemon *d, const struct config *cfg, const struct authori
     keep(&d->trust.link, strdup(a->link));
     keep(&d->trust.known, strdup(a->known));
     d->tls_due = true;
-    int rv = renew && !cert_issued_by(d->files.cert_pem, a->cert) ? cert_key_new(&key) : 0;
+    int rv = renew && !cert_issued_by(d->host.files.cert_pem, a->cert) ? cert_key_new(&key) : 0;
     if (rv == 0 && renew) {
-        rv = sign(d, cfg, a, key != NULL ? key : d->files.key_pem, &cert, err);
+        rv = sign(d, cfg, a, key != NULL ? key : d->host.files.key_pem, &cert, err);
     }
     if (rv != 0) {
         return rv;
     }
     if (cert != NULL) {
-        keep(&d->files.cert_pem, scoped_take(&cert));
+        keep(&d->host.files.cert_pem, scoped_take(&cert));
     }
     if (key != NULL) {
-        keep(&d->files.key_pem, scoped_take(&key));
+        keep(&d->host.files.key_pem, scoped_take(&key));
     }
-    keep(&d->files.ca_pem, strdup(a->trusted));
+    keep(&d->host.files.ca_pem, strdup(a->trusted));
     d->trust.version = a->version;
     tell_cluster(d, cfg);
     return 0;
@@ -159,8 +159,8 @@ static int take(struct daemon *d, const struct config *cfg, const struct authori
 static bool is_fit(const struct daemon *d, const char *const *names, size_t count, int64_t now_s)
 {
     int64_t from_s = d->clock_known ? now_s : 0, until_s = now_s + RENEW_SECONDS;
-    return time_in_doubt(d) ? cert_covers(d->files.cert_pem, names, count, from_s, until_s)
-                            : cert_serves(d->files.cert_pem, names, count, from_s, until_s);
+    return time_in_doubt(d) ? cert_covers(d->host.files.cert_pem, names, count, from_s, until_s)
+                            : cert_serves(d->host.files.cert_pem, names, count, from_s, until_s);
 }
 
 /* Whether the certificate ends soon, has not begun, lasts too long, or lacks a name. */
@@ -179,13 +179,13 @@ bool certificate_renew(struct daemon *d, const struct config *cfg)
     struct authority a;
     d->certificate_due = !clock_plausible(d, now_s);
     bool is_due = !d->certificate_due && is_unfit(d, cfg, now_s);
-    int rv = authority_read(d->meta, d->files.cluster_key, &a);
+    int rv = authority_read(d->host.meta, d->host.files.cluster_key, &a);
     if (rv == TSR_ENOENT && !is_due) { /* the host has joined, and has no store yet */
         return false;
     }
-    bool other = rv == 0 && !cert_issued_by(d->files.cert_pem, a.cert);
+    bool other = rv == 0 && !cert_issued_by(d->host.files.cert_pem, a.cert);
     bool changed = rv == 0 && (other || a.version != d->trust.version ||
-                               strcmp(a.trusted, d->files.ca_pem) != 0);
+                               strcmp(a.trusted, d->host.files.ca_pem) != 0);
     if (rv == 0 && !is_due && !changed) {
         authority_free(&a);
         return false;
@@ -207,7 +207,7 @@ bool certificate_renew(struct daemon *d, const struct config *cfg)
 
 int certificate_mend(struct daemon *d, struct err *err)
 {
-    if (!d->files.certificate_lost) {
+    if (!d->host.files.certificate_lost) {
         return 0;
     }
     if (!certificate_renew(d, &d->cfg) || cert_store_now(d) != 0) {
@@ -216,7 +216,7 @@ int certificate_mend(struct daemon *d, struct err *err)
                        "them back from a copy or, if the cluster has other hosts, run `tessera "
                        "host reset` and join again");
     }
-    d->files.certificate_lost = false;
+    d->host.files.certificate_lost = false;
     log_warn("daemon", "files in certs/ were missing or damaged: they were regenerated");
     return 0;
 }
@@ -227,7 +227,7 @@ static int renew_at_once(struct daemon *d, struct err *err)
     if (!clock_plausible(d, loop_wall_us(d->control) / 1000000)) {
         return err_set(err, TSR_ECONFLICT, "this host's clock is wrong: set it first");
     }
-    int rv = authority_read(d->meta, d->files.cluster_key, &a);
+    int rv = authority_read(d->host.meta, d->host.files.cluster_key, &a);
     if (rv != 0) {
         return err_set(err, rv, "the cluster's authority cannot be read on this host");
     }
@@ -251,14 +251,14 @@ void certificate_order(void *daemon, struct cluster_renewal *renewal)
 
 static bool authority_changed(const struct daemon *d)
 {
-    json_auto_t *record = authority_stored(d->meta);
+    json_auto_t *record = authority_stored(d->host.meta);
     return record != NULL && json_int(record, "version", 0) != d->trust.version;
 }
 
 static void look(struct timer *timer)
 {
     struct daemon *d = container_of(timer, struct daemon, certificate_timer);
-    if (atomic_load(&d->stopping)) {
+    if (atomic_load(&d->host.stopping)) {
         return;
     }
     int64_t now = loop_wall_us(d->control) / 1000000;

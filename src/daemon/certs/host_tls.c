@@ -21,7 +21,7 @@ static char *shown_to_hosts(const struct daemon *d)
 {
     struct buf text;
     buf_init(&text);
-    tsr_assert(buf_printf(&text, "%s\n%s", d->files.cert_pem,
+    tsr_assert(buf_printf(&text, "%s\n%s", d->host.files.cert_pem,
                           d->trust.link != NULL ? d->trust.link : "") == 0);
     char *out = tsr_need(strdup((const char *)text.data));
     buf_free(&text);
@@ -32,14 +32,14 @@ static int open_one(struct daemon *d, const char *cert, enum tls_role role, cons
                     struct tls **out, struct err *err)
 {
     char alpn[64];
-    const char *generation = lineage_id(&d->files.lineage);
+    const char *generation = lineage_id(&d->host.files.lineage);
     (void)snprintf(alpn, sizeof(alpn), "%s%s%s", protocol, generation[0] != '\0' ? "/" : "",
                    generation);
     struct tls_options options = {
         .role = role,
         .cert_pem = cert,
-        .key_pem = d->files.key_pem,
-        .ca_pem = d->files.ca_pem,
+        .key_pem = d->host.files.key_pem,
+        .ca_pem = d->host.files.ca_pem,
         .known_pem = d->trust.known,
         .verify_peer = true,
         /* the membership says who belongs to the cluster, whatever this host's clock shows */

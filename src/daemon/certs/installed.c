@@ -13,7 +13,7 @@ static int open_context(const struct daemon *d, const json_t *record, struct tls
                         struct err *err)
 {
     char *key = NULL;
-    int rv = authority_open_key(record, d->files.cluster_key, &key);
+    int rv = authority_open_key(record, d->host.files.cluster_key, &key);
     if (rv != 0) {
         return err_set(err, rv, "its key cannot be opened: %s", err_text(rv));
     }
@@ -29,7 +29,7 @@ bool installed_follow(struct daemon *d)
 {
     struct installed *installed = &d->installed;
     json_auto_t *record = NULL;
-    if (installed_cert_read(d->meta, &record) != 0 || record == installed->record ||
+    if (installed_cert_read(d->host.meta, &record) != 0 || record == installed->record ||
         json_equal(record, installed->record)) {
         return false;
     }
@@ -52,7 +52,7 @@ bool installed_follow(struct daemon *d)
 static void on_change(struct meta_watch *watch, unsigned kinds)
 {
     struct daemon *d = watch->arg;
-    if ((kinds & META_DIRECTORY) != 0 && !atomic_load(&d->stopping) && installed_follow(d)) {
+    if ((kinds & META_DIRECTORY) != 0 && !atomic_load(&d->host.stopping) && installed_follow(d)) {
         reload_certificate(d);
         cert_tell(d);
     }
@@ -61,12 +61,12 @@ static void on_change(struct meta_watch *watch, unsigned kinds)
 void installed_watch(struct daemon *d)
 {
     d->installed.watch = (struct meta_watch){.loop = d->control, .cb = on_change, .arg = d};
-    meta_watch_add(d->meta, &d->installed.watch);
+    meta_watch_add(d->host.meta, &d->installed.watch);
 }
 
 void installed_close(struct daemon *d)
 {
-    meta_watch_remove(d->meta, &d->installed.watch);
+    meta_watch_remove(d->host.meta, &d->installed.watch);
     json_decref(d->installed.record);
     tls_unref(d->installed.tls);
     d->installed = (struct installed){0};

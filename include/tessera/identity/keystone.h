@@ -62,14 +62,14 @@ struct keystone_check {
  * results or TSR_EUNAVAILABLE (no answer, a useless one, or Keystone refuses the service user). */
 int keystone_check(struct keystone *k, struct keystone_check *check);
 
-/* Whether Keystone works. False after a failed call, until the next successful one. @text has the
- * reason. */
+/* Whether Keystone works for the service user. False after one of its calls has failed, until the
+ * next one succeeds. @text has the reason. */
 bool keystone_works(struct keystone *k, char *text, size_t size);
 /* Keeps that answer current while no client sends a new token. Call it every few seconds, and not
  * after keystone_stop. It asks Keystone only if nothing else has lately, and never repeats a login
  * that Keystone has refused. */
 void keystone_probe(struct keystone *k);
-/* An operator wants the next keystone_probe to ask, even after a refusal. */
+/* An operator wants the next keystone_probe or check to ask, even after a refusal. */
 void keystone_probe_again(struct keystone *k);
 
 /* --- its catalog ---------------------------------------------------------------------------- */

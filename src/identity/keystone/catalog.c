@@ -19,6 +19,7 @@ int catalog_ask(struct keystone_job *job, const char *method, const char *path, 
     struct keystone_request q = {.method = method,
                                  .path = path,
                                  .token = job->token,
+                                 .for_client = !job->move,
                                  .body = body,
                                  .large = true,
                                  .deadline_ms = keystone_deadline(job->keystone)};
@@ -31,7 +32,8 @@ int catalog_ask(struct keystone_job *job, const char *method, const char *path, 
 
 int catalog_list(struct keystone_job *job, const char *path, const char *key, json_t **out)
 {
-    struct keystone_list list = {.token = job->token, .path = path, .key = key};
+    struct keystone_list list = {
+        .token = job->token, .for_client = !job->move, .path = path, .key = key};
     if (strcmp(key, "endpoints") == 0) {
         list.part_by = "interface";
         list.parts = keystone_interfaces;

@@ -1,24 +1,20 @@
-/* Calls to Keystone, with connections that are kept open and the service user's token.
+/* Calls to Keystone, over connections that are kept open, and what they show of its state.
  *
- * One login at a time gets the token. A caller that finds no token, or learns that it is stale,
- * waits for the present login and uses its outcome, good or bad. So a Keystone that hangs costs
- * each caller one time-out, and not several in a row. Secrets are read from their files at each
- * login and wiped afterwards. Trouble is logged when it begins and then once a minute. */
+ * That state says whether this host can check tokens, so only the service user's calls count for
+ * it. A call with somebody else's token may hang in that user's directory while Keystone works, and
+ * may succeed while Keystone refuses the service user. Trouble is logged when it begins and then
+ * once a minute. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "identity/keystone/internal.h"
-#include "tessera/base/digest.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/base/text_file.h"
-#include "tessera/sys/fs.h"
 
 enum {
-    SECRET_MAX = KEYSTONE_SECRET_MAX,
     REPLY_MAX = 1 << 20,
     LARGE_REPLY_MAX = 256 << 20, /* over 600,000 limits; it only ends a reply that has no end */
     TELL_AGAIN_MS = 60000,
@@ -82,17 +78,12 @@ bool keystone_works(struct keystone *k, char *text, size_t size)
 }
 
 /* A failure that Keystone or the operator must mend, not the client. */
-static int unavailable(struct keystone *k, struct err *err, const char *text)
+static int unavailable(struct keystone *k, const struct keystone_request *q, struct err *err,
+                       const char *text)
 {
-    if (!atomic_load(&k->stopping)) {
+    if (q->token == NULL && !atomic_load(&k->stopping)) {
         keystone_note(k, false, text);
     }
-    return err_set(err, TSR_EUNAVAILABLE, "%s", text);
-}
-
-static int refused(struct keystone *k, struct err *err, const char *text)
-{
-    keystone_note_refusal(k, text);
     return err_set(err, TSR_EUNAVAILABLE, "%s", text);
 }
 
@@ -175,186 +166,6 @@ static int exchange(struct keystone *k, const struct keystone_request *q, const 
     return rv;
 }
 
-/* --- the service user ----------------------------------------------------------------------- */
-
-const char *keystone_secret_file(const struct keystone *k)
-{
-    return k->o.appcred_id[0] != '\0' ? k->o.appcred_secret_file : k->o.password_file;
-}
-
-void keystone_secret_digest(const char *secret, uint8_t out[32])
-{
-    digest_of(DIGEST_SHA256, secret, strlen(secret), out);
-}
-
-int keystone_secret_readable(const char *path, struct err *err)
-{
-    struct fs_stat st;
-    int rv = fs_stat(fs_real(), path, &st);
-    if (rv != 0) {
-        return err_set(err, TSR_EINVAL, "%s cannot be read: %s", path, err_text(rv));
-    }
-    if ((st.mode & 07) != 0) {
-        return err_set(err, TSR_EINVAL,
-                       "%s holds a secret and is open to everybody: chmod o-rwx %s", path, path);
-    }
-    return 0;
-}
-
-/* First line of the file. */
-int keystone_read_secret(const char *path, char out[SECRET_MAX], struct err *err)
-{
-    char_auto_t *text = NULL;
-    size_t size = 0;
-    int rv = keystone_secret_readable(path, err);
-    if (rv == 0 && (rv = fs_read_file(fs_real(), path, SECRET_MAX - 1, &text, &size)) != 0) {
-        rv = err_set(err, rv, "%s cannot be read: %s", path, err_text(rv));
-    }
-    if (rv == 0 && (rv = text_secret(text, size, err)) != 0) {
-        rv = err_wrap(err, rv, path);
-    }
-    if (rv == 0) {
-        (void)str_copy(out, SECRET_MAX, text);
-    }
-    if (text != NULL) {
-        explicit_bzero(text, size);
-    }
-    return rv;
-}
-
-static json_t *login_body(const struct keystone_options *o, const char *secret)
-{
-    if (o->appcred_id[0] != '\0') {
-        return json_pack("{s:{s:{s:[s],s:{s:s,s:s}}}}", "auth", "identity", "methods",
-                         "application_credential", "application_credential", "id", o->appcred_id,
-                         "secret", secret);
-    }
-    return json_pack("{s:{s:{s:[s],s:{s:{s:s,s:s,s:{s:s}}}},s:{s:{s:s,s:{s:s}}}}}", "auth",
-                     "identity", "methods", "password", "password", "user", "name", o->username,
-                     "password", secret, "domain", "name", o->user_domain, "scope", "project",
-                     "name", o->project, "domain", "name", o->project_domain);
-}
-
-/* The new token, or NULL. */
-static char *login_answer(struct keystone *k, const struct http_client_reply *reply,
-                          int64_t *renew_us, struct err *err)
-{
-    char token[TOKEN_TEXT_MAX + 1], text[ERR_MSG_SIZE];
-    struct caller caller;
-    if (reply->status == 201 &&
-        http_client_header(reply, "X-Subject-Token", token, sizeof(token)) &&
-        keystone_token_text_ok(token) &&
-        keystone_token_parse(reply->body.data, reply->body.size, &caller, NULL, NULL, NULL) == 0) {
-        int64_t life = caller.expires_us - loop_wall_us(k->o.loop);
-        int64_t part = life / KEYSTONE_RENEW_PART;
-        *renew_us = caller.expires_us - (part < KEYSTONE_RENEW_US ? part : KEYSTONE_RENEW_US);
-        if (life <= 0) { /* this host's clock is ahead, which must not cost a login for each call */
-            *renew_us = loop_wall_us(k->o.loop) + KEYSTONE_RENEW_US;
-        }
-        pthread_mutex_lock(&k->lock);
-        (void)str_copy(k->service_project, sizeof(k->service_project), caller.project_id);
-        pthread_mutex_unlock(&k->lock);
-        return strdup(token);
-    }
-    bool denied = reply->status == 401 || reply->status == 403;
-    (void)snprintf(text, sizeof(text),
-                   denied ? "Keystone refuses the service user's login (HTTP %d)"
-                          : "Keystone's answer to the service user's login has no token (HTTP %d)",
-                   reply->status);
-    (void)(denied ? refused(k, err, text) : unavailable(k, err, text));
-    return NULL;
-}
-
-static char *login(struct keystone *k, uint64_t deadline_ms, int64_t *renew_us, struct err *err)
-{
-    char secret[SECRET_MAX];
-    struct http_client_reply reply;
-    struct err why = {0};
-    if (keystone_read_secret(keystone_secret_file(k), secret, &why) != 0) {
-        (void)unavailable(k, err, why.msg);
-        return NULL;
-    }
-    struct keystone_request q = {.method = "POST",
-                                 .path = "/auth/tokens?nocatalog",
-                                 .body = login_body(&k->o, secret),
-                                 .deadline_ms = deadline_ms};
-    pthread_mutex_lock(&k->lock);
-    keystone_secret_digest(secret, k->login_digest);
-    k->refused = false; /* until Keystone has judged this secret */
-    pthread_mutex_unlock(&k->lock);
-    explicit_bzero(secret, sizeof(secret));
-    int rv = exchange(k, &q, NULL, &reply, &why);
-    json_decref(q.body);
-    if (rv != 0) {
-        char text[ERR_MSG_SIZE];
-        (void)snprintf(text, sizeof(text), "Keystone cannot be reached: %.180s", why.msg);
-        (void)unavailable(k, err, text);
-        return NULL;
-    }
-    char *token = login_answer(k, &reply, renew_us, err);
-    http_client_reply_free(&reply);
-    return token;
-}
-
-static void wipe(char *token)
-{
-    if (token != NULL) {
-        explicit_bzero(token, strlen(token));
-        free(token);
-    }
-}
-
-/* Returns a copy of the service token. @stale is the generation of a token that was refused (0 =
- * none). */
-static char *service_token_now(struct keystone *k, uint64_t stale, uint64_t *generation)
-{
-    char *token = NULL;
-    pthread_mutex_lock(&k->lock);
-    *generation = k->service_generation;
-    if (k->service_token != NULL && k->service_generation != stale &&
-        k->service_renew_us > loop_wall_us(k->o.loop)) {
-        token = strdup(k->service_token);
-    }
-    pthread_mutex_unlock(&k->lock);
-    return token;
-}
-
-/* The caller wipes and frees it. NULL with @err. *generation: pass it back if this token is
- * refused. */
-static char *service_token(struct keystone *k, uint64_t stale, uint64_t deadline_ms,
-                           uint64_t *generation, struct err *err)
-{
-    uint64_t before = 0;
-    char *token = service_token_now(k, stale, &before);
-    *generation = before;
-    if (token != NULL) {
-        return token;
-    }
-    pthread_mutex_lock(&k->login_lock);
-    token = service_token_now(k, stale, generation);
-    if (token != NULL || (*generation != before && k->service_status != 0)) {
-        /* Somebody else logged in meanwhile, or tried to, so we use that outcome. */
-        pthread_mutex_unlock(&k->login_lock);
-        if (token == NULL) {
-            (void)keystone_works(k, err->msg, sizeof(err->msg));
-            err->code = TSR_EUNAVAILABLE;
-        }
-        return token;
-    }
-    int64_t renew_us = 0;
-    char *fresh = login(k, deadline_ms, &renew_us, err);
-    token = fresh != NULL ? strdup(fresh) : NULL;
-    pthread_mutex_lock(&k->lock);
-    wipe(k->service_token);
-    k->service_token = fresh;
-    k->service_renew_us = renew_us;
-    k->service_status = fresh != NULL ? 0 : TSR_EUNAVAILABLE;
-    *generation = ++k->service_generation;
-    pthread_mutex_unlock(&k->lock);
-    pthread_mutex_unlock(&k->login_lock);
-    return token;
-}
-
 /* --- calls ---------------------------------------------------------------------------------- */
 
 /* Keystone repeats the token that it was asked about. A cache that ignores our Cache-Control may
@@ -382,16 +193,16 @@ static int call_once(struct keystone *k, const struct keystone_request *q, const
     int rv = exchange(k, q, token, reply, &why);
     if (rv != 0) {
         (void)snprintf(text, sizeof(text), "Keystone cannot be reached: %.180s", why.msg);
-        return unavailable(k, err, text);
+        return unavailable(k, q, err, text);
     }
     if (reply->status >= 500) {
         (void)snprintf(text, sizeof(text), "Keystone answers HTTP %d", reply->status);
         http_client_reply_free(reply);
-        return unavailable(k, err, text);
+        return unavailable(k, q, err, text);
     }
     if (is_about_other_token(q, token, reply)) {
         http_client_reply_free(reply);
-        return unavailable(k, err,
+        return unavailable(k, q, err,
                            "the answer to the check of a token is about another token: a proxy "
                            "between this host and Keystone must not cache its replies");
     }
@@ -401,34 +212,38 @@ static int call_once(struct keystone *k, const struct keystone_request *q, const
 int keystone_call(struct keystone *k, const struct keystone_request *request,
                   struct http_client_reply *reply, struct err *err)
 {
+    char token[TOKEN_TEXT_MAX + 1];
     struct err unused;
-    uint64_t generation = 0;
-    int rv = 0;
     err = err != NULL ? err : &unused;
     if (request->token != NULL) {
         return call_once(k, request, request->token, reply, err);
     }
     for (unsigned attempt = 0; attempt < 2; attempt++) {
-        char *token = service_token(k, generation, request->deadline_ms, &generation, err);
-        if (token == NULL) {
-            return err->code;
-        }
-        rv = call_once(k, request, token, reply, err);
-        wipe(token);
-        if (rv != 0 || reply->status != 401) {
+        int rv = keystone_login_token(k, request, token, err);
+        if (rv != 0) {
             return rv;
         }
-        http_client_reply_free(reply); /* our token is stale, so try once more with a new one */
+        rv = call_once(k, request, token, reply, err);
+        bool stale = rv == 0 && reply->status == 401;
+        if (stale && attempt == 0) { /* try once more with a new one */
+            keystone_login_drop(k, token);
+        }
+        explicit_bzero(token, sizeof(token));
+        if (!stale) {
+            return rv;
+        }
+        http_client_reply_free(reply);
     }
-    return unavailable(k, err, "Keystone refuses the service user's new token");
+    return unavailable(k, request, err, "Keystone refuses the service user's new token");
 }
 
-int keystone_check_own_token(struct keystone *k, uint64_t deadline_ms)
+int keystone_check_own_token(struct keystone *k, bool for_client, uint64_t deadline_ms)
 {
     struct http_client_reply reply;
     struct keystone_request q = {.method = "GET",
                                  .path = "/auth/tokens?nocatalog",
                                  .own_subject = true,
+                                 .for_client = for_client,
                                  .deadline_ms = deadline_ms};
     int rv = keystone_call(k, &q, &reply, NULL);
     if (rv != 0) {
@@ -444,5 +259,4 @@ void keystone_client_free(struct keystone *k)
     while (k->session_count > 0) {
         http_client_session_free(k->sessions[--k->session_count]);
     }
-    wipe(k->service_token);
 }

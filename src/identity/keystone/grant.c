@@ -44,7 +44,7 @@ static int fetch(struct inquiry *q, struct buf *path, const char *key, json_t *i
 {
     struct http_client_reply reply;
     struct keystone_request request = {
-        .method = "GET", .path = path->data, .deadline_ms = q->deadline_ms};
+        .method = "GET", .path = path->data, .for_client = true, .deadline_ms = q->deadline_ms};
     int rv = path->failed ? TSR_ENOMEM : keystone_call(q->keystone, &request, &reply, NULL);
     buf_free(path);
     if (rv != 0) {

@@ -20,8 +20,6 @@ enum {
     KEYSTONE_BAD_MS = 10000,
     KEYSTONE_WAITING_MAX = 1024,
     KEYSTONE_SESSIONS_MAX = 16,
-    KEYSTONE_RENEW_US = 60 * 1000000, /* the service token is renewed this long before its end, */
-    KEYSTONE_RENEW_PART = 4,          /* or in the last quarter of a short life */
 };
 
 /* --- keystone/token.c: what Keystone says of a token. Pure ---------------------------------- */
@@ -65,6 +63,21 @@ void keystone_cache_token_free(struct known_token *token);
 
 /* --- keystone/client.c: calls with the service user's token. Blocking ----------------------- */
 
+/* The service user's token, and what its logins have shown (login.c). */
+struct keystone_login {
+    char token[TOKEN_TEXT_MAX + 1];    /* "": there is none */
+    char project[IDENTITY_ID_MAX + 1]; /* its scope */
+    int64_t renew_us;                  /* after this time it is renewed */
+    uint64_t attempts;
+    uint8_t digest[32]; /* of the secret of the last attempt */
+    struct err failure; /* of the last attempt */
+    uint64_t reloads;   /* how often an operator has asked for another try */
+    /* While a password is held back: */
+    uint64_t pause_ms; /* 0: none is */
+    uint64_t pause_end_ms, pause_reloads;
+    struct err refusal;
+};
+
 struct keystone {
     struct keystone_options o;
     char base[KEYSTONE_URL_MAX]; /* ends in "/v3" */
@@ -87,12 +100,7 @@ struct keystone {
     uint64_t reported_ms;
     uint64_t noted_ms; /* when a call last showed whether Keystone works; 0: a probe is due */
     bool refused;      /* it has refused the service user since it last worked */
-    uint8_t login_digest[32]; /* of the secret of the last login */
-    char *service_token;
-    char service_project[IDENTITY_ID_MAX + 1]; /* its scope */
-    int64_t service_renew_us;                  /* after this time it is renewed */
-    uint64_t service_generation;               /* counts attempts to log in */
-    int service_status;                        /* of the last one */
+    struct keystone_login login;
 
     pthread_mutex_t
         login_lock; /* one login at a time; only threads of the pool hold it during a login */
@@ -104,13 +112,15 @@ struct keystone_request {
     const char *token;         /* use this token; "": none; NULL: the service user's */
     bool own_subject;          /* the token of the call is its subject too */
     json_t *body;              /* borrowed; NULL = none */
+    bool for_client;           /* a client waits for it, and not only a duty of the host */
     bool large;                /* the reply grows with the cloud */
     uint64_t deadline_ms;
 };
 /* Any HTTP status counts as success (0), so check @reply, and free it with http_client_reply_free.
  * With the service user's token, a 401 leads to a second attempt with a new token, and to
  * TSR_EUNAVAILABLE if that does not help. TSR_EUNAVAILABLE also if Keystone does not answer in time
- * or refuses the service user's login, or if the reply is about another token than the subject. */
+ * or refuses the service user's login, or if the reply is about another token than the subject.
+ * Only the failures of calls with the service user's token are noted. */
 int keystone_call(struct keystone *k, const struct keystone_request *request,
                   struct http_client_reply *reply, struct err *err);
 uint64_t keystone_deadline(struct keystone *k);
@@ -119,17 +129,27 @@ void keystone_note(struct keystone *k, bool works, const char *text);
 void keystone_note_refusal(struct keystone *k, const char *text);
 /* Has Keystone check the service user's own token. 0: it does check tokens. Otherwise the failure
  * has been noted. */
-int keystone_check_own_token(struct keystone *k, uint64_t deadline_ms);
+int keystone_check_own_token(struct keystone *k, bool for_client, uint64_t deadline_ms);
 /* Notes that Keystone has answered the check of a token with a @status that says nothing about that
  * token. Returns TSR_EUNAVAILABLE. */
 int keystone_note_failed_check(struct keystone *k, int status);
-const char *keystone_secret_file(const struct keystone *k);
-void keystone_secret_digest(const char *secret, uint8_t out[32]);
-int keystone_secret_readable(const char *path, struct err *err);
-enum { KEYSTONE_SECRET_MAX = 4096 };
-/* The first line of the file. */
-int keystone_read_secret(const char *path, char out[KEYSTONE_SECRET_MAX], struct err *err);
 void keystone_client_free(struct keystone *k);
+
+/* --- keystone/login.c: the service user's secret and tokens. Blocking ------------------------- */
+
+const char *keystone_secret_file(const struct keystone *k);
+int keystone_secret_readable(const char *path, struct err *err);
+/* False if the file has the secret that was last sent to Keystone. */
+bool keystone_secret_is_new(struct keystone *k);
+/* The token for the call @q, after a login if that is needed and allowed. The caller wipes it.
+ * TSR_EUNAVAILABLE, which has been noted. */
+int keystone_login_token(struct keystone *k, const struct keystone_request *q,
+                         char out[TOKEN_TEXT_MAX + 1], struct err *err);
+/* Keystone no longer accepts this token. */
+void keystone_login_drop(struct keystone *k, const char *token);
+/* A new token of the system, for a service user with a password. No client waits for it.
+ * TSR_EUNAVAILABLE, or TSR_EFORBIDDEN if the user has no role there. */
+int keystone_login_system(struct keystone *k, char out[TOKEN_TEXT_MAX + 1], struct err *err);
 
 /* --- keystone/grant.c: what is left of a grant ----------------------------------------------- */
 
@@ -149,6 +169,7 @@ int keystone_ask(struct keystone *k, const struct keystone_request *q, const cha
 
 struct keystone_list {
     const char *token; /* as in a request */
+    bool for_client;   /* the same */
     const char *path;  /* with a query */
     const char *key;   /* of the list in the answer */
     /* A filter, and all its values that matter. They divide a list that Keystone has cut. */

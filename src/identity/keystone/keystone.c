@@ -279,7 +279,7 @@ static bool is_dead_token(const struct flight *f)
     }
     bool refused = reply.status == 401 || reply.status == 403 || reply.status == 404;
     http_client_reply_free(&reply);
-    return refused && keystone_check_own_token(f->k, f->deadline_ms) == 0;
+    return refused && keystone_check_own_token(f->k, true, f->deadline_ms) == 0;
 }
 
 /* Turns Keystone's answer into a token to remember. 0 or TSR_EUNAVAILABLE. */
@@ -313,6 +313,7 @@ static int ask_token(const struct flight *f, struct known_token *out)
         .method = "GET",
         .path = f->expired ? "/auth/tokens?nocatalog&allow_expired=1" : "/auth/tokens?nocatalog",
         .subject = f->token,
+        .for_client = true,
         .deadline_ms = f->deadline_ms,
     };
     int rv = keystone_call(f->k, &q, &reply, NULL);

@@ -92,51 +92,6 @@ json_t *keystone_limits_read(const json_t *registered, const json_t *limits, con
 
 /* --- asking Keystone: on its threads ---------------------------------------------------------- */
 
-/* Limits of all projects are shown to users with a role on the system, to whom a token of the
- * system is given. An application credential has its own scope: then the usual token has to do. */
-static int system_token(struct keystone *k, char **out, struct err *err)
-{
-    char secret[KEYSTONE_SECRET_MAX], token[TOKEN_TEXT_MAX + 1];
-    struct http_client_reply reply;
-    const struct keystone_options *o = &k->o;
-    *out = NULL;
-    if (o->appcred_id[0] != '\0') {
-        return 0;
-    }
-    int rv = keystone_read_secret(o->password_file, secret, err);
-    if (rv != 0) {
-        return rv;
-    }
-    struct keystone_request q = {
-        .method = "POST",
-        .path = "/auth/tokens?nocatalog",
-        .token = "",
-        .body =
-            json_pack("{s:{s:{s:[s],s:{s:{s:s,s:s,s:{s:s}}}},s:{s:{s:b}}}}", "auth", "identity",
-                      "methods", "password", "password", "user", "name", o->username, "password",
-                      secret, "domain", "name", o->user_domain, "scope", "system", "all", 1),
-        .deadline_ms = keystone_deadline(k)};
-    explicit_bzero(secret, sizeof(secret));
-    rv = keystone_call(k, &q, &reply, err);
-    json_decref(q.body);
-    if (rv != 0) {
-        return rv;
-    }
-    if (reply.status == 201 &&
-        http_client_header(&reply, "X-Subject-Token", token, sizeof(token))) {
-        *out = strdup(token);
-        explicit_bzero(token, sizeof(token));
-        rv = *out != NULL ? 0 : TSR_ENOMEM;
-    } else {
-        rv = err_set(err, TSR_EFORBIDDEN,
-                     "user %.100s may not see them: openstack role add --system all --user %.100s "
-                     "reader",
-                     o->username, o->username);
-    }
-    http_client_reply_free(&reply);
-    return rv;
-}
-
 static int read_limits(struct keystone_limits *l, const char *service_id,
                        struct keystone_list *list)
 {
@@ -156,9 +111,9 @@ static int read_limits(struct keystone_limits *l, const char *service_id,
  * A limit of another project is the only proof that we see all. */
 static bool shows_other_projects(struct keystone *k, const json_t *limits)
 {
-    char own[sizeof(k->service_project)];
+    char own[sizeof(k->login.project)];
     pthread_mutex_lock(&k->lock);
-    memcpy(own, k->service_project, sizeof(own));
+    memcpy(own, k->login.project, sizeof(own));
     pthread_mutex_unlock(&k->lock);
     for (size_t i = 0; i < json_array_size(limits); i++) {
         if (strcmp(json_str_or(json_array_get(limits, i), "project_id", own), own) != 0) {
@@ -212,21 +167,22 @@ static int get_limits(struct keystone_limits *l, const char *token)
     return l->wanted != NULL ? 0 : TSR_ENOMEM;
 }
 
+/* Limits of all projects are shown to users with a role on the system, to whom a token of the
+ * system is given. An application credential has its own scope: then the usual token has to do. */
 static void work_run(struct work *work)
 {
     struct keystone_limits *l = container_of(work, struct keystone_limits, work);
-    char_auto_t *token = NULL;
+    char token[TOKEN_TEXT_MAX + 1];
+    bool of_system = l->o.keystone->o.appcred_id[0] == '\0';
     l->err = (struct err){0};
-    int rv = system_token(l->o.keystone, &token, &l->err);
+    int rv = of_system ? keystone_login_system(l->o.keystone, token, &l->err) : 0;
     if (rv == 0) {
-        rv = get_limits(l, token);
+        rv = get_limits(l, of_system ? token : NULL);
     }
     if (rv != 0 && l->err.code == 0) {
         (void)err_set(&l->err, rv, "%s", err_text(rv));
     }
-    if (token != NULL) {
-        explicit_bzero(token, strlen(token));
-    }
+    explicit_bzero(token, sizeof(token));
 }
 
 /* --- the quota entries ------------------------------------------------------------------------ */

@@ -103,6 +103,7 @@ static int read_pages(struct reading *r, const char *value, bool *cut_out)
         struct keystone_request q = {.method = "GET",
                                      .path = path,
                                      .token = list->token,
+                                     .for_client = list->for_client,
                                      .large = true,
                                      .deadline_ms =
                                          keystone_deadline(r->keystone) + list->extra_ms};

@@ -438,7 +438,7 @@ static void job_run(struct work *work)
     struct keystone_job *job = container_of(work, struct keystone_job, work);
     job->err = (struct err){0};
     job->err.code = job->move ? move(job) : job->undo ? catalog_undo(job) : register_all(job);
-    if (job->err.code == 0) {
+    if (job->err.code == 0 && job->token == NULL) {
         keystone_note(job->keystone, true, "");
     }
 }

@@ -20,9 +20,6 @@ static void relay_run(struct work *work)
                                  .deadline_ms = keystone_deadline(k)};
     relay->err = (struct err){0};
     relay->status = keystone_call(k, &q, &relay->reply, &relay->err);
-    if (relay->status == 0) {
-        keystone_note(k, true, "");
-    }
 }
 
 static void relay_done(struct work *work)

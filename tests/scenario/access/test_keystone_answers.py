@@ -150,13 +150,13 @@ def test_service_user(stage):
     logins = len(fake.logins)
     results.equal("a new one that is refused too is 503", (stage.status(stage.new()), len(fake.logins) - logins), (503, 1))
     fake.validate = None
-    fake.login = lambda request: (401, {}, b"{}")
     fake.service_tokens.clear()
+    fake.login = lambda request: (201, {}, b"{}")
+    results.equal("a login without a token is 503", stage.status(stage.new()), 503)
+    fake.login = lambda request: (401, {}, b"{}")
     results.equal("a refused login is 503", stage.status(stage.new()), 503)
     warnings = [w["text"] for w in stage.cluster.status(stage.name)["warnings"] if w["code"] == "KEYSTONE_UNREACHABLE"]
     results.check("and the status names it", warnings and "login" in warnings[0], str(warnings))
-    fake.login = lambda request: (201, {}, b"{}")
-    results.equal("a login without a token is 503", stage.status(stage.new()), 503)
     fake.login = None
     with open(stage.secret, "w", encoding="utf-8") as f:
         f.write("second-secret\nmore\n")

@@ -84,7 +84,7 @@ enabled = true
 backend = dogpile.cache.memory
 [identity]
 password_hash_rounds = 4
-"""
+{more}"""
 
 
 class KeystoneFailure(Exception):
@@ -120,7 +120,8 @@ def made_once(service, make, *sources):
 class RealKeystone:
     """Use it as a context."""
 
-    def __init__(self, expiration=3600, address="127.0.0.1"):
+    def __init__(self, expiration=3600, address="127.0.0.1", more=""):
+        self.more = more  # further sections of keystone.conf
         self.address = address
         self.expiration = expiration  # seconds that a token lives; a change counts from the next start on
         self.dir = None
@@ -185,7 +186,7 @@ class RealKeystone:
 
     def write_config(self):
         with open(os.path.join(self.dir, "keystone.conf"), "w", encoding="utf-8") as f:
-            f.write(CONFIG.format(dir=self.dir, expiration=self.expiration))
+            f.write(CONFIG.format(dir=self.dir, expiration=self.expiration, more=self.more))
 
     def start(self):
         """Starts the service, and returns when it answers."""

@@ -23,11 +23,14 @@ static struct {
     unsigned good;    /* but so many more are still as they should be, */
     bool once;        /* and all after it */
     int login_status; /* the same of logins */
+    bool no_system;   /* the service user has no role on the system */
+    unsigned refused; /* logins with a 401 for login_status */
     bool forgetful;   /* it knows no service token, however new */
     /* Checks of this token get 403. If it is among `tokens`, it may still check itself. */
     const char *forbidden;
     const char *named; /* the X-Subject-Token of its answers about tokens; NULL: they have none */
-    unsigned logins, looked_up, changes;
+    unsigned logins;   /* for the project, that succeeded; only the last one's token is valid */
+    unsigned looked_up, changes;
     char secret[64];        /* of the last login */
     int64_t service_life_s; /* 0: SERVICE_LIFE_S */
     int64_t ahead_s;        /* of the host's clock */
@@ -124,15 +127,16 @@ static inline void logs_in(const json_t *body, struct http_client_reply *reply)
     const char *password = json_str(json_obj(json_obj(identity, "password"), "user"), "password");
     const char *secret = json_str(json_obj(identity, "application_credential"), "secret");
     char token[32];
-    ks.logins++;
     ks.of_system =
         json_bool(json_obj(json_obj(json_obj(body, "auth"), "scope"), "system"), "all", false);
     snprintf(ks.secret, sizeof(ks.secret), "%s", password != NULL ? password : secret);
-    if (ks.login_status != 0) {
-        says(reply, ks.login_status, NULL);
+    if (ks.login_status != 0 || (ks.of_system && ks.no_system)) {
+        ks.refused += ks.login_status == 401;
+        says(reply, ks.login_status != 0 ? ks.login_status : 401, NULL);
         return;
     }
-    snprintf(token, sizeof(token), "service-%u", ks.logins);
+    ks.logins += !ks.of_system;
+    snprintf(token, sizeof(token), ks.of_system ? "operator" : "service-%u", ks.logins);
     check_ok(buf_append_str(&reply->headers, token));
     says(reply, 201,
          json_pack("{s:{s:{s:s},s:s}}", "token", "user", "id", "svc", "expires_at",

@@ -369,7 +369,6 @@ static void each_trouble_has_its_sentence(void **state)
         const char *body, *text;
     } troubles[] = {
         {.fails = TSR_ECONNECT, .text = "Keystone cannot be reached: no way there"},
-        {.login_status = 401, .text = "Keystone refuses the service user's login (HTTP 401)"},
         {.login_status = 403, .text = "Keystone refuses the service user's login (HTTP 403)"},
         {.login_status = 300,
          .text = "Keystone's answer to the service user's login has no token (HTTP 300)"},
@@ -453,17 +452,101 @@ static void a_refused_probe_waits_for_a_new_password_or_an_operator(void **state
     ks.login_status = 401;
     probes_for(3600);
     check(!works());
-    check_int(ks.logins, 1);
+    check_int(ks.refused, 1);
     keystone_probe_again(k);
     probes_for(3600);
-    check_int(ks.logins, 2);
+    check_int(ks.refused, 2);
     write_secret("also wrong", 0600);
     probes_for(3600);
-    check_int(ks.logins, 3);
+    check_int(ks.refused, 3);
     ks.login_status = 0;
     write_secret("right", 0600);
-    probes_for(15);
+    probes_for(5);
     check(works());
+}
+
+/* A client with a new token comes each second. Returns after how many the password is sent. */
+static unsigned seconds_to_next_try(void)
+{
+    unsigned seconds = 0;
+    for (unsigned refused = ks.refused; ks.refused == refused && seconds < 3600; seconds++) {
+        sim_run_for(sim, 900);
+        keystone_probe(k);
+        check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    }
+    return seconds;
+}
+
+static void clients_retry_a_refused_password_later_and_later(void **state)
+{
+    (void)state;
+    static const unsigned pauses_s[] = {1, 60, 120, 240, 480, 900, 900};
+    ks.login_status = 401;
+    for (size_t i = 0; i < array_len(pauses_s); i++) {
+        assert_in_range(seconds_to_next_try(), pauses_s[i], pauses_s[i] + 1);
+    }
+    check_int(ks.refused, array_len(pauses_s));
+    probes_for(86400); /* the clients have left */
+    check_int(ks.refused, array_len(pauses_s));
+    ks.login_status = 0; /* the 401 was a passing one */
+    check_code(answer("u", NULL), TSR_EUNAUTHORIZED);
+    check(works());
+    ks.logins++; /* its token is revoked, */
+    ks.login_status = 401;
+    check_int(seconds_to_next_try(), 1);
+    assert_in_range(seconds_to_next_try(), 60, 61); /* and the pauses begin anew */
+}
+
+static void a_new_password_or_a_reload_ends_the_pause(void **state)
+{
+    (void)state;
+    ks.login_status = 401;
+    for (unsigned round = 0; round < 3; round++) {
+        check_int(seconds_to_next_try(), 1);
+        assert_in_range(seconds_to_next_try(), 60, 61);
+        if (round == 0) {
+            write_secret("also wrong", 0600);
+        } else {
+            keystone_probe_again(k);
+        }
+    }
+    check_int(ks.refused, 6);
+}
+
+static void the_warning_says_when_the_next_try_is(void **state)
+{
+    (void)state;
+    char first[ERR_MSG_SIZE], later[ERR_MSG_SIZE], when[TIME_TEXT] = "";
+    int64_t at_us = 0;
+    ks.login_status = 401;
+    check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    check(!keystone_works(k, first, sizeof(first)));
+    check(strstr(first, "or run `systemctl reload tesserad`") != NULL);
+    check_int(sscanf(strstr(first, " after "), " after %20s", when), 1);
+    check_ok(time_parse(when, &at_us));
+    sim_run_for(sim, (uint64_t)(at_us - loop_wall_us(loop)) / 1000 - 1500);
+    check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    check(!keystone_works(k, later, sizeof(later)));
+    check_str(later, first);
+    check_int(ks.refused, 1);
+    sim_run_for(sim, 1400);
+    check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    check_int(ks.refused, 2);
+}
+
+static void an_outage_does_not_use_up_a_try(void **state)
+{
+    (void)state;
+    ks.login_status = 401;
+    check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    sim_run_for(sim, 60000);
+    ks.fails = TSR_ECONNECT;
+    check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    ks.fails = 0;
+    probes_for(600);
+    check_int(ks.refused, 1);
+    ks.login_status = 0;
+    check_code(answer("t", NULL), TSR_EUNAUTHORIZED);
 }
 
 static void a_dead_trust_is_no_outage_but_a_missing_role_is(void **state)
@@ -538,6 +621,9 @@ static void an_application_credential_logs_in_too(void **state)
     options.appcred_secret_file = options.password_file;
     options.password_file = "/nowhere";
     check_ok(keystone_new(&options, &k, &err));
+    ks.login_status = 401; /* its refusals lock nothing, so each client tries */
+    check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    ks.login_status = 0;
     check_code(answer("t", NULL), TSR_EUNAUTHORIZED);
     check_str(ks.secret, "first secret");
     keystone_free(k);
@@ -625,6 +711,9 @@ TEST_MAIN(with(a_token_is_asked_about_once), with(a_token_of_any_length_is_asked
           with(the_service_token_is_renewed_before_its_end), with(each_trouble_has_its_sentence),
           with(only_an_idle_host_probes), with(a_probe_notices_an_outage_and_its_end),
           with(a_refused_probe_waits_for_a_new_password_or_an_operator),
+          with(clients_retry_a_refused_password_later_and_later),
+          with(a_new_password_or_a_reload_ends_the_pause),
+          with(the_warning_says_when_the_next_try_is), with(an_outage_does_not_use_up_a_try),
           with(a_dead_trust_is_no_outage_but_a_missing_role_is),
           with(trouble_is_logged_when_it_begins_and_once_a_minute),
           with(connections_are_kept_for_the_next_call), with(an_application_credential_logs_in_too),

@@ -639,6 +639,24 @@ static void failures_are_tried_again_later_and_later(void **state)
     keeper_end(keeper);
 }
 
+static void an_idle_leader_sends_an_outdated_password_once(void **state)
+{
+    (void)state;
+    char text[ERR_MSG_SIZE];
+    struct keystone_keeper *keeper = keeper_open();
+    leading = true;
+    ks.login_status = 401;
+    sim_run_for(sim, 3600 * 1000);
+    check_int(ks.refused, 1);
+    check_ok(register_at("https://h1:9292", 1)); /* with an operator's token */
+    check(!keystone_works(k, text, sizeof(text)));
+    ks.login_status = 0;
+    keystone_probe_again(k);
+    sim_run_for(sim, 31000);
+    check(!keystone_keeper_trouble(keeper, text, sizeof(text)));
+    keeper_end(keeper);
+}
+
 static void a_keeper_ends_in_the_middle_of_its_work(void **state)
 {
     (void)state;
@@ -666,4 +684,5 @@ TEST_MAIN(with(what_is_missing_is_made_and_nothing_twice), with(what_differs_is_
           with(it_moves_the_endpoint_of_the_region_that_is_set),
           with(a_virtual_address_takes_the_place_of_the_hosts_own),
           with(failures_are_tried_again_later_and_later),
+          with(an_idle_leader_sends_an_outdated_password_once),
           with(a_keeper_ends_in_the_middle_of_its_work))

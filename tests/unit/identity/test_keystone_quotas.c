@@ -328,12 +328,12 @@ static void what_is_amiss_is_told_and_lifts_no_limit(void **state)
 {
     (void)state;
     static const struct {
-        int fails, status, login_status;
-        bool cuts, no_service, no_majority;
+        int fails, status;
+        bool no_system, cuts, no_service, no_majority;
         const char *text;
     } troubles[] = {
         {.fails = TSR_ECONNECT, .text = "Keystone cannot be reached: no way there"},
-        {.login_status = 401,
+        {.no_system = true,
          .text = "user ann may not see them: openstack role add --system all --user ann reader"},
         {.status = 403,
          .text = "Keystone refuses GET /services?type=image (HTTP 403): no reason given"},
@@ -354,7 +354,7 @@ static void what_is_amiss_is_told_and_lifts_no_limit(void **state)
         limit("p1", "image_count_total", (int)(4 + i));
         ks.fails = troubles[i].fails;
         ks.status = troubles[i].status;
-        ks.login_status = troubles[i].login_status;
+        ks.no_system = troubles[i].no_system;
         ks.cuts = troubles[i].cuts;
         no_majority = troubles[i].no_majority;
         if (troubles[i].no_service) {
@@ -366,8 +366,8 @@ static void what_is_amiss_is_told_and_lifts_no_limit(void **state)
         if (troubles[i].text != NULL) {
             check_str(trouble(), troubles[i].text);
         }
-        ks.fails = ks.status = ks.login_status = 0;
-        ks.cuts = no_majority = false;
+        ks.fails = ks.status = 0;
+        ks.no_system = ks.cuts = no_majority = false;
         json_array_clear(ks.services);
         json_array_extend(ks.services, services);
         json_decref(services);
@@ -452,6 +452,32 @@ static void after_a_failure_it_waits_ten_seconds(void **state)
 }
 
 /* It has a scope of its own, so a login for the system would be refused. */
+static void checked_cb(struct keystone_check *check, int status)
+{
+    *(int *)check->arg = status;
+}
+
+static void an_outdated_password_is_sent_once(void **state)
+{
+    (void)state;
+    int status = 0;
+    struct keystone_check client = {.loop = loop, .token = "t", .cb = checked_cb, .arg = &status};
+    char text[ERR_MSG_SIZE];
+    begin();
+    sim_run_for(sim, TICK_MS + 100);
+    ks.login_status = 401;
+    sim_run_for(sim, 30 * LOOK_AGAIN_MS);
+    check_int(ks.refused, 1);
+    check(strstr(trouble(), "Keystone refuses the service user's login (HTTP 401)") != NULL);
+    check(keystone_works(k, text, sizeof(text))); /* its token still does */
+    ks.login_status = 0;                          /* a passing 401 ends with the next client */
+    check_code(keystone_check(k, &client), TSR_EAGAIN);
+    sim_run_for(sim, TRY_AGAIN_MS + 2 * TICK_MS);
+    check_code(status, TSR_EUNAUTHORIZED);
+    check_str(trouble(), "");
+    end();
+}
+
 static void an_application_credential_uses_its_own_token(void **state)
 {
     (void)state;
@@ -495,6 +521,6 @@ TEST_MAIN(with(quotas_become_what_keystone_says), with(it_is_looked_at_once_a_mi
           with(what_is_amiss_is_told_and_lifts_no_limit),
           with(a_keystone_that_goes_away_lifts_no_limit),
           with(a_store_that_fails_is_told_and_asked_again),
-          with(after_a_failure_it_waits_ten_seconds),
+          with(after_a_failure_it_waits_ten_seconds), with(an_outdated_password_is_sent_once),
           with(an_application_credential_uses_its_own_token),
           with(it_ends_in_the_middle_of_its_work))

@@ -97,21 +97,31 @@ static void a_call_has_the_users_token_and_no_other(void **state)
     check_int(answered("GET", "/nothing", "operator"), 404);
 }
 
-static void a_keystone_that_is_away_is_told_until_it_is_back(void **state)
+static void checked_cb(struct keystone_check *check, int status)
+{
+    (void)check;
+    check_code(status, TSR_EUNAVAILABLE);
+}
+
+/* The user's directory may hang while Keystone works, or the service user may be refused. */
+static void a_users_call_neither_begins_nor_ends_the_warning(void **state)
 {
     (void)state;
     struct passed p;
+    struct keystone_check client = {.loop = loop, .token = "t", .cb = checked_cb};
     char text[ERR_MSG_SIZE];
     ks.fails = TSR_ECONNECT;
     check_ok(begin(&p, "GET", "/services", "operator"));
     sim_run_for(sim, 100);
     check_code(p.status, TSR_EUNAVAILABLE);
     check_str(p.relay.err.msg, "Keystone cannot be reached: no way there");
-    check(!keystone_works(k, text, sizeof(text)));
-    check_str(text, p.relay.err.msg);
-    ks.fails = 0;
-    check_int(answered("GET", "/services", "operator"), 200);
     check(keystone_works(k, text, sizeof(text)));
+    ks.fails = 0;
+    ks.login_status = 401;
+    check_code(keystone_check(k, &client), TSR_EAGAIN);
+    sim_run_for(sim, 100);
+    check_int(answered("GET", "/services", "operator"), 200);
+    check(!keystone_works(k, text, sizeof(text)));
 }
 
 static void so_many_at_a_time_and_no_more(void **state)
@@ -136,5 +146,5 @@ static void so_many_at_a_time_and_no_more(void **state)
 
 #define with(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 TEST_MAIN(with(a_call_has_the_users_token_and_no_other),
-          with(a_keystone_that_is_away_is_told_until_it_is_back),
+          with(a_users_call_neither_begins_nor_ends_the_warning),
           with(so_many_at_a_time_and_no_more))

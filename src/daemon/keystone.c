@@ -24,18 +24,30 @@ static int limits_open(struct daemon *d)
     return d->cfg.keystone_limits ? keystone_limits_new(&options, &d->keystone_limits) : 0;
 }
 
+static int client_open(struct daemon *d, struct err *err)
+{
+    struct keystone_options o = {.loop = d->control, .free_pool = thread_pool_free};
+    int rv = 0;
+    if (thread_pool_new("keystone", (unsigned)d->cfg.keystone_threads, &d->keystone_pool) != 0 ||
+        thread_pool_new("keystone-ui", KEYSTONE_RELAY_THREADS, &o.relay_pool) != 0 ||
+        thread_pool_new("keystone-duty", KEYSTONE_DUTY_THREADS, &o.duty_pool) != 0) {
+        rv = err_set(err, TSR_ENOMEM, "cannot start threads");
+    }
+    o.pool = d->keystone_pool;
+    settings_keystone(&d->cfg, &o);
+    if (rv != 0 || (rv = keystone_new(&o, &d->keystone, err)) != 0) {
+        thread_pool_free(o.relay_pool);
+        thread_pool_free(o.duty_pool);
+    }
+    return rv;
+}
+
 int keystone_open(struct daemon *d, struct err *err)
 {
-    struct keystone_options options = {.loop = d->control};
     if (strcmp(d->cfg.identity, "keystone") != 0) {
         return 0;
     }
-    if (thread_pool_new("keystone", (unsigned)d->cfg.keystone_threads, &d->keystone_pool) != 0) {
-        return err_set(err, TSR_ENOMEM, "cannot start threads");
-    }
-    options.pool = d->keystone_pool;
-    settings_keystone(&d->cfg, &options);
-    int rv = keystone_new(&options, &d->keystone, err);
+    int rv = client_open(d, err);
     if (rv != 0) {
         return rv;
     }

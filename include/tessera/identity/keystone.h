@@ -13,14 +13,23 @@
 #include "tessera/base/list.h"
 #include "tessera/identity.h"
 
+enum {
+    KEYSTONE_RELAY_THREADS = 32,
+    KEYSTONE_DUTY_THREADS = 4, /* the admin endpoint, the limits, the catalog, and an operator */
+};
+
 struct keystone;
 /* Texts are borrowed for the life of the object; "" = not set. */
 struct keystone_options {
-    struct loop *loop;   /* only used for the time */
-    struct pool *pool;   /* a separate pool, because its threads wait for Keystone */
-    const char *url;     /* "https://host:5000", with or without "/v3" */
-    const char *ca_file; /* "": the system's authorities */
-    const char *proxy;   /* NULL: none */
+    struct loop *loop; /* only used for the time */
+    /* Their threads wait for Keystone, so each kind of work has its own: the checks of tokens, the
+     * calls of keystone_relay.h (KEYSTONE_RELAY_THREADS), and the work on the catalog and the
+     * limits (KEYSTONE_DUTY_THREADS). */
+    struct pool *pool, *relay_pool, *duty_pool;
+    void (*free_pool)(struct pool *pool); /* keystone_free ends the last two with it; may be NULL */
+    const char *url;                      /* "https://host:5000", with or without "/v3" */
+    const char *ca_file;                  /* "": the system's authorities */
+    const char *proxy;                    /* NULL: none */
     /* The service user, by password or by application credential. The files have the secret in
      * their first line and are read at each login, so a new secret needs no restart. */
     const char *username, *password_file, *user_domain, *project, *project_domain;
@@ -35,7 +44,7 @@ void keystone_set_allow_expired(struct keystone *k, uint64_t allow_expired_ms);
 /* Refuses new checks, and ends those under way within about a second. Their loops must run until
  * the pool has ended. */
 void keystone_stop(struct keystone *k);
-void keystone_free(struct keystone *k); /* after the pool */
+void keystone_free(struct keystone *k); /* after the pool of the checks */
 
 /* --- checking a token ----------------------------------------------------------------------- */
 

@@ -22,11 +22,13 @@ struct keystone_relay {
     struct err err;                 /* out, otherwise */
     /* private */
     struct work work;
+    struct list link;
+    const char *party;
     struct keystone *keystone;
     int status;
 };
 /* 0: cb gets 0 (see reply) or TSR_EUNAVAILABLE. TSR_EBUSY, at once: too many calls are under
- * way. */
+ * way, in all or for this user's domain. */
 int keystone_relay_start(struct keystone *k, struct keystone_relay *relay);
 
 #endif

@@ -83,7 +83,6 @@ struct keystone {
     char base[KEYSTONE_URL_MAX]; /* ends in "/v3" */
     atomic_bool stopping;
     atomic_uint_fast64_t allow_expired_ms; /* replaces that of @o */
-    atomic_int relays;                     /* how many are under way (relay.c) */
     atomic_bool probing;                   /* `probe` is with the pool (probe.c) */
     struct work probe;
 
@@ -93,6 +92,7 @@ struct keystone {
     struct known_tokens known;
     struct map flights; /* digest -> struct flight */
     size_t waiting;
+    struct list relays; /* those under way (relay.c) */
     struct http_client_session *sessions[KEYSTONE_SESSIONS_MAX];
     size_t session_count;
     bool works;

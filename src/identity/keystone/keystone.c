@@ -80,6 +80,7 @@ int keystone_new(const struct keystone_options *options, struct keystone **out, 
     pthread_mutex_init(&k->login_lock, NULL);
     keystone_cache_init(&k->known);
     map_init(&k->flights);
+    list_init(&k->relays);
     *out = k;
     return 0;
 }
@@ -100,6 +101,10 @@ void keystone_free(struct keystone *k)
 {
     if (k == NULL) {
         return;
+    }
+    if (k->o.free_pool != NULL) {
+        k->o.free_pool(k->o.relay_pool);
+        k->o.free_pool(k->o.duty_pool);
     }
     tsr_assert(k->flights.count == 0);
     map_free(&k->flights);

@@ -342,7 +342,7 @@ static void tick(struct timer *timer)
         l->busy = true;
         l->region = l->o.region;
         l->work = (struct work){.loop = l->o.loop, .run = work_run, .done = work_done};
-        pool_submit(l->o.keystone->o.pool, &l->work);
+        pool_submit(l->o.keystone->o.duty_pool, &l->work);
     }
 }
 

@@ -455,7 +455,7 @@ static void job_start(struct keystone *k, struct keystone_job *job, bool is_move
     job->move = is_move;
     job->result = NULL;
     job->work = (struct work){.loop = job->loop, .run = job_run, .done = job_done};
-    pool_submit(k->o.pool, &job->work);
+    pool_submit(k->o.duty_pool, &job->work);
 }
 
 void keystone_register(struct keystone *k, struct keystone_job *job)

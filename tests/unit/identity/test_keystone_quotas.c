@@ -124,6 +124,7 @@ static int setup(void **state)
     check_int(chmod(secret, 0600), 0);
     options = (struct keystone_options){.loop = loop,
                                         .pool = sim_pool_new(sim, 1, 1, 1000, 1000),
+                                        .duty_pool = sim_pool_new(sim, 1, 1, 1000, 1000),
                                         .url = "http://keystone",
                                         .ca_file = "",
                                         .username = "ann",

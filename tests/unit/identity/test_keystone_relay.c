@@ -26,6 +26,7 @@ static int setup(void **state)
     check_int(chmod(secret, 0600), 0);
     struct keystone_options options = {.loop = loop,
                                        .pool = sim_pool_new(sim, 1, 1, 1000, 1000),
+                                       .relay_pool = sim_pool_new(sim, 1, 1, 1000, 1000),
                                        .url = "http://keystone",
                                        .ca_file = "",
                                        .username = "u",
@@ -144,7 +145,42 @@ static void so_many_at_a_time_and_no_more(void **state)
     }
 }
 
+static int log_in(struct passed *p, const char *domain, unsigned user)
+{
+    *p = (struct passed){
+        .relay = {
+            .loop = loop, .method = "POST", .path = "/auth/tokens", .cb = passed_cb, .arg = p}};
+    p->relay.body =
+        json_pack("{s:{s:{s:{s:{s:o,s:s,s:{s:s}}}}}}", "auth", "identity", "password", "user",
+                  "name", json_sprintf("user%u", user), "password", "x", "domain", "name", domain);
+    int rv = keystone_relay_start(k, &p->relay);
+    if (rv != 0) {
+        json_decref(p->relay.body);
+    }
+    return rv;
+}
+
+static void a_domain_that_hangs_leaves_room_for_others(void **state)
+{
+    (void)state;
+    struct passed all[KEYSTONE_RELAY_THREADS], more;
+    for (unsigned i = 0; i < RELAYS_MAX; i++) {
+        check_ok(log_in(&all[i], "hangs", i));
+    }
+    check_code(log_in(&more, "Hangs", 99), TSR_EBUSY);
+    for (unsigned i = RELAYS_MAX; i < KEYSTONE_RELAY_THREADS; i++) {
+        check_ok(log_in(&all[i], i % 2 != 0 ? "one" : "two", i));
+    }
+    check_code(log_in(&more, "three", 99), TSR_EBUSY); /* no call waits for a thread */
+    sim_run_for(sim, 1000);
+    for (unsigned i = 0; i < KEYSTONE_RELAY_THREADS; i++) {
+        check_ok(all[i].status);
+        http_client_reply_free(&all[i].relay.reply);
+        json_decref(all[i].relay.body);
+    }
+}
+
 #define with(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 TEST_MAIN(with(a_call_has_the_users_token_and_no_other),
           with(a_users_call_neither_begins_nor_ends_the_warning),
-          with(so_many_at_a_time_and_no_more))
+          with(so_many_at_a_time_and_no_more), with(a_domain_that_hangs_leaves_room_for_others))

@@ -2,6 +2,7 @@
  * happens when it does not answer as it should. */
 #include "played_keystone.h"
 
+#include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
 #include <sys/stat.h>
 #include <unistd.h>
@@ -549,6 +550,49 @@ static void an_outage_does_not_use_up_a_try(void **state)
     check_code(answer("t", NULL), TSR_EUNAUTHORIZED);
 }
 
+static unsigned draw(unsigned count)
+{
+    unsigned number;
+    loop_random(loop, &number, sizeof(number));
+    return number % count;
+}
+
+/* A client is served whenever a try is due and would succeed. Nothing else sends the password. */
+static void any_history_keeps_the_pauses(void **state)
+{
+    (void)state;
+    uint64_t pause_ms = 0, due_ms = 0;
+    char text[16];
+    for (unsigned step = 0; step < 5000; step++) {
+        unsigned refused = ks.refused, logins = ks.logins, event = draw(16);
+        snprintf(text, sizeof(text), "s%u", step);
+        sim_run_for(sim, 1000 * (uint64_t)(draw(2) != 0 ? draw(400) : draw(10)) + 1);
+        uint64_t now = loop_now_ms(loop);
+        bool client = event >= 8, may = pause_ms == 0 || (client && now + 200 >= due_ms);
+        if (event == 0) {
+            ks.login_status = ks.login_status == 0 ? 401 : 0;
+            logins = ++ks.logins; /* which revokes its token */
+        } else if (event == 1) {
+            write_secret(text, 0600);
+            pause_ms = 0;
+        } else if (event == 2) {
+            keystone_probe_again(k);
+            pause_ms = 0;
+        } else if (!client) {
+            probes_for(5);
+        } else if (answer(text, NULL) == TSR_EUNAVAILABLE) {
+            check(ks.login_status != 0 || (pause_ms != 0 && now < due_ms + 200));
+        }
+        check(ks.refused - refused + ks.logins - logins <= (may ? 1 : 0));
+        if (ks.refused != refused) {
+            due_ms = now + backoff_next(&pause_ms, 60000, 900000);
+        } else if (ks.logins != logins) {
+            pause_ms = 0;
+        }
+    }
+    check(ks.refused > 100);
+}
+
 static void a_dead_trust_is_no_outage_but_a_missing_role_is(void **state)
 {
     (void)state;
@@ -714,7 +758,7 @@ TEST_MAIN(with(a_token_is_asked_about_once), with(a_token_of_any_length_is_asked
           with(clients_retry_a_refused_password_later_and_later),
           with(a_new_password_or_a_reload_ends_the_pause),
           with(the_warning_says_when_the_next_try_is), with(an_outage_does_not_use_up_a_try),
-          with(a_dead_trust_is_no_outage_but_a_missing_role_is),
+          with(any_history_keeps_the_pauses), with(a_dead_trust_is_no_outage_but_a_missing_role_is),
           with(trouble_is_logged_when_it_begins_and_once_a_minute),
           with(connections_are_kept_for_the_next_call), with(an_application_credential_logs_in_too),
           with(what_cannot_work_is_refused_at_the_start),

@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "api/face.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/identity/keystone_registration.h"
 #include "tessera/sys/http_client.h"
 #include "tessera/meta/directory.h"
 
@@ -90,31 +92,74 @@ void api_keystone_step(struct api_req *r, api_fn next)
 
 struct registration {
     struct keystone_job job;
+    struct meta_submit submit;
     struct api_req *r;
+    int64_t began_us;
+    json_t *own_urls; /* all that name this cluster */
     char region[256], token[TOKEN_TEXT_MAX + 1];
     char urls[KEYSTONE_INTERFACES][1024];
 };
 
+static void registration_free(struct registration *g)
+{
+    explicit_bzero(g->token, sizeof(g->token));
+    json_decref(g->own_urls);
+    json_decref(g->job.others);
+    json_decref(g->job.result);
+    free(g);
+}
+
+/* The catalog has changed by now, and the way back must also work without a quorum. So a failure is
+ * only a warning. */
+static void stored(struct meta_submit *submit, int status, json_t *result, const struct err *err)
+{
+    struct registration *g = submit->arg;
+    (void)result;
+    if (status != 0 && !(g->job.undo && status == TSR_ENOENT)) {
+        if (json_arr(g->job.result, "warnings") == NULL) {
+            (void)json_object_set_new(g->job.result, "warnings", json_array());
+        }
+        (void)json_array_append_new(
+            json_arr(g->job.result, "warnings"),
+            json_sprintf(
+                "The catalog is changed, but the cluster could not store that (%s). Repeat "
+                "this command later, or the status may misjudge the catalog.",
+                err->msg[0] != '\0' ? err->msg : err_text(status)));
+    }
+    if (!api_release(g->r)) {
+        api_json(g->r, 200, json_incref(g->job.result));
+    }
+    registration_free(g);
+}
+
+/* Older hosts apply these commands as they are, and never read the entry. */
+static json_t *store_command(const struct registration *g)
+{
+    const char *kind = dir_kind_name(DIR_REGISTRATION);
+    if (g->job.undo) {
+        return json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", kind, "id", g->region);
+    }
+    return json_pack("{s:s,s:s,s:s,s:{s:I,s:{s:s,s:s,s:s},s:O}}", "op", "dir.put", "kind", kind,
+                     "id", g->region, "value", "at", (json_int_t)g->began_us, "urls", "public",
+                     g->urls[0], "internal", g->urls[1], "admin", g->urls[2], "others",
+                     g->job.others);
+}
+
 static void registered(struct keystone_job *job, int status)
 {
     struct registration *g = job->arg;
-    struct api_req *r = g->r;
-    json_t *result = job->result;
-    struct err err = job->err;
-    explicit_bzero(g->token, sizeof(g->token));
-    free(g);
-    if (api_release(r)) {
-        json_decref(result);
-        return;
-    }
-    if (status == 0) {
-        api_json(r, 200, result);
+    if (status == 0) { /* also if the client has left */
+        g->submit = (struct meta_submit){
+            .loop = job->loop, .command = store_command(g), .cb = stored, .arg = g};
+        meta_submit(g->r->o->meta, &g->submit);
         return;
     }
     /* Steps that succeeded before the failure stay done, and repeating the call continues from
      * there. */
-    api_errorf(r, status == TSR_EUNAUTHORIZED ? TSR_EFORBIDDEN : status, "%s", err.msg);
-    json_decref(result);
+    if (!api_release(g->r)) {
+        api_errorf(g->r, status == TSR_EUNAUTHORIZED ? TSR_EFORBIDDEN : status, "%s", job->err.msg);
+    }
+    registration_free(g);
 }
 
 /* URL of the admin endpoint: the virtual IP, else the host that holds it, else this one; and the
@@ -170,6 +215,27 @@ static void trim_url(char *url)
     }
 }
 
+/* Those of its hosts, those that it would register by default, and those that it has registered. */
+static int read_own_urls(struct registration *g, struct meta_view *view)
+{
+    const struct api_options *o = g->r->o;
+    const char *const defaults[] = {g->urls[0], o->public_endpoint, o->internal_endpoint};
+    json_auto_t *list = NULL;
+    int rv = keystone_registration_host_urls(view, o->virtual_url, &g->own_urls);
+    if (rv != 0 || (rv = keystone_registration_list(view, &list)) != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < array_len(defaults); i++) {
+        if (defaults[i] != NULL && defaults[i][0] != '\0') {
+            (void)json_array_append_new(g->own_urls, json_string(defaults[i]));
+        }
+    }
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        keystone_registration_add_urls(json_array_get(list, i), g->own_urls);
+    }
+    return 0;
+}
+
 static void start(struct registration *g)
 {
     struct api_req *r = g->r;
@@ -180,6 +246,9 @@ static void start(struct registration *g)
         trim_url(g->urls[i]);
         g->job.urls[i] = g->urls[i];
     }
+    g->job.hosts = g->own_urls;
+    g->job.others = json_array();
+    g->began_us = loop_wall_us(r->o->loop);
     g->job.cb = registered;
     g->job.arg = g;
     api_hold(r);
@@ -211,9 +280,12 @@ static void change_catalog(struct api_req *r, bool undo)
     if (rv == 0) {
         rv = read_urls(g, view);
     }
+    if (rv == 0 && undo) {
+        rv = read_own_urls(g, view);
+    }
     meta_view_close(view);
     if (drill) {
-        free(g);
+        registration_free(g);
         api_errorf(r, TSR_ECONFLICT, "This cluster is a drill, which changes nothing in Keystone.");
         return;
     }
@@ -224,7 +296,7 @@ static void change_catalog(struct api_req *r, bool undo)
         !take_url(r, "public_url", r->o->public_endpoint, g->urls[0], sizeof(g->urls[0])) ||
         !take_url(r, "internal_url", r->o->internal_endpoint, g->urls[1], sizeof(g->urls[1])) ||
         !take_url(r, "admin_url", NULL, g->urls[2], sizeof(g->urls[2]))) {
-        free(g);
+        registration_free(g);
         api_errorf(r, rv != 0 ? rv : TSR_EINVAL, "A URL or the region is not valid.");
         return;
     }
@@ -243,7 +315,46 @@ static void unregister_service(struct api_req *r)
     change_catalog(r, true);
 }
 
+/* --- GET /v1/keystone/registrations --------------------------------------------------------- */
+
+static json_t *time_json(int64_t us)
+{
+    char text[TIME_TEXT];
+    time_format_seconds(us, text);
+    return us != 0 ? json_string(text) : json_null();
+}
+
+static void list_registrations(struct api_req *r)
+{
+    struct meta_view *view = api_view(r);
+    json_auto_t *list = NULL;
+    if (view == NULL) {
+        return;
+    }
+    int rv = keystone_registration_list(view, &list);
+    meta_view_close(view);
+    if (rv != 0) {
+        api_error(r, rv, NULL);
+        return;
+    }
+    json_t *shown = json_array(), *entry;
+    int64_t newest = 0;
+    size_t i;
+    json_array_foreach(list, i, entry)
+    {
+        int64_t at = json_int(entry, "at", 0);
+        newest = at > newest ? at : newest;
+        (void)json_array_append_new(
+            shown, json_pack("{s:s,s:o,s:O*}", "region", json_str(entry, "id"), "registered_at",
+                             time_json(at), "urls", json_obj(entry, "urls")));
+    }
+    api_json(r, 200,
+             json_pack("{s:o,s:o}", "registered_at", time_json(newest), "registrations", shown));
+}
+
 const struct api_route api_keystone_routes[] = {
+    {HTTP_METHOD_GET, "/v1/keystone/registrations", list_registrations,
+     API_ADMIN | API_READ | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/keystone/register", register_service,
      API_ADMIN | API_READ | API_JSON_OPTIONAL},
     {HTTP_METHOD_POST, "/v1/keystone/unregister", unregister_service,

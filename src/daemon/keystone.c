@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
+#include "tessera/base/scoped.h"
 #include "tessera/model/warning.h"
 
 bool daemon_leads(void *arg)
@@ -51,6 +52,7 @@ int keystone_open(struct daemon *d, struct err *err)
     if (rv != 0) {
         return rv;
     }
+    keystone_watch_set_virtual_url(d->keystone, d->addresses.virtual_url);
     rv = limits_open(d);
     if (rv != 0 || !d->cfg.keystone_keep_admin_url) {
         return rv;
@@ -70,6 +72,7 @@ void keystone_reconfigure(struct daemon *d, const struct config *cfg, const char
 {
     if (d->keystone != NULL) {
         keystone_set_allow_expired(d->keystone, (uint64_t)cfg->token_expired_window_ms);
+        keystone_watch_set_virtual_url(d->keystone, virtual_url);
     }
     if (d->keystone_limits != NULL) {
         keystone_limits_set_region(d->keystone_limits, cfg->region);
@@ -84,6 +87,7 @@ void keystone_look(struct daemon *d)
 {
     if (d->keystone != NULL && d->chunks != NULL) { /* no client comes to a witness */
         keystone_probe(d->keystone);
+        keystone_watch(d->keystone, d->meta);
     }
 }
 
@@ -104,5 +108,11 @@ void keystone_warn(void *daemon, json_t *warnings)
     if (d->keeper != NULL && keystone_keeper_trouble(d->keeper, text, sizeof(text))) {
         w.reason = "admin_endpoint";
         warning_add(warnings, w, "the admin endpoint in Keystone is not kept current: %s", text);
+    }
+    char_auto_t *finding =
+        d->keystone != NULL ? keystone_watch_finding(d->keystone, d->meta) : NULL;
+    if (finding != NULL) {
+        warning_add(warnings, (struct warning){.code = WARNING_CATALOG_DIFFERS, .detail = finding},
+                    "Keystone's catalog differs from what was registered: %s", finding);
     }
 }

@@ -94,7 +94,8 @@ struct keystone_job {
     const char *urls[KEYSTONE_INTERFACES]; /* register: all three */
     bool undo;                             /* register: restore what it has changed */
     uint64_t epoch;                        /* move: of the admin endpoint */
-    const json_t *hosts;                   /* move: API URLs of this cluster's hosts */
+    const json_t *hosts; /* move: API URLs of this cluster's hosts; undo: all that name it */
+    json_t *others;      /* register: gets the URLs of further endpoints for images; may be NULL */
     void (*cb)(struct keystone_job *job, int status);
     void *arg;
     json_t *result; /* out, a new reference or NULL */
@@ -108,13 +109,21 @@ struct keystone_job {
  * their URLs), and the roles reader, member, admin and service. It can be repeated without effect.
  * Result {service_id, region, endpoints {public, internal, admin: {id, url}}, done and notes
  * [sentences], image_cluster_service_id (on Platform9)}. With `undo`: {region, done, notes}, or
- * TSR_ECONFLICT if the former URLs are unknown. */
+ * TSR_ECONFLICT if the former URLs are unknown, so that clients would still come here. */
 void keystone_register(struct keystone *k, struct keystone_job *job);
 /* Sets the URL of the registered admin endpoint to urls[2]. Leaves it alone if there is none, or if
  * its URL is none of @hosts, because then the operator chose it. TSR_EVERSION: the endpoint has a
  * later epoch already. Result {state: "current" | "moved" | "unregistered" | "foreign", url,
  * stray (a URL of Platform9's service image-cluster that should be ours and is not)}. */
 void keystone_move(struct keystone *k, struct keystone_job *job);
+
+/* Compares the catalog with the registrations in @meta (keystone_registration.h) if that is due.
+ * Call it as keystone_probe. Control loop, as the next two. */
+void keystone_watch(struct keystone *k, struct meta *meta);
+/* The admin endpoint may move to this @url, which is copied; "": there is no virtual IP. */
+void keystone_watch_set_virtual_url(struct keystone *k, const char *url);
+/* Where the catalog differs, or NULL. The caller frees it. */
+char *keystone_watch_finding(struct keystone *k, struct meta *meta);
 
 /* A duty of the leader: Keystone's admin endpoint follows the cluster's. Control loop. */
 struct keystone_keeper;

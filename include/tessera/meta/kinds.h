@@ -84,6 +84,8 @@
       FIELDS("at secrets", "", "")) \
     X(RUN, "run", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, SILENT, \
       FIELDS("kind every_ms since ended_at good_at counted_at facts", "subject error unprotected", "")) \
+    X(REGISTRATION, "registration", DIRECTORY, NEVER, DIR_ALONE, MATTERS, SILENT, \
+      FIELDS("at", "urls others", "")) \
     X(CEPH, "ceph", TASKS, BY_ITS_MODULE, DIR_ALONE, MATTERS, SILENT, \
       FIELDS("state pool sha512 rbd_id temp refused missing proven restored_at", "error", "")) \
     X(PROJECT_PAIR, "project_pair", DIRECTORY, NEVER, DIR_ALONE, MATTERS, SILENT, \

@@ -265,9 +265,15 @@
     X(KEYSTONE_UNREACHABLE, WARNING,                                                               \
       "Keystone does not answer, refuses the service user, or its admin endpoint cannot be "       \
       "changed. The text says which.",                                                             \
-      "Check Keystone and the `keystone_` settings: see docs/keystone.md. After a refusal, an "    \
-      "idle host tries again only when its password changes, or its settings are reloaded.",       \
+      "Check Keystone and the `keystone_` settings: see docs/keystone.md. After a refusal, a "     \
+      "host tries again at once when its password changes, or its settings are reloaded.",         \
       "Check Keystone", "tessera doctor")                                                          \
+    X(CATALOG_DIFFERS, WARNING,                                                                    \
+      "Keystone's catalog no longer has the URLs that were last registered, so clients may use "   \
+      "another image service. The text names the endpoints.",                                      \
+      "Correct the deployment tool that wrote them, and register the service again. If the "       \
+      "change is meant, undo the registration: see docs/keystone.md.",                             \
+      "Correct Keystone's catalog", "openstack endpoint list --service image")                     \
     X(WEBHOOK_FAILS, WARNING,                                                                      \
       "The receiver at `webhook_url` has accepted no message for a minute or longer. The text "    \
       "says why, and how many messages are queued. Messages older than `webhook_keep_ms` are "     \

@@ -81,7 +81,7 @@ bool keystone_works(struct keystone *k, char *text, size_t size)
 static int unavailable(struct keystone *k, const struct keystone_request *q, struct err *err,
                        const char *text)
 {
-    if (q->token == NULL && !atomic_load(&k->stopping)) {
+    if (q->token == NULL && !q->aside && !atomic_load(&k->stopping)) {
         keystone_note(k, false, text);
     }
     return err_set(err, TSR_EUNAVAILABLE, "%s", text);

@@ -78,6 +78,20 @@ struct keystone_login {
     struct err refusal;
 };
 
+/* The comparison of the catalog with the registrations (watch.c). */
+struct keystone_watch {
+    uint64_t next_ms;      /* the control loop's, */
+    char virtual_url[128]; /* as is this */
+    atomic_bool busy;      /* the following belong to the pool, and not to the control loop */
+    struct work work;
+    json_t *asked, *host_urls;
+    char failure[ERR_MSG_SIZE];
+    /* Under the lock: */
+    json_t *judged;     /* the registrations that were last compared */
+    struct buf finding; /* their differences */
+};
+void keystone_watch_free(struct keystone_watch *w);
+
 struct keystone {
     struct keystone_options o;
     char base[KEYSTONE_URL_MAX]; /* ends in "/v3" */
@@ -85,6 +99,7 @@ struct keystone {
     atomic_uint_fast64_t allow_expired_ms; /* replaces that of @o */
     atomic_bool probing;                   /* `probe` is with the pool (probe.c) */
     struct work probe;
+    struct keystone_watch watch;
 
     /* Known tokens and look-ups under way, which all workers and the pool share. The lock is held
      * for memory accesses only, as in struct identity. */
@@ -113,6 +128,7 @@ struct keystone_request {
     bool own_subject;          /* the token of the call is its subject too */
     json_t *body;              /* borrowed; NULL = none */
     bool for_client;           /* a client waits for it, and not only a duty of the host */
+    bool aside;                /* its failure does not show that tokens cannot be checked */
     bool large;                /* the reply grows with the cloud */
     uint64_t deadline_ms;
 };

@@ -110,6 +110,7 @@ void keystone_free(struct keystone *k)
     map_free(&k->flights);
     keystone_cache_free(&k->known);
     keystone_client_free(k);
+    keystone_watch_free(&k->watch);
     pthread_mutex_destroy(&k->login_lock);
     pthread_mutex_destroy(&k->lock);
     explicit_bzero(k, sizeof(*k));

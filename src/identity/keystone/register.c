@@ -16,6 +16,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/identity/keystone_registration.h"
 
 const char *const keystone_interfaces[KEYSTONE_INTERFACES] = {"public", "internal", "admin"};
 enum { INTERFACE_ADMIN = 2 };
@@ -234,6 +235,14 @@ static int correct_endpoint(struct keystone_job *job, const json_t *endpoint, si
     return 0;
 }
 
+static void note_other(struct keystone_job *job, const json_t *endpoint)
+{
+    const char *url = json_str_or(endpoint, "url", "");
+    if (job->others != NULL && !keystone_registration_has_url(job->others, url)) {
+        (void)json_array_append_new(job->others, json_string(url));
+    }
+}
+
 static int ensure_endpoint(struct keystone_job *job, const json_t *list, const char *service_id,
                            size_t i)
 {
@@ -251,6 +260,7 @@ static int ensure_endpoint(struct keystone_job *job, const json_t *list, const c
         const json_t *other = json_array_get(list, n);
         if (other != endpoint && is_enabled(other) && has_interface(other, i) &&
             !leads_to(other, url)) {
+            note_other(job, other);
             catalog_say(job, "notes",
                         "Clients may also choose the %s endpoint %s, at %s. Disable it unless it "
                         "leads to Tessera.",
@@ -287,7 +297,8 @@ static int register_second(struct keystone_job *job, const json_t *service, cons
 }
 
 /* A mistyped region looks like a success, although all clients stay where they were. So this warns
- * about the other regions' image services if ours had none before, or differs only in case. */
+ * about the other regions' image services if ours had none before, or differs only in case. It also
+ * notes the endpoints of further image services in ours. */
 static int warn_of_other_regions(struct keystone_job *job, bool region_was_empty)
 {
     json_auto_t *catalog = NULL;
@@ -297,9 +308,14 @@ static int warn_of_other_regions(struct keystone_job *job, bool region_was_empty
     json_array_foreach(catalog, i, service)
     {
         bool is_image = strcmp(json_str_or(service, "type", ""), "image") == 0;
+        bool is_other_service =
+            strcmp(json_str_or(service, "id", ""), json_str_or(job->result, "service_id", "")) != 0;
         json_array_foreach(is_image ? json_arr(service, "endpoints") : NULL, n, e)
         {
             const char *region = json_str_or(e, "region_id", job->region);
+            if (is_other_service && strcmp(region, job->region) == 0) {
+                note_other(job, e);
+            }
             if (has_interface(e, 0) && !leads_to(e, job->urls[0]) &&
                 strcmp(region, job->region) != 0 &&
                 (region_was_empty || str_ieq(region, job->region))) {

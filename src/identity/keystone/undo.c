@@ -6,6 +6,15 @@
 #include <string.h>
 
 #include "identity/keystone/catalog.h"
+#include "tessera/base/str.h"
+#include "tessera/identity/keystone_registration.h"
+
+/* Why the way back is not whole. */
+struct remains {
+    bool of_older;                /* a release that left no notes has registered an endpoint */
+    char id[IDENTITY_ID_MAX + 1]; /* of the first endpoint that still names this cluster, or "" */
+    char interface[16];
+};
 
 /* @kind: "endpoint" or "service". */
 static int restore(struct keystone_job *job, const char *kind, const json_t *entry,
@@ -23,14 +32,26 @@ static int restore(struct keystone_job *job, const char *kind, const json_t *ent
                         NULL);
 }
 
-/* Sets *unnoted if a release that left no notes has registered the endpoint. */
+/* A deployment tool may have written this cluster's URL before the registration did. */
+static void check_end_state(const struct keystone_job *job, const json_t *endpoint, bool enabled,
+                            const char *url, struct remains *remains)
+{
+    if (enabled && remains->id[0] == '\0' && keystone_registration_has_url(job->hosts, url)) {
+        (void)str_copy(remains->id, sizeof(remains->id), json_str_or(endpoint, "id", "?"));
+        (void)str_copy(remains->interface, sizeof(remains->interface),
+                       json_str_or(endpoint, "interface", "?"));
+    }
+}
+
 static int undo_endpoint(struct keystone_job *job, const char *type, const json_t *endpoint,
-                         bool *unnoted)
+                         struct remains *remains)
 {
     struct keystone_before before;
     const char *interface = json_str_or(endpoint, "interface", "?");
     if (!keystone_before_get(endpoint, &before)) {
-        *unnoted = *unnoted || keystone_epoch(endpoint) != 0;
+        remains->of_older = remains->of_older || keystone_epoch(endpoint) != 0;
+        check_end_state(job, endpoint, json_bool(endpoint, "enabled", true),
+                        json_str_or(endpoint, "url", ""), remains);
         catalog_say(job, "notes", "The %s endpoint of %s stays at %s.", interface, type,
                     json_str_or(endpoint, "url", "?"));
         return 0;
@@ -40,6 +61,7 @@ static int undo_endpoint(struct keystone_job *job, const char *type, const json_
         return rv;
     }
     if (before.existed) {
+        check_end_state(job, endpoint, before.enabled, before.url, remains);
         catalog_say(job, "done", "set the %s endpoint of %s back to %s%s", interface, type,
                     before.url, before.enabled ? "" : ", disabled");
     } else {
@@ -71,7 +93,7 @@ static int find_needed(struct keystone_job *job, const json_t *service, bool exi
     return rv;
 }
 
-static int undo_service(struct keystone_job *job, const json_t *service, bool *unnoted)
+static int undo_service(struct keystone_job *job, const json_t *service, struct remains *remains)
 {
     const char *type = json_str_or(service, "type", "?");
     struct keystone_before before;
@@ -82,7 +104,7 @@ static int undo_service(struct keystone_job *job, const json_t *service, bool *u
         return rv;
     }
     for (size_t i = 0; rv == 0 && i < json_array_size(list); i++) {
-        rv = undo_endpoint(job, type, json_array_get(list, i), unnoted);
+        rv = undo_endpoint(job, type, json_array_get(list, i), remains);
     }
     if (rv != 0 || !keystone_before_get(service, &before)) {
         return rv;
@@ -103,7 +125,7 @@ static int undo_service(struct keystone_job *job, const json_t *service, bool *u
 int catalog_undo(struct keystone_job *job)
 {
     json_auto_t *image = NULL, *second = NULL;
-    bool unnoted = false;
+    struct remains remains = {0};
     job->result = json_pack("{s:s,s:[],s:[]}", "region", job->region, "done", "notes");
     int rv = job->result != NULL ? catalog_service(job, &image) : TSR_ENOMEM;
     if (rv != 0) {
@@ -114,13 +136,13 @@ int catalog_undo(struct keystone_job *job)
         return rv;
     }
     if (image != NULL) {
-        rv = undo_service(job, image, &unnoted);
+        rv = undo_service(job, image, &remains);
     }
     if (rv != 0) {
         return rv;
     }
     if (second != NULL) {
-        rv = undo_service(job, second, &unnoted);
+        rv = undo_service(job, second, &remains);
         catalog_say(job, "notes",
                     "If nova_override.conf or cinder_override.conf names Tessera on a host, change "
                     "it back, too.");
@@ -128,13 +150,20 @@ int catalog_undo(struct keystone_job *job)
     if (rv != 0) {
         return rv;
     }
-    if (unnoted) {
+    if (remains.of_older) {
         return err_set(
             &job->err, TSR_ECONFLICT,
             "An older Tessera registered the service and did not note its former URLs, so "
             "only %zu later changes were undone. Register these URLs with --public-url, "
             "--internal-url and --admin-url.",
             json_array_size(json_arr(job->result, "done")));
+    }
+    if (remains.id[0] != '\0') {
+        return err_set(&job->err, TSR_ECONFLICT,
+                       "The %s endpoint still names this cluster, and no note has its former URL. "
+                       "Set that with `openstack endpoint set --url URL %s` or in your deployment "
+                       "tool, and repeat this command.",
+                       remains.interface, remains.id);
     }
     return 0;
 }

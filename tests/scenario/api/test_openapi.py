@@ -140,6 +140,7 @@ def images(api):
     api("listOrigins", all="true")
     api("setProjectPairs", {"pairs": [{"source": "c", "source_project": "p", "project": "q", "reason": "operator"}]})
     api("listProjectPairs")
+    api("listRegistrations")
     api("setMergeBase", {"source": "c", "image": {}})
     api("getMergeBase")
     api("getCompressed", headers={"Range": "bytes=2-3"})

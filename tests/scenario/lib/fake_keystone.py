@@ -29,8 +29,16 @@ class Catalog:
         self.limit, self.kinds = limit, {"service": [], "endpoint": [], "region": [], "role": [], **kinds}
         self.lock = threading.Lock()
 
+    def of_token(self):
+        """What is enabled, by service."""
+        with self.lock:
+            return [{**s, "endpoints": [e for e in self.kinds["endpoint"] if e["service_id"] == s["id"] and e.get("enabled", True)]}
+                    for s in self.kinds["service"] if s.get("enabled", True)]
+
     def answer(self, method, path, body):
         url = urllib.parse.urlparse(path)
+        if url.path.endswith("/auth/catalog"):
+            return 200, {"catalog": self.of_token()}
         kind, _, wanted = url.path.partition("/v3/")[2].partition("/")
         kind, wanted = kind[:-1], urllib.parse.unquote(wanted)
         query = dict(urllib.parse.parse_qsl(url.query))

@@ -88,6 +88,7 @@ DELETE /v1/certs/installed           | cluster        | 404
 GET    /v1/backup                    | cluster        | 200
 POST   /v1/runs <empty>              | cluster        | 400
 DELETE /v1/runs/none                 | cluster        | 404
+GET    /v1/keystone/registrations    | cluster        | 200
 POST   /v1/keystone/unregister       | cluster        | -
 POST   /v1/keystone/register         | cluster        | -
 GET    /v1/quota                     | token          | 200

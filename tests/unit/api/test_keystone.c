@@ -9,10 +9,11 @@
 /* --- Keystone -----------------------------------------------------------------------------------
  */
 
-static char asked[600];  /* the last call */
-static int refusal;      /* of the next calls */
-static bool job_refused; /* by Keystone, for the rights of the user there */
-static bool at_once;     /* the next checks are answered without waiting */
+static char asked[600];     /* the last call */
+static int refusal;         /* of the next calls */
+static bool job_refused;    /* by Keystone, for the rights of the user there */
+static unsigned looks_left; /* before the store would have failed, when Keystone was asked */
+static bool at_once;        /* the next checks are answered without waiting */
 
 static const char *or_none(const char *text)
 {
@@ -114,6 +115,7 @@ void keystone_register(struct keystone *k, struct keystone_job *asks)
     (void)k;
     snprintf(asked, sizeof(asked), "%s %s %s %s %s %llu", or_none(asks->token), asks->region,
              asks->urls[0], asks->urls[1], asks->urls[2], (unsigned long long)asks->epoch);
+    looks_left = kv_mem_fail_after(s.kv, 0);
     job = asks;
     answer_task.run = job_answer;
     loop_post(asks->loop, &answer_task);
@@ -227,15 +229,51 @@ static void the_service_is_registered_with_its_urls(void **state)
 static void nothing_is_registered_that_was_not_read(void **state)
 {
     (void)state;
-    unsigned left = 0;
-    for (unsigned n = 1; left == 0; n++) {
-        asked[0] = '\0';
-        (void)kv_mem_fail_after(s.kv, n);
-        struct answer *a = call("POST", "/v1/keystone/register", "admin@p0", NULL);
-        left = kv_mem_fail_after(s.kv, 0);
-        if ((a->status == 200) != (left > 0)) {
-            fail_msg("look %u: %d %s", n, a->status, asked);
+    static const char *const paths[] = {"/v1/keystone/register", "/v1/keystone/unregister"};
+    for (size_t i = 0; i < array_len(paths); i++) {
+        looks_left = 0;
+        for (unsigned n = 1; looks_left == 0; n++) {
+            asked[0] = '\0';
+            (void)kv_mem_fail_after(s.kv, n);
+            struct answer *a = call("POST", paths[i], "admin@p0", NULL);
+            check_int(kv_mem_fail_after(s.kv, 0), 0);
+            if ((a->status == 200) != (looks_left > 0)) {
+                fail_msg("look %u: %d %s", n, a->status, asked);
+            }
         }
+    }
+}
+
+/* The URL of the public endpoint that is stored for @region, or NULL. */
+static const char *stored_url(const char *region)
+{
+    struct answer *a = get("admin@p0", 200, "/v1/keystone/registrations");
+    const json_t *list = json_arr(a->body, "registrations");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (strcmp(json_str(json_array_get(list, i), "region"), region) == 0) {
+            return json_str(json_obj(json_array_get(list, i), "urls"), "public");
+        }
+    }
+    return NULL;
+}
+
+static void only_what_has_succeeded_is_stored(void **state)
+{
+    (void)state;
+    static const char first[] = "{'region':'r','public_url':'https://first/'}";
+    check_int(call("POST", "/v1/keystone/register", "admin@p0", first)->status, 200);
+    job_refused = true;
+    check_int(call("POST", "/v1/keystone/register", "admin@p0", "{'region':'r'}")->status, 403);
+    check_int(call("POST", "/v1/keystone/unregister", "admin@p0", "{'region':'r'}")->status, 403);
+    job_refused = false;
+    check_int(call("POST", "/v1/keystone/unregister", "admin@p0", "{'region':'other'}")->status,
+              200);
+    check_str(stored_url("r"), "https://first");
+    for (unsigned again = 0; again < 2; again++) {
+        struct answer *a = call("POST", "/v1/keystone/unregister", "admin@p0", "{'region':'r'}");
+        check_int(a->status, 200);
+        check(json_arr(a->body, "warnings") == NULL);
+        check(stored_url("r") == NULL);
     }
 }
 
@@ -268,6 +306,7 @@ int main(void)
         cmocka_unit_test(the_pages_log_in_through_this_host),
         cmocka_unit_test(the_service_is_registered_with_its_urls),
         cmocka_unit_test(nothing_is_registered_that_was_not_read),
+        cmocka_unit_test(only_what_has_succeeded_is_stored),
         cmocka_unit_test(projects_are_known_by_their_ids_alone),
         cmocka_unit_test(users_learn_which_paths_there_are),
     };

@@ -3,6 +3,7 @@
 #include "played_keystone.h"
 
 #include "../meta/fixture.h"
+#include "tessera/base/scoped.h"
 #include <sys/stat.h>
 
 enum { TIMEOUT_MS = 5000 };
@@ -489,6 +490,132 @@ static void the_registration_of_an_older_release_is_not_called_undone(void **sta
     check_int(json_array_size(ks.services), 1);
 }
 
+static void an_undo_that_leaves_clients_here_fails(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *before; /* what a deployment tool has written */
+        bool enabled;
+        int code;
+    } rows[] = {
+        {"http://public", true, TSR_ECONFLICT},    /* so it gets no note */
+        {"HTTP://h2:80/v2/", true, TSR_ECONFLICT}, /* so its note leads here */
+        {"http://public", false, 0},
+        {"http://glance", true, 0},
+    };
+    json_auto_t *own = json_pack("[s,s,s]", "http://public", "http://h1", "http://h2");
+    json_array_append_new(ks.services, json_pack("{s:s,s:s}", "id", "svc", "type", "image"));
+    for (size_t i = 0; i < array_len(rows); i++) {
+        json_array_clear(ks.endpoints);
+        json_array_append_new(ks.endpoints,
+                              json_pack("{s:s,s:s,s:s,s:s,s:s,s:b}", "id", "e1", "interface",
+                                        "public", "service_id", "svc", "region_id", "Region One",
+                                        "url", rows[i].before, "enabled", rows[i].enabled));
+        check_ok(register_at("http://h1", 4));
+        for (unsigned again = 0; again < 2; again++) {
+            check_code(run_job(start_undo, "http://h1", 4, own), rows[i].code);
+            check(rows[i].code == 0 || strstr(job.err.msg, "--url URL e1`") != NULL);
+        }
+        json_set_str(endpoint("public"), "url", "http://glance");
+        check_ok(run_job(start_undo, "http://h1", 4, own));
+    }
+}
+
+/* --- the watch ------------------------------------------------------------------------------ */
+
+/* The finding after a minute; "": none. */
+static const char *watched(void)
+{
+    static char text[512];
+    for (unsigned second = 0; second < 55; second += 5) {
+        keystone_watch(k, s.m);
+        sim_run_for(sim, 5000);
+    }
+    char *finding = keystone_watch_finding(k, s.m);
+    snprintf(text, sizeof(text), "%s", finding != NULL ? finding : "");
+    free(finding);
+    return text;
+}
+
+static void store_registration(int at)
+{
+    check_ok(run(&s,
+                 "{'op':'dir.put','kind':'registration','id':'Region One','value':{'at':%d,'urls':{"
+                 "'public':'http://public','internal':'http://internal','admin':'https://h1:9292'},"
+                 "'others':['http://known']}}",
+                 at));
+}
+
+static void each_difference_of_the_catalog_is_found(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *interface, *url; /* url NULL: it is deleted */
+        bool added;
+        const char *text;
+    } rows[] = {
+        {"public", "http://glance", false,
+         "the public endpoint of region Region One is http://glance instead of http://public"},
+        {"internal", "https://h2:9292", false,
+         "the internal endpoint of region Region One is https://h2:9292 instead of "
+         "http://internal"},
+        {"admin", "http://glance", false,
+         "the admin endpoint of region Region One is http://glance instead of https://h1:9292"},
+        {"public", "http://known", false,
+         "the public endpoint of region Region One is http://known instead of http://public"},
+        {"public", "http://glance", true,
+         "a second public endpoint of region Region One is http://glance instead of http://public"},
+        {"public", NULL, false,
+         "the public endpoint of region Region One, http://public, is missing or disabled"},
+        {"public", "http://known", true, ""},
+        {"public", "http://Public:80/v2/", false, ""},
+        {"admin", "https://h2:9292", false, ""},
+        {"admin", "https://virtual:9292", false, ""},
+        {"admin", NULL, false, ""},
+    };
+    store_open(&s);
+    add_hosts(&s, 2);
+    store_registration(1);
+    keystone_watch_set_virtual_url(k, "https://virtual:9292");
+    for (size_t i = 0; i < array_len(rows); i++) {
+        json_array_clear(ks.endpoints);
+        check_ok(register_at("https://h1:9292", 1));
+        check_str(watched(), "");
+        if (rows[i].added) {
+            json_array_append_new(ks.endpoints, json_deep_copy(endpoint(rows[i].interface)));
+        }
+        json_set_str(endpoint(rows[i].interface), rows[i].url != NULL ? "url" : "region_id",
+                     rows[i].url != NULL ? rows[i].url : "Two");
+        unsigned changes = ks.changes;
+        check_str(watched(), rows[i].text);
+        check_int(ks.changes, changes);
+    }
+    store_close(&s);
+}
+
+static void a_finding_outlasts_an_outage_but_not_its_registration(void **state)
+{
+    (void)state;
+    char text[ERR_MSG_SIZE];
+    store_open(&s);
+    check_ok(register_at("https://h1:9292", 1));
+    json_set_str(endpoint("public"), "url", "http://glance");
+    check_str(watched(), "");
+    check_int(ks.logins, 0); /* nothing is stored, so nothing is asked */
+    store_registration(1);
+    check(watched()[0] != '\0');
+    ks.status = 500;
+    check(watched()[0] != '\0');
+    check(keystone_works(k, text, sizeof(text)));
+    store_registration(2);
+    check(keystone_watch_finding(k, s.m) == NULL);
+    ks.status = 0;
+    check(watched()[0] != '\0');
+    check_ok(run(&s, "{'op':'dir.delete','kind':'registration','id':'Region One'}"));
+    check(keystone_watch_finding(k, s.m) == NULL);
+    store_close(&s);
+}
+
 /* --- the leader's duty ---------------------------------------------------------------------- */
 
 static bool leads(void *arg)
@@ -685,5 +812,8 @@ TEST_MAIN(with(what_is_missing_is_made_and_nothing_twice), with(what_differs_is_
           with(it_moves_the_endpoint_of_the_region_that_is_set),
           with(a_virtual_address_takes_the_place_of_the_hosts_own),
           with(failures_are_tried_again_later_and_later),
+          with(an_undo_that_leaves_clients_here_fails),
+          with(each_difference_of_the_catalog_is_found),
+          with(a_finding_outlasts_an_outage_but_not_its_registration),
           with(an_idle_leader_sends_an_outdated_password_once),
           with(a_keeper_ends_in_the_middle_of_its_work))

@@ -3,11 +3,10 @@ import os
 import subprocess
 
 import lib
-from lib import blame, machines
+from lib import blame, machines, remedy
 from lib.real_keystone import ADMIN_PASSWORD, REGION, RealKeystone
 
 GLANCE, BALANCER = "http://glance.invalid:9292", "https://images.invalid"
-CODE = "CATALOG_DIFFERS"
 EVEN = {"EVEN_VOTERS": "it has two hosts", "FEW_IMAGE_HOSTS": "it has two hosts"}
 
 
@@ -29,6 +28,10 @@ class Cloud:
     def urls(self):
         return [self.keystone.call("GET", path)[2]["endpoint"]["url"] for path in self.paths]
 
+    def type_remedy(self, command):
+        program, *words = command.replace("URL", GLANCE).split()
+        return remedy.run(program, *words, env=self.keystone.environment("admin", ADMIN_PASSWORD, "admin"))
+
     def register(self, host, *options):
         """(exit code, all output) of the command, as an administrator."""
         done = subprocess.run([os.path.join(lib.BIN, "tessera"), "--url", f"https://127.0.0.1:{host.ports[0]}", "keystone", "register", *options],
@@ -48,8 +51,8 @@ def catalog_returns_to_glance(site, results, cloud, one, two):
     results.equal("the other host knows the URLs and the time", (entry["region"], entry["urls"]["public"], entry["registered_at"]),
                   (REGION, BALANCER, stored(one)["registered_at"] or "a time"))
     cloud.point(GLANCE)
-    blame.only(site, results, "a tool has written Glance's URLs", [one.name, two.name], CODE, besides=EVEN, seconds=90)
-    texts = [w["text"] for w in one.status()["warnings"] if w["code"] == CODE]
+    blame.only(site, results, "a tool has written Glance's URLs", [one.name, two.name], "CATALOG_DIFFERS", besides=EVEN, seconds=90)
+    texts = [w["text"] for w in one.status()["warnings"] if w["code"] == "CATALOG_DIFFERS"]
     results.check("one warning names both URLs", len(texts) == 1 and f"is {GLANCE} instead of {BALANCER}" in texts[0], str(texts))
     results.equal("the catalog is left alone", cloud.urls(), [GLANCE] * 2)
     cloud.register(two, "--public-url", BALANCER)
@@ -63,11 +66,11 @@ def tool_comes_first(results, cloud, one):
     """The cluster knows this name only from its registration."""
     cloud.point(BALANCER)
     cloud.register(one, "--public-url", BALANCER, "--internal-url", BALANCER)
-    for run in ("the way back", "a second run of it"):
+    for count in (2, 1):
         code, said = cloud.register(one, "--undo")
-        results.check(f"without a note, {run} fails", code == 3 and "still names this cluster" in said, f"{code} {said}")
-    cloud.point(GLANCE)
-    results.equal("with Glance's URLs it succeeds", (cloud.register(one, "--undo")[0], stored(one)["registrations"]), (0, []))
+        results.equal(f"the way back fails while {count} of the endpoints lead here without a note", code, 3)
+        remedy.follow(cloud, results, "still names this cluster", said, one.name)
+    results.equal("then it succeeds", (cloud.register(one, "--undo")[0], cloud.urls(), stored(one)["registrations"]), (0, [GLANCE] * 2, []))
 
 
 def backup_has_it(site, results, cloud, one, two):

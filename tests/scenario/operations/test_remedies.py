@@ -16,7 +16,7 @@ MENTIONS = ("which `openstack --debug` shows", "has no effect, because", "Probab
 # Words of remedies that no test types, because a user of systemd sees or types them.
 NEED_SYSTEMD = ("3. Read the log", "shows the exit code, and the last lines", "Correct what follows, then `", "Correct what follows, then start it", "In no cluster yet: tessera",
                 "renews this file", "(PrivateTmp)", "become root, and run", "tesserad may not set addresses",
-                "but it has no virtual IP")
+                "but it has no virtual IP", "The next try is with the first request")
 
 
 def fault(line, usages, common):

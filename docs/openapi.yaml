@@ -528,6 +528,37 @@ paths:
         '409': {$ref: '#/components/responses/Conflict'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/keystone/registrations:
+    get:
+      operationId: listRegistrations
+      tags: [Cluster]
+      summary: Show what was last registered in Keystone, for each region
+      x-access: admin
+      security:
+      - {token: [admin]}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [registered_at, registrations]
+                properties:
+                  registered_at: {type: [string, 'null'], description: The newest time of all regions}
+                  registrations:
+                    type: array
+                    items:
+                      type: object
+                      required: [region, registered_at, urls]
+                      properties:
+                        region: {type: string}
+                        registered_at: {type: string, format: date-time}
+                        urls: {type: object, additionalProperties: {type: string}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/keystone/unregister:
     post:
       operationId: unregisterFromKeystone

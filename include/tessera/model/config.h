@@ -134,7 +134,7 @@ struct err;
     X(keystone_timeout_ms, DURATION, "5s", 100, CONFIG_MINUTE, "time", FILES, RESTART, \
       "How long a request waits for Keystone to check its token before it is answered with 503.") \
     X(keystone_threads, INT, "8", 1, 64, "threads", HOST, RESTART, \
-      "How many requests to Keystone may run at a time.") \
+      "How many tokens may be checked with Keystone at a time.") \
     X(keystone_limits, BOOL, "no", 0, 0, "", FILES, RESTART, \
       "Take the quotas of projects from Keystone's unified limits, once a minute. keystone_username then needs the role reader on the system.") \
     X(keystone_keep_admin_url, BOOL, "yes", 0, 0, "", FILES, RESTART, \

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
+#include "tessera/base/scoped.h"
 #include "tessera/model/warning.h"
 
 bool daemon_leads(void *arg)
@@ -24,21 +25,34 @@ static int limits_open(struct daemon *d)
     return d->cfg.keystone_limits ? keystone_limits_new(&options, &d->keystone_limits) : 0;
 }
 
+static int client_open(struct daemon *d, struct err *err)
+{
+    struct keystone_options o = {.loop = d->control, .free_pool = thread_pool_free};
+    int rv = 0;
+    if (thread_pool_new("keystone", (unsigned)d->cfg.keystone_threads, &d->keystone_pool) != 0 ||
+        thread_pool_new("keystone-ui", KEYSTONE_RELAY_THREADS, &o.relay_pool) != 0 ||
+        thread_pool_new("keystone-duty", KEYSTONE_DUTY_THREADS, &o.duty_pool) != 0) {
+        rv = err_set(err, TSR_ENOMEM, "cannot start threads");
+    }
+    o.pool = d->keystone_pool;
+    settings_keystone(&d->cfg, &o);
+    if (rv != 0 || (rv = keystone_new(&o, &d->keystone, err)) != 0) {
+        thread_pool_free(o.relay_pool);
+        thread_pool_free(o.duty_pool);
+    }
+    return rv;
+}
+
 int keystone_open(struct daemon *d, struct err *err)
 {
-    struct keystone_options options = {.loop = d->control};
     if (strcmp(d->cfg.identity, "keystone") != 0) {
         return 0;
     }
-    if (thread_pool_new("keystone", (unsigned)d->cfg.keystone_threads, &d->keystone_pool) != 0) {
-        return err_set(err, TSR_ENOMEM, "cannot start threads");
-    }
-    options.pool = d->keystone_pool;
-    settings_keystone(&d->cfg, &options);
-    int rv = keystone_new(&options, &d->keystone, err);
+    int rv = client_open(d, err);
     if (rv != 0) {
         return rv;
     }
+    keystone_watch_set_virtual_url(d->keystone, d->addresses.virtual_url);
     rv = limits_open(d);
     if (rv != 0 || !d->cfg.keystone_keep_admin_url) {
         return rv;
@@ -58,6 +72,7 @@ void keystone_reconfigure(struct daemon *d, const struct config *cfg, const char
 {
     if (d->keystone != NULL) {
         keystone_set_allow_expired(d->keystone, (uint64_t)cfg->token_expired_window_ms);
+        keystone_watch_set_virtual_url(d->keystone, virtual_url);
     }
     if (d->keystone_limits != NULL) {
         keystone_limits_set_region(d->keystone_limits, cfg->region);
@@ -72,6 +87,7 @@ void keystone_look(struct daemon *d)
 {
     if (d->keystone != NULL && d->host.chunks != NULL) { /* no client comes to a witness */
         keystone_probe(d->keystone);
+        keystone_watch(d->keystone, d->meta);
     }
 }
 
@@ -93,5 +109,11 @@ void keystone_warn(void *daemon, json_t *warnings)
     if (d->keeper != NULL && keystone_keeper_trouble(d->keeper, text, sizeof(text))) {
         w.reason = "admin_endpoint";
         warning_add(warnings, w, "the admin endpoint in Keystone is not kept current: %s", text);
+    }
+    char_auto_t *finding =
+        d->keystone != NULL ? keystone_watch_finding(d->keystone, d->meta) : NULL;
+    if (finding != NULL) {
+        warning_add(warnings, (struct warning){.code = WARNING_CATALOG_DIFFERS, .detail = finding},
+                    "Keystone's catalog differs from what was registered: %s", finding);
     }
 }

@@ -13,14 +13,23 @@
 #include "tessera/base/list.h"
 #include "tessera/identity.h"
 
+enum {
+    KEYSTONE_RELAY_THREADS = 32,
+    KEYSTONE_DUTY_THREADS = 4, /* the admin endpoint, the limits, the catalog, and an operator */
+};
+
 struct keystone;
 /* Texts are borrowed for the life of the object; "" = not set. */
 struct keystone_options {
-    struct loop *loop;   /* only used for the time */
-    struct pool *pool;   /* a separate pool, because its threads wait for Keystone */
-    const char *url;     /* "https://host:5000", with or without "/v3" */
-    const char *ca_file; /* "": the system's authorities */
-    const char *proxy;   /* NULL: none */
+    struct loop *loop; /* only used for the time */
+    /* Their threads wait for Keystone, so each kind of work has its own: the checks of tokens, the
+     * calls of keystone_relay.h (KEYSTONE_RELAY_THREADS), and the work on the catalog and the
+     * limits (KEYSTONE_DUTY_THREADS). */
+    struct pool *pool, *relay_pool, *duty_pool;
+    void (*free_pool)(struct pool *pool); /* keystone_free ends the last two with it; may be NULL */
+    const char *url;                      /* "https://host:5000", with or without "/v3" */
+    const char *ca_file;                  /* "": the system's authorities */
+    const char *proxy;                    /* NULL: none */
     /* The service user, by password or by application credential. The files have the secret in
      * their first line and are read at each login, so a new secret needs no restart. */
     const char *username, *password_file, *user_domain, *project, *project_domain;
@@ -35,7 +44,7 @@ void keystone_set_allow_expired(struct keystone *k, uint64_t allow_expired_ms);
 /* Refuses new checks, and ends those under way within about a second. Their loops must run until
  * the pool has ended. */
 void keystone_stop(struct keystone *k);
-void keystone_free(struct keystone *k); /* after the pool */
+void keystone_free(struct keystone *k); /* after the pool of the checks */
 
 /* --- checking a token ----------------------------------------------------------------------- */
 
@@ -62,14 +71,14 @@ struct keystone_check {
  * results or TSR_EUNAVAILABLE (no answer, a useless one, or Keystone refuses the service user). */
 int keystone_check(struct keystone *k, struct keystone_check *check);
 
-/* Whether Keystone works. False after a failed call, until the next successful one. @text has the
- * reason. */
+/* Whether Keystone works for the service user. False after one of its calls has failed, until the
+ * next one succeeds. @text has the reason. */
 bool keystone_works(struct keystone *k, char *text, size_t size);
 /* Keeps that answer current while no client sends a new token. Call it every few seconds, and not
  * after keystone_stop. It asks Keystone only if nothing else has lately, and never repeats a login
  * that Keystone has refused. */
 void keystone_probe(struct keystone *k);
-/* An operator wants the next keystone_probe to ask, even after a refusal. */
+/* An operator wants the next keystone_probe or check to ask, even after a refusal. */
 void keystone_probe_again(struct keystone *k);
 
 /* --- its catalog ---------------------------------------------------------------------------- */
@@ -85,7 +94,8 @@ struct keystone_job {
     const char *urls[KEYSTONE_INTERFACES]; /* register: all three */
     bool undo;                             /* register: restore what it has changed */
     uint64_t epoch;                        /* move: of the admin endpoint */
-    const json_t *hosts;                   /* move: API URLs of this cluster's hosts */
+    const json_t *hosts; /* move: API URLs of this cluster's hosts; undo: all that name it */
+    json_t *others;      /* register: gets the URLs of further endpoints for images; may be NULL */
     void (*cb)(struct keystone_job *job, int status);
     void *arg;
     json_t *result; /* out, a new reference or NULL */
@@ -99,13 +109,21 @@ struct keystone_job {
  * their URLs), and the roles reader, member, admin and service. It can be repeated without effect.
  * Result {service_id, region, endpoints {public, internal, admin: {id, url}}, done and notes
  * [sentences], image_cluster_service_id (on Platform9)}. With `undo`: {region, done, notes}, or
- * TSR_ECONFLICT if the former URLs are unknown. */
+ * TSR_ECONFLICT if the former URLs are unknown, so that clients would still come here. */
 void keystone_register(struct keystone *k, struct keystone_job *job);
 /* Sets the URL of the registered admin endpoint to urls[2]. Leaves it alone if there is none, or if
  * its URL is none of @hosts, because then the operator chose it. TSR_EVERSION: the endpoint has a
  * later epoch already. Result {state: "current" | "moved" | "unregistered" | "foreign", url,
  * stray (a URL of Platform9's service image-cluster that should be ours and is not)}. */
 void keystone_move(struct keystone *k, struct keystone_job *job);
+
+/* Compares the catalog with the registrations in @meta (keystone_registration.h) if that is due.
+ * Call it as keystone_probe. Control loop, as the next two. */
+void keystone_watch(struct keystone *k, struct meta *meta);
+/* The admin endpoint may move to this @url, which is copied; "": there is no virtual IP. */
+void keystone_watch_set_virtual_url(struct keystone *k, const char *url);
+/* Where the catalog differs, or NULL. The caller frees it. */
+char *keystone_watch_finding(struct keystone *k, struct meta *meta);
 
 /* A duty of the leader: Keystone's admin endpoint follows the cluster's. Control loop. */
 struct keystone_keeper;

@@ -80,6 +80,7 @@ int keystone_new(const struct keystone_options *options, struct keystone **out, 
     pthread_mutex_init(&k->login_lock, NULL);
     keystone_cache_init(&k->known);
     map_init(&k->flights);
+    list_init(&k->relays);
     *out = k;
     return 0;
 }
@@ -101,10 +102,15 @@ void keystone_free(struct keystone *k)
     if (k == NULL) {
         return;
     }
+    if (k->o.free_pool != NULL) {
+        k->o.free_pool(k->o.relay_pool);
+        k->o.free_pool(k->o.duty_pool);
+    }
     tsr_assert(k->flights.count == 0);
     map_free(&k->flights);
     keystone_cache_free(&k->known);
     keystone_client_free(k);
+    keystone_watch_free(&k->watch);
     pthread_mutex_destroy(&k->login_lock);
     pthread_mutex_destroy(&k->lock);
     explicit_bzero(k, sizeof(*k));
@@ -279,7 +285,7 @@ static bool is_dead_token(const struct flight *f)
     }
     bool refused = reply.status == 401 || reply.status == 403 || reply.status == 404;
     http_client_reply_free(&reply);
-    return refused && keystone_check_own_token(f->k, f->deadline_ms) == 0;
+    return refused && keystone_check_own_token(f->k, true, f->deadline_ms) == 0;
 }
 
 /* Turns Keystone's answer into a token to remember. 0 or TSR_EUNAVAILABLE. */
@@ -313,6 +319,7 @@ static int ask_token(const struct flight *f, struct known_token *out)
         .method = "GET",
         .path = f->expired ? "/auth/tokens?nocatalog&allow_expired=1" : "/auth/tokens?nocatalog",
         .subject = f->token,
+        .for_client = true,
         .deadline_ms = f->deadline_ms,
     };
     int rv = keystone_call(f->k, &q, &reply, NULL);

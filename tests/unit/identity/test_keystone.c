@@ -2,6 +2,7 @@
  * happens when it does not answer as it should. */
 #include "played_keystone.h"
 
+#include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
 #include <sys/stat.h>
 #include <unistd.h>
@@ -369,7 +370,6 @@ static void each_trouble_has_its_sentence(void **state)
         const char *body, *text;
     } troubles[] = {
         {.fails = TSR_ECONNECT, .text = "Keystone cannot be reached: no way there"},
-        {.login_status = 401, .text = "Keystone refuses the service user's login (HTTP 401)"},
         {.login_status = 403, .text = "Keystone refuses the service user's login (HTTP 403)"},
         {.login_status = 300,
          .text = "Keystone's answer to the service user's login has no token (HTTP 300)"},
@@ -453,17 +453,144 @@ static void a_refused_probe_waits_for_a_new_password_or_an_operator(void **state
     ks.login_status = 401;
     probes_for(3600);
     check(!works());
-    check_int(ks.logins, 1);
+    check_int(ks.refused, 1);
     keystone_probe_again(k);
     probes_for(3600);
-    check_int(ks.logins, 2);
+    check_int(ks.refused, 2);
     write_secret("also wrong", 0600);
     probes_for(3600);
-    check_int(ks.logins, 3);
+    check_int(ks.refused, 3);
     ks.login_status = 0;
     write_secret("right", 0600);
-    probes_for(15);
+    probes_for(5);
     check(works());
+}
+
+/* A client with a new token comes each second. Returns after how many the password is sent. */
+static unsigned seconds_to_next_try(void)
+{
+    unsigned seconds = 0;
+    for (unsigned refused = ks.refused; ks.refused == refused && seconds < 3600; seconds++) {
+        sim_run_for(sim, 900);
+        keystone_probe(k);
+        check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    }
+    return seconds;
+}
+
+static void clients_retry_a_refused_password_later_and_later(void **state)
+{
+    (void)state;
+    static const unsigned pauses_s[] = {1, 60, 120, 240, 480, 900, 900};
+    ks.login_status = 401;
+    for (size_t i = 0; i < array_len(pauses_s); i++) {
+        assert_in_range(seconds_to_next_try(), pauses_s[i], pauses_s[i] + 1);
+    }
+    check_int(ks.refused, array_len(pauses_s));
+    probes_for(86400); /* the clients have left */
+    check_int(ks.refused, array_len(pauses_s));
+    ks.login_status = 0; /* the 401 was a passing one */
+    check_code(answer("u", NULL), TSR_EUNAUTHORIZED);
+    check(works());
+    ks.logins++; /* its token is revoked, */
+    ks.login_status = 401;
+    check_int(seconds_to_next_try(), 1);
+    assert_in_range(seconds_to_next_try(), 60, 61); /* and the pauses begin anew */
+}
+
+static void a_new_password_or_a_reload_ends_the_pause(void **state)
+{
+    (void)state;
+    ks.login_status = 401;
+    for (unsigned round = 0; round < 3; round++) {
+        check_int(seconds_to_next_try(), 1);
+        assert_in_range(seconds_to_next_try(), 60, 61);
+        if (round == 0) {
+            write_secret("also wrong", 0600);
+        } else {
+            keystone_probe_again(k);
+        }
+    }
+    check_int(ks.refused, 6);
+}
+
+static void the_warning_says_when_the_next_try_is(void **state)
+{
+    (void)state;
+    char first[ERR_MSG_SIZE], later[ERR_MSG_SIZE], when[TIME_TEXT] = "";
+    int64_t at_us = 0;
+    ks.login_status = 401;
+    check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    check(!keystone_works(k, first, sizeof(first)));
+    check(strstr(first, "or run `systemctl reload tesserad`") != NULL);
+    check_int(sscanf(strstr(first, " after "), " after %20s", when), 1);
+    check_ok(time_parse(when, &at_us));
+    sim_run_for(sim, (uint64_t)(at_us - loop_wall_us(loop)) / 1000 - 1500);
+    check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    check(!keystone_works(k, later, sizeof(later)));
+    check_str(later, first);
+    check_int(ks.refused, 1);
+    sim_run_for(sim, 1400);
+    check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    check_int(ks.refused, 2);
+}
+
+static void an_outage_does_not_use_up_a_try(void **state)
+{
+    (void)state;
+    ks.login_status = 401;
+    check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    sim_run_for(sim, 60000);
+    ks.fails = TSR_ECONNECT;
+    check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    ks.fails = 0;
+    probes_for(600);
+    check_int(ks.refused, 1);
+    ks.login_status = 0;
+    check_code(answer("t", NULL), TSR_EUNAUTHORIZED);
+}
+
+static unsigned draw(unsigned count)
+{
+    unsigned number;
+    loop_random(loop, &number, sizeof(number));
+    return number % count;
+}
+
+/* A client is served whenever a try is due and would succeed. Nothing else sends the password. */
+static void any_history_keeps_the_pauses(void **state)
+{
+    (void)state;
+    uint64_t pause_ms = 0, due_ms = 0;
+    char text[16];
+    for (unsigned step = 0; step < 5000; step++) {
+        unsigned refused = ks.refused, logins = ks.logins, event = draw(16);
+        snprintf(text, sizeof(text), "s%u", step);
+        sim_run_for(sim, 1000 * (uint64_t)(draw(2) != 0 ? draw(400) : draw(10)) + 1);
+        uint64_t now = loop_now_ms(loop);
+        bool client = event >= 8, may = pause_ms == 0 || (client && now + 200 >= due_ms);
+        if (event == 0) {
+            ks.login_status = ks.login_status == 0 ? 401 : 0;
+            logins = ++ks.logins; /* which revokes its token */
+        } else if (event == 1) {
+            write_secret(text, 0600);
+            pause_ms = 0;
+        } else if (event == 2) {
+            keystone_probe_again(k);
+            pause_ms = 0;
+        } else if (!client) {
+            probes_for(5);
+        } else if (answer(text, NULL) == TSR_EUNAVAILABLE) {
+            check(ks.login_status != 0 || (pause_ms != 0 && now < due_ms + 200));
+        }
+        check(ks.refused - refused + ks.logins - logins <= (may ? 1 : 0));
+        if (ks.refused != refused) {
+            due_ms = now + backoff_next(&pause_ms, 60000, 900000);
+        } else if (ks.logins != logins) {
+            pause_ms = 0;
+        }
+    }
+    check(ks.refused > 100);
 }
 
 static void a_dead_trust_is_no_outage_but_a_missing_role_is(void **state)
@@ -538,6 +665,9 @@ static void an_application_credential_logs_in_too(void **state)
     options.appcred_secret_file = options.password_file;
     options.password_file = "/nowhere";
     check_ok(keystone_new(&options, &k, &err));
+    ks.login_status = 401; /* its refusals lock nothing, so each client tries */
+    check_code(answer("t", NULL), TSR_EUNAVAILABLE);
+    ks.login_status = 0;
     check_code(answer("t", NULL), TSR_EUNAUTHORIZED);
     check_str(ks.secret, "first secret");
     keystone_free(k);
@@ -625,7 +755,10 @@ TEST_MAIN(with(a_token_is_asked_about_once), with(a_token_of_any_length_is_asked
           with(the_service_token_is_renewed_before_its_end), with(each_trouble_has_its_sentence),
           with(only_an_idle_host_probes), with(a_probe_notices_an_outage_and_its_end),
           with(a_refused_probe_waits_for_a_new_password_or_an_operator),
-          with(a_dead_trust_is_no_outage_but_a_missing_role_is),
+          with(clients_retry_a_refused_password_later_and_later),
+          with(a_new_password_or_a_reload_ends_the_pause),
+          with(the_warning_says_when_the_next_try_is), with(an_outage_does_not_use_up_a_try),
+          with(any_history_keeps_the_pauses), with(a_dead_trust_is_no_outage_but_a_missing_role_is),
           with(trouble_is_logged_when_it_begins_and_once_a_minute),
           with(connections_are_kept_for_the_next_call), with(an_application_credential_logs_in_too),
           with(what_cannot_work_is_refused_at_the_start),

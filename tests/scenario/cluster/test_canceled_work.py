@@ -23,7 +23,6 @@ from lib import file_server, machines, odd_requests
 LONG_ONLY = True  # tools/test --ci runs it by name, with the address sanitizer
 
 HOSTS_BIN = os.environ.get("HOSTS_BIN", lib.BIN)
-SUPPRESSIONS = pathlib.Path(__file__).resolve().with_name("thread_sanitizer.txt")
 SECONDS = int(os.environ.get("MIX_SECONDS", 240 if lib.LONG else 15))
 SEED = lib.seed_from_environment()
 CHUNK = 64 * 1024  # small, so that the time goes into the beginnings and ends of transfers
@@ -62,7 +61,7 @@ def start(host):
     reports = f"log_path={host.site.dir}/sanitizer-{host.name}"
     batches = {"OPENSSL_ia32cap": ":~0x20000000"} if host.name == "host2" else {}  # without SHA instructions, it hashes in batches
     return host.start(HOSTS_BIN, ASAN_OPTIONS=f"strict_string_checks=1:{reports}", UBSAN_OPTIONS=f"print_stacktrace=1:{reports}",
-                      TSAN_OPTIONS=f"second_deadlock_stack=1:suppressions={SUPPRESSIONS}:{reports}", **batches)
+                      TSAN_OPTIONS=f"second_deadlock_stack=1:{reports}", **batches)
 
 
 class Mix:

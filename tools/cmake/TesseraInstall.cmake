@@ -5,7 +5,7 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 # The programs look for their settings where the units do.
 set_property(SOURCE src/model/installed.c PROPERTY COMPILE_DEFINITIONS TSR_SYSCONFDIR="${CMAKE_INSTALL_FULL_SYSCONFDIR}"
-    TSR_DATADIR="${CMAKE_INSTALL_FULL_DATADIR}" TSR_UNITDIR="${CMAKE_INSTALL_PREFIX}/lib/systemd/system")
+    TSR_DATADIR="${CMAKE_INSTALL_FULL_DATADIR}" TSR_PREFIX="${CMAKE_INSTALL_PREFIX}")
 
 # Man pages and completion say what the programs say of themselves.
 set(TSR_MANUAL ${CMAKE_BINARY_DIR}/manual)
@@ -17,6 +17,15 @@ add_custom_command(OUTPUT ${manual_files}
     DEPENDS tessera tesserad ${CMAKE_SOURCE_DIR}/tools/manual ${CMAKE_SOURCE_DIR}/docs/monitoring.md
     COMMENT "Writing man pages and shell completion" VERBATIM)
 add_custom_target(manual ALL DEPENDS ${manual_files})
+
+# `cmake --install --prefix` decides only then where the files go.
+set(configured "set(TSR_CONFIGURED_PREFIX [==[${CMAKE_INSTALL_PREFIX}]==])\n")
+foreach(folder BINDIR SBINDIR SYSCONFDIR)
+    string(APPEND configured "set(TSR_${folder} [==[${CMAKE_INSTALL_${folder}}]==])\n"
+        "set(TSR_FULL_${folder} [==[${CMAKE_INSTALL_FULL_${folder}}]==])\n")
+endforeach()
+install(CODE "${configured}" ALL_COMPONENTS)
+install(SCRIPT ${CMAKE_CURRENT_LIST_DIR}/TesseraPlace.cmake ALL_COMPONENTS)
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME doc)
 install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR})
@@ -37,20 +46,28 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS deploy/systemd/sa
 
 # Installs the daemon as a service with its settings from conf/. Further arguments are further units.
 function(install_daemon service settings generator)
+    set(templates ${CMAKE_SOURCE_DIR}/deploy/systemd)
+    install(CODE "
+        set(service ${service})
+        set(settings ${settings})
+        file(READ \"${templates}/sandbox.conf\" sandbox)")
     install(TARGETS tesserad DESTINATION ${CMAKE_INSTALL_SBINDIR})
     install(FILES ${TSR_MANUAL}/tesserad.conf.5 DESTINATION ${CMAKE_INSTALL_MANDIR}/man5)
     install(FILES ${TSR_MANUAL}/tesserad.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
     foreach(unit ${service}.service ${ARGN})
         configure_file(deploy/systemd/${unit}.in ${unit} @ONLY)
         install(FILES ${CMAKE_BINARY_DIR}/${unit} DESTINATION lib/systemd/system)
+        install(CODE "tsr_place(\"${templates}/${unit}.in\" lib/systemd/system/${unit} \"\")")
     endforeach()
     configure_file(deploy/systemd/tessera-generator.in ${generator} @ONLY)
     install(PROGRAMS ${CMAKE_BINARY_DIR}/${generator} DESTINATION lib/systemd/system-generators)
+    install(CODE "tsr_place(\"${templates}/tessera-generator.in\" lib/systemd/system-generators/${generator}
+        \"OWNER_EXECUTE;GROUP_EXECUTE;WORLD_EXECUTE\")")
     install(FILES deploy/systemd/tesserad.sysusers DESTINATION lib/sysusers.d RENAME tessera.conf)
 
     # Settings that are there stay.
     install(CODE "
-        set(folder \"${CMAKE_INSTALL_FULL_SYSCONFDIR}/tessera\")
+        set(folder \"\${CMAKE_INSTALL_FULL_SYSCONFDIR}/tessera\")
         if(NOT EXISTS \"\$ENV{DESTDIR}\${folder}/${settings}\")
             file(INSTALL \"${CMAKE_SOURCE_DIR}/conf/${settings}\" DESTINATION \"\${folder}\")
         endif()")
@@ -64,7 +81,7 @@ install(FILES deploy/systemd/tessera-ceph.sysusers DESTINATION lib/sysusers.d RE
 install(PROGRAMS deploy/os-brick-connector DESTINATION libexec/tessera)
 install(FILES conf/volumes.conf conf/backup.conf deploy/prometheus/tessera.rules.yml DESTINATION ${CMAKE_INSTALL_DATADIR}/tessera)
 install(FILES deploy/grafana/tessera.json DESTINATION ${CMAKE_INSTALL_DATADIR}/tessera/grafana)
-install(FILES deploy/logrotate/tesserad DESTINATION ${CMAKE_INSTALL_FULL_SYSCONFDIR}/logrotate.d)
+install(CODE "file(INSTALL \"${CMAKE_SOURCE_DIR}/deploy/logrotate/tesserad\" DESTINATION \"\${CMAKE_INSTALL_FULL_SYSCONFDIR}/logrotate.d\")")
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME hypervisor)
 install_daemon(tessera-cache cache.conf tessera-cache-generator tessera-cache.socket)

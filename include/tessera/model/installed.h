@@ -1,6 +1,7 @@
 /* Where the programs find the operator's files. The units name the folder that the build was
- * configured with, which is /usr/local/etc/tessera with CMake's default prefix. Releases before
- * 0.7.0 looked only in /etc/tessera, so a file that is there still comes first. Thread: any. */
+ * configured with, which is /usr/local/etc/tessera with CMake's default prefix, or DIR/etc/tessera
+ * after `cmake --install --prefix DIR`. Releases before 0.7.0 looked only in /etc/tessera, so a
+ * file that is there still comes first. Thread: any. */
 #ifndef TESSERA_MODEL_INSTALLED_H
 #define TESSERA_MODEL_INSTALLED_H
 

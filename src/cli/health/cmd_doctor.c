@@ -43,19 +43,27 @@ static const json_t *self_of(const json_t *status)
     return NULL;
 }
 
+/* A host's record may still have the version from before its restart. */
+static const char *version_of(const json_t *host)
+{
+    return json_str_or(json_obj(host, "report"), "version", json_str_or(host, "version", ""));
+}
+
 static void check_versions(struct doctor *d, const json_t *hosts, const json_t *self)
 {
-    const char *own = json_str_or(self, "version", "");
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
+    const char *own = version_of(self);
+    for (size_t i = 0; i < json_array_size(hosts) && own[0] != '\0'; i++) {
+        char remedy[200];
         const json_t *h = json_array_get(hosts, i);
-        const json_t *report = json_obj(h, "report");
-        const char *version = json_str_or(report, "version", json_str_or(h, "version", ""));
-        if (strcmp(version, own) != 0 && version[0] != '\0') {
-            doctor_find(
-                d, "VERSIONS_DIFFER",
-                "Finish the upgrade: install the newer version on that host, and restart it.",
-                "host %s runs version %s, this one %s", json_str_or(h, "name", "?"), version, own);
+        const char *version = version_of(h);
+        if (strcmp(version, own) == 0 || version[0] == '\0') {
+            continue;
         }
+        (void)snprintf(remedy, sizeof(remedy),
+                       "Finish the upgrade: install the newer version on %.100s, and restart it.",
+                       json_str_or(strverscmp(version, own) < 0 ? h : self, "name", "?"));
+        doctor_find(d, "VERSIONS_DIFFER", remedy, "host %s runs version %s, this one %s",
+                    json_str_or(h, "name", "?"), version, own);
     }
 }
 

@@ -2,7 +2,6 @@
 import { call, takesChanges } from './api.js';
 import { ask, bones, cap, command, count, day, html, nothing, problem, say, update } from './ui.js';
 
-const SOON = 30; // days
 const now = { all: null, error: null };
 
 export async function readCertificates() {
@@ -29,7 +28,7 @@ function expiry(c) {
   if (c.days_left < 0 || Date.parse(c.until) < Date.now()) {
     return html`<span class="st bad">Expired ${day(c.until)}</span>`;
   }
-  return html`<span class=${`st ${c.days_left < SOON ? 'wa' : 'ok'}`}>${day(c.until)}, in ${count(c.days_left, 'day')}</span>`;
+  return html`<span class=${`st ${c.due ? 'wa' : 'ok'}`}>${day(c.until)}, in ${count(c.days_left, 'day')}</span>`;
 }
 
 const row = (name, use, c, renewable) => html`<tr>

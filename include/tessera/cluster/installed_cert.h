@@ -13,12 +13,15 @@
 #include "tessera/base/err.h"
 #include "tessera/cluster/host.h"
 
+struct cert_facts;
+
 #define INSTALLED_CERT_ID "clients"
 
 /* Checks chain, key, names and the dates against @now_s, and makes the record, with the key sealed.
- * TSR_EINVAL: @err says why clients would refuse it. */
+ * TSR_EINVAL: @err says why clients would refuse it. A block that cannot be read is left out: the
+ * caller must judge that by @facts. */
 int installed_cert_record(const uint8_t cluster_key[32], const char *chain_pem, const char *key_pem,
-                          int64_t now_s, json_t **out, struct err *err);
+                          int64_t now_s, struct cert_facts *facts, json_t **out, struct err *err);
 /* Reads the record. *out is NULL if none is installed, which is no error. */
 int installed_cert_read(struct meta *meta, json_t **out);
 int installed_cert_read_in(struct meta_view *view, json_t **out);

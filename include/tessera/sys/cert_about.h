@@ -21,6 +21,8 @@ bool cert_names_overlap(const json_t *a, const json_t *b);
 /* The certificates in @pem without anything else, such as a key. To be freed; NULL: there are none.
  */
 char *cert_chain_alone(const char *pem);
+/* The last of them, in the same way. */
+char *cert_chain_last(const char *pem);
 /* Whether the authority @ca_pem has signed the first certificate in @pem. */
 bool cert_issued_by(const char *pem, const char *ca_pem);
 /* Whether a host with these tls_options.ca_pem and known_pem accepts another host that shows

@@ -9,11 +9,15 @@
 #include "cli/cluster/commands.h"
 #include "cli/terminal/confirm.h"
 #include "cli/terminal/progress.h"
+#include "tessera/base/need.h"
+#include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/user_file.h"
 #include "tessera/sys/cert_about.h"
+#include "tessera/sys/cert_file.h"
 #include "tessera/sys/clock.h"
+#include "tessera/sys/pem_blocks.h"
 
 enum { FILE_MAX = 1024 * 1024, FOLLOW_MS = 60 * 1000, LOOK_MS = 200 };
 
@@ -89,23 +93,101 @@ static int follow(struct cli *cli, const json_t *wanted)
     }
 }
 
-/* --- installing and removing ---------------------------------------------------------------- */
+/* --- reading the files ---------------------------------------------------------------------- */
+
+/* The binary formats are all a sequence in ASN.1, and differ in what comes first in it. */
+static const struct binary_format {
+    const char *first;
+    size_t first_size;
+    const char *name, *command, *hint;
+} binary_formats[] = {
+    {"\x02\x01\x03", 3, "a PFX file (PKCS#12)", "pkcs12 -nodes",
+     " If openssl calls its algorithm unsupported, add -legacy."},
+    {"\x06\x09", 2, "a PKCS#7 bundle", "pkcs7 -inform der -print_certs", ""},
+    {"\x30\x82", 2, "a certificate in DER format", "x509 -inform der", ""},
+    {"\x30\x81", 2, "a certificate in DER format", "x509 -inform der", ""},
+    {"\x02\x01", 2, "a key in DER format", "pkey -inform der", ""},
+};
+
+static const struct binary_format *binary_format_of(const struct buf *file)
+{
+    const unsigned char *data = (const unsigned char *)file->data;
+    if (file->size < 16 || data[0] != 0x30 || data[1] > 0x84) {
+        return NULL;
+    }
+    size_t head = data[1] > 0x80 ? 2 + data[1] - 0x80U : 2;
+    for (size_t i = 0; i < array_len(binary_formats); i++) {
+        if (memcmp(data + head, binary_formats[i].first, binary_formats[i].first_size) == 0) {
+            return &binary_formats[i];
+        }
+    }
+    return NULL;
+}
+
+static void refuse_format(const char *path, const struct binary_format *format)
+{
+    if (format == NULL) {
+        (void)fprintf(stderr, "tessera: %s is not in PEM format: convert it with openssl\n", path);
+        return;
+    }
+    buf_auto_t word = {0};
+    if (quote_word(&word, user_file_is_standard(path) ? "FILE" : path) != 0) {
+        tsr_out_of_memory();
+    }
+    (void)fprintf(stderr,
+                  "tessera: %s is not in PEM format, but %s. Convert it with `openssl %s -in %s "
+                  "-out %s.pem`, and install that file.%s\n",
+                  path, format->name, format->command, word.data, word.data, format->hint);
+}
+
+/* Comments may be in any encoding, but JSON is UTF-8. So only the blocks are sent, unless one
+ * cannot be read: the leader judges whether clients need it, and names it by its line. */
+static bool prepare(const char *path, const char *text, struct buf *out)
+{
+    struct pem_blocks blocks = {.at = text};
+    struct cert_facts facts;
+    if (cert_chain_outline(text, &facts, NULL) == TSR_ENOMEM) {
+        tsr_out_of_memory();
+    }
+    bool whole = facts.unread[0] == '\0';
+    if (!whole && !utf8_valid(text, strlen(text))) {
+        (void)fprintf(stderr, "tessera: %s is refused: %s\n", path, facts.unread);
+        return false;
+    }
+    (void)buf_append_str(out, whole ? "" : text);
+    for (struct pem_block block; whole && pem_blocks_next(&blocks, &block);) {
+        pem_blocks_append(&block, out);
+    }
+    if (out->failed) {
+        tsr_out_of_memory();
+    }
+    if (!utf8_valid(out->data, out->size)) {
+        (void)fprintf(stderr, "tessera: %s is refused: its key is damaged\n", path);
+        return false;
+    }
+    return true;
+}
 
 static bool add_file(json_t *body, const char *member, const char *path)
 {
-    buf_auto_t text = {0};
-    int error = user_file_load(path, FILE_MAX, &text);
+    buf_auto_t file = {0}, text = {0};
+    int error = user_file_load(path, FILE_MAX, &file);
     if (error != 0) {
         user_file_complain(path, error);
         return false;
     }
-    const char *pem = text.size > 0 ? strstr(text.data, "-----BEGIN ") : NULL;
-    if (pem == NULL || !utf8_valid(pem, strlen(pem))) {
-        (void)fprintf(stderr, "tessera: %s is not in PEM format: convert it with openssl\n", path);
+    const struct binary_format *format = binary_format_of(&file);
+    if (file.size > 0) {
+        pem_blocks_string(file.data, file.size);
+    }
+    if (file.size == 0 || format != NULL || strstr(file.data, "-----BEGIN ") == NULL) {
+        refuse_format(path, format);
         return false;
     }
-    return json_set_str(body, member, pem) == 0;
+    return prepare(path, file.data, &text) && json_set_str(body, member, text.data) == 0;
 }
+
+/* --- installing and removing ---------------------------------------------------------------- */
 
 static bool warn_of_dropped(const json_t *names)
 {
@@ -128,6 +210,27 @@ static int confirm_change(const json_t *change, bool yes)
     return taken || dropped || warning != NULL ? cli_confirm(yes) : CLI_OK;
 }
 
+/* A timer renews with --quiet, and its log must have these too. They come before the wait, because
+ * this command may itself lose the hosts to another CA. */
+static void tell_side_effects(const struct cli *cli, const json_t *change)
+{
+    if (json_str(change, "left_out") != NULL) {
+        (void)fprintf(stderr, "tessera: warning: the chain works without a part of %s, but %s\n",
+                      cli->argv[0], json_str(change, "left_out"));
+    }
+    const char *authority = json_str(change, "authority"), *old = json_str(change, "old_authority");
+    bool talks = !cli->json && !cli->quiet;
+    bool told_later = talks && json_str(json_obj(change, "certificate"), "chain_issuer") != NULL;
+    if (authority != NULL && old != NULL) {
+        (void)fprintf(talks ? stdout : stderr,
+                      "The chain now leads to another CA. Clients must trust \"%s\", and until now "
+                      "it was \"%s\".\n",
+                      authority, old);
+    } else if (authority != NULL && talks && !told_later) {
+        (void)printf("It has another issuer. Clients must trust \"%s\", as before.\n", authority);
+    }
+}
+
 static int install(struct cli *cli, bool yes)
 {
     json_auto_t *body = json_pack("{s:b}", "dry_run", true), *change = NULL;
@@ -145,7 +248,11 @@ static int install(struct cli *cli, bool yes)
     }
     json_set_bool(body, "dry_run", false);
     rv = cli_call(cli, "PUT", path_installed, body, NULL);
-    return rv != CLI_OK ? rv : follow(cli, json_obj(change, "certificate"));
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    tell_side_effects(cli, change);
+    return follow(cli, json_obj(change, "certificate"));
 }
 
 static int uninstall(struct cli *cli, bool yes)

@@ -21,27 +21,39 @@
 #include "tessera/cluster/authority.h"
 #include "tessera/cluster/installed_cert.h"
 #include "tessera/sys/cert_about.h"
+#include "tessera/sys/cert_file.h"
 
 enum { DAY_S = 86400, TOLD_MAX = 64 * 1024, RENEW_WAIT_MS = 7000 };
 
 /* --- the list ------------------------------------------------------------------------------- */
 
-/* Adds what operators want to know of a certificate. */
+static void describe_end(struct cluster *c, json_t *out, int64_t until_s, int64_t due_s)
+{
+    char text[TIME_TEXT];
+    int64_t now_s = loop_wall_us(c->o.loop) / 1000000;
+    time_format_seconds(until_s * 1000000, text);
+    json_set_str(out, "until", text);
+    json_set_int(out, "days_left", (until_s - now_s) / DAY_S - (until_s < now_s));
+    json_set_bool(out, "due", now_s >= due_s);
+}
+
+/* Adds what operators want to know of a certificate. It ends with the first of its chain. */
 static void describe(struct cluster *c, json_t *out, const char *pem)
 {
     char text[TIME_TEXT];
+    struct cert_facts facts;
     json_auto_t *about = cert_about(pem);
-    int64_t until_s = json_int(about, "until_s", 0), now_s = loop_wall_us(c->o.loop) / 1000000;
+    if (about == NULL) {
+        return;
+    }
     static const char *const copied[] = {"subject", "issuer", "names", "fingerprint"};
-    for (size_t i = 0; i < array_len(copied) && about != NULL; i++) {
+    for (size_t i = 0; i < array_len(copied); i++) {
         (void)json_object_set(out, copied[i], json_object_get(about, copied[i]));
     }
-    if (about != NULL) {
-        time_format_seconds(json_int(about, "from_s", 0) * 1000000, text);
-        json_set_str(out, "from", text);
-        time_format_seconds(until_s * 1000000, text);
-        json_set_str(out, "until", text);
-        json_set_int(out, "days_left", (until_s - now_s) / DAY_S - (until_s < now_s));
+    time_format_seconds(json_int(about, "from_s", 0) * 1000000, text);
+    json_set_str(out, "from", text);
+    if (cert_chain_outline(pem, &facts, NULL) == 0 && facts.trouble[0] == '\0') {
+        describe_end(c, out, facts.until_s, facts.due_s);
     }
 }
 
@@ -64,8 +76,9 @@ static const char *signer_of(const json_t *record, const char *pem)
                                                                 : "other";
 }
 
-static void add_cert(struct cluster *c, json_t *list, const json_t *record, const struct host *host,
-                     const char *use, const char *pem)
+/* Returns the entry, which belongs to @list. */
+static json_t *add_cert(struct cluster *c, json_t *list, const json_t *record,
+                        const struct host *host, const char *use, const char *pem)
 {
     json_t *one = json_pack("{s:s,s:I,s:s,s:s}", "host", host->name, "host_id",
                             (json_int_t)host->id, "state", host->state_name, "for", use);
@@ -73,7 +86,7 @@ static void add_cert(struct cluster *c, json_t *list, const json_t *record, cons
         describe(c, one, pem);
         json_set_str(one, "authority", signer_of(record, pem));
     }
-    (void)json_array_append_new(list, one);
+    return json_array_append_new(list, one) == 0 ? one : NULL;
 }
 
 /* @shown: the hosts of a status, which have their present states. */
@@ -86,9 +99,11 @@ static json_t *all_certs(struct cluster *c, const json_t *record, const struct h
         const struct host *recorded = hosts_by_id(records, h->id);
         const json_t *reported = recorded != NULL ? recorded->certificates : NULL;
         const char *own = json_str(reported, "host"), *api = json_str(reported, "api");
-        add_cert(c, list, record, h, api != NULL ? "hosts" : "hosts and clients", own);
-        if (api != NULL) {
-            add_cert(c, list, record, h, "clients", api);
+        (void)add_cert(c, list, record, h, api != NULL ? "hosts" : "hosts and clients", own);
+        json_t *entry = api != NULL ? add_cert(c, list, record, h, "clients", api) : NULL;
+        int64_t until_s = json_int(reported, "api_until_s", 0); /* older hosts do not report it */
+        if (entry != NULL && until_s != 0) {
+            describe_end(c, entry, until_s, json_int(reported, "api_due_s", until_s));
         }
     }
     return list;

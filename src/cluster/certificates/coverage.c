@@ -12,9 +12,8 @@
 #include "tessera/cluster/installed_cert.h"
 #include "tessera/model/warning.h"
 #include "tessera/sys/cert_about.h"
+#include "tessera/sys/cert_file.h"
 #include "tessera/sys/http_client.h"
-
-enum { DAY_S = 86400, SOON_DAYS = 30 };
 
 /* NULL: this host has no settings file. */
 static json_t *settings_in_use(struct cluster *c)
@@ -119,11 +118,22 @@ static void warn_of_host(json_t *list, const struct coverage *all, const struct 
     }
 }
 
-static void warn_of_expiry(json_t *list, const json_t *record, int64_t now_s)
+/* The chain is read again, because the records of earlier releases say less about it. */
+static void warn_of_installed(json_t *list, const json_t *record, int64_t now_s)
 {
     char when[TIME_TEXT];
-    int64_t until_s = json_int(record, "until_s", 0);
-    if (record == NULL || (until_s - now_s) / DAY_S >= SOON_DAYS) {
+    struct cert_facts facts;
+    if (cert_chain_outline(json_str(record, "cert"), &facts, NULL) != 0) {
+        return;
+    }
+    const char *fault = facts.odd_key[0] != '\0' ? facts.odd_key : json_str(record, "warning");
+    if (fault != NULL) {
+        warning_add(
+            list, (struct warning){.code = WARNING_CERT_INVALID, .reason = "installed_certificate"},
+            "the installed certificate: %s", fault);
+    }
+    int64_t until_s = facts.until_s;
+    if (now_s < facts.due_s) {
         return;
     }
     time_format_seconds(until_s * 1000000, when);
@@ -156,12 +166,7 @@ void coverage_warnings(struct cluster *c, json_t *list, const struct hosts *reco
                                  .hosts = records,
                                  .endpoint_names = names,
                                  .has_virtual_ip = value_of(settings, "virtual_ip")[0] != '\0'};
-    if (json_str(record, "warning") != NULL) {
-        warning_add(
-            list, (struct warning){.code = WARNING_CERT_INVALID, .reason = "installed_certificate"},
-            "the installed certificate: %s", json_str(record, "warning"));
-    }
-    warn_of_expiry(list, record, loop_wall_us(c->o.loop) / 1000000);
+    warn_of_installed(list, record, loop_wall_us(c->o.loop) / 1000000);
     hosts_each(host, records) {
         if (host->role == HOST_IMAGE && host->state == HOST_UP && host->certificates != NULL) {
             warn_of_host(list, &all, host);

@@ -66,15 +66,14 @@ static void set_text(json_t *record, const char *key, const char *text)
 }
 
 int installed_cert_record(const uint8_t cluster_key[32], const char *chain_pem, const char *key_pem,
-                          int64_t now_s, json_t **out, struct err *err)
+                          int64_t now_s, struct cert_facts *facts, json_t **out, struct err *err)
 {
-    struct cert_facts facts;
     if (strlen(chain_pem) > PEM_MAX || strlen(key_pem) > PEM_MAX) {
         return err_set(err, TSR_EINVAL, "its chain and its key may have %d KiB each",
                        PEM_MAX / 1024);
     }
-    int rv = cert_chain_facts(chain_pem, key_pem, NULL, 0, &facts, err);
-    if (rv != 0 || (rv = check_facts(&facts, now_s, err)) != 0 ||
+    int rv = cert_chain_facts(chain_pem, key_pem, NULL, 0, facts, err);
+    if (rv != 0 || (rv = check_facts(facts, now_s, err)) != 0 ||
         (rv = check_usable(chain_pem, key_pem, err)) != 0) {
         return rv;
     }
@@ -91,9 +90,9 @@ int installed_cert_record(const uint8_t cluster_key[32], const char *chain_pem, 
     }
     (void)json_object_set(*out, "names", names);
     json_set_str(*out, "fingerprint", json_str(about, "fingerprint"));
-    json_set_int(*out, "until_s", facts.until_s);
-    set_text(*out, "chain_issuer", facts.issuer);
-    set_text(*out, "warning", facts.trouble);
+    json_set_int(*out, "until_s", facts->until_s);
+    set_text(*out, "chain_issuer", facts->issuer);
+    set_text(*out, "warning", facts->trouble);
     return 0;
 }
 

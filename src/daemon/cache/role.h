@@ -62,6 +62,7 @@ struct cache_role {
     int store_failure;
     char cluster_id[UUID_TEXT + 1];
     struct tls *api_tls, *proxy_tls, *server_tls, *client_tls;
+    struct cert_facts api_file; /* of api_cert_file; until_s is 0 without one */
 
     struct http_server *local, *front;
     struct metrics_port metrics;

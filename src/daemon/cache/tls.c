@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "daemon/cache/role.h"
+#include "daemon/certs/cert_use.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
 
@@ -34,6 +35,15 @@ static int open_proxy(const json_t *hosts, const struct tls_options *own, struct
     struct tls_options options = {
         .role = TLS_CLIENT, .ca_pem = own->ca_pem, .known_pem = known.data, .any_time = true};
     return known.failed ? TSR_ENOMEM : tls_new(&options, out, err);
+}
+
+static void note_api_file(struct cache_role *r, const char *path)
+{
+    char_auto_t *chain = NULL;
+    if (path[0] == '\0' || cert_use_read_pem(path, &chain, NULL) != 0 ||
+        cert_chain_outline(chain, &r->api_file, NULL) != 0) {
+        r->api_file = (struct cert_facts){0};
+    }
 }
 
 static void replace(struct tls **used, struct tls *next, bool take)
@@ -92,6 +102,9 @@ int role_tls_open(struct cache_role *r, const json_t *identity, const struct con
         http_proxy_set_tls(r->proxy, next.proxy);
         peer_server_set_tls(r->peer_server, next.server);
         peer_client_set_tls(r->peers, next.client);
+    }
+    if (rv == 0 && cfg != NULL) {
+        note_api_file(r, cfg->api_cert_file);
     }
     replace(&r->api_tls, next.api, rv == 0);
     replace(&r->proxy_tls, next.proxy, rv == 0);

@@ -5,6 +5,7 @@
 
 #include "daemon/cache/role.h"
 #include "tessera/base/log.h"
+#include "tessera/base/str.h"
 #include "tessera/sys/cert.h"
 
 enum { CLOCK_SKEW_MAX_S = 60 };
@@ -57,6 +58,23 @@ static void check_membership(const struct cache_role *r, json_t *list)
     }
 }
 
+static void check_api_file(const struct cache_role *r, json_t *list)
+{
+    char when[TIME_TEXT];
+    const struct cert_facts *file = &r->api_file;
+    const char *fault = file->unread[0] != '\0' ? file->unread : file->odd_key;
+    int64_t now_s = role_now_us(r) / 1000000;
+    if (fault[0] != '\0') {
+        add(list, "cache_certificate_file", "api_cert_file: %s", fault);
+    } else if (file->until_s != 0 && now_s >= file->due_s) {
+        time_format_seconds(file->until_s * 1000000, when);
+        add(list, "cache_certificate_file",
+            "the certificate in api_cert_file %s at %s: put a new one there and reload the "
+            "settings",
+            file->until_s > now_s ? "expires" : "expired", when);
+    }
+}
+
 /* It keeps serving, because the machine may only have been renamed. */
 static void check_name(const struct cache_role *r, json_t *list)
 {
@@ -77,6 +95,7 @@ json_t *role_troubles(const struct cache_role *r, bool for_hosts)
     }
     check_name(r, list);
     check_disk(r, list);
+    check_api_file(r, list);
     if (llabs(ahead_s) > CLOCK_SKEW_MAX_S) {
         add(list, "cache_clock_wrong", "the clock is %lld s %s that of the image hosts",
             llabs(ahead_s), ahead_s > 0 ? "ahead of" : "behind");

@@ -41,9 +41,15 @@ static json_t *facts(const struct daemon *d)
 {
     char_auto_t *api = tls_shown(d->api_tls);
     bool own = api != NULL && strcmp(api, d->files.cert_pem) != 0;
-    return json_pack("{s:s,s:s*,s:s*,s:o}", "host", d->files.cert_pem, "api", own ? api : NULL,
-                     "installed", tls_sni_fingerprint(d->api_tls), "trusted",
-                     fingerprints(d->files.ca_pem));
+    json_t *out = json_pack("{s:s,s:s*,s:s*,s:o}", "host", d->files.cert_pem, "api",
+                            own ? api : NULL, "installed", tls_sni_fingerprint(d->api_tls),
+                            "trusted", fingerprints(d->files.ca_pem));
+    const struct cert_use *file = &d->certs.list[0];
+    if (own && file->served && file->facts.until_s != INT64_MAX) { /* an issuer may end earlier */
+        json_set_int(out, "api_until_s", file->facts.until_s);
+        json_set_int(out, "api_due_s", file->facts.due_s);
+    }
+    return out;
 }
 
 /* Whether the record says the same. Also true while this host has no record. */

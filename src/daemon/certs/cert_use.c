@@ -1,19 +1,22 @@
 /* Certificate files that the settings name, and the cluster's own authority. They are read at the
  * start and at a reload, and compared with the clock from then on, so that operators learn about a
  * certificate that ends before their clients do. */
+#include "daemon/certs/cert_use.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
-#include "daemon/daemon.h"
 #include "tessera/base/log.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/model/warning.h"
 #include "tessera/sys/fs.h"
+#include "tessera/sys/pem_blocks.h"
 #include "tessera/sys/tls_sni.h"
 
-enum { PEM_MAX = 1024 * 1024, DAY_S = 86400, SOON_DAYS = 30, NOW_DAYS = 7, TEXT = 480 };
+enum { PEM_MAX = 1024 * 1024, HOUR_S = 3600, DAY_S = 86400, NOW_DAYS = 7, TEXT = 480 };
 
 static const char reload_it[] = "put a new one there and reload the settings";
 static const char restart_it[] = "put a new one there and restart tesserad";
@@ -21,11 +24,20 @@ static const char new_authority[] = "replace the authority (tessera cert rotate-
 
 /* --- reading -------------------------------------------------------------------------------- */
 
-static int read_pem(const char *path, char **out, struct err *err)
+static int read_file(const char *path, char **out, size_t *size_out, struct err *err)
+{
+    int rv = fs_read_file(fs_real(), path, PEM_MAX, out, size_out);
+    return rv == 0 ? 0 : err_set(err, rv, "%s cannot be read: %s", path, err_text(rv));
+}
+
+int cert_use_read_pem(const char *path, char **out, struct err *err)
 {
     size_t size = 0;
-    int rv = fs_read_file(fs_real(), path, PEM_MAX, out, &size);
-    return rv == 0 ? 0 : err_set(err, rv, "%s cannot be read: %s", path, err_text(rv));
+    int rv = read_file(path, out, &size, err);
+    if (rv == 0) {
+        pem_blocks_string(*out, size);
+    }
+    return rv;
 }
 
 static struct cert_use *use_add(struct cert_uses *uses, const char *setting, const char *path,
@@ -42,12 +54,21 @@ static int read_facts(const struct config *cfg, const char **names, size_t count
                       struct cert_use *u, struct err *err)
 {
     char_auto_t *cert = NULL, *key = NULL;
-    int rv = read_pem(cfg->api_cert_file, &cert, err);
+    int rv = cert_use_read_pem(cfg->api_cert_file, &cert, err);
     if (rv != 0) {
         return rv;
     }
-    rv = read_pem(cfg->api_key_file, &key, err);
-    return rv != 0 ? rv : cert_chain_facts(cert, key, names, count, &u->facts, err);
+    rv = cert_use_read_pem(cfg->api_key_file, &key, err);
+    if (rv != 0 || (rv = cert_chain_facts(cert, key, names, count, &u->facts, err)) != 0) {
+        return rv;
+    }
+    struct cert_facts *facts = &u->facts;
+    const char *fault = facts->unread[0] != '\0' ? facts->unread : facts->odd_key;
+    if (fault[0] != '\0' && (facts->trouble[0] == '\0' || facts->only_strict)) {
+        (void)str_copy(facts->trouble, sizeof(facts->trouble), fault);
+        facts->mild = true;
+    }
+    return 0;
 }
 
 static int load_served(struct daemon *d, const struct config *cfg, struct cert_uses *out,
@@ -74,13 +95,27 @@ static void load_trusted(struct cert_uses *out, const char *setting, const char 
 {
     char_auto_t *text = NULL;
     struct err why = {0};
-    if (path[0] == '\0') {
-        return;
+    struct stat st;
+    size_t size = 0;
+    if (path[0] == '\0' || (stat(path, &st) == 0 && S_ISDIR(st.st_mode))) {
+        return; /* libcurl also takes a directory that `openssl rehash` has prepared */
     }
     struct cert_use *u = use_add(
         out, setting, path, config_find(setting)->reload == CONFIG_LIVE ? reload_it : restart_it);
-    if (read_pem(path, &text, &why) != 0 || cert_trusted_facts(text, &u->facts, &why) != 0) {
+    if (read_file(path, &text, &size, &why) != 0 ||
+        cert_trusted_facts(text, &u->facts, &why) != 0) {
         (void)str_copy(u->facts.trouble, sizeof(u->facts.trouble), why.msg);
+    }
+}
+
+void cert_uses_add_trusted(const struct config *cfg, struct cert_uses *out)
+{
+    if (strcmp(cfg->identity, "keystone") == 0) {
+        load_trusted(out, "keystone_ca_file", cfg->keystone_ca_file);
+    }
+    load_trusted(out, "import_ca_file", cfg->import_ca_file);
+    if (cfg->webhook_url[0] != '\0') {
+        load_trusted(out, "webhook_ca_file", cfg->webhook_ca_file);
     }
 }
 
@@ -111,10 +146,7 @@ int cert_uses_load(struct daemon *d, const struct config *cfg, struct cert_uses 
         struct cert_use *u = use_add(out, NULL, "", new_authority);
         (void)cert_trusted_facts(d->files.ca_pem, &u->facts, NULL);
     }
-    if (strcmp(cfg->identity, "keystone") == 0) {
-        load_trusted(out, "keystone_ca_file", cfg->keystone_ca_file);
-    }
-    load_trusted(out, "import_ca_file", cfg->import_ca_file);
+    cert_uses_add_trusted(cfg, out);
     return 0;
 }
 
@@ -164,11 +196,12 @@ static const char *assess(const struct cert_use *u, int64_t now_s, char out[TEXT
     }
     int64_t days = (until_s - now_s) / DAY_S;
     char left[COUNT_TEXT];
-    if (days >= SOON_DAYS && u->facts.mild) {
+    bool due = now_s >= u->facts.due_s;
+    if (!due && u->facts.mild) {
         (void)snprintf(out, TEXT, "%s: %s", what, u->facts.trouble);
         return WARNING_CERT_INVALID;
     }
-    if (days >= SOON_DAYS) {
+    if (!due) {
         return NULL;
     }
     time_format_seconds(until_s * 1000000, when);
@@ -176,8 +209,9 @@ static const char *assess(const struct cert_use *u, int64_t now_s, char out[TEXT
         (void)snprintf(out, TEXT, "%s expired at %s, and is refused: %s", what, when, u->remedy);
     } else {
         (void)snprintf(out, TEXT, "%s expires in %s, at %s: %s%s", what,
-                       str_count(left, days, "day"), when, u->remedy,
-                       days < NOW_DAYS ? " now" : "");
+                       days > 0 ? str_count(left, days, "day")
+                                : str_count(left, (until_s - now_s) / HOUR_S, "hour"),
+                       when, u->remedy, days < NOW_DAYS ? " now" : "");
     }
     return WARNING_CERT_EXPIRES;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "daemon/config/stored.h"
+#include "daemon/certs/cert_use.h"
 #include "daemon/daemon.h"
 #include "daemon/storage/image_store.h"
 #include "daemon/config/unit.h"
@@ -58,25 +59,33 @@ static void check_rules(const struct config *cfg)
     settings_rules_free(&rules);
 }
 
+/* A start, a reload and an upgrade accept a mild trouble. Files of authorities never stop them
+ * either, and count here only where they always have. */
+static bool is_problem(const struct config *cfg, const struct cert_use *use)
+{
+    return !use->facts.mild && cfg->api_cert_file[0] != '\0' &&
+           strcmp(use->setting, "webhook_ca_file") != 0;
+}
+
 /* Without a certificate of the operator's own, the cluster provides one, which the settings do not
  * name. */
 static void check_certificates(struct daemon *d)
 {
-    struct cert_uses uses;
+    struct cert_uses uses = {0};
     struct tls *tls = NULL;
     struct err err = {0};
     if (d->cfg.api_cert_file[0] == '\0') {
-        return;
-    }
-    if (cert_uses_load(d, &d->cfg, &uses, &tls, &err) != 0) {
+        cert_uses_add_trusted(&d->cfg, &uses);
+    } else if (cert_uses_load(d, &d->cfg, &uses, &tls, &err) != 0) {
         tell("", err.msg);
         return;
     }
     for (size_t i = 0; i < uses.count; i++) {
-        const struct cert_facts *facts = &uses.list[i].facts;
-        if (facts->trouble[0] != '\0') {
-            tell(uses.list[i].path, facts->trouble);
-            problems -= facts->mild ? 1 : 0; /* a start, a reload and an upgrade accept it */
+        const struct cert_use *use = &uses.list[i];
+        if (use->facts.trouble[0] != '\0' && is_problem(&d->cfg, use)) {
+            tell(use->path, use->facts.trouble);
+        } else if (use->facts.trouble[0] != '\0') {
+            (void)fprintf(stderr, "tesserad: %s: warning: %s\n", use->path, use->facts.trouble);
         }
     }
     tls_unref(tls);

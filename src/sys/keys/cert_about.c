@@ -179,6 +179,16 @@ char *cert_chain_alone(const char *pem)
     return text;
 }
 
+char *cert_chain_last(const char *pem)
+{
+    STACK_OF(X509) *chain = NULL;
+    bool any = trust_read(pem, &chain) == 0;
+    char *text = any ? pem_text(sk_X509_value(chain, sk_X509_num(chain) - 1)) : NULL;
+    sk_X509_pop_free(chain, X509_free);
+    ERR_clear_error();
+    return text;
+}
+
 bool cert_issued_by(const char *pem, const char *ca_pem)
 {
     X509 *cert = first_in(pem), *ca = first_in(ca_pem);

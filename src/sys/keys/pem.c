@@ -17,10 +17,83 @@ static int passphrase(char *out, int size, int rwflag, void *arg)
     return 0;
 }
 
+/* Takes @text, which may have a key in it. */
+static BIO *bio_of(struct buf *text)
+{
+    BIO *bio = text->failed ? NULL : BIO_new(BIO_s_mem());
+    if (bio != NULL && text->size > 0 && BIO_write(bio, text->data, (int)text->size) <= 0) {
+        BIO_free(bio);
+        bio = NULL;
+    }
+    if (bio != NULL) {
+        (void)BIO_set_mem_eof_return(bio, 0);
+    } else {
+        ERR_raise(ERR_LIB_PEM, ERR_R_MALLOC_FAILURE);
+    }
+    if (text->data != NULL) {
+        explicit_bzero(text->data, text->size);
+    }
+    buf_free(text);
+    return bio;
+}
+
 BIO *pem_bio(const char *text)
 {
     size_t size = text != NULL ? strlen(text) : 0;
-    return size == 0 || size > PEM_MAX ? NULL : BIO_new_mem_buf(text, (int)size);
+    if (size == 0 || size > PEM_MAX) {
+        return NULL;
+    }
+    struct buf tidy = {0};
+    struct pem_blocks blocks = {.at = text};
+    (void)buf_reserve(&tidy, 2 * size); /* growing would leave copies of a key behind */
+    for (struct pem_block block; pem_blocks_next(&blocks, &block);) {
+        pem_blocks_append(&block, &tidy);
+    }
+    return bio_of(&tidy);
+}
+
+static BIO *block_bio(const struct pem_block *block)
+{
+    struct buf tidy = {0};
+    pem_blocks_append(block, &tidy);
+    return bio_of(&tidy);
+}
+
+X509 *pem_block_cert(const struct pem_block *block)
+{
+    BIO *bio = block_bio(block);
+    X509 *cert = pem_cert(bio);
+    BIO_free(bio);
+    return cert;
+}
+
+bool pem_block_is_pkcs7(const struct pem_block *block)
+{
+    bool wanted = false;
+    BIO *bio = block_bio(block);
+    PKCS7 *bundle = bio != NULL ? PEM_read_bio_PKCS7(bio, NULL, passphrase, &wanted) : NULL;
+    bool is = bundle != NULL;
+    PKCS7_free(bundle);
+    BIO_free(bio);
+    return is;
+}
+
+STACK_OF(X509) * pem_strict_certs(const char *text)
+{
+    bool wanted = false;
+    BIO *bio = BIO_new_mem_buf(text, -1);
+    STACK_OF(X509_INFO) *found =
+        bio != NULL ? PEM_X509_INFO_read_bio(bio, NULL, passphrase, &wanted) : NULL;
+    STACK_OF(X509) *certs = sk_X509_new_null();
+    for (int i = 0; certs != NULL && i < sk_X509_INFO_num(found); i++) {
+        X509_INFO *one = sk_X509_INFO_value(found, i);
+        if (one->x509 != NULL && sk_X509_push(certs, one->x509) > 0) {
+            one->x509 = NULL;
+        }
+    }
+    sk_X509_INFO_pop_free(found, X509_INFO_free);
+    BIO_free(bio);
+    return certs;
 }
 
 X509 *pem_cert(BIO *bio)

@@ -10,9 +10,18 @@
 #include <openssl/x509.h>
 
 #include "tessera/base/err.h"
+#include "tessera/sys/pem_blocks.h"
 
-/* Reads a text that must stay valid. NULL if it is empty, too long or NULL. */
+/* Reads the blocks of @text, mended as far as pem_blocks.h can. NULL if it is empty, too long or
+ * NULL. */
 BIO *pem_bio(const char *text);
+/* The certificate in @block, or NULL. */
+X509 *pem_block_cert(const struct pem_block *block);
+/* Whether @block has the format of .p7b files, whatever its label says. */
+bool pem_block_is_pkcs7(const struct pem_block *block);
+/* The certificates that OpenSSL itself finds in a file of authorities with this @text, as it does
+ * for libcurl and Python. NULL or empty if it refuses the file. */
+STACK_OF(X509) * pem_strict_certs(const char *text);
 /* The next certificate, or NULL. */
 X509 *pem_cert(BIO *bio);
 /* The next certificate, if its dates can be read. Otherwise NULL, and @err says what is wrong with

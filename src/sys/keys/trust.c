@@ -1,33 +1,57 @@
 #include "sys/keys/trust.h"
 
 #include <stdbool.h>
+#include <string.h>
 
 #include <openssl/err.h>
 
 #include "sys/keys/pem.h"
+#include "tessera/base/assert.h"
 
-int trust_read(const char *pem, STACK_OF(X509) * *out)
+bool trust_is_meant(const struct pem_block *block)
 {
-    STACK_OF(X509) *list = sk_X509_new_null();
-    BIO *bio = pem_bio(pem);
-    X509 *cert;
-    bool whole = list != NULL;
-    while (list != NULL && bio != NULL && (cert = pem_cert(bio)) != NULL) {
-        if (sk_X509_push(list, cert) == 0) {
-            X509_free(cert);
-            whole = false;
-            break;
+    static const char *const others[] = {"KEY", "PARAMETERS", "REQUEST", "CRL"};
+    for (size_t i = 0; i < array_len(others); i++) {
+        if (strstr(block->label, others[i]) != NULL) {
+            return false;
         }
     }
-    BIO_free(bio);
-    int status = pem_status(TSR_EINVAL); /* the end of the text is an error, too */
-    if (status != TSR_ENOMEM && whole && sk_X509_num(list) > 0) {
+    return true;
+}
+
+int trust_read_noting(const char *pem, STACK_OF(X509) * *out, struct pem_block *unread_out)
+{
+    STACK_OF(X509) *list = sk_X509_new_null();
+    struct pem_blocks blocks = {.at = pem != NULL ? pem : ""};
+    bool whole = list != NULL;
+    *unread_out = (struct pem_block){0};
+    for (struct pem_block block; whole && pem_blocks_next(&blocks, &block);) {
+        if (!trust_is_meant(&block)) {
+            continue;
+        }
+        X509 *cert = pem_block_cert(&block);
+        if (cert == NULL) {
+            whole = pem_status(TSR_EINVAL) != TSR_ENOMEM;
+            *unread_out = unread_out->number == 0 ? block : *unread_out;
+        } else if (sk_X509_push(list, cert) == 0) {
+            X509_free(cert);
+            whole = false;
+        }
+    }
+    ERR_clear_error();
+    if (whole && sk_X509_num(list) > 0) {
         *out = list;
         return 0;
     }
     sk_X509_pop_free(list, X509_free);
     *out = NULL;
-    return whole ? status : TSR_ENOMEM;
+    return whole ? TSR_EINVAL : TSR_ENOMEM;
+}
+
+int trust_read(const char *pem, STACK_OF(X509) * *out)
+{
+    struct pem_block unread;
+    return trust_read_noting(pem, out, &unread);
 }
 
 /* The certificate itself may differ, because a host renews it without changing its key. */

@@ -85,6 +85,18 @@ static const char *last_reason(void)
     return text != NULL ? text : "no reason given";
 }
 
+/* All certificates behind the first. */
+static int issuers_set(SSL_CTX *ctx, const char *cert_pem)
+{
+    STACK_OF(X509) *chain = NULL;
+    int status = trust_read(cert_pem, &chain);
+    for (int i = 1; status == 0 && i < sk_X509_num(chain); i++) {
+        status = SSL_CTX_add1_chain_cert(ctx, sk_X509_value(chain, i)) == 1 ? 0 : TSR_ENOMEM;
+    }
+    sk_X509_pop_free(chain, X509_free);
+    return status;
+}
+
 /* The leaf comes first, followed by the chain. */
 static int identity_set(SSL_CTX *ctx, const char *cert_pem, const char *key_pem, struct err *err)
 {
@@ -103,15 +115,7 @@ static int identity_set(SSL_CTX *ctx, const char *cert_pem, const char *key_pem,
         err_set(err, status, "the private key does not match the certificate");
         goto out;
     }
-    X509 *more;
-    while ((more = pem_cert(certs)) != NULL) {
-        if (SSL_CTX_add0_chain_cert(ctx, more) != 1) {
-            X509_free(more);
-            status = TSR_ENOMEM;
-            goto out;
-        }
-    }
-    status = 0;
+    status = issuers_set(ctx, cert_pem);
 out:
     X509_free(cert);
     EVP_PKEY_free(key);
@@ -122,24 +126,19 @@ out:
 
 static int authorities_set(SSL_CTX *ctx, const char *ca_pem, bool server, struct err *err)
 {
-    BIO *bio = pem_bio(ca_pem);
     X509_STORE *store = SSL_CTX_get_cert_store(ctx);
-    int status = 0;
-    size_t count = 0;
-    X509 *cert;
-    while (status == 0 && (cert = pem_cert(bio)) != NULL) {
+    STACK_OF(X509) *certs = NULL;
+    int status = trust_read(ca_pem, &certs);
+    for (int i = 0; status == 0 && i < sk_X509_num(certs); i++) {
+        X509 *cert = sk_X509_value(certs, i);
         if (X509_STORE_add_cert(store, cert) != 1 ||
             (server && SSL_CTX_add_client_CA(ctx, cert) != 1)) {
             status = TSR_ENOMEM;
         }
-        X509_free(cert);
-        count++;
     }
-    BIO_free(bio);
-    if (status == 0 && count == 0) {
-        status = err_set(err, TSR_EINVAL, "no trusted certificate can be read");
-    }
-    return status;
+    sk_X509_pop_free(certs, X509_free);
+    return status == TSR_EINVAL ? err_set(err, status, "no trusted certificate can be read")
+                                : status;
 }
 
 static int verify_chain(X509_STORE_CTX *ctx, void *arg)

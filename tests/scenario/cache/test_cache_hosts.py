@@ -84,6 +84,11 @@ def own_certificates(cluster, results, cache, image):
     with cache.client() as client:
         client.context = lib.trusting(authority.file)
         results.equal("and shows one itself", client.show(image).status, 200)
+    with open(f"{folder}/cut.pem", "w", encoding="utf-8") as f:
+        f.write(own.text() + authority.text()[:-60])
+    for file, warned in ("cut.pem", True), ("chain.pem", False):
+        cache.configure(api_cert_file=f"{folder}/{file}")
+        results.equal(f"whether it warns of {file}", "cache_certificate_file" in cache.codes(), warned)
 
 
 def recovered(cluster, results, cache, _):

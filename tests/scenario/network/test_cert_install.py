@@ -110,7 +110,7 @@ def life_of_a_certificate(site, results):
     company, (one, two, password) = Company(site.dir), form(site)
     root = company.root.file
     wrong_files(results, company, two)
-    two.must("cert", "install", *company.issue(f"DNS:{NAME}", "IP:127.0.0.1", end=10))
+    two.must("cert", "install", *company.issue(f"DNS:{NAME}", "IP:127.0.0.1", end=8))
     first = accepted(one, NAME, root)
     results.check("both hosts present it when the command ends", first and accepted(two, NAME.upper(), root) == first)
     results.check("addresses and other names keep the cluster's", all(accepted(one, name, ca_of(one)) for name in ("127.0.0.1", "localhost")))

@@ -9,6 +9,7 @@
 #include "heap.h"
 #include "sys/keys/pem.h"
 #include "test.h"
+#include "tessera/base/scoped.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_file.h"
 
@@ -160,6 +161,67 @@ static void what_only_strict_clients_refuse_is_told_and_accepted(void **state)
     check(!f.mild);
 }
 
+static void the_renewal_is_due_in_the_last_quarter_and_month(void **state)
+{
+    (void)state;
+    enum { DAY = 86400 };
+    static const int64_t lives[][2] = {
+        {6 * DAY, 36 * 3600}, {44 * DAY, 11 * DAY}, {120 * DAY, 30 * DAY}, {397 * DAY, 30 * DAY}};
+    for (size_t i = 0; i < array_len(lives); i++) {
+        BIO *in = pem_bio(cert);
+        X509 *x = pem_cert(in);
+        time_t from = 1800000000;
+        check(ASN1_TIME_set(X509_getm_notBefore(x), from) != NULL);
+        check(ASN1_TIME_set(X509_getm_notAfter(x), from + lives[i][0]) != NULL);
+        check(i2d_re_X509_tbs(x, NULL) > 0); /* drops the encoding that was read */
+        char_auto_t *text = pem_text(x);
+        struct cert_facts chain, trusted;
+        check_ok(cert_chain_outline(text, &chain, NULL));
+        check_ok(cert_trusted_facts(text, &trusted, NULL));
+        check_int(chain.until_s - chain.due_s, lives[i][1]);
+        check_int(trusted.due_s, chain.due_s);
+        X509_free(x);
+        BIO_free(in);
+    }
+}
+
+static void a_block_that_cannot_be_read_is_named(void **state)
+{
+    (void)state;
+    char_auto_t *cut = strndup(ca, strlen(ca) - 60), *wrong = strdup(ca);
+    struct cert_facts f = facts_of(cert, cut, key, NULL, 0);
+    check(f.trouble[0] == '\0' && strstr(f.unread, "block 2") && strstr(f.unread, "cut off"));
+    memset(strchr(wrong, '\n') + 1, 'A', 8);
+    check(strstr(facts_of(cert, wrong, key, NULL, 0).unread, "no certificate") != NULL);
+    f = facts_of(wrong, ca, key, NULL, 0);
+    check(!f.mild && strstr(f.trouble, "block 1 (line 1)") != NULL);
+    check_str(facts_of(key, cert, key, NULL, 0).unread, "");
+}
+
+/* libcurl reads these files, so what can be mended in a chain is a fault here. */
+static void authorities_that_openssl_misses_are_told(void **state)
+{
+    (void)state;
+    int whole = (int)strlen(ca);
+    const struct {
+        int first;
+        const char *between, *says;
+    } cases[] = {
+        {whole, "# The second one\r\n", NULL},
+        {whole - 1, "", "none of its CAs is trusted, because its block 1 (line 1) has no line end"},
+        {whole, "  ", "not all of its CAs are trusted, because its block 2"},
+        {whole - 60, "\n", "its block 1 (line 1) is cut off"},
+    };
+    for (size_t i = 0; i < array_len(cases); i++) {
+        char text[8192];
+        struct cert_facts f;
+        (void)snprintf(text, sizeof(text), "%.*s%s%s", cases[i].first, ca, cases[i].between, cert);
+        check_ok(cert_trusted_facts(text, &f, NULL));
+        check(cases[i].says != NULL ? f.mild && strstr(f.trouble, cases[i].says) != NULL
+                                    : f.trouble[0] == '\0');
+    }
+}
+
 /* Damaged files are refused or judged, and read no memory of others. */
 static void damaged_files_are_no_danger(void **state)
 {
@@ -198,6 +260,9 @@ int main(void)
         cmocka_unit_test(the_shortest_term_of_the_chain_counts),
         cmocka_unit_test(a_weak_signature_is_told_unless_it_is_the_roots_own),
         cmocka_unit_test(what_only_strict_clients_refuse_is_told_and_accepted),
+        cmocka_unit_test(the_renewal_is_due_in_the_last_quarter_and_month),
+        cmocka_unit_test(a_block_that_cannot_be_read_is_named),
+        cmocka_unit_test(authorities_that_openssl_misses_are_told),
         cmocka_unit_test(damaged_files_are_no_danger),
     };
     return cmocka_run_group_tests(tests, make, drop);

@@ -11,6 +11,8 @@ extern const char clouds_variables[];
 /* Removes what a shell makes of the line ends of Windows in an RC file: a carriage return at the
  * end of each value. */
 void clouds_clean_variables(void);
+/* Whether it has removed one. The shell may then have failed at other lines of that file. */
+bool clouds_rc_is_from_windows(void);
 /* NULL: the environment variable is missing or empty. */
 const char *clouds_getenv(const char *name);
 /* Whether the variables name a service by themselves, as those of an RC file do. */

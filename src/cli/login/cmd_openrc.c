@@ -1,6 +1,7 @@
 /* tessera openrc [--project P] [--user U] [--interface I] */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "cli/cli.h"
 #include "cli/login/commands.h"
@@ -10,6 +11,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/client/user_file.h"
 #include "tessera/sys/cert_about.h"
+#include "tessera/sys/cert_file.h"
 
 enum { CA_FILE_MAX = 4 * 1024 * 1024 };
 
@@ -26,11 +28,15 @@ static void put(char **path, const char *name, const char *value)
     *path = longer;
 }
 
-static void put_ca_file(const char *path)
+/* OS_CACERT goes with the other variables, because the lines after them remove the line ends of
+ * Windows from their values. */
+static void print_file(const char *text, const char *ca_file)
 {
     buf_auto_t line = {0};
-    tsr_assert(quote_export(&line, "OS_CACERT", path) == 0);
-    (void)fputs(line.data, stdout);
+    const char *first = strstr(text, "\nexport ");
+    int head = first != NULL ? (int)(first + 1 - text) : (int)strlen(text);
+    tsr_assert(ca_file == NULL || quote_export(&line, "OS_CACERT", ca_file) == 0);
+    (void)printf("%.*s%s%s", head, text, line.size > 0 ? line.data : "", text + head);
 }
 
 /* The cluster's name and its addresses may have certificates of different authorities, and the RC
@@ -60,6 +66,14 @@ static void warn_of_other_authority(const json_t *installed, const char *path, c
     }
 }
 
+static void warn_of_unreadable(const char *path, const char *trusted)
+{
+    struct cert_facts facts;
+    if (trusted != NULL && cert_trusted_facts(trusted, &facts, NULL) == 0 && facts.mild) {
+        (void)fprintf(stderr, "tessera: warning: %s: %s\n", path, facts.trouble);
+    }
+}
+
 int cmd_openrc(struct cli *cli)
 {
     const char *project = cli_option(cli, "--project"), *user = cli_option(cli, "--user");
@@ -85,15 +99,13 @@ int cmd_openrc(struct cli *cli)
     if ((rv = cli_call(cli, "GET", path, NULL, &answer)) != CLI_OK) {
         return rv;
     }
+    warn_of_unreadable(ca_file, trusted);
     warn_of_other_authority(json_obj(answer, "installed_certificate"), ca_file, trusted);
     (void)json_object_del(answer, "installed_certificate");
     if (cli->json) {
         print_json(answer);
         return CLI_OK;
     }
-    (void)fputs(json_str_or(answer, "openrc", ""), stdout);
-    if (ca_file != NULL) {
-        put_ca_file(ca_file);
-    }
+    print_file(json_str_or(answer, "openrc", ""), ca_file);
     return CLI_OK;
 }

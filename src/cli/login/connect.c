@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/cli.h"
@@ -13,6 +14,10 @@
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
 #include "tessera/client/login.h"
+#include "tessera/client/user_file.h"
+#include "tessera/sys/cert_file.h"
+
+enum { CA_FILE_MAX = 4 * 1024 * 1024 };
 
 /* --- who logs in ---------------------------------------------------------------------------- */
 
@@ -161,6 +166,27 @@ static int choose_endpoint(struct cli *cli)
     return CLI_OK;
 }
 
+/* After a failed login, whose error seldom points to these causes. */
+static void tell_faults_of_files(const struct cli *cli)
+{
+    struct cert_facts facts;
+    buf_auto_t trusted = {0};
+    const char *path = cli->conn.ca_file;
+    if (clouds_rc_is_from_windows()) {
+        (void)fputs(
+            "tessera: the RC file has the line ends of Windows (CRLF), so the shell may not "
+            "have run all of it. Convert it with `sed -i 's/\\r$//' FILE`, and load it "
+            "again\n",
+            stderr);
+    }
+    struct stat st;
+    if (path != NULL && stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
+        user_file_load(path, CA_FILE_MAX, &trusted) == 0 && trusted.size > 0 &&
+        cert_trusted_facts(trusted.data, &facts, NULL) == 0 && facts.mild) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", path, facts.trouble);
+    }
+}
+
 int cli_connect(struct cli *cli)
 {
     find_socket(cli);
@@ -174,11 +200,15 @@ int cli_connect(struct cli *cli)
         return CLI_OK;
     }
     int rv = cli->conn.cloud != NULL ? CLI_OK : choose_cloud(cli);
+    if (rv == CLI_OK) {
+        const char *url = json_str_or(cli->conn.cloud, "auth_url", "");
+        rv = cli_exit_code(connection_log_in(&cli->conn, url));
+    }
     if (rv != CLI_OK) {
+        tell_faults_of_files(cli);
         return rv;
     }
-    rv = cli_exit_code(connection_log_in(&cli->conn, json_str_or(cli->conn.cloud, "auth_url", "")));
-    return rv == CLI_OK ? choose_endpoint(cli) : rv;
+    return choose_endpoint(cli);
 }
 
 int cli_connect_locally(struct cli *cli)

@@ -30,6 +30,13 @@ bool clouds_rc_loaded(void)
            (clouds_getenv("OS_ENDPOINT") != NULL && clouds_getenv("OS_TOKEN") != NULL);
 }
 
+static bool had_windows_line_ends;
+
+bool clouds_rc_is_from_windows(void)
+{
+    return had_windows_line_ends;
+}
+
 void clouds_clean_variables(void)
 {
     for (char **v = environ; *v != NULL; v++) {
@@ -37,6 +44,7 @@ void clouds_clean_variables(void)
         bool url = strncmp(*v, "OS_AUTH_URL=", 12) == 0;
         while (strncmp(*v, "OS_", 3) == 0 && end > *v &&
                (end[-1] == '\r' || (url && end[-1] == ' '))) {
+            had_windows_line_ends = had_windows_line_ends || end[-1] == '\r';
             *--end = '\0';
         }
     }

@@ -461,6 +461,9 @@ paths:
                   certificate: {$ref: '#/components/schemas/InstalledCertificate'}
                   names_taken_over: {type: array, items: {type: string}, description: The cluster's authority serves these today.}
                   names_dropped: {type: array, items: {type: string}, description: Only the certificate that it replaces has these.}
+                  authority: {type: string, description: 'The CA that clients must trust, if the renewal has another issuer or CA.'}
+                  old_authority: {type: string, description: 'The CA that they had to trust until now, if that is another one.'}
+                  left_out: {type: string, description: 'A block that cannot be read, and that this renewal does not need.'}
         '204': {description: No content}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -3659,6 +3662,7 @@ components:
               from: {type: string, format: date-time}
               until: {type: string, format: date-time}
               days_left: {type: integer}
+              due: {type: boolean, description: It is time to renew it.}
         certificates:
           type: array
           items:
@@ -3677,6 +3681,7 @@ components:
               from: {type: string, format: date-time}
               until: {type: string, format: date-time}
               days_left: {type: integer}
+              due: {type: boolean, description: It is time to renew it.}
         change: {$ref: '#/components/schemas/AuthorityChange'}
         installed:
           type: object
@@ -3692,12 +3697,13 @@ components:
         subject: {type: string}
         issuer: {type: string}
         chain_issuer: {type: string, description: 'The issuer of the last certificate of the chain, unless that is a root.'}
-        warning: {type: string, description: Why clients that verify strictly refuse it.}
+        warning: {type: string, description: 'Why clients that verify strictly refuse it. In a dry run, also why others may.'}
         fingerprint: {type: string}
         names: {type: array, items: {type: string}}
         from: {type: string, format: date-time}
         until: {type: string, format: date-time}
         days_left: {type: integer}
+        due: {type: boolean, description: It is time to renew it.}
     Disk:
       type: object
       required: [path, state, id]

@@ -110,7 +110,7 @@
       "Fix the program. The text includes its last message.", "Correct the endpoint_hook of %s",   \
       "journalctl -u tesserad --since -1h")                                                        \
     X(CERT_EXPIRES, WARNING,                                                                       \
-      "A certificate has expired or expires within 30 days: a host's own, one that a setting "     \
+      "A certificate has expired or is due for renewal: a host's own, one that a setting "         \
       "names, the installed one, or that of the cluster's authority. The text says which.",        \
       "Install a new certificate, or put it into the file that the text names. A host renews its " \
       "own "                                                                                       \

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/certs/cert_use.h"
 #include "daemon/daemon.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -11,6 +12,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/sys/cert.h"
+#include "tessera/sys/cert_about.h"
 
 void settings_limits(const struct daemon *d, const struct config *cfg, struct image_limits *out)
 {
@@ -224,11 +226,11 @@ int settings_api_tls(struct daemon *d, const struct config *cfg, struct tls **ou
         return tls_new(&options, out, err);
     }
     char_auto_t *cert = NULL, *key = NULL;
-    int rv = read_text(cfg->api_cert_file, &cert, err);
+    int rv = cert_use_read_pem(cfg->api_cert_file, &cert, err);
     if (rv != 0) {
         return rv;
     }
-    rv = read_text(cfg->api_key_file, &key, err);
+    rv = cert_use_read_pem(cfg->api_key_file, &key, err);
     if (rv != 0) {
         return rv;
     }
@@ -241,17 +243,15 @@ int settings_api_tls(struct daemon *d, const struct config *cfg, struct tls **ou
 int settings_join_pin(const struct daemon *d, const struct config *cfg, uint8_t out[32],
                       struct err *err)
 {
-    char_auto_t *text = NULL;
+    char_auto_t *text = NULL, *top = NULL;
     const char *last = d->files.ca_pem;
     if (cfg->api_cert_file[0] != '\0') {
-        int rv = read_text(cfg->api_cert_file, &text, err);
+        int rv = cert_use_read_pem(cfg->api_cert_file, &text, err);
         if (rv != 0) {
             return rv;
         }
-        last = text;
-        for (const char *p = text; (p = strstr(p, "-----BEGIN CERTIFICATE-----")) != NULL; p++) {
-            last = p;
-        }
+        top = cert_chain_last(text);
+        last = top;
     }
     int rv = cert_fingerprint(last, out);
     return rv == 0 ? 0

@@ -11,6 +11,7 @@
 #include "tessera/identity/asker.h"
 #include "tessera/identity/rules.h"
 #include "tessera/image/ceph.h"
+#include "tessera/image/disk_formats.h"
 
 static int check_shapes(const json_t *body, struct err *err)
 {
@@ -138,9 +139,9 @@ static int check_limits(const json_t *body, const json_t *props, const struct im
                          err_set(err, TSR_ETOOBIG, "The limit of %d tags on an image is exceeded.",
                                  limits->tag_quota));
     }
-    if (!limits->gpt_allowed && strcmp(json_str_or(body, "disk_format", ""), "gpt") == 0) {
-        return err_blame(err, "disk_format_gpt",
-                         err_set(err, TSR_EINVAL, "The disk_format gpt is not enabled here."));
+    int rv = disk_formats_check(limits, json_str(body, "disk_format"), err);
+    if (rv != 0) {
+        return rv;
     }
     if (limits->property_quota >= 0 && json_object_size(props) > (size_t)limits->property_quota) {
         return err_blame(err, "image_property_quota",
@@ -242,8 +243,9 @@ static int set_fingerprint(json_t *command, const json_t *body)
     return json_set_str(command, "fp", hex);
 }
 
-void image_create(struct image_ctx *ctx, const struct caller *caller, const json_t *body,
-                  const uint8_t *command_id, image_cb cb, void *arg)
+static void create_within(const struct image_limits *limits, struct image_ctx *ctx,
+                          const struct caller *caller, const json_t *body,
+                          const uint8_t *command_id, image_cb cb, void *arg)
 {
     uint8_t random[16];
     char id[UUID_TEXT + 1];
@@ -252,7 +254,7 @@ void image_create(struct image_ctx *ctx, const struct caller *caller, const json
     loop_random(ctx->loop, random, sizeof(random));
     id_place(random, (uint64_t)loop_wall_us(ctx->loop) / 1000);
     uuid_format(random, id);
-    int rv = create_evaluate(body, caller, ctx->limits, id, &image, &err);
+    int rv = create_evaluate(body, caller, limits, id, &image, &err);
     if (rv != 0) {
         change_answer(ctx, rv, NULL, &err, cb, arg);
         return;
@@ -262,7 +264,7 @@ void image_create(struct image_ctx *ctx, const struct caller *caller, const json
         json_decref(command);
         command = NULL;
     }
-    if (command != NULL && ctx->limits->shown.ceph_pool != NULL &&
+    if (command != NULL && limits->shown.ceph_pool != NULL &&
         cluster_all_know(ctx->load, ABILITY_ID_CHOSEN) &&
         ceph_id_looks_generated(json_str_or(body, "id", ""), loop_wall_us(ctx->loop))) {
         json_set_bool(command, "id_chosen", true);
@@ -270,4 +272,17 @@ void image_create(struct image_ctx *ctx, const struct caller *caller, const json
     }
     asker_sign(caller, command);
     change_submit(ctx, command, command_id, RESULT_IMAGE, cb, arg);
+}
+
+void image_create(struct image_ctx *ctx, const struct caller *caller, const json_t *body,
+                  const uint8_t *command_id, image_cb cb, void *arg)
+{
+    create_within(ctx->limits, ctx, caller, body, command_id, cb, arg);
+}
+
+void image_create_again(struct image_ctx *ctx, const struct caller *caller, const json_t *body,
+                        const uint8_t *command_id, image_cb cb, void *arg)
+{
+    struct image_limits lifted = disk_formats_lifted(ctx->limits);
+    create_within(&lifted, ctx, caller, body, command_id, cb, arg);
 }

@@ -7,6 +7,7 @@
 #include "image/create.h"
 #include "image/fields.h"
 #include "image/location.h"
+#include "tessera/image/disk_formats.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/rules.h"
@@ -152,12 +153,9 @@ static int set_format(struct patch *p, const char *name, const json_t *value)
         return err_set(p->err, TSR_EFORBIDDEN,
                        "Attribute %s can be only replaced for a queued image.", name);
     }
-    const char *format = json_string_value(value);
-    if (format != NULL && is(format, "gpt") && !p->limits->gpt_allowed) {
-        return err_blame(p->err, "disk_format_gpt",
-                         err_set(p->err, TSR_EINVAL, "The disk_format gpt is not enabled here."));
-    }
-    return put(p->fields, name, field_value(name, value));
+    const char *format = is(name, "disk_format") ? json_string_value(value) : NULL;
+    int rv = disk_formats_check_change(p->limits, p->caller, p->record, format, p->err);
+    return rv != 0 ? rv : put(p->fields, name, field_value(name, value));
 }
 
 static int set_owner(struct patch *p, const json_t *value)

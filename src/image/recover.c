@@ -210,7 +210,7 @@ static void inspected(struct image_recovery *r)
         "{s:s,s:s,s:s,s:s,s:s}", "id", r->id, "name", name, "visibility", "private", "disk_format",
         inspect_disk_format(r->inspection.inspect), "container_format", "bare"));
     r->step = CREATING;
-    image_create(r->ctx, &caller, body, NULL, created, r);
+    image_create_again(r->ctx, &caller, body, NULL, created, r);
 }
 
 /* --- reading, in both passes ---------------------------------------------------------------- */

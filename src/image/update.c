@@ -14,6 +14,7 @@
 #include "image/webhook/notice.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/image/disk_formats.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/image/ceph.h"
@@ -125,8 +126,11 @@ static int evaluate(const struct patch_run *p, json_t **record_out, json_t **com
     (void)image_pieces_show_saving(view, *record_out);
     const json_t *posted = ceph_posted_location(&limits->shown, p->operations);
     if (posted != NULL) {
-        return ceph_post_command(&limits->shown, view, &p->caller, *record_out, posted, command_out,
-                                 err);
+        /* Data in Ceph is raw, whatever the image was declared as. */
+        rv = disk_formats_check_change(limits, &p->caller, *record_out, "raw", err);
+        return rv != 0 ? rv
+                       : ceph_post_command(&limits->shown, view, &p->caller, *record_out, posted,
+                                           command_out, err);
     }
     return patch_evaluate(*record_out, &p->caller, p->operations, p->v2_0, limits, command_out,
                           source_out, err);

@@ -687,6 +687,11 @@ int config_check(const struct config *cfg, struct err *err)
     if (cfg->suspect_ms > cfg->down_ms) {
         return err_set(err, TSR_EINVAL, "suspect_ms is more than down_ms");
     }
+    if (strcmp(cfg->import_convert, "none") != 0 &&
+        !config_item_listed(&cfg->disk_formats, cfg->import_convert)) {
+        return err_set(err, TSR_EINVAL, "disk_formats must have %s, which import_convert makes",
+                       cfg->import_convert);
+    }
     if ((cfg->api_cert_file[0] == 0) != (cfg->api_key_file[0] == 0)) {
         return err_set(err, TSR_EINVAL, "api_cert_file and api_key_file must be set together");
     }

@@ -83,6 +83,18 @@ static bool method_ok(const char *item)
     return is_one_of(methods, array_len(methods), item);
 }
 
+static bool disk_format_ok(const char *item)
+{
+    static const char *const formats[] = {"ami", "ari",   "aki", "vhd", "vhdx", "vmdk",
+                                          "raw", "qcow2", "vdi", "iso", "ploop"};
+    return is_one_of(formats, array_len(formats), item);
+}
+
+static bool not_gpt(const char *item)
+{
+    return !str_ieq(item, "gpt");
+}
+
 static bool host_text(const char *text)
 {
     return text[0] != 0 && strpbrk(text, " \t/@?#\"'") == NULL;
@@ -131,6 +143,9 @@ static const struct {
     {"ports", port_ok, "a port from 1 to 65535"},
     {"schemes", scheme_ok, "http or https"},
     {"methods", method_ok, "glance-direct, web-download, copy-image or glance-download"},
+    {"disk formats", not_gpt, "for this list: disk_format_gpt offers that format"},
+    {"disk formats", disk_format_ok,
+     "ami, ari, aki, vhd, vhdx, vmdk, raw, qcow2, vdi, iso or ploop"},
     {"origins", origin_ok, "an origin such as https://cloud.example.org, without a path, or *"},
     {"name=url", region_ok, "a region such as West=https://images.west.example.org:9292"},
     {"settings", setting_ok, "a setting that the cluster can store, other than replicas"},
@@ -148,4 +163,9 @@ const char *config_item_wanted(const char *unit, const char *item)
         }
     }
     return NULL;
+}
+
+bool config_item_listed(const struct config_list *list, const char *item)
+{
+    return is_one_of((const char *const *)list->items, list->count, item);
 }

@@ -21,6 +21,19 @@ async function roomLeft() {
   return q && q.limit >= 0 ? Math.max(0, (q.limit - q.usage) * 1048576) : null;
 }
 
+/** The formats that new images may have, which the setting disk_formats can narrow. */
+let offered = FORMATS;
+
+/** The hosts check the format in any case, so the menu stays as it is if they do not answer. */
+async function readOffered() {
+  const formats = (await call('GET', '/v2/schemas/image').catch(() => null))?.properties?.disk_format?.enum;
+  offered = formats ? FORMATS.filter((f) => formats.includes(f)) : offered;
+  update();
+}
+
+/** An image needs a format before the hosts have detected the right one. */
+const formatOf = (form) => form.format || (offered.includes('raw') ? 'raw' : (offered[0] ?? 'raw'));
+
 // ---- the form ---------------------------------------------------------------------------------
 
 /** Each dialog begins with these, so that nothing is left of the one before. Without a format, the hosts detect it. */
@@ -29,7 +42,7 @@ const blank = () => ({ name: '', format: '', visibility: 'private', firmware: ''
 const select = (form, key, pairs) => html`<select name=${key} @change=${(e) => ((form[key] = e.target.value), update())}>${options(pairs, form[key])}</select>`;
 
 const DETECT = ['', 'Detect automatically'];
-const FORMAT_CHOICES = FORMATS.map((f) => [f, f]);
+const choices = (formats) => formats.map((f) => [f, f]);
 const VISIBILITIES = [['private', 'Private: this project'], ['shared', 'Shared: projects that you choose'], ['community', 'Community: all, if they ask'], ['public', 'Public: all projects']];
 /** By the values of os_distro; `linux` is only an os_type. */
 const SYSTEMS = { debian: 'Debian', fedora: 'Fedora', rhel: 'Red Hat Enterprise Linux', rocky: 'Rocky Linux', ubuntu: 'Ubuntu', linux: 'Other Linux', windows: 'Windows' };
@@ -60,19 +73,20 @@ const guestOf = ({ firmware, system }) => ({
   ...(system && system !== 'linux' && { os_distro: system }),
 });
 
-/** An image needs a format before the hosts have detected the right one. */
-const fieldsOf = (form) => ({ name: form.name.trim(), disk_format: form.format || 'raw', container_format: 'bare', visibility: form.visibility, ...guestOf(form) });
+const fieldsOf = (form) => ({ name: form.name.trim(), disk_format: formatOf(form), container_format: 'bare', visibility: form.visibility, ...guestOf(form) });
 
 const foot = (close, yes, ready) => html`<footer><span class="sp"></span><button type="button" class="btn" @click=${close}>Cancel</button><button class="btn pri" ?disabled=${!ready}>${yes}</button></footer>`;
 
 /** Opens a form that keeps what was typed when its work fails. */
 function openForm(title, form, fields, yes, run) {
+  form.offer = readOffered();
   const draw = (close) => {
     const submit = async (event) => {
       event.preventDefault();
       Object.assign(form, { busy: true, error: null });
       update();
       try {
+        await Promise.race([form.offer, pause(2000)]);
         await run(form);
         close();
       } catch (error) {
@@ -116,6 +130,10 @@ async function examine(form, file) {
   }
   if (unpack && !(await call('GET', '/v2/info/import'))['import-methods'].value.includes('glance-direct')) {
     throw new Failure('The hosts cannot unpack this file, because the setting import_methods lacks glance-direct.', { help: 'Use “tessera image upload --unpack”.' });
+  }
+  await Promise.race([form.offer, pause(2000)]);
+  if (!unpack && !offered.includes(found.format)) {
+    throw new Failure(`This file is ${found.format}, and the library takes no new images of that format.`, { help: offered.length ? `Convert it to ${offered.join(' or ')}.` : '' });
   }
   const room = await Promise.race([form.room, pause(2000).then(() => null)]);
   if (room !== null && file.size > room && !unpack) {
@@ -168,7 +186,7 @@ export function openUpload(files = []) {
         ${form.file ? html`<b>${form.files.map((f) => f.name).join(', ')}</b><span class="mut">${bytes(form.file.size)}</span>` : html`<span>Drop an image file here, or choose one. An OVA works too, and so do the files of an exported folder.</span>`}
         <input type="file" multiple aria-label="Image file" @change=${(e) => e.target.files[0] && take(form, [...e.target.files])} />
       </div>
-      ${form.file ? html`${common(form, form.unpack ? [DETECT] : FORMAT_CHOICES)}${diskChoice(form, '')}` : nothing}`,
+      ${form.file ? html`${common(form, form.unpack ? [DETECT] : choices(offered))}${diskChoice(form, '')}` : nothing}`,
     'Upload',
     async () => startUpload(form.file, fieldsOf(form), form.unpack ? { disk: diskOf(form), allDisks: form.disks === 'all' } : {}),
   );
@@ -260,7 +278,7 @@ export function openUrl(form = { ...blank(), address: '', checksum: '', unpack: 
     form,
     () => html`<p>The library downloads the image by itself; this page may be closed meanwhile.</p>
       ${labelled('URL', html`<input name="url" type="url" required placeholder="https://" .value=${form.address} @input=${(e) => typed(form, e.target.value)} />`)}
-      ${common(form, [DETECT, ...FORMAT_CHOICES])}${checks(form)}${diskChoice(form, 'Keep this page open until the first one is ready')}`,
+      ${common(form, [DETECT, ...choices(offered)])}${checks(form)}${diskChoice(form, 'Keep this page open until the first one is ready')}`,
     'Import',
     importUrl,
   );
@@ -274,9 +292,9 @@ export const retryImport = (image) =>
     const form = { address: before?.uri ?? '', format: before?.detect_format ? '' : (image.disk_format ?? ''), disks: 'named', disk: before?.disk ?? '1', checksum: before?.checksum ?? before?.checksum_url ?? '', unpack: !!before?.unpack, decided: before?.unpack !== undefined };
     const fields = () => html`${task?.message ? html`<p>The last import failed: ${task.message}</p>` : nothing}
       ${labelled('URL', html`<input name="url" type="url" required .value=${form.address} @input=${(e) => (form.address = e.target.value)} />`, 'If the URL had a password or a signature, enter that again.')}
-      ${labelled('Format', select(form, 'format', [DETECT, ...[...new Set([...FORMATS, image.disk_format ?? 'raw'])].map((f) => [f, f])]))}${checks(form)}${form.unpack ? diskField(form) : nothing}`;
+      ${labelled('Format', select(form, 'format', [DETECT, ...choices([...new Set([...offered, image.disk_format ?? formatOf({})])])]))}${checks(form)}${form.unpack ? diskField(form) : nothing}`;
     openForm(`Retry the import of ${nameOf(image)}`, form, fields, 'Import', async () => {
-      await patch(image.id, [{ op: 'replace', path: '/disk_format', value: form.format || 'raw' }]);
+      await patch(image.id, [{ op: 'replace', path: '/disk_format', value: formatOf(form) }]);
       await call('POST', `/v2/images/${image.id}/import`, { body: { method: methodOf(form) } });
       say('The import has started');
       refresh();

@@ -188,9 +188,9 @@ export async function send(job) {
   }
   const first = await importDisk(job, job);
   const others = job.allDisks ? otherDisks(first) : [];
-  for (const [n, other] of others.entries()) {
+  for (const [n, { disk, fields }] of others.entries()) {
     job.step = `disk ${n + 2} of ${others.length + 1}`;
-    await importDisk(job, other);
+    await importDisk(job, { disk, fields: { ...fields, disk_format: job.fields.disk_format ?? fields.disk_format } });
   }
   if (job.shared) {
     await patiently(job, 'DELETE', `/v2/images/${job.images[ARCHIVE].id}`).catch(() => {}); // otherwise it expires

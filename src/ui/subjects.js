@@ -6,7 +6,7 @@ const USUAL = ['virtual_ip', 'public_endpoint', 'replicas', 'write_replicas', 'd
 /** Any other setting belongs to the first subject that matches its name. */
 const SUBJECTS = [
   ['Replicas and repair', /replicas|^(repair|scrub|verify|chunk)_/],
-  ['Uploads and formats', /^(upload|stage|raw|nova|disk_format)_|^allow_cut_off/],
+  ['Uploads and formats', /^(upload|stage|raw|nova|disk_format)_|^disk_formats|^allow_cut_off/],
   ['Imports', /^import_|^glance_regions/],
   ['Locations and Ceph', /^(locations|show|ceph|store)_/],
   ['Limits', /_quota$|limit_|^json_body_max/],

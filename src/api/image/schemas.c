@@ -8,7 +8,9 @@
 #include "api/image/face.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/image/disk_formats.h"
 #include "tessera/model/image_fields.h"
 
 struct property {
@@ -237,6 +239,34 @@ static char *with_addition(char *text, const char *last, const char *addition)
     return buf_detach(&b, NULL);
 }
 
+/* Nova and the clients' help take the formats for new images from the enum of disk_format. But
+ * glanceclient also validates a stored image against the schema before it changes that image, and
+ * would refuse one whose format is no longer in the enum. Validators of draft 4 follow a $ref and
+ * ignore the keywords beside it. So the enum gets the offered formats, and the $ref all of them.
+ * Takes @text. */
+static char *with_offered_formats(char *text, const struct image_limits *limits)
+{
+    json_auto_t *schema = tsr_need(json_parse(text, strlen(text))), *offered = json_array();
+    json_t *format = json_obj(json_obj(schema, "properties"), "disk_format"), *word;
+    size_t i;
+    json_array_foreach(json_arr(format, "enum"), i, word)
+    {
+        if (json_is_null(word) || disk_formats_offer(limits, json_string_value(word))) {
+            (void)json_array_append(offered, word);
+        }
+    }
+    if (json_array_size(offered) == json_array_size(json_arr(format, "enum"))) {
+        return text;
+    }
+    free(text);
+    (void)json_object_set_new(schema, "definitions",
+                              json_pack("{s:o}", "stored_disk_format", json_copy(format)));
+    (void)json_set_str(schema, "$schema", "http://json-schema.org/draft-04/schema#");
+    (void)json_set_str(format, "$ref", "#/definitions/stored_disk_format");
+    (void)json_object_set(format, "enum", offered);
+    return json_text(schema, NULL);
+}
+
 void image_schema(struct api_req *r)
 {
     char_auto_t *text = schema_text(r->args[0]);
@@ -249,6 +279,9 @@ void image_schema(struct api_req *r)
         text = with_addition(text, "{\"name\":\"image\",\"properties\":{",
                              "\"os_glance_failed_import\":" READ_ONLY(
                                  "The stores that the image could not be imported into") ",");
+    }
+    if (text != NULL && strcmp(r->args[0], "image") == 0) {
+        text = with_offered_formats(text, r->o->image->limits);
     }
     if (text == NULL) {
         api_errorf(r, TSR_ENOENT, "The resource could not be found.");

@@ -159,11 +159,18 @@ static void created_cb(void *arg, int status, json_t *result, const struct err *
     reply_image(r, 201, json_incref(result));
 }
 
+/* A migration and `tessera image import` say stored_before=true. Only an administrator is believed.
+ */
 static void post_image(struct api_req *r)
 {
+    const char *stored_before = api_param(r, "stored_before");
+    const uint8_t *key = r->caller.keyed ? r->caller.key_id : NULL;
     api_hold(r);
-    image_create(r->o->image, &r->caller, r->body, r->caller.keyed ? r->caller.key_id : NULL,
-                 created_cb, r);
+    if (stored_before != NULL && str_ieq(stored_before, "true") && caller_is_admin(&r->caller)) {
+        image_create_again(r->o->image, &r->caller, r->body, key, created_cb, r);
+    } else {
+        image_create(r->o->image, &r->caller, r->body, key, created_cb, r);
+    }
 }
 
 static void get_image(struct api_req *r)

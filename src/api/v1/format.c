@@ -5,6 +5,7 @@
 
 #include "api/v1/cluster.h"
 #include "tessera/base/assert.h"
+#include "tessera/image/disk_formats.h"
 #include "tessera/image/examine.h"
 
 static void format_dead(struct api_req *r)
@@ -47,6 +48,9 @@ static int find_image(struct api_req *r, struct meta_view *view, const char *for
                      "with a patch.");
     } else if (rv == 0 && strcmp(json_str_or(image, "container_format", ""), "bare") != 0) {
         rv = err_set(err, TSR_ECONFLICT, "Only images in a bare container can be inspected.");
+    }
+    if (rv == 0) {
+        rv = disk_formats_check_change(r->o->image->limits, &r->caller, image, format, err);
     }
     *out = rv == 0 ? json_copy(image) : NULL;
     return rv != 0 ? rv : *out != NULL ? json_set_str(*out, "disk_format", format) : TSR_ENOMEM;

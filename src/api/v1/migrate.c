@@ -6,6 +6,7 @@
 #include "api/v1/mirror.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/image/disk_formats.h"
 #include "tessera/image/visible.h"
 #include "tessera/image.h"
 #include "tessera/meta/soft_delete.h"
@@ -23,7 +24,8 @@ static int check_item(struct api_req *r, struct meta_view *view, const json_t *i
     const json_t *image = json_obj(item, "image");
     const char *id = json_str(image, "id");
     int64_t members = json_int(item, "members", 0), size = json_int(item, "size", 0);
-    int rv = image_create_check(limits, &r->caller, image, err);
+    struct image_limits lifted = disk_formats_lifted(limits);
+    int rv = image_create_check(&lifted, &r->caller, image, err);
     if (rv != 0) {
         return rv;
     }

@@ -394,7 +394,8 @@ static int create(struct cli *cli, struct import_source *from, const json_t *bod
     const json_t *record = from->record;
     const char *id = json_str(body, "id");
     json_auto_t *answer = NULL;
-    int status = connection_try(&cli->conn, "POST", "/v2/images", body, &answer), rv = CLI_OK;
+    int rv = CLI_OK;
+    int status = connection_try(&cli->conn, "POST", "/v2/images?stored_before=true", body, &answer);
     json_t *image = status == 409 && id != NULL ? find_existing(cli, id) : NULL;
     if (status == 201) {
         image = json_incref(answer);

@@ -214,6 +214,11 @@ static void put_text(struct cluster_op *op, const char *name, const json_t *valu
                 replicas);
         return;
     }
+    /* A running host refuses a setting that it does not know, but one that is down cannot. */
+    if (json_str(changes, "disk_formats") != NULL &&
+        !abilities_check(op, ABILITY_DISK_FORMATS, "would accept every disk format")) {
+        return;
+    }
     json_auto_t *record = settings_read_for(op);
     if (record != NULL && check_hosts_upgraded(op, record)) {
         begin_change(op, changes, json_object());

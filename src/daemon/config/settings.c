@@ -27,6 +27,7 @@ void settings_limits(const struct daemon *d, const struct config *cfg, struct im
         .raw_strict = cfg->raw_strict,
         .nova_strict = cfg->nova_strict,
         .allow_cut_off = cfg->allow_cut_off,
+        .disk_formats = &cfg->disk_formats,
         .gpt_allowed = cfg->disk_format_gpt,
         .signature_dir = cfg->signature_certificates_dir,
         .locations_by_owners = cfg->locations_by_owners,

@@ -6,6 +6,7 @@
 #include "image/change.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/image/disk_formats.h"
 #include "tessera/image/examine.h"
 
 /* `tessera image import` sets this property, which lasts until the image has its data. */
@@ -34,6 +35,7 @@ int inspection_begin(struct inspection *s, const struct image_ctx *ctx,
                      const struct declared *declared)
 {
     s->declared = *declared;
+    s->limits = ctx->limits;
     /* Horizon declares every VHD with the container `ovf`, although it is a plain disk. Releases
      * before 0.7 did not inspect that container, and what they stored must be able to come back. */
     bool may_be_plain = strcmp(declared->container_format, "ovf") == 0 && !declared->stored_before;
@@ -71,14 +73,24 @@ int inspection_write(struct inspection *s, const void *data, size_t size, struct
     return s->inspect != NULL ? inspect_write(s->inspect, data, size, err) : 0;
 }
 
+/* The format that the data has is judged as if it had been declared, also before a conversion. */
+static int correct_guess(struct inspection *s, struct err *err)
+{
+    const char *found = inspect_disk_format(s->inspect);
+    struct err why = {0};
+    if (strcmp(found, s->declared.disk_format) != 0 &&
+        disk_formats_check(s->limits, found, &why) != 0) {
+        return err_blame(err, why.setting,
+                         err_set(err, TSR_EMEDIA, "The data is %s. %s", found, why.msg));
+    }
+    (void)str_copy(s->declared.disk_format, sizeof(s->declared.disk_format), found);
+    return 0;
+}
+
 int inspection_finish(struct inspection *s, uint64_t size, struct err *err)
 {
     int rv = s->inspect != NULL ? inspect_finish(s->inspect, size, &s->virtual_size, err) : 0;
-    if (rv == 0 && s->declared.guessed) {
-        (void)str_copy(s->declared.disk_format, sizeof(s->declared.disk_format),
-                       inspect_disk_format(s->inspect));
-    }
-    return rv;
+    return rv == 0 && s->declared.guessed ? correct_guess(s, err) : rv;
 }
 
 bool inspection_knows_rest(const struct inspection *s)

@@ -25,6 +25,7 @@ void inspection_declared_of(const json_t *record, struct declared *out);
 /* A zeroed one inspects nothing. */
 struct inspection {
     struct declared declared;
+    const struct image_limits *limits;
     struct inspect *inspect;
     int64_t virtual_size; /* -1: unknown */
 };

@@ -73,6 +73,9 @@ def snapshots(cloud, results, other, send, accepted):
         (cloud.owner, {}), (cloud.admin, {}), (cloud.owner, {"X-Service-Token": cloud.admin}), (cloud.guest, cloud.nova))], [403, 403, 403, 404])
     results.equal("and only for a queued image", (send(other, url(other), cloud.nova), entries.get(image)), (409, {}))
     results.equal("the command cannot post", (entries.put(image, "posted"), entries.put(image, "writing")), (409, 409))
+    cloud.cluster.run_tessera("host1", "config", "set", "disk_formats", "qcow2")
+    results.equal("nor can a service while disk_formats lacks raw", (send(image, url(image), cloud.nova), entries.get(image)), (400, {}))
+    cloud.cluster.run_tessera("host1", "config", "unset", "disk_formats")
     results.equal("a service can, also twice", [send(image, url(image), cloud.nova) for _ in range(2)], [accepted] * 2)
     results.equal("the image is raw, and can be cloned at once", (cloud.show(image)["disk_format"], cloud.seen(image), cloud.leaks(image)), ("raw", url(image), []))
     mark = {"X-Tessera-Ceph": "read-back"}

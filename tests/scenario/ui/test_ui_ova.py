@@ -134,6 +134,24 @@ def check_url(me, server, sums):
     has_disk(me, sums, "ubuntu", "qcow2")
 
 
+def check_disk_formats(me, folder, server, sums):
+    page = me.page
+    me.cluster.run_tessera("host1", "config", "set", "disk_formats", "qcow2,vmdk")
+    open_url(me)
+    me.check("the menu has only the formats of disk_formats",
+             page.wait("[...document.querySelector('dialog [name=format]').options].map((o) => o.value).join() === ',qcow2,vmdk'"))
+    page.fill("URL", f"{server}/one.ova")
+    page.fill("Name", "detected")
+    page.press("Import")
+    has_disk(me, sums, "detected", "vmdk")
+    choose_files(page, f"{folder}/two.ova")
+    finish_ova(page, "without-raw")
+    has_disk(me, sums, "without-raw-disk2", "qcow2")
+    choose_files(page, f"{folder}/disk.raw")
+    me.sees("takes no new images of that format")
+    page.press("Cancel")
+
+
 def run(cluster, results, folder, server):
     sums = write_files(folder)
     with browser.Browser() as b:
@@ -143,6 +161,7 @@ def run(cluster, results, folder, server):
         check_url(me, server, sums)
         check_ova(me, folder, sums)
         check_folder(me, folder, sums)
+        check_disk_formats(me, folder, server, sums)
         me.close()
 
 

@@ -174,6 +174,11 @@ def check_remote(cluster, west, results):
             results.check(f"glance-download of {what}", task and task["status"] == "failure" and text in task["message"]
                           and image["status"] == "queued" and image["size"] is None, str(task and task["message"]))
         Region.spoil = None
+        cluster.run_tessera(cluster.names()[0], "config", "set", "disk_formats", "qcow2")
+        import_remote(client, (image_id := client.create("import", disk_format="qcow2").json()["id"]), source)
+        task = await_task(client, image_id)
+        results.check("glance-download of a format that disk_formats lacks", task["status"] == "failure" and "raw is not enabled" in task["message"], str(task))
+        cluster.run_tessera(cluster.names()[0], "config", "unset", "disk_formats")
         for what, request, status in (
                 ("no UUID", remote("x"), 400),
                 ("no region", {"method": {"name": "glance-download", "glance_image_id": source}}, 400)):

@@ -88,6 +88,25 @@ static void no_setting_does_the_opposite_or_conflicts(void **state)
     check_int(json_array_size(json_arr(rules, "unmatched")), 4);
 }
 
+static void disk_formats_become_two_settings(void **state)
+{
+    (void)state;
+    const char *dir = test_dir();
+    put(dir, "glance-api.conf",
+        "[image_format]\ndisk_formats = qcow2,gpt,raw\n[DEFAULT]\ndisk_formats = vmdk\n");
+    json_auto_t *rules = plan(dir);
+    check_str(json_str(json_obj(rules, "settings"), "disk_formats"), "qcow2, raw");
+    check_str(json_str(json_obj(rules, "settings"), "disk_format_gpt"), "yes");
+    put(dir, "glance-api.conf", "[DEFAULT]\ndisk_formats = raw\n");
+    json_auto_t *former = plan(dir);
+    check_str(json_str(json_obj(former, "settings"), "disk_formats"), "raw");
+    check_int(json_object_size(json_obj(former, "settings")), 1);
+    put(dir, "glance-api.conf", "[image_format]\ndisk_formats = raw,root-tar\n");
+    json_auto_t *unknown = plan(dir);
+    check_str(json_str(json_obj(unknown, "settings"), "disk_formats"), "raw");
+    check(says(unknown, "unmatched", "root-tar"));
+}
+
 static void other_files_are_refused(void **state)
 {
     (void)state;
@@ -105,4 +124,5 @@ TEST_MAIN(cmocka_unit_test(expressions_that_would_protect_less_are_named),
           cmocka_unit_test(rules_without_effect_are_named),
           cmocka_unit_test(a_policy_that_is_no_yaml_counts_as_unchecked),
           cmocka_unit_test(no_setting_does_the_opposite_or_conflicts),
+          cmocka_unit_test(disk_formats_become_two_settings),
           cmocka_unit_test(other_files_are_refused))

@@ -156,6 +156,26 @@ static void compression_is_switched_on_only_when_all_hosts_are_able(void **state
     service_close();
 }
 
+static void disk_formats_wait_until_all_hosts_follow_them(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    for (unsigned host = 2; host <= 3; host++) {
+        w.hosts[host].told =
+            json_pack("{s:b,s:b}", "stored_settings", true, "disk_formats", host == 2);
+    }
+    passes(5000);
+    ask("setting.put", "{'name':'disk_formats','value':'raw'}");
+    check_code(answered(100), TSR_ECONFLICT);
+    ask("setting.put", "{'name':'disk_formats','value':null}");
+    check_ok(answered(100));
+    json_set_bool(w.hosts[3].told, "disk_formats", true);
+    passes(5000);
+    ask("setting.put", "{'name':'disk_formats','value':'raw'}");
+    check_ok(answered(100));
+    service_close();
+}
+
 static void a_token_cannot_open_a_network(void **state)
 {
     (void)state;
@@ -171,6 +191,7 @@ static void a_token_cannot_open_a_network(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(compression_is_switched_on_only_when_all_hosts_are_able),
+          cmocka_unit_test(disk_formats_wait_until_all_hosts_follow_them),
           cmocka_unit_test(a_token_cannot_open_a_network),
           cmocka_unit_test(the_survivor_is_switched_on_only_when_all_hosts_are_able),
           cmocka_unit_test(each_has_its_bounds),

@@ -202,6 +202,10 @@ static void each_item_of_a_list_is_checked(void **state)
     (void)state;
     check_refused("import_ports = 443, http\n", "import_ports: \"http\" is not a port from 1");
     check_refused("import_methods = web_download\n", "is not glance-direct, web-download,");
+    check_refused("disk_formats = raw, img\n", "\"img\" is not ami, ari,");
+    check_refused("disk_formats = raw, gpt\n", "disk_format_gpt offers that format");
+    check_refused("disk_formats = raw\nimport_convert = qcow2\n", "disk_formats must have qcow2");
+    check_ok(load("disk_formats = raw, qcow2\nimport_convert = qcow2\n"));
     check_refused("import_schemes = ftp\n", "\"ftp\" is not http or https");
     check_refused("cors_origins = cloud.example.org\n", "is not an origin such as https://");
     check_refused("cors_origins = https://cloud.example.org/horizon\n", "without a path");

@@ -89,7 +89,7 @@ static int create(struct worker *w, const json_t *original, json_t **out, struct
     json_auto_t *body = metadata_of(copied, w->projects);
     (void)json_object_set(body, "id", json_object_get(original, "id"));
     (void)json_object_del(body, ""); /* only a patch can add a nameless property */
-    int status = site_call(&w->target, "POST", "/v2/images", body, out, err);
+    int status = site_call(&w->target, "POST", "/v2/images?stored_before=true", body, out, err);
     if (status != 201) {
         json_decref(*out);
         *out = NULL;

@@ -79,7 +79,14 @@ int glance_conf_parse(char *text, size_t size, json_t *options, struct err *err)
 
 /* --- matching ------------------------------------------------------------------------------- */
 
-enum form { AS_IT_IS, LIST, ALLOWED, QUOTA, STORE }; /* ALLOWED: a list; if it is empty, all */
+enum form {
+    AS_IT_IS,
+    LIST,
+    ALLOWED,
+    FORMATS,
+    QUOTA,
+    STORE
+}; /* ALLOWED: a list; if it is empty, all */
 
 static const struct match {
     const char *option, *setting;
@@ -101,6 +108,8 @@ static const struct match {
     {"[DEFAULT] show_image_direct_url", "show_image_direct_url", AS_IT_IS},
     {"[DEFAULT] show_multiple_locations", "show_multiple_locations", AS_IT_IS},
     {"[DEFAULT] enabled_import_methods", "import_methods", LIST},
+    {"[image_format] disk_formats", "disk_formats", FORMATS},
+    {"[DEFAULT] disk_formats", "disk_formats", FORMATS}, /* its former place */
     {"[import_filtering_opts] allowed_schemes", "import_schemes", ALLOWED},
     {"[import_filtering_opts] allowed_ports", "import_ports", ALLOWED},
     {"[import_filtering_opts] allowed_hosts", "import_hosts_allowed", LIST},
@@ -175,17 +184,54 @@ static void append_list(struct buf *out, const char *value)
     }
 }
 
+static bool setting_takes(const char *setting, const char *value)
+{
+    struct config trial;
+    struct err err = {0};
+    if (config_init_defaults(&trial) != 0) {
+        tsr_out_of_memory();
+    }
+    int rv = config_set(&trial, setting, value, &err);
+    config_free(&trial);
+    return rv == 0;
+}
+
+/* gpt has a setting of its own. Glance also takes names that a site has made up, such as root-tar,
+ * and the other formats must stay restricted without them. Returns NULL, or what is left out. */
+static json_t *add_formats(json_t *settings, const struct match *match, const char *value)
+{
+    buf_auto_t list = {0}, known = {0}, unknown = {0};
+    append_list(&list, value);
+    char *rest = list.data;
+    for (const char *item; rest != NULL && (item = strtok_r(rest, ", ", &rest)) != NULL;) {
+        if (strcmp(item, "gpt") == 0) {
+            json_set_str(settings, "disk_format_gpt", "yes");
+            continue;
+        }
+        struct buf *to = setting_takes(match->setting, item) ? &known : &unknown;
+        (void)buf_printf(to, "%s%s", to->size > 0 ? ", " : "", item);
+    }
+    if (known.size == 0 || !setting_takes(match->setting, known.data)) {
+        return json_sprintf("%s: %s does not take this value", match->option, match->setting);
+    }
+    json_set_str(settings, match->setting, known.data);
+    return unknown.size == 0 ? NULL
+                             : json_sprintf("%s: Tessera stores no images of the format %s",
+                                            match->option, unknown.data);
+}
+
 /* Returns NULL, or why the setting cannot take the value. */
 static json_t *add_setting(json_t *settings, const struct match *match, const char *text)
 {
     buf_auto_t list = {0};
-    struct config trial;
-    struct err err = {0};
     char_auto_t *plain = tsr_need(strdup(text));
     const char *value = text_value(plain, "#;", NULL) == 0 ? plain : text;
     if (strchr(value, '$') != NULL) {
         return json_sprintf("%s: it refers to another option, so set %s by hand", match->option,
                             match->setting);
+    }
+    if (match->form == FORMATS) {
+        return add_formats(settings, match, value);
     }
     if (match->form == LIST || match->form == ALLOWED) {
         append_list(&list, value);
@@ -206,12 +252,7 @@ static json_t *add_setting(json_t *settings, const struct match *match, const ch
     if (match->form == AS_IT_IS && (str_ieq(value, "true") || str_ieq(value, "false"))) {
         value = str_ieq(value, "true") ? "yes" : "no";
     }
-    if (config_init_defaults(&trial) != 0) {
-        tsr_out_of_memory();
-    }
-    int rv = config_set(&trial, match->setting, value, &err);
-    config_free(&trial);
-    if (rv != 0) {
+    if (!setting_takes(match->setting, value)) {
         return json_sprintf("%s: %s does not take this value", match->option, match->setting);
     }
     json_set_str(settings, match->setting, value);
@@ -248,7 +289,9 @@ json_t *glance_conf_match(json_t *options)
     {
         const struct match *match = match_of(option);
         const char *text = json_string_value(value);
-        if (text[0] == '\0') {
+        bool superseded = strcmp(option, "[DEFAULT] disk_formats") == 0 &&
+                          json_str(options, "[image_format] disk_formats") != NULL;
+        if (text[0] == '\0' || superseded) {
             continue;
         }
         json_t *problem =

@@ -1,0 +1,20 @@
+/* Which values of disk_format a new image may have: those of the setting disk_formats, and gpt with
+ * disk_format_gpt. disk_formats does not bind images that were stored before, here or in another
+ * service: they stay usable, and migrations, mirrors and restores bring them along.
+ * Thread: any. */
+#ifndef TESSERA_IMAGE_DISK_FORMATS_H
+#define TESSERA_IMAGE_DISK_FORMATS_H
+
+#include "tessera/image.h"
+
+/* @format is one of the Image API. */
+bool disk_formats_offer(const struct image_limits *limits, const char *format);
+/* TSR_EINVAL if a new image may not have @format, which may be NULL. */
+int disk_formats_check(const struct image_limits *limits, const char *format, struct err *err);
+/* The same for giving @format to the image that has the @record. */
+int disk_formats_check_change(const struct image_limits *limits, const struct caller *caller,
+                              const json_t *record, const char *format, struct err *err);
+/* The limits for an image that was stored before. */
+struct image_limits disk_formats_lifted(const struct image_limits *limits);
+
+#endif

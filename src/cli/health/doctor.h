@@ -19,6 +19,8 @@ void doctor_find(struct doctor *d, const char *code, const char *remedy, const c
 /* doctor_host.c: this machine. Settings; then, where tesserad does not run, why it does not. */
 void doctor_settings(struct doctor *d);
 void doctor_machine(struct doctor *d);
+/* Whether the host could listen on its addresses. Only for a host that does not listen yet. */
+void doctor_ports(struct doctor *d);
 /* Can a connection be made to "host:port" within some seconds? NULL, or why not. */
 const char *doctor_reach(const char *address);
 

@@ -139,16 +139,34 @@ static void check_port(struct doctor *d, const char *setting, const char *addres
         freeaddrinfo(list);
     }
     if (error == EADDRINUSE) {
-        doctor_find(
-            d, "PORT_IN_USE",
+        char remedy[400];
+        (void)snprintf(
+            remedy, sizeof(remedy),
             "`ss -ltnp` shows which program it is. If it is tesserad, wait until it has started, "
-            "or name its settings with --config. Otherwise set another port, or stop that program.",
-            "%s = %s: another program listens there", setting, address);
+            "or name its settings with --config. Otherwise set another port in %s, or stop that "
+            "program. "
+            "On a controller of a cloud, leave the port to its HAProxy or Glance "
+            "(docs/install.md).",
+            setting);
+        doctor_find(d, "PORT_IN_USE", remedy, "%s = %s: another program listens there", setting,
+                    address);
     } else if (error != 0 || why != NULL) {
         doctor_find(d, "ADDRESS_UNKNOWN", "Set an address that `ip address` shows, and restart.",
                     "%s = %s cannot be used: %s", setting, address,
                     why != NULL ? why : strerror(error));
     }
+}
+
+void doctor_ports(struct doctor *d)
+{
+    for (size_t i = 0; i < d->cfg.api_listen.count; i++) {
+        check_port(d, "api_listen", d->cfg.api_listen.items[i]);
+    }
+    for (size_t i = 0; i < d->cfg.api_listen_plain.count; i++) {
+        check_port(d, "api_listen_plain", d->cfg.api_listen_plain.items[i]);
+    }
+    check_port(d, "peer_listen", d->cfg.peer_listen);
+    check_port(d, "raft_listen", d->cfg.raft_listen);
 }
 
 /* --- disk, clock, certificate ----------------------------------------------------------------- */
@@ -287,10 +305,6 @@ void doctor_machine(struct doctor *d)
     check_files(d);
     check_clock(d);
     check_certificate(d);
-    for (size_t i = 0; i < d->cfg.api_listen.count; i++) {
-        check_port(d, "api_listen", d->cfg.api_listen.items[i]);
-    }
-    check_port(d, "peer_listen", d->cfg.peer_listen);
-    check_port(d, "raft_listen", d->cfg.raft_listen);
+    doctor_ports(d);
     tell_last_error(d);
 }

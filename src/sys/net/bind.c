@@ -314,6 +314,18 @@ void net_unbind(struct net_bound *b)
     b->held = NULL;
 }
 
+/* The error's id is the address, or as much of its end as fits, which has the port. */
+static int cannot_listen(const char *address, int status, const struct err *why, struct err *err)
+{
+    size_t size = strlen(address);
+    (void)err_set(err, status, "cannot listen on %.120s: %.110s", address, why->msg);
+    if (err != NULL) {
+        (void)str_copy(err->id, sizeof(err->id),
+                       address + (size < ERR_ID_SIZE ? 0 : size - (ERR_ID_SIZE - 1)));
+    }
+    return status;
+}
+
 int net_bind(const char *address, struct net_bound *out, struct err *err)
 {
     union conn_address a;
@@ -341,7 +353,7 @@ int net_bind(const char *address, struct net_bound *out, struct err *err)
             unlink(out->path);
         }
         net_unbind(out);
-        return err_set(err, status, "cannot listen on %.120s: %.110s", address, why.msg);
+        return cannot_listen(address, status, &why, err);
     }
     return 0;
 }

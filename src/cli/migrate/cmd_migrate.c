@@ -27,6 +27,15 @@ struct options {
 
 /* --- the two sides -------------------------------------------------------------------------- */
 
+/* Hosts before 0.8.0 answer 404, and know of no registration. */
+static int find_registration(struct migration *m, struct site_link *target, struct err *err)
+{
+    json_auto_t *answer = NULL;
+    int got = site_call(target, "GET", "/v1/keystone/registrations", NULL, &answer, err);
+    late_begin(&m->late, &m->source, got == 200 ? answer : NULL);
+    return got < 0 || got >= 500 ? migration_code(got) : 0;
+}
+
 static int open_tessera(struct cli *cli, struct migration *m, struct err *err)
 {
     json_auto_t *status = NULL;
@@ -48,7 +57,8 @@ static int open_tessera(struct cli *cli, struct migration *m, struct err *err)
     if (got != 200) {
         return got < 0 ? got : TSR_EINVAL;
     }
-    return migration_source(m, status, err);
+    rv = migration_source(m, status, err);
+    return rv == 0 ? find_registration(m, &link, err) : rv;
 }
 
 /* --- steps ---------------------------------------------------------------------------------- */
@@ -226,6 +236,7 @@ static int run(const struct cli *cli, struct migration *m, const struct options 
     }
     int code = survey_and_move(cli, m, o, &closing);
     closing_stop(&closing);
+    report_late(m);
     return code;
 }
 

@@ -187,7 +187,12 @@ static void print_all(const struct migration *m, int64_t rate, int64_t room)
         "bytes", (json_int_t)report_bytes_to_copy(m), "images", images, "metadefs", definitions,
         "deleted", m->deleted, "unknown_projects", m->unknown);
     (void)json_object_set(out, "deleted_but_kept", m->outlived);
-    (void)json_object_set_new(out, "warnings", warnings_of(m));
+    json_t *warnings = warnings_of(m), *late = late_text(&m->late);
+    if (late != NULL) {
+        (void)json_array_append_new(
+            warnings, json_pack("{s:s,s:o}", "code", "GLANCE_IN_USE", "message", late));
+    }
+    (void)json_object_set_new(out, "warnings", warnings);
     if (m->glance_rules != NULL) {
         (void)json_object_set_new(out, "rules", json_deep_copy(m->glance_rules));
         (void)json_object_set_new(out, "members_unknown", private_ids(m));
@@ -437,4 +442,13 @@ void report_end(const struct cli *cli, const struct migration *m, bool dry_run)
     }
     print_left_out(m);
     print_conflicts(m);
+}
+
+void report_late(const struct migration *m)
+{
+    json_auto_t *text = late_text(&m->late);
+    if (text != NULL) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "tessera: warning: %s\n", json_string_value(text));
+    }
 }

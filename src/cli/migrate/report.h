@@ -15,5 +15,7 @@ void report_end(const struct cli *cli, const struct migration *m, bool dry_run);
 int64_t report_bytes_to_copy(const struct migration *m);
 /* How many images and definitions in Tessera differ from those in Glance. */
 size_t report_left_out(const struct migration *m);
+/* Says on standard error if Glance is still in use after `keystone register`. */
+void report_late(const struct migration *m);
 
 #endif

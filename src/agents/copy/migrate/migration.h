@@ -4,6 +4,7 @@
 
 #include <stdatomic.h>
 
+#include "agents/copy/migrate/late.h"
 #include "agents/copy/migrate/merge.h"
 #include "agents/copy/migrate/remote.h"
 #include "agents/copy/migrate/step.h"
@@ -68,7 +69,8 @@ struct migration {
     size_t unproven;  /* images that Glance does not have, and that may have come from another */
     size_t other_url; /* images that Glance has, and that were copied from another URL */
     size_t removed;   /* images that this run has deleted in Tessera */
-    bool ceph;        /* Glance keeps data in Ceph */
+    struct late late;
+    bool ceph; /* Glance keeps data in Ceph */
 
     atomic_llong sent;         /* bytes of data in this run */
     atomic_llong images_ended; /* images that took work and are done */

@@ -185,9 +185,15 @@ int remote_open(struct remote *r, const char *service, const char *identity, con
 }
 
 /* `keystone register` adds "(tessera_before URL)" to the description of an endpoint. */
+static const char mark[] = "(tessera_before ";
+
+bool remote_has_note(const json_t *endpoint)
+{
+    return strstr(json_str_or(endpoint, "description", ""), mark) != NULL;
+}
+
 static void restore_url(json_t *endpoint)
 {
-    static const char mark[] = "(tessera_before ";
     const char *note = strstr(json_str_or(endpoint, "description", ""), mark);
     const char *url = note != NULL ? note + strlen(mark) : "", *end = strchr(url, ')');
     if (end != NULL && str_starts(url, "http")) {

@@ -22,6 +22,8 @@ int remote_open(struct remote *r, const char *service, const char *identity, con
                 const struct site_pins *pins, struct err *err);
 /* Takes the URLs that the catalog had before `keystone register`. False: it does not say them. */
 bool remote_before_register(struct remote *r);
+/* Whether `keystone register` has changed this endpoint of the catalog. */
+bool remote_has_note(const json_t *endpoint);
 void remote_close(struct remote *r);
 
 #endif

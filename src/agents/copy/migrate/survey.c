@@ -148,6 +148,7 @@ static int note_here(void *arg, const json_t *image)
     if (step_refuse(i->step, &why) != 0) {
         i->why = strdup(why.msg);
     }
+    late_note(&m->late, image, i->step);
     m->ceph = m->ceph || is_in_ceph(image);
     bool missing = i->step == STEP_NEW || i->step == STEP_DATA;
     i->listed = i->step == STEP_SAME || (missing && metadata_has_data(image))

@@ -112,7 +112,7 @@ class Site(lib.Cluster):
 
     def healthy(self, name, seconds=60):
         """Waits as the manual says: until `tessera status --check` prints OK."""
-        check = manual.command("install.md", "tessera status --check").words()
+        check = manual.command("upgrades.md", "tessera status --check").words()
         said = [""]
 
         def good():

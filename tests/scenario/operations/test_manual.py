@@ -14,7 +14,8 @@ from lib.example_machines import Room
 
 SLOW = True
 REWRITE = os.environ.get("REWRITE", "") not in ("", "0")
-PAGES = ("install.md", "operations.md", "hosts.md", "two-hosts.md", "endpoint.md", "disks.md", "backup.md", "restore.md", "recovery.md", "debugging.md")
+PAGES = ("install.md", "upgrades.md", "operations.md", "hosts.md", "two-hosts.md", "endpoint.md", "disks.md", "backup.md", "restore.md", "recovery.md",
+         "debugging.md")
 # These commands only look, so they are repeated until the hosts have noticed what the step before has done.
 LOOKING = re.compile(r"curl |tessera (status|doctor|ok-to-stop|orphans$|\S+ (list|show|status|verify))")
 LOOK_SECONDS = 12 if REWRITE else 120
@@ -151,7 +152,7 @@ def back_up(reader, room):
 def maintain(reader, room):
     settle(room)
     reader.follows("operations.md", "Checking the cluster")
-    reader.follows("install.md", "Upgrades")
+    reader.follows("upgrades.md", "Upgrading a cluster")
     reader.follows("hosts.md", "Stopping a host", 4)
 
 

@@ -35,6 +35,7 @@ struct image_limits {
     bool allow_cut_off;        /* mark disks that lack their end, and do not refuse them */
     bool gpt_allowed;          /* `gpt` is a disk_format */
     const char *signature_dir; /* certificates of signed images: UUID.pem; "" or NULL: none */
+    const struct config_list *disk_formats; /* see image/disk_formats.h; NULL: all */
     /* owners may use POST locations, too, not only services and administrators */
     bool locations_by_owners;
     struct download_meter *meter; /* reports downloads (image/webhook.h); NULL: nothing does */
@@ -135,6 +136,9 @@ int image_list(struct meta_view *view, const struct caller *caller,
 /* @command_id: 16 bytes for Idempotency-Key, or NULL. */
 void image_create(struct image_ctx *ctx, const struct caller *caller, const json_t *body,
                   const uint8_t *command_id, image_cb cb, void *arg);
+/* The same for an image that was stored before, which the setting disk_formats does not bind. */
+void image_create_again(struct image_ctx *ctx, const struct caller *caller, const json_t *body,
+                        const uint8_t *command_id, image_cb cb, void *arg);
 /* Why image_create would refuse @body before it asks the log; 0: it would not. */
 int image_create_check(const struct image_limits *limits, const struct caller *caller,
                        const json_t *body, struct err *err);

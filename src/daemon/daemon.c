@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "daemon/config/listen_setting.h"
 #include "daemon/daemon.h"
 #include "daemon/certs/cert_store.h"
 #include "daemon/config/stored.h"
@@ -489,6 +490,7 @@ static void on_bus_error(int number)
 int daemon_start_failed(struct daemon *d, int rv, struct err *err)
 {
     char why[DATA_DIR_WHY];
+    listen_setting_name(&d->cfg, err);
     const char *reason = err->msg[0] != '\0' ? err->msg : err_text(rv);
     reason = data_dir_explain(d, rv, reason, why);
     if (rv == TSR_ECORRUPT && d->damage.code[0] != '\0' && rejoin_possible(d) &&

@@ -13,6 +13,7 @@ enum ability {
     ABILITY_CERTIFICATES,  /* it says which it uses, and takes up a new authority */
     ABILITY_CHUNK_DIGESTS, /* of pieces: image/pieces/record.c */
     ABILITY_CONFIRMS,      /* only leaders of version 0.2 ask for it */
+    ABILITY_DISK_FORMATS,  /* it follows that setting: image/disk_formats.h */
     ABILITY_FENCES_LATE,   /* its turns can begin after 12 s: members/fence.c */
     ABILITY_FORMATS,       /* of active images: formats.c */
     ABILITY_HANDS_OVER,    /* its vote: members/pair.c */

@@ -163,6 +163,8 @@ struct err;
       "Refuse disks that Nova refuses to boot: raw disks with a broken or empty partition table, qcow2 with extended L2 entries, and images without data in a format other than raw.") \
     X(allow_cut_off, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
       "Accept disk images that are known to be truncated, and mark them with the property tessera_missing_bytes.") \
+    X(disk_formats, LIST, "ami, ari, aki, vhd, vhdx, vmdk, raw, qcow2, vdi, iso, ploop", 1, 16, "disk formats", CLUSTER, LIVE, \
+      "Values of disk_format that new images may have. Stored images stay usable, whatever their format. The format gpt is offered by disk_format_gpt alone.") \
     X(disk_format_gpt, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
       "Offer the disk_format gpt: raw disks with a partition table, which is then checked.") \
     X(signature_certificates_dir, STRING, "", 0, 1024, "", HOST, LIVE, \

@@ -17,6 +17,7 @@
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
 #include "tessera/model/installed.h"
+#include "tessera/model/reason.h"
 
 void doctor_find(struct doctor *d, const char *code, const char *remedy, const char *fmt, ...)
 {
@@ -256,6 +257,9 @@ static int examine(struct doctor *d)
                     "it with `tessera restore FILE`. If the line says that this host asks to "
                     "rejoin, follow the status of another host instead.",
                     "%s", json_str_or(json_obj(status, "error"), "message", "the host refuses"));
+        if (reason_of_reply(http, status) == REASON_NEW_HOST && d->config_path != NULL) {
+            doctor_ports(d); /* it will need them as soon as it is in a cluster */
+        }
     } else if (d->cli->url != NULL) {
         char url[sizeof(d->cli->conn.base)];
         doctor_find(d, "NOT_RUNNING", "Run `tessera doctor` on that host.",

@@ -11,6 +11,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_CERTIFICATES] = "certificates",
     [ABILITY_CHUNK_DIGESTS] = "chunk_digests",
     [ABILITY_CONFIRMS] = "confirms",
+    [ABILITY_DISK_FORMATS] = "disk_formats",
     [ABILITY_FENCES_LATE] = "fences_late",
     [ABILITY_FORMATS] = "formats",
     [ABILITY_HANDS_OVER] = "hands_over",

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "image/import/job.h"
+#include "tessera/image/disk_formats.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/str.h"
 
@@ -62,6 +63,9 @@ static int copy_record(struct import_job *job, const json_t *image, struct err *
     const char *container = json_str(image, "container_format");
     if (!image_status_in(image, IMAGE_ACTIVE) || disk == NULL || container == NULL) {
         return refuse(err, "it is not active");
+    }
+    if (!disk_formats_offer(job->ctx->limits, disk) && strcmp(disk, "gpt") != 0) {
+        return disk_formats_check(job->ctx->limits, disk, err);
     }
     json_t *props = props_of(image);
     int64_t quota = job->ctx->limits->property_quota;

@@ -24,10 +24,10 @@ struct replica_pin_limits {
     int64_t free_min;  /* they are deleted when less than this is free on the disk */
 };
 
-/* Where the data of slow uploads waits until a chunk is complete, so that it does not occupy
- * buffers. These are unnamed files in @dir. */
+/* Where the chunks of slow uploads and downloads wait, so that they do not occupy memory. These are
+ * unnamed files in @dir. */
 struct replica_spill {
-    struct fs *fs; /* NULL: slow uploads keep their buffers */
+    struct fs *fs; /* NULL: there are no such files */
     char dir[1200];
     struct pool *pool;
 };
@@ -37,11 +37,13 @@ struct replica_ctx {
     struct loop *loop;
     struct chunks *chunks;       /* NULL: this host stores no images (witness) */
     struct manifests *manifests; /* replica/manifests.h; NULL: each reader loads its own */
+    /* replica/shared_chunks.h; NULL: each reader loads its own chunks */
+    struct shared_chunks *shared_chunks;
     struct peer_net *peers;
     struct pool *cpu_pool;
     uint64_t self;                  /* host id */
     struct bufpool *upload_buffers; /* chunk_bytes each; client uploads */
-    struct bufpool *relay_buffers;  /* downloads from peers or for TLS */
+    struct bufpool *relay_buffers;  /* chunks that readers and pulls are loading */
     struct bufpool *repair_buffers; /* replicator */
     uint32_t chunk_bytes;
     struct replica_pin_limits pin_limits;
@@ -161,6 +163,10 @@ uint64_t replica_spread_progress_ms(const struct replica_spread *s);
 
 /* --- reading: a download -------------------------------------------------------------------- */
 
+/* What the kernel may queue for the client of a download, beyond the bytes that are on their way.
+ */
+enum { REPLICA_UNSENT_BYTES = 1024 * 1024 };
+
 struct replica_reader;
 /* The next piece of the data, in order. It is in memory (data) or in a file range (file = true:
  * place), and is valid until replica_reader_next or close is called. */
@@ -171,24 +177,30 @@ struct replica_piece {
     int fd;
     int64_t offset;
     const struct chunk_id *chunk; /* the digest of `data` if that is one whole chunk, else NULL */
-    const void *frame;            /* of that chunk, or NULL: replica_reader_with_frames */
+    bool zeros;                   /* `data` is part of a chunk of zeros */
+    /* Only after replica_reader_with_frames. Not 0: the chunk's frame is at `frame`, or else in the
+     * file range. */
     size_t frame_size;
+    const void *frame;
 };
 typedef void (*replica_open_cb)(void *arg, int status, uint64_t image_size);
 typedef void (*replica_piece_cb)(void *arg, int status, const struct replica_piece *piece);
 /* Finds the manifest here or on @hosts, which are in order of preference, and reads ahead within a
  * small window of [offset, offset + length). @length UINT64_MAX = to the end. @want_files: the
- * caller prefers file ranges, for plain connections. Without buffers it gets file ranges in any
- * case, except after replica_reader_in_memory. */
+ * caller prefers file ranges, for plain connections. A slow caller gets file ranges in any case,
+ * except after replica_reader_no_files or replica_reader_in_memory. */
 int replica_reader_open(struct replica_ctx *ctx, const struct chunk_id *manifest, uint64_t offset,
                         uint64_t length, const uint64_t *hosts, size_t host_count, bool want_files,
                         replica_open_cb cb, void *arg, struct replica_reader **out);
-/* The caller only takes data in memory, and waits for a buffer if there is none. Such callers make
- * new images and checksums of the data, so every chunk is hashed, even one that was verified
- * before. Call it right after opening. */
+/* The caller only takes data in memory. Call it right after opening. */
+void replica_reader_no_files(struct replica_reader *r);
+/* The same for a caller that makes new images and checksums of the data. Every chunk is hashed,
+ * even one that was verified before. A piece is valid only during its callback, so that a caller
+ * who pauses holds no buffer. Call it right after opening. */
 void replica_reader_in_memory(struct replica_reader *r);
-/* A whole chunk that was stored or sent as a frame comes with it, for a caller that would otherwise
- * pack it again. Call it right after opening. */
+/* A whole chunk comes as its frame instead of its data, if it shrinks and there is memory. After
+ * replica_reader_in_memory it comes as both, if it was stored or sent as a frame. Call it right
+ * after opening. */
 void replica_reader_with_frames(struct replica_reader *r);
 /* Says for which image and request the data is read, for the logs of the hosts from which it comes.
  * Call it right after opening. */
@@ -198,11 +210,11 @@ void replica_reader_trace(struct replica_reader *r, const char *image, const cha
  * failed. The caller must then cut the client's connection, so that the client does not take a
  * short body for a complete one. The reader never returns wrong bytes. */
 void replica_reader_next(struct replica_reader *r, replica_piece_cb cb, void *arg);
-/* @give_up is called when others wait for the memory of a piece that the caller has kept for long.
+/* @give_up is called when memory is scarce, and the caller is slow to finish with its piece.
  * The caller then copies the few bytes that it still needs, says in *again_out how many bytes at
  * the end of the piece it wants to get again, and returns true. The piece is invalid from then on,
- * even before `next` is called. Without this callback an idle reader only frees what it has read
- * ahead. */
+ * even before `next` is called. Of a frame it wants either nothing or the whole piece again, and
+ * then gets the same frame. Without this callback a reader only frees what it has read ahead. */
 typedef bool (*replica_give_up_fn)(void *arg, size_t *again_out);
 void replica_reader_on_wanted(struct replica_reader *r, replica_give_up_fn give_up, void *arg);
 /* May be called at any time. A pending callback does not run any more. */
@@ -220,7 +232,7 @@ struct replica_supplier {
 };
 
 /* The reader is open at once. It borrows @manifest and @supplier until it is closed. @ctx has only
- * a loop and relay_buffers. NULL: out of memory. */
+ * a loop, relay_buffers, shared_chunks and spill. NULL: out of memory. */
 struct replica_reader *replica_reader_supplied(struct replica_ctx *ctx,
                                                const struct manifest *manifest, uint64_t offset,
                                                uint64_t length, struct replica_supplier *supplier);
@@ -228,7 +240,7 @@ struct replica_reader *replica_reader_supplied(struct replica_ctx *ctx,
 /* A whole chunk can pass from a reader to a writer without being copied: the two trade buffers. */
 
 /* Where the reader keeps the buffer of the piece that it has just given. It does not read that
- * buffer again, if the piece is a whole chunk and there is no replica_reader_on_wanted. */
+ * buffer again, if the piece is a whole chunk. Only after replica_reader_in_memory. */
 void **replica_reader_buffer(struct replica_reader *r);
 /* As replica_writer_write, for data that begins at *@buffer, which is a relay buffer of the
  * writer's context. The writer may keep it, and put one of its own there. */

@@ -90,7 +90,6 @@ static void free_service(struct chunks *c)
     name_set_free(&c->check.undecided);
     stamps_free(&c->verified);
     stamps_free(&c->warm);
-    unpacked_free(&c->unpacked);
     free(c);
 }
 
@@ -237,7 +236,6 @@ int chunks_open(const struct chunks_options *options, struct chunks **out, struc
     map_init(&c->marks);
     map_init(&c->deleting);
     map_init(&c->dropping);
-    unpacked_init(&c->unpacked);
     atomic_init(&c->holders, 1);
     atomic_init(&c->space_busy, false);
     for (unsigned i = 0; i < 2; i++) {

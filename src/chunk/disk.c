@@ -90,7 +90,6 @@ static void look_run(struct work *work)
     trash_upkeep(c);
     chunks_watch_disks(c);
     packing_follow_disks(c);
-    unpacked_expire(&c->unpacked, loop_now_ms(c->loop));
     (void)disk_take(c, 0);
     recall_if_due(c);
     atomic_store(&c->space_busy, false);

@@ -302,25 +302,8 @@ static int get_packed(struct chunks *c, struct chunk_get *req, const struct chun
     return rv;
 }
 
-static bool wants_part(const struct chunk_get *req)
-{
-    return req->part.size > 0 && !req->verify && !req->caller_hashes;
-}
-
-static bool get_unpacked(struct chunks *c, struct chunk_get *req, const struct unpacked_key *key)
-{
-    req->size_out = unpacked_read(&c->unpacked, key, req->part, req->buffer, loop_now_ms(c->loop));
-    return req->size_out > 0;
-}
-
 static int get_from(struct chunks *c, struct chunk_get *req, struct chunk_place *place)
 {
-    struct unpacked_key key = {.id = req->id};
-    memcpy(key.stamp, place->stamp, sizeof(key.stamp));
-    bool keeps = place->packed && wants_part(req);
-    if (keeps && get_unpacked(c, req, &key)) {
-        return 0;
-    }
     /* Repairs and checks of uploads read a chunk once, so only a second read caches it. */
     place->uncached = !warm_is(c, &req->id, place) && !is_cached(place);
     bool hash = !req->caller_hashes && (req->verify || !verified_is(c, &req->id, place));
@@ -329,9 +312,6 @@ static int get_from(struct chunks *c, struct chunk_get *req, struct chunk_place 
         return verified_or_not(c, &req->id, place, rv);
     }
     warm_note(c, &req->id, place);
-    if (keeps) {
-        unpacked_keep(&c->unpacked, &key, req->buffer, req->size_out, loop_now_ms(c->loop));
-    }
     return 0;
 }
 
@@ -340,9 +320,6 @@ static int get_chunk(struct chunks *c, struct chunk_get *req)
     struct chunk_place place;
     req->frame_size_out = 0;
     int rv = open_object(c, CHUNK_DATA, &req->id, &place);
-    if (rv == TSR_ENOENT && wants_part(req) && !chunk_is_needed(c, &req->id, true)) {
-        return get_unpacked(c, req, &(struct unpacked_key){.id = req->id}) ? 0 : rv; /* a peer's */
-    }
     if (rv != 0) {
         return rv;
     }
@@ -486,7 +463,10 @@ static int open_chunk(struct chunks *c, struct chunk_open *req)
         return rv;
     }
     bool verified = !req->verify && verified_is(c, &req->id, &place);
-    if (place.fd < 0 || place.doubtful || place.packed) {
+    bool sendable = place.fd >= 0 && !place.doubtful && !place.packed;
+    if (!sendable || req->only_looks) {
+        req->place = (struct chunk_place){.fd = sendable ? 0 : -1};
+        memcpy(req->place.stamp, place.stamp, sizeof(place.stamp));
         rv = TSR_ENOTSUP;
     } else if (place.size > c->options.chunk_bytes) {
         rv = TSR_ECORRUPT;

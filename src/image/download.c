@@ -33,7 +33,7 @@ struct image_download {
     uint64_t hosts[REPLICA_HOSTS_MAX];
     size_t host_count;
     char image[UUID_TEXT + 1], request[128];
-    bool want_files, with_frames;
+    bool want_files, no_files, with_frames;
     bool recorded;         /* a host is recorded to have a complete replica */
     bool all_asked;        /* `hosts` includes those that the record does not name */
     bool host_unasked;     /* one of those may have the data, and is not among them */
@@ -148,6 +148,9 @@ static int reader_open(struct image_download *d)
                                  opened_cb, d, &d->reader);
     if (rv == 0) {
         replica_reader_trace(d->reader, d->image, d->request);
+    }
+    if (rv == 0 && d->no_files) {
+        replica_reader_no_files(d->reader);
     }
     if (rv == 0 && d->with_frames) {
         replica_reader_with_frames(d->reader);
@@ -306,6 +309,14 @@ void download_leave_uncounted(struct image_download *d)
 {
     d->meter = NULL;
     d->done = true;
+}
+
+void download_no_files(struct image_download *d)
+{
+    d->no_files = true;
+    if (d->reader != NULL) {
+        replica_reader_no_files(d->reader);
+    }
 }
 
 void download_with_frames(struct image_download *d)

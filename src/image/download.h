@@ -12,5 +12,7 @@ struct image_download;
 void download_leave_uncounted(struct image_download *d);
 /* The pieces of a download that was just opened come with their frames, where they have any. */
 void download_with_frames(struct image_download *d);
+/* As replica_reader_no_files. Call it right after opening. */
+void download_no_files(struct image_download *d);
 
 #endif

@@ -14,7 +14,6 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
-#include "tessera/chunk/packing.h"
 #include "tessera/sys/chunk_codec.h"
 #include "tessera/sys/digest_work.h"
 
@@ -30,6 +29,8 @@ struct fetch {
     size_t frame_size;        /* if a peer has sent a zstd frame, which is in the buffer */
     struct chunk_frame frame; /* from which the bytes in the buffer were unpacked */
     int unpack_status;
+    struct work encoding;
+    size_t encoded_size;    /* not 0: the buffer has what FETCH_ENCODED asks for */
     struct chunk_id actual; /* the digest of the bytes in the buffer */
     struct timer timer;
     uint8_t session[SESSION_ID_SIZE]; /* of a repair */
@@ -113,16 +114,46 @@ static bool gone(struct fetch *f)
     return true;
 }
 
+/* Replaces the verified bytes in the buffer with their frame. Thread: a pool's. */
+static void encode(struct work *work)
+{
+    struct fetch *f = container_of(work, struct fetch, encoding);
+    if (f->frame.data == NULL) {
+        f->frame.data = chunk_codec_pack_new(f->o.buffer, f->o.size, &f->frame.size);
+    }
+    f->encoded_size = f->frame.data != NULL ? f->frame.size : f->o.size;
+    if (f->frame.data != NULL) {
+        memcpy(f->o.buffer, f->frame.data, f->frame.size);
+    }
+    drop_frame(f);
+}
+
+static void finish(struct fetch *f, int status);
+
+static void encoded(struct work *work)
+{
+    struct fetch *f = container_of(work, struct fetch, encoding);
+    if (!gone(f)) {
+        finish(f, 0);
+    }
+}
+
 static void finish(struct fetch *f, int status)
 {
     struct fetch_options o = f->o;
+    size_t size = f->encoded_size > 0 ? f->encoded_size : o.size;
+    if (status == 0 && (o.flags & FETCH_ENCODED) != 0 && f->encoded_size == 0) {
+        f->encoding = (struct work){.loop = o.ctx->loop, .run = encode, .done = encoded};
+        pool_submit(o.ctx->cpu_pool, &f->encoding);
+        return;
+    }
     if (status == 0 && o.frame_out != NULL) {
         *o.frame_out = f->frame;
     } else {
         drop_frame(f);
     }
     free(f);
-    o.cb(o.arg, status, status == 0 ? o.size : 0);
+    o.cb(o.arg, status, status == 0 ? size : 0);
 }
 
 /* --- heal ----------------------------------------------------------------------------------- */
@@ -185,21 +216,24 @@ static int unpack_reply(struct fetch *f)
     return chunk_codec_unpack(f->frame.data, f->frame.size, f->o.buffer, f->o.size);
 }
 
-/* One of only a few chunks is hashed here, which leaves the work no input. */
+/* One of only a few chunks is hashed here, which leaves the work no input. A frame that is not
+ * needed any more goes at once, so that there are no more of them than threads. */
 static void prepare_hash(struct digest_work *work)
 {
     struct fetch *f = container_of(work, struct fetch, digest);
     f->unpack_status = f->call.reply_is_zstd ? unpack_reply(f) : 0;
-    if ((f->o.flags & FETCH_MANY) != 0) {
+    if ((f->o.flags & FETCH_MANY) == 0) {
+        digest_batch_of_few(work->input.data, work->input.size, work->input.out);
+        work->input.size = 0;
+    }
+    if (f->heal || f->o.frame_out != NULL) {
         return;
     }
-    digest_batch_of_few(work->input.data, work->input.size, work->input.out);
-    work->input.size = 0;
-    struct chunks *chunks = f->o.ctx->chunks;
-    if (f->call.reply_is_zstd && f->o.part.size > 0 && chunks != NULL &&
+    if ((f->o.flags & FETCH_ENCODED) != 0 && f->unpack_status == 0 &&
         chunk_id_equal(&f->actual, &f->o.id)) {
-        chunks_keep_unpacked(chunks, &f->o.id, f->o.buffer, f->o.size);
+        encode(&f->encoding);
     }
+    drop_frame(f);
 }
 
 /* The bytes are in the buffer. */
@@ -344,6 +378,7 @@ static void here_cb(struct chunk_get *req, int status)
         return;
     }
     if (status == 0 && req->size_out == f->o.size) {
+        f->encoded_size = req->frame_size_out;
         finish(f, 0);
         return;
     }
@@ -363,7 +398,7 @@ static void read_here(struct fetch *f, bool hashed_in_run)
                                 .buffer = f->o.buffer,
                                 .verify = (f->o.flags & FETCH_VERIFY) != 0,
                                 .caller_hashes = hashed_in_run,
-                                .part = f->o.part,
+                                .takes_frame = (f->o.flags & FETCH_ENCODED) != 0,
                                 .frame_out = f->o.frame_out != NULL ? &f->frame : NULL};
     set_coming(f, hashed_in_run);
     chunk_get(f->o.ctx->chunks, &f->get);

@@ -51,6 +51,8 @@ enum fetch_flags {
     /* the caller needs many chunks, and none of them urgently, so they are hashed in runs */
     FETCH_MANY = 16,
     FETCH_ONCE = 32, /* there is no second round, because the caller has another way */
+    /* the buffer gets the chunk's frame if it has one, and the callback then gets a smaller size */
+    FETCH_ENCODED = 64,
 };
 
 struct fetch;
@@ -67,7 +69,6 @@ struct fetch_options {
     size_t size; /* what the manifest says */
     unsigned flags;
     void *buffer;
-    struct chunk_part part; /* only this part of the buffer need be filled */
     /* NULL, or gets the frame from which the bytes were unpacked, just before a callback with
      * status 0. So the caller need not pack them again. */
     struct chunk_frame *frame_out;

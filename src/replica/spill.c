@@ -29,18 +29,23 @@ static void start(struct spill *s, struct replica_ctx *ctx, void (*run)(struct w
     pool_submit(ctx->spill.pool, &s->work);
 }
 
-static int make_file(struct spill *s)
+const char *spill_dir(const struct replica_ctx *ctx)
+{
+    const char *dir = ctx->chunks != NULL ? chunks_scratch_dir(ctx->chunks) : NULL;
+    return dir != NULL ? dir : ctx->spill.dir;
+}
+
+int spill_make_file(struct fs *fs, const char *dir, const char *name, struct fs_file **out)
 {
     char path[1400];
-    struct fs *fs = s->place->fs;
-    int n = snprintf(path, sizeof(path), "%s/%s", s->dir, s->name);
+    int n = snprintf(path, sizeof(path), "%s/%s", dir, name);
     if (n < 0 || (size_t)n >= sizeof(path)) {
         return TSR_EINVAL;
     }
-    int rv = fs_open(fs, path, FS_WRITE | FS_CREATE | FS_EXCL, &s->file);
+    int rv = fs_open(fs, path, FS_WRITE | FS_CREATE | FS_EXCL, out);
     if (rv == 0 && (rv = fs_unlink(fs, path)) != 0) {
-        fs_close(fs, s->file);
-        s->file = NULL;
+        fs_close(fs, *out);
+        *out = NULL;
     }
     return rv;
 }
@@ -48,7 +53,7 @@ static int make_file(struct spill *s)
 static void add_run(struct work *work)
 {
     struct spill *s = container_of(work, struct spill, work);
-    s->status = s->file == NULL ? make_file(s) : 0;
+    s->status = s->file == NULL ? spill_make_file(s->place->fs, s->dir, s->name, &s->file) : 0;
     if (s->status == 0) {
         s->status = fs_pwrite(s->place->fs, s->file, s->data, s->data_size, (int64_t)s->size);
         if (s->status != 0 && s->size == 0) {
@@ -70,8 +75,7 @@ void spill_add(struct spill *s, struct replica_ctx *ctx, const void *data, size_
     s->cb = cb;
     s->arg = arg;
     if (s->file == NULL) {
-        const char *dir = ctx->chunks != NULL ? chunks_scratch_dir(ctx->chunks) : NULL;
-        s->dir = dir != NULL ? dir : ctx->spill.dir;
+        s->dir = spill_dir(ctx);
         (void)snprintf(s->name, sizeof(s->name), "spill-%016llx",
                        (unsigned long long)loop_random_u64(ctx->loop));
     }

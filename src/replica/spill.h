@@ -28,4 +28,9 @@ void spill_add(struct spill *s, struct replica_ctx *ctx, const void *data, size_
 void spill_take(struct spill *s, struct replica_ctx *ctx, void *buffer,
                 void (*cb)(void *arg, int status), void *arg);
 
+/* The directory for such files. */
+const char *spill_dir(const struct replica_ctx *ctx);
+/* Blocking. Makes an empty file that has @name only for a moment. */
+int spill_make_file(struct fs *fs, const char *dir, const char *name, struct fs_file **out);
+
 #endif

@@ -3,7 +3,8 @@
  *
  * It has the rights of a download. The caller names a place in an image and never a digest, so it
  * cannot ask about the chunks of others. The range is collected in memory, so a host serves only a
- * few such requests at a time, and keeps most of these slots for administrators. */
+ * few such requests at a time, and keeps most of these slots for administrators. A reply that the
+ * client does not take at once moves to a file, and gives up its slot. */
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,16 +13,18 @@
 #include "api/image/sender.h"
 #include "api/v1/mirror.h"
 #include "image/download.h"
+#include "replica/spill.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/sys/chunk_codec.h"
 #include "tessera/sys/compress.h"
 
-enum { RANGE_MAX = 4 * 1024 * 1024, SLOTS_OF_ADMINS = 16, SLOTS_OF_USERS = 4 };
+enum { RANGE_MAX = 4 * 1024 * 1024, SLOTS_OF_ADMINS = 16, SLOTS_OF_USERS = 4, AT_ONCE_MS = 50 };
 
 struct packing {
     struct api_req *r; /* NULL: the client is gone */
-    atomic_int *slots;
+    struct replica_ctx *replica;
+    atomic_int *slots; /* NULL: it has given up its slot */
     struct image_download *download;
     char *plain, *packed;
     size_t size, got, packed_size;
@@ -29,6 +32,9 @@ struct packing {
     bool working; /* the pool has it */
     bool may_stay_plain;
     int status;
+    struct timer timer;
+    struct spill spill;
+    size_t owed; /* bytes at the end of the file, which are still to be written */
 };
 
 static atomic_int *slot_take(const struct caller *caller)
@@ -43,12 +49,31 @@ static atomic_int *slot_take(const struct caller *caller)
     return NULL;
 }
 
-static void packing_free(struct packing *p)
+static void slot_release(struct packing *p)
 {
-    (void)atomic_fetch_sub(p->slots, 1);
+    if (p->slots != NULL) {
+        (void)atomic_fetch_sub(p->slots, 1);
+    }
     free(p->plain);
     free(p->packed);
-    free(p);
+    p->plain = p->packed = NULL;
+    p->slots = NULL;
+}
+
+static void file_closed(void *arg, int status)
+{
+    (void)status;
+    free(arg);
+}
+
+static void packing_free(struct packing *p)
+{
+    slot_release(p);
+    if (p->spill.file != NULL) {
+        spill_take(&p->spill, p->replica, NULL, file_closed, p);
+    } else {
+        free(p);
+    }
 }
 
 /* Detaches the state from its request. */
@@ -58,6 +83,7 @@ static void packing_stop(struct api_req *r)
     r->state = NULL;
     r->on_dead = NULL;
     p->r = NULL;
+    timer_stop(&p->timer);
     if (p->download != NULL) {
         image_download_close(p->download);
     }
@@ -69,10 +95,49 @@ static void packing_stop(struct api_req *r)
 static void written(struct http_req *http, int status)
 {
     struct api_req *r = http_data(http);
-    if (status == 0 && r->state != NULL) { /* otherwise the abort callback follows */
-        packing_stop(r);
-        http_end(http);
-        api_replied(r);
+    struct packing *p = r->state;
+    if (status != 0 || p == NULL) {
+        return; /* the abort callback follows */
+    }
+    size_t owed = p->owed;
+    p->owed = 0;
+    if (owed > 0) {
+        http_write_file(http, fs_fd(p->replica->spill.fs, p->spill.file),
+                        (int64_t)(p->spill.size - owed), owed, written);
+        return;
+    }
+    packing_stop(r);
+    http_end(http);
+    api_replied(r);
+}
+
+static void moved(void *arg, int status)
+{
+    struct packing *p = arg;
+    p->working = false;
+    if (p->r == NULL) {
+        packing_free(p);
+    } else if (status == 0 && http_write_shorten(p->r->http, &p->owed) == 0) {
+        slot_release(p);
+    }
+}
+
+static void client_is_slow(struct timer *timer)
+{
+    struct packing *p = container_of(timer, struct packing, timer);
+    bool plain = p->packed == NULL;
+    p->working = true;
+    spill_add(&p->spill, p->replica, plain ? p->plain : p->packed, plain ? p->size : p->packed_size,
+              moved, p);
+}
+
+static void reply(struct packing *p, const char *type, const void *body, size_t size)
+{
+    api_set_stale(p->r);
+    http_begin(p->r->http, 200, type, (int64_t)size);
+    http_write(p->r->http, body, size, written);
+    if (p->replica->spill.fs != NULL) {
+        timer_start(&p->timer, AT_ONCE_MS);
     }
 }
 
@@ -102,13 +167,9 @@ static void packed(struct work *work)
         packing_stop(r);
         api_error(r, status, NULL);
     } else if (p->packed == NULL) {
-        api_set_stale(r);
-        http_begin(r->http, 200, "application/octet-stream", (int64_t)p->size);
-        http_write(r->http, p->plain, p->size, written);
+        reply(p, "application/octet-stream", p->plain, p->size);
     } else {
-        api_set_stale(r);
-        http_begin(r->http, 200, "application/zstd", (int64_t)p->packed_size);
-        http_write(r->http, p->packed, p->packed_size, written);
+        reply(p, "application/zstd", p->packed, p->packed_size);
     }
 }
 
@@ -123,8 +184,10 @@ static void take_piece(void *arg, int status, const struct replica_piece *piece)
     }
     if (piece->size > 0) {
         tsr_assert(piece->size <= p->size - p->got);
-        bool is_stored_frame = piece->size == p->size && piece->frame != NULL;
-        if (is_stored_frame && (p->packed = malloc(piece->frame_size)) != NULL) {
+        if (piece->frame_size > 0) {
+            tsr_assert(piece->size == p->size);
+            p->packed = p->plain;
+            p->plain = NULL;
             p->packed_size = piece->frame_size;
             memcpy(p->packed, piece->frame, p->packed_size);
         } else {
@@ -161,8 +224,10 @@ static void opened(void *arg, int status, const struct image_download_info *info
     }
 }
 
-static void packing_start(struct api_req *r, const json_t *record, const char *range, size_t size)
+static void packing_start(struct api_req *r, const json_t *record, const char *range,
+                          const struct image_download_info *info)
 {
+    size_t size = (size_t)info->length, chunk_bytes = r->o->image->replica->chunk_bytes;
     atomic_int *slots = slot_take(&r->caller);
     if (slots == NULL) {
         api_errorf(r, TSR_EBUSY, "This host is compressing as much data as it can.");
@@ -170,10 +235,12 @@ static void packing_start(struct api_req *r, const json_t *record, const char *r
     }
     struct packing *p = tsr_need(calloc(1, sizeof(*p)));
     *p = (struct packing){.r = r,
+                          .replica = r->o->image->replica,
                           .slots = slots,
                           .plain = malloc(size),
                           .size = size,
                           .may_stay_plain = sender_client_decodes(r)};
+    timer_init(&p->timer, r->o->loop, client_is_slow);
     int rv = p->plain == NULL ? TSR_ENOMEM
                               : image_download_open(r->o->image, &r->caller, record, range, false,
                                                     opened, p, &p->download);
@@ -182,7 +249,10 @@ static void packing_start(struct api_req *r, const json_t *record, const char *r
         api_error(r, rv, NULL);
         return;
     }
-    download_with_frames(p->download);
+    download_no_files(p->download);
+    if ((size_t)info->offset % chunk_bytes == 0 && size <= chunk_bytes) {
+        download_with_frames(p->download);
+    }
     r->state = p;
     r->on_dead = packing_stop;
 }
@@ -212,7 +282,7 @@ static void compressed_get(struct api_req *r)
     } else if (info.length > RANGE_MAX) {
         api_errorf(r, TSR_EINVAL, "The header Range must name at most %d bytes.", RANGE_MAX);
     } else {
-        packing_start(r, record, range, (size_t)info.length);
+        packing_start(r, record, range, &info);
     }
 }
 

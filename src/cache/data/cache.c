@@ -1,13 +1,16 @@
 /* Opens and closes the data path, and drives what it does by the clock. */
 #include "cache/data/private.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/replica/shared_chunks.h"
 
 enum {
-    READ_BUFFERS = 20, /* 80 MiB for all downloads together */
+    READ_BUFFERS = 16,  /* 64 MiB for the chunks that all downloads are loading */
+    SHARED_CHUNKS = 16, /* and as much for those that they are sending */
     SEND_BUFFERS = 6,
     TICK_MS = 500,
     TICKS_PER_SHRINK = 10,
@@ -31,6 +34,7 @@ static void cache_free(struct cache *c)
     if (c->disk.store != NULL) {
         c->disk.store->ops->free(c->disk.store);
     }
+    shared_chunks_free(c->readers.shared_chunks);
     if (c->readers.relay_buffers != NULL) {
         bufpool_free(c->readers.relay_buffers);
     }
@@ -85,6 +89,7 @@ static void tick(struct timer *timer)
     if (++c->ticks % TICKS_PER_SHRINK == 0) {
         bufpool_shrink(c->readers.relay_buffers);
         bufpool_shrink(c->send_buffers);
+        shared_chunks_shrink(c->readers.shared_chunks, cache_now(c));
     }
     if (c->ticks % TICKS_PER_SENT == 0) {
         sent_tick(c);
@@ -126,6 +131,9 @@ int cache_open(const struct cache_options *options, struct cache **out, struct e
     }
     c->o = *options;
     c->readers.loop = options->loop;
+    c->readers.shared_chunks = shared_chunks_new(CHUNK_BYTES_MAX, SHARED_CHUNKS);
+    c->readers.spill = (struct replica_spill){.fs = options->fs, .pool = options->disk_pool};
+    (void)snprintf(c->readers.spill.dir, sizeof c->readers.spill.dir, "%s/tmp", options->dir);
     (void)str_copy(c->cluster_id, sizeof c->cluster_id, options->cluster_id);
     c->sent.readings.max = READINGS_MAX;
     map_init(&c->blobs);
@@ -139,7 +147,8 @@ int cache_open(const struct cache_options *options, struct cache **out, struct e
     int rv;
     if (!str_copy(c->dir, sizeof c->dir, options->dir)) {
         rv = err_set(err, TSR_EINVAL, "the path of the cache's directory is too long");
-    } else if (c->disk.store == NULL || new_buffers(READ_BUFFERS, &c->readers.relay_buffers) != 0 ||
+    } else if (c->disk.store == NULL || c->readers.shared_chunks == NULL ||
+               new_buffers(READ_BUFFERS, &c->readers.relay_buffers) != 0 ||
                new_buffers(SEND_BUFFERS, &c->send_buffers) != 0) {
         rv = err_set(err, TSR_ENOMEM, "out of memory");
     } else {

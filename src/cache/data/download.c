@@ -9,6 +9,7 @@
 #include "cache/data/transfer.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/net.h"
 
 #define NO_SOURCE "No image host answers, and this cache does not have the data."
 
@@ -51,6 +52,7 @@ static void send_head(const struct download *d)
         http_set_header(d->req, "X-Tessera-Stale", text);
     }
     metric_add(METRIC_cache_offline_total, d->offline ? 1 : 0);
+    conn_limit_unsent(http_conn(d->req), REPLICA_UNSENT_BYTES);
     http_set_header(d->req, "Accept-Ranges", "bytes");
     http_begin(d->req, h->partial ? 206 : 200, "application/octet-stream", h->length);
 }
@@ -94,6 +96,10 @@ static void on_piece(void *arg, int status, const struct replica_piece *piece)
     }
     if (!http_replied(req)) {
         send_head(d);
+    }
+    if (piece->file) {
+        http_write_file(req, piece->fd, piece->offset, piece->size, written);
+        return;
     }
     if (piece->size > 0) {
         http_write(req, piece->data, piece->size, written);

@@ -80,7 +80,7 @@ def room_and_ranges(site, results):
 
 
 def little_memory(site, results):
-    """The host has four buffers for downloads, and so keeps two chunks unpacked."""
+    """The host has memory for four unpacked chunks, and keeps further ones in files."""
     host = first_host(site, buffers_relay_bytes=4 * CHUNK)
     image, _ = store(host, disk(4))
 
@@ -91,7 +91,7 @@ def little_memory(site, results):
         return metric(host, "chunks_read_total") - before
 
     results.equal("two chunks are read once", reads(0, 1, 0, 1), 2)
-    results.check("of four, at least two are read again", reads(2, 3, 4, 5) == 4 and reads(2, 3, 4, 5) >= 2)
+    results.check("and of ten, none is read again after a while", lib.wait_until(lambda: reads(*range(10)) == 0, 30))
 
 
 def from_an_older_release(site, results):

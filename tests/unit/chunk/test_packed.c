@@ -238,35 +238,6 @@ static void the_frame_that_came_is_stored_and_given_out(void **state)
     free(kept.data);
 }
 
-/* Returns whether a file had to be read. */
-static bool read_part(unsigned n)
-{
-    uint8_t data[TEST_CHUNK], got[TEST_CHUNK] = {0};
-    struct chunk_get get = {.buffer = got, .part.offset = virtual_random(&v) % TEST_CHUNK};
-    get.part.size = 1 + virtual_random(&v) % (TEST_CHUNK - get.part.offset);
-    content(n, data, sizeof(data), &get.id);
-    uint64_t traffic = chunks_traffic(e.chunks);
-    check_ok(wait_call(&e, chunk_get, &get));
-    check_int(get.size_out, TEST_CHUNK);
-    check_mem(got + get.part.offset, data + get.part.offset, get.part.size);
-    return chunks_traffic(e.chunks) > traffic;
-}
-
-static void parts_of_a_chunk_are_unpacked_once_while_it_is_in_use(void **state)
-{
-    (void)state;
-    for (unsigned n = 1; n <= 3 * UNPACKED_MAX; n++) {
-        check_ok(env_put(&e, 1, n));
-        check(read_part(n));
-        check(!read_part(n));
-        virtual_sleep(&v, 10);
-        check(!read_part(1));
-    }
-    check(read_part(2));
-    virtual_sleep(&v, 2 * UNPACKED_IDLE_MS);
-    check(read_part(1));
-}
-
 static void quiet(void *arg, enum log_level level, const char *line)
 {
     (void)arg;
@@ -289,7 +260,6 @@ int main(void)
         TEST(an_unreadable_file_is_replaced_by_one_of_the_other_kind),
         TEST(of_twins_the_good_one_counts_and_both_are_collected),
         TEST(the_frame_that_came_is_stored_and_given_out),
-        TEST(parts_of_a_chunk_are_unpacked_once_while_it_is_in_use),
     };
     log_set_sink(quiet, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

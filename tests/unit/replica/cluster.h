@@ -111,7 +111,9 @@ static inline void cluster_end(struct cluster *c)
 
 /* --- images --------------------------------------------------------------------------------- */
 
-/* Byte @at of image @n: chunks 3, 7, 11, ... are zero. */
+enum { TEXT_IMAGES = 140 };
+
+/* Byte @at of image @n: chunks 3, 7, 11, ... are zero. Images from TEXT_IMAGES on shrink. */
 static inline uint8_t image_byte(unsigned n, uint64_t at)
 {
     uint64_t chunk = at / TEST_CHUNK;
@@ -119,7 +121,7 @@ static inline uint8_t image_byte(unsigned n, uint64_t at)
         return 0;
     }
     uint64_t x = at * 0x9e3779b97f4a7c15ULL + n * 0xbf58476d1ce4e5b9ULL + chunk;
-    return (uint8_t)(x >> 29 | 1);
+    return n >= TEXT_IMAGES ? (uint8_t)('a' + (x * (x >> 31) >> 62)) : (uint8_t)(x >> 29 | 1);
 }
 
 struct upload {
@@ -252,6 +254,7 @@ struct download {
     bool opened, got;
     int status;
     uint64_t size; /* of the image */
+    uint64_t at;   /* for callbacks that compare the pieces */
     struct replica_piece piece;
 };
 

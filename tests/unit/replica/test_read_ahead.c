@@ -1,4 +1,5 @@
-/* How far a download reads ahead, and what it does without memory. */
+/* How far a download reads ahead, and what it does without memory. These hosts have no shared
+ * chunks, so each chunk stays in its buffer. */
 #include "cluster.h"
 
 static struct cluster c;
@@ -70,25 +71,47 @@ static void five_chunks_are_read_ahead(void **state)
 }
 
 /* More only while half of all buffers are free. */
-static void beside_others_two_buffers_are_enough(void **state)
+static void beside_others_a_new_reader_has_one_buffer_and_a_fast_one_two(void **state)
 {
     (void)state;
     static const struct {
-        unsigned others, own;
-    } table[] = {{4, 4}, {5, 3}, {6, 2}, {8, 2}, {BUFFERS - 2, 2}};
+        unsigned others, first, fast;
+    } table[] = {{4, 4, 4}, {5, 3, 3}, {7, 1, 2}, {8, 1, 2}, {BUFFERS - 2, 1, 2}};
+    struct bufpool *pool = c.ctx[4].relay_buffers;
     for (unsigned n = 0; n < array_len(table); n++) {
         void *taken[BUFFERS];
         struct download d;
         for (unsigned i = 0; i < table[n].others; i++) {
-            taken[i] = bufpool_get(c.ctx[4].relay_buffers);
+            taken[i] = bufpool_get(pool);
         }
         struct replica_reader *r = opened(4, 0, false, &d);
-        check_int(in_use(4), table[n].others + table[n].own);
+        take(r, &d);
+        virtual_sleep(&c.v, 10);
+        check_int(bufpool_in_use(pool), table[n].others + table[n].first);
+        take(r, &d);
+        virtual_sleep(&c.v, 10);
+        check_int(bufpool_in_use(pool), table[n].others + table[n].fast);
         replica_reader_close(r);
         for (unsigned i = 0; i < table[n].others; i++) {
-            bufpool_put(c.ctx[4].relay_buffers, taken[i]);
+            bufpool_put(pool, taken[i]);
         }
     }
+}
+
+static void a_slow_client_has_two_chunks(void **state)
+{
+    (void)state;
+    struct download d;
+    struct replica_reader *r = opened(4, 0, false, &d);
+    for (unsigned i = 0; i < 5; i++) {
+        take(r, &d);
+        virtual_sleep(&c.v, 1000);
+    }
+    check_int(in_use(4), 2);
+    take(r, &d);
+    take(r, &d); /* now it is fast again */
+    check(in_use(4) >= 3);
+    replica_reader_close(r);
 }
 
 static bool keep_piece(void *arg, size_t *again_out)
@@ -98,8 +121,7 @@ static bool keep_piece(void *arg, size_t *again_out)
     return false;
 }
 
-/* For two seconds. */
-static void a_client_may_be_slow(void **state)
+static void a_client_may_be_slow_while_there_are_buffers(void **state)
 {
     (void)state;
     struct download d;
@@ -109,27 +131,17 @@ static void a_client_may_be_slow(void **state)
     replica_reader_on_wanted(r, keep_piece, &asked);
     take(r, &d);
     virtual_sleep(&c.v, 10000);
-    check_int(asked, 0); /* nobody waits */
-    take(r, &d);
-    (void)in_use(4);
+    check_int(asked, 0);
     while (bufpool_in_use(c.ctx[4].relay_buffers) < BUFFERS) {
         taken[n++] = bufpool_get(c.ctx[4].relay_buffers);
     }
-    struct download other = {.c = &c};
-    struct replica_reader *s;
-    check_ok(replica_reader_open(&c.ctx[4], &id, 0, UINT64_MAX, three, 3, false, download_opened,
-                                 &other, &s));
-    virtual_until(&c.v, &other.opened);
-    take(r, &d);
-    virtual_sleep(&c.v, 1500);
-    check_int(asked, 0);
-    virtual_sleep(&c.v, 2000);
-    check_int(asked, 1);
-    replica_reader_next(s, download_got, &other);
-    virtual_until(&c.v, &other.got);
-    check_ok(other.status);
+    struct download other;
+    uint64_t from = loop_now_ms(&c.v.loop);
+    struct replica_reader *s = opened(4, 0, false, &other);
+    take(s, &other);
+    check(asked > 0 && loop_now_ms(&c.v.loop) - from < 250);
     take(r, &d); /* and goes on */
-    check_int(((const uint8_t *)d.piece.data)[9], image_byte(1, 3 * TEST_CHUNK + 9));
+    check_int(((const uint8_t *)d.piece.data)[9], image_byte(1, TEST_CHUNK + 9));
     replica_reader_close(r);
     replica_reader_close(s);
     while (n > 0) {
@@ -156,7 +168,7 @@ static void take_handed(struct bufpool_waiter *waiter, void *buffer)
 }
 
 /* More wait than its memory is enough for, so they go on waiting. */
-static void a_client_that_stalls_is_asked_once(void **state)
+static void a_client_that_keeps_its_piece_loses_all_else(void **state)
 {
     (void)state;
     struct bufpool *pool = c.ctx[4].relay_buffers;
@@ -180,7 +192,7 @@ static void a_client_that_stalls_is_asked_once(void **state)
     virtual_sleep(&c.v, 10000);
     check_int(handed_count, BUFFERS - n - 1); /* it keeps the piece that it has */
     check(bufpool_wanted(pool));
-    check_int(asked, 1);
+    check(asked > 0);
     for (unsigned i = 0; i < WAITERS; i++) {
         bufpool_unwait(pool, &waiters[i]);
     }
@@ -220,7 +232,7 @@ static void a_client_that_stalls_does_not_see_a_short_failure(void **state)
     list_init(&waiter.node);
     bufpool_wait(pool, &waiter);
     virtual_sleep(&c.v, 2000);
-    check_int(asked, 1);
+    check(asked > 0);
     bufpool_put(pool, waited_for);
     check_int(bufpool_in_use(pool), n + 1); /* the client keeps its piece */
     while (n > 0) {
@@ -297,6 +309,7 @@ static void calls_that_run_at_once_go_to_different_hosts(void **state)
         c.services[host].handlers[PEER_CHUNK_GET].fn = count_call;
         c.services[host].handlers[PEER_CHUNK_GET].arg = &counted[host];
     }
+    sim_peers_delay(c.peers, 1, 1);
     struct replica_reader *r = opened(4, 0, false, &d);
     (void)in_use(4);
     check_int(counted[1].calls, 2); /* four chunks at once */
@@ -316,8 +329,10 @@ static void calls_that_run_at_once_go_to_different_hosts(void **state)
 }
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-TEST_MAIN(CASE(five_chunks_are_read_ahead), CASE(beside_others_two_buffers_are_enough),
-          CASE(a_client_may_be_slow), CASE(a_client_that_stalls_is_asked_once),
+TEST_MAIN(CASE(five_chunks_are_read_ahead),
+          CASE(beside_others_a_new_reader_has_one_buffer_and_a_fast_one_two),
+          CASE(a_slow_client_has_two_chunks), CASE(a_client_may_be_slow_while_there_are_buffers),
+          CASE(a_client_that_keeps_its_piece_loses_all_else),
           CASE(a_client_that_stalls_does_not_see_a_short_failure),
           CASE(calls_that_run_at_once_go_to_different_hosts),
           CASE(whoever_cannot_be_reached_is_asked_twice))

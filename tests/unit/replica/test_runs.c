@@ -239,25 +239,31 @@ static void an_upload_over_a_thin_link_keeps_its_hosts_and_its_pace(void **state
 
 /* --- reading pieces back -------------------------------------------------------------------- */
 
+/* The piece is valid only now. */
+static void compare_piece(void *arg, int status, const struct replica_piece *piece)
+{
+    struct download *d = arg;
+    download_got(d, status, piece);
+    for (size_t i = 0; status == 0 && i < piece->size; i++) {
+        check_int(((const uint8_t *)piece->data)[i], image_byte(1, d->at++));
+    }
+}
+
 static void read_in_memory(unsigned host, const struct chunk_id *id)
 {
     struct download d = {.c = &c};
     struct replica_reader *r;
-    uint64_t at = 0;
     check_ok(replica_reader_open(&c.ctx[host], id, 0, UINT64_MAX, three, 2, false, download_opened,
                                  &d, &r));
     replica_reader_in_memory(r);
     virtual_until(&c.v, &d.opened);
     do {
         d.got = false;
-        replica_reader_next(r, download_got, &d);
+        replica_reader_next(r, compare_piece, &d);
         virtual_until(&c.v, &d.got);
         check_ok(d.status);
-        for (size_t i = 0; i < d.piece.size; i++) {
-            check_int(((const uint8_t *)d.piece.data)[i], image_byte(1, at++));
-        }
     } while (d.piece.size > 0);
-    check_int(at, d.size);
+    check_int(d.at, d.size);
     replica_reader_close(r);
 }
 

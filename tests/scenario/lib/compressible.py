@@ -43,11 +43,15 @@ def remote(host, programs, *words):
     return subprocess.run([os.path.join(programs, "tessera"), *words], env=login, stdout=subprocess.PIPE, timeout=120, check=True).stdout
 
 
-def get(host, at, path, headers):
-    """The reply, as yet unread, of the host or cache @at."""
+def token_of(host):
     admin = {"name": "admin", "domain": {"name": "Default"}}
     auth = {"identity": {"methods": ["password"], "password": {"user": {**admin, "password": PASSWORD}}}, "scope": {"project": admin}}
-    token = host.call("POST", "/identity/v3/auth/tokens", {"auth": auth}).headers["X-Subject-Token"]
+    return host.call("POST", "/identity/v3/auth/tokens", {"auth": auth}).headers["X-Subject-Token"]
+
+
+def get(host, at, path, headers):
+    """The reply, as yet unread, of the host or cache @at."""
+    token = token_of(host)
     connection = http.client.HTTPSConnection("127.0.0.1", at.ports[0], timeout=60, context=ssl.create_default_context(cafile=host.data / "certs/ca.pem"))
     connection.request("GET", path, headers={"X-Auth-Token": token, "Connection": "close", **headers})
     return connection.getresponse()

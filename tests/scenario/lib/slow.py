@@ -1,13 +1,18 @@
 """Many clients that send or read slowly, in one thread; for scenarios and benchmarks of what they do to others."""
+import resource
 import selectors
 import socket
+import struct
+import subprocess
 import threading
 import time
 import urllib.parse
+import zlib
 
 import lib
 
 ROUND = 0.25  # seconds
+RECORDS = {"X-Tessera-Encoding": "chunks"}
 
 
 def connect(cluster, name):
@@ -90,38 +95,89 @@ class SlowUploads(threading.Thread):
         self.finish()
 
 
-class SlowReaders(threading.Thread):
-    """`count` downloads of one image at `rate` bytes a second each, for at most `seconds`."""
+def download_memory_mib(buffers_mib, threads, connections):
+    """What the manual's formula allows for downloads, with chunks of 4 MiB (docs/performance.md)."""
+    return 2 * buffers_mib + 8 * threads + connections / 16
 
-    def __init__(self, cluster, name, count, image_id, rate=40000, seconds=120):
+
+def unpacked(frame):
+    return subprocess.run(["zstd", "-qdc"], input=frame, stdout=subprocess.PIPE, timeout=60, check=True).stdout
+
+
+class Download:
+    """A range of an image, whose right bytes are @data. A reply that consists of records or is a frame is decoded at the end."""
+
+    def __init__(self, connection, path, headers, offset, data):
+        self.connection, self.data, self.reply, self.parts, self.crc = connection, data, None, [], 0
+        connection.request("GET", path, headers={**headers, "Range": f"bytes={offset}-{offset + len(data) - 1}"})
+
+    def read(self, size):
+        self.reply = self.reply or self.connection.getresponse()
+        part = self.reply.read(size)
+        if self.reply.headers["Content-Type"] == "application/octet-stream":
+            self.crc = zlib.crc32(part, self.crc)
+        else:
+            self.parts.append(part)
+        return len(part)
+
+    def plain_parts(self):
+        body, at = b"".join(self.parts), 0
+        if self.reply.headers["Content-Type"] == "application/zstd":
+            yield unpacked(body)
+            return
+        while at < len(body):
+            size, encoded = struct.unpack_from("<II", body, at)
+            record, at = body[at + 8:at + 8 + encoded], at + 8 + encoded
+            yield bytes(size) if encoded == 0 else record if encoded == size else unpacked(record)
+
+    def finish(self):
+        """Reads the rest at full speed. Returns what is wrong, or ""."""
+        try:
+            while self.read(lib.MIB):
+                pass
+        except lib.NETWORK_ERRORS as error:
+            return repr(error)
+        if self.reply.status not in (200, 206):
+            return f"status {self.reply.status}"
+        for part in self.plain_parts():
+            self.crc = zlib.crc32(part, self.crc)
+        self.parts.clear()
+        return "" if self.crc == zlib.crc32(self.data) else "wrong bytes"
+
+
+class SlowReaders(threading.Thread):
+    """The @downloads, which are begun here, go on at @rate bytes a second each, for at most @seconds."""
+
+    def __init__(self, downloads, rate=40000, seconds=120):
         super().__init__(daemon=True)
-        self.end = time.monotonic() + seconds
-        self.rate, self.finishing, self.got, self.cut = rate, threading.Event(), 0, 0
-        self.socks = []
-        for _ in range(count):
-            sock = lib.Client(cluster, name).connect(30)
-            sock.request("GET", f"/v2/images/{image_id}/file", headers={"X-Auth-Token": cluster.token(name)})
-            self.socks.append(sock)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+        self.downloads, self.rate, self.finishing, self.errors = list(downloads), rate, threading.Event(), []
+        self.end, self.all_begun = time.monotonic() + seconds, threading.Event()
         self.start()
 
     def run(self):
-        bodies = [connection.getresponse() for connection in self.socks]
-        while not self.finishing.wait(ROUND) and time.monotonic() < self.end:
-            for body in bodies:
+        due = time.monotonic()
+        while not self.finishing.wait(max(0, due - time.monotonic())) and time.monotonic() < self.end:
+            due = time.monotonic() + ROUND
+            for download in self.downloads:
                 try:
-                    piece = len(body.read(int(self.rate * ROUND)))
-                except lib.NETWORK_ERRORS:
-                    piece = 0
-                self.got += piece
-                self.cut += piece == 0
+                    download.read(0 if self.finishing.is_set() else int(self.rate * ROUND))
+                except lib.NETWORK_ERRORS as error:
+                    self.errors.append(repr(error))
+                    return
+            self.all_begun.set()
 
     def finish(self):
-        """How often one of them got nothing."""
+        """All read their rest at full speed. Returns what went wrong."""
         self.finishing.set()
         self.join()
-        for connection in self.socks:
-            connection.close()
-        return self.cut
+        wrong = self.errors or [what for download in self.downloads if (what := download.finish())]
+        self.leave()
+        return wrong
 
     def leave(self):
-        self.finish()
+        """All hang up."""
+        self.finishing.set()
+        self.join()
+        for download in self.downloads:
+            download.connection.close()

@@ -125,9 +125,6 @@ struct chunk_frame { /* sys/chunk_codec.h */
     void *data;      /* malloc'ed; NULL: there is none */
     size_t size;
 };
-struct chunk_part {
-    size_t offset, size; /* a size of 0 stands for the whole chunk */
-};
 
 /* Reads one chunk into @buffer and verifies it. It is hashed unless its stamp says that it was
  * hashed after it was written. TSR_ENOENT; TSR_ECORRUPT: this copy was bad and is in the quarantine
@@ -140,8 +137,7 @@ struct chunk_get {
     /* The caller hashes the bytes itself, so they are not verified here. If they are wrong, it
      * reads them again with `verify`, which moves a bad copy to the quarantine. */
     bool caller_hashes;
-    /* The caller may set one of these three, which matter if the chunk is stored packed. */
-    struct chunk_part part;        /* only this part of the buffer need be filled */
+    /* The caller may set one of these two, which matter if the chunk is stored packed. */
     struct chunk_frame *frame_out; /* gets the frame as well */
     bool takes_frame;              /* the buffer gets the frame instead of the plain bytes */
     /* out */
@@ -151,11 +147,14 @@ struct chunk_get {
 void chunk_get(struct chunks *c, struct chunk_get *req);
 
 /* Opens a verified chunk as a file range whose pages are in memory, for sendfile. Fails like
- * chunk_get, and with TSR_ENOTSUP if it is stored packed or there is no file descriptor. */
+ * chunk_get, and with TSR_ENOTSUP if it is stored packed or there is no file descriptor. `place`
+ * then has only its `stamp`, and an `fd` that is negative if the chunk can never be a file range.
+ */
 struct chunk_open {
     CHUNK_REQ_FIELDS(chunk_open);
     struct chunk_id id;
-    bool verify; /* hash it even if it was verified before */
+    bool verify;     /* hash it even if it was verified before */
+    bool only_looks; /* read nothing, and answer TSR_ENOTSUP for any file that is there */
     /* out */
     struct chunk_place place; /* return it with chunk_release */
 };

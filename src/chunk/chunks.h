@@ -13,7 +13,6 @@
 #include "chunk/index.h"
 #include "chunk/recall.h"
 #include "chunk/stamps.h"
-#include "chunk/unpacked.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
 #include "tessera/chunk.h"
@@ -96,7 +95,6 @@ struct chunks {
     struct stamps warm;     /* with the MiB that were read since */
     atomic_ullong read_bytes, written_bytes;
     atomic_bool packing, marked; /* the second: options.mark_packed has succeeded */
-    struct unpacked unpacked;
 
     atomic_int disk;           /* enum chunk_disk */
     atomic_ullong disk_bad_ms; /* since when; 0: it is fine */

@@ -27,18 +27,6 @@ size_t chunk_room(size_t plain_room, size_t frame_size)
                                                                 : plain_room;
 }
 
-void chunks_limit_unpacked(struct chunks *c, size_t bytes)
-{
-    unpacked_limit(&c->unpacked, bytes / c->options.chunk_bytes);
-}
-
-void chunks_keep_unpacked(struct chunks *c, const struct chunk_id *id, const void *data,
-                          size_t size)
-{
-    unpacked_keep(&c->unpacked, &(struct unpacked_key){.id = *id}, data, size,
-                  loop_now_ms(c->loop));
-}
-
 static bool mark_data_dir(struct chunks *c)
 {
     const struct chunks_options *o = &c->options;

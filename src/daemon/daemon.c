@@ -32,7 +32,9 @@
 #include "tessera/base/version.h"
 #include "tessera/cluster/probes.h"
 #include "tessera/consensus/rollback.h"
+#include "tessera/base/need.h"
 #include "tessera/replica/manifests.h"
+#include "tessera/replica/shared_chunks.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/digest_pool.h"
@@ -93,6 +95,8 @@ static int open_threads(struct daemon *d, struct err *err)
     open_budget(d, &d->upload_budget, d->cfg.buffers_upload_bytes);
     open_budget(d, &d->relay_budget, d->cfg.buffers_relay_bytes);
     open_budget(d, &d->repair_budget, d->cfg.buffers_repair_bytes);
+    size_t relayed = d->relay_budget.limit / d->files.me.chunk_bytes;
+    d->shared_chunks = tsr_need(shared_chunks_new(d->files.me.chunk_bytes, relayed));
     loop_random(d->control, d->boot, sizeof(d->boot));
     return 0;
 }
@@ -399,6 +403,7 @@ static void free_all(struct daemon *d)
     image_pieces_serve_end(&d->service);
     pieces_supervisor_free(d->pieces_supervisor);
     manifests_free(d->manifests);
+    shared_chunks_free(d->shared_chunks);
     image_store_close(d);
     meta_close(d->meta);
     identity_free(d->identity);

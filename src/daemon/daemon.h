@@ -213,6 +213,7 @@ struct daemon {
     struct link_tls link_tls;
     struct buf_budget upload_budget, relay_budget, repair_budget;
     struct manifests *manifests;
+    struct shared_chunks *shared_chunks;
     struct meta *meta;
     struct chunk_home images;
     struct chunks *chunks;

@@ -16,6 +16,7 @@
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
 #include "tessera/replica/manifests.h"
+#include "tessera/replica/shared_chunks.h"
 
 /* --- where other hosts are ------------------------------------------------------------------ */
 
@@ -104,6 +105,7 @@ static void shrink(struct timer *timer)
     peer_server_shrink(w->peer_server);
     if (w->number == 0) {
         manifests_shrink(w->d->manifests, loop_now_ms(w->loop));
+        shared_chunks_shrink(w->d->shared_chunks, loop_now_ms(w->loop));
         memory_shrink(w->d->cpu_pool);
         listen_for_prometheus(w->d);
     }
@@ -266,6 +268,7 @@ static void describe_replica(struct daemon *d, struct worker *w)
         .loop = w->loop,
         .chunks = d->chunks,
         .manifests = d->manifests,
+        .shared_chunks = d->shared_chunks,
         .write_replicas = &d->limits.write_replicas,
         .peers = peer_client_net(w->peers),
         .cpu_pool = d->cpu_pool,

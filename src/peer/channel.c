@@ -294,8 +294,9 @@ static int reply_begin(struct channel *ch)
         struct payload_memory *memory = &ch->client->memory;
         e->reply_head = payload_get(memory, e->reply_head_size = f->head_size);
         e->reply_body_size = f->body_size;
-        e->reply_borrowed =
-            e->reply_head && e->call->reply_memory && e->call->reply_size == f->body_size;
+        size_t room = e->call->reply_size;
+        e->reply_borrowed = e->reply_head && e->call->reply_memory &&
+                            (f->zstd ? f->body_size <= room : f->body_size == room);
         e->reply_body =
             e->reply_borrowed ? e->call->reply_memory : payload_get(memory, f->body_size);
         if (!e->reply_head || !e->reply_body) {

@@ -7,6 +7,7 @@
 
 #include "chunk/chunks.h"
 #include "consensus/host.h"
+#include "tessera/replica/shared_chunks.h"
 #include "tessera/chunk/packing.h"
 #include "tessera/image/import.h"
 #include "tessera/repair/scrubber.h"
@@ -262,6 +263,7 @@ static void open_worker(struct sim_host *h)
     h->replica = (struct replica_ctx){
         .loop = h->worker,
         .chunks = h->chunks,
+        .shared_chunks = shared_chunks_new(SIM_CHUNK_BYTES, BUFFERS),
         .peers = peers,
         .cpu_pool = h->cpu_pool,
         .self = h->n,

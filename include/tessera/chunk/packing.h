@@ -14,12 +14,4 @@ bool chunks_packing(const struct chunks *c); /* @c may be NULL */
  * @frame_size: 0 if it has no frame. */
 size_t chunk_room(size_t plain_room, size_t frame_size);
 
-/* Limits the memory of the chunks that are kept unpacked for reads of their parts. Call it before
- * the first read. */
-void chunks_limit_unpacked(struct chunks *c, size_t bytes);
-/* Offers a verified chunk that a peer has sent as a frame to later reads of its parts. This copies
- * it, so it is not for a loop's thread. */
-void chunks_keep_unpacked(struct chunks *c, const struct chunk_id *id, const void *data,
-                          size_t size);
-
 #endif

@@ -9,7 +9,6 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
-#include "tessera/chunk/packing.h"
 #include "tessera/meta/packed.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/kv_fence.h"
@@ -279,9 +278,6 @@ int image_store_open(struct daemon *d, struct err *err)
         kv_close(index);
         return rv;
     }
-    /* They are not taken from the budget, where idle ones would keep downloads and pulls waiting.
-     */
-    chunks_limit_unpacked(d->chunks, d->relay_budget.limit / 2);
     return 0;
 }
 

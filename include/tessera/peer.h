@@ -88,8 +88,8 @@ struct peer_call {
     bool sent_zstd;     /* for the callback: the frame was sent */
     bool takes_zstd;    /* the reply's body may then be a frame; only for a call without a body */
     bool reply_is_zstd; /* for the callback: it is one */
-    /* Memory of the caller, or NULL. A reply's body of exactly `reply_size` bytes may be received
-     * there, which saves the caller a copy. After a failure its content is undefined. */
+    /* Memory of the caller, or NULL. A reply's body of exactly `reply_size` bytes, or a shorter
+     * frame, may be received there. After a failure its content is undefined. */
     void *reply_memory;
     size_t reply_size;
     peer_call_cb cb;

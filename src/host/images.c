@@ -5,7 +5,6 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
-#include "tessera/chunk/packing.h"
 
 /* A damaged chunk index is moved away, because everything in it can be found again on the disks. */
 static int open_index(struct local_host *h, struct kv **out)
@@ -78,8 +77,5 @@ int host_images_open(struct local_host *h, struct err *err)
         kv_close(index);
         return rv;
     }
-    /* They are not taken from the budget, where idle ones would keep downloads and pulls waiting.
-     */
-    chunks_limit_unpacked(h->chunks, h->relay_budget.limit / 2);
     return 0;
 }

@@ -22,6 +22,7 @@
 #include "tessera/repair.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/replica/manifests.h"
+#include "tessera/replica/shared_chunks.h"
 
 enum {
     BUFFERS_MIN = 4,

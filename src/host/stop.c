@@ -16,6 +16,7 @@
 #include "tessera/repair.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/replica/manifests.h"
+#include "tessera/replica/shared_chunks.h"
 
 enum {
     REQUESTS_MIN_MS = 2000, /* short requests get this even if the transfers have used all time */
@@ -169,6 +170,7 @@ void local_host_free(struct local_host *h)
     image_pieces_serve_end(&h->service);
     pieces_supervisor_free(h->pieces_supervisor);
     manifests_free(h->manifests);
+    shared_chunks_free(h->shared_chunks);
     chunks_close(h->chunks);
     meta_close(h->meta);
     cluster_load_free(h->load);

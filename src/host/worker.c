@@ -7,6 +7,7 @@
 #include "tessera/base/digest_batch.h"
 #include "tessera/host/settings.h"
 #include "tessera/replica/manifests.h"
+#include "tessera/replica/shared_chunks.h"
 
 /* --- buffers -------------------------------------------------------------------------------- */
 
@@ -61,6 +62,7 @@ void host_worker_shrink(struct host_worker *w)
     bufpool_shrink(w->repair);
     if (w == w->h->workers[0]) {
         manifests_shrink(w->h->manifests, loop_now_ms(w->loop));
+        shared_chunks_shrink(w->h->shared_chunks, loop_now_ms(w->loop));
     }
 }
 
@@ -88,6 +90,7 @@ static void describe_replica(struct local_host *h, struct host_worker *w)
         .loop = w->loop,
         .chunks = h->chunks,
         .manifests = h->manifests,
+        .shared_chunks = h->shared_chunks,
         .write_replicas = &h->limits.write_replicas,
         .peers = w->peers,
         .cpu_pool = h->env.pools.cpu,

@@ -45,6 +45,7 @@ struct image_limits {
 struct import_rules;   /* image/import.h */
 struct image_importer; /* image/import.h */
 struct pieces_host;    /* image/pieces.h */
+struct shares;         /* base/share.h */
 
 /* There is one for each worker loop; the daemon makes it. */
 struct image_ctx {
@@ -55,13 +56,14 @@ struct image_ctx {
     const struct image_limits *limits;
     uint64_t self;
     const char *zone;
+    struct shares *upload_shares;      /* of the buffers for uploads; NULL: no limits */
     const struct import_rules *import; /* NULL: no import method is enabled */
     struct image_importer *importer;   /* runs the imports of this loop */
     struct pieces_host *pieces;        /* uploads in pieces, on this host; NULL: there are none */
     struct pool *fetch_pool;           /* threads that download; NULL: no web-download */
-    struct import_shares *shares;      /* of those threads, for projects; NULL: no limits */
+    struct shares *shares;             /* of those threads, for projects; NULL: no limits */
     struct pool *resolve_pool;         /* threads that look names up */
-    struct import_shares *lookups;     /* of those threads, for projects; NULL: no limits */
+    struct shares *lookups;            /* of those threads, for projects; NULL: no limits */
     struct pool *convert_pool;         /* one thread for each qemu-img; NULL: no conversions */
     struct pool *spool_pool;           /* threads for their files, */
     const char *convert_dir;           /* which are below this directory */

@@ -189,7 +189,11 @@ int thread_pool_new_background(const char *name, unsigned threads, struct pool *
 
 struct pool *thread_pool_lane(struct pool *pool, const char *name)
 {
-    return &self(pool)->lanes[crc32c(0, name, strlen(name)) % LANES].base;
+    if (pool->ops != &thread_pool_ops) {
+        return pool;
+    }
+    /* The first lane is left to work that names nobody, such as the cluster's own. */
+    return &self(pool)->lanes[1 + crc32c(0, name, strlen(name)) % (LANES - 1)].base;
 }
 
 int thread_pool_add_digest_threads(struct pool *pool)
@@ -204,8 +208,11 @@ int thread_pool_add_digest_threads(struct pool *pool)
 
 struct pool *pool_for_chunk_digests(struct pool *pool)
 {
-    bool has_threads = pool->ops == &thread_pool_ops && self(pool)->digests != NULL;
-    return has_threads ? self(pool)->digests : pool;
+    if (pool->ops != &thread_pool_ops || self(pool)->digests == NULL) {
+        return pool;
+    }
+    ptrdiff_t lane = container_of(pool, struct lane, base) - self(pool)->lanes;
+    return &self(self(pool)->digests)->lanes[lane].base;
 }
 
 static void stop_and_free(struct thread_pool *p)

@@ -52,18 +52,6 @@ int import_rules_url(const struct import_rules *rules, const char *url, struct h
  * address. */
 bool import_address_public(const struct sockaddr *address);
 
-/* --- who may download (any thread) ----------------------------------------------------------- */
-
-/* How a host's threads for downloads, or those for look-ups, are shared among projects. NULL: out
- * of memory. */
-struct import_shares;
-struct import_shares *import_shares_new(unsigned threads);
-void import_shares_free(struct import_shares *s);
-/* False: the project has its share, and must ask again later. After true, call import_share_give
- * when the download has ended. @s NULL: there are no limits. */
-bool import_share_take(struct import_shares *s, const char *project);
-void import_share_give(struct import_shares *s, const char *project);
-
 /* --- where downloads may go ------------------------------------------------------------------- */
 
 /* The rules together with the addresses of the cluster's own hosts. */

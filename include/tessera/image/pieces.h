@@ -17,13 +17,12 @@
 
 #include "tessera/image.h"
 
-enum { IMAGE_PIECE_BYTES = 32 * 1024 * 1024, IMAGE_CHECKS_MAX = 8 };
+enum { IMAGE_PIECE_BYTES = 32 * 1024 * 1024, IMAGE_CHECKS_MAX = 16 };
 
 /* The progress of a check on this host. */
 struct check_slot {
     atomic_ullong id[2]; /* the id of the upload; 0: unused */
     atomic_ullong bytes;
-    bool ahead; /* the upload is not sealed yet; only for the supervisor's loop */
 };
 
 /* How long the last piece that went to a host had to wait, and until when that counts. */

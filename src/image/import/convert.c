@@ -293,6 +293,7 @@ int import_convert_begin(struct import_job *job, struct err *err)
     }
     job->source = &source;
     c->offset = 0;
+    buf_free(&c->piece); /* the job may have to wait */
     /* An ISO image can begin a disk, and then boots from any format. */
     bool not_raw = inspect_wrong_raw(input->inspect).kind != DATA_UNREMARKABLE &&
                    strcmp(inspect_found_name(input->inspect), "iso") != 0;
@@ -300,7 +301,8 @@ int import_convert_begin(struct import_job *job, struct err *err)
         input->declared.guessed && (convertible(d->disk_format) == NULL ||
                                     strcmp(d->disk_format, job->rules->convert_to) == 0);
     if (c->file == NULL || as_found || not_raw) {
-        return import_data_open_converted(job, err); /* the input is the result */
+        /* The input is the result. */
+        return import_turn_read(job, import_data_open_converted, err);
     }
     if (inspect_verdict(input->inspect)->cut_off) { /* QEMU would take zeros for the rest */
         return err_set(

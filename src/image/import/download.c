@@ -54,7 +54,7 @@ static void on_done(void *arg, int status, const struct http_fetch_result *reply
     struct import_download *d = &job->download;
     struct err err = {0};
     d->fetch = NULL;
-    import_share_give(job->ctx->shares, job->image.owner);
+    share_give(job->ctx->shares, job->image.owner);
     if (job->state == JOB_RUNNING && !d->abandoned) {
         const char *error = why->msg[0] != 0 ? why->msg : err_text(status);
         int rv = d->body.failed ? TSR_ENOMEM : d->on_reply(job, status, error, reply, &err);
@@ -82,7 +82,7 @@ static int request(struct import_job *job, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    if (!import_share_take(job->ctx->shares, job->image.owner)) {
+    if (!share_take(job->ctx->shares, job->image.owner)) {
         import_job_delay(job, SHARE_MS, request);
         return 0;
     }
@@ -105,7 +105,7 @@ static int request(struct import_job *job, struct err *err)
     if (rv == 0) {
         job->refs++;
     } else {
-        import_share_give(job->ctx->shares, job->image.owner);
+        share_give(job->ctx->shares, job->image.owner);
     }
     return rv;
 }

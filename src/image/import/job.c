@@ -35,6 +35,8 @@ static void job_free(struct task *task)
     struct import_job *job = container_of(task, struct import_job, free_task);
     unpack_free(job->unpack.stream);
     import_turn_end(job);
+    turn_free(job->turn.share);
+    import_staged_free(job);
     list_remove(&job->node);
     importer_check_closed(job->ctx->importer);
     json_decref(job->start);
@@ -412,7 +414,10 @@ struct import_job *import_job_new(struct image_ctx *ctx, const char *image_id)
     timer_init(&job->delay, ctx->loop, on_delay);
     timer_init(&job->check, ctx->loop, on_check);
     timer_init(&job->wait, ctx->loop, on_wait);
-    import_turn_init(job);
+    if (import_turn_init(job) != 0) {
+        free(job);
+        return NULL;
+    }
     list_push(&ctx->importer->jobs, &job->node);
     return job;
 }

@@ -11,6 +11,7 @@
 #include "tessera/image/import.h"
 #include "tessera/image/import_turns.h"
 #include "tessera/sys/http_fetch.h"
+#include "tessera/sys/turn.h"
 #include "tessera/archive/plain.h"
 #include "tessera/archive/unpack.h"
 
@@ -90,6 +91,7 @@ struct import_source {
 struct import_staged {
     char image[UUID_TEXT + 1]; /* that has the data; "": the one that is imported into */
     struct chunk_id manifest;
+    bool holds; /* this host keeps the manifest's data, even if its image is deleted */
     struct upload_hosts holders;
     struct replica_reader *reader;
     bool reading; /* a call of the reader has not answered yet */
@@ -126,9 +128,9 @@ struct import_unpack {
 };
 
 struct import_turn_of_job {
-    struct import_turn share;
-    unsigned mib; /* what it holds or waits for; 0: nothing */
-    enum import_use use;
+    struct turn *share;
+    unsigned mib; /* the memory that it holds or waits for; 0: none */
+    enum share_use use;
     import_step *granted; /* not NULL: it waits, and this step follows */
     struct timer poll;
     bool recalled, paused;    /* paused: the source is stopped, and must begin again */
@@ -244,6 +246,7 @@ int import_staged_check_source(const json_t *source, const json_t *image, struct
 /* Whether the job imports data that was staged in its own image. */
 bool import_staged_is_own(const struct import_job *job);
 int import_staged_begin(struct import_job *job, const json_t *record, struct err *err);
+void import_staged_free(struct import_job *job);
 import_step import_download_begin, import_remote_begin;
 /* Downloads into the pipeline, or if @buffered a small document into job->download.body. */
 int import_download(struct import_job *job, const char *url, bool buffered, import_reply *on_reply,
@@ -284,7 +287,9 @@ int import_unpack_open(struct import_job *job, struct unpack **out);
 void import_unpack_step(struct import_job *job);
 
 /* --- the host's budget: turn.c and replay.c ------------------------------------------------- */
-void import_turn_init(struct import_job *job);
+int import_turn_init(struct import_job *job); /* TSR_ENOMEM */
+/* Runs @read when it is the job's turn to read data that the cluster has already. */
+int import_turn_read(struct import_job *job, import_step *read, struct err *err);
 /* Where the job unpacks, and hashes what it has unpacked or converted. */
 struct pool *import_turn_pool(const struct import_job *job);
 /* Sets job->unpack.stream when it is the job's turn, and lets the data continue. */

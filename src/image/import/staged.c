@@ -86,8 +86,22 @@ static int reader_open(struct import_job *job, struct err *err)
     return 0;
 }
 
+/* The data may have moved while the import waited. */
+static void find_holders(struct import_job *job)
+{
+    struct import_staged *s = &job->staged;
+    char hex[2 * sizeof(s->manifest.bytes) + 1];
+    json_auto_t *record = NULL;
+    hex_encode(s->manifest.bytes, sizeof(s->manifest.bytes), hex);
+    if (change_read(job->ctx, import_staged_is_own(job) ? job->id : s->image, &record) == 0 &&
+        strcmp(json_str_or(record, "manifest", ""), hex) == 0) {
+        s->holders.count = upload_hosts_holding(job->ctx, record, s->holders.ids);
+    }
+}
+
 static int read_begin(struct import_job *job, struct err *err)
 {
+    find_holders(job);
     int rv = import_data_open(job, err);
     return rv != 0 ? rv : reader_open(job, err);
 }
@@ -144,7 +158,18 @@ static int begin_with(struct import_job *job, const json_t *record, struct err *
     s->holders.count = upload_hosts_holding(job->ctx, record, s->holders.ids);
     job->total = json_int(record, "size", -1);
     job->source = &source;
-    return read_begin(job, err);
+    s->holds = job->ctx->replica->chunks != NULL;
+    if (s->holds) {
+        chunk_manifest_hold(job->ctx->replica->chunks, &s->manifest);
+    }
+    return import_turn_read(job, read_begin, err);
+}
+
+void import_staged_free(struct import_job *job)
+{
+    if (job->staged.holds) {
+        chunk_manifest_release(job->ctx->replica->chunks, &job->staged.manifest);
+    }
 }
 
 /* A host may take the import over long after the request, so the source is checked again. */

@@ -15,7 +15,7 @@
 static int resolve(struct import_job *job, struct err *err)
 {
     int rv = http_client_resolve(job->host, import_guard_allows, &job->download.guard);
-    import_share_give(job->ctx->lookups, job->project);
+    share_give(job->ctx->lookups, job->project);
     if (rv != TSR_EFORBIDDEN) {
         return 0;
     }
@@ -31,7 +31,7 @@ static int resolve(struct import_job *job, struct err *err)
 static int resolve_begin(struct import_job *job, struct err *err)
 {
     (void)err;
-    if (import_share_take(job->ctx->lookups, job->project)) {
+    if (share_take(job->ctx->lookups, job->project)) {
         import_guard_init(&job->download.guard, job->rules, job->ctx->meta);
         import_job_work(job, job->ctx->resolve_pool, resolve, import_job_start);
     } else {

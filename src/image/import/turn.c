@@ -1,4 +1,8 @@
-/* An import's use of the host's budget for unpacking and conversion (import_turns.h).
+/* An import's use of the host's budget (import_turns.h).
+ *
+ * Staged data comes as fast as the disks can read it, and takes buffers that downloads need too. So
+ * only a few imports read it at a time, and the others wait before they open anything. A job has
+ * one turn: when it asks for memory, it gives back its place among those that read.
  *
  * Only the data tells how much memory it needs. So unpacking begins with a small turn, which grows
  * after the step that has allocated more. That step has touched little of it. If the turn cannot
@@ -18,7 +22,9 @@ enum {
     FIRST = FLOW + 12, /* enough for gzip, bzip2, and the usual levels of xz and zstd */
     BUDGET = 384,      /* the largest turn has two windows of 128, and leaves room for a FIRST */
 };
-enum { POLL_MS = 250, CRAWL_BYTES = 1 << 20 /* within IMPORT_PATIENCE_MS */ };
+/* Each import that reads has at least two of the 32 relay buffers that a host has by default. */
+enum { READS = 8, READS_SPARE = 4 };
+enum { POLL_MS = 250, CRAWL_BYTES = 1 << 20 /* within SHARE_PATIENCE_MS */ };
 
 /* --- the budget ----------------------------------------------------------------------------- */
 
@@ -26,8 +32,10 @@ int import_budget_open(struct import_budget *budget, unsigned cores, unsigned co
 {
     /* A single project can run as many conversions as the operator wants. */
     unsigned more = (conversions - 1) * (CONVERT_MIB + CONVERT_MIB / 3 + 1);
-    budget->memory = import_shares_new_turns(BUDGET + more, conversions);
-    if (budget->memory == NULL) {
+    budget->reads = shares_new((struct share_limits){.units = READS, .spare = READS_SPARE});
+    budget->memory =
+        shares_new((struct share_limits){.units = BUDGET + more, .programs = conversions});
+    if (budget->reads == NULL || budget->memory == NULL) {
         return TSR_ENOMEM;
     }
     return thread_pool_new_background("unpack", cores > 1 ? cores / 2 : 1, &budget->pool);
@@ -36,7 +44,8 @@ int import_budget_open(struct import_budget *budget, unsigned cores, unsigned co
 void import_budget_close(struct import_budget *budget)
 {
     thread_pool_free(budget->pool);
-    import_shares_free(budget->memory);
+    shares_free(budget->reads);
+    shares_free(budget->memory);
     *budget = (struct import_budget){0};
 }
 
@@ -45,7 +54,7 @@ void image_importer_limit(struct image_importer *i, const struct import_budget *
     i->budget = *budget;
 }
 
-static struct import_shares *shares(const struct import_job *job)
+static struct shares *shares(const struct import_job *job)
 {
     return job->ctx->importer->budget.memory;
 }
@@ -53,7 +62,7 @@ static struct import_shares *shares(const struct import_job *job)
 struct pool *import_turn_pool(const struct import_job *job)
 {
     struct pool *pool = job->ctx->importer->budget.pool;
-    return pool != NULL ? thread_pool_lane(pool, job->image.owner) : job->ctx->replica->cpu_pool;
+    return thread_pool_lane(pool != NULL ? pool : job->ctx->replica->cpu_pool, job->image.owner);
 }
 
 /* --- waiting -------------------------------------------------------------------------------- */
@@ -70,7 +79,7 @@ static void note_motion(struct import_job *job)
 }
 
 /* True: the job has its turn. Otherwise @granted runs when it has. */
-static bool ask(struct import_job *job, unsigned mib, enum import_use use, import_step *granted)
+static bool ask(struct import_job *job, unsigned mib, enum share_use use, import_step *granted)
 {
     struct import_turn_of_job *t = &job->turn;
     t->mib = mib;
@@ -81,7 +90,7 @@ static bool ask(struct import_job *job, unsigned mib, enum import_use use, impor
     }
     note_motion(job);
     timer_start(&t->poll, POLL_MS);
-    if (import_share_queue(shares(job), &t->share, job->image.owner, mib, use, t->moved_ms)) {
+    if (turn_queue(t->share, shares(job), job->image.owner, mib, use)) {
         return true;
     }
     log_info("image", "import of image=%s task=%s waits for %u MiB of memory", job->id, job->task,
@@ -98,24 +107,37 @@ static void on_poll(struct timer *timer)
     if (t->granted != NULL || bytes_moved(job) - t->moved >= CRAWL_BYTES) {
         note_motion(job);
     }
-    bool crawls = now - t->moved_ms >= IMPORT_PATIENCE_MS;
-    enum import_turn_state state = import_share_poll(shares(job), &t->share, crawls, now);
-    timer_start(timer, POLL_MS);
-    t->recalled = state == TURN_RECALLED;
+    bool crawls = now - t->moved_ms >= SHARE_PATIENCE_MS;
+    enum share_state state = turn_poll(t->share, crawls);
+    if (t->mib > 0) { /* a turn to read is never recalled */
+        timer_start(timer, POLL_MS);
+    }
+    t->recalled = state == SHARE_RECALLED;
     if (t->granted == NULL) {
         if (t->recalled && job->blocking == NULL) { /* otherwise the end of the work notices it */
             (void)import_turn_keep(job);
         }
-    } else if (state != TURN_WAITING && job->download.fetch == NULL) { /* a stopped one has ended */
+    } else if (state != SHARE_WAITING &&
+               job->download.fetch == NULL) { /* a stopped one has ended */
         import_step *granted = t->granted;
         t->granted = NULL;
         import_job_run(job, granted);
     }
 }
 
-void import_turn_init(struct import_job *job)
+static void on_granted(void *arg)
+{
+    struct import_job *job = arg;
+    if (job->state == JOB_RUNNING && import_turn_waits(job)) {
+        timer_start(&job->turn.poll, 0);
+    }
+}
+
+int import_turn_init(struct import_job *job)
 {
     timer_init(&job->turn.poll, job->ctx->loop, on_poll);
+    job->turn.share = turn_new(job->ctx->loop, on_granted, job);
+    return job->turn.share != NULL ? 0 : TSR_ENOMEM;
 }
 
 bool import_turn_waits(const struct import_job *job)
@@ -130,14 +152,12 @@ void import_turn_end(struct import_job *job)
     unpack_free(t->opened);
     t->opened = NULL;
     t->mib = 0;
-    if (shares(job) != NULL) {
-        import_share_leave(shares(job), &t->share, loop_now_ms(job->ctx->loop));
-    }
+    turn_leave(t->share);
 }
 
-static bool resize(struct import_job *job, unsigned mib, enum import_use use)
+static bool resize(struct import_job *job, unsigned mib, enum share_use use)
 {
-    if (shares(job) != NULL && !import_share_resize(shares(job), &job->turn.share, mib, use)) {
+    if (shares(job) != NULL && !turn_resize(job->turn.share, mib, use)) {
         return false;
     }
     job->turn.mib = mib;
@@ -147,7 +167,22 @@ static bool resize(struct import_job *job, unsigned mib, enum import_use use)
 
 void import_turn_finish(struct import_job *job)
 {
-    (void)resize(job, FLOW, USE_FINISH);
+    (void)resize(job, FLOW, SHARE_KEPT);
+}
+
+/* --- reading -------------------------------------------------------------------------------- */
+
+int import_turn_read(struct import_job *job, import_step *read, struct err *err)
+{
+    struct shares *reads = job->ctx->importer->budget.reads;
+    tsr_assert(job->turn.mib == 0);
+    if (reads == NULL || turn_queue(job->turn.share, reads, job->image.owner, 1, SHARE_KEPT)) {
+        return read(job, err);
+    }
+    log_info("image", "import of image=%s task=%s waits for others to read their data", job->id,
+             job->task);
+    job->turn.granted = read;
+    return 0;
 }
 
 /* --- unpacking ------------------------------------------------------------------------------ */
@@ -187,6 +222,7 @@ static void pause_unpacking(struct import_job *job)
     u->stream = NULL;
     buf_free(&u->in);
     buf_free(&u->out);
+    pipeline_rest(job->pipeline);
     u->consumed = u->nonzero = job->received = 0;
     u->last = job->eof = false;
     import_job_check_data(job, rv, &err);
@@ -199,7 +235,7 @@ int import_turn_unpack(struct import_job *job, struct err *err)
         return rv;
     }
     pipeline_hash_on(job->pipeline, import_turn_pool(job));
-    if (ask(job, FIRST, USE_UNPACK, unpack_begin)) {
+    if (ask(job, FIRST, SHARE_RECALLABLE, unpack_begin)) {
         return unpack_begin(job, err);
     }
     pause_unpacking(job);
@@ -216,7 +252,7 @@ int import_turn_repeat(struct import_job *job, struct err *err)
 bool import_turn_keep(struct import_job *job)
 {
     struct import_turn_of_job *t = &job->turn;
-    if (t->mib == 0 || t->use != USE_UNPACK) {
+    if (t->mib == 0 || t->use != SHARE_RECALLABLE) {
         return true;
     }
     if (job->unpack.stream == NULL) { /* all is unpacked */
@@ -224,12 +260,12 @@ bool import_turn_keep(struct import_job *job)
         return true;
     }
     unsigned need = FLOW + (unsigned)(unpack_memory(job->unpack.stream) >> 20) + 1;
-    if (!t->recalled && (need <= t->mib || resize(job, need, USE_UNPACK))) {
+    if (!t->recalled && (need <= t->mib || resize(job, need, SHARE_RECALLABLE))) {
         return true;
     }
     pause_unpacking(job);
     if (job->state == JOB_RUNNING) {
-        (void)ask(job, need > t->mib ? need : t->mib, USE_UNPACK, unpack_begin);
+        (void)ask(job, need > t->mib ? need : t->mib, SHARE_RECALLABLE, unpack_begin);
         t->granted = unpack_begin; /* in any case, the stopped source must end first */
     }
     return false;
@@ -239,5 +275,5 @@ bool import_turn_keep(struct import_job *job)
 
 int import_turn_convert(struct import_job *job, import_step *convert, struct err *err)
 {
-    return ask(job, CONVERT_MIB, USE_PROGRAM, convert) ? convert(job, err) : 0;
+    return ask(job, CONVERT_MIB, SHARE_PROGRAM, convert) ? convert(job, err) : 0;
 }

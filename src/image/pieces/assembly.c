@@ -66,6 +66,7 @@ struct pass {
 
 struct assembly {
     struct image_ctx *ctx;
+    struct check_slots *slots;
     struct assembly **handle;
     enum assembly_state state;
     struct pieces_upload upload;
@@ -105,7 +106,7 @@ static void end_pass(struct assembly *a, enum session_outcome outcome)
     if (p->pipeline != NULL) {
         upload_session_close(p->pipeline, outcome, NULL);
     }
-    check_slot_release(p->slot);
+    check_slot_release(a->slots, p->slot);
     piece_set_free(&p->set);
     free(p->image);
     *p = (struct pass){0};
@@ -497,7 +498,7 @@ static void on_listed_sealed(void *arg, int status, struct piece_set *set)
 
 static bool acquire_slot(struct assembly *a)
 {
-    a->pass.slot = check_slot_acquire(a->ctx->pieces, a->upload.key, !is_sealed(a));
+    a->pass.slot = check_slot_acquire(a->slots, a->upload.key, a->upload.project, !is_sealed(a));
     return a->pass.slot != NULL;
 }
 
@@ -546,14 +547,15 @@ static void on_timer(struct timer *timer)
 
 /* --- the supervisor's calls ------------------------------------------------------------------ */
 
-int assembly_start(struct image_ctx *ctx, const struct pieces_upload *u, struct assembly **handle)
+int assembly_start(struct image_ctx *ctx, struct check_slots *slots, const struct pieces_upload *u,
+                   struct assembly **handle)
 {
     struct assembly *a = malloc(sizeof(*a));
     if (a == NULL) {
         return TSR_ENOMEM;
     }
     *a = (struct assembly){
-        .ctx = ctx, .handle = handle, .upload = pieces_retain(u), .min_pieces = 1};
+        .ctx = ctx, .slots = slots, .handle = handle, .upload = pieces_retain(u), .min_pieces = 1};
     a->active_ms = loop_now_ms(ctx->loop);
     timer_init(&a->timer, ctx->loop, on_timer);
     timer_start(&a->timer, 0);
@@ -575,9 +577,7 @@ void assembly_update(struct assembly *a, const struct pieces_upload *u)
         pieces_release(&a->upload);
         a->upload = pieces_retain(u);
         a->backoff_ms = 0;
-        if (a->pass.slot != NULL) {
-            a->pass.slot->ahead = false;
-        }
+        check_slot_sealed(a->slots, a->pass.slot);
         if (a->state != READING) { /* a list from before the seal may lack the last change */
             pieces_list_cancel(&a->pass.listing);
             timer_start(&a->timer, 0);

@@ -216,10 +216,16 @@ void piece_parts_free(struct piece_parts *parts);
 
 /* --- progress.c: the slots of the checks that read ------------------------------------------- */
 
-/* Returns NULL if none is free. @ahead: the upload is not sealed yet. */
-struct check_slot *check_slot_acquire(struct pieces_host *host, const uint8_t *key, bool ahead);
-/* @slot may be NULL. */
-void check_slot_release(struct check_slot *slot);
+/* Of one host, for the loop of its supervisor. */
+struct check_slots;
+struct check_slots *check_slots_new(struct pieces_host *host); /* NULL: there is no memory */
+void check_slots_free(struct check_slots *s);
+/* Returns NULL if @project has its share. @ahead: the upload @key is not sealed yet. */
+struct check_slot *check_slot_acquire(struct check_slots *s, const uint8_t *key,
+                                      const char *project, bool ahead);
+/* The upload was sealed. @slot may be NULL, here and in check_slot_release. */
+void check_slot_sealed(struct check_slots *s, struct check_slot *slot);
+void check_slot_release(struct check_slots *s, struct check_slot *slot);
 /* The bytes that this host has read for the upload @key. Thread: any. */
 uint64_t check_progress(struct pieces_host *host, const uint8_t *key);
 
@@ -227,7 +233,8 @@ uint64_t check_progress(struct pieces_host *host, const uint8_t *key);
 
 struct assembly;
 /* Checks a sealed upload, or one ahead of its seal. *@handle is not NULL until that has ended. */
-int assembly_start(struct image_ctx *ctx, const struct pieces_upload *u, struct assembly **handle);
+int assembly_start(struct image_ctx *ctx, struct check_slots *slots, const struct pieces_upload *u,
+                   struct assembly **handle);
 /* The upload has changed to @u. This stops the assembly if it is not this host's job any more. */
 void assembly_update(struct assembly *a, const struct pieces_upload *u);
 /* @a may be NULL. */
@@ -260,6 +267,7 @@ struct pieces_supervisor {
     int64_t round_us;   /* wall clock of the last round */
     int64_t back_us;    /* when this host started, or came back from a pause or a lost quorum */
     int64_t grace_us;   /* until then, no upload from before back_us expires */
+    struct check_slots *slots;
     struct piece_copier *copier;
     struct resend *command; /* of the coordinator */
     bool dropping;

@@ -457,6 +457,7 @@ void image_piece_start(struct image_ctx *ctx, const struct image_piece_options *
     const struct pipeline_options o = {.data = PIPELINE_PIECE,
                                        .chunk_digests = p->upload.chunk_digests,
                                        .image_id = rv == 0 ? p->upload.image : "",
+                                       .project = rv == 0 ? p->upload.project : NULL,
                                        .request = options->caller->request_id,
                                        .on_drain = resume,
                                        .on_full = host_full,

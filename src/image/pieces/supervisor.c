@@ -314,7 +314,7 @@ static void visit_uploads(struct pieces_supervisor *s, struct meta_view *view)
         }
         struct tracked_upload *t = value;
         if (t->assembly == NULL && !t->upload.expired && checks_here(s->ctx, &t->upload)) {
-            (void)assembly_start(s->ctx, &t->upload, &t->assembly);
+            (void)assembly_start(s->ctx, s->slots, &t->upload, &t->assembly);
         }
         json_t *command =
             coordinator && s->command == NULL ? next_command(s, view, &t->upload) : NULL;
@@ -359,8 +359,10 @@ int pieces_supervisor_new(struct image_ctx *ctx, struct pieces_supervisor **out)
     if (s == NULL) {
         return TSR_ENOMEM;
     }
-    s->copier = piece_copier_new(ctx);
+    s->slots = check_slots_new(ctx->pieces);
+    s->copier = s->slots != NULL ? piece_copier_new(ctx) : NULL;
     if (s->copier == NULL) {
+        check_slots_free(s->slots);
         free(s);
         return TSR_ENOMEM;
     }
@@ -390,6 +392,7 @@ void pieces_supervisor_close(struct pieces_supervisor *s, void (*cb)(void *arg),
     resend_cancel(&s->command);
     sweep(s, 0);
     map_free(&s->uploads);
+    check_slots_free(s->slots);
     s->close_cb = cb;
     s->close_arg = arg;
     maybe_closed(s);

@@ -5,9 +5,11 @@
 #include "image/change.h"
 #include "image/upload/pipeline_private.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/share.h"
 #include "tessera/base/str.h"
 #include "tessera/chunk/claims.h"
 #include "tessera/replica.h"
+#include "tessera/replica/writer_share.h"
 
 void pipeline_enter(struct pipeline *p, enum pipeline_state state)
 {
@@ -368,6 +370,11 @@ void pipeline_hash_on(struct pipeline *p, struct pool *pool)
     }
 }
 
+void pipeline_rest(struct pipeline *p)
+{
+    verifier_rest(p->verifier);
+}
+
 void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk, const void *frame,
                       size_t frame_size)
 {
@@ -391,6 +398,7 @@ struct pipeline *pipeline_new(struct image_ctx *ctx, const struct pipeline_optio
     (void)str_copy(p->id, sizeof(p->id), options->image_id);
     (void)str_copy(p->request, sizeof(p->request),
                    options->request != NULL ? options->request : "");
+    (void)str_copy(p->owner, sizeof(p->owner), options->project != NULL ? options->project : "");
     if (options->session != NULL) {
         memcpy(p->session, options->session, SESSION_ID_SIZE);
     } else {
@@ -418,6 +426,18 @@ static void quota_refused(void *arg, int status, const struct err *err)
     pipeline_fail(arg, status, err);
 }
 
+/* Data without an owner, such as that of a restore, is the cluster's own work. */
+static const char *party(const struct pipeline *p)
+{
+    return p->owner[0] != '\0' ? p->owner : SHARE_CLUSTER;
+}
+
+/* Projects alternate on the threads that hash, however many uploads each of them has. */
+static struct pool *cpu_lane(const struct pipeline *p)
+{
+    return thread_pool_lane(p->ctx->replica->cpu_pool, party(p));
+}
+
 static int writer_open(struct pipeline *p)
 {
     struct replica_writer_options w = {.hosts = p->hosts.ids,
@@ -432,9 +452,10 @@ static int writer_open(struct pipeline *p)
     memcpy(w.session, p->session, SESSION_ID_SIZE);
     int rv = replica_writer_open(p->ctx->replica, &w, &p->writer);
     p->opened_writer = rv == 0;
-    if (rv != 0) {
+    if (rv != 0 || (rv = replica_writer_share(p->writer, p->ctx->upload_shares, party(p))) != 0) {
         return rv;
     }
+    replica_writer_hash_on(p->writer, cpu_lane(p));
     replica_writer_spares(p->writer, p->hosts.spares, p->hosts.spare_count);
     if (p->o.data != PIPELINE_PIECE) {
         return 0;
@@ -473,8 +494,8 @@ int pipeline_place(struct pipeline *p, const struct pipeline_image *image, int64
     if (rv != 0) {
         return rv;
     }
+    (void)str_copy(p->owner, sizeof(p->owner), image->owner);
     if (size < 0) {
-        (void)str_copy(p->owner, sizeof(p->owner), image->owner);
         p->reservation = (struct reservation){.ctx = p->ctx,
                                               .id = p->id,
                                               .session = p->session_hex,
@@ -503,6 +524,12 @@ int pipeline_open(struct pipeline *p, const struct pipeline_image *image,
                           &p->verifier);
     if (rv != 0) {
         return rv;
+    }
+    if (image != NULL && p->owner[0] == '\0') {
+        (void)str_copy(p->owner, sizeof(p->owner), image->owner);
+    }
+    if (p->verifier != NULL) {
+        verifier_hash_on(p->verifier, cpu_lane(p));
     }
     if (image != NULL) {
         rv = inspection_begin(&p->result.inspection, p->ctx, &image->declared);

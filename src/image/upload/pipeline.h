@@ -53,7 +53,8 @@ struct pipeline_options {
     bool chunk_digests; /* the SHA-256 of a piece is that of the names of its chunks */
     bool admitted;      /* the image had this data before, so image_size_cap does not apply */
     const char *image_id, *request; /* @request is for logs, and may be NULL */
-    const uint8_t *session;         /* NULL: a new one */
+    const char *project; /* whose shares it uses; NULL: the owner of the image that it is given */
+    const uint8_t *session; /* NULL: a new one */
     /* The upload's session owns the image, whose formats cannot change any more. @image is NULL for
      * staged data. An error fails the pipeline. */
     int (*on_begun)(void *arg, const struct pipeline_image *image, struct err *err);
@@ -87,6 +88,8 @@ bool pipeline_receive(struct pipeline *p, const void *data, size_t size);
 bool pipeline_store(struct pipeline *p, const void *data, size_t size);
 /* See replica_writer_hash_on. It has no effect before the pipeline is open and has its hosts. */
 void pipeline_hash_on(struct pipeline *p, struct pool *pool);
+/* The source will bring nothing for a while, so the pipeline frees what it can do without. */
+void pipeline_rest(struct pipeline *p);
 /* See replica_writer_next_is and replica_writer_next_frame. */
 void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk, const void *frame,
                       size_t frame_size);

@@ -131,7 +131,8 @@ int verifier_signature_of(const struct image_ctx *ctx, const json_t *record, str
 struct verifier {
     struct image_ctx *ctx;
     struct buf waiting; /* bytes that the pool does not have yet */
-    bool working, freed;
+    struct pool *pool;
+    bool working, freed, rests;
     void (*on_drain)(void *arg);
     verifier_cb cb; /* not NULL: all data has arrived */
     void *arg;
@@ -198,7 +199,14 @@ static void hash_done(struct work *work);
 
 static void hash_waiting(struct verifier *v)
 {
-    if (v->working || (v->waiting.size == 0 && v->cb == NULL)) {
+    if (v->working) {
+        return;
+    }
+    if (v->waiting.size == 0 && v->cb == NULL) {
+        if (v->rests) {
+            buf_free(&v->waiting);
+            buf_free(&v->hashing);
+        }
         return;
     }
     struct buf spare = v->hashing;
@@ -209,7 +217,7 @@ static void hash_waiting(struct verifier *v)
     v->last = v->cb != NULL;
     v->now_s = loop_wall_us(v->ctx->loop) / 1000000;
     v->work = (struct work){.loop = v->ctx->loop, .run = hash_run, .done = hash_done};
-    pool_submit(v->ctx->replica->cpu_pool, &v->work);
+    pool_submit(v->pool, &v->work);
 }
 
 static void hash_done(struct work *work)
@@ -239,6 +247,7 @@ int verifier_new(struct image_ctx *ctx, const struct signature *signature,
         return count > 0 ? TSR_ENOMEM : 0;
     }
     *v = (struct verifier){.ctx = ctx, .on_drain = on_drain, .arg = arg, .count = count};
+    v->pool = ctx->replica->cpu_pool;
     if (expected != NULL) {
         v->expected = *expected;
     }
@@ -259,8 +268,22 @@ int verifier_new(struct image_ctx *ctx, const struct signature *signature,
     return 0;
 }
 
+void verifier_hash_on(struct verifier *v, struct pool *pool)
+{
+    v->pool = pool;
+}
+
+void verifier_rest(struct verifier *v)
+{
+    if (v != NULL) {
+        v->rests = true;
+        hash_waiting(v);
+    }
+}
+
 int verifier_write(struct verifier *v, const void *data, size_t size)
 {
+    v->rests = false;
     if (buf_append(&v->waiting, data, size) != 0) {
         return TSR_ENOMEM;
     }

@@ -41,6 +41,10 @@ struct verifier;
 int verifier_new(struct image_ctx *ctx, const struct signature *signature,
                  const struct expected_digests *expected, void (*on_drain)(void *arg), void *arg,
                  struct verifier **out);
+/* Hashes on @pool from now on. */
+void verifier_hash_on(struct verifier *v, struct pool *pool);
+/* No bytes will come for a while, so it frees its buffers when they are empty. @v may be NULL. */
+void verifier_rest(struct verifier *v);
 /* Copies the next bytes. Returns 0 or TSR_ENOMEM. */
 int verifier_write(struct verifier *v, const void *data, size_t size);
 /* Whether the source should pause. False for NULL. */

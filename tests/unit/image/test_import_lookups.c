@@ -58,15 +58,15 @@ static int open_kept(void **state)
 {
     int rv = open_all(state);
     w.ctx.resolve_pool = &kept;
-    w.ctx.lookups = import_shares_new(THREADS);
+    w.ctx.lookups = shares_new((struct share_limits){.units = THREADS, .spare = SHARE_NO_LIMIT});
     return rv;
 }
 
 static int close_kept(void **state)
 {
-    struct import_shares *lookups = w.ctx.lookups;
+    struct shares *lookups = w.ctx.lookups;
     int rv = close_all(state);
-    import_shares_free(lookups);
+    shares_free(lookups);
     return rv;
 }
 

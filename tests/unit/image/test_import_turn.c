@@ -10,7 +10,7 @@
 enum { PART = 300000, SIZE = 2 * PART, UNITS = 384 };
 
 static struct import_budget budget;
-static struct import_turn other; /* of another project */
+static struct share_turn other; /* of another project */
 static uint8_t disk[SIZE], packed[SIZE + 1000], forged[SIZE + 1000];
 static size_t packed_size;
 
@@ -39,24 +39,23 @@ static int begin(void **state)
     int rv = open_all(state);
     w.limits.image_size_cap = 100 << 20;
     rules.decompress_max = 10;
-    budget.memory = import_shares_new_turns(UNITS, 1);
+    budget.memory = shares_new((struct share_limits){.units = UNITS, .programs = 1});
     image_importer_limit(importer, &budget);
-    other = (struct import_turn){0};
+    other = (struct share_turn){0};
     return rv;
 }
 
 static int end(void **state)
 {
-    import_share_leave(budget.memory, &other, 0);
+    share_leave(budget.memory, &other, 0);
     int rv = close_all(state);
-    import_shares_free(budget.memory); /* it asserts that all turns have ended */
+    shares_free(budget.memory); /* it asserts that all turns have ended */
     return rv;
 }
 
 static bool other_asks(unsigned units)
 {
-    return import_share_queue(budget.memory, &other, "other", units, USE_FINISH,
-                              loop_now_ms(w.ctx.loop));
+    return share_queue(budget.memory, &other, "other", units, SHARE_KEPT, loop_now_ms(w.ctx.loop));
 }
 
 static const char *sha512_of(const void *data, size_t size)
@@ -125,7 +124,7 @@ static void an_import_waits_without_a_connection_and_says_so(void **state)
         start(answers);
         virtual_sleep(&w.c.v, 60000);
         check(says_that_it_waits() && running == 0 && asked_count == 1);
-        import_share_leave(budget.memory, &other, 0);
+        share_leave(budget.memory, &other, 0);
         virtual_sleep(&w.c.v, 5000);
         check(!says_that_it_waits());
         go_on();
@@ -145,9 +144,9 @@ static void a_stalled_download_gives_way_and_ends_later(void **state)
         virtual_sleep(&w.c.v, 600000); /* as long as nobody waits, it may take its time */
         check(asked_count == pass && running == 1);
         check(!other_asks(300));
-        virtual_sleep(&w.c.v, IMPORT_PATIENCE_MS + 5000);
-        check(other.state == TURN_HELD && running == 0 && says_that_it_waits());
-        import_share_leave(budget.memory, &other, 0);
+        virtual_sleep(&w.c.v, SHARE_PATIENCE_MS + 5000);
+        check(other.state == SHARE_HELD && running == 0 && says_that_it_waits());
+        share_leave(budget.memory, &other, 0);
     }
     ends_whole();
 }
@@ -164,7 +163,7 @@ static void data_that_changes_meanwhile_is_refused(void **state)
         check(other_asks(UNITS - 60));
         start(answers);
         virtual_sleep(&w.c.v, 10000);
-        import_share_leave(budget.memory, &other, 0);
+        share_leave(budget.memory, &other, 0);
         ends("failure", "The data changed while the import waited");
     }
 }

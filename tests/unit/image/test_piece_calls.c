@@ -87,8 +87,8 @@ static unsigned places_taken(unsigned host)
     return taken;
 }
 
-/* The other half is for sealed uploads, whose clients wait. */
-static void half_of_the_places_are_for_uploads_that_still_come(void **state)
+/* The other places are for sealed uploads, whose clients wait, and for other projects. */
+static void a_project_has_four_places_for_uploads_that_still_come(void **state)
 {
     (void)state;
     unsigned most = 0;
@@ -101,7 +101,7 @@ static void half_of_the_places_are_for_uploads_that_still_come(void **state)
     for (unsigned host = 1; host <= HOSTS; host++) {
         most = places_taken(host) > most ? places_taken(host) : most;
     }
-    check_int(most, IMAGE_CHECKS_MAX / 2);
+    check_int(most, 4);
 }
 
 static void who_asks_is_told_why_a_host_cannot_answer(void **state)
@@ -159,4 +159,4 @@ TEST_MAIN(CASE(pieces_are_listed_for_who_wants_them),
           CASE(who_asks_is_told_why_a_host_cannot_answer),
           CASE(an_outcome_that_is_refused_is_told_again_after_a_pause),
           CASE(an_outcome_waits_for_room_in_the_log),
-          CASE(half_of_the_places_are_for_uploads_that_still_come))
+          CASE(a_project_has_four_places_for_uploads_that_still_come))

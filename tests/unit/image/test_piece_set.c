@@ -146,11 +146,13 @@ static void each_check_tells_its_own_progress(void **state)
 {
     (void)state;
     struct pieces_host host = {0};
+    struct check_slots *slots = check_slots_new(&host);
     uint8_t keys[IMAGE_CHECKS_MAX + 1][SESSION_ID_SIZE];
     for (int i = 0; i <= IMAGE_CHECKS_MAX; i++) { /* those of two differ in the last byte only */
+        const char project[] = {(char)('a' + i), '\0'};
         memset(keys[i], 1 + i / 2, sizeof(keys[i]));
         keys[i][SESSION_ID_SIZE - 1] = (uint8_t)(100 + i);
-        struct check_slot *slot = check_slot_acquire(&host, keys[i], false);
+        struct check_slot *slot = check_slot_acquire(slots, keys[i], project, false);
         check(slot == (i < IMAGE_CHECKS_MAX ? &host.slots[i] : NULL));
         if (slot != NULL) {
             atomic_store(&slot->bytes, 1000 + (uint64_t)i);
@@ -160,16 +162,47 @@ static void each_check_tells_its_own_progress(void **state)
         check_int(check_progress(&host, keys[i]), i < IMAGE_CHECKS_MAX ? 1000 + i : 0);
     }
     check_int(check_progress(NULL, keys[0]), 0);
-    check_slot_release(&host.slots[3]);
+    check_slot_release(slots, &host.slots[3]);
     check_int(check_progress(&host, keys[3]), 0);
-    check(check_slot_acquire(&host, keys[IMAGE_CHECKS_MAX], false) == &host.slots[3]);
+    check(check_slot_acquire(slots, keys[IMAGE_CHECKS_MAX], "z", false) == &host.slots[3]);
     check_int(check_progress(&host, keys[IMAGE_CHECKS_MAX]), 0); /* it has just begun */
     check_int(check_progress(&host, keys[2]), 1002);
+    check_slots_free(slots);
+}
+
+static unsigned slots_taken(struct check_slots *slots, const char *project, bool ahead)
+{
+    static const uint8_t key[SESSION_ID_SIZE] = {1};
+    unsigned count = 0;
+    while (check_slot_acquire(slots, key, project, ahead) != NULL) {
+        count++;
+    }
+    return count;
+}
+
+static void no_project_takes_all_slots(void **state)
+{
+    (void)state;
+    struct pieces_host host = {0};
+    struct check_slots *slots = check_slots_new(&host);
+    check_int(slots_taken(slots, "a", true), 4);
+    check_slot_sealed(slots, &host.slots[0]);
+    check_int(slots_taken(slots, "a", true), 1);
+    check_int(slots_taken(slots, "a", false), 3);
+    check_int(slots_taken(slots, "b", true), 1);
+    check_int(slots_taken(slots, "b", false), 1);
+    check_int(slots_taken(slots, "c", true), 1);
+    check_int(slots_taken(slots, "d", true), 1);
+    check_int(slots_taken(slots, "e", true), 1);
+    check_int(slots_taken(slots, "f", true), 0); /* half of the slots are for sealed uploads */
+    check_int(slots_taken(slots, "f", false), 1);
+    check_slots_free(slots);
 }
 
 TEST_MAIN(cmocka_unit_test(of_a_piece_that_was_sent_again_the_newest_counts),
           cmocka_unit_test(an_answer_that_is_not_valid_adds_nothing),
           cmocka_unit_test(each_check_tells_its_own_progress),
+          cmocka_unit_test(no_project_takes_all_slots),
           cmocka_unit_test(missing_pieces_are_named_up_to_five_runs),
           cmocka_unit_test(a_short_text_is_cut_between_runs),
           cmocka_unit_test(ranges_are_of_one_host_or_of_none))

@@ -59,7 +59,7 @@ static void progress_is_told_in_mebibytes(void **state)
         int64_t done, total;
     } rows[] = {
         {"{\"bytes_done\":0,\"bytes_total\":0}",
-         "Waiting for its turn to be unpacked or converted.", 0, -1},
+         "Waiting for its turn to be read, unpacked or converted.", 0, -1},
         {"{\"bytes_done\":0,\"bytes_total\":1}", "Copied 0 of 1 MiB", 0, 1},
         {"{\"bytes_done\":1048575,\"bytes_total\":1048576}", "Copied 0 of 1 MiB", 1048575, 1048576},
         {"{\"bytes_done\":1048576,\"bytes_total\":1048577}", "Copied 1 of 2 MiB", 1048576, 1048577},

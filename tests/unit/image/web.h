@@ -5,6 +5,7 @@
 
 #include "world.h"
 
+#include "tessera/base/share.h"
 #include "tessera/image/import.h"
 #include "tessera/sys/http_fetch.h"
 
@@ -208,7 +209,7 @@ static inline int open_all(void **state)
                                   .convert_to = "none"};
     w.ctx.import = &rules;
     w.ctx.fetch_pool = w.ctx.resolve_pool = &w.c.v.pools[2].base;
-    w.ctx.shares = import_shares_new(3);
+    w.ctx.shares = shares_new((struct share_limits){.units = 3, .spare = SHARE_NO_LIMIT});
     return image_importer_new(&w.ctx, &importer);
 }
 
@@ -231,8 +232,8 @@ static inline int close_all(void **state)
     (void)state;
     close_importer();
     /* each download has given its share back */
-    check(import_share_take(w.ctx.shares, "new") && import_share_take(w.ctx.shares, "new"));
-    import_shares_free(w.ctx.shares);
+    check(share_take(w.ctx.shares, "new") && share_take(w.ctx.shares, "new"));
+    shares_free(w.ctx.shares);
     world_close(&w);
     return 0;
 }

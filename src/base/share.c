@@ -1,75 +1,73 @@
-/* Shares what a host has for imports among projects: the threads for downloads, those that look
- * names up, and the memory for unpacking and conversion.
- *
- * A server may send a byte a second for hours, and an import from it keeps what it has. So a
+/* A client or a server may send a byte a second for hours, and its transfer keeps what it has. So a
  * project gets more only while a third of what it has stays free. The first project gets three
- * quarters, the next one three quarters of the rest, and so on.
+ * quarters, the next one three quarters of the rest, and so on. As units come back, the projects
+ * that want more end up with equal parts. Spare units are for those that find nothing left.
  *
- * Threads have a queue in their pool, so the first one of a project is never held back here. Memory
- * has its queue here, as turns (import_turns.h):
+ * Whoever must wait for units has a turn:
  *
  *   NONE --> WAITING --> HELD <--> RECALLED        Each state may lead back to NONE.
  *               ^---------'-----------'
  *
  * Projects take turns, and those that hold nothing come first. The turns of a project come in their
  * order. A turn that fits may pass one of another project that does not, until that project has
- * waited for IMPORT_PATIENCE_MS. Then the turns that are in its way are recalled. A project that
- * holds something can only recall turns that crawl. A recalled import must repeat work, so each
- * recall doubles the time for which its next turn is safe, and every import ends. A turn that
- * crawls gains that time only against those that were recalled as often.
+ * waited for SHARE_PATIENCE_MS. Then the recallable turns that are in its way are recalled. A
+ * project that holds something can only recall turns that crawl. A recalled turn must repeat work,
+ * so each recall doubles the time for which it is safe, and all work ends. A turn that crawls gains
+ * that time only against those that were recalled as often.
  *
- * Nobody waits while holding a turn, so there is no deadlock. */
+ * Nobody waits while holding a turn, so there is no deadlock: share_queue first gives back what the
+ * turn holds, and share_resize never waits. Work that has turns in two shares must always take them
+ * in the same order (ADR 0028). */
+#include "tessera/base/share.h"
+
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
-#include "tessera/image/import.h"
-#include "tessera/image/import_turns.h"
 
 enum { DOUBLINGS_MAX = 20 };
 
 /* A project that holds something, or waits. */
-struct import_account {
+struct share_account {
     struct list node; /* in the queue, if any of its turns waits */
+    struct list open; /* among all accounts */
     struct list waiting;
     int64_t held;
     uint64_t since_ms; /* when it went to the end of the queue */
     char project[];
 };
 
-struct import_shares {
-    pthread_mutex_t lock; /* the importers of all loops share this */
+struct shares {
+    pthread_mutex_t lock; /* all loops share this */
     struct map accounts;  /* by project */
+    struct list open;     /* the same, in the order of their next refill */
     struct list queue;    /* of accounts */
     struct list holders;  /* turns, the oldest first */
-    int64_t units, held;
+    int64_t units, spare, held;
     int programs_free;
     bool reserved;   /* what becomes free is for a project that has waited long */
     uint64_t now_ms; /* the latest time that a loop has told */
 };
 
-struct import_shares *import_shares_new_turns(unsigned units, unsigned programs)
+struct shares *shares_new(struct share_limits limits)
 {
-    struct import_shares *s = calloc(1, sizeof(*s));
+    struct shares *s = calloc(1, sizeof(*s));
     if (s != NULL) {
         pthread_mutex_init(&s->lock, NULL);
         map_init(&s->accounts);
+        list_init(&s->open);
         list_init(&s->queue);
         list_init(&s->holders);
-        s->units = units;
-        s->programs_free = (int)programs;
+        s->units = limits.units;
+        s->spare = limits.spare;
+        s->programs_free = (int)limits.programs;
     }
     return s;
 }
 
-struct import_shares *import_shares_new(unsigned threads)
-{
-    return import_shares_new_turns(threads, 0);
-}
-
-void import_shares_free(struct import_shares *s)
+void shares_free(struct shares *s)
 {
     if (s == NULL) {
         return;
@@ -86,10 +84,10 @@ void import_shares_free(struct import_shares *s)
 
 /* --- accounts ------------------------------------------------------------------------------- */
 
-static struct import_account *account_of(struct import_shares *s, const char *project)
+static struct share_account *account_of(struct shares *s, const char *project)
 {
     size_t size = strlen(project) + 1;
-    struct import_account *a = map_get(&s->accounts, project, size);
+    struct share_account *a = map_get(&s->accounts, project, size);
     if (a != NULL) {
         return a;
     }
@@ -100,18 +98,20 @@ static struct import_account *account_of(struct import_shares *s, const char *pr
     memcpy(a->project, project, size);
     list_init(&a->node);
     list_init(&a->waiting);
+    list_push(&s->open, &a->open);
     return a;
 }
 
-static void account_close_if_idle(struct import_shares *s, struct import_account *a)
+static void account_close_if_idle(struct shares *s, struct share_account *a)
 {
     if (a->held == 0 && list_empty(&a->waiting)) {
         (void)map_del(&s->accounts, a->project, strlen(a->project) + 1);
+        list_remove(&a->open);
         free(a);
     }
 }
 
-static void charge(struct import_shares *s, struct import_account *a, int64_t units)
+static void charge(struct shares *s, struct share_account *a, int64_t units)
 {
     a->held += units;
     s->held += units;
@@ -119,46 +119,65 @@ static void charge(struct import_shares *s, struct import_account *a, int64_t un
 }
 
 /* Whether a project that has @own of the @held units may have @more. */
-static bool fits(const struct import_shares *s, int64_t held, int64_t own, int64_t more)
+static bool fits(const struct shares *s, int64_t held, int64_t own, int64_t more)
 {
-    return held + more + (own + 2) / 3 <= s->units;
+    return held + more + (own + 2) / 3 <= s->units + (own == 0 ? s->spare : 0);
 }
 
-/* --- threads -------------------------------------------------------------------------------- */
+/* --- single units --------------------------------------------------------------------------- */
 
-bool import_share_take(struct import_shares *s, const char *project)
+static void schedule(struct shares *s);
+
+bool share_take(struct shares *s, const char *project)
 {
     if (s == NULL) {
         return true;
     }
     pthread_mutex_lock(&s->lock);
-    struct import_account *a = account_of(s, project);
-    bool may = a->held == 0 || fits(s, s->held, a->held, 1);
+    struct share_account *a = account_of(s, project);
+    bool may = fits(s, s->held, a->held, 1);
     charge(s, a, may);
+    account_close_if_idle(s, a);
     pthread_mutex_unlock(&s->lock);
     return may;
 }
 
-void import_share_give(struct import_shares *s, const char *project)
+void share_give(struct shares *s, const char *project)
 {
     if (s == NULL) {
         return;
     }
     pthread_mutex_lock(&s->lock);
-    struct import_account *a = account_of(s, project);
+    struct share_account *a = account_of(s, project);
     charge(s, a, -1);
     account_close_if_idle(s, a);
+    schedule(s);
     pthread_mutex_unlock(&s->lock);
+}
+
+bool shares_refill(struct shares *s, uint64_t units)
+{
+    pthread_mutex_lock(&s->lock);
+    tsr_assert(list_empty(&s->queue) && list_empty(&s->holders));
+    for (; units > 0 && s->held > 0; units--) {
+        struct share_account *a = container_of(list_pop(&s->open), struct share_account, open);
+        list_push(&s->open, &a->open);
+        charge(s, a, -1);
+        account_close_if_idle(s, a);
+    }
+    bool full = s->held == 0;
+    pthread_mutex_unlock(&s->lock);
+    return full;
 }
 
 /* --- the queue ------------------------------------------------------------------------------ */
 
-static struct import_turn *turn_at(struct list *node)
+static struct share_turn *turn_at(struct list *node)
 {
-    return container_of(node, struct import_turn, node);
+    return container_of(node, struct share_turn, node);
 }
 
-static void go_to_end(struct import_shares *s, struct import_account *a)
+static void go_to_end(struct shares *s, struct share_account *a)
 {
     list_remove(&a->node);
     a->since_ms = s->now_ms;
@@ -167,51 +186,54 @@ static void go_to_end(struct import_shares *s, struct import_account *a)
     }
 }
 
-static void grant(struct import_shares *s, struct import_turn *t)
+static void grant(struct shares *s, struct share_turn *t)
 {
     list_remove(&t->node);
     list_push(&s->holders, &t->node);
-    t->state = TURN_HELD;
+    t->state = SHARE_HELD;
     t->granted_ms = s->now_ms;
     t->crawls = false;
-    s->programs_free -= t->use == USE_PROGRAM;
+    s->programs_free -= t->use == SHARE_PROGRAM;
     charge(s, t->account, t->units);
     go_to_end(s, t->account);
-    tsr_assert(s->held <= s->units && s->programs_free >= 0);
+    tsr_assert(s->held <= s->units + s->spare && s->programs_free >= 0);
+    if (t->sleeps && t->wake != NULL) {
+        t->wake(t);
+    }
 }
 
 /* Takes the turn out of its list. Its account stays. */
-static void release(struct import_shares *s, struct import_turn *t)
+static void release(struct shares *s, struct share_turn *t)
 {
-    struct import_account *a = t->account;
+    struct share_account *a = t->account;
     list_remove(&t->node);
-    if (t->state != TURN_WAITING) {
-        s->programs_free += t->use == USE_PROGRAM;
+    if (t->state != SHARE_WAITING) {
+        s->programs_free += t->use == SHARE_PROGRAM;
         charge(s, a, -t->units);
     }
-    if (t->state != TURN_WAITING || list_empty(&a->waiting)) {
+    if (t->state != SHARE_WAITING || list_empty(&a->waiting)) {
         go_to_end(s, a);
     }
-    t->state = TURN_NONE;
+    t->state = SHARE_NONE;
 }
 
-static void cancel_recalls(struct import_shares *s)
+static void cancel_recalls(struct shares *s)
 {
     list_each(node, &s->holders)
     {
-        turn_at(node)->state = TURN_HELD;
+        turn_at(node)->state = SHARE_HELD;
     }
 }
 
 /* The turn whose recall does the least harm: one that crawls, or else the youngest one of the
  * project that holds most. NULL: there is none. */
-static struct import_turn *next_to_recall(struct import_shares *s, const struct import_turn *waiter)
+static struct share_turn *next_to_recall(struct shares *s, const struct share_turn *waiter)
 {
-    struct import_turn *best = NULL;
+    struct share_turn *best = NULL;
     list_each(node, &s->holders)
     {
-        struct import_turn *t = turn_at(node);
-        if (t->state != TURN_HELD || t->use != USE_UNPACK ||
+        struct share_turn *t = turn_at(node);
+        if (t->state != SHARE_HELD || t->use != SHARE_RECALLABLE ||
             (!t->crawls && waiter->account->held > 0)) {
             continue;
         }
@@ -223,25 +245,25 @@ static struct import_turn *next_to_recall(struct import_shares *s, const struct 
     return best;
 }
 
-static bool is_safe(const struct import_shares *s, const struct import_turn *t,
-                    const struct import_turn *waiter)
+static bool is_safe(const struct shares *s, const struct share_turn *t,
+                    const struct share_turn *waiter)
 {
     unsigned doublings = t->crawls && waiter->recalls < t->recalls ? waiter->recalls : t->recalls;
-    return s->now_ms - t->granted_ms < (uint64_t)IMPORT_PATIENCE_MS << doublings;
+    return s->now_ms - t->granted_ms < (uint64_t)SHARE_PATIENCE_MS << doublings;
 }
 
 /* Whether recalls can make room for @waiter. They are made once none of those turns is safe. */
-static bool make_room(struct import_shares *s, const struct import_turn *waiter)
+static bool make_room(struct shares *s, const struct share_turn *waiter)
 {
     int64_t held = s->held, own = waiter->account->held;
     bool safe = false;
     while (!fits(s, held, own, waiter->units)) {
-        struct import_turn *t = next_to_recall(s, waiter);
+        struct share_turn *t = next_to_recall(s, waiter);
         if (t == NULL) {
             cancel_recalls(s);
             return false;
         }
-        t->state = TURN_RECALLED;
+        t->state = SHARE_RECALLED;
         held -= t->units;
         own -= t->account == waiter->account ? t->units : 0;
         safe = safe || is_safe(s, t, waiter);
@@ -254,20 +276,20 @@ static bool make_room(struct import_shares *s, const struct import_turn *waiter)
 
 /* The turn to grant now among the projects that are @idle, or among the others. NULL: none.
  * *@programs becomes false if a project has waited long for running programs to end. */
-static struct import_turn *choose(struct import_shares *s, bool idle, bool *programs)
+static struct share_turn *choose(struct shares *s, bool idle, bool *programs)
 {
     list_each(node, &s->queue)
     {
-        struct import_account *a = container_of(node, struct import_account, node);
-        struct import_turn *t = turn_at(a->waiting.next);
-        bool may_run = t->use != USE_PROGRAM || *programs;
+        struct share_account *a = container_of(node, struct share_account, node);
+        struct share_turn *t = turn_at(a->waiting.next);
+        bool may_run = t->use != SHARE_PROGRAM || *programs;
         if ((a->held == 0) != idle || !may_run) {
             continue;
         }
         if (fits(s, s->held, a->held, t->units)) {
             return t;
         }
-        if (s->now_ms - a->since_ms < IMPORT_PATIENCE_MS) {
+        if (s->now_ms - a->since_ms < SHARE_PATIENCE_MS) {
             continue;
         }
         s->reserved = make_room(s, t);
@@ -280,13 +302,13 @@ static struct import_turn *choose(struct import_shares *s, bool idle, bool *prog
 }
 
 /* Decides anew about all grants and recalls. */
-static void schedule(struct import_shares *s)
+static void schedule(struct shares *s)
 {
     cancel_recalls(s);
     s->reserved = false;
     for (;;) {
         bool programs = s->programs_free > 0;
-        struct import_turn *t = choose(s, true, &programs);
+        struct share_turn *t = choose(s, true, &programs);
         t = t != NULL || s->reserved ? t : choose(s, false, &programs);
         if (t == NULL) {
             return;
@@ -298,25 +320,26 @@ static void schedule(struct import_shares *s)
 /* --- turns ---------------------------------------------------------------------------------- */
 
 /* The clocks of the loops differ a little, and time must not run backwards. */
-static void lock_at(struct import_shares *s, uint64_t now_ms)
+static void lock_at(struct shares *s, uint64_t now_ms)
 {
     pthread_mutex_lock(&s->lock);
     s->now_ms = now_ms > s->now_ms ? now_ms : s->now_ms;
 }
 
-bool import_share_queue(struct import_shares *s, struct import_turn *turn, const char *project,
-                        unsigned units, enum import_use use, uint64_t now_ms)
+bool share_queue(struct shares *s, struct share_turn *turn, const char *project, unsigned units,
+                 enum share_use use, uint64_t now_ms)
 {
     lock_at(s, now_ms);
-    struct import_account *a = account_of(s, project);
-    bool keeps_place = turn->state == TURN_HELD; /* it only needs more */
-    turn->recalls += turn->state == TURN_RECALLED && turn->recalls < DOUBLINGS_MAX;
-    if (turn->state != TURN_NONE) {
+    struct share_account *a = account_of(s, project);
+    bool keeps_place = turn->state == SHARE_HELD; /* it only needs more */
+    turn->recalls += turn->state == SHARE_RECALLED && turn->recalls < DOUBLINGS_MAX;
+    if (turn->state != SHARE_NONE) {
         tsr_assert(turn->account == a);
         release(s, turn);
     }
     turn->account = a;
-    turn->state = TURN_WAITING;
+    turn->state = SHARE_WAITING;
+    turn->sleeps = false;
     turn->use = use;
     turn->units = units < s->units ? units : s->units;
     tsr_assert(turn->units > 0);
@@ -326,21 +349,23 @@ bool import_share_queue(struct import_shares *s, struct import_turn *turn, const
         go_to_end(s, a);
     }
     schedule(s);
-    bool held = turn->state != TURN_WAITING;
+    bool held = turn->state != SHARE_WAITING;
+    turn->sleeps = !held;
     pthread_mutex_unlock(&s->lock);
     return held;
 }
 
-bool import_share_resize(struct import_shares *s, struct import_turn *turn, unsigned units,
-                         enum import_use use)
+bool share_resize(struct shares *s, struct share_turn *turn, unsigned units, enum share_use use)
 {
     pthread_mutex_lock(&s->lock);
-    tsr_assert(turn->state >= TURN_HELD && units > 0 && use != USE_PROGRAM);
-    struct import_account *a = turn->account;
+    tsr_assert(turn->state >= SHARE_HELD && units > 0 && use != SHARE_PROGRAM);
+    struct share_account *a = turn->account;
     int64_t want = units < s->units ? units : s->units, had = turn->units;
-    bool may = want <= had || (!s->reserved && fits(s, s->held - had, a->held - had, want));
+    /* It may be as large as a new turn in its place, but gets no spare units. */
+    bool may = want <= had || (!s->reserved && s->held - had + want <= s->units &&
+                               fits(s, s->held - had, a->held - had, want));
     if (may) {
-        s->programs_free += turn->use == USE_PROGRAM;
+        s->programs_free += turn->use == SHARE_PROGRAM;
         charge(s, a, want - had);
         turn->units = want;
         turn->use = use;
@@ -350,27 +375,37 @@ bool import_share_resize(struct import_shares *s, struct import_turn *turn, unsi
     return may;
 }
 
-enum import_turn_state import_share_poll(struct import_shares *s, struct import_turn *turn,
-                                         bool crawls, uint64_t now_ms)
+enum share_state share_poll(struct shares *s, struct share_turn *turn, bool crawls, uint64_t now_ms)
 {
     lock_at(s, now_ms);
-    if (turn->state >= TURN_HELD) { /* these are few, and there is one whenever anybody waits */
+    if (turn->state >= SHARE_HELD) { /* these are few, and there is one whenever anybody waits */
         turn->crawls = crawls;
         schedule(s);
     }
-    enum import_turn_state state = turn->state;
+    enum share_state state = turn->state;
     pthread_mutex_unlock(&s->lock);
     return state;
 }
 
-void import_share_leave(struct import_shares *s, struct import_turn *turn, uint64_t now_ms)
+void share_leave(struct shares *s, struct share_turn *turn, uint64_t now_ms)
 {
     lock_at(s, now_ms);
-    if (turn->state != TURN_NONE) {
+    if (turn->state != SHARE_NONE) {
         release(s, turn);
         account_close_if_idle(s, turn->account);
         turn->account = NULL;
         schedule(s);
     }
     pthread_mutex_unlock(&s->lock);
+}
+
+bool shares_wanted(struct shares *s)
+{
+    if (s == NULL) {
+        return false;
+    }
+    pthread_mutex_lock(&s->lock);
+    bool wanted = !list_empty(&s->queue);
+    pthread_mutex_unlock(&s->lock);
+    return wanted;
 }

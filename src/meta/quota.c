@@ -1,7 +1,8 @@
 /* Checks a project's limits against its counters and its open uploads in pieces together. Such an
  * upload reserves its size from its beginning until its image is `saving`, and from then on the
- * counters have it. Hosts run the check on their own store to refuse early, and `apply` runs it for
- * quota.check, which makes the limits hard. */
+ * counters have it. So it is with pieces that are staged, and the status `uploading`. Hosts run the
+ * check on their own store to refuse early, and `apply` runs it for quota.check, which makes the
+ * limits hard. */
 #include <string.h>
 
 #include "meta/apply/apply.h"
@@ -17,6 +18,7 @@ struct sum {
     struct meta_view *view;
     const char *project, *image;
     struct meta_usage all, own; /* own: the part of `image` */
+    bool twice;                 /* count staged pieces during their check as 0.7 does */
     int rv;
 };
 
@@ -25,7 +27,7 @@ static bool is_reserving(struct sum *s, const json_t *entry)
 {
     const char *state = json_str_or(entry, "state", "");
     json_t *image = NULL;
-    if (strcmp(state, "checking") != 0) {
+    if (strcmp(state, "checking") != 0 && (s->twice || strcmp(state, "stage_checking") != 0)) {
         return strcmp(state, "complete") != 0;
     }
     int rv = meta_image_get(s->view, json_str_or(entry, "name", ""), &image);
@@ -96,18 +98,20 @@ static int compare(const struct meta_quota *quota, const struct sum *s, int64_t 
     return 0;
 }
 
-/* @indexed: find the project's uploads by their index, and not among all. */
-static int fit(struct meta_view *v, const char *id, int64_t size, bool indexed, struct err *err)
+/* @cmd: the quota.check that is being applied, or NULL. */
+static int fit(struct meta_view *v, const char *id, int64_t size, const json_t *cmd,
+               struct err *err)
 {
     struct meta_quota quota;
     json_t *image = NULL;
     int rv = meta_image_get(v, id, &image);
     struct sum s = {.view = v, .project = json_str(image, "owner"), .image = id};
+    s.twice = cmd != NULL && !json_bool(cmd, "once", false); /* all hosts must decide alike */
     if (s.project != NULL && (rv = meta_quota_get(v, s.project, &quota)) == 0 &&
         meta_quota_limits_uploads(&quota)) {
         meta_usage_of(image, &s.own);
         rv = meta_usage_get(v, s.project, &s.all);
-        rv = rv == 0 ? meta_upload_scan(v, indexed ? s.project : NULL, add_upload, &s) : rv;
+        rv = rv == 0 ? meta_upload_scan(v, cmd == NULL ? s.project : NULL, add_upload, &s) : rv;
         rv = rv == 0 ? s.rv : rv;
         rv = rv == 0 ? compare(&quota, &s, size, err) : rv;
     }
@@ -117,7 +121,7 @@ static int fit(struct meta_view *v, const char *id, int64_t size, bool indexed, 
 
 int meta_quota_fit(struct meta_view *v, const char *image_id, int64_t size, struct err *err)
 {
-    return fit(v, image_id, size, true, err);
+    return fit(v, image_id, size, NULL, err);
 }
 
 /* This reads the store past the write set, so it must come before all writes of its batch. It does
@@ -130,7 +134,7 @@ int apply_quota_check(struct apply *a, const json_t *cmd)
     if (id == NULL || strlen(id) != META_IMAGE_ID_SIZE || size < 0 || a->w.count > 0) {
         return apply_refuse(a, TSR_EINVAL, "Invalid check of a quota.");
     }
-    int rv = fit(&view, id, size, false, &a->err);
+    int rv = fit(&view, id, size, cmd, &a->err);
     if (rv != 0 && rv != TSR_ETOOBIG) {
         a->w.error = rv;
     }

@@ -29,6 +29,7 @@ enum ability {
     ABILITY_REFUSALS, /* of image.abort */
     ABILITY_REQUEUE,  /* of empty images: origins.c */
     ABILITY_SETTINGS, /* it follows all stored settings: settings/change.c */
+    ABILITY_SHARES,   /* it reads the rings of busy projects' events, and `once` of quota.check */
     ABILITY_SOFT_DELETE,
     ABILITY_STAGED_ARCHIVES, /* staging in pieces, and imports from another image's staged data */
     ABILITY_STREAMS,

@@ -30,6 +30,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_REFUSALS] = "refusals",
     [ABILITY_REQUEUE] = "requeue",
     [ABILITY_SETTINGS] = "stored_settings",
+    [ABILITY_SHARES] = "shares",
     [ABILITY_SOFT_DELETE] = "soft_delete",
     [ABILITY_STAGED_ARCHIVES] = "staged_archives",
     [ABILITY_STREAMS] = "streams",

@@ -42,7 +42,8 @@ struct err quota_refusal_so_far(const struct err *refusal);
 json_t *quota_guard(struct image_ctx *ctx, const char *image_id, int64_t size, json_t *command);
 
 /* A session that states its size reserves it in the command that begins it. Any other session asks
- * for more ahead of its data, and pauses while it has none. A zeroed reservation asks for nothing.
+ * for more ahead of its data, and pauses while it has none. While the project has no limit it
+ * asks for nothing, and looks twice a second whether one was set. A zeroed one never does.
  * The owner sets the members up to `arg`, and calls reservation_begin. */
 struct reservation {
     struct image_ctx *ctx;
@@ -52,6 +53,7 @@ struct reservation {
     void (*on_refused)(void *arg, int status, const struct err *err);
     void *arg;
     bool limited, waiting;
+    uint64_t looked_ms;            /* for a limit */
     uint64_t need, granted, ahead; /* ahead: how much more than was needed the last request asked */
     struct resend *request;
     struct timer timer; /* runs between requests, while later sessions give way */

@@ -14,6 +14,7 @@
 enum { AHEAD_SHARE = 8, AHEAD_MIN = 256 << 10, AHEAD_MAX = 32 << 20 };
 /* After a refusal it asks again while later sessions give way, and briefly for earlier ones. */
 enum { AGAIN_MS = 250, REFUSALS_MAX = 40, REFUSALS_BRIEF = 4 };
+enum { LOOK_MS = 500 };
 
 /* How many bytes the project may still add; UINT64_MAX: no limit. 0 if that cannot be read. */
 static uint64_t left_in(struct meta_view *view, const struct reservation *r)
@@ -23,8 +24,17 @@ static uint64_t left_in(struct meta_view *view, const struct reservation *r)
     size_t count = r->stage ? array_len(staged) : array_len(stored);
     struct meta_quota quota;
     struct meta_usage usage;
-    if (meta_quota_get(view, r->project, &quota) != 0 ||
-        meta_usage_get(view, r->project, &usage) != 0 ||
+    bool any = false;
+    if (meta_quota_get(view, r->project, &quota) != 0) {
+        return 0;
+    }
+    for (size_t i = 0; i < count; i++) {
+        any = any || quota.limit[limits[i]] >= 0;
+    }
+    if (!any) { /* adding up the project's uploads would be wasted */
+        return UINT64_MAX;
+    }
+    if (meta_usage_get(view, r->project, &usage) != 0 ||
         meta_usage_add_reserved(view, r->project, &usage) != 0) {
         return 0;
     }
@@ -51,9 +61,15 @@ static void ask_again(struct timer *timer)
     ask(container_of(timer, struct reservation, timer), 0);
 }
 
-void reservation_begin(struct reservation *r)
+static void look_for_limit(struct reservation *r)
 {
     r->limited = r->project[0] != '\0' && quota_left(r) != UINT64_MAX;
+    r->looked_ms = loop_now_ms(r->ctx->loop);
+}
+
+void reservation_begin(struct reservation *r)
+{
+    look_for_limit(r);
     timer_init(&r->timer, r->ctx->loop, ask_again);
 }
 
@@ -153,6 +169,9 @@ static void ask(struct reservation *r, uint64_t ahead)
 
 bool reservation_need(struct reservation *r, uint64_t size)
 {
+    if (r->ctx != NULL && !r->limited && loop_now_ms(r->ctx->loop) - r->looked_ms >= LOOK_MS) {
+        look_for_limit(r);
+    }
     r->need = size;
     r->waiting = r->limited && size > r->granted;
     if (r->limited && r->request == NULL && !timer_running(&r->timer) &&

@@ -2,6 +2,7 @@
  * comes. Every byte up to the limit fits, and none beyond it. */
 #include "world.h"
 
+#include "image/change.h"
 #include "image/upload/ledger.h"
 #include "tessera/cluster.h"
 #include "tessera/meta/usage.h"
@@ -295,7 +296,64 @@ static void without_a_limit_nothing_is_asked(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(every_byte_up_to_the_quota_fits),
+static void a_limit_that_is_set_later_applies_to_what_still_comes(void **state)
+{
+    (void)state;
+    for (size_t k = 0; k < array_len(kinds); k++) {
+        struct world w;
+        struct source s;
+        world_open(&w);
+        source_open(&s, &w, &kinds[k], 1);
+        check(reach(&s, QUOTA * MIB / 2));
+        quota_set(&w, &kinds[k], QUOTA);
+        virtual_sleep(&w.c.v, 1000);
+        check(reach(&s, QUOTA * MIB));
+        check_int(used(&w, &kinds[k]), QUOTA * MIB);
+        check(!reach(&s, QUOTA * MIB + 1));
+        check_code(s.status, TSR_ETOOBIG);
+        reservation_end(&s.r);
+        world_close(&w);
+    }
+}
+
+/* Hosts of 0.7 count it twice, so the log does too until the command says that none is left. */
+static void pieces_that_are_being_staged_count_once(void **state)
+{
+    (void)state;
+    static const struct kind two = {.limit = "image_count_uploading"};
+    struct world w;
+    struct source s;
+    struct err err = {0};
+    char text[256], second[40];
+    world_open(&w);
+    source_open(&s, &w, &kinds[2], 1);
+    (void)snprintf(
+        text, sizeof(text),
+        "{\"op\":\"dir.put\",\"kind\":\"upload\",\"id\":\"%s\",\"value\":{\"name\":\"%s\","
+        "\"project_id\":\"p1\",\"size\":9,\"state\":\"stage_checking\"}}",
+        s.id, s.id);
+    world_submit(&w, text);
+    quota_set(&w, &two, 2);
+    world_create(&w, "{\"disk_format\":\"raw\",\"container_format\":\"bare\"}", second);
+    check_ok(quota_check(&w.ctx, second, 1, &err));
+    cluster_hosts_know_set(w.ctx.load, ABILITY_LEDGER, HOSTS_KNOW);
+    for (int all_know = 0; all_know < 2; all_know++) {
+        struct answer a = {0};
+        cluster_hosts_know_set(w.ctx.load, ABILITY_SHARES, all_know ? HOSTS_KNOW : HOSTS_LACK);
+        json_t *saving = json_pack("{s:s, s:s, s:s, s:i}", "op", "image.saving", "id", second,
+                                   "session", "s2", "host", 1);
+        change_submit(&w.ctx, quota_guard(&w.ctx, second, 1, saving), NULL, RESULT_NONE, answer_cb,
+                      &a);
+        check_code(world_wait(&w, &a), all_know ? 0 : TSR_ETOOBIG);
+        json_decref(a.result);
+    }
+    reservation_end(&s.r);
+    world_close(&w);
+}
+
+TEST_MAIN(cmocka_unit_test(a_limit_that_is_set_later_applies_to_what_still_comes),
+          cmocka_unit_test(pieces_that_are_being_staged_count_once),
+          cmocka_unit_test(every_byte_up_to_the_quota_fits),
           cmocka_unit_test(nobody_keeps_ahead_what_others_have_reserved),
           cmocka_unit_test(two_sources_share_what_is_left),
           cmocka_unit_test(what_one_keeps_ahead_is_a_small_part_of_the_rest),

@@ -3,8 +3,9 @@
  * Each host notes events of the commands that it applies, in memory. The leader stores them, at
  * most once a second, and then all hosts forget the stored ones. So no event is lost with a leader,
  * and an idle cluster writes nothing. The store has room for EVENT_ROWS events of images and as
- * many of the cluster. New events replace the oldest. They are written with `dir.put`, which hosts
- * of the first release know. */
+ * many of the cluster. New events replace the oldest. Busy projects have as much room again, where
+ * they replace only each other's. Events are written with `dir.put`, which hosts of the first
+ * release know. */
 #ifndef TESSERA_META_EVENTS_H
 #define TESSERA_META_EVENTS_H
 
@@ -16,6 +17,9 @@ enum { EVENT_ROWS = 10000 };
 /* Returns what the leader remembered together with the last events that were stored, as a new
  * reference. {}: nothing was stored yet. NULL: the store cannot be read, or there is no memory. */
 json_t *meta_events_memory(struct meta_view *v);
+/* Whether all hosts read the rings for busy projects. Until then, the command stores their events
+ * among the others. Any thread. */
+void meta_events_spread(struct meta *m, bool spreads);
 /* Builds the command that stores the events which are noted and not stored yet, and those that the
  * leader saw itself. @own has {kind, text, object} of these, and @memory is kept for the next time.
  * *out NULL: there is nothing to store. If the command returns TSR_EVERSION, another host was

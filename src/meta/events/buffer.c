@@ -9,24 +9,21 @@
 int event_buffer_init(struct event_buffer *b)
 {
     b->list = json_array();
-    for (size_t i = 0; i < EVENT_RINGS; i++) {
-        b->allowed[i] = (int64_t)NOTES_AT_ONCE * 1000000;
-    }
-    b->reserve = (int64_t)NOTES_RESERVE * 1000000;
     tsr_assert(pthread_mutex_init(&b->lock, NULL) == 0);
-    return b->list != NULL ? 0 : TSR_ENOMEM;
+    return b->list != NULL ? event_budget_init(&b->budget) : TSR_ENOMEM;
 }
 
 void event_buffer_free(struct event_buffer *b)
 {
     json_decref(b->list);
+    event_budget_free(&b->budget);
     pthread_mutex_destroy(&b->lock);
 }
 
 void events_entry(struct apply *a)
 {
     struct event_notes *n = &a->meta->events.notes;
-    for (unsigned ring = 0; ring < EVENT_RINGS; ring++) {
+    for (unsigned ring = 0; ring < STORED_RINGS; ring++) {
         if (n->more[ring] > 0) {
             n->list = n->list != NULL ? n->list : json_array();
             (void)json_array_append_new(n->list,
@@ -72,6 +69,25 @@ static void count_in(json_t *list, json_t *note)
                                           "ring", (json_int_t)ring, "more", (json_int_t)more));
 }
 
+/* One project's burst can fill the list from the reserve. Then the newest note of those is only
+ * counted, and makes room for @note, which is within a share of the ordinary budget. */
+static bool make_room(json_t *list, const json_t *note)
+{
+    if (json_object_get(note, "more") != NULL || json_bool(note, "reserved", false)) {
+        return false;
+    }
+    for (size_t i = json_array_size(list); i-- > 0;) {
+        if (json_bool(json_array_get(list, i), "reserved", false)) {
+            json_auto_t *old = json_incref(json_array_get(list, i));
+            (void)json_array_remove(list, i);
+            (void)json_set_int(old, "index", json_int(note, "index", 0)); /* keeps the order */
+            count_in(list, old);
+            return true;
+        }
+    }
+    return false;
+}
+
 void events_end(struct apply *a, bool committed)
 {
     struct event_notes *n = &a->meta->events.notes;
@@ -82,7 +98,7 @@ void events_end(struct apply *a, bool committed)
         pthread_mutex_lock(&b->lock);
         json_array_foreach(n->list, i, note)
         {
-            if (json_array_size(b->list) < NOTES_MAX) {
+            if (json_array_size(b->list) < NOTES_MAX || make_room(b->list, note)) {
                 (void)json_array_append(b->list, note);
             } else {
                 count_in(b->list, note);

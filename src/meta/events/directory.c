@@ -81,7 +81,8 @@ static void tell_assignment(const struct event_change *c)
     }
     name_of(c, DIR_USER, user_id, user);
     name_of(c, DIR_ROLE, json_str(entry, "role_id"), role);
-    struct event_object o = {.ring = EVENTS_CLUSTER, .type = "user", .id = user_id, .name = user};
+    struct event_object o = {
+        .ring = EVENTS_CLUSTER, .type = "user", .id = user_id, .name = user, .audited = true};
     if (c->next != NULL) {
         event_tell(c, "role.assigned", &o, "User %s got the role %s on %s%s.", user, role, word,
                    where);

@@ -3,15 +3,17 @@
 #define META_EVENTS_EVENTS_H
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "meta/schema.h"
 #include "tessera/meta/events.h"
 #include "tessera/meta/kinds.h"
 
 struct apply;
+struct shares;
 
-/* Limits for events with a note of their own: so many at once, and so many a second. Others are
- * only counted. */
+/* Limits for events with a note of their own: a lone project gets so many at once, and all get so
+ * many a second. Others are only counted. */
 enum { NOTES_AT_ONCE = 50, NOTES_A_SECOND = 5, NOTES_MAX = 400, NOTE_TEXT = 512, NOTE_NAME = 200 };
 
 /* An operator must be able to find out who has deleted an image, or changed who may read it. Such
@@ -19,11 +21,29 @@ enum { NOTES_AT_ONCE = 50, NOTES_A_SECOND = 5, NOTES_MAX = 400, NOTE_TEXT = 512,
  */
 enum { NOTES_RESERVE = 1000 };
 
+/* Each group of events (enum event_ring) has two rings of rows. A project gets so many rows of the
+ * first at once, and all get one in so many seconds. Its other events go into the ring for busy
+ * projects, whose number is EVENT_RINGS higher. There they replace only their like. */
+enum { ROWS_AT_ONCE = 1000, ROW_EVERY_S = 60, STORED_RINGS = 2 * EVENT_RINGS };
+
+/* The budgets (budget.c). Thread: the apply pool. */
+struct event_budget {
+    struct event_rate {
+        struct shares *shares;
+        int64_t unit_us; /* a unit comes back in this time */
+        int64_t rest_us; /* that has passed since the last one did */
+    } notes[EVENT_RINGS], rows[EVENT_RINGS], reserve;
+    int64_t refilled_at;
+};
+int event_budget_init(struct event_budget *b);
+void event_budget_free(struct event_budget *b);
+void event_budget_refill(struct event_budget *b, int64_t now_us);
+
 /* The notes of one call of apply, until its transaction is committed. */
 struct event_notes {
-    json_t *list;               /* {index, ring, ...}; NULL: none */
-    unsigned more[EVENT_RINGS]; /* the events of this entry that have no note of their own */
-    uint64_t stored;            /* meanwhile the events up to this index have been stored */
+    json_t *list;                /* {index, ring, [reserved], ...}; NULL: none */
+    unsigned more[STORED_RINGS]; /* the events of this entry that have no note of their own */
+    uint64_t stored;             /* meanwhile the events up to this index have been stored */
 };
 
 struct event_buffer {
@@ -31,8 +51,8 @@ struct event_buffer {
     pthread_mutex_t lock;
     json_t *list;
     struct event_notes notes; /* apply pool */
-    /* apply pool: how many more events may get a note, in millionths, and since when */
-    int64_t allowed[EVENT_RINGS], reserve, allowed_at;
+    struct event_budget budget;
+    atomic_bool spreads; /* meta_events_spread */
 };
 int event_buffer_init(struct event_buffer *b);
 void event_buffer_free(struct event_buffer *b);
@@ -45,10 +65,10 @@ void events_entry(struct apply *a);
 void events_end(struct apply *a, bool committed);
 
 /* The keys of the rows in the store. */
-void event_row_id(enum event_ring ring, uint64_t place, char out[16]);
+void event_row_id(unsigned ring, uint64_t place, char out[16]);
 int event_head(struct meta_view *v, json_t **out); /* TSR_ENOENT: nothing has been stored yet */
 /* members of the head: how many rows were ever written */
-extern const char *const event_counts[EVENT_RINGS];
+extern const char *const event_counts[STORED_RINGS];
 
 /* --- what is told of one record that changed ------------------------------------------------- */
 
@@ -65,6 +85,15 @@ struct event_object {
     json_t *fields;                       /* further members of the event, or NULL; borrowed */
     bool audited;
 };
+struct event_grant {
+    unsigned ring;       /* one of STORED_RINGS */
+    bool kept, reserved; /* it gets a note; that is from the reserve */
+};
+/* Charges an event to its project. One that is not kept has been counted. */
+struct event_grant event_budget_take(const struct event_change *c, const struct event_object *o);
+/* Counts a change of an image that is not audited, if it is clear from the command that it gets no
+ * note. Returns whether it has. */
+bool event_budget_only_counts(const struct event_change *c);
 void event_tell(const struct event_change *c, const char *kind, const struct event_object *object,
                 const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 /* Returns @name in a form that fits into a sentence: short, and without control characters. */

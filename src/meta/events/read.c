@@ -1,9 +1,9 @@
-/* Reads events from the store, which has two rings of rows and a head.
+/* Reads events from the store, which has four rings of rows and a head.
  *
- * The head is {index, next, images, cluster, memory, version}: up to which log entry events are
- * stored, the id of the next event, and how many rows each ring ever had. The row at place n has
- * the id n modulo EVENT_ROWS. In each ring, the ids of events grow with their places, so a page can
- * begin anywhere. */
+ * The head is {index, next, images, cluster, busy_images, busy_cluster, memory, version}: up to
+ * which log entry events are stored, the id of the next event, and how many rows each ring ever
+ * had. The row at place n has the id n modulo EVENT_ROWS. In each ring, the ids of events grow with
+ * their places, so a page can begin anywhere. */
 #include <stdio.h>
 #include <string.h>
 
@@ -17,11 +17,12 @@ enum {
     REFUSED_ROWS = 32, /* an event that the query's function leaves out costs as much as so many */
 };
 
-const char *const event_counts[EVENT_RINGS] = {"images", "cluster"};
+const char *const event_counts[STORED_RINGS] = {"images", "cluster", "busy_images", "busy_cluster"};
 
-void event_row_id(enum event_ring ring, uint64_t place, char out[16])
+void event_row_id(unsigned ring, uint64_t place, char out[16])
 {
-    (void)snprintf(out, 16, "%c%05u", event_counts[ring][0], (unsigned)(place % EVENT_ROWS));
+    static const char *const prefixes[STORED_RINGS] = {"i", "c", "bi", "bc"};
+    (void)snprintf(out, 16, "%s%05u", prefixes[ring], (unsigned)(place % EVENT_ROWS));
 }
 
 int event_head(struct meta_view *v, json_t **out)
@@ -57,7 +58,7 @@ struct cursor {
 struct page {
     struct meta_view *v;
     const struct meta_event_query *q;
-    struct cursor rings[EVENT_RINGS];
+    struct cursor rings[STORED_RINGS];
     json_t *list;
     size_t looked;
     int status;
@@ -65,8 +66,7 @@ struct page {
 
 /* Returns the id of the event at @place. 0: there is none, as after the restore of a damaged
  * store. */
-static uint64_t row_read(struct page *p, enum event_ring ring, uint64_t place,
-                         struct meta_text *row)
+static uint64_t row_read(struct page *p, unsigned ring, uint64_t place, struct meta_text *row)
 {
     struct key key;
     struct kv_val value;
@@ -89,7 +89,7 @@ static uint64_t row_read(struct page *p, enum event_ring ring, uint64_t place,
 }
 
 /* Returns the first place whose event has an id of at least @event. */
-static uint64_t place_of(struct page *p, enum event_ring ring, uint64_t event)
+static uint64_t place_of(struct page *p, unsigned ring, uint64_t event)
 {
     uint64_t low = p->rings[ring].first, high = p->rings[ring].end;
     struct meta_text row;
@@ -104,11 +104,11 @@ static uint64_t place_of(struct page *p, enum event_ring ring, uint64_t event)
     return low;
 }
 
-static void cursor_start(struct page *p, enum event_ring ring, const json_t *head)
+static void cursor_start(struct page *p, unsigned ring, const json_t *head)
 {
     struct cursor *c = &p->rings[ring];
     const struct meta_event_query *q = p->q;
-    c->end = q->rings[ring] ? (uint64_t)json_int(head, event_counts[ring], 0) : 0;
+    c->end = q->rings[ring % EVENT_RINGS] ? (uint64_t)json_int(head, event_counts[ring], 0) : 0;
     c->first = c->end > EVENT_ROWS ? c->end - EVENT_ROWS : 0;
     if (q->forward) {
         c->first = place_of(p, ring, q->after + 1);
@@ -117,11 +117,11 @@ static void cursor_start(struct page *p, enum event_ring ring, const json_t *hea
     }
 }
 
-/* Returns the ring that has the next event in order. EVENT_RINGS: no event is left. */
+/* Returns the ring that has the next event in order. STORED_RINGS: no event is left. */
 static unsigned next_ring(struct page *p)
 {
-    unsigned best = EVENT_RINGS;
-    for (unsigned i = 0; i < EVENT_RINGS; i++) {
+    unsigned best = STORED_RINGS;
+    for (unsigned i = 0; i < STORED_RINGS; i++) {
         struct cursor *c = &p->rings[i];
         while (c->event == 0 && c->first < c->end) {
             c->event = row_read(p, i, p->q->forward ? c->first : c->end - 1, &c->row);
@@ -131,7 +131,7 @@ static unsigned next_ring(struct page *p)
             }
         }
         if (c->event != 0 &&
-            (best == EVENT_RINGS || (c->event < p->rings[best].event) == p->q->forward)) {
+            (best == STORED_RINGS || (c->event < p->rings[best].event) == p->q->forward)) {
             best = i;
         }
     }
@@ -177,11 +177,11 @@ int meta_events_read(struct meta_view *v, const struct meta_event_query *q, json
         json_decref(p.list);
         return rv;
     }
-    for (unsigned i = 0; i < EVENT_RINGS; i++) {
+    for (unsigned i = 0; i < STORED_RINGS; i++) {
         cursor_start(&p, i, head);
     }
     json_decref(head);
-    while (more && p.status == 0 && (ring = next_ring(&p)) != EVENT_RINGS) {
+    while (more && p.status == 0 && (ring = next_ring(&p)) != STORED_RINGS) {
         struct cursor *c = &p.rings[ring];
         if (json_array_size(p.list) == q->limit || p.looked >= LOOKED_AT) {
             *next_out = last;

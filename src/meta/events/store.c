@@ -13,10 +13,11 @@ enum { NOTES_WHOLE = 150 };
 struct storing {
     json_t *head, *commands;
     int64_t now;
-    json_int_t more[EVENT_RINGS];
+    unsigned rings; /* that all hosts read */
+    json_int_t more[STORED_RINGS];
 };
 
-static void add_row(struct storing *s, enum event_ring ring, const json_t *note)
+static void add_row(struct storing *s, unsigned ring, const json_t *note)
 {
     char id[16];
     json_t *row = json_copy((json_t *)(uintptr_t)note);
@@ -24,6 +25,7 @@ static void add_row(struct storing *s, enum event_ring ring, const json_t *note)
     event_row_id(ring, (uint64_t)place, id);
     (void)json_object_del(row, "index");
     (void)json_object_del(row, "ring");
+    (void)json_object_del(row, "reserved");
     (void)json_set_int(row, "event", next);
     (void)json_array_append_new(s->commands,
                                 json_pack("{s:s,s:s,s:s,s:o}", "op", "dir.put", "kind",
@@ -37,17 +39,18 @@ static void add_more(struct storing *s)
 {
     static const char *const texts[EVENT_RINGS] = {"images", "the cluster"};
     static const char *const kinds[EVENT_RINGS] = {"image.more", "cluster.more"};
-    for (unsigned ring = 0; ring < EVENT_RINGS; ring++) {
+    for (unsigned ring = 0; ring < STORED_RINGS; ring++) {
         if (s->more[ring] == 0) {
             continue;
         }
         char text[80];
+        unsigned group = ring % EVENT_RINGS;
         (void)snprintf(text, sizeof(text), "And %lld more change%s to %s.",
-                       (long long)s->more[ring], s->more[ring] == 1 ? "" : "s", texts[ring]);
+                       (long long)s->more[ring], s->more[ring] == 1 ? "" : "s", texts[group]);
         json_t *note = json_pack("{s:I,s:s,s:s,s:{s:s,s:n,s:n},s:I}", "at", (json_int_t)s->now,
-                                 "kind", kinds[ring], "text", text, "object", "type",
-                                 ring == EVENTS_IMAGES ? "image" : "cluster", "id", "name", "count",
-                                 s->more[ring]);
+                                 "kind", kinds[group], "text", text, "object", "type",
+                                 group == EVENTS_IMAGES ? "image" : "cluster", "id", "name",
+                                 "count", s->more[ring]);
         add_row(s, ring, note);
         json_decref(note);
     }
@@ -76,7 +79,7 @@ static void add_notes(struct storing *s, const json_t *notes)
     json_t *note;
     json_array_foreach((json_t *)(uintptr_t)notes, i, note)
     {
-        unsigned ring = json_int(note, "ring", 0) == EVENTS_IMAGES ? EVENTS_IMAGES : EVENTS_CLUSTER;
+        unsigned ring = (unsigned)json_int(note, "ring", 0) % s->rings;
         json_int_t more = (json_int_t)json_int(note, "more", 0);
         s->more[ring] += more;
         if (json_array_size(notes) > NOTES_WHOLE) {
@@ -103,10 +106,16 @@ static void add_own(struct storing *s, const json_t *own)
     }
 }
 
+void meta_events_spread(struct meta *m, bool spreads)
+{
+    atomic_store(&m->events.spreads, spreads);
+}
+
 int meta_events_command(struct meta *m, struct meta_view *v, const json_t *own,
                         const json_t *memory, int64_t now_us, json_t **out)
 {
     struct storing s = {.now = now_us};
+    s.rings = atomic_load(&m->events.spreads) ? STORED_RINGS : EVENT_RINGS;
     uint64_t index = atomic_load(&m->applied);
     *out = NULL;
     int rv = event_head(v, &s.head);

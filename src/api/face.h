@@ -69,19 +69,22 @@ extern const struct api_route api_job_routes[];
 extern const struct api_route api_rights_routes[];
 
 /* turns.c: work that runs in slices of API_TURN_NS, with the loop's other events in between. The
- * slices of all requests take turns. */
+ * projects take turns, and so do the requests of each. */
 enum { API_TURN_NS = 1000000 };
 struct api_turn {
     struct list link;
     void (*run)(struct api_turn *turn); /* once for each api_turn_wait */
+    uint32_t party;                     /* a hash of its project */
+    uint64_t round;                     /* in which it runs; each party runs once in a round */
 };
 struct api_turns {
     struct loop *loop;
-    struct list waiting;
-    struct task task; /* posted while somebody waits */
+    struct list waiting; /* by round */
+    uint64_t round;      /* of the last slice */
+    struct task task;    /* posted while somebody waits */
 };
 void api_turns_init(struct api_turns *t, struct loop *loop);
-void api_turns_add(struct api_turns *t, struct api_turn *turn);
+void api_turns_add(struct api_turns *t, struct api_turn *turn, const char *project);
 
 /* turns.c: a long answer that is made in steps over one view. Each slice runs as many steps as fit
  * into it. Embed it in your own state, and set these members. When the client disconnects, the view

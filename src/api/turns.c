@@ -1,9 +1,13 @@
 /* Long answers take turns. Each round of the worker's loop runs one slice, however many answers
  * there are. So a request that needs a few rounds waits for a few slices, and not for all of them.
- * See face.h. */
+ * Projects alternate, as in the lanes of a pool, however many answers each of them awaits. See
+ * face.h. */
 #include "api/request.h"
 
+#include <string.h>
+
 #include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
 
 static void turns_next(struct task *task)
 {
@@ -14,6 +18,7 @@ static void turns_next(struct task *task)
         loop_post(t->loop, &t->task);
     }
     struct api_turn *turn = container_of(link, struct api_turn, link);
+    t->round = turn->round;
     turn->run(turn); /* may free it, or wait again */
 }
 
@@ -24,10 +29,24 @@ void api_turns_init(struct api_turns *t, struct loop *loop)
     list_init(&t->waiting);
 }
 
-void api_turns_add(struct api_turns *t, struct api_turn *turn)
+static const struct api_turn *turn_at(struct list *link)
+{
+    return container_of(link, struct api_turn, link);
+}
+
+void api_turns_add(struct api_turns *t, struct api_turn *turn, const char *project)
 {
     bool first = list_empty(&t->waiting);
-    list_push(&t->waiting, &turn->link);
+    struct list *own = t->waiting.prev, *before = t->waiting.prev;
+    turn->party = crc32c(0, project, strlen(project));
+    while (own != &t->waiting && turn_at(own)->party != turn->party) {
+        own = own->prev;
+    }
+    turn->round = (own != &t->waiting ? turn_at(own)->round : t->round) + 1;
+    while (before != &t->waiting && turn_at(before)->round > turn->round) {
+        before = before->prev;
+    }
+    list_insert_before(before->next, &turn->link);
     if (first) {
         loop_post(t->loop, &t->task);
     }
@@ -35,7 +54,7 @@ void api_turns_add(struct api_turns *t, struct api_turn *turn)
 
 void api_turn_wait(struct api_req *r, struct api_turn *turn)
 {
-    api_turns_add(&r->api->turns, turn);
+    api_turns_add(&r->api->turns, turn, r->caller.project_id);
 }
 
 bool api_turn_over(const struct api_req *r, uint64_t started_ns)

@@ -71,6 +71,7 @@ static void slot_unuse(struct writer_slot *slot)
     }
     list_remove(&slot->node);
     w->held--;
+    writer_share_shrink(w);
     frames_free(w->ctx->upload_buffers, &slot->frame);
     free(slot);
     bufpool_put(w->ctx->upload_buffers, data); /* may wake our own waiter */

@@ -160,6 +160,8 @@ struct replica_writer {
     struct chunk_id next;
     struct chunk_frame next_frame;
 
+    struct writer_share *share; /* writer_share.c; NULL: it has no limit */
+
     /* writer_spares.c */
     bool may_settle;
     unsigned replacements;    /* of hosts that hung */
@@ -299,6 +301,14 @@ void writer_dispatch(struct replica_writer *w);
 void writer_advance(struct replica_writer *w);
 /* Returns the buffer that the cutter fills, or withdraws the request for one. */
 void writer_drop_buffer(struct replica_writer *w);
+/* Takes a buffer from the pool for the cutter. False: the writer waits for one. */
+bool writer_feed_ask_pool(struct replica_writer *w);
+/* Whether the project's share allows another buffer. If not, writer_advance follows later. */
+bool writer_share_grow(struct replica_writer *w);
+/* The writer has returned a buffer, or does not wait for one any more. */
+void writer_share_shrink(struct replica_writer *w);
+bool writer_share_wanted(const struct replica_writer *w); /* by any upload that waits */
+void writer_share_free(struct replica_writer *w);
 void writer_seal_start(struct replica_writer *w);
 void writer_seal_drop_stalled(struct replica_writer *w);
 void writer_end(struct replica_writer *w);

@@ -104,15 +104,9 @@ void writer_feed_chunk_left(struct replica_writer *w, uint64_t began_ms)
     w->drains_fast = loop_now_ms(w->ctx->loop) - began_ms < DRAIN_FAST_MS;
 }
 
-static bool take_buffer(struct replica_writer *w)
+bool writer_feed_ask_pool(struct replica_writer *w)
 {
     struct bufpool *pool = w->ctx->upload_buffers;
-    if (w->cutter.buffer != NULL) {
-        return true;
-    }
-    if (w->waiting || window_is_full(w)) {
-        return false;
-    }
     w->cutter.buffer = bufpool_get(pool);
     if (w->cutter.buffer == NULL) {
         w->waiting = true;
@@ -122,6 +116,12 @@ static bool take_buffer(struct replica_writer *w)
     w->held++;
     w->chunk_ms = loop_now_ms(w->ctx->loop);
     return true;
+}
+
+static bool take_buffer(struct replica_writer *w)
+{
+    return w->cutter.buffer != NULL ||
+           (!w->waiting && !window_is_full(w) && writer_share_grow(w) && writer_feed_ask_pool(w));
 }
 
 void writer_drop_buffer(struct replica_writer *w)
@@ -137,6 +137,7 @@ void writer_drop_buffer(struct replica_writer *w)
         w->held--;
         bufpool_put(pool, buffer);
     }
+    writer_share_shrink(w);
 }
 
 /* --- spill ---------------------------------------------------------------------------------- */
@@ -425,7 +426,8 @@ void writer_feed_tick(struct replica_writer *w)
         copy_zeros(w);
         spill_begin(w);
         spill_add(&w->spill, w->ctx, w->cutter.buffer, w->cutter.fill, moved_cb, w);
-    } else if (now - w->fed_ms >= WRITER_SILENT_MS && bufpool_wanted(w->ctx->upload_buffers)) {
+    } else if (now - w->fed_ms >= WRITER_SILENT_MS &&
+               (bufpool_wanted(w->ctx->upload_buffers) || writer_share_wanted(w))) {
         writer_fail(w, TSR_EUNAVAILABLE,
                     "The upload was aborted: it sent no data for 30 seconds while other uploads "
                     "waited for its memory.");

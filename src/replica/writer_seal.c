@@ -216,6 +216,7 @@ void writer_end(struct replica_writer *w)
     writer_keep_alive_end(w);
     frames_free(w->ctx->upload_buffers, &w->next_frame);
     writer_drop_buffer(w);
+    writer_share_free(w);
     struct replica_result result;
     int status = w->aborted ? TSR_ECANCELED : fill_result(w, &result);
     if (status != 0) {

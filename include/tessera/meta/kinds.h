@@ -107,7 +107,8 @@
       FIELDS("event path host at", "", "")) \
     X(EVENT, "event", EVENTS, NEVER, DIR_ALONE, ROUTINE, SILENT, \
       FIELDS("event at kind object user user_id project project_id request_id host owner count " \
-             "task properties changed images disk reason index next cluster", \
+             "task properties changed images disk reason index next cluster " \
+             "busy_images busy_cluster", \
              "text parts detail fields memory", "")) \
     \
     /* A cache's certificate is of no use without the authority's key, so it must join again. */ \

@@ -61,5 +61,8 @@ json_t *quota_guard(struct image_ctx *ctx, const char *image_id, int64_t size, j
     }
     json_t *check =
         json_pack("{s:s, s:s, s:I}", "op", "quota.check", "id", image_id, "size", (json_int_t)size);
+    if (cluster_all_know(ctx->load, ABILITY_SHARES)) {
+        (void)json_set_bool(check, "once", true);
+    }
     return change_batch(command, 0, check);
 }

@@ -14,49 +14,6 @@
 #include "tessera/base/log.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/expiry.h"
-
-/* --- how many ------------------------------------------------------------------------------- */
-
-enum { ONE_NOTE = 1000000, REFILLED_S = NOTES_RESERVE / NOTES_A_SECOND };
-
-static void refill(int64_t *allowed, int64_t passed_us, int64_t most)
-{
-    int64_t sum = *allowed + passed_us * NOTES_A_SECOND;
-    *allowed = sum < most * ONE_NOTE ? sum : most * ONE_NOTE;
-}
-
-static bool take_one(int64_t *allowed)
-{
-    if (*allowed < ONE_NOTE) {
-        return false;
-    }
-    *allowed -= ONE_NOTE;
-    return true;
-}
-
-static void allow(struct apply *a)
-{
-    struct event_buffer *b = &a->meta->events;
-    int64_t passed = a->now - b->allowed_at;
-    if (expiry_is_future(b->allowed_at, a->now)) {
-        b->allowed_at = a->now; /* the time has stepped back, maybe by decades */
-    }
-    if (passed <= 0) {
-        return;
-    }
-    passed = passed < (int64_t)REFILLED_S * 1000000 ? passed : (int64_t)REFILLED_S * 1000000;
-    for (size_t i = 0; i < EVENT_RINGS; i++) {
-        refill(&b->allowed[i], passed, NOTES_AT_ONCE);
-    }
-    refill(&b->reserve, passed, NOTES_RESERVE);
-    b->allowed_at = a->now;
-}
-
-static bool is_allowed(const struct apply *a, enum event_ring ring)
-{
-    return a->meta->events.allowed[ring] >= ONE_NOTE;
-}
 
 /* --- one note ------------------------------------------------------------------------------- */
 
@@ -177,9 +134,8 @@ void event_tell(const struct event_change *c, const char *kind, const struct eve
     char text[NOTE_TEXT];
     va_list args;
     struct event_buffer *b = &a->meta->events;
-    bool kept = take_one(&b->allowed[object->ring]) || (object->audited && take_one(&b->reserve));
-    b->notes.more[object->ring] += !kept;
-    if (!kept && !object->audited) {
+    struct event_grant grant = event_budget_take(c, object);
+    if (!grant.kept && !object->audited) {
         return;
     }
     va_start(args, fmt);
@@ -190,16 +146,19 @@ void event_tell(const struct event_change *c, const char *kind, const struct eve
     }
     json_t *note =
         json_pack("{s:I,s:i,s:I,s:s,s:s,s:{s:s,s:s?,s:s?}}", "index", (json_int_t)a->index, "ring",
-                  (int)object->ring, "at", (json_int_t)a->now, "kind", kind, "text", text, "object",
+                  (int)grant.ring, "at", (json_int_t)a->now, "kind", kind, "text", text, "object",
                   "type", object->type, "id", object->id, "name", object->name);
     if (note == NULL) {
         return;
     }
     put_who(c, note);
     log_note(note);
-    if (!kept) {
+    if (!grant.kept) {
         json_decref(note);
         return;
+    }
+    if (grant.reserved) {
+        (void)json_set_bool(note, "reserved", true);
     }
     if (object->fields != NULL) {
         (void)json_object_update(note, object->fields);
@@ -328,10 +287,8 @@ static void note_write(struct event_change *c, const struct write *w)
         return;
     } else if (w->db == DB_DIR && !event_covers_kind(dir_kind_find((const char *)key.data))) {
         return;
-    } else if (image && !is_allowed(a, EVENTS_IMAGES) && !may_be_audited(c)) {
-        a->meta->events.notes.more[EVENTS_IMAGES]++; /* the old value is not read for that */
-    } else {
-        tell_change(c, w, &key);
+    } else if (!image || may_be_audited(c) || !event_budget_only_counts(c)) {
+        tell_change(c, w, &key); /* only this reads the old value */
     }
 }
 
@@ -353,7 +310,7 @@ void events_note(struct apply *a, const json_t *cmd)
 {
     static const struct event_object cluster = {.ring = EVENTS_CLUSTER, .type = "cluster"};
     struct event_change c = {.a = a, .cmd = cmd, .op = json_str_or(cmd, "op", "")};
-    allow(a);
+    event_budget_refill(&a->meta->events.budget, a->now);
     for (size_t i = 0; i < a->w.count && a->w.items[i].db <= DB_DIR; i++) {
         const struct write *w = &a->w.items[i];
         if (makes_cluster(a, w)) {

@@ -24,6 +24,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/cores.h"
 #include "tessera/base/log.h"
+#include "tessera/base/share.h"
 #include "tessera/base/version.h"
 #include "tessera/host/rejoin.h"
 #include "tessera/sys/cert.h"
@@ -78,8 +79,10 @@ static int open_threads(struct daemon *d, struct err *err)
         (rv = thread_pool_new("resolve", RESOLVE_THREADS, &imports->resolve_pool)) != 0) {
         return err_set(err, rv, "cannot start threads");
     }
-    imports->shares = import_shares_new((unsigned)d->cfg.import_threads);
-    imports->lookups = import_shares_new(RESOLVE_THREADS);
+    imports->shares = shares_new(
+        (struct share_limits){.units = (unsigned)d->cfg.import_threads, .spare = SHARE_NO_LIMIT});
+    imports->lookups =
+        shares_new((struct share_limits){.units = RESOLVE_THREADS, .spare = SHARE_NO_LIMIT});
     if (imports->shares == NULL || imports->lookups == NULL) {
         return err_set(err, TSR_ENOMEM, "%s", err_text(TSR_ENOMEM));
     }
@@ -243,9 +246,9 @@ static void free_all(struct daemon *d)
     import_budget_close(&imports->budget);
     thread_pool_free(imports->spool_pool);
     thread_pool_free(imports->fetch_pool);
-    import_shares_free(imports->shares);
+    shares_free(imports->shares);
     thread_pool_free(imports->resolve_pool);
-    import_shares_free(imports->lookups);
+    shares_free(imports->lookups);
     thread_pool_free(pools->endpoint);
     thread_pool_free(pools->hook);
     host_tls_close(d);

@@ -12,6 +12,8 @@
 #include "host/takeover.h"
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
+#include "tessera/base/share.h"
 #include "tessera/base/version.h"
 #include "tessera/cluster/probes.h"
 #include "tessera/consensus/rollback.h"
@@ -82,7 +84,12 @@ static int open_memory(struct local_host *h, struct err *err)
         return err_set(err, TSR_ENOMEM, "%s", err_text(TSR_ENOMEM));
     }
     open_budget(h, &h->upload_budget, h->cfg->buffers_upload_bytes);
+    unsigned buffers = (unsigned)(h->upload_budget.limit / h->files.me.chunk_bytes);
+    h->upload_shares =
+        tsr_need(shares_new((struct share_limits){.units = buffers, .spare = SHARE_NO_LIMIT}));
     open_budget(h, &h->relay_budget, h->cfg->buffers_relay_bytes);
+    size_t relayed = h->relay_budget.limit / h->files.me.chunk_bytes;
+    h->shared_chunks = tsr_need(shared_chunks_new(h->files.me.chunk_bytes, relayed));
     open_budget(h, &h->repair_budget, h->cfg->buffers_repair_bytes);
     loop_random(h->env.control, h->boot, sizeof(h->boot));
     return 0;

@@ -9,6 +9,7 @@
 
 #include "host/parts.h"
 #include "host/takeover.h"
+#include "tessera/base/share.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/host/arrive.h"
@@ -171,6 +172,7 @@ void local_host_free(struct local_host *h)
     pieces_supervisor_free(h->pieces_supervisor);
     manifests_free(h->manifests);
     shared_chunks_free(h->shared_chunks);
+    shares_free(h->upload_shares);
     chunks_close(h->chunks);
     meta_close(h->meta);
     cluster_load_free(h->load);

@@ -116,6 +116,7 @@ static void describe_image(struct local_host *h, struct host_worker *w)
         .zone = h->cfg->zone,
         .import = &h->import,
         .fetch_pool = h->env.imports.fetch_pool,
+        .upload_shares = h->upload_shares,
         .shares = h->env.imports.shares,
         .resolve_pool = h->env.imports.resolve_pool,
         .lookups = h->env.imports.lookups,

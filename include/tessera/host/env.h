@@ -115,8 +115,8 @@ struct host_pools {
 /* For imports that download, unpack or convert. All zeros will do for the others. */
 struct host_imports {
     struct pool *fetch_pool, *resolve_pool; /* downloads, and their names */
-    struct import_shares *shares;           /* of the threads in fetch_pool */
-    struct import_shares *lookups;          /* of those in resolve_pool */
+    struct shares *shares;                  /* of the threads in fetch_pool */
+    struct shares *lookups;                 /* of those in resolve_pool */
     struct import_budget budget;            /* for unpacking and conversion */
     struct pool *convert_pool, *spool_pool; /* conversions, and their files */
 };

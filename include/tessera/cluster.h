@@ -229,7 +229,7 @@ struct cluster_options {
     unsigned replicas, write_replicas;
     bool strict_write_replicas;
     /* Finds out whether clients could reach a host: connects to @api_url, and calls cluster_probed
-     * within some two seconds. NULL: hosts are not probed. */
+     * within some two seconds. */
     void (*probe)(void *arg, struct cluster *c, uint64_t host, const char *api_url);
     /* A host has told this leader the address of its consensus port. May be NULL. */
     void (*on_address)(void *arg, uint64_t raft_id, const char *address);

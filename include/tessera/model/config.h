@@ -322,7 +322,7 @@ struct err;
     X(buffers_peer_bytes, SIZE, "256MiB", CONFIG_MIB, CONFIG_TIB, "bytes", HOST, RESTART, \
       "Memory for data that other hosts send.") \
     X(buffers_relay_bytes, SIZE, "128MiB", CONFIG_MIB, CONFIG_TIB, "bytes", HOST, RESTART, \
-      "Memory for downloads whose chunks are on other hosts.") \
+      "Memory for the chunks that downloads, imports and checks are loading. Downloads take as much again for those that they are sending.") \
     X(buffers_repair_bytes, SIZE, "64MiB", CONFIG_MIB, CONFIG_TIB, "bytes", HOST, RESTART, \
       "Memory for repair and scrubbing.")
 /* clang-format on */

@@ -429,10 +429,11 @@ static void note_authority(const struct restore *r)
     time_format_seconds(json_int(r->backup.header, "made_at", 0), when);
     (void)json_array_append_new(
         r->notes,
-        json_sprintf("The backup brings back the CA of %s, with the fingerprint %s. If the CA was "
-                     "replaced since, that is undone: clients need this host's certs/ca.pem, and "
-                     "the old keys work again. Then rotate the CA once more (docs/network.md).",
-                     when, json_str_or(about, "fingerprint", "?")));
+        json_sprintf(
+            "The backup brings back the CA of %s, with the fingerprint %s. If the CA was "
+            "replaced since, that is undone: clients need this host's certs/ca.pem, and "
+            "the old keys work again. Then rotate the CA once more (docs/certificates.md).",
+            when, json_str_or(about, "fingerprint", "?")));
 }
 
 static void note_lost_secrets(const struct restore *r)

@@ -21,9 +21,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <zlib.h>
-#ifdef WITH_ZOPFLI
-#include <zopfli.h>
-#endif
 
 #include "tessera/model/warning_codes.h"
 
@@ -330,19 +327,6 @@ static void join(struct file *files)
 
 /* --- writing -------------------------------------------------------------------------------- */
 
-#ifdef WITH_ZOPFLI
-/* The format is zlib's, but zopfli searches longer, which is paid only once for all users. */
-static struct text text_gzip(const struct text *t)
-{
-    ZopfliOptions options;
-    unsigned char *packed = NULL;
-    size_t size = 0;
-    ZopfliInitOptions(&options);
-    ZopfliCompress(&options, ZOPFLI_FORMAT_GZIP, (const unsigned char *)t->data, t->size, &packed,
-                   &size);
-    return (struct text){need(packed), size};
-}
-#else
 static struct text text_gzip(const struct text *t)
 {
     z_stream z = {0};
@@ -363,7 +347,6 @@ static struct text text_gzip(const struct text *t)
     (void)deflateEnd(&z);
     return out;
 }
-#endif
 
 static void write_bytes(FILE *out, const char *name, size_t n, const struct text *t)
 {

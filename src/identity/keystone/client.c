@@ -127,6 +127,7 @@ static int exchange(struct keystone *k, const struct keystone_request *q, const 
     const char *headers[4] = {"Accept: application/json", "OpenStack-Identity-Access-Rules: 1"};
     size_t count = 2, size = 0;
     uint64_t now = loop_now_ms(k->o.loop);
+    *reply = (struct http_client_reply){0};
     if (now >= q->deadline_ms) {
         return err_set(err, TSR_ETIMEOUT, "no answer in time");
     }

@@ -220,7 +220,7 @@ static int log_in(struct keystone *k, bool for_client, uint64_t deadline_ms,
                   char secret[SECRET_MAX], struct err *err)
 {
     struct keystone_login *l = &k->login;
-    struct answer answer;
+    struct answer answer = {0};
     uint8_t digest[32];
     if (read_secret(keystone_secret_file(k), secret, err) != 0) {
         err->code = TSR_EUNAVAILABLE;

@@ -52,7 +52,7 @@ int keystone_open(struct daemon *d, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    keystone_watch_set_virtual_url(d->keystone, d->addresses.virtual_url);
+    keystone_watch_set_virtual_url(d->keystone, d->host.addresses.virtual_url);
     rv = limits_open(d);
     if (rv != 0 || !d->cfg.keystone_keep_admin_url) {
         return rv;
@@ -87,7 +87,7 @@ void keystone_look(struct daemon *d)
 {
     if (d->keystone != NULL && d->host.chunks != NULL) { /* no client comes to a witness */
         keystone_probe(d->keystone);
-        keystone_watch(d->keystone, d->meta);
+        keystone_watch(d->keystone, d->host.meta);
     }
 }
 
@@ -111,7 +111,7 @@ void keystone_warn(void *daemon, json_t *warnings)
         warning_add(warnings, w, "the admin endpoint in Keystone is not kept current: %s", text);
     }
     char_auto_t *finding =
-        d->keystone != NULL ? keystone_watch_finding(d->keystone, d->meta) : NULL;
+        d->keystone != NULL ? keystone_watch_finding(d->keystone, d->host.meta) : NULL;
     if (finding != NULL) {
         warning_add(warnings, (struct warning){.code = WARNING_CATALOG_DIFFERS, .detail = finding},
                     "Keystone's catalog differs from what was registered: %s", finding);

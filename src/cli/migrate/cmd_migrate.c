@@ -27,13 +27,19 @@ struct options {
 
 /* --- the two sides -------------------------------------------------------------------------- */
 
-/* Hosts before 0.8.0 answer 404, and know of no registration. */
-static int find_registration(struct migration *m, struct site_link *target, struct err *err)
+/* Hosts before 0.8.0 answer 404, and know of no registration. The copy does not depend on it. */
+static void find_registration(struct migration *m, struct site_link *target)
 {
     json_auto_t *answer = NULL;
-    int got = site_call(target, "GET", "/v1/keystone/registrations", NULL, &answer, err);
+    struct err err = {0};
+    int got = site_call(target, "GET", "/v1/keystone/registrations", NULL, &answer, &err);
     late_begin(&m->late, &m->source, got == 200 ? answer : NULL);
-    return got < 0 || got >= 500 ? migration_code(got) : 0;
+    if (got != 200 && got != 404) {
+        (void)fprintf(stderr,
+                      "tessera: warning: this run cannot tell whether Glance has accepted images "
+                      "since `tessera keystone register`: %s\n",
+                      err.msg);
+    }
 }
 
 static int open_tessera(struct cli *cli, struct migration *m, struct err *err)
@@ -58,7 +64,10 @@ static int open_tessera(struct cli *cli, struct migration *m, struct err *err)
         return got < 0 ? got : TSR_EINVAL;
     }
     rv = migration_source(m, status, err);
-    return rv == 0 ? find_registration(m, &link, err) : rv;
+    if (rv == 0) {
+        find_registration(m, &link);
+    }
+    return rv;
 }
 
 /* --- steps ---------------------------------------------------------------------------------- */

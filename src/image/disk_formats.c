@@ -29,9 +29,10 @@ int disk_formats_check(const struct image_limits *limits, const char *format, st
         return err_blame(err, "disk_format_gpt",
                          err_set(err, TSR_EINVAL, "The disk_format gpt is not enabled here."));
     }
+    const struct config_list *list = limits->disk_formats;
     buf_auto_t offered = {0};
-    for (size_t i = 0; i < limits->disk_formats->count; i++) {
-        (void)buf_printf(&offered, "%s%s", i > 0 ? ", " : "", limits->disk_formats->items[i]);
+    for (size_t i = 0; list != NULL && i < list->count; i++) {
+        (void)buf_printf(&offered, "%s%s", i > 0 ? ", " : "", list->items[i]);
     }
     if (buf_append_str(&offered, limits->gpt_allowed ? ", gpt." : ".") != 0 || offered.failed) {
         return TSR_ENOMEM;

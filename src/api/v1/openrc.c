@@ -52,24 +52,14 @@ static int put_scope(struct buf *out, struct api_req *r, struct meta_view *view,
 static void put_password(struct buf *out, const char *user)
 {
     static const char ask[] =
-        "if [ \"${-#*i}\" != \"$-\" ] || [ -z \"${OS_PASSWORD:-}\" ]; then #\n"
-        "    printf 'Password of %s%s: ' \"$OS_USERNAME\" "
-        "\"${OS_PASSWORD:+ (Enter: the one that is set)}\" >&2 #\n"
-        "    stty -echo 2>/dev/null; IFS= read -r os_given; stty echo 2>/dev/null; echo >&2 #\n"
-        "    export OS_PASSWORD=\"${os_given:-${OS_PASSWORD:-}}\" #\n"
-        "    unset os_given #\n"
-        "fi #\n";
-    /* Other programs read the lines that export something, so these end without a comment. */
-    static const char mend[] =
-        "# If this file has the line ends of Windows, a final # hides them, and these lines\n"
-        "# remove them from the values above.\n"
-        "os_cr=\n"
-        "for os_name in $([ -z \"$os_cr\" ] || env | sed -n 's/^\\(OS_[A-Z_]*\\)=.*/\\1/p'); do #\n"
-        "    eval \"$os_name=\\${$os_name%\\\"\\$os_cr\\\"}\" #\n"
-        "done #\n"
-        "unset os_cr os_name #\n";
+        "if [ \"${-#*i}\" != \"$-\" ] || [ -z \"${OS_PASSWORD:-}\" ]; then\n"
+        "    printf 'Password of %s%s: ' \"$OS_USERNAME\" \\\n"
+        "        \"${OS_PASSWORD:+ (Enter: the one that is set)}\" >&2\n"
+        "    stty -echo 2>/dev/null; IFS= read -r os_given; stty echo 2>/dev/null; echo >&2\n"
+        "    export OS_PASSWORD=\"${os_given:-${OS_PASSWORD:-}}\"\n"
+        "    unset os_given\n"
+        "fi\n";
     (void)quote_export(out, "OS_USERNAME", user);
-    buf_append_str(out, mend);
     buf_append_str(out, ask);
 }
 
@@ -218,11 +208,11 @@ static int write_rc(struct api_req *r, struct meta_view *view, const char *origi
     /* Clients prefer an id to a name, so what an earlier RC file has left would win. */
     buf_printf(out,
                "# Read by a shell: . openrc\n"
-               "unset OS_TOKEN OS_PROJECT_ID OS_PROJECT_NAME OS_DOMAIN_NAME OS_SYSTEM_SCOPE #\n"
-               "unset OS_USER_ID OS_USER_DOMAIN_ID OS_PROJECT_DOMAIN_ID OS_PROJECT_DOMAIN_NAME #\n"
-               "unset OS_DOMAIN_ID OS_DEFAULT_DOMAIN_ID OS_TENANT_ID OS_TENANT_NAME OS_TRUST_ID #\n"
-               "unset OS_APPLICATION_CREDENTIAL_ID OS_APPLICATION_CREDENTIAL_NAME #\n"
-               "unset OS_APPLICATION_CREDENTIAL_SECRET #\n");
+               "unset OS_TOKEN OS_PROJECT_ID OS_PROJECT_NAME OS_DOMAIN_NAME OS_SYSTEM_SCOPE\n"
+               "unset OS_USER_ID OS_USER_DOMAIN_ID OS_PROJECT_DOMAIN_ID OS_PROJECT_DOMAIN_NAME\n"
+               "unset OS_DOMAIN_ID OS_DEFAULT_DOMAIN_ID OS_TENANT_ID OS_TENANT_NAME OS_TRUST_ID\n"
+               "unset OS_APPLICATION_CREDENTIAL_ID OS_APPLICATION_CREDENTIAL_NAME\n"
+               "unset OS_APPLICATION_CREDENTIAL_SECRET\n");
     if (r->o->own_authority) {
         put_authority_change(out, view);
     }

@@ -1,7 +1,6 @@
 /* tessera openrc [--project P] [--user U] [--interface I] */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "cli/cli.h"
 #include "cli/login/commands.h"
@@ -28,15 +27,11 @@ static void put(char **path, const char *name, const char *value)
     *path = longer;
 }
 
-/* OS_CACERT goes with the other variables, because the lines after them remove the line ends of
- * Windows from their values. */
-static void print_file(const char *text, const char *ca_file)
+static void put_ca_file(const char *path)
 {
     buf_auto_t line = {0};
-    const char *first = strstr(text, "\nexport ");
-    int head = first != NULL ? (int)(first + 1 - text) : (int)strlen(text);
-    tsr_assert(ca_file == NULL || quote_export(&line, "OS_CACERT", ca_file) == 0);
-    (void)printf("%.*s%s%s", head, text, line.size > 0 ? line.data : "", text + head);
+    tsr_assert(quote_export(&line, "OS_CACERT", path) == 0);
+    (void)fputs(line.data, stdout);
 }
 
 /* The cluster's name and its addresses may have certificates of different authorities, and the RC
@@ -106,6 +101,9 @@ int cmd_openrc(struct cli *cli)
         print_json(answer);
         return CLI_OK;
     }
-    print_file(json_str_or(answer, "openrc", ""), ca_file);
+    (void)fputs(json_str_or(answer, "openrc", ""), stdout);
+    if (ca_file != NULL) {
+        put_ca_file(ca_file);
+    }
     return CLI_OK;
 }

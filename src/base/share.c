@@ -26,6 +26,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
+#include "tessera/base/need.h"
 
 enum { DOUBLINGS_MAX = 20 };
 
@@ -84,6 +85,7 @@ void shares_free(struct shares *s)
 
 /* --- accounts ------------------------------------------------------------------------------- */
 
+/* NULL: out of memory. */
 static struct share_account *account_of(struct shares *s, const char *project)
 {
     size_t size = strlen(project) + 1;
@@ -93,7 +95,8 @@ static struct share_account *account_of(struct shares *s, const char *project)
     }
     a = calloc(1, sizeof(*a) + size);
     if (a == NULL || map_put(&s->accounts, project, size, a) != 0) {
-        tsr_out_of_memory();
+        free(a);
+        return NULL;
     }
     memcpy(a->project, project, size);
     list_init(&a->node);
@@ -135,9 +138,11 @@ bool share_take(struct shares *s, const char *project)
     }
     pthread_mutex_lock(&s->lock);
     struct share_account *a = account_of(s, project);
-    bool may = fits(s, s->held, a->held, 1);
-    charge(s, a, may);
-    account_close_if_idle(s, a);
+    bool may = a != NULL && fits(s, s->held, a->held, 1);
+    if (a != NULL) {
+        charge(s, a, may);
+        account_close_if_idle(s, a);
+    }
     pthread_mutex_unlock(&s->lock);
     return may;
 }
@@ -148,7 +153,8 @@ void share_give(struct shares *s, const char *project)
         return;
     }
     pthread_mutex_lock(&s->lock);
-    struct share_account *a = account_of(s, project);
+    struct share_account *a = map_get(&s->accounts, project, strlen(project) + 1);
+    tsr_assert(a != NULL); /* only what was taken is given back */
     charge(s, a, -1);
     account_close_if_idle(s, a);
     schedule(s);
@@ -330,7 +336,7 @@ bool share_queue(struct shares *s, struct share_turn *turn, const char *project,
                  enum share_use use, uint64_t now_ms)
 {
     lock_at(s, now_ms);
-    struct share_account *a = account_of(s, project);
+    struct share_account *a = tsr_need(account_of(s, project));
     bool keeps_place = turn->state == SHARE_HELD; /* it only needs more */
     turn->recalls += turn->state == SHARE_RECALLED && turn->recalls < DOUBLINGS_MAX;
     if (turn->state != SHARE_NONE) {

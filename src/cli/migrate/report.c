@@ -7,6 +7,7 @@
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/quote.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -222,21 +223,19 @@ static const char *clean(const char *text, char out[80])
 {
     size_t n = 0;
     for (; text[n] != '\0' && n < 76; n++) {
-        out[n] = (unsigned char)text[n] < ' ' || text[n] == 127 ? '?' : text[n];
+        out[n] = text[n];
     }
     while (text[n] != '\0' && n > 0 && ((unsigned char)text[n] & 0xc0) == 0x80) {
         n--;
     }
     (void)snprintf(out + n, 80 - n, "%s", text[n] != '\0' ? "..." : "");
-    return out;
+    return text_replace_controls(out, '?');
 }
 
 static void print_reason(const char *why)
 {
-    for (; *why != '\0'; why++) {
-        (void)putchar((unsigned char)*why < ' ' || *why == 127 ? '?' : *why);
-    }
-    (void)putchar('\n');
+    char_auto_t *line = tsr_need(strdup(why));
+    (void)puts(text_replace_controls(line, '?'));
 }
 
 static void print_conflicts(const struct migration *m)

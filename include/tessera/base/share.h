@@ -33,7 +33,8 @@ void shares_free(struct shares *s);                    /* all turns must have en
 
 /* --- single units, without waiting ---------------------------------------------------------- */
 
-/* False: the project has its share. @s NULL: there are no limits, here and in share_give. */
+/* False: the project has its share, or there is no memory. @s NULL: there are no limits, here and
+ * in share_give. */
 bool share_take(struct shares *s, const char *project);
 void share_give(struct shares *s, const char *project);
 /* For a rate, where time returns the units and nobody calls share_give: frees up to @units, one of

@@ -218,14 +218,15 @@ static bool find_shared(struct read_slot *slot, bool loads)
     if (!r->shares || slot->alone) {
         return false;
     }
-    struct shared_key key = {
-        .image = r->id, .id = r->manifest.chunks[slot->n], .encoded = slot->encoded};
+    struct shared_key key = {.image = r->id,
+                             .id = r->manifest.chunks[slot->n],
+                             .encoded = slot->encoded,
+                             .ranged = !reader_slot_is_whole(slot) && slot->taken == 0};
     if (slot->here) {
         memcpy(key.stamp, slot->open.place.stamp, sizeof key.stamp);
     }
-    slot->use = (struct shared_use){.takes_file = !r->no_files,
-                                    .prefers_file = r->pace != PACE_FAST,
-                                    .ranged = !reader_slot_is_whole(slot) && slot->taken == 0};
+    slot->use =
+        (struct shared_use){.takes_file = !r->no_files, .prefers_file = r->pace != PACE_FAST};
     slot->waiter = (struct shared_waiter){.task.run = other_load_ended, .loop = r->ctx->loop};
     enum shared_answer answer =
         shared_chunks_find(r->ctx->shared_chunks, &key, loads, &slot->use, &slot->waiter);

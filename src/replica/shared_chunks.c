@@ -27,7 +27,7 @@ struct shared_chunk {
     struct fs_file *file;
     size_t size;
     unsigned users, pins; /* the pins are among the users */
-    bool ranged, writing;
+    bool writing;
     uint64_t used_ms;
 };
 
@@ -168,7 +168,7 @@ static void settle(struct shared_chunks *all, struct shared_chunk *c)
         return;
     }
     const struct audience *a = map_get(&all->audiences, &c->key.image, sizeof c->key.image);
-    if (!c->ranged && (a == NULL || a->readers < 2)) {
+    if (!c->key.ranged && (a == NULL || a->readers < 2)) {
         forget(all, c);
     } else if (c->data != NULL) {
         list_push(&all->idle_memory, &c->idle);
@@ -198,7 +198,7 @@ static void forget_idle(struct shared_chunks *all, const struct chunk_id *image,
         list_each(node, lists[i])
         {
             struct shared_chunk *c = container_of(node, struct shared_chunk, idle);
-            if (image != NULL ? !c->ranged && chunk_id_equal(&c->key.image, image)
+            if (image != NULL ? !c->key.ranged && chunk_id_equal(&c->key.image, image)
                               : now_ms >= c->used_ms + SHARED_IDLE_MS) {
                 forget(all, c);
             }
@@ -419,7 +419,6 @@ static void begin_use(struct shared_chunks *all, struct shared_chunk *c, struct 
 {
     stop_idling(all, c);
     c->users++;
-    c->ranged = c->ranged || use->ranged;
     use->chunk = c;
     use->size = c->size;
     use->data = c->file != NULL && use->takes_file && use->prefers_file ? NULL : c->data;
@@ -513,7 +512,7 @@ bool shared_chunks_fill(struct shared_chunks *all, struct shared_use *use, void 
  * files when memory runs short, and any number of such readers can find them. */
 static bool is_in_the_way(const struct shared_chunks *all, const struct shared_chunk *c)
 {
-    return c->ranged && c->users == 0 && all->spare == NULL &&
+    return c->key.ranged && c->users == 0 && all->spare == NULL &&
            all->usage.held * 4 > all->usage.count * 3;
 }
 

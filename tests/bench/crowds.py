@@ -60,7 +60,7 @@ class Place:
         return self.cache.client(account) if self.cache else lib.Client(self.cluster, self.host, account)
 
     def download_mib(self, connections):
-        return download_memory_mib(64 if self.cache else 128, 4 + os.cpu_count(), connections)
+        return download_memory_mib(64 if self.cache else 128, os.cpu_count(), connections)
 
     @functools.cached_property
     def wanted(self):

@@ -41,7 +41,8 @@ void shared_chunks_leave(struct shared_chunks *all, const struct chunk_id *image
 struct shared_key {
     struct chunk_id image, id;
     uint64_t stamp[4]; /* of the file here, so that a change is noticed; zeros if there is none */
-    uint64_t encoded;  /* 1: its frame is kept instead, if it has one */
+    uint32_t encoded;  /* 1: its frame is kept instead, if it has one */
+    uint32_t ranged;   /* 1: a part is needed, so the rest probably will be soon */
 };
 
 /* The caller sets `task.run` and `loop`. The task runs once, and must call loop_arrived. */
@@ -56,10 +57,9 @@ struct shared_waiter {
 /* False: it is too late, and the task will run. */
 bool shared_chunks_unwait(struct shared_chunks *all, struct shared_waiter *waiter);
 
-/* One reader's use of one chunk. The reader sets the first three members. */
+/* One reader's use of one chunk. The reader sets the first two members. */
 struct shared_use {
     bool takes_file, prefers_file;
-    bool ranged;                /* it needs only a part, so others will probably need the rest */
     struct shared_chunk *chunk; /* NULL: it uses none */
     const void *data;           /* NULL: the chunk is being loaded, or is the beginning of `fd` */
     int fd;

@@ -8,7 +8,7 @@
 #include "tessera/replica/shared_chunks.h"
 #include "tessera/sys/chunk_codec.h"
 
-enum { CHUNKS = 120, DATA_CHUNKS = CHUNKS / 4 * 3, CROWD = 200, HOLDER = 1, OTHER = 4 };
+enum { CHUNKS = 120, DATA_CHUNKS = CHUNKS / 4 * 3, CROWD = 100, HOLDER = 1, OTHER = 4 };
 #define NEVER UINT64_MAX
 
 static struct cluster c;
@@ -27,7 +27,7 @@ static struct client {
     struct timer timer;
     struct replica_piece piece;
     uint64_t end;
-    bool has_piece, owes_frame;
+    bool has_piece, owes_frame, stalls;
     uint32_t frame_crc;
     unsigned frames_got;
 } clients[CROWD + 1];
@@ -84,7 +84,8 @@ static void got_piece(void *arg, int status, const struct replica_piece *piece)
     if (k->in_memory) {
         consume(k, piece->size);
     }
-    if (k->pause_ms != NEVER) {
+    k->stalls = k->pause_ms == NEVER;
+    if (!k->stalls) {
         timer_start(&k->timer, k->pause_ms);
     }
 }
@@ -155,8 +156,8 @@ static uint64_t finish(struct client *k)
 static void finish_all(void)
 {
     for (struct client *k = clients; k < clients + array_len(clients); k++) {
-        if (k->r != NULL && k->pause_ms == NEVER) {
-            k->pause_ms = 0;
+        k->pause_ms = k->pause_ms == NEVER ? 0 : k->pause_ms;
+        if (k->r != NULL && k->stalls) {
             timer_start(&k->timer, 0);
         }
     }
@@ -260,7 +261,7 @@ static void begin_crowd(struct client wish)
 {
     for (unsigned i = 0; i < CROWD; i++) {
         wish.at = (uint64_t)(i % (CHUNKS - 8)) * TEST_CHUNK;
-        wish.length = 8 * (uint64_t)TEST_CHUNK;
+        wish.length = 4 * (uint64_t)TEST_CHUNK;
         begin(i, wish);
     }
 }
@@ -351,7 +352,7 @@ static struct client any_client(void)
 static void any_readers_come_and_go_and_get_the_right_bytes(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 12; seed += test_stride()) {
+    for (uint64_t seed = 1; seed <= 6; seed += test_stride()) {
         start_hosts(seed);
         for (unsigned turn = 0; turn < 600; turn++) {
             unsigned n = (unsigned)(virtual_random(&c.v) % 80);

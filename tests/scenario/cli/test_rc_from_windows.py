@@ -18,9 +18,9 @@ def windows_line_ends(site, results):
 
     for shell in ("sh", "bash", "zsh"):
         results.equal(f"{shell}: the file works as it was made", loaded(shell, text, "tessera image list").returncode, 0)
-    for shell in ("zsh", "bash"):  # sh ends at the syntax error
-        failed = loaded(shell, text.replace("\n", "\r\n"), "tessera image list </dev/null")
-        results.check(f"{shell}: saved on Windows, it fails with the cause", failed.returncode != 0 and "CRLF" in failed.stderr, failed.stderr[-300:])
+    # Only bash goes on with such a file. The others end at its first lines, with an error of their own.
+    failed = loaded("bash", text.replace("\n", "\r\n"), "tessera image list </dev/null")
+    results.check("saved on Windows, it fails with the cause", failed.returncode != 0 and "CRLF" in failed.stderr, failed.stderr[-300:])
     remedy.run("sh", "-ec", re.search("`(sed .*) FILE`", failed.stderr)[1] + f" {file}")
     results.equal("and the advice mends it", file.read_bytes(), text.encode())
 

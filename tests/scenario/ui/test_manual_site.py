@@ -11,7 +11,7 @@ from lib import browser
 # A query, and how the URL of its first result begins.
 FIRST = {
     '"delete_delay"': "reference/settings.html#delete_delay",
-    "How do I upgrade?": "install.html#upgrades",
+    "How do I upgrade?": "upgrades.html",
     "which ports": "network.html",
     "restore": "restore.html",
     "this host is part of a cluster already": "restore.html",

@@ -11,7 +11,8 @@ from lib.releases import release
 
 OUTSIDE = {"virtual_ip": "192.0.2.200/24", "public_endpoint": "https://localhost:PORT", "internal_endpoint": "https://127.0.0.1:PORT",
            "webhook_url": "http://127.0.0.1:PORT/hook", "ceph_pool": "0f0f0f0f-0f0f-4f0f-8f0f-0f0f0f0f0f0f/images"}
-VALUES = {**OUTSIDE, "trusted_proxies": "192.0.2.1", "cors_origins": "https://cloud.example.org", "import_methods": "glance-direct",
+VALUES = {"disk_formats": "raw, qcow2",
+          **OUTSIDE, "trusted_proxies": "192.0.2.1", "cors_origins": "https://cloud.example.org", "import_methods": "glance-direct",
           "glance_regions": "West=https://west.example.org", "import_schemes": "https", "import_ports": "443, 8443",
           "import_hosts_allowed": "a.example.org", "import_hosts_denied": "b.example.org", "import_addresses_allowed": "192.0.2.0/24",
           "image_tag_quota": "1", "write_replicas": "1", "suspect_ms": "3s", "down_ms": "6s", "delete_delay": "60"}

@@ -33,30 +33,21 @@ static int is_seen(void *caller, struct meta_view *view, json_t *event)
     return image_event_visible(view, caller, event);
 }
 
-static const char *last_occurrence(const char *text, const char *part)
+/* The text of an event of sharing names another project. Releases before 0.8.0 have stored no
+ * second text without that name. */
+static const char *text_for_owner(const json_t *event)
 {
-    const char *last = NULL;
-    for (const char *at = text; (at = strstr(at, part)) != NULL; at++) {
-        last = at;
+    static const char *const texts[][2] = {
+        {"image.shared", "An image is shared with another project."},
+        {"image.unshared", "An image is no longer shared with another project."},
+        {"image.share_answered", "Another project has answered the offer of an image."},
+    };
+    for (size_t i = 0; i < array_len(texts); i++) {
+        if (strcmp(json_str_or(event, "kind", ""), texts[i][0]) == 0) {
+            return json_str_or(event, "owner_text", texts[i][1]);
+        }
     }
-    return last;
-}
-
-/* Anybody can offer an image to any project's id, and must not learn its name from that. Events
- * that a release before 0.8.0 has stored lack the id. */
-static json_t *text_for_owner(const json_t *event)
-{
-    const char *kind = json_str_or(event, "kind", ""), *text = json_str_or(event, "text", "");
-    const char *member = json_str_or(event, "member", "(unknown)"), *at;
-    if (strcmp(kind, "image.share_answered") == 0 &&
-        (at = strstr(text, " set the shared image \"")) != NULL) {
-        return json_sprintf("Project %s%s", member, at);
-    }
-    if ((strcmp(kind, "image.shared") == 0 || strcmp(kind, "image.unshared") == 0) &&
-        (at = last_occurrence(text, " shared with project ")) != NULL) {
-        return json_sprintf("%.*s shared with project %s.", (int)(at - text), text, member);
-    }
-    return json_incref(json_object_get(event, "text"));
+    return json_str(event, "text");
 }
 
 /* A project sees the events of its own images. It sees who did it only if that is one of its own
@@ -74,8 +65,7 @@ static json_t *event_shown(const json_t *event, const char *project)
                   at, "kind", json_str(event, "kind"), "text", json_str(event, "text"), "object",
                   json_obj(event, "object"));
     if (project != NULL) {
-        json_t *text = text_for_owner(event);
-        (void)json_object_set_new(out, "text", text != NULL ? text : json_null());
+        (void)json_set_str(out, "text", text_for_owner(event));
     }
     for (size_t i = 0; i < array_len(texts); i++) {
         bool hidden = !own || (project != NULL && strcmp(texts[i], "host") == 0);

@@ -1,5 +1,6 @@
 /* Events of images: what projects do with them. */
 #include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "meta/events/events.h"
@@ -154,40 +155,54 @@ void event_of_image(const struct event_change *c)
     json_decref(o.fields);
 }
 
+/* Returns the kind of the event, or NULL if there is nothing to tell. */
+static const char *describe_sharing(const struct event_change *c, const char *image,
+                                    const char *project, char text[NOTE_TEXT])
+{
+    const char *status = json_str_or(c->next, "status", "");
+    if (c->old == NULL) {
+        (void)snprintf(text, NOTE_TEXT, "Image \"%s\" is shared with project %s.", image, project);
+        return "image.shared";
+    }
+    if (c->next == NULL) {
+        (void)snprintf(text, NOTE_TEXT, "Image \"%s\" is no longer shared with project %s.", image,
+                       project);
+        return "image.unshared";
+    }
+    (void)snprintf(text, NOTE_TEXT, "Project %s set the shared image \"%s\" to %s.", project, image,
+                   status);
+    return strcmp(status, json_str_or(c->old, "status", "")) != 0 ? "image.share_answered" : NULL;
+}
+
+/* Anybody can offer an image to any project's id, and must not learn that project's name from it.
+ * So the image's owner gets a text of its own, with the id. */
 void event_of_member(const struct event_change *c)
 {
     const json_t *member = c->next != NULL ? c->next : c->old;
-    const char *status = json_str_or(c->next, "status", "");
-    char name[NOTE_NAME], project[NOTE_NAME];
+    const char *id = json_str(member, "member_id");
+    char name[NOTE_NAME], project[NOTE_NAME], text[NOTE_TEXT];
     struct key key;
     if (str_starts(c->op, "image.")) {
         return; /* its members are deleted with it */
     }
     key_of_text(&key, json_str_or(member, "image_id", ""));
-    json_t *image = event_record(c->a, DB_IMAGE, &key);
+    json_auto_t *image = event_record(c->a, DB_IMAGE, &key);
+    json_auto_t *with = event_entry(c->a, DIR_PROJECT, id), *fields = json_object();
     struct event_object o = {.ring = EVENTS_IMAGES,
                              .type = "image",
                              .id = json_str(member, "image_id"),
                              .name = json_str(image, "name"),
                              .owner = json_str(image, "owner"),
                              .image = image,
+                             .fields = fields,
                              .audited = true};
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);
-    json_auto_t *fields = json_pack("{s:s?}", "member", json_str(member, "member_id"));
-    o.fields = fields; /* the owner reads the id in place of the name */
-    json_t *with = event_entry(c->a, DIR_PROJECT, json_str(member, "member_id"));
-    event_name(json_str_or(with, "name", json_str(member, "member_id")), project);
-    json_decref(with);
-    if (c->old == NULL) {
-        event_tell(c, "image.shared", &o, "Image \"%s\" is shared with project %s.", name, project);
-    } else if (c->next == NULL) {
-        event_tell(c, "image.unshared", &o, "Image \"%s\" is no longer shared with project %s.",
-                   name, project);
-    } else if (strcmp(status, json_str_or(c->old, "status", "")) != 0) {
-        event_tell(c, "image.share_answered", &o, "Project %s set the shared image \"%s\" to %s.",
-                   project, name, status);
+    const char *kind = describe_sharing(c, name, event_name(id, project), text);
+    if (kind != NULL) {
+        (void)json_set_str(fields, "owner_text", text);
+        (void)describe_sharing(c, name, event_name(json_str_or(with, "name", id), project), text);
+        event_tell(c, kind, &o, "%s", text);
     }
-    json_decref(image);
 }
 
 /* An event names a link by its id, which does not suffice for a download. */

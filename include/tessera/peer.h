@@ -85,7 +85,7 @@ struct peer_call {
     bool more; /* another call of this type to this host follows at once (see peer_request) */
     /* A chunk can travel as a zstd frame (sys/chunk_codec.h), if the peer's release knows that. */
     struct peer_bytes zstd_body; /* is then sent instead of `body`, unless it is empty */
-    bool sent_zstd;     /* for the callback: the frame was sent */
+    bool sent_zstd;              /* for the callback: the frame was sent */
     bool takes_zstd;    /* the reply's body may then be a frame; only for a call without a body */
     bool reply_is_zstd; /* for the callback: it is one */
     /* Memory of the caller, or NULL. A reply's body of exactly `reply_size` bytes, or a shorter

@@ -2,6 +2,7 @@
 #ifndef TESSERA_HOST_DAMAGE_H
 #define TESSERA_HOST_DAMAGE_H
 
+#include "tessera/base/err.h"
 #include "tessera/cluster/generation.h"
 
 struct local_host;

@@ -26,8 +26,9 @@ static char *strict_block(unsigned *seed)
     char *text = NULL;
     BIO *bio = BIO_new(BIO_s_mem());
     check(PEM_write_bio(bio, PICK(seed, labels), "", data, size) > 0);
-    size = BIO_get_mem_data(bio, &text);
-    text = strndup(text, (size_t)size);
+    check_int(BIO_write(bio, "", 1), 1);
+    check(BIO_get_mem_data(bio, &text) > 0);
+    text = strdup(text);
     BIO_free(bio);
     return text;
 }

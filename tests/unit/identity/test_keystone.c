@@ -495,7 +495,7 @@ static void clients_retry_a_refused_password_later_and_later(void **state)
     ks.logins++; /* its token is revoked, */
     ks.login_status = 401;
     check_int(seconds_to_next_try(), 1);
-    assert_in_range(seconds_to_next_try(), 60, 61); /* and the pauses begin anew */
+    assert_in_range(seconds_to_next_try(), 60, 61); /* the pauses start over */
 }
 
 static void a_new_password_or_a_reload_ends_the_pause(void **state)

@@ -9,6 +9,7 @@
 #include "daemon/cache/run.h"
 #include "daemon/config/check_config.h"
 #include "daemon/env.h"
+#include "daemon/memory.h"
 #include "daemon/storage/data_dir.h"
 #include "daemon/storage/image_store.h"
 #include "daemon/config/unit.h"
@@ -244,6 +245,7 @@ int main(int argc, char **argv)
     inherited_files();
     (void)log_find_journal("/run/systemd/journal/socket");
     json_memory_or_end();
+    memory_limit_arenas();
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--sample-config") == 0) {
             return print_sample();

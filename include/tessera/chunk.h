@@ -111,6 +111,7 @@ struct chunk_put {
     bool verify; /* hash a copy that is here already, even if it was verified before */
     /* out */
     bool existed;
+    size_t room; /* that its new file takes, or would have taken on a disk that is full */
     /* private */
     bool was_lost, unconfirmed;
     unsigned ends_seen;

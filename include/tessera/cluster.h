@@ -33,6 +33,7 @@ struct placement_host {
     struct host_work cannot;
     int64_t available_bytes, total_bytes; /* -1 = unknown */
     int64_t coming_bytes;                 /* see cluster_load_expect */
+    struct space_host space;              /* whoever knows what it has of some data sets `has` */
     unsigned weight;                      /* of its record; 100 is normal */
     unsigned flaws; /* besides those that the fields above stand for: see fitness_flaws */
 };
@@ -48,8 +49,11 @@ static inline bool placement_is_last_choice(const struct placement_host *h)
 }
 /* Whether @id is among the @count hosts in @ids. */
 bool hosts_contain(const uint64_t *ids, size_t count, uint64_t id);
-/* Whether it can store an image of @size bytes (-1 unknown), as far as is known. */
-bool placement_has_room(const struct placement_host *h, int64_t size);
+/* Whether so many @bytes of its room for images are free, as far as is known. */
+bool placement_has_room(const struct placement_host *h, int64_t bytes);
+/* Whether it has room for the high end of what @data costs there, and for the low end. */
+bool placement_fits(const struct placement_host *h, const struct space_data *data);
+bool placement_may_fit(const struct placement_host *h, const struct space_data *data);
 /* The host that uploads do without although it is only full, or 0. One full host beside others is a
  * fault like a failed disk. If several are full, the cluster is, and uploads are refused. */
 uint64_t placement_excused(const struct placement_host *hosts, size_t count);
@@ -61,23 +65,24 @@ size_t placement_needed(const struct placement_host *hosts, size_t count, size_t
  * *total_out: the disk size of the host that sets the limit. -1: unknown. */
 int64_t placement_room(const struct placement_host *hosts, size_t count, size_t replicas,
                        int64_t *total_out);
-/* Chooses @replicas hosts for an image of @size bytes (-1 unknown), by the rule of repair/room.h.
- * Among hosts that are about equally full, @prefer comes first (it is the receiving host). Hosts of
- * last choice come at the end. Hosts that are not up or have no room are left out. Returns the
- * count (<= replicas). Same input, same output. */
+/* Chooses @replicas hosts for @data, by the rule of repair/room.h. Among hosts that are about
+ * equally full, @prefer comes first (it is the receiving host). After the hosts where it fits come
+ * those where it may fit, with the most free bytes first. Hosts of last choice come at the end, and
+ * those that are not up are left out. Returns the count (<= replicas). Same input, same output. */
 size_t placement_choose(const struct placement_host *hosts, size_t count, const char *image_id,
-                        int64_t size, uint64_t prefer, size_t replicas, uint64_t *out);
+                        const struct space_data *data, uint64_t prefer, size_t replicas,
+                        uint64_t *out);
 /* The same for the pieces of an upload, which should meet on the same hosts while those fill up.
  * @prefer comes first if it has room, and the others hardly depend on how full they are. */
 size_t placement_choose_stable(const struct placement_host *hosts, size_t count,
-                               const char *image_id, int64_t size, uint64_t prefer, size_t replicas,
-                               uint64_t *out);
+                               const char *image_id, const struct space_data *data, uint64_t prefer,
+                               size_t replicas, uint64_t *out);
 /* The placement of an image that was just sealed on @have. It keeps every holder that belongs to
  * the cluster, and adds hosts while fewer than @replicas of them are up or were up lately. A lost
  * holder stays, but does not count. Returns the new count. */
 size_t placement_repair(const struct placement_host *hosts, size_t count, const char *image_id,
-                        int64_t size, const uint64_t *have, size_t have_count, size_t replicas,
-                        uint64_t *out, size_t out_max);
+                        const struct space_data *data, const uint64_t *have, size_t have_count,
+                        size_t replicas, uint64_t *out, size_t out_max);
 
 /* How many replicas are wanted: the cluster's setting, or else @own from this host's settings file.
  * Any thread. */
@@ -135,10 +140,13 @@ static inline bool cluster_all_know(struct cluster_load *load, enum ability abil
     return cluster_hosts_know(load, ability) == HOSTS_KNOW;
 }
 
-/* Returns image.stored for data of @size bytes whose replicas take @stored bytes. NULL: a host may
- * not know the command, or the difference is not worth recording. */
+void cluster_load_set_packing(struct cluster_load *load, bool on); /* compress_images */
+/* How the host that has sent @report stores new chunks. */
+enum space_form cluster_host_form(struct cluster_load *load, const struct host_report *report);
+/* Returns image.stored for @data, which was measured. NULL: a host may not know the command, or the
+ * figure is not worth recording. */
 json_t *cluster_stored_command(struct cluster_load *load, const struct chunk_id *manifest,
-                               uint64_t size, uint64_t stored);
+                               const struct space_data *data);
 
 /* Which hosts have lately failed to answer an upload of this host, so that the next uploads need
  * not wait as long for them. @ms: the monotonic time at which the host failed to answer, or 0 if it

@@ -13,6 +13,7 @@
 
 #include "tessera/base/bufpool.h"
 #include "tessera/chunk.h"
+#include "tessera/model/space.h"
 #include "tessera/peer.h"
 
 enum { REPLICA_HOSTS_MAX = 16 };
@@ -71,11 +72,13 @@ void replica_serve_end(struct peer_service *service);
 struct replica_result {
     struct chunk_id manifest;
     uint64_t size;
-    uint64_t stored;   /* what a replica takes on a disk, packed or without its zeros */
-    char checksum[33]; /* MD5 hex */
+    struct space_data data; /* measured in the form in which this host stores chunks */
+    char checksum[33];      /* MD5 hex */
     char sha512[129];
     uint64_t sealed[REPLICA_HOSTS_MAX]; /* the hosts that have a durable replica */
     size_t sealed_count;
+    uint64_t full[REPLICA_HOSTS_MAX]; /* the hosts that have run out of room for it */
+    size_t full_count;
 };
 
 struct replica_writer;
@@ -118,12 +121,12 @@ void replica_writer_finish(struct replica_writer *w, replica_writer_cb cb, void 
  * unless it is NULL. */
 void replica_writer_abort(struct replica_writer *w, void (*cb)(void *arg), void *arg);
 
-/* Names hosts that stand in when a host of the upload fails or hangs. Call it right after opening
- * the writer. @hosts are in order of preference, and hear nothing of the upload unless they are
- * needed. Those that do not fit into the set are ignored. */
+/* Names hosts that stand in when a host of the upload fails, hangs or runs full. Call it right
+ * after opening the writer. @hosts are in order of preference, and hear nothing of the upload
+ * unless they are needed. Those that do not fit into the set are ignored. */
 void replica_writer_spares(struct replica_writer *w, const uint64_t *hosts, size_t count);
 /* Call it right after opening the writer. Fewer than seals_min replicas are then enough if all
- * other hosts have failed, unless one of them has only run out of room. */
+ * other hosts have failed. If some have only run out of room, it takes write_replicas. */
 void replica_writer_may_settle(struct replica_writer *w);
 /* Lists the hosts on which the session must end. Call it in the callback of a finish. */
 size_t replica_writer_hosts(const struct replica_writer *w, uint64_t out[REPLICA_HOSTS_MAX]);

@@ -99,7 +99,8 @@ struct chunks {
     atomic_int disk;           /* enum chunk_disk */
     atomic_ullong disk_bad_ms; /* since when; 0: it is fine */
     atomic_llong total, available;
-    atomic_ullong space_at_ms; /* when the numbers were asked for; 0 = never */
+    atomic_ullong taken, settled; /* the sums of disk_take and disk_settle */
+    atomic_ullong space_at_ms;    /* when the numbers were asked for; 0 = never */
     atomic_ullong chunk_count, manifest_count, bad_count, deleting_count, reserved_count,
         lost_count, orphan_count, loose_count, losses;
     atomic_ullong bad_ms; /* when a damaged copy was last found */
@@ -217,6 +218,8 @@ void packing_follow_disks(struct chunks *c);
 /* disk.c. Blocking, any thread: checks whether a put may store @size bytes. TSR_ENOSPC; TSR_EIO:
  * the disk is in trouble. */
 int disk_take(struct chunks *c, size_t size);
+/* The write for which disk_take has succeeded is over, so the file system knows of it. */
+void disk_settle(struct chunks *c, size_t size);
 bool disk_is_fine(const struct chunks *c);
 /* Blocking: whether the disk answers now. Only then a read error is the fault of one file. */
 bool disk_reads(struct chunks *c);

@@ -53,6 +53,21 @@ static void note_disk(struct chunks *c, enum chunk_disk disk, uint64_t now)
                              "stored here");
 }
 
+/* The file system has said how much is @vacant, and may not know of the writes that were under
+ * way, with @unsettled bytes. Within that margin our own count is the better one. Without it, these
+ * writes would get their room a second time, out of the reserve. */
+static void note_available(struct chunks *c, long long vacant, long long unsettled)
+{
+    long long own = atomic_load(&c->available), least = vacant > unsettled ? vacant - unsettled : 0;
+    long long now = own > vacant || vacant < 0 ? vacant : own < least ? least : own;
+    atomic_fetch_add(&c->available, now - own);
+}
+
+void disk_settle(struct chunks *c, size_t size)
+{
+    atomic_fetch_add(&c->settled, size);
+}
+
 /* Asks the file system at most once a second. */
 int disk_take(struct chunks *c, size_t size)
 {
@@ -62,6 +77,7 @@ int disk_take(struct chunks *c, size_t size)
         atomic_compare_exchange_strong(&c->space_at_ms, &at, now)) {
         struct chunk_store_stats st;
         trash_serve(c);
+        unsigned long long settled = atomic_load(&c->settled);
         int rv = c->store->ops->stats(c->store, &st);
         if (rv != 0) {
             atomic_store(&c->space_at_ms, 0);
@@ -70,7 +86,7 @@ int disk_take(struct chunks *c, size_t size)
         bool hangs = st.disk == CHUNK_DISK_FINE && atomic_load(&c->disk_hangs);
         note_disk(c, hangs ? CHUNK_DISK_READONLY : st.disk, now);
         atomic_store(&c->total, st.total_bytes);
-        atomic_store(&c->available, st.available_bytes);
+        note_available(c, st.available_bytes, (long long)(atomic_load(&c->taken) - settled));
     }
     if (!disk_is_fine(c)) {
         return TSR_EIO;
@@ -81,6 +97,7 @@ int disk_take(struct chunks *c, size_t size)
         atomic_store(&c->no_room_ms, now);
         return TSR_ENOSPC;
     }
+    atomic_fetch_add(&c->taken, size);
     return 0;
 }
 

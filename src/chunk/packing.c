@@ -24,6 +24,11 @@ bool chunks_packing(const struct chunks *c)
     return c != NULL && c->packing;
 }
 
+bool chunks_have_packed(const struct chunks *c)
+{
+    return c->marked;
+}
+
 size_t chunk_room(size_t plain_room, size_t frame_size)
 {
     size_t blocks = (frame_size + CHUNK_FILE_TRAILER + SPARSE_BLOCK - 1) / SPARSE_BLOCK;

@@ -3,9 +3,11 @@
 
 #include <string.h>
 
+#include "chunk/chunk_file.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/sparse.h"
+#include "tessera/chunk/packing.h"
 
 REQ_TYPE(put)
 
@@ -71,14 +73,16 @@ static void not_healed_then(struct chunk_req *req)
 static int write_chunk(struct chunks *c, struct chunk_put *put)
 {
     const struct chunk_store_ops *ops = c->store->ops;
-    size_t room = sparse_bytes(put->data, put->size);
+    size_t plain = sparse_bytes(put->data, put->size), room = plain;
     char_auto_t *packed = packing_make_file(c, put, &room);
-    int rv = disk_take(c, room);
+    put->room = chunk_room(plain, packed != NULL ? room - CHUNK_FILE_TRAILER : 0);
+    int rv = disk_take(c, put->room);
     if (rv != 0) {
         return rv;
     }
     rv = packed != NULL ? ops->put_packed(c->store, &put->id, packed, room)
                         : ops->put(c->store, CHUNK_DATA, &put->id, put->data, put->size);
+    disk_settle(c, put->room);
     if (rv != 0) {
         return rv;
     }
@@ -153,6 +157,7 @@ void chunk_put(struct chunks *c, struct chunk_put *req)
         return;
     }
     req->existed = req->unconfirmed = false;
+    req->room = 0;
     if (req->size == 0 || req->size > c->options.chunk_bytes || chunk_id_is_zero(&req->id)) {
         req_finish(&req->base, TSR_EINVAL);
         return;

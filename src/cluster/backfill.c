@@ -1,5 +1,5 @@
-/* Chunks of zeros take no room, so the planner needs to know how many bytes a replica really takes.
- * The records of images from older releases do not say that.
+/* Chunks of zeros take no room, and a repeated chunk takes it once. So the planner needs to know
+ * how many bytes a replica really takes. The records of older releases do not always say that.
  *
  * Each host walks the images once, and reads the manifests of its own replicas. It reads no image
  * data, so it finds only whole chunks of zeros, and the result is an upper bound. The command is
@@ -56,13 +56,14 @@ static void recorded(struct cluster *c, void *arg, int status, json_t *result,
     walk(c);
 }
 
-static uint64_t bytes_without_zeros(const struct manifest *m)
+/* As far as the manifest shows it. */
+static struct space_data measure(const struct manifest *m)
 {
-    uint64_t bytes = 0;
-    for (uint32_t n = 0; n < m->count; n++) {
-        bytes += chunk_id_is_zero(&m->chunks[n]) ? 0 : manifest_chunk_size(m, n);
-    }
-    return bytes;
+    struct space_data data = space_of_length((struct plain_bytes){(int64_t)m->size});
+    data.distinct = space_distinct(m);
+    data.measured = space_cost(&data, (struct space_host){.form = SPACE_PLAIN}).high;
+    data.measured_as = SPACE_PLAIN;
+    return data;
 }
 
 /* A manifest that cannot be read here is left to the image's other holders. */
@@ -71,9 +72,9 @@ static void manifest_read(struct chunk_manifest_get *req, int status)
     struct cluster *c = req->arg;
     json_t *command = NULL;
     if (status == 0) {
-        uint64_t stored = bytes_without_zeros(&req->manifest);
-        if (!c->closing && (int64_t)stored < c->backfill->counted) {
-            command = cluster_stored_command(c->o.load, &req->id, req->manifest.size, stored);
+        struct space_data data = measure(&req->manifest);
+        if (!c->closing && data.measured.n < c->backfill->counted) {
+            command = cluster_stored_command(c->o.load, &req->id, &data);
         }
         manifest_free(&req->manifest);
     }

@@ -15,6 +15,7 @@ struct cluster_load {
     atomic_size_t count;
     atomic_int know[ABILITY_COUNT]; /* enum hosts_know */
     atomic_llong claimed;
+    atomic_bool packing;
     _Atomic uint64_t
         unanswered[CLUSTER_HOSTS_MAX];         /* hosts may share an entry: the last one wins */
     _Atomic int64_t coming[CLUSTER_HOSTS_MAX]; /* by the position in the table */
@@ -142,17 +143,39 @@ void cluster_hosts_know_set(struct cluster_load *load, enum ability ability, enu
     atomic_store(&load->know[ability], (int)know);
 }
 
-json_t *cluster_stored_command(struct cluster_load *load, const struct chunk_id *manifest,
-                               uint64_t size, uint64_t stored)
+void cluster_load_set_packing(struct cluster_load *load, bool on)
 {
-    enum { SPARSE_PART = 8 }; /* zeros and packing must save more than this part */
+    atomic_store(&load->packing, on);
+}
+
+/* A host before 0.7.0 may have joined a cluster that compresses. */
+enum space_form cluster_host_form(struct cluster_load *load, const struct host_report *report)
+{
+    if (!atomic_load(&load->packing)) {
+        return SPACE_PLAIN;
+    }
+    return !report->own ? SPACE_EITHER : report->able[ABILITY_PACKS] ? SPACE_PACKED : SPACE_PLAIN;
+}
+
+/* It is also worth knowing that large data does not compress (space_of_record). */
+static bool is_worth_recording(const struct space_data *data)
+{
+    enum { SAVED_PART = 8, LARGE_BYTES = 1024 * 1024 };
+    int64_t length = data->length.n, saved = length - data->measured.n;
+    return length >= LARGE_BYTES ? saved > 0 || data->measured_as == SPACE_PACKED
+                                 : saved > length / SAVED_PART;
+}
+
+json_t *cluster_stored_command(struct cluster_load *load, const struct chunk_id *manifest,
+                               const struct space_data *data)
+{
     char hex[2 * sizeof(manifest->bytes) + 1];
-    if (stored >= size - size / SPARSE_PART || !cluster_all_know(load, ABILITY_LEDGER)) {
+    if (!is_worth_recording(data) || !cluster_all_know(load, ABILITY_LEDGER)) {
         return NULL;
     }
     hex_encode(manifest->bytes, sizeof(manifest->bytes), hex);
     return tsr_need(json_pack("{s:s, s:s, s:I}", "op", "image.stored", "manifest", hex, "bytes",
-                              (json_int_t)stored));
+                              (json_int_t)data->measured.n));
 }
 
 /* Lower is better: this host; up and in the same zone; up elsewhere; not up or unable to serve. */

@@ -169,6 +169,12 @@ bool image_data_manifest(const struct image_data *image, struct chunk_id *out)
     return image->has_manifest && hex_decode(hex, strlen(hex), out->bytes, sizeof(out->bytes)) == 0;
 }
 
+struct space_data image_data_space(const struct image_data *image, enum space_form measured_as)
+{
+    return space_of_record((struct plain_bytes){image->size}, (struct stored_bytes){image->stored},
+                           measured_as);
+}
+
 bool image_hosts_contain(const struct image_hosts *hosts, uint64_t id)
 {
     for (size_t i = 0; i < hosts->count; i++) {

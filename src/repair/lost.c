@@ -15,6 +15,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/hosts.h"
+#include "tessera/chunk/packing.h"
 
 /* Data counts as lost when a repeated attempt, too, has heard from all hosts that they lack some of
  * it. It then stays lost, even if a later attempt fails for another reason. */
@@ -130,7 +131,7 @@ static void publish_stats(struct replicator *r)
             store_name(r->published.incomplete_names[incomplete++], key);
         }
         lost += b->lost;
-        no_room += b->lacking > repair_room(r->ctx->chunks, b->stops_at_line);
+        no_room += replicator_lacks_room(r, b);
     }
     atomic_store(&r->published.orphans, r->orphans.count);
     atomic_store(&r->published.no_room, no_room);
@@ -143,10 +144,65 @@ static void publish_stats(struct replicator *r)
     atomic_store(&r->published.failed, r->stats.failed);
 }
 
+/* One that is being tried again is left out, because it takes room itself. */
+static void list_refusals(struct replicator *r, struct replicator_refusals *out)
+{
+    size_t at = 0, size, seen = 0;
+    const void *key;
+    void *value;
+    bool all_at_line = true;
+    while (map_next(&r->backoffs, &at, &key, &size, &value)) {
+        const struct backoff *b = value;
+        if (map_get(&r->jobs, key, size) != NULL || !replicator_lacks_room(r, b)) {
+            continue;
+        }
+        out->missing.n += b->needs.high.n;
+        all_at_line = all_at_line && b->stops_at_line;
+        if (seen++ >= r->refusals_at && out->count < array_len(out->list)) {
+            struct replicator_refusal *refusal = &out->list[out->count++];
+            memcpy(refusal->manifest.bytes, key, sizeof refusal->manifest.bytes);
+            refusal->needs = b->needs;
+            refusal->at_line = b->stops_at_line;
+        }
+    }
+    r->refusals_at = r->refusals_at + out->count < seen ? r->refusals_at + out->count : 0;
+    out->missing.n -= seen > 0 ? budget_room(r->ctx->chunks, all_at_line).n : 0;
+}
+
+static void publish_refusals(struct replicator *r)
+{
+    struct replicator_refusals refusals = {0};
+    uint64_t words[array_len(r->published.refusals)];
+    _Static_assert(sizeof words == sizeof refusals, "they are copied in words");
+    list_refusals(r, &refusals);
+    memcpy(words, &refusals, sizeof words);
+    atomic_fetch_add(&r->published.sequence, 1);
+    for (size_t i = 0; i < array_len(words); i++) {
+        atomic_store(&r->published.refusals[i], words[i]);
+    }
+    atomic_fetch_add(&r->published.sequence, 1);
+}
+
+/* A list that changes meanwhile is left to the next look. */
+void replicator_refusals(const struct replicator *r, struct replicator_refusals *out)
+{
+    uint64_t words[array_len(r->published.refusals)];
+    unsigned sequence = atomic_load(&r->published.sequence);
+    for (size_t i = 0; i < array_len(words); i++) {
+        words[i] = atomic_load(&r->published.refusals[i]);
+    }
+    *out = (struct replicator_refusals){0};
+    if (sequence % 2 == 0 && sequence == atomic_load(&r->published.sequence)) {
+        memcpy(out, words, sizeof words);
+    }
+    out->has_packed = chunks_have_packed(r->ctx->chunks);
+}
+
 void replicator_publish(struct replicator *r)
 {
     retry_if_chunks_returned(r);
     publish_stats(r);
+    publish_refusals(r);
 }
 
 void replicator_stats(const struct replicator *r, struct replicator_stats *out)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "repair/wanted.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/repair.h"
 #include "tessera/replica/evict.h"
 
@@ -42,13 +43,18 @@ int replica_pins_void(struct chunks *chunks, struct meta_view *view, struct chun
 
 /* --- what goes first ------------------------------------------------------------------------ */
 
-int64_t pin_room(const struct image_data *image)
+/* A host that has never had a packed file takes it that the others have none either. */
+struct stored_bytes pin_room(const struct replica_ctx *ctx, const struct image_data *image)
 {
-    return image->stored >= 0 ? image->stored : image->size > 0 ? image->size : 0;
+    struct space_data data =
+        image_data_space(image, chunks_have_packed(ctx->chunks) ? SPACE_EITHER : SPACE_PLAIN);
+    return space_cost(&data, (struct space_host){.form = chunks_form(ctx->chunks)}).high;
 }
 
 struct sizes {
-    int64_t bytes, room;
+    const struct replica_ctx *ctx;
+    struct plain_bytes bytes;
+    struct stored_bytes room;
 };
 
 struct kept {
@@ -59,7 +65,9 @@ struct kept {
 
 static bool take_size(void *arg, const struct image_data *image)
 {
-    *(struct sizes *)arg = (struct sizes){image->size, pin_room(image)};
+    struct sizes *sizes = arg;
+    sizes->bytes.n = image->size;
+    sizes->room = pin_room(sizes->ctx, image);
     return false;
 }
 
@@ -68,9 +76,9 @@ static bool only_pinned(struct replica_ctx *ctx, struct meta_view *view,
                         const struct chunk_pin *pin, struct sizes *out)
 {
     enum verdict verdict;
-    out->bytes = -1; /* no image has this data */
+    *out = (struct sizes){.ctx = ctx, .bytes = {-1}}; /* no image has this data */
     return chunk_manifest_here(ctx->chunks, &pin->manifest) &&
-           image_data_scan(view, &pin->manifest, take_size, out) == 0 && out->bytes >= 0 &&
+           image_data_scan(view, &pin->manifest, take_size, out) == 0 && out->bytes.n >= 0 &&
            wanted_verdict_all(view, &pin->manifest, ctx->self, &verdict) == 0 &&
            verdict != VERDICT_KEEP;
 }
@@ -108,7 +116,7 @@ int replica_pins_excess(struct replica_ctx *ctx, struct meta_view *view, struct 
         struct sizes sizes;
         if (only_pinned(ctx, view, &pins[i], &sizes)) {
             kept[n++] = kept_of(&pins[i], sizes);
-            total += sizes.room;
+            total += sizes.room.n;
         }
     }
     int64_t excess = n > 0 ? excess_of(ctx, total) : 0;
@@ -117,8 +125,8 @@ int replica_pins_excess(struct replica_ctx *ctx, struct meta_view *view, struct 
     }
     while (taken < n && freed < excess) {
         pins[taken] = kept[taken].pin;
-        freed += kept[taken].sizes.room;
-        bytes += kept[taken++].sizes.bytes;
+        freed += kept[taken].sizes.room.n;
+        bytes += kept[taken++].sizes.bytes.n;
     }
     free(kept);
     *out = pins;
@@ -127,13 +135,13 @@ int replica_pins_excess(struct replica_ctx *ctx, struct meta_view *view, struct 
     return rv;
 }
 
-bool pin_has_room(struct replica_ctx *ctx, int64_t bytes)
+bool pin_has_room(struct replica_ctx *ctx, struct stored_bytes room)
 {
     const struct replica_pin_limits *l = &ctx->pin_limits;
     struct chunks_stats stats;
     chunks_stats(ctx->chunks, &stats);
     /* This keeps some distance from the point at which pins are removed at once. */
-    return (l->bytes_max <= 0 || bytes <= l->bytes_max) &&
+    return (l->bytes_max <= 0 || room.n <= l->bytes_max) &&
            (stats.available_bytes < 0 ||
-            stats.available_bytes - bytes >= l->free_min + l->free_min / 4);
+            stats.available_bytes - room.n >= l->free_min + l->free_min / 4);
 }

@@ -56,13 +56,13 @@ struct job {
     struct replicator *r;
     struct chunk_id manifest;
     struct chunk_claim claim;
-    int64_t stored; /* as in struct image_data */
+    struct stored_bytes stored; /* as in struct image_data */
     uint64_t hosts[REPLICA_HOSTS_MAX];
     size_t host_count, others; /* others: how many of the last hosts the placement does not name */
     bool recorded, pinned, lost;
     bool suspended; /* it is giving its place to a more urgent one */
     struct urgency urgency;
-    uint64_t lacking; /* how much room was missing */
+    struct space_cost needs; /* if there was no room */
     struct repair_kept kept;
     struct repair *repair;
 };
@@ -72,9 +72,10 @@ struct job {
 struct backoff {
     unsigned count;
     uint64_t due_ms;
-    uint64_t lacking, room_ms;
+    struct space_cost needs; /* 0: room was not the cause */
+    uint64_t room_ms;
     bool stops_at_line;
-    bool plain; /* `lacking` is without compression */
+    bool plain; /* `needs` is without compression */
     struct repair_kept kept;
     bool lost; /* no host has all of it, until it is repaired or nobody wants it */
 };
@@ -189,13 +190,16 @@ struct replicator {
     struct map jobs;     /* manifest -> job */
     struct map backoffs; /* manifest -> backoff */
     struct replicator_stats stats;
-    uint64_t claimed; /* by repairs */
+    struct budget_pool budgets;
+    size_t refusals_at; /* where the next list of refusals begins */
     struct {
         _Atomic uint64_t missing, fetching, fetched_bytes, partial_bytes, failed, lost, no_room,
             orphans, dropping_until_ms;
         /* Names as words. A name that is read while it changes is wrong, until the next look. */
         _Atomic uint64_t lost_names[REPLICATOR_LOST_MAX][4];
         _Atomic uint64_t incomplete, incomplete_names[REPLICATOR_INCOMPLETE_MAX][4];
+        atomic_uint sequence; /* odd while the next member changes */
+        _Atomic uint64_t refusals[sizeof(struct replicator_refusals) / sizeof(uint64_t)];
     } published; /* as of the last tick; any thread */
 
     struct chunk_list list_req;
@@ -225,6 +229,8 @@ void replicator_add_job(struct replicator *r, const struct chunk_id *id,
 /* The same for a pinned image, whose replica is fetched but not reported. */
 void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id,
                                const struct image_data *image, uint64_t index);
+/* Whether a repair has failed for lack of room, and that has not changed. */
+bool replicator_lacks_room(struct replicator *r, const struct backoff *b);
 /* Whether it is too early to repeat a repair that has failed. */
 bool replicator_waits(struct replicator *r, const struct backoff *b);
 /* No image wants the replica here any more. One that is being made ends with the next call of

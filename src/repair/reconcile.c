@@ -19,7 +19,7 @@ static bool check_pinned(struct replicator *r, struct meta_view *view, const str
     bool here = chunk_manifest_here(r->ctx->chunks, id);
     chunks_stats(r->ctx->chunks, &stats);
     if ((!here || failed || stats.lost_count > 0) &&
-        (here || pin_has_room(r->ctx, pin_room(&image)))) {
+        (here || pin_has_room(r->ctx, pin_room(r->ctx, &image)))) {
         replicator_add_pinned_job(r, id, &image, meta_view_index(view));
     }
     return true;
@@ -186,7 +186,7 @@ void replicator_check_failed(struct replicator *r, bool all)
         struct backoff *b = value;
         struct chunk_id id;
         memcpy(id.bytes, key, sizeof id.bytes);
-        if (all && b->lacking == 0) {
+        if (all && b->needs.low.n == 0) {
             *b = (struct backoff){.kept = b->kept, .lost = b->lost};
         }
         if (!replicator_waits(r, b)) {

@@ -2,6 +2,7 @@
 #ifndef REPAIR_REPAIR_H
 #define REPAIR_REPAIR_H
 
+#include "repair/budget.h"
 #include "replica/manifest_fetch.h"
 #include "tessera/meta.h"
 #include "tessera/repair.h"
@@ -21,10 +22,9 @@ struct repair_options {
     struct replica_ctx *ctx;
     struct meta *meta;
     struct chunk_id manifest;
-    struct chunk_claim claim; /* of an image that has the data */
-    int64_t
-        stored; /* what that image's record says that a replica takes; unknown unless positive */
-    const uint64_t *hosts; /* hosts that should have the data, in order of preference */
+    struct chunk_claim claim;   /* of an image that has the data */
+    struct stored_bytes stored; /* of that image's record */
+    const uint64_t *hosts;      /* hosts that should have the data, in order of preference */
     size_t host_count;
     size_t others;             /* how many of the last hosts may only have some of it by chance */
     bool recorded;             /* the log says that the replica is present here */
@@ -35,8 +35,8 @@ struct repair_options {
     uint64_t (*pause_ms)(void *arg); /* before the next chunk, if there is no limit */
     const unsigned *running;         /* how many repairs share the buffers, including this one */
     struct replicator_stats *stats;
-    uint64_t *claimed; /* how much all running repairs will still store */
-    uint64_t *lacking; /* with TSR_ENOSPC: how much room is needed, if known */
+    struct budget_pool *budgets;
+    struct space_cost *needs; /* with TSR_ENOSPC: how much room it takes; 0: unknown */
     /* set after a failure if no host has all of it, and all hosts that should have it said so */
     bool *lost;
     struct repair_kept *kept; /* from the previous attempt, and for the next one */
@@ -50,7 +50,5 @@ void repair_cancel(struct repair *r);
 void repair_suspend(struct repair *r);
 /* Whether it has stored a chunk. One that was always suspended before that would never end. */
 bool repair_has_fetched(const struct repair *r);
-/* How many bytes a repair may still store on this host. */
-uint64_t repair_room(struct chunks *chunks, bool stops_at_line);
 
 #endif

@@ -91,9 +91,8 @@ void replicator_maybe_free(struct replicator *r)
 
 /* --- jobs ----------------------------------------------------------------------------------- */
 
-/* Remembers a failed repair, and when to try it again. The wait grows with each failure. @lacking:
- * how many bytes of room were missing, if that was the cause. */
-static void note_failure(struct replicator *r, const struct job *job, uint64_t lacking)
+/* Remembers a failed repair, and when to try it again. The wait grows with each failure. */
+static void note_failure(struct replicator *r, const struct job *job)
 {
     const struct chunk_id *id = &job->manifest;
     struct backoff *b = map_get(&r->backoffs, id->bytes, 32);
@@ -105,7 +104,7 @@ static void note_failure(struct replicator *r, const struct job *job, uint64_t l
         }
     }
     b->due_ms = replicator_now(r) + backoff_after(b->count++, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
-    b->lacking = lacking;
+    b->needs = job->needs;
     b->plain = !chunks_packing(r->ctx->chunks);
     b->stops_at_line = job->urgency.stops_at_line;
     b->kept = job->kept;
@@ -189,13 +188,13 @@ static void repaired_cb(void *arg, int status)
         replicator_pin_here(r, &job->manifest);
     } else if (job->canceled) {
         log_info("replica", "replica is not needed here any more manifest=%s", hex);
-        note_failure(r, job, 0);
+        note_failure(r, job);
         replicator_forget_failure(r, &job->manifest); /* with the data that came */
     } else if (status == TSR_EAGAIN) {                /* it waits for a disk */
-        note_failure(r, job, 0);
+        note_failure(r, job);
     } else if (!r->closing) {
         r->stats.failed++;
-        note_failure(r, job, status == TSR_ENOSPC ? job->lacking : 0);
+        note_failure(r, job);
         log_warn("replica", "could not create a replica manifest=%s error=%s", hex,
                  err_name(status));
     }
@@ -224,7 +223,7 @@ void replicator_forget_job(struct replicator *r, const struct chunk_id *id)
         return;
     }
     if (job->kept.is) {
-        note_failure(r, job, 0);
+        note_failure(r, job);
         replicator_forget_failure(r, id); /* with the data that came */
     }
     forget_job(job);
@@ -299,8 +298,8 @@ void replicator_start_jobs(struct replicator *r)
             .pause_ms = pause_of_job,
             .running = &r->running_count,
             .stats = &r->stats,
-            .claimed = &r->claimed,
-            .lacking = &job->lacking,
+            .budgets = &r->budgets,
+            .needs = &job->needs,
             .lost = &job->lost,
             .kept = &job->kept,
             .cb = repaired_cb,
@@ -310,7 +309,7 @@ void replicator_start_jobs(struct replicator *r)
         list_push(&r->running, &job->node);
         if (repair_start(&o, &job->repair) != 0) {
             job->pace->used = false;
-            note_failure(r, job, 0);
+            note_failure(r, job);
             forget_job(job);
             break;
         }
@@ -320,12 +319,16 @@ void replicator_start_jobs(struct replicator *r)
 
 /* --- an image ------------------------------------------------------------------------------- */
 
+bool replicator_lacks_room(struct replicator *r, const struct backoff *b)
+{
+    bool needs_less = b->plain && chunks_packing(r->ctx->chunks);
+    return !needs_less && b->needs.low.n > budget_room(r->ctx->chunks, b->stops_at_line).n;
+}
+
 bool replicator_waits(struct replicator *r, const struct backoff *b)
 {
     uint64_t now = replicator_now(r);
-    bool needs_less = b->plain && chunks_packing(r->ctx->chunks);
-    return now < b->due_ms || (now < b->room_ms && !needs_less &&
-                               b->lacking > repair_room(r->ctx->chunks, b->stops_at_line));
+    return now < b->due_ms || (now < b->room_ms && replicator_lacks_room(r, b));
 }
 
 /* A repair that has failed is not repeated at once. Returns whether that of @id must still wait. If
@@ -381,7 +384,7 @@ static void add_job(struct replicator *r, const struct chunk_id *id, const struc
         return;
     }
     job->claim = reason_claim_of(image, index);
-    job->stored = image->stored;
+    job->stored.n = image->stored;
     job->recorded = recorded && (is_new || job->recorded); /* by all images with this data */
     job->pinned = pinned;
     job->host_count = wanted_sources(image, job->hosts, REPLICA_HOSTS_MAX);

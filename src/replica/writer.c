@@ -383,6 +383,20 @@ static void name_prepare(struct digest_work *work)
     }
 }
 
+/* Adds the chunk to what a replica takes. If the setting changes meanwhile, the sum lies between
+ * those of the two forms. */
+static void measure(const struct writer_slot *slot)
+{
+    struct replica_writer *w = slot->w;
+    enum space_form form = chunks_form(w->ctx->chunks);
+    if (space_seen_add(&w->seen, &w->manifest, slot->n)) {
+        size_t frame_size = form == SPACE_PACKED ? slot->frame.size : 0;
+        w->data.distinct.n += (int64_t)slot->size;
+        w->data.measured.n += (int64_t)chunk_room(slot->stored, frame_size);
+        w->data.measured_as = form == w->data.measured_as ? form : SPACE_EITHER;
+    }
+}
+
 void writer_named(struct writer_slot *slot)
 {
     struct replica_writer *w = slot->w;
@@ -390,7 +404,7 @@ void writer_named(struct writer_slot *slot)
         slot->id = (struct chunk_id){0};
     }
     w->manifest.chunks[slot->n] = slot->id; /* all zero for a zero chunk */
-    w->stored += chunk_room(slot->stored, chunks_packing(w->ctx->chunks) ? slot->frame.size : 0);
+    measure(slot);
     slot->named = true;
 }
 
@@ -566,6 +580,7 @@ int replica_writer_open(struct replica_ctx *ctx, const struct replica_writer_opt
     }
     cutter_init(&w->cutter, ctx->chunk_bytes);
     w->manifest.chunk_bytes = ctx->chunk_bytes;
+    w->data.measured_as = chunks_form(ctx->chunks);
     list_init(&w->slots);
     writer_feed_init(w);
     timer_init(&w->timer, ctx->loop, tick);

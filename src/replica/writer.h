@@ -40,6 +40,7 @@ struct writer_host {
     /* writer_spares.c */
     bool rests;        /* it gets no chunks until it is needed */
     bool spare;        /* it has rested from the beginning, and knows nothing of the upload */
+    bool stood_in;     /* it was a spare, and was woken for a host that had run full */
     bool retried;      /* it got another chance after a failure, and has stored nothing since */
     uint64_t moved_ms; /* when it last finished a call, or got one after it had none */
 
@@ -187,7 +188,8 @@ struct replica_writer {
     uint8_t one_digest[32]; /* of a piece */
     bool digests_ended;
     struct manifest manifest; /* grows with each chunk */
-    uint64_t stored;          /* of all chunks whose id is known */
+    struct space_seen seen;   /* the chunks whose id is known */
+    struct space_data data;   /* of those, without the length */
     uint64_t paced_ms;        /* when the lag of the hosts was last updated */
     size_t id_capacity;
     unsigned busy; /* operations that will still call back */
@@ -208,8 +210,11 @@ struct replica_writer {
 void writer_fail(struct replica_writer *w, int status, const char *why);
 /* Drops a host from the set. The writer fails when too few are left. */
 void writer_host_fail(struct writer_host *host, int status);
-/* Whether the writer would fail without the host. */
+/* The host has no room. Whether it is the last one that has everything, or the writer would fail
+ * without it. */
 bool writer_host_needed(const struct writer_host *host);
+/* Whether the lack of room explains why too few hosts are left. */
+bool writer_ran_full(const struct replica_writer *w);
 /* A put failed with @status. True: it must be repeated later, because room may become free. */
 bool writer_waits(struct writer_host *host, int status);
 /* Called once a second, and when the writer ends: repeats the puts that wait, or ends them. */
@@ -263,6 +268,7 @@ void writer_hosts_tick(struct replica_writer *w);
 /* Called once a second until the writer ends. Keeps the session alive on all peers. */
 void writer_keep_alive(struct replica_writer *w);
 void writer_keep_alive_end(struct replica_writer *w);
+size_t writer_write_replicas(const struct replica_writer *w); /* the setting */
 /* How many hosts must have the data before the others may be left behind. */
 size_t writer_quorum(const struct replica_writer *w);
 /* Called after every completion. Stops waiting for hosts that slow the upload down. */
@@ -275,6 +281,8 @@ size_t writer_working(const struct replica_writer *w);
 /* How many replicas the upload needs as things are, and how many if more hosts fail. */
 size_t writer_seals_needed(const struct replica_writer *w);
 size_t writer_seals_least(const struct replica_writer *w);
+/* How many it needs if more hosts run full. */
+size_t writer_seals_if_full(const struct replica_writer *w);
 /* Puts a resting host to work, or as a @last_resort one that has failed, other than @but. Returns
  * it, or NULL. */
 struct writer_host *writer_wake_one(struct replica_writer *w, bool last_resort,

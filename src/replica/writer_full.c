@@ -3,7 +3,8 @@
  * If each of them failed as soon as no host has room, all would fail, although some would fit. So
  * the owner of the writer may let it wait (on_full). Its puts are then repeated once a second,
  * until others have ended and their data is gone. A host that the upload does not need is not
- * waited for: it is dropped, as always. */
+ * waited for: it is dropped, and a spare stands in. The last host that has all chunks is replaced
+ * only if the owner sees no reason to wait, because the spares may be filling up too. */
 #include "replica/writer.h"
 
 #include "tessera/base/assert.h"

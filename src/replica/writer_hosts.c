@@ -77,12 +77,34 @@ static size_t hosts_left(const struct replica_writer *w, bool gaps)
     return left;
 }
 
-bool writer_host_needed(const struct writer_host *host)
+/* Whether too few hosts are left if @host is dropped for lack of room, even with the spares. */
+static bool is_irreplaceable(const struct writer_host *host)
 {
     const struct replica_writer *w = host->w;
-    size_t without = hosts_left(w, true) - (host->failed == 0);
-    return without < writer_seals_needed(w) ||
-           (writer_host_whole(host) && hosts_left(w, false) == 1);
+    size_t others = 0;
+    for (size_t i = 0; i < w->host_count; i++) {
+        others += w->hosts[i].failed == 0 && &w->hosts[i] != host;
+    }
+    return others < writer_seals_if_full(w);
+}
+
+bool writer_host_needed(const struct writer_host *host)
+{
+    return is_irreplaceable(host) || (writer_host_whole(host) && hosts_left(host->w, false) == 1);
+}
+
+/* A spare may be a host that is down. Its failure does not change why it was needed. */
+bool writer_ran_full(const struct replica_writer *w)
+{
+    bool full = false;
+    for (const struct writer_host *host = w->hosts; host < w->hosts + w->host_count; host++) {
+        if (host->failed == TSR_ENOSPC) {
+            full = true;
+        } else if (host->failed != 0 && !replica_disk_failed(host->failed) && !host->stood_in) {
+            return false;
+        }
+    }
+    return full;
 }
 
 void writer_cancel_sends(struct replica_writer *w, const struct writer_host *host)
@@ -100,25 +122,23 @@ void writer_cancel_sends(struct replica_writer *w, const struct writer_host *hos
     }
 }
 
-static void fail_for_hosts(struct replica_writer *w, int status)
+static void fail_for_hosts(const struct writer_host *last)
 {
-    bool full = status == TSR_ENOSPC;
-    for (size_t i = 0; i < w->host_count; i++) {
-        int failed = w->hosts[i].failed;
-        full = full && (failed == 0 || failed == TSR_ENOSPC || replica_disk_failed(failed));
-    }
+    struct replica_writer *w = last->w;
+    bool full = (last->failed == TSR_ENOSPC || last->stood_in) && writer_ran_full(w);
     writer_fail(w, full ? TSR_ENOSPC : TSR_EUNAVAILABLE,
                 full ? "no host has room for the image" : "too few hosts can store the image");
 }
 
-/* If a needed host is full, the owner of the writer has decided that the upload gives way. */
+/* If a host is full and none can replace it, the owner of the writer has decided that the upload
+ * gives way. */
 void writer_host_fail(struct writer_host *host, int status)
 {
     struct replica_writer *w = host->w;
     if (host->failed != 0 || w->aborted) {
         return;
     }
-    bool gives_way = status == TSR_ENOSPC && writer_host_needed(host);
+    bool gives_way = status == TSR_ENOSPC && is_irreplaceable(host);
     host->failed = status;
     host->gaps = true;
     log_warn("replica", "host dropped from an upload host=%llu error=%s",
@@ -128,7 +148,7 @@ void writer_host_fail(struct writer_host *host, int status)
            writer_wake_one(w, writer_working(w) < writer_seals_needed(w), host) != NULL) {
     }
     if (gives_way || writer_working(w) < writer_seals_needed(w)) {
-        fail_for_hosts(w, status);
+        fail_for_hosts(host);
     }
 }
 
@@ -291,8 +311,9 @@ void writer_keep_alive(struct replica_writer *w)
     uint64_t now = loop_now_ms(w->ctx->loop);
     for (size_t i = 0; w->status == 0 && !w->aborted && i < w->host_count; i++) {
         struct writer_host *host = &w->hosts[i];
-        if (host->failed == 0 && !host->self && !host->spare && host->keep_alive == NULL &&
-            now - host->reminded_ms >= KEEP_ALIVE_MS) {
+        bool is_source = host->failed == TSR_ENOSPC && hosts_left(w, false) == 0;
+        if ((host->failed == 0 || is_source) && !host->self && !host->spare &&
+            host->keep_alive == NULL && now - host->reminded_ms >= KEEP_ALIVE_MS) {
             send_keep_alive(host);
         }
     }

@@ -15,10 +15,15 @@
 
 enum { WRITE_REPLICAS_DEFAULT = 2, RECOVERY_PART = 4 };
 
-size_t writer_quorum(const struct replica_writer *w)
+size_t writer_write_replicas(const struct replica_writer *w)
 {
     const int *setting = w->ctx->write_replicas;
-    size_t wanted = setting != NULL && *setting > 0 ? (size_t)*setting : WRITE_REPLICAS_DEFAULT;
+    return setting != NULL && *setting > 0 ? (size_t)*setting : WRITE_REPLICAS_DEFAULT;
+}
+
+size_t writer_quorum(const struct replica_writer *w)
+{
+    size_t wanted = writer_write_replicas(w);
     return wanted > w->options.seals_min ? wanted : w->options.seals_min;
 }
 

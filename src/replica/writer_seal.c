@@ -6,7 +6,8 @@
  * peer that makes no progress for 15 s after the others were done, if enough hosts remain, because
  * its machine may hang with its connections open. After 5 s another host begins beside it, and the
  * faster one wins. If write_replicas hosts have sealed, it gets 2 s. With too few replicas the
- * result is TSR_EUNAVAILABLE, and the session ends on all hosts, so that nothing is left behind. */
+ * result is TSR_ENOSPC or TSR_EUNAVAILABLE, and the session ends on all hosts, so that nothing is
+ * left behind. */
 #include "replica/writer.h"
 
 #include <stdlib.h>
@@ -182,7 +183,8 @@ static int fill_result(struct replica_writer *w, struct replica_result *out)
     }
     out->manifest = w->manifest_id;
     out->size = w->manifest.size;
-    out->stored = w->stored;
+    out->data = w->data;
+    out->data.length.n = (int64_t)w->manifest.size;
     if (w->chain_count == 2) { /* otherwise replica_writer_digest returns it */
         hex_digest(w->chains[0].digest, DIGEST_MD5, out->checksum);
         hex_digest(w->chains[1].digest, DIGEST_SHA512, out->sha512);
@@ -190,7 +192,12 @@ static int fill_result(struct replica_writer *w, struct replica_result *out)
     for (size_t i = 0; i < w->host_count; i++) {
         if (w->hosts[i].sealed) {
             out->sealed[out->sealed_count++] = w->hosts[i].id;
+        } else if (w->hosts[i].failed == TSR_ENOSPC) {
+            out->full[out->full_count++] = w->hosts[i].id;
         }
+    }
+    if (out->sealed_count < writer_seals_needed(w) && writer_ran_full(w)) {
+        return err_set(&w->err, TSR_ENOSPC, "no host has room for the image");
     }
     if (out->sealed_count < writer_seals_needed(w)) {
         return err_set(&w->err, TSR_EUNAVAILABLE, "only %zu of %zu hosts stored the image",
@@ -228,6 +235,7 @@ void writer_end(struct replica_writer *w)
         w->abort_cb(w->arg);
     }
     writer_digests_free(w);
+    space_seen_free(&w->seen);
     manifest_free(&w->manifest);
     free(w->encoded);
     buf_free(&w->rest);

@@ -5,6 +5,9 @@
  * still in memory at once, and the earlier ones when it seals. If too few work even then, the hosts
  * that have failed get one more chance, because their trouble may be over.
  *
+ * A host that runs full is replaced in the same way, even if it was the last one that had all
+ * chunks. It keeps those that it has, so that the others can get them when they seal.
+ *
  * A host that hangs is replaced if another one rests. A slow network looks the same, so each
  * replacement doubles the time that the next one waits.
  *
@@ -48,12 +51,22 @@ size_t replica_writer_hosts(const struct replica_writer *w, uint64_t out[REPLICA
 
 size_t writer_seals_needed(const struct replica_writer *w)
 {
-    size_t able = 0, least = w->options.seals_min;
+    size_t able = 0, full = 0, least = w->options.seals_min;
     for (size_t i = 0; i < w->host_count; i++) {
-        able += w->hosts[i].failed == 0 || w->hosts[i].failed == TSR_ENOSPC;
+        able += w->hosts[i].failed == 0;
+        full += w->hosts[i].failed == TSR_ENOSPC;
+    }
+    for (; full > 0 && able < writer_write_replicas(w); full--) {
+        able++; /* the lack of room is no reason to do with fewer than those */
     }
     least = w->may_settle && able < least ? able : least;
     return least > 0 ? least : 1;
+}
+
+size_t writer_seals_if_full(const struct replica_writer *w)
+{
+    size_t needed = writer_seals_needed(w), setting = writer_write_replicas(w);
+    return w->may_settle && setting < needed ? setting : needed;
 }
 
 size_t writer_seals_least(const struct replica_writer *w)
@@ -107,6 +120,7 @@ static void wake(struct writer_host *host)
     if (host->spare && !host->self) {
         trace_send(host->w->ctx, &host->w->trace, host->id, false);
     }
+    host->stood_in = host->stood_in || (host->spare && writer_ran_full(host->w));
     host->retried = host->retried || host->failed != 0;
     host->failed = 0;
     host->spare = host->rests = false;

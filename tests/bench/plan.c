@@ -58,6 +58,9 @@ static struct plan_image view_of(const struct image *image)
 {
     struct plan_image view;
     view.size = image->size;
+    view.data = space_of_record((struct plain_bytes){image->size},
+                                (struct stored_bytes){image->size}, SPACE_EITHER);
+    view.refusal_count = 0;
     view.replicas = 0;
     view.count = view.placed = REPLICAS;
     for (size_t k = 0; k < REPLICAS; k++) {

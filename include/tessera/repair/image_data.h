@@ -11,6 +11,7 @@
 #define TESSERA_REPAIR_IMAGE_DATA_H
 
 #include "tessera/model/image_status.h"
+#include "tessera/model/space.h"
 #include "tessera/chunk.h"
 #include "tessera/meta.h"
 
@@ -49,6 +50,8 @@ struct image_data {
 int image_data_decode(const struct meta_text *record, struct image_data *out);
 /* False: the image has no data. */
 bool image_data_manifest(const struct image_data *image, struct chunk_id *out);
+/* See space_of_record. */
+struct space_data image_data_space(const struct image_data *image, enum space_form measured_as);
 bool image_hosts_contain(const struct image_hosts *hosts, uint64_t id);
 bool image_data_is_placed(const struct image_data *image, uint64_t host);
 bool image_data_is_present(const struct image_data *image, uint64_t host);

@@ -24,11 +24,16 @@ static inline bool room_rank_is_better(struct room_rank a, struct room_rank b)
     return a.new_zone != b.new_zone ? a.new_zone : a.fullness < b.fullness;
 }
 
-/* How much of a host's @room for images lies before the near-full line. @total is the size of its
- * disks. -1 stands for an unknown number. */
+/* @total is the size of a host's disks. Here and below, -1 stands for an unknown number. */
+static inline int64_t room_behind_line(int64_t total)
+{
+    return total > 0 ? total / 10 : 0;
+}
+
+/* How much of a host's @room for images lies before the near-full line. */
 static inline int64_t room_before_line(int64_t room, int64_t total)
 {
-    int64_t behind = total > 0 ? total / 10 : 0;
+    int64_t behind = room_behind_line(total);
     return room < 0 ? -1 : room > behind ? room - behind : 0;
 }
 

@@ -34,7 +34,7 @@ struct fill {
     json_t *hopeless; /* by manifest: why sending it again would not help */
     json_t *filled;   /* by manifest: its size */
     json_t *unserved; /* of this round */
-    struct fill_room too_large; /* the least figures among the images that did not fit */
+    struct fill_refused refused;
     struct progress progress;
     int64_t with_data, images_left, bytes_left;
     int64_t deleted; /* those of `with_data` that can only be undeleted */
@@ -117,7 +117,8 @@ static int send_image(struct fill *f, const char *id, const char *manifest, int6
                              .dir = f->dir,
                              .image = id,
                              .manifest = manifest,
-                             .too_large = f->too_large,
+                             .whole = f->hashed,
+                             .refused = &f->refused,
                              .progress = show,
                              .arg = f};
     enum fill_sent outcome = fill_send(&send);
@@ -133,12 +134,7 @@ static int send_image(struct fill *f, const char *id, const char *manifest, int6
         json_set_int(f->filled, manifest, size);
         return 0;
     }
-    if (outcome == FILL_NO_ROOM) {
-        f->no_room = true;
-        struct fill_room *least = &f->too_large;
-        least->plain = send.room.plain < least->plain ? send.room.plain : least->plain;
-        least->packed = send.room.packed < least->packed ? send.room.packed : least->packed;
-    }
+    f->no_room = f->no_room || outcome == FILL_NO_ROOM;
     if (outcome != FILL_NOT_NOW) {
         json_set_str(f->hopeless, manifest, send.err.msg);
     }
@@ -323,7 +319,7 @@ static struct fill_result make_result(const struct fill *f)
 int fill_run(struct site *cluster, const struct backup_dir *dir, bool quick,
              struct fill_result *out, struct err *err)
 {
-    struct fill f = {.dir = dir, .quick = quick, .too_large = {INT64_MAX, INT64_MAX}};
+    struct fill f = {.dir = dir, .quick = quick};
     json_auto_t *hashed = json_object(), *hopeless = json_object(), *filled = json_object();
     json_auto_t *unserved = json_array();
     f.link = site_link_new(cluster);
@@ -342,6 +338,7 @@ int fill_run(struct site *cluster, const struct backup_dir *dir, bool quick,
         (void)err_set(err, rv, "%s", f.err.msg);
     }
     json_decref(f.images);
+    fill_refused_free(&f.refused);
     site_link_free(&f.link);
     return rv;
 }

@@ -91,47 +91,119 @@ static enum fill_sent put_data(struct fill_send *s, const struct manifest *m)
     return status == TSR_EEOF || status == TSR_EIO ? FILL_NOT_NOW : FILL_NO_ANSWER;
 }
 
-/* It fails if a chunk has no file. */
-static int measure(const struct backup_dir *dir, const struct manifest *m, struct fill_room *room,
-                   struct err *err)
+/* --- room ----------------------------------------------------------------------------------- */
+
+enum { KEY_BYTES = 8 }; /* if two names begin alike, an image is at worst sent in vain */
+
+void fill_refused_free(struct fill_refused *refused)
+{
+    json_decref(refused->counted);
+    map_free(&refused->chunks);
+}
+
+static int read_manifest(const struct backup_dir *dir, const char *hex, struct manifest *out,
+                         struct err *err)
+{
+    struct chunk_id id;
+    if (hex_decode(hex, strlen(hex), id.bytes, sizeof(id.bytes)) != 0) {
+        return err_set(err, TSR_EPROTO, "its record names no manifest");
+    }
+    return backup_objects_read_manifest(dir, &id, out, err);
+}
+
+/* Notes the chunks of the whole images that the backup knows, too. */
+static void count_whole(struct fill_send *s)
+{
+    struct fill_refused *refused = s->refused;
+    const char *hex;
+    json_t *value;
+    refused->counted = refused->counted != NULL ? refused->counted : tsr_need(json_object());
+    json_object_foreach(s->whole, hex, value)
+    {
+        struct manifest m = {0};
+        struct err ignored = {0};
+        if (json_object_get(refused->counted, hex) != NULL) {
+            continue;
+        }
+        json_set_bool(refused->counted, hex, true);
+        bool known = read_manifest(s->dir, hex, &m, &ignored) == 0;
+        for (uint32_t n = 0; known && n < m.count; n++) {
+            if (map_put(&refused->chunks, m.chunks[n].bytes, KEY_BYTES, refused) != 0) {
+                tsr_out_of_memory();
+            }
+        }
+        manifest_free(&m);
+    }
+}
+
+/* Measures the chunks that the cluster is not known to have. It fails if one has no file. */
+static int measure(struct fill_send *s, const struct manifest *m, struct fill_room *out)
 {
     char name[BACKUP_OBJECT_NAME];
-    for (uint32_t n = 0; n < m->count; n++) {
+    struct space_seen seen = {0};
+    struct space_data data = {.length = {(int64_t)m->size}, .measured_as = SPACE_PACKED};
+    int rv = 0;
+    for (uint32_t n = 0; n < m->count && rv == 0; n++) {
         const struct chunk_id *id = &m->chunks[n];
-        int64_t size = chunk_id_is_zero(id) ? 0 : backup_objects_size(dir, BACKUP_CHUNK, id);
-        if (size < 0) {
-            return err_set(err, (int)size, "%s %s", backup_objects_name(BACKUP_CHUNK, id, name),
-                           size == TSR_ENOENT ? "is missing" : "cannot be read");
+        if (!space_seen_add(&seen, m, n)) {
+            continue;
         }
-        room->plain += chunk_id_is_zero(id) ? 0 : (int64_t)manifest_chunk_size(m, n);
-        room->packed += size;
+        int64_t size = backup_objects_size(s->dir, BACKUP_CHUNK, id);
+        if (size < 0) {
+            rv = err_set(&s->err, (int)size, "%s %s", backup_objects_name(BACKUP_CHUNK, id, name),
+                         size == TSR_ENOENT ? "is missing" : "cannot be read");
+        } else if (map_get(&s->refused->chunks, id->bytes, KEY_BYTES) == NULL) {
+            data.distinct.n += (int64_t)manifest_chunk_size(m, n);
+            data.measured.n += size;
+        }
     }
-    return 0;
+    space_seen_free(&seen);
+    out->plain = space_cost(&data, (struct space_host){.form = SPACE_PLAIN}).high;
+    out->packed = space_cost(&data, (struct space_host){.form = SPACE_PACKED}).high;
+    return rv;
+}
+
+static void note_refused(struct fill_send *s, const struct manifest *m)
+{
+    struct fill_refused *refused = s->refused;
+    struct fill_room room, *least = &refused->least;
+    count_whole(s);
+    if (measure(s, m, &room) == 0) {
+        least->plain = !refused->any || room.plain.n < least->plain.n ? room.plain : least->plain;
+        least->packed =
+            !refused->any || room.packed.n < least->packed.n ? room.packed : least->packed;
+        refused->any = true;
+    }
 }
 
 static enum fill_sent send_manifest(struct fill_send *s, const struct manifest *m)
 {
-    if (measure(s->dir, m, &s->room, &s->err) != 0) {
+    const struct fill_refused *refused = s->refused;
+    struct fill_room room;
+    if (refused->any) {
+        count_whole(s);
+    }
+    if (measure(s, m, &room) != 0) {
         return blame_backup(s);
     }
-    if (s->room.plain >= s->too_large.plain && s->room.packed >= s->too_large.packed) {
+    if (refused->any && room.plain.n >= refused->least.plain.n &&
+        room.packed.n >= refused->least.packed.n) {
         (void)err_set(&s->err, TSR_ENOSPC, "the hosts have no room for it");
         return FILL_NO_ROOM;
     }
-    return put_data(s, m);
+    enum fill_sent sent = put_data(s, m);
+    if (sent == FILL_NO_ROOM) {
+        note_refused(s, m);
+    }
+    return sent;
 }
 
 enum fill_sent fill_send(struct fill_send *s)
 {
-    struct chunk_id id;
     struct manifest m = {0};
-    s->room = (struct fill_room){0};
-    if (hex_decode(s->manifest, strlen(s->manifest), id.bytes, sizeof(id.bytes)) != 0) {
-        (void)err_set(&s->err, TSR_EPROTO, "its record names no manifest");
-        return FILL_FAILED;
-    }
-    if (backup_objects_read_manifest(s->dir, &id, &m, &s->err) != 0) {
-        return blame_backup(s);
+    int rv = read_manifest(s->dir, s->manifest, &m, &s->err);
+    if (rv != 0) {
+        return rv == TSR_EPROTO ? FILL_FAILED : blame_backup(s);
     }
     enum fill_sent sent = send_manifest(s, &m);
     manifest_free(&m);

@@ -3,7 +3,8 @@
 #define AGENTS_BACKUP_FILL_SEND_H
 
 #include "agents/backup/backup_dir.h"
-#include "tessera/model/manifest.h"
+#include "tessera/base/map.h"
+#include "tessera/model/space.h"
 #include "tessera/client.h"
 
 enum fill_sent {
@@ -18,18 +19,28 @@ enum fill_sent {
 /* The room that data takes on hosts that store it plain, and on those that compress it as the
  * backup does. */
 struct fill_room {
-    int64_t plain, packed;
+    struct stored_bytes plain, packed;
 };
+
+/* What the cluster has refused for lack of room, so that larger images are not sent in vain. An
+ * image counts without the chunks that the cluster has for others. A zeroed one knows nothing. */
+struct fill_refused {
+    bool any;
+    struct fill_room least; /* data that reaches both figures does not fit either */
+    json_t *counted;        /* its keys are the manifests whose chunks are in `chunks` */
+    struct map chunks;      /* by the beginning of their names */
+};
+void fill_refused_free(struct fill_refused *refused);
 
 struct fill_send {
     struct site_link *link;
     const struct backup_dir *dir;
     const char *image, *manifest; /* its id, and the digest in hexadecimal digits */
-    struct fill_room too_large;   /* data that reaches both figures is known not to fit */
+    json_t *whole;                /* its keys are manifests whose data the cluster has */
+    struct fill_refused *refused;
     void (*progress)(void *arg, int64_t done);
     void *arg;
     /* out */
-    struct fill_room room;
     struct err err; /* unless it was stored */
 };
 enum fill_sent fill_send(struct fill_send *s);

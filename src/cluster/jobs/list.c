@@ -19,6 +19,7 @@
 #include "tessera/meta.h"
 
 static const char no_source_text[] = "The hosts that have the data are down.";
+static const char no_room_text[] = "The host has no room.";
 
 struct listing {
     struct ask ask;
@@ -152,6 +153,17 @@ static void name_awaited(const struct listing *l, struct buf *out)
     }
 }
 
+/* Appends a sentence, unless the figure is unknown. */
+static void name_missing(const struct listing *l, uint64_t host, struct stored_bytes missing,
+                         struct buf *out)
+{
+    enum { MIB = 1024 * 1024 };
+    if (missing.n > 0) {
+        (void)buf_printf(out, " Host %s lacks up to %lld MiB.", hosts_name(l->hosts, host),
+                         (long long)((missing.n - 1) / MIB + 1));
+    }
+}
+
 /* Why nothing of the host moves at present; @out stays empty if something does. */
 static void why_drain_waits(const struct listing *l, int at, struct buf *out)
 {
@@ -164,6 +176,12 @@ static void why_drain_waits(const struct listing *l, int at, struct buf *out)
     if (roomless > 0) {
         (void)buf_printf(out, "No other host has room for %s: add a disk or a host.",
                          str_count(images, (int64_t)roomless, "image"));
+        const struct plan *plan = &l->ask.walk.plan;
+        for (size_t i = 0; i < plan->count; i++) {
+            if (plan->loads[i].wanting.drains) {
+                name_missing(l, plan->hosts[i].id, plan_missing(plan, i), out);
+            }
+        }
         return;
     }
     name_awaited(l, out);
@@ -382,9 +400,18 @@ static const char *why_repair_waits(const struct host *host, const struct host_r
         return "No host has the data.";
     }
     if (report->replicas_no_room > 0 || report->disk_full != NULL) {
-        return "The host has no room.";
+        return no_room_text;
     }
     return lost + lacking->sourceless >= lacking->images + later ? no_source_text : NULL;
+}
+
+/* The plan knows of images that are placed nowhere, and the host of its damaged replicas. */
+static struct stored_bytes missing_for_repair(const struct listing *l,
+                                              const struct host_report *report, int at)
+{
+    struct stored_bytes planned = plan_missing(&l->ask.walk.plan, (size_t)at);
+    struct stored_bytes reported = {json_int(report->json, "missing_room_bytes", 0)};
+    return planned.n > reported.n ? planned : reported;
 }
 
 /* Lists the replicas that a host lacks as one job. No operator has begun it, so no total is stored.
@@ -394,21 +421,29 @@ static void add_repair(struct listing *l, const struct host *host, int at)
     const struct host_report *report = health_report(l->op->c, host->id);
     const struct ask_part *lacking = &l->ask.lacking[at], *moving = &l->ask.moving[at];
     int64_t all = lacking->bytes + moving->bytes;
-    if (lacking->images == 0) {
+    uint64_t unplaced = l->ask.walk.plan.loads[at].wanting.unplaced;
+    uint64_t later = not_reported_yet(l, report, at);
+    if (lacking->images == 0 && unplaced == 0 && (later == 0 || report->replicas_no_room == 0)) {
         return;
     }
-    uint64_t later = not_reported_yet(l, report, at);
-    const char *why = why_repair_waits(host, report, lacking, later);
+    const char *why =
+        lacking->images > 0 ? why_repair_waits(host, report, lacking, later) : no_room_text;
+    buf_auto_t with_figure = {0};
+    if (why == no_room_text) {
+        (void)buf_printf(&with_figure, "%s", why);
+        name_missing(l, host->id, missing_for_repair(l, report, at), &with_figure);
+        why = with_figure.failed ? why : with_figure.data;
+    }
     struct job j = {.kind = "repair",
                     .subject = host->name,
                     .host = host->name,
                     .state = why == NULL ? "running" : "waiting",
                     .message = why,
-                    .images_left = (int64_t)(lacking->images + later)};
+                    .images_left = (int64_t)(lacking->images + later + unplaced)};
     (void)snprintf(j.id, sizeof(j.id), "repair-%lld", (long long)host->id);
     int64_t here = part_of(report->replicas_partial_bytes, lacking->bytes, all);
     int64_t came = part_of(report->replicas_fetched, lacking->bytes, all);
-    int64_t left = lacking->bytes + bytes_of(&l->ask.walk.plan, later);
+    int64_t left = lacking->bytes + bytes_of(&l->ask.walk.plan, later + unplaced);
     j.left = left > here ? left - here : 0;
     j.done = came > here ? came : here; /* an older version only tells what is here */
     j.begun_us = report->replicas_since;
@@ -532,8 +567,8 @@ static bool is_copying(struct listing *l)
             return true;
         }
     }
-    return planner_saw_moves(l->op->c) || planner_is_running(l->order) ||
-           planner_is_paused(l->order);
+    return planner_saw_moves(l->op->c) || planner_lacks_room(l->op->c) ||
+           planner_is_running(l->order) || planner_is_paused(l->order);
 }
 
 static json_t *read_scrub(struct cluster *c)

@@ -6,6 +6,7 @@
 #include "cluster/placement/guard.h"
 #include "cluster/placement/planner.h"
 #include "cluster/placement/private.h"
+#include "cluster/placement/refusals.h"
 #include "cluster/placement/survey.h"
 #include "tessera/base/need.h"
 
@@ -16,6 +17,7 @@ struct placement_parts *placement_parts_new(struct cluster *c)
     parts->client_load = client_load_new();
     parts->surveys = surveys_new(c);
     parts->guards = guards_new();
+    parts->refusals = refusals_new();
     return parts;
 }
 
@@ -25,5 +27,6 @@ void placement_parts_free(struct placement_parts *parts)
     free(parts->client_load);
     free(parts->surveys);
     free(parts->guards);
+    refusals_free(parts->refusals);
     free(parts);
 }

@@ -4,7 +4,10 @@
  * send all uploads of a moment to the same hosts for the sake of a few bytes. So among hosts that
  * are about equally full, the receiving one comes first, which saves a transfer, and then a score
  * decides. That is a weighted rendezvous hash (-w / ln u, with u from the SHA-256 of image and
- * host), so the same input gives the same choice everywhere. Pieces go by the score alone. */
+ * host), so the same input gives the same choice everywhere. Pieces go by the score alone.
+ *
+ * What data costs is only an estimate. So if too few hosts have room for its high end, those with
+ * the most free bytes are tried. */
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -22,13 +25,23 @@ static int64_t usable_bytes(const struct placement_host *h)
     return h->cannot.store ? 0 : h->available_bytes;
 }
 
-bool placement_has_room(const struct placement_host *h, int64_t size)
+bool placement_has_room(const struct placement_host *h, int64_t bytes)
 {
     if (usable_bytes(h) < 0) {
         return true; /* unknown: let it try, because it refuses by itself */
     }
-    int64_t need = size > 0 ? size : 0;
-    return usable_bytes(h) - HOST_RESERVE_BYTES >= need;
+    return usable_bytes(h) - HOST_RESERVE_BYTES >= (bytes > 0 ? bytes : 0);
+}
+
+/* Data of unknown length fits on each host that is not full. */
+bool placement_fits(const struct placement_host *h, const struct space_data *data)
+{
+    return placement_has_room(h, space_cost(data, h->space).high.n);
+}
+
+bool placement_may_fit(const struct placement_host *h, const struct space_data *data)
+{
+    return placement_has_room(h, space_cost(data, h->space).low.n);
 }
 
 static bool takes_data(const struct placement_host *h)
@@ -96,11 +109,6 @@ int64_t placement_room(const struct placement_host *hosts, size_t count, size_t 
     return room > 0 ? room : 0;
 }
 
-static bool can_take(const struct placement_host *h, int64_t size)
-{
-    return takes_data(h) && placement_has_room(h, size);
-}
-
 static double score(const struct placement_host *h, const char *image_id)
 {
     char text[128];
@@ -150,17 +158,28 @@ static bool zone_used(const struct placement_host *hosts, size_t count, const ui
     return false;
 }
 
-typedef bool (*fits_fn)(const struct placement_host *h, int64_t size);
-
 struct choice {
     const struct placement_host *hosts;
     size_t count;
     const char *image_id;
-    int64_t size;
+    const struct space_data *data;
     uint64_t prefer;
     size_t replicas;
-    bool stable; /* how full the hosts are does not count */
+    bool stable;           /* how full the hosts are does not count */
+    int64_t available_min; /* for is_roomy */
 };
+
+typedef bool (*fits_fn)(const struct choice *c, const struct placement_host *h);
+
+static bool can_take(const struct choice *c, const struct placement_host *h)
+{
+    return takes_data(h) && placement_fits(h, c->data);
+}
+
+static bool is_roomy(const struct choice *c, const struct placement_host *h)
+{
+    return takes_data(h) && placement_may_fit(h, c->data) && usable_bytes(h) >= c->available_min;
+}
 
 /* A host that has not reported its space counts as the average of those that have. The image counts
  * half, because the host will be as far below its share without it as above with it. */
@@ -168,11 +187,12 @@ static double fullness(const struct choice *c, const struct placement_host *h)
 {
     bool known = h->total_bytes > 0 && h->available_bytes >= 0;
     const struct placement_host *from = known ? h : c->hosts;
+    int64_t cost = space_cost(c->data, h->space).high.n;
     double used = 0, total = 0;
     for (size_t i = 0; i < (known ? 1 : c->count); i++) {
         if (from[i].total_bytes > 0 && from[i].available_bytes >= 0) {
             used += (double)(from[i].total_bytes - from[i].available_bytes) +
-                    (double)from[i].coming_bytes + (c->size > 0 ? (double)c->size / 2 : 0);
+                    (double)from[i].coming_bytes + (cost > 0 ? (double)cost / 2 : 0);
             total += (double)from[i].total_bytes;
         }
     }
@@ -194,7 +214,7 @@ static double room_share(const struct choice *c, const uint64_t *chosen, size_t 
     size_t candidates = 0, left = c->replicas > n ? c->replicas - n : 1;
     double room = 0;
     for (const struct placement_host *h = c->hosts; h < c->hosts + c->count; h++) {
-        if (fits(h, c->size) && !hosts_contain(chosen, n, h->id)) {
+        if (fits(c, h) && !hosts_contain(chosen, n, h->id)) {
             room += h->available_bytes >= 0 ? (double)h->available_bytes : HUGE_VAL;
             candidates++;
         }
@@ -210,7 +230,7 @@ static const struct placement_host *best(const struct choice *c, const uint64_t 
     struct room_rank pick_rank = {0};
     double share = room_share(c, chosen, n, fits);
     for (const struct placement_host *h = c->hosts; h < c->hosts + c->count; h++) {
-        if (!fits(h, c->size) || hosts_contain(chosen, n, h->id)) {
+        if (!fits(c, h) || hosts_contain(chosen, n, h->id)) {
             continue;
         }
         struct room_rank rank = {.new_zone = !zone_used(c->hosts, c->count, chosen, n, h->zone),
@@ -230,49 +250,89 @@ static const struct placement_host *best(const struct choice *c, const uint64_t 
     return pick;
 }
 
+/* The best of the hosts where the data may fit, and that have about the most free bytes. NULL:
+ * there is none that is not chosen yet. */
+static const struct placement_host *roomiest(const struct choice *c, const uint64_t *chosen,
+                                             size_t n)
+{
+    enum { LIKE_PART = 10 };    /* a smaller difference is no reason to send the data elsewhere */
+    int64_t most[2] = {-1, -1}; /* of the other hosts, and of those of last choice */
+    for (const struct placement_host *h = c->hosts; h < c->hosts + c->count; h++) {
+        int64_t *of_kind = &most[placement_is_last_choice(h)];
+        if (is_roomy(c, h) && !hosts_contain(chosen, n, h->id) && usable_bytes(h) > *of_kind) {
+            *of_kind = usable_bytes(h);
+        }
+    }
+    struct choice among = *c;
+    int64_t top = most[0] >= 0 ? most[0] : most[1];
+    among.available_min = top - (top - HOST_RESERVE_BYTES) / LIKE_PART;
+    return best(&among, chosen, n, is_roomy);
+}
+
+static const struct placement_host *next_host(const struct choice *c, const uint64_t *chosen,
+                                              size_t n)
+{
+    const struct placement_host *sure = best(c, chosen, n, can_take);
+    if (sure != NULL && !placement_is_last_choice(sure)) {
+        return sure;
+    }
+    const struct placement_host *tried = roomiest(c, chosen, n);
+    return tried != NULL && (sure == NULL || !placement_is_last_choice(tried)) ? tried : sure;
+}
+
 static size_t choose(const struct choice *c, uint64_t *out)
 {
     const struct placement_host *h;
     size_t n = 0;
-    while (n < c->replicas && (h = best(c, out, n, can_take)) != NULL) {
+    while (n < c->replicas && (h = next_host(c, out, n)) != NULL) {
         out[n++] = h->id;
     }
     return n;
 }
 
 size_t placement_choose(const struct placement_host *hosts, size_t count, const char *image_id,
-                        int64_t size, uint64_t prefer, size_t replicas, uint64_t *out)
+                        const struct space_data *data, uint64_t prefer, size_t replicas,
+                        uint64_t *out)
 {
-    const struct choice c = {hosts, count, image_id, size, prefer, replicas, .stable = false};
+    const struct choice c = {hosts, count, image_id, data, prefer, replicas, .stable = false};
     return choose(&c, out);
 }
 
 size_t placement_choose_stable(const struct placement_host *hosts, size_t count,
-                               const char *image_id, int64_t size, uint64_t prefer, size_t replicas,
-                               uint64_t *out)
+                               const char *image_id, const struct space_data *data, uint64_t prefer,
+                               size_t replicas, uint64_t *out)
 {
-    const struct choice c = {hosts, count, image_id, size, prefer, replicas, .stable = true};
+    const struct choice c = {hosts, count, image_id, data, prefer, replicas, .stable = true};
     return choose(&c, out);
 }
 
-static bool can_take_now(const struct placement_host *h, int64_t size)
+static bool can_take_now(const struct choice *c, const struct placement_host *h)
 {
-    return can_take(h, size) && !placement_is_last_choice(h);
+    return can_take(c, h) && !placement_is_last_choice(h);
 }
 
 /* Whether the host is only away for the moment, so that it can fetch its replica when it
  * returns. */
-static bool may_take_later(const struct placement_host *h, int64_t size)
+static bool may_take_later(const struct choice *c, const struct placement_host *h)
 {
-    return h->image_role && !h->lost && !placement_is_last_choice(h) && placement_has_room(h, size);
+    return h->image_role && !h->lost && !placement_is_last_choice(h) && placement_fits(h, c->data);
+}
+
+static const struct placement_host *next_fetcher(const struct choice *c, const uint64_t *chosen,
+                                                 size_t n)
+{
+    const struct placement_host *h = best(c, chosen, n, can_take_now);
+    h = h != NULL ? h : best(c, chosen, n, may_take_later);
+    h = h != NULL ? h : roomiest(c, chosen, n);
+    return h != NULL && !placement_is_last_choice(h) ? h : NULL;
 }
 
 size_t placement_repair(const struct placement_host *hosts, size_t count, const char *image_id,
-                        int64_t size, const uint64_t *have, size_t have_count, size_t replicas,
-                        uint64_t *out, size_t out_max)
+                        const struct space_data *data, const uint64_t *have, size_t have_count,
+                        size_t replicas, uint64_t *out, size_t out_max)
 {
     const struct choice c = {
-        .hosts = hosts, .count = count, .image_id = image_id, .size = size, .replicas = replicas};
+        .hosts = hosts, .count = count, .image_id = image_id, .data = data, .replicas = replicas};
     size_t n = 0, counted = 0;
     for (size_t i = 0; i < have_count && n < out_max; i++) {
         const struct placement_host *h = find(hosts, count, have[i]);
@@ -281,16 +341,9 @@ size_t placement_repair(const struct placement_host *hosts, size_t count, const 
             counted += !h->lost;
         }
     }
-    static const fits_fn order[] = {can_take_now, may_take_later};
-    for (size_t o = 0; o < 2; o++) {
-        while (counted < replicas && n < out_max) {
-            const struct placement_host *h = best(&c, out, n, order[o]);
-            if (h == NULL) {
-                break;
-            }
-            out[n++] = h->id;
-            counted++;
-        }
+    const struct placement_host *h;
+    for (; counted < replicas && n < out_max && (h = next_fetcher(&c, out, n)) != NULL; counted++) {
+        out[n++] = h->id;
     }
     return n;
 }

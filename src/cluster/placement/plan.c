@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "tessera/repair/room.h"
+
 static size_t slot_of(uint64_t id)
 {
     return (size_t)(id * 0x9e3779b97f4a7c15 >> 32) % (2 * PLAN_HOSTS_MAX);
@@ -67,6 +69,7 @@ void plan_begin(struct plan *p, const struct plan_host *hosts, size_t count, uns
     p->balance = balance;
     p->least = least;
     p->density = 1;
+    p->measured_as = SPACE_PLAIN;
     p->count = count < PLAN_HOSTS_MAX ? count : PLAN_HOSTS_MAX;
     for (size_t i = 0; i < p->count; i++) {
         size_t at = slot_of(hosts[i].id);
@@ -75,6 +78,8 @@ void plan_begin(struct plan *p, const struct plan_host *hosts, size_t count, uns
         }
         p->hosts[i] = hosts[i];
         p->slots[at] = (uint8_t)(i + 1);
+        p->loads[i].inflation = 1;
+        p->measured_as = hosts[i].has_packed ? SPACE_PACKED : p->measured_as;
         stay += !hosts[i].leaving;
     }
     least = least < p->count ? least : (unsigned)p->count;
@@ -93,7 +98,7 @@ bool plan_follow(struct plan *p, const struct plan_host *hosts, size_t count)
     for (size_t i = 0; i < count; i++) {
         const struct plan_host *old = &p->hosts[i], *now = &hosts[i];
         if (old->id != now->id || old->lost != now->lost || old->leaving != now->leaving ||
-            old->closed != now->closed || old->full != now->full ||
+            old->closed != now->closed || old->full != now->full || old->form != now->form ||
             strcmp(old->zone, now->zone) != 0) {
             return false;
         }
@@ -109,6 +114,43 @@ bool plan_follow(struct plan *p, const struct plan_host *hosts, size_t count)
 }
 
 /* --- what the disks hold -------------------------------------------------------------------- */
+
+struct space_cost plan_cost(const struct plan *p, const struct plan_image *image,
+                            enum space_form form)
+{
+#ifdef TSR_BREAK_PLAIN_REPAIR
+    form = SPACE_PACKED;
+#endif
+    struct space_data data = image->data;
+    data.measured_as = data.measured_as != SPACE_EITHER ? data.measured_as : p->measured_as;
+    return space_cost(&data, (struct space_host){.form = form});
+}
+
+struct stored_bytes plan_missing(const struct plan *p, size_t host)
+{
+    const struct plan_host *h = &p->hosts[host];
+    const struct plan_load *load = &p->loads[host];
+    int64_t behind = load->wanting.at_line ? room_behind_line(h->capacity) : 0;
+    int64_t missing =
+        load->wanting.bytes + plan_on_disk(p, load->coming) + behind + h->overdrawn - h->room;
+    return (struct stored_bytes){load->wanting.bytes > 0 && missing > 0 ? missing : 0};
+}
+
+/* On a host that stores plain, a replica may be packed as its record says, or far larger. Only the
+ * host's report shows which it is. */
+static void inflate(struct plan *p, size_t host)
+{
+    struct plan_load *load = &p->loads[host];
+    int64_t stored = p->hosts[host].stored;
+    int64_t taken = stored < load->recorded_high ? stored : load->recorded_high;
+    load->uncertain = load->recorded_high > load->recorded && p->hosts[host].fetching;
+    if (taken > load->recorded && load->recorded > 0) {
+        load->inflation = (double)taken / (double)load->recorded;
+        load->used =
+            load->coming + (int64_t)((double)(load->used - load->coming) * load->inflation);
+        load->recorded = taken;
+    }
+}
 
 static int64_t stored_on(const struct plan *p, size_t host)
 {
@@ -180,6 +222,7 @@ void plan_counted(struct plan *p)
 {
     double bytes = (double)p->lacking_bytes;
     for (size_t i = 0; i < p->count; i++) {
+        inflate(p, i);
         p->loads[i].before = p->loads[i].used;
         bytes += p->loads[i].shares ? (double)p->loads[i].used : 0;
     }

@@ -11,6 +11,10 @@
  * Images share chunks, so the sum of their sizes may be far more than a disk holds. The plan counts
  * in those sizes, and converts them by what the hosts report wherever the disks matter.
  *
+ * What a new replica costs is a range (model/space.h). The plan prefers hosts that have room for
+ * its high end. If there are none, it tries those with the most free bytes, one after the other,
+ * until each has refused the image.
+ *
  * Use: plan_begin, plan_count for each image, plan_counted, plan_next for each image. The first
  * round is enough if plan_count returned false for all images. Images may be added and deleted in
  * between. */
@@ -45,6 +49,20 @@ struct plan_host {
     bool left_out;          /* the plan of the running rebalance gave it no replicas */
     int64_t room, capacity; /* bytes free for replicas, and of the disk; -1 = unknown */
     int64_t stored;         /* its replicas take at most so many bytes of its disks; 0 = unknown */
+    int64_t overdrawn;      /* how much of its reserve is used */
+    enum space_form form;   /* of the chunks that it stores from now on */
+    bool has_packed;        /* some of its files may be packed */
+    bool tells;             /* it reports its refusals; a host before 0.8.0 only says `full` */
+    bool fetching;          /* so `stored` may be behind the records */
+};
+
+/* A host has found no room for an image's data. */
+struct plan_refusal {
+    uint64_t host;
+    struct space_cost needs;
+    bool at_line;         /* only the room before the near-full line counted */
+    enum space_form form; /* of the host at that time */
+    uint64_t noted_ms;
 };
 
 struct plan_copy {
@@ -53,7 +71,10 @@ struct plan_copy {
 };
 
 struct plan_image {
-    int64_t size;
+    int64_t size; /* what a replica took when the record was written */
+    struct space_data data;
+    const struct plan_refusal *refusals;
+    size_t refusal_count;
     unsigned replicas; /* how many this image should have; 0 = as the others */
     size_t count, placed;
     /* the first `placed` ones are the placement, in its order; then other hosts with a replica */
@@ -64,20 +85,31 @@ struct plan_change {
     bool changed;
     uint64_t placement[REPLICA_HOSTS_MAX];
     size_t count;
-    unsigned copies; /* replicas that must be made and were not planned before */
-    bool solid;      /* as many replicas as wanted exist, without those on leaving hosts */
-    bool short_of;   /* no other host can take one */
-    bool roomless;   /* the cause is a lack of room, and not that hosts are away or closed */
-    bool at_line;    /* a replica is not made because of the near-full line (repair/room.h) */
-    bool replaces;   /* a lost host has a replica */
+    unsigned copies;             /* replicas that must be made and were not planned before */
+    int64_t bytes;               /* what they take at most */
+    struct plan_refusal refusal; /* of a host that does not tell; host 0: there is no new one */
+    bool solid;    /* as many replicas as wanted exist, without those on leaving hosts */
+    bool short_of; /* no other host can take one */
+    bool roomless; /* the cause is a lack of room, and not that hosts are away or closed */
+    bool at_line;  /* a replica is not made because of the near-full line (repair/room.h) */
+    bool replaces; /* a lost host has a replica */
 };
 
 /* The replicas that a host has and keeps. */
 struct plan_load {
-    int64_t before, used; /* as counted, and with the changes since */
-    int64_t coming;       /* the part of `used` that must still be fetched */
-    int64_t recorded;     /* all replicas that it has now, including those that it gives up */
-    uint64_t held;        /* images that a leaving host must keep for now */
+    int64_t before, used;  /* as counted, and with the changes since */
+    int64_t coming;        /* the part of `used` that must still be fetched */
+    int64_t coming_low;    /* the low end of that */
+    int64_t recorded;      /* all replicas that it has now, including those that it gives up */
+    int64_t recorded_high; /* the same if it has stored each of them in its present form */
+    double inflation;      /* how much more than their size its replicas take, as a factor */
+    bool uncertain;        /* that factor may be too low */
+    struct {               /* the images that fit nowhere, and wait for room on this host */
+        int64_t bytes;
+        uint64_t unplaced; /* how many of them lack a replica, and are not placed here */
+        bool drains, at_line;
+    } wanting;
+    uint64_t held; /* images that a leaving host must keep for now */
     int64_t held_bytes;
     uint64_t waiting;     /* those of the held images that wait for other hosts, or for upgrades */
     bool awaited;         /* leaving hosts keep images until this one is steady */
@@ -94,9 +126,11 @@ struct plan {
     unsigned most;     /* how many an image can have that wants more */
     unsigned least;    /* write_replicas */
     bool line_unknown; /* the hosts' room is outdated, so nothing that stops at the line is added */
-    double density;    /* bytes on the disks for each byte of a replica, on average */
-    bool balance;      /* a rebalance was ordered: fill the hosts alike */
-    bool uneven;       /* and there is something to move */
+    bool cautious;     /* no host is tried that lacks the room for the low end */
+    enum space_form measured_as; /* what the sizes of the records most likely mean */
+    double density;              /* bytes on the disks for each byte of a replica, on average */
+    bool balance;                /* a rebalance was ordered: fill the hosts alike */
+    bool uneven;                 /* and there is something to move */
     int64_t image_bytes, lacking_bytes;
     uint64_t image_count;
     uint64_t moving; /* images of which a replica must still be fetched */
@@ -122,6 +156,12 @@ unsigned plan_wanted(const struct plan *p, const struct plan_image *image);
 int64_t plan_on_disk(const struct plan *p, int64_t bytes);
 /* The same for the host with index @host, if its replicas had @bytes in all. */
 int64_t plan_on_host(const struct plan *p, size_t host, int64_t bytes);
+/* What a replica of @image costs on a host that stores chunks in this @form. */
+struct space_cost plan_cost(const struct plan *p, const struct plan_image *image,
+                            enum space_form form);
+/* After the second round: how much room the host with index @host lacks at most for the images that
+ * fit nowhere, and are nearest to fitting there. */
+struct stored_bytes plan_missing(const struct plan *p, size_t host);
 /* The index of a host in p->hosts, or -1. */
 int plan_find(const struct plan *p, uint64_t id);
 

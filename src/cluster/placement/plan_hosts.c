@@ -6,6 +6,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/placement/failed_disks.h"
 #include "cluster/placement/planner.h"
+#include "cluster/settings/settings.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
@@ -46,6 +47,20 @@ int64_t planner_stored(struct cluster *c, const struct host_report *report)
                                                                    : used;
 }
 
+static void read_space(struct cluster *c, const struct host_report *report, struct plan_host *out)
+{
+    int64_t available = report->available_bytes;
+    out->form = cluster_host_form(c->o.load, report);
+    out->has_packed = json_bool(report->json, "has_packed",
+                                report->able[ABILITY_PACKS] && settings_packing_chosen(c));
+    out->full = report->replicas_no_room > 0;
+    out->tells = json_arr(report->json, "refusals") != NULL;
+    out->fetching = report->replicas_missing > 0;
+    out->stored = out->blind ? 0 : planner_stored(c, report);
+    out->overdrawn =
+        available >= 0 && available < HOST_RESERVE_BYTES ? HOST_RESERVE_BYTES - available : 0;
+}
+
 static void read_host(struct cluster *c, const struct placement_host *known,
                       const struct host *record, struct plan_host *out)
 {
@@ -61,8 +76,7 @@ static void read_host(struct cluster *c, const struct placement_host *known,
     out->readable = heard && !report->cannot.serve;
     out->steady = out->sure = heard && report->disk == REPORT_DISK_OK && !in_maintenance;
     out->blind = failed_disks_any(report);
-    out->full = report->replicas_no_room > 0;
-    out->stored = out->blind ? 0 : planner_stored(c, report);
+    read_space(c, report, out);
     out->capacity = known->total_bytes;
     out->room = known->cannot.commit ? 0 : planner_room(known->available_bytes);
 }

@@ -20,7 +20,9 @@ struct spot {
 
 struct draft {
     struct plan *p;
+    const struct plan_image *image;
     int64_t size;
+    struct space_cost costs[SPACE_PACKED + 1]; /* by the form of a host */
     unsigned want, stay, count;
     unsigned good;         /* replicas on hosts that are not lost */
     bool replaces, drains; /* a lost host has a replica; a leaving one has, or may have */
@@ -34,6 +36,51 @@ static bool is_unseen(const struct draft *d, const struct spot *s)
     return s->placed && !s->present && d->p->hosts[s->host].blind;
 }
 
+static struct space_cost cost_on(const struct draft *d, int host)
+{
+    return d->costs[d->p->hosts[host].form];
+}
+
+static const struct plan_refusal *refusal_of(const struct draft *d, int host)
+{
+    for (size_t i = 0; i < d->image->refusal_count; i++) {
+        if (d->image->refusals[i].host == d->p->hosts[host].id) {
+            return &d->image->refusals[i];
+        }
+    }
+    return NULL;
+}
+
+/* Whether the host has found no room for the image. Unless @line, what lies behind its near-full
+ * line may be used. */
+static bool has_refused(const struct draft *d, int host, bool line)
+{
+    const struct plan_refusal *r = refusal_of(d, host);
+#ifdef TSR_BREAK_PLAIN_REPAIR
+    r = d->p->hosts[host].room < d->size ? r : NULL;
+#endif
+    return r != NULL && (line || !r->at_line || d->p->hosts[host].room < r->needs.low.n);
+}
+
+/* The most room that a host before 0.8.0 demands. Unless it compresses, it ignores the record. */
+static struct stored_bytes demanded_by_older(const struct draft *d, int host)
+{
+    const struct space_data unmeasured = space_of_length(d->image->data.length);
+    return d->p->hosts[host].form == SPACE_PLAIN
+               ? space_cost(&unmeasured, (struct space_host){.form = SPACE_PLAIN}).high
+               : cost_on(d, host).high;
+}
+
+/* Whether a host that has yet to fetch its replica has no room for it. One that does not tell which
+ * replicas it has no room for may mean any that does not surely fit. */
+static bool is_stuck(const struct draft *d, const struct spot *s, bool line)
+{
+    const struct plan_host *h = &d->p->hosts[s->host];
+    int64_t room = line ? room_before_line(h->room, h->capacity) : h->room;
+    bool seems = h->full && !h->tells && room >= 0 && room < demanded_by_older(d, s->host).n;
+    return !s->present && (seems || has_refused(d, s->host, line));
+}
+
 /* --- who stays ------------------------------------------------------------------------------ */
 
 static bool stops_at_line(const struct draft *d, unsigned copies)
@@ -44,9 +91,7 @@ static bool stops_at_line(const struct draft *d, unsigned copies)
 /* Whether the host was to replace a lost replica, and has reached its near-full line first. */
 static bool has_stopped_at_line(const struct draft *d, const struct spot *s)
 {
-    const struct plan_host *h = &d->p->hosts[s->host];
-    return !s->present && h->full && d->replaces && stops_at_line(d, d->good) && h->room >= 0 &&
-           room_before_line(h->room, h->capacity) < d->size;
+    return d->replaces && stops_at_line(d, d->good) && is_stuck(d, s, true);
 }
 
 /* Whether the host can be one of those that keep the image. It cannot if it is lost or being
@@ -55,8 +100,7 @@ static bool has_stopped_at_line(const struct draft *d, const struct spot *s)
 static bool can_stay(const struct draft *d, const struct spot *s)
 {
     const struct plan_host *h = &d->p->hosts[s->host];
-    bool stuck = !s->present && h->full && h->room >= 0 && h->room < d->size;
-    return !h->lost && !h->leaving && !stuck && !has_stopped_at_line(d, s);
+    return !h->lost && !h->leaving && !is_stuck(d, s, false) && !has_stopped_at_line(d, s);
 }
 
 /* The lower the rank, the sooner a host is chosen to stay. Normally placed replicas that exist come
@@ -139,7 +183,11 @@ static void count_copies(struct draft *d)
 static void draft_begin(struct draft *d, struct plan *p, const struct plan_image *image)
 {
     d->p = p;
+    d->image = image;
     d->size = image->size > 0 ? image->size : 0;
+    for (enum space_form form = SPACE_EITHER; form <= SPACE_PACKED; form++) {
+        d->costs[form] = plan_cost(p, image, form);
+    }
     d->stay = d->count = 0;
     d->want = plan_wanted(p, image);
     for (size_t i = 0; i < image->count; i++) {
@@ -186,7 +234,8 @@ static bool is_spot(const struct draft *d, int host)
 static bool has_room(const struct draft *d, int host)
 {
     const struct plan_host *h = &d->p->hosts[host];
-    return h->room < 0 || h->room - plan_on_disk(d->p, d->p->loads[host].coming) >= d->size;
+    int64_t left = h->room - plan_on_disk(d->p, d->p->loads[host].coming);
+    return (h->room < 0 || left >= cost_on(d, host).high.n) && !has_refused(d, host, false);
 }
 
 /* This counts the full sizes. If the replicas turn out smaller, a later walk adds more. */
@@ -194,12 +243,13 @@ static bool has_room_before_line(const struct draft *d, int host)
 {
     const struct plan_host *h = &d->p->hosts[host];
     int64_t room = room_before_line(h->room, h->capacity);
-    return room < 0 || (!d->p->line_unknown && room - d->p->loads[host].coming >= d->size);
+    bool fits = !d->p->line_unknown && room - d->p->loads[host].coming >= cost_on(d, host).high.n;
+    return (room < 0 || fits) && !has_refused(d, host, true);
 }
 
 static double fullness(const struct draft *d, int host)
 {
-    return (double)(d->p->loads[host].used + d->size) / d->p->loads[host].share;
+    return (double)(d->p->loads[host].used + cost_on(d, host).high.n) / d->p->loads[host].share;
 }
 
 /* The best host that has nothing of the image, or -1. @up: only a host that can begin at once.
@@ -218,7 +268,8 @@ static int best_new(const struct draft *d, bool up, bool line)
         const struct plan_load *load = &d->p->loads[i];
         struct room_rank rank = {
             .new_zone = zones_used(d, -1, i) > zones,
-            .fullness = (double)plan_on_host(d->p, (size_t)i, load->used + d->size) / load->share};
+            .fullness = (double)plan_on_host(d->p, (size_t)i, load->used + cost_on(d, i).high.n) /
+                        load->share};
         if (best < 0 || room_rank_is_better(rank, best_rank)) {
             best = i;
             best_rank = rank;
@@ -227,10 +278,61 @@ static int best_new(const struct draft *d, bool up, bool line)
     return best;
 }
 
+/* Whether the image may fit on a host that has no room for the high end. That host may have any of
+ * the chunks, and only it can know. So it is asked even without room for the low end, unless the
+ * plan is @cautious, or the image has enough copies to stop at the @line. */
+static bool may_fit(const struct draft *d, int host, bool line, bool cautious)
+{
+    const struct plan_host *h = &d->p->hosts[host];
+    const struct plan_load *load = &d->p->loads[host];
+    int64_t low = plan_on_disk(d->p, cost_on(d, host).low.n);
+    if (h->room <= 0 || has_refused(d, host, line)) {
+        return false;
+    }
+    if (line) {
+        int64_t left = room_before_line(h->room, h->capacity) - load->coming;
+        return !d->p->line_unknown && left > 0 && left >= low;
+    }
+    return (h->tells && !cautious) || h->room - plan_on_disk(d->p, load->coming_low) >= low;
+}
+
+/* Of the hosts where the image may fit, the one with the most free bytes, or -1. */
+static int best_trial(const struct draft *d, bool line, bool cautious)
+{
+    int best = -1;
+    int64_t most = 0;
+    for (int i = 0; i < (int)d->p->count; i++) {
+        const struct plan_host *h = &d->p->hosts[i];
+        int64_t left = h->room - plan_on_disk(d->p, d->p->loads[i].coming);
+        if (h->up && !h->lost && !h->leaving && !h->closed && (best < 0 || left > most) &&
+            may_fit(d, i, line, cautious) && !is_spot(d, i)) {
+            best = i;
+            most = left;
+        }
+    }
+    return best;
+}
+
+/* What the replica counts in the load of a host that has it. */
+static int64_t weight_on(const struct draft *d, int host)
+{
+    return (int64_t)((double)d->size * d->p->loads[host].inflation);
+}
+
 static void load_add(struct draft *d, int host, bool present)
 {
-    d->p->loads[host].used += d->size;
-    d->p->loads[host].coming += present ? 0 : d->size;
+    struct plan_load *load = &d->p->loads[host];
+    struct space_cost cost = cost_on(d, host);
+    load->used += present ? weight_on(d, host) : cost.high.n;
+    load->coming += present ? 0 : cost.high.n;
+    load->coming_low += present ? 0 : cost.low.n;
+}
+
+static void add_copy(struct draft *d, int host, struct plan_change *out)
+{
+    load_add(d, host, false);
+    out->copies++;
+    out->bytes += cost_on(d, host).high.n;
 }
 
 /* No host can take another replica of the image. Returns whether only more room would help, so that
@@ -269,25 +371,61 @@ static bool may_mend_damage(const struct draft *d)
     return false;
 }
 
+/* The image fits nowhere. Notes where more room would help soonest: on a host where the replica
+ * waits already, or else on the one that lacks the least. */
+static void note_wanting(struct draft *d, bool line)
+{
+    int best = -1;
+    int64_t best_missing = 0, best_needs = 0;
+    bool placed = false;
+    for (int i = 0; i < (int)d->p->count && !placed; i++) {
+        const struct plan_host *h = &d->p->hosts[i];
+        const struct plan_refusal *refusal = refusal_of(d, i);
+        int64_t needs = refusal != NULL ? refusal->needs.high.n : cost_on(d, i).high.n;
+        for (const struct spot *s = d->spots; s < d->spots + d->count; s++) {
+            placed =
+                placed || (s->host == i && !s->stays && !s->present && !h->lost && !h->leaving);
+        }
+        bool open = !h->lost && !h->closed && h->room >= 0 && !is_spot(d, i);
+        if (placed || (open && (best < 0 || needs - h->room < best_missing))) {
+            best = i;
+            best_needs = needs;
+            best_missing = needs - h->room;
+        }
+    }
+    if (best >= 0) {
+        struct plan_load *load = &d->p->loads[best];
+        load->wanting.bytes += best_needs;
+        load->wanting.unplaced += !placed && !d->drains;
+        load->wanting.drains = load->wanting.drains || d->drains;
+        load->wanting.at_line = load->wanting.at_line || line;
+    }
+}
+
 /* Gives an image with too few hosts new ones. If not enough are found, placed hosts that have no
  * room keep their place, and fetch the replica when they get room. */
 static void add_hosts(struct draft *d, struct plan_change *out)
 {
+    bool line = false;
     while (d->stay < d->want) {
-        bool line = stops_at_line(d, d->stay) && !may_mend_damage(d);
+        line = stops_at_line(d, d->stay) && !may_mend_damage(d);
         int host = best_new(d, true, line);
         host = host >= 0 ? host : best_new(d, false, line); /* it fetches when it is back */
+        host = host >= 0 ? host : best_trial(d, line, d->p->cautious);
         if (host < 0) {
-            out->at_line = line && best_new(d, false, false) >= 0;
+            out->at_line =
+                line && (best_new(d, false, false) >= 0 || best_trial(d, false, true) >= 0);
             break;
         }
         d->spots[d->count++] = (struct spot){.host = host, .stays = true};
         d->stay++;
-        load_add(d, host, false);
-        out->copies++;
+        add_copy(d, host, out);
     }
     out->short_of = d->stay < d->want;
     out->roomless = out->short_of && lacks_only_room(d);
+    if (out->roomless || out->at_line) {
+        note_wanting(d, line);
+    }
     for (unsigned i = 0; i < d->count && d->stay < d->want; i++) {
         /* there is no room anywhere, so the replica may wait where it is */
         struct spot *s = &d->spots[i];
@@ -307,13 +445,13 @@ static void add_hosts(struct draft *d, struct plan_change *out)
 static bool is_over(const struct draft *d, int host)
 {
     const struct plan_load *load = &d->p->loads[host];
-    return load->shares && (double)load->used - load->target > (double)d->size / 2;
+    return load->shares && (double)load->used - load->target > (double)cost_on(d, host).high.n / 2;
 }
 
 static bool is_under(const struct draft *d, int host)
 {
     const struct plan_load *load = &d->p->loads[host];
-    return load->shares && load->target - (double)load->used > (double)d->size / 2;
+    return load->shares && load->target - (double)load->used > (double)cost_on(d, host).high.n / 2;
 }
 
 /* Whether the replica at spot @at would be better on host @to. It would if the image then uses more
@@ -330,10 +468,9 @@ static bool is_better(const struct draft *d, int at, int to, bool lacks, bool ev
     return then > now || (then == now && even);
 }
 
-static void load_move(struct draft *d, int from, int to)
+static void load_remove(struct draft *d, int host)
 {
-    d->p->loads[from].used -= d->size;
-    d->p->loads[to].used += d->size;
+    d->p->loads[host].used -= weight_on(d, host);
 }
 
 /* There are more replicas than are wanted, so it costs nothing to choose which ones stay. */
@@ -348,7 +485,8 @@ static void choose_surplus(struct draft *d)
         bool lacks = lacks_zones(d);
         for (unsigned k = 0; k < d->count; k++) {
             if (d->spots[k].stays && is_better(d, (int)k, spare->host, lacks, true)) {
-                load_move(d, d->spots[k].host, spare->host);
+                load_remove(d, d->spots[k].host);
+                load_add(d, spare->host, true);
                 d->spots[k].stays = false;
                 spare->stays = true;
                 break;
@@ -365,7 +503,7 @@ static int best_move(const struct draft *d, int at)
     bool lacks = lacks_zones(d),
          even = d->p->balance && d->p->uneven && is_over(d, d->spots[at].host);
     for (int i = 0; (lacks || even) && i < (int)d->p->count; i++) {
-        bool evens = even && !d->p->hosts[i].left_out;
+        bool evens = even && !d->p->hosts[i].left_out && !d->p->loads[i].uncertain;
         if (d->p->hosts[i].sure && is_better(d, at, i, lacks, evens) && has_room(d, i) &&
             !is_spot(d, i) && (best < 0 || fullness(d, i) < fullness(d, best))) {
             best = i;
@@ -383,13 +521,12 @@ static void move_replicas(struct draft *d, struct plan_change *out)
         if (to < 0) {
             continue;
         }
-        load_move(d, d->spots[i].host, to);
-        d->p->loads[to].coming += d->size;
+        load_remove(d, d->spots[i].host);
+        add_copy(d, to, out);
         d->spots[d->count] = d->spots[i];
         d->spots[d->count].stays = false;
         d->spots[d->count++].kept = true;
         d->spots[i] = (struct spot){.host = to, .stays = true};
-        out->copies++;
     }
 }
 
@@ -495,6 +632,7 @@ bool plan_count(struct plan *p, const struct plan_image *image)
     for (unsigned i = 0; i < d.count; i++) {
         struct plan_load *load = &p->loads[d.spots[i].host];
         load->recorded += d.spots[i].present ? d.size : 0;
+        load->recorded_high += d.spots[i].present ? cost_on(&d, d.spots[i].host).high.n : 0;
         if (d.spots[i].stays) {
             moving = moving || !d.spots[i].present;
             load_add(&d, d.spots[i].host, d.spots[i].present);
@@ -509,11 +647,33 @@ bool plan_count(struct plan *p, const struct plan_image *image)
     return d.stay < d.want || is_changed(image, &out) || lacks_zones(&d);
 }
 
+/* A host that does not tell is not `full` any more once the replica is placed elsewhere. Returns
+ * the refusal that must be remembered for it. */
+static struct plan_refusal untold_refusal(const struct draft *d)
+{
+    enum { MORE_PART = 20 }; /* it is asked again when its room has grown by this part */
+    for (const struct spot *s = d->spots; s < d->spots + d->count; s++) {
+        bool stuck = is_stuck(d, s, false);
+        if ((stuck || has_stopped_at_line(d, s)) && refusal_of(d, s->host) == NULL) {
+            const struct plan_host *h = &d->p->hosts[s->host];
+            int64_t room = stuck ? h->room : room_before_line(h->room, h->capacity);
+            struct space_cost needs = {{room + room / MORE_PART + 1},
+                                       demanded_by_older(d, s->host)};
+            needs.low = needs.low.n < needs.high.n ? needs.low : needs.high;
+            return (struct plan_refusal){
+                .host = h->id, .needs = needs, .at_line = !stuck, .form = h->form};
+        }
+    }
+    return (struct plan_refusal){0};
+}
+
 void plan_next(struct plan *p, const struct plan_image *image, struct plan_change *out)
 {
     struct draft d;
     draft_begin(&d, p, image);
     out->copies = 0;
+    out->bytes = 0;
+    out->refusal = untold_refusal(&d);
     out->short_of = out->roomless = out->at_line = false;
     out->replaces = d.replaces;
     out->solid = is_solid(&d);

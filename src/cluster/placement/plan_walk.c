@@ -1,5 +1,6 @@
 #include "cluster/placement/plan_walk.h"
 
+#include "cluster/placement/refusals.h"
 #include "tessera/base/str.h"
 #include "tessera/repair/image_data.h"
 
@@ -26,7 +27,10 @@ bool plan_record_read(const struct meta_text *text, struct plan_record *out)
     (void)str_copy(out->id, sizeof(out->id), data.id);
     (void)str_copy(out->manifest, sizeof(out->manifest), data.manifest_hex);
     out->version = data.version;
-    image->size = data.stored >= 0 ? data.stored : data.size;
+    image->data = image_data_space(&data, SPACE_EITHER);
+    image->size = image->data.measured.n;
+    image->refusals = NULL;
+    image->refusal_count = 0;
     image->replicas = data.replicas_wanted;
     image->placed = 0;
     while (image->placed < data.placement.count && image->placed < REPLICA_HOSTS_MAX) {
@@ -57,6 +61,9 @@ static bool visit(void *arg, const struct meta_text *text)
     if (!plan_record_read(text, &record)) {
         return true;
     }
+    if (s->w->refusals != NULL) {
+        refusals_find(s->w->refusals, record.manifest, &record.image);
+    }
     if (!s->w->second) {
         s->w->needed = plan_count(&s->w->plan, &record.image) || s->w->needed;
         return true;
@@ -70,6 +77,7 @@ void plan_walk_begin(struct plan_walk *w, const struct plan_host *hosts, size_t 
 {
     plan_begin(&w->plan, hosts, count, replicas, least, balance);
     w->second = w->needed = w->whole = false;
+    w->refusals = NULL;
     meta_walk_begin(&w->walk);
 }
 

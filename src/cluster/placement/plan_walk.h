@@ -22,9 +22,10 @@ typedef bool (*plan_each_fn)(void *arg, const struct plan_record *record,
 
 struct plan_walk {
     struct plan plan;
-    bool second; /* round */
-    bool needed; /* the first round found something to do */
-    bool whole;  /* run the second round anyway */
+    bool second;                     /* round */
+    bool needed;                     /* the first round found something to do */
+    bool whole;                      /* run the second round anyway */
+    const struct refusals *refusals; /* NULL, until the owner sets it after plan_walk_begin */
     struct meta_walk walk;
 };
 

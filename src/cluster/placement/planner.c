@@ -17,6 +17,7 @@
 #include "cluster/leading.h"
 #include "cluster/placement/planner.h"
 #include "cluster/placement/private.h"
+#include "cluster/placement/refusals.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -40,6 +41,7 @@ struct planner {
     uint64_t work_ns;       /* how much of the loop's time it has taken */
     size_t in_flight;       /* commands that have no outcome yet */
     bool saw_moves;         /* the last walk moved replicas, or found some on their way */
+    bool lacks_room;        /* see planner_lacks_room */
     uint64_t asked_index;   /* the applied index at the last planner_catch_up */
     uint64_t next_ms;       /* when a walk begins although nobody wants one */
     bool copied, met_line;  /* this walk has added replicas; it has left some out at the line */
@@ -79,9 +81,15 @@ bool planner_saw_moves(const struct cluster *c)
     return c->placement->planner->saw_moves;
 }
 
+bool planner_lacks_room(const struct cluster *c)
+{
+    return c->placement->planner->lacks_room;
+}
+
 void planner_report(struct cluster *c, json_t *report)
 {
     uint64_t count = c->placement->planner->at_line_before;
+    refusals_report(c, report);
     if (c->leader && count > 0) {
         json_set_int(report, "replicas_at_line", (int64_t)count);
     }
@@ -121,6 +129,9 @@ static bool place(void *arg, const struct plan_record *record, const struct plan
     planner->copied = planner->copied || change->copies > 0;
     planner->met_line = planner->met_line || change->at_line;
     planner->at_line += change->at_line && change->replaces;
+    if (change->refusal.host != 0) {
+        refusals_note(c, record->manifest, &change->refusal);
+    }
     if (!change->changed) {
         return true;
     }
@@ -195,6 +206,7 @@ static bool begin(struct cluster *c, const struct plan_host *hosts, size_t count
     json_auto_t *order = planner_order(c);
     plan_walk_begin(planner->walk, hosts, count, planner_replicas(c), planner_least(c),
                     planner_is_running(order));
+    planner->walk->refusals = c->placement->refusals;
     planner->walk->plan.line_unknown = cluster_now(c) < planner->line_known_ms;
     planner->changes = planner->at_line = 0;
     planner->copied = planner->met_line = false;
@@ -215,6 +227,10 @@ static void finish(struct cluster *c)
      * the room before the line away a second time. */
     if (planner->copied && planner->met_line && !plan->line_unknown) {
         planner->line_known_ms = cluster_now(c) + REPORTED_MS;
+    }
+    planner->lacks_room = false;
+    for (size_t i = 0; i < plan->count; i++) {
+        planner->lacks_room = planner->lacks_room || plan->loads[i].wanting.unplaced > 0;
     }
     planner->at_line_before = planner->at_line;
     planner->saw_moves = moving || plan->line_unknown;
@@ -248,6 +264,7 @@ static void slice(struct cluster *c)
 void planner_duty(struct cluster *c)
 {
     struct planner *planner = c->placement->planner;
+    planner->wanted = refusals_duty(c) || planner->wanted;
     /* A walk also starts from time to time without a cause, because a full host may have room
      * again, or an upload may have chosen its hosts before others joined. */
     bool due = planner->wanted || cluster_now(c) >= planner->next_ms;

@@ -13,6 +13,8 @@ void planner_end(struct cluster *c);  /* ends a running walk */
 bool planner_is_walking(const struct cluster *c);
 /* Whether the last walk moved replicas, or found some on their way. */
 bool planner_saw_moves(const struct cluster *c);
+/* Whether it found images that lack a replica for which no host has room. */
+bool planner_lacks_room(const struct cluster *c);
 
 /* The image hosts as the plan sees them. 0: they could not be read, or this host has just become
  * the leader and has not heard from all of them. */
@@ -24,8 +26,9 @@ json_t *planner_outdated(struct cluster *c, const struct hosts *hosts);
 int64_t planner_room(int64_t available_bytes);
 /* How much of a host's disks its image data takes at most; 0: none, or it is not known. */
 int64_t planner_stored(struct cluster *c, const struct host_report *report);
-/* The leader adds `replicas_at_line` to its report: the number of images whose lost replica is not
- * replaced because of the near-full line. */
+/* Adds to this host's report what the planner must know about it. The leader also adds
+ * `replicas_at_line`: the number of images whose lost replica is not replaced because of the
+ * near-full line. */
 void planner_report(struct cluster *c, json_t *report);
 /* How many replicas are wanted, according to the cluster's setting or else this host's. */
 unsigned planner_replicas(struct cluster *c);

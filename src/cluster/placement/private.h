@@ -10,6 +10,7 @@ struct placement_parts {
     struct client_load *client_load;
     struct surveys *surveys;
     struct guards *guards;
+    struct refusals *refusals;
 };
 
 #endif

@@ -153,7 +153,7 @@ static void count_copies(struct ask *ask, const struct plan_image *image)
             struct ask_part *part = moving ? &ask->moving[at] : &ask->lacking[at];
             part->images++;
             part->sourceless += !has_source(&ask->walk.plan, image);
-            part->bytes += image->size > 0 ? image->size : 0;
+            part->bytes += plan_cost(&ask->walk.plan, image, ask->walk.plan.hosts[at].form).high.n;
         }
     }
 }
@@ -184,7 +184,7 @@ static bool each(void *arg, const struct plan_record *record, const struct plan_
     }
     ask->images += change->copies > 0;
     ask->copies += change->copies;
-    ask->bytes += change->copies * size;
+    ask->bytes += change->bytes;
     if (ask->kind == ASK_DRAIN && change->short_of && has_host(ask, &record->image)) {
         ask->stuck++;
         ask->without_room += change->roomless;
@@ -228,8 +228,10 @@ static bool begin(struct ask *ask)
     struct cluster *c = ask->c;
     struct plan_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = planner_hosts(c, hosts);
+    bool cautious = false; /* the question is whether a drain can begin, and no host has tried */
     for (size_t i = 0; i < count && ask->kind == ASK_DRAIN; i++) {
         if (hosts[i].id == ask->host) {
+            cautious = !hosts[i].leaving;
             hosts[i].leaving = hosts[i].closed = true;
         }
     }
@@ -242,6 +244,8 @@ static bool begin(struct ask *ask)
     plan_walk_begin(&ask->walk, hosts, count, planner_replicas(c), planner_least(c),
                     ask->kind == ASK_REBALANCE || (ask->kind == ASK_JOBS && is_rebalancing(c)));
     ask->walk.whole = true;
+    ask->walk.plan.cautious = cautious;
+    ask->walk.refusals = c->placement->refusals;
     return count > 0;
 }
 

@@ -28,6 +28,7 @@ enum setting_type { SETTING_NUMBER, SETTING_SECONDS, SETTING_SWITCH };
 struct settings_in_use {
     uint64_t repair_rate;     /* bytes a second; 0: no limit */
     unsigned replicas_logged; /* as last seen, so that a message is logged only after a change */
+    bool packing_chosen;
 };
 
 struct settings_in_use *settings_in_use_new(void)
@@ -146,13 +147,20 @@ void settings_follow(struct cluster *c)
     json_auto_t *rate = stored_value(c, "repair_mib_per_second");
     in_use->repair_rate = (uint64_t)(json_is_integer(rate) ? json_integer_value(rate) : 0) << 20;
     settings_use_rate(c);
+    json_auto_t *packing = stored_value(c, PACKING_SETTING);
+    cluster_load_set_packing(c->o.load, json_is_true(packing));
+    in_use->packing_chosen = json_is_boolean(packing);
     if (c->o.chunks != NULL) {
-        json_auto_t *packing = stored_value(c, PACKING_SETTING);
         chunks_set_packing(c->o.chunks, json_is_true(packing));
     }
     if (c->o.settings_user != NULL) {
         c->o.settings_user->follow(c->o.arg);
     }
+}
+
+bool settings_packing_chosen(struct cluster *c)
+{
+    return c->settings->packing_chosen;
 }
 
 void settings_note_packing(struct cluster *c, struct meta_view *view, json_t *notes)

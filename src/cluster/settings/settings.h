@@ -33,7 +33,8 @@ json_t *settings_list_numbers(struct cluster *c);
 json_t *settings_number_command(struct cluster_op *op, const char *name, const json_t *value);
 /* Settings of the cluster may have changed, and this host uses them from now on. */
 void settings_follow(struct cluster *c);
-void settings_use_rate(struct cluster *c); /* the replicator repairs at the stored rate */
+void settings_use_rate(struct cluster *c);       /* the replicator repairs at the stored rate */
+bool settings_packing_chosen(struct cluster *c); /* compress_images is set to either value */
 /* Suggests compress_images if all hosts know it, and nobody has set it to either value. */
 void settings_note_packing(struct cluster *c, struct meta_view *view, json_t *notes);
 

@@ -425,6 +425,41 @@ static int read_image(struct assembly *a, struct pipeline_image *out, struct err
     return rv;
 }
 
+static struct plain_bytes pieces_on(const struct piece_set *set, uint64_t host)
+{
+    struct plain_bytes sum = {0};
+    for (size_t at = 0; at < set->host_count; at++) {
+        for (uint32_t i = 0; set->hosts[at] == host && i < set->count; i++) {
+            sum.n += (set->found[i].hosts >> at & 1) != 0 ? set->found[i].piece.size : 0;
+        }
+    }
+    return sum;
+}
+
+/* The upload has reserved the quota, and a host needs no more room for the pieces that it has. */
+static int place(struct assembly *a, struct err *err)
+{
+    struct placement_host known[CLUSTER_HOSTS_MAX];
+    struct upload_hosts hosts;
+    const struct space_data data = space_of_length((struct plain_bytes){a->upload.size});
+    size_t count = cluster_load_get(a->ctx->load, known);
+    for (size_t i = 0; i < count; i++) {
+        known[i].space.has = pieces_on(&a->pass.set, known[i].id);
+#ifdef TSR_BREAK_UNEQUAL_PIECES
+        known[i].space.has = data.length;
+#endif
+    }
+    int rv = upload_hosts_choose_among(a->ctx, known, count, a->upload.image, &data, &hosts, err);
+#ifdef TSR_BREAK_UNEQUAL_PIECES
+    hosts.spare_count = 0;
+#endif
+    if (rv != 0 || (rv = upload_hosts_suffice(a->ctx, &hosts, err)) != 0) {
+        return rv;
+    }
+    pipeline_place_on(a->pass.pipeline, &hosts);
+    return 0;
+}
+
 static int open_pipeline(struct assembly *a, struct err *err)
 {
     struct pass *p = &a->pass;
@@ -433,9 +468,7 @@ static int open_pipeline(struct assembly *a, struct err *err)
     if (p->image == NULL) {
         return TSR_ENOMEM;
     }
-    /* The hosts have most of the data already, and the upload has reserved the quota. */
-    if ((rv = read_image(a, p->image, err)) != 0 ||
-        (rv = pipeline_place(p->pipeline, p->image, 0, err)) != 0) {
+    if ((rv = read_image(a, p->image, err)) != 0 || (rv = place(a, err)) != 0) {
         return rv;
     }
     return pipeline_open(p->pipeline, a->upload.stages ? NULL : p->image, NULL);
@@ -448,6 +481,7 @@ static void begin_pass(struct assembly *a, struct piece_set *set)
     struct err err = {0};
     const struct pipeline_options o = {.data = a->upload.stages ? PIPELINE_STAGED : PIPELINE_IMAGE,
                                        .image_id = a->upload.image,
+                                       .project = a->upload.stages ? a->upload.project : NULL,
                                        .on_drain = on_drain,
                                        .on_full = waits_for_room,
                                        .on_begun = on_begun,

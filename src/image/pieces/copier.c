@@ -78,7 +78,8 @@ static uint64_t choose_target(const struct piece_copier *c, const struct piece_f
         hosts[i].up = lacks && (others == 0 || !placement_is_last_choice(&hosts[i]));
     }
     uint64_t target = 0;
-    (void)placement_choose_stable(hosts, count, c->upload.image, found->piece.size, 0, 1, &target);
+    const struct space_data data = space_of_length((struct plain_bytes){found->piece.size});
+    (void)placement_choose_stable(hosts, count, c->upload.image, &data, 0, 1, &target);
     return target;
 }
 

@@ -186,10 +186,10 @@ struct piece_fanout *pieces_keep(struct image_ctx *ctx, const struct pieces_uplo
 /* `seals_min` of the hosts must have the piece before the client gets its answer. */
 typedef void (*piece_hosts_cb)(void *arg, int status, const struct upload_hosts *hosts,
                                const struct err *err);
-/* TSR_EUNAVAILABLE: no host accepts pieces now; TSR_ENOSPC: too few have room for @size bytes. @u
- * must live until @cb. */
-void piece_hosts_choose(struct image_ctx *ctx, const struct pieces_upload *u, int64_t size,
-                        piece_hosts_cb cb, void *arg);
+/* TSR_EUNAVAILABLE: no host accepts pieces now; TSR_ENOSPC: too few have any room. @rest: of the
+ * upload, from this piece on. @u must live until @cb. */
+void piece_hosts_choose(struct image_ctx *ctx, const struct pieces_upload *u,
+                        struct plain_bytes rest, piece_hosts_cb cb, void *arg);
 /* How many hosts must store a new piece at present. */
 size_t piece_hosts_needed(const struct image_ctx *ctx);
 /* Notes how long a piece has waited for @hosts, so that later ones can avoid a slow host. */

@@ -3,8 +3,10 @@
  * may have died a moment ago. Hosts that fail the probe are replaced until all pass. If too few
  * remain, those that are recorded as down are probed too, because that record may be wrong.
  *
- * A piece needs all its hosts, so its writer only replaces one that fails or hangs. A peer that
- * has delayed a piece much longer than another peer is the last choice for a minute. */
+ * Hosts that have room for the rest of the upload come first, because they can keep the image.
+ *
+ * A piece needs all its hosts, so its writer only replaces one that fails, hangs or runs full. A
+ * peer that has delayed a piece much longer than another peer is the last choice for a minute. */
 #include <stdlib.h>
 
 #include "image/pieces/pieces.h"
@@ -17,7 +19,7 @@ enum { SLOW_MS = 1000, SLOW_FACTOR = 4, REMEMBER_MS = 60000 };
 struct choice {
     struct image_ctx *ctx;
     const struct pieces_upload *upload;
-    int64_t size;
+    struct space_data data;
     struct upload_hosts hosts;
     uint64_t refused[CLUSTER_HOSTS_MAX];
     size_t refused_count;
@@ -84,7 +86,8 @@ uint64_t pieces_checker(struct image_ctx *ctx, const struct pieces_upload *u,
     if (set != NULL && set->checked < (uint64_t)u->size / 2) {
         demote_slow(ctx, hosts, count);
     }
-    (void)placement_choose_stable(hosts, count, u->image, 0, 0, 1, &best);
+    const struct space_data nothing = {0}; /* the choice must not change while pieces arrive */
+    (void)placement_choose_stable(hosts, count, u->image, &nothing, 0, 1, &best);
     return best;
 }
 
@@ -101,7 +104,7 @@ static int explain_full(const struct choice *c, struct err *err)
     for (size_t i = 0; view != NULL && i < count; i++) {
         json_t *host = NULL;
         bool stores = hosts[i].up && hosts[i].image_role;
-        if (stores && placement_has_room(&hosts[i], c->size)) {
+        if (stores && placement_may_fit(&hosts[i], &c->data)) {
             any_room = true;
         } else if (stores && meta_host_get(view, hosts[i].id, &host) == 0) {
             buf_printf(&names, "%s%s", names.size > 0 ? ", " : "", json_str_or(host, "name", "?"));
@@ -145,6 +148,16 @@ static bool would_be_hidden(const struct choice *c)
     return false;
 }
 
+/* Too few hosts have room. A piece can do without its second copy if the image can. */
+static bool do_with_fewer(struct choice *c)
+{
+    if (c->hosts.count == 0 || (int)c->hosts.count < c->ctx->limits->write_replicas) {
+        return false;
+    }
+    c->hosts.seals_min = c->hosts.count;
+    return true;
+}
+
 static void choose(struct choice *c);
 
 static void on_probed(void *arg, int status, struct piece_set *set)
@@ -166,7 +179,7 @@ static void on_probed(void *arg, int status, struct piece_set *set)
         status = err_set(&err, TSR_EUNAVAILABLE,
                          "This host is cut off from the others. Send the piece to another one.");
     } else if (status == 0 && c->hosts.count < c->hosts.seals_min) {
-        status = explain_full(c, &err);
+        status = do_with_fewer(c) ? 0 : explain_full(c, &err);
     }
     c->cb(c->arg, status, &c->hosts, &err);
     free(c);
@@ -187,25 +200,26 @@ static void choose(struct choice *c)
     demote_slow(ctx, hosts, count);
     size_t usable = placement_needed(hosts, count, want, ctx->limits->strict_write_replicas);
     size_t up =
-        placement_choose_stable(hosts, count, image, c->size, ctx->self, want, c->hosts.ids);
+        placement_choose_stable(hosts, count, image, &c->data, ctx->self, want, c->hosts.ids);
     c->hosts.count = up;
     c->hosts.spare_count = 0;
-    upload_hosts_add_spares(&c->hosts, hosts, count, image, c->size);
+    upload_hosts_add_spares(&c->hosts, hosts, count, image, &c->data);
     for (size_t i = 0; i < count; i++) {
         hosts[i].up = !hosts[i].up;
     }
-    size_t down = placement_choose_stable(hosts, count, image, c->size, ctx->self, want - up,
+    size_t down = placement_choose_stable(hosts, count, image, &c->data, ctx->self, want - up,
                                           c->hosts.ids + up);
     c->hosts.count = up + down;
-    upload_hosts_add_spares(&c->hosts, hosts, count, image, c->size);
+    upload_hosts_add_spares(&c->hosts, hosts, count, image, &c->data);
     c->hosts.seals_min = usable + down < want ? usable + down : want;
     pieces_probe(ctx, c->upload, &c->hosts, up, on_probed, c);
 }
 
-void piece_hosts_choose(struct image_ctx *ctx, const struct pieces_upload *u, int64_t size,
-                        piece_hosts_cb cb, void *arg)
+void piece_hosts_choose(struct image_ctx *ctx, const struct pieces_upload *u,
+                        struct plain_bytes rest, piece_hosts_cb cb, void *arg)
 {
     struct choice *c = tsr_need(malloc(sizeof(*c)));
-    *c = (struct choice){.ctx = ctx, .upload = u, .size = size, .cb = cb, .arg = arg};
+    *c = (struct choice){
+        .ctx = ctx, .upload = u, .data = space_of_length(rest), .cb = cb, .arg = arg};
     choose(c);
 }

@@ -318,9 +318,9 @@ static bool disks_full(struct image_piece *p)
     return room_wait_more(&p->room, p->ctx, p->upload.image) || awaits_report;
 }
 
-/* The disk of a chosen host filled up. If others have room, the client sends the piece again, and
- * nobody has to give way for it. But first all hosts must have heard which disk is full, as
- * they would choose it again. */
+/* The disk of a host that the piece needs has filled up. If others have room, a spare stands in or
+ * the client sends the piece again, and nobody has to give way for it. But first all hosts must
+ * have heard which disk is full, as they would choose it again. */
 static bool host_full(void *arg)
 {
     struct image_piece *p = arg;
@@ -384,7 +384,9 @@ static void on_timer(struct timer *timer)
     if (p->ready) {
         resume(p);
     } else {
-        piece_hosts_choose(p->ctx, &p->upload, p->parts.bytes, on_chosen, p);
+        struct plain_bytes rest = {p->upload.size -
+                                   (int64_t)p->piece.number * p->upload.piece_bytes};
+        piece_hosts_choose(p->ctx, &p->upload, rest, on_chosen, p);
     }
 }
 

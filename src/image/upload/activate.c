@@ -114,9 +114,8 @@ static json_t *command_new(struct pipeline *p)
     json_t *required = json_integer(more_replicas_required(p));
     command =
         tsr_need(json_object_set_new(command, "write_replicas", required) == 0 ? command : NULL);
-    json_t *stored = p->in_place ? NULL
-                                 : cluster_stored_command(p->ctx->load, &sealed->manifest,
-                                                          sealed->size, sealed->stored);
+    json_t *stored =
+        p->in_place ? NULL : cluster_stored_command(p->ctx->load, &sealed->manifest, &sealed->data);
     command = inspection_apply(v, a->properties, command);
     command = stored != NULL ? change_batch(command, SIZE_MAX, stored) : command;
     command = p->in_place ? with_added(p, command) : command;

@@ -41,19 +41,22 @@ bool upload_hosts_add(uint64_t *hosts, size_t *count, uint64_t id)
     return hosts_contain(hosts, *count, id);
 }
 
-static bool is_last_choice(const struct placement_host *hosts, size_t count, uint64_t id)
+/* Whether the host is chosen only because the upload needs it. One of last choice would soon have
+ * to give its replica to another host, and one with little room may run full. */
+static bool is_makeshift(const struct placement_host *hosts, size_t count, uint64_t id,
+                         const struct space_data *data)
 {
     for (size_t i = 0; i < count; i++) {
         if (hosts[i].id == id) {
-            return placement_is_last_choice(&hosts[i]);
+            return placement_is_last_choice(&hosts[i]) || !placement_fits(&hosts[i], data);
         }
     }
     return false;
 }
 
-/* Data of unknown length may be more than the @n chosen hosts can store. The upload goes on until
- * its last host is full, so one with about the most room has to be among them. Returns the host
- * that is missing for that, or NULL. */
+/* Data of unknown length may be more than the @n chosen hosts and their spares can store. So one
+ * with about the most room has to be among them. Returns the host that is missing for that, or
+ * NULL. */
 static const struct placement_host *roomier_host(const struct image_ctx *ctx,
                                                  const struct placement_host *hosts, size_t count,
                                                  const uint64_t *chosen, size_t n)
@@ -61,6 +64,8 @@ static const struct placement_host *roomier_host(const struct image_ctx *ctx,
     enum { LIKE_PERCENT = 90 }; /* such differences are no reason to send the data elsewhere */
     const struct placement_host *most = NULL;
     int64_t room = 0, cap = ctx->limits->image_size_cap;
+    const struct space_data largest =
+        space_of_length((struct plain_bytes){cap > 0 ? cap : INT64_MAX});
     for (size_t i = 0; i < count; i++) {
         const struct placement_host *h = &hosts[i];
         bool takes = h->up && h->image_role && !h->cannot.store && !placement_is_last_choice(h);
@@ -68,7 +73,7 @@ static const struct placement_host *roomier_host(const struct image_ctx *ctx,
             most = h;
         }
         if (hosts_contain(chosen, n, h->id)) {
-            if (placement_has_room(h, cap > 0 ? cap : INT64_MAX)) {
+            if (placement_fits(h, &largest)) {
                 return NULL;
             }
             room = h->available_bytes > room ? h->available_bytes : room;
@@ -90,34 +95,26 @@ static void swap_in(const struct placement_host *host, const struct placement_ho
     chosen[at] = host->id;
 }
 
-/* Chooses hosts for the image. Zeros take no room, and how many zeros there are is only known at
- * the end. So if too few hosts have room for the whole length, hosts with less room are taken too.
- * A host that fills up leaves the upload, which fails only when the last one does. */
+/* What the data costs is only known at its end. So if too few hosts have room for all of its
+ * length, hosts with less room are taken too. The writer replaces one that runs full. */
 static size_t choose(struct image_ctx *ctx, const struct placement_host *hosts, size_t count,
-                     const char *image_id, int64_t size, size_t seals, uint64_t *out)
+                     const char *image_id, const struct space_data *data, uint64_t *out)
 {
-    uint64_t any[REPLICA_HOSTS_MAX];
-    size_t replicas = replicas_wanted(ctx, image_id);
-    size_t n = placement_choose(hosts, count, image_id, size, ctx->self, replicas, out);
+    size_t replicas = replicas_wanted(ctx, image_id), seals = bounded(ctx->limits->write_replicas);
+    size_t n = placement_choose(hosts, count, image_id, data, ctx->self, replicas, out);
     const struct placement_host *roomier =
-        size < 0 && n > 0 ? roomier_host(ctx, hosts, count, out, n) : NULL;
+        data->length.n < 0 && n > 0 ? roomier_host(ctx, hosts, count, out, n) : NULL;
     if (roomier != NULL) {
         swap_in(roomier, hosts, count, out, n);
     }
-    while (n > seals && is_last_choice(hosts, count, out[n - 1])) {
-        n--; /* it would soon have to give its replica to another host */
-    }
-    if (n < seals) {
-        size_t any_count = placement_choose(hosts, count, image_id, 0, ctx->self, seals, any);
-        for (size_t i = 0; i < any_count && n < seals; i++) {
-            upload_hosts_add(out, &n, any[i]);
-        }
+    while (n > seals && is_makeshift(hosts, count, out[n - 1], data)) {
+        n--;
     }
     return n;
 }
 
 void upload_hosts_add_spares(struct upload_hosts *chosen, const struct placement_host *hosts,
-                             size_t count, const char *image_id, int64_t size)
+                             size_t count, const char *image_id, const struct space_data *data)
 {
     struct placement_host others[CLUSTER_HOSTS_MAX];
     size_t other_count = 0, room = REPLICA_HOSTS_MAX - chosen->count - chosen->spare_count;
@@ -127,7 +124,7 @@ void upload_hosts_add_spares(struct upload_hosts *chosen, const struct placement
         }
     }
     room = room < SPARES_MAX ? room : SPARES_MAX;
-    chosen->spare_count += placement_choose(others, other_count, image_id, size, 0, room,
+    chosen->spare_count += placement_choose(others, other_count, image_id, data, 0, room,
                                             chosen->spares + chosen->spare_count);
 }
 
@@ -147,6 +144,14 @@ int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t siz
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = cluster_load_get(ctx->load, hosts);
+    const struct space_data data = space_of_length((struct plain_bytes){size});
+    return upload_hosts_choose_among(ctx, hosts, count, image_id, &data, out, err);
+}
+
+int upload_hosts_choose_among(struct image_ctx *ctx, struct placement_host *hosts, size_t count,
+                              const char *image_id, const struct space_data *data,
+                              struct upload_hosts *out, struct err *err)
+{
     size_t up = upload_hosts_up(hosts, count), seals = bounded(ctx->limits->write_replicas);
     if (up == 0) {
         return err_set(err, TSR_EUNAVAILABLE, "No host can take image data at present.");
@@ -157,7 +162,7 @@ int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t siz
                                  "Only %zu of the %zu hosts that must store an image are up.", up,
                                  seals));
     }
-    out->count = choose(ctx, hosts, count, image_id, size, seals, out->ids);
+    out->count = choose(ctx, hosts, count, image_id, data, out->ids);
     struct meta_view *view = NULL;
     if (out->count < seals && out->count < up && meta_view_open(ctx->meta, &view) == 0 &&
         room_returning(ctx, view)) {
@@ -165,7 +170,7 @@ int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t siz
             hosts[i].available_bytes = -1; /* the writer finds out, and waits for the room */
             hosts[i].cannot.store = hosts[i].cannot.commit;
         }
-        out->count = choose(ctx, hosts, count, image_id, size, seals, out->ids);
+        out->count = choose(ctx, hosts, count, image_id, data, out->ids);
     }
     meta_view_close(view);
     if (out->count == 0 || (out->count < seals && ctx->limits->strict_write_replicas)) {
@@ -173,7 +178,7 @@ int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t siz
         return err_blame(err, out->count > 0 ? "strict_write_replicas" : NULL, rv);
     }
     out->spare_count = 0;
-    upload_hosts_add_spares(out, hosts, count, image_id, size);
+    upload_hosts_add_spares(out, hosts, count, image_id, data);
     /* How many replicas are enough depends on the hosts that are up at the end, and `apply` decides
      * that. So an upload survives the loss of any host except the one that receives it. */
     out->seals_min = ctx->limits->strict_write_replicas ? seals : 1;
@@ -208,12 +213,13 @@ size_t upload_hosts_beside(struct image_ctx *ctx, int64_t size, const uint64_t *
                            size_t count)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
-    uint64_t others[CLUSTER_HOSTS_MAX];
+    const struct space_data data = space_of_length((struct plain_bytes){size});
     size_t known = cluster_load_get(ctx->load, hosts);
     for (size_t i = 0; i < known; i++) {
-        hosts[i].up = hosts[i].up && !hosts_contain(without, count, hosts[i].id);
+        hosts[i].up = hosts[i].up && !hosts_contain(without, count, hosts[i].id) &&
+                      placement_fits(&hosts[i], &data);
     }
-    return placement_choose(hosts, known, "", size, 0, CLUSTER_HOSTS_MAX, others);
+    return upload_hosts_up(hosts, known);
 }
 
 size_t upload_hosts_placement(struct image_ctx *ctx, const char *image_id,
@@ -226,11 +232,20 @@ size_t upload_hosts_placement(struct image_ctx *ctx, const char *image_id,
     memcpy(have, sealed->sealed, sizeof(have));
     size_t replicas = replicas_wanted(ctx, image_id);
     for (size_t i = 0; i < chosen->count && have_count < replicas; i++) {
-        upload_hosts_add(have, &have_count, chosen->ids[i]); /* it may have most of the data */
+        if (!hosts_contain(sealed->full, sealed->full_count, chosen->ids[i])) {
+            upload_hosts_add(have, &have_count, chosen->ids[i]); /* it may have most of the data */
+        }
     }
     size_t count = cluster_load_get(ctx->load, hosts);
-    size_t placed = placement_repair(hosts, count, image_id, (int64_t)sealed->stored, have,
-                                     have_count, replicas, out, REPLICA_HOSTS_MAX);
+    for (size_t i = 0; i < count; i++) { /* their reports may not show it yet */
+        hosts[i].cannot.store =
+            hosts[i].cannot.store || hosts_contain(sealed->full, sealed->full_count, hosts[i].id);
+    }
+    size_t placed = placement_repair(hosts, count, image_id, &sealed->data, have, have_count,
+                                     replicas, out, REPLICA_HOSTS_MAX);
+    for (size_t i = 0; i < sealed->full_count && placed < replicas; i++) {
+        upload_hosts_add(out, &placed, sealed->full[i]); /* the replica waits there for room */
+    }
     for (size_t i = 0; i < sealed->sealed_count; i++) {
         /* a host with a replica always belongs to the placement */
         upload_hosts_add(out, &placed, sealed->sealed[i]);
@@ -264,6 +279,13 @@ json_t *upload_hosts_seal_command(struct image_ctx *ctx, const char *op, const c
 }
 
 /* --- reading -------------------------------------------------------------------------------- */
+
+struct space_data upload_hosts_data_of(const json_t *record)
+{
+    return space_of_record((struct plain_bytes){json_int(record, "size", SPACE_UNKNOWN)},
+                           (struct stored_bytes){json_int(record, "stored", SPACE_UNKNOWN)},
+                           SPACE_EITHER);
+}
 
 size_t upload_hosts_holding(struct image_ctx *ctx, const json_t *record,
                             uint64_t hosts[REPLICA_HOSTS_MAX])

@@ -65,6 +65,16 @@ static bool lacks_replica(const struct pipeline *p, const struct placement_host 
     return h->image_role && !hosts_contain(sealed->sealed, sealed->sealed_count, h->id);
 }
 
+/* A host that has run full is tried again only when all of the data fits. */
+static bool is_worth_trying(const struct pipeline *p, const struct placement_host *h)
+{
+    const struct replica_result *sealed = &p->result.sealed;
+    return hosts_contain(sealed->full, sealed->full_count, h->id)
+               ? placement_fits(h, &sealed->data)
+               : placement_may_fit(h, &sealed->data) &&
+                     (placement_has_room(h, 1) || placement_fits(h, &sealed->data));
+}
+
 /* A report may be out of date, so hosts that cannot store are targets, too, but the last. */
 static void find_others(const struct pipeline *p, struct others *out)
 {
@@ -77,7 +87,7 @@ static void find_others(const struct pipeline *p, struct others *out)
         if (unable != (n >= known) || !lacks_replica(p, h) || is_diskless(p, h->id)) {
             continue;
         }
-        bool fits = unable || placement_has_room(h, (int64_t)p->result.sealed.stored);
+        bool fits = unable || is_worth_trying(p, h);
         out->count++;
         out->full += h->up && !fits;
         if (fits) {
@@ -86,15 +96,17 @@ static void find_others(const struct pipeline *p, struct others *out)
     }
 }
 
-/* Finds the hosts that are up, have room and have no replica yet, the best first. The holders take
- * part in the choice, because it prefers unused zones. */
+/* Finds the hosts that are up, may have room and have no replica yet, the best first. The holders
+ * take part in the choice, because it prefers unused zones. */
 static size_t candidates(const struct pipeline *p, uint64_t out[REPLICA_HOSTS_MAX])
 {
     const struct replica_result *sealed = &p->result.sealed;
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t known = cluster_load_get(p->ctx->load, hosts), kept = 0;
-    size_t count =
-        placement_choose(hosts, known, p->id, (int64_t)sealed->stored, 0, REPLICA_HOSTS_MAX, out);
+    for (size_t i = 0; i < known; i++) {
+        hosts[i].cannot.store = !is_worth_trying(p, &hosts[i]);
+    }
+    size_t count = placement_choose(hosts, known, p->id, &sealed->data, 0, REPLICA_HOSTS_MAX, out);
     for (size_t i = 0; i < count; i++) {
         if (!hosts_contain(sealed->sealed, sealed->sealed_count, out[i])) {
             out[kept++] = out[i];
@@ -139,6 +151,8 @@ static void spread_done(void *arg, int status)
         m->moved_ms = loop_now_ms(p->ctx->loop);
         upload_hosts_add(p->result.sealed.sealed, &p->result.sealed.sealed_count, m->host);
         upload_hosts_add(m->added, &m->added_count, m->host);
+    } else if (status == TSR_ENOSPC) {
+        upload_hosts_add(p->result.sealed.full, &p->result.sealed.full_count, m->host);
     }
     bool unable =
         replica_disk_failed(status) || (status == TSR_ENOSPC && reports_unable(p, m->host));
@@ -248,7 +262,7 @@ static void read_staged(struct pipeline *p)
     }
     const char *hex = json_str_or(record, "manifest", "");
     (void)hex_decode(hex, strlen(hex), sealed->manifest.bytes, sizeof(sealed->manifest.bytes));
-    sealed->stored = (uint64_t)json_int(record, "stored", json_int(record, "size", 0));
+    sealed->data = upload_hosts_data_of(record);
     sealed->sealed_count = p->more.added_count;
     memcpy(sealed->sealed, p->more.added, sizeof(sealed->sealed));
     json_object_foreach(json_obj(record, "replicas"), name, state)

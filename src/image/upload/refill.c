@@ -60,8 +60,7 @@ static void on_sealed(void *arg)
                                 "host", (json_int_t)sealed->sealed[i], "state", "present"));
     }
     /* The record may be from a time when the hosts did not compress. */
-    json_t *stored =
-        cluster_stored_command(f->ctx->load, &sealed->manifest, sealed->size, sealed->stored);
+    json_t *stored = cluster_stored_command(f->ctx->load, &sealed->manifest, &sealed->data);
     if (stored != NULL) {
         json_array_append_new(commands, stored);
     }
@@ -81,7 +80,8 @@ static void on_drain(void *arg)
 }
 
 /* A host with a recorded replica may lack only one chunk, so it needs little room. */
-static bool is_home(const json_t *record, const struct placement_host *host, int64_t bytes)
+static bool is_home(const json_t *record, const struct placement_host *host,
+                    const struct space_data *data)
 {
     const json_t *placement = json_arr(record, "placement");
     char id[24];
@@ -91,7 +91,7 @@ static bool is_home(const json_t *record, const struct placement_host *host, int
         placed = placed || json_integer_value(json_array_get(placement, i)) == (json_int_t)host->id;
     }
     bool recorded = strcmp(json_str_or(json_obj(record, "replicas"), id, ""), "present") == 0;
-    return placed && host->up && host->image_role && (recorded || placement_has_room(host, bytes));
+    return placed && host->up && host->image_role && (recorded || placement_may_fit(host, data));
 }
 
 /* The hosts of the placement, or others if none of them can take it. One replica is enough, because
@@ -103,26 +103,29 @@ static int choose_hosts(struct image_ctx *ctx, const json_t *record, struct uplo
     size_t count = cluster_load_get(ctx->load, hosts);
     size_t wanted = json_array_size(json_arr(record, "placement"));
     const char *id = json_str(record, "id");
-    int64_t bytes = json_int(record, "stored", json_int(record, "size", 0));
+    const struct space_data data = upload_hosts_data_of(record);
     *out = (struct upload_hosts){.seals_min = 1};
     for (size_t i = 0; i < count; i++) {
-        if (is_home(record, &hosts[i], bytes)) {
+        if (is_home(record, &hosts[i], &data)) {
             upload_hosts_add(out->ids, &out->count, hosts[i].id);
         }
     }
     if (out->count == 0) {
         wanted = wanted >= 1 && wanted <= REPLICA_HOSTS_MAX ? wanted : 1;
-        out->count = placement_choose(hosts, count, id, bytes, ctx->self, wanted, out->ids);
+        out->count = placement_choose(hosts, count, id, &data, ctx->self, wanted, out->ids);
     }
-    if (out->count == 0) { /* chunks that a host has for other images take no room */
-        out->count = placement_choose(hosts, count, id, 0, ctx->self, 1, out->ids);
+    for (size_t i = 0; i < count; i++) { /* chunks that a host has for other images take no room */
+        hosts[i].space.has.n = SPACE_UNKNOWN;
+    }
+    if (out->count == 0) {
+        out->count = placement_choose(hosts, count, id, &data, ctx->self, 1, out->ids);
     }
     if (out->count == 0) {
         return upload_hosts_up(hosts, count) == 0
                    ? err_set(err, TSR_EUNAVAILABLE, "No host can take image data at present.")
                    : err_set(err, TSR_ENOSPC, "No host has room for the image.");
     }
-    upload_hosts_add_spares(out, hosts, count, id, bytes);
+    upload_hosts_add_spares(out, hosts, count, id, &data);
     return 0;
 }
 

@@ -34,18 +34,20 @@ int room_claim(struct room_claim *c, const struct image_ctx *ctx, int64_t length
     int64_t total, seen, room = placement_room(hosts, count, 1, &total); /* -1: unknown */
     int64_t takers = (int64_t)upload_hosts_up(hosts, count);
     int64_t replicas = ctx->limits->replicas > 0 ? ctx->limits->replicas : 1;
+    const struct space_data data = space_of_length((struct plain_bytes){length});
+    int64_t most = space_cost(&data, (struct space_host){0}).high.n;
     do { /* again if others begin or get data in the same moment */
         seen = cluster_load_claimed(ctx->load);
         int64_t on_one = takers > replicas ? seen / takers * replicas : seen;
         /* One that does not even fit alone is tried, because its data may be here already. */
-        if (length <= room && length > room - on_one) {
+        if (most <= room && most > room - on_one) {
             return err_set(err, TSR_ENOSPC,
                            "The hosts have room for %lld MiB, and uploads under way need %lld MiB "
                            "of it.",
                            (long long)room / MIB, (long long)on_one / MIB);
         }
-    } while (!cluster_load_claim_if(ctx->load, seen, length));
-    *c = (struct room_claim){.load = ctx->load, .bytes = (uint64_t)length};
+    } while (!cluster_load_claim_if(ctx->load, seen, most));
+    *c = (struct room_claim){.load = ctx->load, .bytes = (uint64_t)most};
     return 0;
 }
 

@@ -4,7 +4,7 @@
 
 enum { MIB = 1 << 20, CHUNKS = 16, WALK_MS = 65000 };
 
-/* The manifest of image N has N chunks with data. */
+/* The manifest of image N has N chunks with data, and then zeros and repetitions. */
 static struct manifest manifest_of(const struct chunk_id *id)
 {
     struct manifest m = {.chunk_bytes = MIB,
@@ -12,7 +12,7 @@ static struct manifest manifest_of(const struct chunk_id *id)
                          .count = CHUNKS,
                          .chunks = calloc(CHUNKS, sizeof(*id))};
     for (unsigned n = 0; n < CHUNKS; n++) {
-        m.chunks[n].bytes[0] = n < id->bytes[31];
+        m.chunks[n].bytes[0] = (uint8_t)(n < id->bytes[31] ? n + 1 : n % 2);
     }
     return m;
 }
@@ -42,9 +42,9 @@ static void it_waits_for_all_hosts_and_records_only_sparse_images(void **state)
     w.hosts[2].told = json_pack("{s:b}", "ledger", true);
     passes(WALK_MS);
     for (unsigned n = 1; n <= CHUNKS; n++) {
-        check_int(stored(n), n < 14 ? (int64_t)n * MIB : -1);
+        check_int(stored(n), n < CHUNKS ? (int64_t)n * MIB : -1);
     }
-    check_int(applied("image.stored"), 13);
+    check_int(applied("image.stored"), CHUNKS - 1);
     service_close();
 }
 

@@ -103,7 +103,9 @@ static void a_drain_that_waits_says_for_what(void **state)
          "Waiting until these hosts are up and not in maintenance: host2."},
         {"[3]", 3, 0, false, "waiting",
          "Waiting until these hosts are up and not in maintenance: host3."},
-        {"[3]", 0, 0, true, "waiting", "No other host has room for 1 image: add a disk or a host."},
+        {"[3]", 0, 0, true, "waiting",
+         "No other host has room for 1 image: add a disk or a host. Host host2 lacks up to 74 "
+         "MiB."},
     };
     for (size_t i = 0; i < array_len(rows); i++) {
         service_open(3, 3);
@@ -120,6 +122,70 @@ static void a_drain_that_waits_says_for_what(void **state)
         w.hosts[rows[i].down].silent = true;
         passes(DOWN_MS + 1000);
         check_reason("drain-3", rows[i].state, rows[i].why);
+        service_close();
+    }
+}
+
+/* Whether the first image is placed on @host. */
+static bool is_placed_on(unsigned host)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *record = NULL;
+    char id[16];
+    check_ok(meta_view_open(w.s.m, &view));
+    check_ok(meta_image_get(view, uuid(1), &record));
+    (void)snprintf(id, sizeof(id), "%u", host);
+    return json_str(json_obj(record, "replicas"), id) != NULL;
+}
+
+/* @needs: MiB for the first image; 0: the host does not complain. An @older one gives no figure. */
+static void reports_room(unsigned host, int64_t mib, int64_t needs, bool older)
+{
+    char manifest[65] = "";
+    memset(manifest, 'a', 56);
+    memcpy(manifest + 56, "00000001", 9);
+    json_decref(w.hosts[host].told);
+    json_t *told = w.hosts[host].told = json_pack(
+        "{s:I,s:i,s:b}", "available_bytes", (json_int_t)(HOST_RESERVE_BYTES + (mib << 20)),
+        "replicas_no_room", needs > 0, "has_packed", true);
+    json_t *refusals = needs == 0
+                           ? json_array()
+                           : json_pack("[{s:s,s:I,s:I}]", "manifest", manifest, "low",
+                                       (json_int_t)needs << 20, "high", (json_int_t)needs << 20);
+    json_set_int(told, "replicas_missing", needs > 0);
+    json_object_set_new(told, older ? "unknown" : "refusals", refusals);
+}
+
+/* The image takes 120 MiB, and took 40 where it was compressed. */
+static void a_replica_tries_each_host_once_and_waits_for_the_missing_room(void **state)
+{
+    (void)state;
+    for (int older = 0; older < 2; older++) {
+        char prefix[57] = "";
+        memset(prefix, 'a', 56);
+        service_open(3, 3);
+        check_ok(run(&w.s, "{'op':'setting.put','name':'replicas','value':2}"));
+        reports_room(2, 60, 0, older);
+        reports_room(3, 90, 0, older);
+        passes(1000);
+        image_on(1, 120, "[1]");
+        check_ok(run(&w.s, "{'op':'image.stored','manifest':'%s00000001','bytes':%d}", prefix,
+                     40 << 20));
+        passes(35000);
+        check(is_placed_on(3) && !is_placed_on(2));
+        reports_room(3, 90, 120, older);
+        passes(3000);
+        check(is_placed_on(2) && !is_placed_on(3));
+        reports_room(3, 90, 0, older); /* it has forgotten the image */
+        reports_room(2, 60, 120, older);
+        passes(3000);
+        unsigned changes = applied("image.place");
+        passes(70000);
+        check_int(applied("image.place"), changes);
+        check_reason("repair-2", "waiting", "The host has no room. Host host2 lacks up to 60 MiB.");
+        reports_room(3, 120, 0, older);
+        passes(3000);
+        check(is_placed_on(3) && !is_placed_on(2));
         service_close();
     }
 }
@@ -313,6 +379,7 @@ static void jobs_of_hosts_are_told_in_full(void **state)
 
 TEST_MAIN(cmocka_unit_test(a_drain_tells_how_far_it_is),
           cmocka_unit_test(a_drain_that_waits_says_for_what),
+          cmocka_unit_test(a_replica_tries_each_host_once_and_waits_for_the_missing_room),
           cmocka_unit_test(a_host_that_is_empty_is_drained),
           cmocka_unit_test(a_rebalance_that_was_canceled_has_ended),
           cmocka_unit_test(a_repair_waits_for_room),

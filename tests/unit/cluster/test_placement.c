@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "tessera/base/id.h"
+#include "space_data.h"
 #include "tessera/cluster.h"
 
 static struct placement_host host(uint64_t id, const char *zone, bool up)
@@ -34,7 +35,7 @@ static void the_receiving_host_comes_first_among_equals(void **state)
                                      host(4, "", true)};
     uint64_t out[4];
     for (uint64_t self = 1; self <= 4; self++) {
-        assert_int_equal(placement_choose(hosts, 4, "image-a", 1000, self, 3, out), 3);
+        assert_int_equal(placement_choose(hosts, 4, "image-a", NOISE(1000), self, 3, out), 3);
         assert_int_equal(out[0], self);
     }
 }
@@ -47,10 +48,10 @@ static void hosts_that_are_down_full_or_witnesses_are_left_out(void **state)
     uint64_t out[4];
     hosts[1].available_bytes = 1000;
     hosts[2].image_role = false;
-    assert_int_equal(placement_choose(hosts, 4, "i", INT64_C(1) << 30, 1, 3, out), 1);
+    assert_int_equal(placement_choose(hosts, 4, "i", NOISE(INT64_C(1) << 30), 1, 3, out), 1);
     assert_int_equal(out[0], 4);
     hosts[3].weight = 0;
-    assert_int_equal(placement_choose(hosts, 4, "i", INT64_C(1) << 30, 1, 3, out), 0);
+    assert_int_equal(placement_choose(hosts, 4, "i", NOISE(INT64_C(1) << 30), 1, 3, out), 0);
 }
 
 static void the_largest_image_is_what_enough_hosts_have_room_for(void **state)
@@ -73,8 +74,8 @@ static void the_largest_image_is_what_enough_hosts_have_room_for(void **state)
     for (size_t wanted = 1; wanted <= 3; wanted++) { /* uploads find the same */
         int64_t room = placement_room(hosts, 4, wanted, &total);
         uint64_t out[4];
-        assert_int_equal(placement_choose(hosts, 4, "i", room, 1, wanted, out), wanted);
-        assert_true(placement_choose(hosts, 4, "i", room + 1, 1, wanted, out) < wanted);
+        assert_int_equal(placement_choose(hosts, 4, "i", NOISE(room), 1, wanted, out), wanted);
+        assert_true(placement_choose(hosts, 4, "i", NOISE(room + 1), 1, wanted, out) < wanted);
     }
     hosts[2].available_bytes = 1000;
     assert_int_equal(placement_room(hosts, 4, 3, &total), 0);
@@ -101,7 +102,9 @@ static void unequal_hosts_fill_evenly(void **state)
             cluster_load_set(load, hosts, HOSTS);
         }
         (void)snprintf(image, sizeof(image), "image-%d", i);
-        check_int(placement_choose(known, cluster_load_get(load, known), image, GIB, 1, 3, out), 3);
+        check_int(
+            placement_choose(known, cluster_load_get(load, known), image, NOISE(GIB), 1, 3, out),
+            3);
         for (size_t k = 0; k < 3; k++) {
             cluster_load_expect(load, out[k], GIB);
             hosts[out[k] - 1].available_bytes -= GIB;
@@ -136,8 +139,31 @@ static void small_hosts_are_not_used_up_beside_a_large_one(void **state)
     for (size_t i = 0; i < 2; i++) {
         hosts[i].available_bytes = hosts[i].total_bytes = 1 << 30;
     }
-    check_int(placement_choose(hosts, 3, "i", 1000, 1, 2, out), 2);
+    check_int(placement_choose(hosts, 3, "i", NOISE(1000), 1, 2, out), 2);
     check(has(out, 2, 3));
+}
+
+/* The small hosts are the less full in per cent, and one of them receives the data. */
+static void data_that_surely_fits_nowhere_goes_where_most_is_free(void **state)
+{
+    (void)state;
+    static const int64_t rooms[] = {20, 20, 100, 95, 50}, totals[] = {84, 84, 900, 900, 900};
+    struct placement_host hosts[5];
+    uint64_t out[5];
+    for (size_t i = 0; i < 5; i++) {
+        hosts[i] = host(i + 1, "", true);
+        hosts[i].available_bytes = HOST_RESERVE_BYTES + (rooms[i] << 20);
+        hosts[i].total_bytes = totals[i] << 20;
+    }
+    const struct space_data data = space_of_length((struct plain_bytes){120 << 20});
+    check_int(placement_choose(hosts, 5, "i", &data, 1, 5, out), 5);
+    check(has(out, 2, 3) && has(out, 2, 4) && out[2] == 5 && out[3] == 1);
+    check_int(placement_choose_stable(hosts, 5, "i", &data, 1, 2, out), 2);
+    check(has(out, 2, 3) && has(out, 2, 4));
+    hosts[1].space.has.n = 100 << 20;
+    hosts[2].flaws = FLAW_DRAINED;
+    check_int(placement_choose(hosts, 5, "i", &data, 1, 5, out), 5);
+    check(out[0] == 2 && out[1] == 4 && out[4] == 3);
 }
 
 static void replicas_are_spread_over_zones(void **state)
@@ -149,7 +175,7 @@ static void replicas_are_spread_over_zones(void **state)
         char image[32];
         uint64_t out[3];
         (void)snprintf(image, sizeof(image), "image-%d", i);
-        assert_int_equal(placement_choose(hosts, 6, image, 1, 1, 3, out), 3);
+        assert_int_equal(placement_choose(hosts, 6, image, NOISE(1), 1, 3, out), 3);
         assert_true(has(out, 3, 1) && has(out, 3, 6));
         assert_true(has(out, 3, 4) || has(out, 3, 5));
     }
@@ -166,7 +192,7 @@ static void a_host_with_more_room_gets_more_pieces(void **state)
         char image[32];
         uint64_t out[1];
         (void)snprintf(image, sizeof(image), "image-%d", i);
-        assert_int_equal(placement_choose_stable(hosts, 2, image, 1, 0, 1, out), 1);
+        assert_int_equal(placement_choose_stable(hosts, 2, image, NOISE(1), 0, 1, out), 1);
         second += out[0] == 2;
     }
     assert_in_range(second, 780, 950);
@@ -182,9 +208,9 @@ static void the_choice_is_repeatable_and_stable_when_a_host_is_added(void **stat
         char image[32];
         uint64_t a[1], b[1], again[1];
         (void)snprintf(image, sizeof(image), "image-%d", i);
-        placement_choose(hosts, 3, image, 1, 0, 1, a);
-        placement_choose(hosts, 3, image, 1, 0, 1, again);
-        placement_choose(hosts, 4, image, 1, 0, 1, b);
+        placement_choose(hosts, 3, image, NOISE(1), 0, 1, a);
+        placement_choose(hosts, 3, image, NOISE(1), 0, 1, again);
+        placement_choose(hosts, 4, image, NOISE(1), 0, 1, b);
         assert_int_equal(a[0], again[0]);
         if (a[0] != b[0]) {
             assert_int_equal(b[0], 4);
@@ -200,7 +226,7 @@ static void repair_keeps_holders_and_adds_what_lacks(void **state)
     struct placement_host hosts[] = {host(1, "", true), host(2, "", false), host(3, "", true),
                                      host(4, "", true)};
     uint64_t have[] = {2, 1}, out[4];
-    size_t n = placement_repair(hosts, 4, "i", 1, have, 2, 3, out, 4);
+    size_t n = placement_repair(hosts, 4, "i", NOISE(1), have, 2, 3, out, 4);
     assert_int_equal(n, 3);
     assert_true(out[0] == 2 && out[1] == 1); /* a holder that is down stays one */
     assert_true(out[2] == 3 || out[2] == 4);
@@ -211,7 +237,7 @@ static void repair_drops_hosts_that_left_and_counts_on_those_that_are_away(void 
     (void)state;
     struct placement_host hosts[] = {host(1, "", true), host(2, "", false), host(3, "", true)};
     uint64_t have[] = {1, 9}, out[4];
-    size_t n = placement_repair(hosts, 3, "i", 1, have, 2, 3, out, 4);
+    size_t n = placement_repair(hosts, 3, "i", NOISE(1), have, 2, 3, out, 4);
     assert_int_equal(n, 3);
     assert_true(!has(out, n, 9) && has(out, n, 2) && has(out, n, 3));
     assert_int_equal(out[1], 3); /* the one that is up goes before the one that is away */
@@ -223,12 +249,13 @@ static void replicas_of_a_lost_host_are_made_elsewhere(void **state)
     struct placement_host hosts[] = {host(1, "", true), host(2, "", false), host(3, "", true),
                                      host(4, "", true)};
     uint64_t have[] = {1, 2, 3}, out[REPLICA_HOSTS_MAX];
-    assert_int_equal(placement_repair(hosts, 4, "i", 1, have, 3, 3, out, REPLICA_HOSTS_MAX), 3);
+    assert_int_equal(placement_repair(hosts, 4, "i", NOISE(1), have, 3, 3, out, REPLICA_HOSTS_MAX),
+                     3);
     hosts[1].lost = true;
-    size_t n = placement_repair(hosts, 4, "i", 1, have, 3, 3, out, REPLICA_HOSTS_MAX);
+    size_t n = placement_repair(hosts, 4, "i", NOISE(1), have, 3, 3, out, REPLICA_HOSTS_MAX);
     assert_int_equal(n, 4); /* the lost one stays listed: it may come back with its replica */
     assert_true(has(out, n, 2) && has(out, n, 4));
-    n = placement_repair(hosts, 3, "i", 1, have, 3, 3, out, REPLICA_HOSTS_MAX);
+    n = placement_repair(hosts, 3, "i", NOISE(1), have, 3, 3, out, REPLICA_HOSTS_MAX);
     assert_int_equal(n, 3); /* nobody else is there */
 }
 
@@ -332,6 +359,7 @@ int main(void)
         cmocka_unit_test(unequal_hosts_fill_evenly),
         cmocka_unit_test(data_that_never_arrives_is_forgotten),
         cmocka_unit_test(small_hosts_are_not_used_up_beside_a_large_one),
+        cmocka_unit_test(data_that_surely_fits_nowhere_goes_where_most_is_free),
         cmocka_unit_test(replicas_are_spread_over_zones),
         cmocka_unit_test(a_host_with_more_room_gets_more_pieces),
         cmocka_unit_test(the_choice_is_repeatable_and_stable_when_a_host_is_added),

@@ -1,4 +1,5 @@
 /* Hosts that will be switched off, or are away: when they get an image all the same. */
+#include "space_data.h"
 #include "tessera/cluster.h"
 #include "test.h"
 
@@ -34,7 +35,7 @@ static const char *text_of(const uint64_t *ids, size_t count)
 static const char *chosen(uint64_t prefer, size_t replicas)
 {
     uint64_t out[HOSTS];
-    return text_of(out, placement_choose(hosts, HOSTS, "i", 1000, prefer, replicas, out));
+    return text_of(out, placement_choose(hosts, HOSTS, "i", NOISE(1000), prefer, replicas, out));
 }
 
 static void a_host_of_last_choice_gets_what_nobody_else_can_take(void **state)
@@ -62,7 +63,8 @@ static void a_host_of_last_choice_gets_what_nobody_else_can_take(void **state)
 static const char *repaired(const uint64_t *have, size_t count, size_t replicas, size_t max)
 {
     uint64_t out[2 * HOSTS];
-    return text_of(out, placement_repair(hosts, HOSTS, "i", 1000, have, count, replicas, out, max));
+    return text_of(
+        out, placement_repair(hosts, HOSTS, "i", NOISE(1000), have, count, replicas, out, max));
 }
 
 static void an_image_is_not_placed_on_hosts_that_are_about_to_go(void **state)

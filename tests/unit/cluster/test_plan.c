@@ -5,11 +5,12 @@
 #include <stdlib.h>
 
 #include "cluster/placement/plan.h"
+#include "space_data.h"
 
 enum { IMAGES_MAX = 4000, HOSTS_MAX = 100, GIB = 1 << 30 };
 
 struct model_image {
-    int64_t size;
+    int64_t size, length; /* length: 0 if it does not compress */
     uint64_t placement[REPLICA_HOSTS_MAX];
     size_t placed;
     unsigned wanted;         /* 0: as the others */
@@ -70,9 +71,14 @@ static void add_image(struct model *m, int64_t size, size_t count, size_t among)
 static struct plan_image view_of(const struct model *m, const struct model_image *image)
 {
     struct plan_image view = {.size = image->size,
+                              .data = noise_of(image->size),
                               .replicas = image->wanted,
                               .placed = image->placed,
                               .count = image->placed};
+    if (image->length > 0) {
+        view.data = space_of_record((struct plain_bytes){image->length},
+                                    (struct stored_bytes){image->size}, SPACE_EITHER);
+    }
     bool listed[HOSTS_MAX + 1] = {false};
     for (size_t i = 0; i < image->placed; i++) {
         view.copies[i] = (struct plan_copy){image->placement[i], image->has[image->placement[i]]};
@@ -288,6 +294,28 @@ static void a_drain_passes_the_line_and_counts_shared_chunks_once(void **state)
     check_int(plan_all(m).copies, 20);
     check_int(plan_on_host(&m->plan, 1, m->plan.loads[1].before), INT64_C(5) * GIB);
     check_int(plan_on_host(&m->plan, 3, m->plan.loads[3].used), INT64_C(5) * GIB);
+}
+
+/* Nine images of 32 GiB took 10 each on hosts 1 and 2. The new host stores plain. */
+static void a_rebalance_counts_what_a_replica_takes_on_its_new_host(void **state)
+{
+    (void)state;
+    struct model *m = begin(1, 3, 2);
+    for (int i = 0; i < 9; i++) {
+        add_image(m, INT64_C(10) * GIB, 2, 2);
+        m->images[i].length = INT64_C(32) * GIB;
+    }
+    m->balance = true;
+    for (int round = 0; round < 6; round++) {
+        for (uint64_t id = 1; id <= 3; id++) {
+            host_of(m, id)->form = SPACE_PLAIN;
+            host_of(m, id)->has_packed = id < 3;
+            host_of(m, id)->stored = (int64_t)count_of(m, id) * (id < 3 ? 10 : 32) * GIB;
+        }
+        check_int(plan_all(m).copies, round == 0 ? 2 : 0);
+        check_int(plan_on_host(&m->plan, 2, m->plan.loads[2].used) / GIB, 64);
+        replicate(m);
+    }
 }
 
 static void fewer_wanted_replicas_free_room_on_all_hosts_alike(void **state)
@@ -563,6 +591,7 @@ TEST_MAIN(cmocka_unit_test(the_replicas_made_for_a_lost_host_go_when_it_is_back)
           cmocka_unit_test(a_last_copy_gets_no_third_one_behind_the_line),
           cmocka_unit_test(replacements_are_called_off_if_uploads_take_their_room),
           cmocka_unit_test(a_drain_passes_the_line_and_counts_shared_chunks_once),
+          cmocka_unit_test(a_rebalance_counts_what_a_replica_takes_on_its_new_host),
           cmocka_unit_test(fewer_wanted_replicas_free_room_on_all_hosts_alike),
           cmocka_unit_test(an_image_has_as_many_replicas_as_it_should_have_itself),
           cmocka_unit_test(nothing_goes_while_a_replica_that_stays_is_in_doubt),

@@ -3,6 +3,7 @@
 #include "cluster/leading.h"
 #include "cluster/placement/planner.h"
 #include "cluster/placement/private.h"
+#include "cluster/placement/refusals.h"
 
 enum { IMAGES = 40, INFLIGHT = 32, MINUTE = 60 * 1000 };
 
@@ -37,6 +38,33 @@ size_t planner_hosts(struct cluster *c, struct plan_host out[CLUSTER_HOSTS_MAX])
         out[i] = (struct plan_host){.id = i + 1, .up = true, .sure = true, .room = -1};
     }
     return hosts_known;
+}
+
+/* No host lacks room here. test_job_list.c has refusals. */
+void refusals_find(const struct refusals *r, const char *manifest, struct plan_image *image)
+{
+    (void)r;
+    (void)image;
+    fail_msg("%s was looked up", manifest);
+}
+
+void refusals_note(struct cluster *c, const char *manifest, const struct plan_refusal *refusal)
+{
+    (void)c;
+    (void)refusal;
+    fail_msg("%s was refused", manifest);
+}
+
+bool refusals_duty(struct cluster *c)
+{
+    (void)c;
+    return false;
+}
+
+void refusals_report(struct cluster *c, json_t *report)
+{
+    (void)c;
+    (void)report;
 }
 
 unsigned planner_replicas(struct cluster *c)

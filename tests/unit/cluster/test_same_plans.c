@@ -8,6 +8,7 @@
 
 #include "cluster/placement/plan.h"
 #include "golden.h"
+#include "space_data.h"
 #include "test.h"
 
 enum { CLUSTERS = 400, IMAGES = 24, HOSTS = 8, HOSTS_MOST = 40 };
@@ -52,6 +53,7 @@ static void draw_image(unsigned hosts, bool calm, struct plan_image *out)
     }
     unsigned most = hosts > HOSTS ? PLAN_COPIES_MAX : 5;
     *out = (struct plan_image){.size = draw(9), .replicas = once_in(4) ? 1 + draw(most + 1) : 0};
+    out->data = noise_of(out->size);
     out->count = draw((hosts < most ? hosts : most) + 1);
     out->placed = out->count - (once_in(3) ? draw((unsigned)out->count + 1) : 0);
     out->placed = out->placed < REPLICA_HOSTS_MAX ? out->placed : REPLICA_HOSTS_MAX;

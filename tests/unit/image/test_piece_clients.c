@@ -315,7 +315,7 @@ static void fill_first(void)
     }
 }
 
-/* The client need not make room, only send the piece again. */
+/* The client need neither make room nor send the piece again. */
 static void a_piece_whose_host_fills_up_goes_to_others(void **state)
 {
     (void)state;
@@ -327,18 +327,15 @@ static void a_piece_whose_host_fills_up_goes_to_others(void **state)
     tell_room(0);
     while_sending = fill_first;
     told = true;
-    check_code(put_bytes(1, &u, 0, 1, PIECE, &err), TSR_EUNAVAILABLE);
-    check_str(err.msg, "A disk filled up before piece 0 was stored. Other hosts have room: send "
-                       "the piece again.");
+    check_ok(put_bytes(1, &u, 0, 1, PIECE, &err));
     while_sending = NULL;
-    check_ok(put(1, &u, 0, 1));
     check_ok(put(1, &u, 1, 1));
     check_str(settled(&later, NULL), "uploading"); /* nobody had to give up his room */
-    /* If the disk is said to have room all the same, the piece would go there again and again. */
+    /* That does not depend on what the disk is said to have. */
     tell_room(0);
     while_sending = fill_first;
     told = false;
-    check_code(put_bytes(1, &later, 1, 1, PIECE, &err), TSR_ENOSPC);
+    check_ok(put_bytes(1, &later, 1, 1, PIECE, &err));
     while_sending = NULL;
     sim_fs_limit(s.w.c.envs[1].fs, 0);
 }

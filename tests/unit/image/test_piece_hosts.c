@@ -69,6 +69,7 @@ static void a_piece_goes_to_hosts_that_can_take_it(void **state)
         {"ufuo", 2, 0, 2, ""},
         {"uwww", 2, 0, 1, ""},
         {"u000", 2, 0, 1, ""},
+        {"ufff", 1, 0, 1, ""}, /* the image needs no second copy either */
         {"ffff", 2, TSR_ENOSPC, 2, full},
         {"fddd", 2, TSR_ENOSPC, 1, full},
         {"wffw", 2, TSR_ENOSPC, 2, full},
@@ -85,7 +86,7 @@ static void a_piece_goes_to_hosts_that_can_take_it(void **state)
             (void)snprintf(image, sizeof(image), "i%u", n);
             hosts_are(rows[i].hosts);
             s.w.limits.write_replicas = rows[i].write_replicas;
-            piece_hosts_choose(&s.ctx[1], &u, PIECE, chosen_cb, &c);
+            piece_hosts_choose(&s.ctx[1], &u, (struct plain_bytes){PIECE}, chosen_cb, &c);
             check_code(world_wait(&s.w, &c.answer), rows[i].want);
             check_str(c.answer.err.msg, rows[i].why);
             check_int(c.hosts.seals_min, rows[i].needed);

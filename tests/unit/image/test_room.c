@@ -189,6 +189,40 @@ static void disks_that_fill_up_beside_others_with_room_are_a_passing_fault(void 
     }
 }
 
+/* All reports promise room, and only the disk of one host has it. That is never the first choice.
+ */
+static void hosts_that_run_full_are_replaced(void **state)
+{
+    (void)state;
+    enum { CHUNKS = 40 };
+    for (unsigned n = 0; n < 2 * (HOSTS - 1); n++) {
+        struct world w;
+        struct put p;
+        char id[40];
+        uint8_t data[4096] = {'d'};
+        unsigned roomy = 2 + n / 2;
+        world_open(&w);
+        w.limits.replicas = w.limits.write_replicas = 1;
+        world_create(&w, raw_body, id);
+        hosts_with(&w, INT64_C(1) << 29);
+        for (unsigned host = 1; host <= HOSTS; host++) {
+            struct fs *fs = w.c.envs[host].fs;
+            sim_fs_limit(fs, host == roomy ? 0 : (int64_t)(sim_fs_used(fs) + 5 * sizeof(data)));
+        }
+        check_ok(put_start(&p, &w, id, n % 2 == 0 ? -1 : (int64_t)(CHUNKS * sizeof(data))));
+        for (unsigned i = 0; i < CHUNKS; i++) {
+            data[1] = (uint8_t)i;
+            put_bytes(&w, &p, data, sizeof(data));
+        }
+        check_ok(put_finish(&w, &p));
+        json_t *record = world_record(&w, id);
+        check_int(json_array_size(json_arr(record, "placement")), 1);
+        check_int(json_integer_value(json_array_get(json_arr(record, "placement"), 0)), roomy);
+        json_decref(record);
+        world_close(&w);
+    }
+}
+
 /* Of images whose data takes as much room as it is long, those that fit beside the ones before them
  * are let through. */
 static void room_is_promised_once(void **state)
@@ -226,4 +260,5 @@ TEST_MAIN(cmocka_unit_test(a_sparse_image_longer_than_the_room_is_stored),
           cmocka_unit_test(without_any_room_an_upload_is_refused_at_once),
           cmocka_unit_test(without_room_for_a_second_replica_the_client_is_told_at_once),
           cmocka_unit_test(disks_that_fill_up_beside_others_with_room_are_a_passing_fault),
+          cmocka_unit_test(hosts_that_run_full_are_replaced),
           cmocka_unit_test(room_is_promised_once))

@@ -132,6 +132,7 @@ static void it_survives_a_disk_that_fills_before_a_piece(void **state)
     (void)state;
     struct upload_ids u = stream_of_one_piece();
     fill_disk();
+    check_code(put(2, &u, 0, 1), TSR_EUNAVAILABLE); /* the piece might have fitted */
     check_ok(put(2, &u, 0, 1));
 }
 
@@ -148,6 +149,7 @@ static void it_is_refused_if_newer_reports_say_the_same(void **state)
 {
     (void)state;
     struct upload_ids u = stream_of_one_piece();
+    sim_fs_limit(s.w.c.envs[1].fs, (int64_t)sim_fs_used(s.w.c.envs[1].fs) + 1);
     first_host_reports(NEARLY_FULL);
     check_code(put(2, &u, 0, 1), TSR_ENOSPC);
 }

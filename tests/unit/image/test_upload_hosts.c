@@ -1,5 +1,6 @@
 /* Which hosts get the data of an upload, which should keep it, and which are asked for it. */
 #include "json_text.h"
+#include "space_data.h"
 #include "world.h"
 
 #include "image/upload/hosts.h"
@@ -154,14 +155,21 @@ static void what_is_sealed_stays_in_the_placement(void **state)
 {
     (void)state;
     const struct upload_hosts chosen = {.ids = {1, 2, 3}, .count = 3};
-    struct replica_result sealed = {.stored = 1000, .sealed = {1, 3}, .sealed_count = 2};
+    struct replica_result sealed = {.data = noise_of(1000), .sealed = {1, 3}, .sealed_count = 2};
     uint64_t ids[REPLICA_HOSTS_MAX];
     hosts_are("uuuu");
     check_str(sorted(ids, upload_hosts_placement(&w.ctx, "i", &chosen, &sealed, ids)), "1 2 3");
     w.limits.replicas = 2; /* the second one need not get it any more */
     check_str(sorted(ids, upload_hosts_placement(&w.ctx, "i", &chosen, &sealed, ids)), "1 3");
-    sealed = (struct replica_result){.stored = 1000, .sealed = {1, 2, 3, 4}, .sealed_count = 4};
+    sealed =
+        (struct replica_result){.data = noise_of(1000), .sealed = {1, 2, 3, 4}, .sealed_count = 4};
     check_str(sorted(ids, upload_hosts_placement(&w.ctx, "i", &chosen, &sealed, ids)), "1 2 3 4");
+    w.limits.replicas = 3;
+    sealed = (struct replica_result){
+        .data = noise_of(1000), .sealed = {1, 3}, .sealed_count = 2, .full = {2}, .full_count = 1};
+    check_str(sorted(ids, upload_hosts_placement(&w.ctx, "i", &chosen, &sealed, ids)), "1 3 4");
+    hosts_are("uuuf"); /* it waits for room where it was to go */
+    check_str(sorted(ids, upload_hosts_placement(&w.ctx, "i", &chosen, &sealed, ids)), "1 2 3");
 }
 
 static void the_command_names_the_data_and_its_hosts(void **state)
@@ -170,7 +178,7 @@ static void the_command_names_the_data_and_its_hosts(void **state)
     const struct upload_hosts chosen = {.ids = {1, 2}, .count = 2};
     const struct replica_result sealed = {.manifest = {.bytes = {0xab}},
                                           .size = 1000,
-                                          .stored = 900,
+                                          .data = noise_of(900),
                                           .checksum = "c",
                                           .sha512 = "d",
                                           .sealed = {1, 2},

@@ -102,14 +102,14 @@ static void an_image_is_fetched_only_with_room_to_spare(void **state)
     struct replica_ctx *ctx = &c.ctx[3];
     virtual_sleep(&c.v, 5000);
     chunks_stats(c.envs[3].chunks, &s);
-    check(pin_has_room(ctx, s.available_bytes));
-    check(!pin_has_room(ctx, s.available_bytes + 1));
+    check(pin_has_room(ctx, (struct stored_bytes){s.available_bytes}));
+    check(!pin_has_room(ctx, (struct stored_bytes){s.available_bytes + 1}));
     ctx->pin_limits.free_min = 4000; /* and a quarter of it */
-    check(pin_has_room(ctx, s.available_bytes - 5000));
-    check(!pin_has_room(ctx, s.available_bytes - 4999));
+    check(pin_has_room(ctx, (struct stored_bytes){s.available_bytes - 5000}));
+    check(!pin_has_room(ctx, (struct stored_bytes){s.available_bytes - 4999}));
     ctx->pin_limits.bytes_max = 100;
-    check(pin_has_room(ctx, 100));
-    check(!pin_has_room(ctx, 101));
+    check(pin_has_room(ctx, (struct stored_bytes){100}));
+    check(!pin_has_room(ctx, (struct stored_bytes){101}));
 }
 
 static void record_room(const struct chunk_id *id, int64_t room)

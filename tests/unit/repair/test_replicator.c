@@ -760,6 +760,33 @@ static void what_there_is_no_room_for_is_not_begun_again_and_again(void **state)
     check_int(stats(3).missing, 0);
 }
 
+/* The record is of a time when the hosts compressed, so only a trial shows that it does not fit. */
+static void a_trial_gives_up_early_and_says_how_much_room_is_missing(void **state)
+{
+    (void)state;
+    enum { ROOM = 150, NEEDED = 600 }; /* chunks */
+    struct replicator_refusals refusals;
+    char hex[65];
+    room_for(3, ROOM * TEST_CHUNK);
+    virtual_sleep(&c.v, 60000);
+    struct chunk_id id = wanted_by_three(1, NEEDED * 4 / 3 * TEST_CHUNK);
+    hex_encode(id.bytes, sizeof(id.bytes), hex);
+    command("{'op':'image.stored','manifest':'%s','bytes':%d}", hex, 100 * TEST_CHUNK);
+    start(3);
+    virtual_sleep(&c.v, 5 * 60000);
+    assert_in_range(stats(3).fetched_bytes, TEST_CHUNK, ROOM / 4 * TEST_CHUNK);
+    replicator_refusals(replicators[3], &refusals);
+    check_int(refusals.count, 1);
+    check(chunk_id_equal(&refusals.list[0].manifest, &id));
+    assert_in_range(refusals.list[0].needs.low.n, ROOM * TEST_CHUNK + 1, NEEDED * TEST_CHUNK);
+    assert_in_range(refusals.missing.n / TEST_CHUNK, NEEDED - ROOM, NEEDED - ROOM + 1);
+    room_for(3, (NEEDED + NEEDED / 10) * TEST_CHUNK);
+    virtual_sleep(&c.v, 45000);
+    check(whole(3, &id, 1));
+    replicator_refusals(replicators[3], &refusals);
+    check_int(refusals.count, 0);
+}
+
 static void a_chunk_that_an_image_has_often_needs_room_once(void **state)
 {
     (void)state;
@@ -897,6 +924,7 @@ TEST_MAIN(CASE(a_host_that_missed_an_upload_is_filled),
           CASE(the_rate_is_kept_from_image_to_image), CASE(closing_at_any_moment_ends),
           CASE(many_images_are_filled_a_few_at_a_time),
           CASE(what_there_is_no_room_for_is_not_begun_again_and_again),
+          CASE(a_trial_gives_up_early_and_says_how_much_room_is_missing),
           CASE(a_chunk_that_an_image_has_often_needs_room_once),
           CASE(a_disk_that_fills_up_all_the_same_is_not_filled_again_and_again),
           CASE(two_images_with_room_for_one_do_not_take_it_from_each_other),

@@ -42,7 +42,7 @@ static unsigned calls_for(unsigned session, const char *letters)
     unsigned count = (unsigned)(calls() - before);
     check_ok(upload_finish(&u));
     check_int(u.result.sealed_count, 2);
-    check_int(u.result.stored, strlen(letters) * TEST_CHUNK);
+    check_int(u.result.data.measured.n, strlen(letters) * TEST_CHUNK);
     return count;
 }
 

@@ -59,7 +59,8 @@ static void note_disk(struct chunks *c, enum chunk_disk disk, uint64_t now)
 static void note_available(struct chunks *c, long long vacant, long long unsettled)
 {
     long long own = atomic_load(&c->available), least = vacant > unsettled ? vacant - unsettled : 0;
-    long long now = own > vacant || vacant < 0 ? vacant : own < least ? least : own;
+    long long now = own > least ? own : least;
+    now = now < vacant ? now : vacant;
     atomic_fetch_add(&c->available, now - own);
 }
 

@@ -782,7 +782,7 @@ static void a_trial_gives_up_early_and_says_how_much_room_is_missing(void **stat
     assert_in_range(refusals.missing.n / TEST_CHUNK, NEEDED - ROOM, NEEDED - ROOM + 1);
     room_for(3, (NEEDED + NEEDED / 10) * TEST_CHUNK);
     virtual_sleep(&c.v, 45000);
-    check(whole(3, &id, 1));
+    check_str(replica_state(1, 3), "present");
     replicator_refusals(replicators[3], &refusals);
     check_int(refusals.count, 0);
 }

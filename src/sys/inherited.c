@@ -1,5 +1,6 @@
 #include "tessera/sys/inherited.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -104,4 +105,20 @@ static int64_t number_in(const char *variable)
 int inherited_sockets(void)
 {
     return number_in("LISTEN_PID") == getpid() ? (int)number_in("LISTEN_FDS") : 0;
+}
+
+void inherited_pass_on(void)
+{
+    int64_t first = INHERITED_SOCKET_FIRST + (int64_t)inherited_sockets();
+    DIR *open_files = opendir("/proc/self/fd");
+    if (open_files == NULL) {
+        return;
+    }
+    for (const struct dirent *entry; (entry = readdir(open_files)) != NULL;) {
+        int64_t fd = 0;
+        if (str_to_i64(entry->d_name, first, INT32_MAX, &fd) == 0) {
+            (void)fcntl((int)fd, F_SETFD, FD_CLOEXEC);
+        }
+    }
+    (void)closedir(open_files);
 }

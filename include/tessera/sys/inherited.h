@@ -27,4 +27,9 @@ int inherited_sockets(void);
 enum { INHERITED_SOCKET_FIRST = 3 };
 #define INHERITED_ADDRESS "inherited/"
 
+/* For a process that is about to execute its program again, on any thread. Only the standard files
+ * and the service manager's sockets will stay open. Libraries such as LMDB and libcurl open others
+ * without O_CLOEXEC. */
+void inherited_pass_on(void);
+
 #endif

@@ -440,7 +440,29 @@ static void nothing_odd_is_handed_on(void **state)
     check_int(in_child(odd_in_every_way, process_is_settled), 0);
 }
 
-TEST_MAIN(cmocka_unit_test(it_runs_where_it_shall_and_tells_how_it_ended),
+/* The first file stands for a socket of the service manager. */
+static int passes_on_only_sockets(void)
+{
+    char pid[24];
+    (void)snprintf(pid, sizeof(pid), "%d", (int)getpid());
+    bool ready = setenv("LISTEN_PID", pid, 1) == 0 && setenv("LISTEN_FDS", "1", 1) == 0 &&
+                 dup2(STDERR_FILENO, 3) == 3 && dup2(STDERR_FILENO, 4) == 4 &&
+                 dup2(STDERR_FILENO, 40) == 40;
+    inherited_pass_on();
+    return ready && fcntl(STDERR_FILENO, F_GETFD) == 0 && fcntl(3, F_GETFD) == 0 &&
+                   fcntl(4, F_GETFD) == FD_CLOEXEC && fcntl(40, F_GETFD) == FD_CLOEXEC
+               ? 0
+               : 1;
+}
+
+static void a_restart_keeps_only_the_sockets_of_the_service_manager(void **state)
+{
+    (void)state;
+    check_int(in_child(NULL, passes_on_only_sockets), 0);
+}
+
+TEST_MAIN(cmocka_unit_test(a_restart_keeps_only_the_sockets_of_the_service_manager),
+          cmocka_unit_test(it_runs_where_it_shall_and_tells_how_it_ended),
           cmocka_unit_test(it_uses_the_descriptors_of_the_caller), cmocka_unit_test(limits_hold),
           cmocka_unit_test(the_memory_of_the_parent_does_not_count),
           cmocka_unit_test(a_program_that_uses_too_much_memory_is_ended),

@@ -249,7 +249,8 @@ static void run_on_leader(struct cluster_op *op, const struct method *m, uint64_
     timer_start(&w->timer, HEARD_PAUSE_MS);
 }
 
-void calls_start(struct cluster_op *op, const char *name, bool may_pass)
+/* @raft_id: the incarnation that asks; 0 if it is this host, or its release does not say. */
+static void start(struct cluster_op *op, const char *name, bool may_pass, uint64_t raft_id)
 {
     struct cluster *c = op->c;
     const struct method *m = find(name);
@@ -259,7 +260,7 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
         return;
     }
     bool members_only = op->from != c->o.self && (m->flags & REMOVED) == 0;
-    int rv = members_only ? belonging_check_member(c, op->from, 0) : 0;
+    int rv = members_only ? belonging_check_member(c, op->from, raft_id) : 0;
     if (rv != 0) {
         op_fail(op, rv, "%s", rv == TSR_EFORBIDDEN ? removed_host : hosts_unreadable);
         return;
@@ -291,6 +292,11 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
     }
     cluster_peer(c, leader, PEER_CONTROL, json_pack("{s:s,s:O}", "method", name, "args", op->args),
                  8000, m->fn == settings_op_put ? setting_passed_on : passed_on, op);
+}
+
+void calls_start(struct cluster_op *op, const char *name, bool may_pass)
+{
+    start(op, name, may_pass, 0);
 }
 
 /* --- from this host's other threads --------------------------------------------------------- */
@@ -384,7 +390,7 @@ static void hop_run(struct task *task)
     if (type == PEER_CONTROL) {
         json_t *args = json_obj(in, "args");
         op->args = args != NULL ? json_incref(args) : json_object();
-        calls_start(op, json_str_or(in, "method", ""), false);
+        start(op, json_str_or(in, "method", ""), false, (uint64_t)json_int(in, "raft_id", 0));
         json_decref(in);
         return;
     }

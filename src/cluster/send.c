@@ -123,6 +123,9 @@ void cluster_peer(struct cluster *c, uint64_t host, enum peer_call_type type, js
 {
     struct peer_json *p = tsr_need(calloc(1, sizeof(*p)));
     size_t size = 0;
+    if (type == PEER_CONTROL) { /* the other host's record of this one may be outdated */
+        (void)json_set_int(head, "raft_id", (int64_t)c->o.raft_id);
+    }
     p->text = tsr_need(json_text(head, &size));
     json_decref(head);
     p->c = c;

@@ -68,6 +68,16 @@ void belonging_answered(struct cluster *c, int status)
     }
 }
 
+/* A removed host may join again under its name, and this host may have missed that. So a record
+ * says nothing about a later incarnation than its own. */
+bool belonging_has_ended(const struct host *record, uint64_t raft_id)
+{
+    if (record->state == HOST_LEFT) {
+        return raft_id <= record->raft_id;
+    }
+    return raft_id != 0 && raft_id < record->raft_id;
+}
+
 /* A host that left, or an incarnation that was replaced, has no say. Any host can tell it so. */
 int belonging_check_member(struct cluster *c, uint64_t id, uint64_t raft_id)
 {
@@ -77,7 +87,7 @@ int belonging_check_member(struct cluster *c, uint64_t id, uint64_t raft_id)
         return rv == TSR_ENOENT ? 0 : TSR_EUNAVAILABLE;
     }
     struct host host = host_decode(record);
-    return host.state == HOST_LEFT || (raft_id != 0 && raft_id < host.raft_id) ? TSR_EFORBIDDEN : 0;
+    return belonging_has_ended(&host, raft_id) ? TSR_EFORBIDDEN : 0;
 }
 
 bool belonging_runs_separately(struct cluster *c, const char *name)

@@ -10,8 +10,10 @@ void belonging_note_leader(struct cluster *c, bool known);
 bool belonging_removed(const struct cluster *c);
 uint64_t belonging_ask(struct cluster *c);
 void belonging_answered(struct cluster *c, int status);
-/* 0, TSR_EFORBIDDEN if @host left or its incarnation @raft_id (0: any) was replaced, or
- * TSR_EUNAVAILABLE if its record cannot be read. */
+/* Whether @record says that its host's incarnation @raft_id has left or was replaced. 0 stands for
+ * the incarnation that the record names. */
+bool belonging_has_ended(const struct host *record, uint64_t raft_id);
+/* 0, TSR_EFORBIDDEN if the record of @host says that, or TSR_EUNAVAILABLE if it cannot be read. */
 int belonging_check_member(struct cluster *c, uint64_t host, uint64_t raft_id);
 /* Whether this host has heard that host @name runs as part of a separate cluster. This cluster's
  * records then say nothing about what that host has and serves. */

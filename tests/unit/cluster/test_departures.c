@@ -230,7 +230,33 @@ static void a_host_that_was_removed_has_no_say(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(orders_for_a_host_end_with_it),
+static int says_as(uint64_t incarnation, enum peer_call_type type)
+{
+    w.hosts[4].refused = TSR_EBUSY;
+    arrives(
+        4, type,
+        json_pack("{s:s,s:I}", "method", "status", "raft_id", (json_int_t)(4 << 16 | incarnation)));
+    passes(10);
+    return w.hosts[4].refused;
+}
+
+/* This host may have missed that the other one has joined again. */
+static void a_removal_does_not_cover_a_later_incarnation(void **state)
+{
+    (void)state;
+    service_open(4, 3);
+    down(4);
+    ask("host.remove", "{'host':'host4'}");
+    check_ok(answered(9000));
+    check_code(says_as(1, PEER_CONTROL), TSR_EFORBIDDEN);
+    check_code(says_as(1, PEER_REPORT), TSR_EFORBIDDEN);
+    check_ok(says_as(2, PEER_CONTROL));
+    check_ok(says_as(2, PEER_REPORT));
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(a_removal_does_not_cover_a_later_incarnation),
+          cmocka_unit_test(orders_for_a_host_end_with_it),
           cmocka_unit_test(a_host_that_was_removed_has_no_say),
           cmocka_unit_test(a_leader_that_nobody_replaces_in_time_tries_again),
           cmocka_unit_test(a_removal_waits_for_the_next_leader),

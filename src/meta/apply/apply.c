@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "meta/index.h"
+#include "meta/last_change.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
@@ -471,7 +472,7 @@ static int apply_decoded(struct apply *a, struct fsm_command *c, const json_t *c
     return rv;
 }
 
-static int apply_command(struct apply *a, struct fsm_command *c)
+static int apply_command(struct apply *a, struct fsm_command *c, struct last_change *change)
 {
     json_t *cmd = json_parse(c->data, c->size);
     if (!json_is_object(cmd)) {
@@ -480,6 +481,10 @@ static int apply_command(struct apply *a, struct fsm_command *c)
         json_decref(cmd);
         return TSR_ECORRUPT;
     }
+    if (change->index != a->index && !meta_is_routine(cmd)) {
+        change->index = a->index;
+        change->term = a->term;
+    }
     int rv = apply_decoded(a, c, cmd);
     json_decref(cmd);
     return rv;
@@ -487,7 +492,8 @@ static int apply_command(struct apply *a, struct fsm_command *c)
 
 /* --- entries -------------------------------------------------------------------------------- */
 
-static int apply_entry(struct apply *a, const struct fsm_entry *entry, struct fsm_point *at)
+static int apply_entry(struct apply *a, const struct fsm_entry *entry, struct fsm_point *at,
+                       struct last_change *change)
 {
     if (entry->index <= at->index) {
         log_error("meta", "entry %llu comes after %llu was applied",
@@ -504,7 +510,7 @@ static int apply_entry(struct apply *a, const struct fsm_entry *entry, struct fs
     a->now = entry->wall_us;
     int rv = result_born_min(a, &a->born_min);
     for (unsigned i = 0; i < entry->count && rv == 0; i++) {
-        rv = apply_command(a, &entry->commands[i]);
+        rv = apply_command(a, &entry->commands[i], change);
     }
     events_entry(a);
     if (rv == 0) {
@@ -517,6 +523,20 @@ static int apply_entry(struct apply *a, const struct fsm_entry *entry, struct fs
     at->index = entry->index;
     at->term = entry->term;
     return store_ring_write(a->w.kv, a->w.txn, at);
+}
+
+/* Applies the entries, and records how far the store is after them. */
+static int apply_entries(struct apply *a, const struct fsm_entry *entries, unsigned n,
+                         struct store_point *point)
+{
+    struct last_change change = {0};
+    int rv = last_change_read(a->w.kv, a->w.txn, &point->at, &change);
+    for (unsigned i = 0; i < n && rv == 0; i++) {
+        rv = apply_entry(a, &entries[i], &point->at, &change);
+    }
+    change.through = point->at.index;
+    rv = rv == 0 ? last_change_write(a->w.kv, a->w.txn, &change) : rv;
+    return rv == 0 ? store_point_write(a->w.kv, a->w.txn, point) : rv;
 }
 
 static void drop_outcomes(struct fsm_entry *entries, unsigned n)
@@ -558,12 +578,7 @@ int meta_apply(struct fsm *fsm, struct fsm_entry *entries, unsigned n)
     struct apply a = {.meta = m, .digest = m->digest};
     struct store_point point = {.at = m->at};
     writeset_init(&a.w, m->kv, txn);
-    for (unsigned i = 0; i < n && rv == 0; i++) {
-        rv = apply_entry(&a, &entries[i], &point.at);
-    }
-    if (rv == 0) {
-        rv = store_point_write(m->kv, txn, &point);
-    }
+    rv = apply_entries(&a, entries, n, &point);
     if (rv == 0) {
         rv = meta_keep_mark(m, txn);
     }

@@ -1,8 +1,10 @@
 /* What a client gets that repeats a request: the first outcome, to the same request and asker only,
- * and of a long image what it is by now. And public images that are for one domain. */
+ * and of a long image what it is by now. And public images that are for one domain, and where the
+ * last change by a user is. */
 #include "fixture.h"
 
 #include "meta/internal.h"
+#include "meta/last_change.h"
 
 static struct store s;
 
@@ -239,7 +241,45 @@ static void public_images_may_be_for_one_domain(void **state)
     store_close(&s);
 }
 
-TEST_MAIN(cmocka_unit_test(an_outcome_is_of_one_request),
+static uint64_t changed_at(void)
+{
+    struct last_change change = {0};
+    check_ok(last_change_get(s.m, &change));
+    check_int(change.through, s.index);
+    return change.index;
+}
+
+static void routine_work(void)
+{
+    check_ok(run(&s, "{'op':'batch','commands':[]}"));
+}
+
+static void the_store_knows_the_last_change_by_a_user(void **state)
+{
+    (void)state;
+    struct kv_txn *txn;
+    begin();
+    check_int(changed_at(), 0);
+    create(&s, uuid(1));
+    uint64_t created = s.index;
+    routine_work();
+    routine_work();
+    check_int(changed_at(), created);
+
+    /* An older release has applied the last entry, and has left the record as it was. */
+    struct last_change outdated = {.index = created, .term = 1, .through = s.index - 1};
+    check_ok(kv_begin(s.kv, true, &txn));
+    check_ok(last_change_write(s.kv, txn, &outdated));
+    check_ok(kv_commit(s.kv, txn));
+    uint64_t unknown = s.index;
+    check_int(changed_at(), unknown);
+    routine_work();
+    check_int(changed_at(), unknown);
+    store_close(&s);
+}
+
+TEST_MAIN(cmocka_unit_test(the_store_knows_the_last_change_by_a_user),
+          cmocka_unit_test(an_outcome_is_of_one_request),
           cmocka_unit_test(an_outcome_knows_who_asked),
           cmocka_unit_test(of_a_long_image_only_its_name_is_kept),
           cmocka_unit_test(a_long_image_that_was_changed_in_a_batch_is_told_again),

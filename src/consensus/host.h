@@ -257,8 +257,9 @@ struct consensus {
     struct core *core;
     struct disklog *log;
     struct vote vote;
-    struct vote_offer offer; /* the newest one, which may not be in the record yet */
-    struct marker marker;    /* the one on disk */
+    struct vote_offer offer;           /* the newest one, which may not be in the record yet */
+    struct vote_superseded superseded; /* the same */
+    struct marker marker;              /* the one on disk */
     uint64_t applied;
     atomic_uint_fast64_t applied_shared;
 

@@ -228,6 +228,7 @@ int host_open_disk(struct consensus *c, struct err *err)
     }
     rv = vote_load(fs, c->dir, &c->vote, err);
     c->offer = c->vote.offer;
+    c->superseded = c->vote.superseded;
     c->rollback.alone_after = c->rollback.stored = c->vote.alone_after;
     if (rv == 0) {
         rv = marker_load(fs, c->dir, &c->marker, err);

@@ -51,6 +51,8 @@ void consensus_pair(const struct consensus *c, struct consensus_pair *out)
         .message_ms = c->apart.message_ms,
         .disk_wait_ms = disk_wait_ms(c),
         .sync_ms = writer_sync_ms(c, loop_now_ms(c->options.loop)),
+        .superseded_by = c->superseded.by,
+        .takeover = c->superseded.takeover,
     };
     if (self != NULL && conf->count == 2) {
         const struct consensus_member *other = &conf->members[self == &conf->members[0]];
@@ -75,6 +77,14 @@ void consensus_offer_vote(struct consensus *c)
     }
     c->offer = (struct vote_offer){.term = p.term, .membership = p.membership};
     host_pump_later(c);
+}
+
+void consensus_note_superseded(struct consensus *c, uint64_t by, uint64_t takeover)
+{
+    c->superseded = (struct vote_superseded){.by = by, .takeover = takeover};
+    if (!c->closing) {
+        host_pump_later(c);
+    }
 }
 
 /* The leader can only take this host's vote when the first entry of its term and its last change of

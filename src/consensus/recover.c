@@ -61,7 +61,8 @@ int consensus_recover(struct consensus *c)
     }
     if (rv == 0) {
         c->vote.term++;
-        c->vote.alone_after = 0; /* that was in another generation */
+        c->vote.alone_after = 0; /* these notes were about another generation */
+        c->vote.superseded = c->superseded = (struct vote_superseded){0};
         c->vote.voted_for = c->options.self;
         rv = vote_store(c->options.fs, c->dir, &c->vote);
     }

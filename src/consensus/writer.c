@@ -106,6 +106,13 @@ static bool offer_is_new(const struct consensus *c)
     return c->offer.term != c->vote.offer.term || c->offer.membership != c->vote.offer.membership;
 }
 
+static bool notes_are_new(const struct consensus *c)
+{
+    return offer_is_new(c) || c->rollback.alone_after != c->vote.alone_after ||
+           c->superseded.by != c->vote.superseded.by ||
+           c->superseded.takeover != c->vote.superseded.takeover;
+}
+
 bool writer_has_offer(const struct consensus *c)
 {
     return !offer_is_new(c) && !c->writer.vote_job.busy && c->writer.vote_job.rv == 0;
@@ -124,8 +131,8 @@ static void vote_pump(struct consensus *c, bool again)
         c->vote.voted_for = voted_for;
         w->noting = false;
         job_start(c, &w->vote_job, c->options.log_pool, vote_run, vote_done);
-    } else if (!w->vote_job.busy &&
-               (offer_is_new(c) || c->rollback.alone_after != c->vote.alone_after)) {
+    } else if (!w->vote_job.busy && notes_are_new(c)) {
+        c->vote.superseded = c->superseded;
         c->vote.offer = c->offer;
         c->vote.alone_after = c->rollback.alone_after;
         w->noting = true;

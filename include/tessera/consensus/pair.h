@@ -25,12 +25,18 @@ struct consensus_pair {
     uint64_t sync_ms;    /* how long a durable write takes on this host lately */
     uint64_t
         disk_wait_ms; /* for how long log, vote or that record have been waiting for the disk */
+    uint64_t superseded_by, takeover; /* as last given to consensus_note_superseded */
 };
 void consensus_pair(const struct consensus *c, struct consensus_pair *out);
 
 /* Begins to record that the present leader may take this host's vote, in this term and under this
  * membership. It does nothing unless this host follows the only other voter. */
 void consensus_offer_vote(struct consensus *c);
+
+/* Begins to store in the vote record that the member @by has taken over from this host. @takeover
+ * is a number that names that event, and may stay when @by is 0 again. While @by is not 0, releases
+ * before 0.8.0 refuse the record. A new generation begins with neither. */
+void consensus_note_superseded(struct consensus *c, uint64_t by, uint64_t takeover);
 
 /* A record that stands only until another host is heard. It is erased durably before that host gets
  * an answer, also if an earlier process has stored it. The first call stores it durably, and later

@@ -36,13 +36,16 @@ static void encode(const struct vote *v, uint8_t out[COPY_SIZE])
 {
     memset(out, 0, COPY_SIZE);
     memcpy(out, vote_magic, 4);
-    le_put32(out + 8, VOTE_VERSION | (uint32_t)v->features);
+    uint32_t superseded = v->superseded.by != 0 ? VOTE_SUPERSEDED : 0;
+    le_put32(out + 8, VOTE_VERSION | (uint32_t)v->features | superseded);
     le_put64(out + 16, v->generation);
     le_put64(out + 24, v->term);
     le_put64(out + 32, v->voted_for);
     le_put64(out + 40, v->offer.term);
     le_put64(out + 48, v->offer.membership);
     le_put64(out + 56, v->alone_after);
+    le_put64(out + 64, v->superseded.by);
+    le_put64(out + 72, v->superseded.takeover);
     le_put32(out + 4, crc32c(0, out + 8, COPY_SIZE - 8));
 }
 
@@ -51,7 +54,7 @@ static enum copy_state decode(const uint8_t *p, struct vote *v)
     if (memcmp(p, vote_magic, 4) != 0 || le_get32(p + 4) != crc32c(0, p + 8, COPY_SIZE - 8)) {
         return COPY_BAD;
     }
-    uint32_t version = le_get32(p + 8) & ~(uint32_t)VOTE_FORKED;
+    uint32_t version = le_get32(p + 8) & ~(uint32_t)(VOTE_FORKED | VOTE_SUPERSEDED);
     if (version != VOTE_VERSION) {
         return version > VOTE_VERSION ? COPY_NEWER : COPY_BAD;
     }
@@ -61,6 +64,7 @@ static enum copy_state decode(const uint8_t *p, struct vote *v)
     v->voted_for = le_get64(p + 32);
     v->offer = (struct vote_offer){.term = le_get64(p + 40), .membership = le_get64(p + 48)};
     v->alone_after = le_get64(p + 56);
+    v->superseded = (struct vote_superseded){.by = le_get64(p + 64), .takeover = le_get64(p + 72)};
     return v->generation > 0 ? COPY_VALID : COPY_BAD;
 }
 

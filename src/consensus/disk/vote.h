@@ -17,12 +17,21 @@
 #include "tessera/sys/fs.h"
 
 /* Features are bits beside the version, so a release that does not know one refuses the record. */
-enum { VOTE_FORKED = 1 << 16 /* a later generation, or a host with several disks */ };
+enum {
+    VOTE_FORKED = 1 << 16,     /* a later generation, or a host with several disks */
+    VOTE_SUPERSEDED = 1 << 17, /* it follows from `superseded.by`, and is not in `features` */
+};
 
 /* The leader of that term may take this host's vote under the membership at that index. Older
  * releases ignore it: they never act without a majority. All zeros: there was no offer. */
 struct vote_offer {
     uint64_t term, membership;
+};
+
+/* As in struct consensus_pair. An older release would ignore it and take the virtual IP, so it must
+ * refuse the record while `by` is not 0. */
+struct vote_superseded {
+    uint64_t by, takeover;
 };
 
 struct vote {
@@ -32,6 +41,7 @@ struct vote {
     /* This host was the only voter, and has sent no entry after this index; or 0. Older releases
      * write 0. */
     uint64_t alone_after;
+    struct vote_superseded superseded;
 };
 /* In a new directory: 0 with all zero. Before this returns, it makes a damaged or older copy equal
  * to the newest one, so that the vote survives one more fault. */

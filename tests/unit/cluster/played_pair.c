@@ -20,6 +20,12 @@ void consensus_offer_vote(struct consensus *consensus)
     tsr_assert(false);
 }
 
+void consensus_note_superseded(struct consensus *consensus, uint64_t by, uint64_t takeover)
+{
+    (void)consensus, (void)by, (void)takeover;
+    tsr_assert(false);
+}
+
 void consensus_apart_store(struct consensus *consensus, const char *text)
 {
     (void)consensus, (void)text;

@@ -217,7 +217,37 @@ static void a_load_that_fails_at_each_call_says_so_and_harms_nothing(void **stat
     }
 }
 
-TEST_MAIN(cmocka_unit_test(a_fresh_directory_has_no_vote),
+/* The version and the features, which releases before 0.8.0 accept only as 1, with VOTE_FORKED. */
+static uint32_t version_word(struct fs *fs)
+{
+    char *data = NULL;
+    size_t size = 0;
+    check_ok(fs_read_file(fs, "/raft/vote1", 8192, &data, &size));
+    const uint8_t *p = (const uint8_t *)data + 8;
+    uint32_t word = p[0] | (uint32_t)p[1] << 8 | (uint32_t)p[2] << 16 | (uint32_t)p[3] << 24;
+    free(data);
+    return word;
+}
+
+static void older_releases_are_kept_out_only_while_the_host_is_superseded(void **state)
+{
+    (void)state;
+    struct fs *fs = new_fs(1);
+    struct vote v = {.features = VOTE_FORKED, .superseded = {.by = 0x20001, .takeover = 77}};
+    store(fs, &v, 3, 1);
+    sim_fs_crash(fs, 1, SIM_FS_DROP);
+    v = load(fs);
+    check_int(v.superseded.by, 0x20001);
+    check_int(version_word(fs), 1 | VOTE_FORKED | VOTE_SUPERSEDED);
+    v.superseded.by = 0;
+    store(fs, &v, 3, 1);
+    check_int(load(fs).superseded.takeover, 77);
+    check_int(version_word(fs), 1 | VOTE_FORKED);
+    sim_fs_free(fs);
+}
+
+TEST_MAIN(cmocka_unit_test(older_releases_are_kept_out_only_while_the_host_is_superseded),
+          cmocka_unit_test(a_fresh_directory_has_no_vote),
           cmocka_unit_test(the_last_stored_vote_is_loaded_after_a_power_cut),
           cmocka_unit_test(any_one_damaged_missing_or_old_copy_is_harmless_and_healed),
           cmocka_unit_test(two_damaged_copies_are_corrupt),

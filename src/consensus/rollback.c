@@ -323,17 +323,22 @@ static bool entry_matters(const struct entry *e, bool (*matters)(const char *dat
     return any;
 }
 
-uint64_t rollback_last_command(const struct consensus *c,
-                               bool (*matters)(const char *data, size_t size), uint64_t limit,
-                               int64_t *wall_us_out)
+struct rollback_place rollback_last_command(const struct consensus *c,
+                                            bool (*matters)(const char *data, size_t size),
+                                            uint64_t limit)
 {
-    uint64_t index = core_last_index(c->core);
-    for (const struct entry *e; limit > 0 && (e = core_entry(c->core, index)) != NULL; limit--) {
-        if (e->type == ENTRY_COMMAND && entry_matters(e, matters, wall_us_out)) {
-            return index;
+    struct rollback_place at = {.index = core_last_index(c->core), .term = consensus_last_term(c)};
+    for (const struct entry *e; limit > 0 && (e = core_entry(c->core, at.index)) != NULL; limit--) {
+        int64_t wall_us = 0;
+        at.term = e->term;
+        if (e->type == ENTRY_COMMAND && entry_matters(e, matters, &wall_us)) {
+            at.found = true;
+            at.wall_us = wall_us;
+            return at;
         }
-        index--;
+        at.index--;
     }
-    *wall_us_out = 0;
-    return index;
+    uint64_t term = core_term_of(c->core, at.index);
+    at.term = term != 0 ? term : at.term;
+    return at;
 }

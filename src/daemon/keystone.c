@@ -4,6 +4,8 @@
 
 #include "daemon/daemon.h"
 #include "tessera/base/scoped.h"
+#include "tessera/cluster/superseded.h"
+#include "tessera/host/meet.h"
 #include "tessera/model/warning.h"
 
 bool daemon_leads(void *arg)
@@ -12,6 +14,14 @@ bool daemon_leads(void *arg)
     struct cluster_health health;
     cluster_health(d->host.cluster, &health);
     return health.leader;
+}
+
+/* A host of another generation may have moved the catalog's endpoint to itself before it heard of
+ * this one. So the keeper pauses when such a host appears, and then looks as after an election. */
+static bool keeps_catalog(void *arg)
+{
+    struct daemon *d = arg;
+    return daemon_leads(d) && !superseded_now(d->host.cluster) && !meet_is_new(&d->host);
 }
 
 static int limits_open(struct daemon *d)
@@ -63,7 +73,7 @@ int keystone_open(struct daemon *d, struct err *err)
                                              .region = d->cfg.region,
                                              .virtual_url = d->host.addresses.virtual_url,
                                              .timeout_ms = (uint64_t)d->cfg.keystone_timeout_ms,
-                                             .leads = daemon_leads,
+                                             .leads = keeps_catalog,
                                              .arg = d};
     return keystone_keeper_new(&keeper, &d->keeper);
 }

@@ -6,7 +6,11 @@
  * After a restore without secrets the two have no key or authority in common. So the call accepts
  * any certificate, and a statement counts for what it can prove. Only one that is signed with the
  * cluster key makes a host rejoin. Any other one leads to a warning at most, and only if this host
- * asked for it or was restored itself. */
+ * asked for it or was restored itself.
+ *
+ * The only voter of two hosts adds entries to its log as soon as it starts. So after the other
+ * one's takeover, the ends of the logs do not decide, but the last change by a user does
+ * (cluster/members/branch.c). If this host must stay, it is superseded. */
 #include "tessera/host/meet.h"
 
 #include <stdio.h>
@@ -23,6 +27,7 @@
 #include "tessera/cache/protocol.h"
 #include "tessera/cluster/branch.h"
 #include "tessera/cluster/pair.h"
+#include "tessera/cluster/superseded.h"
 #include "tessera/consensus/pair.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/base/raft_id.h"
@@ -37,6 +42,7 @@ enum {
 struct question {
     struct meet_request req; /* its text is NULL while no call is under way */
     uint64_t host, asked_ms;
+    bool has_branch;
 };
 
 /* A host of another generation that was heard. */
@@ -45,6 +51,9 @@ struct stranger {
     uint64_t first_ms, last_ms;
     char text[2 * ERR_MSG_SIZE];
     struct branch branch;
+    bool authentic;
+    bool answered; /* it has got this host's branch */
+    enum branch_fate fate;
 };
 
 struct meet {
@@ -188,15 +197,64 @@ static struct stranger *note_stranger(struct local_host *h,
 {
     struct stranger *s = stranger_of(meet_of(h), received->name);
     uint64_t now = loop_now_ms(h->env.control);
-    s->first_ms = s->last_ms != 0 && now - s->last_ms < FORGET_MS ? s->first_ms : now;
+    if (s->last_ms == 0 || now - s->last_ms >= FORGET_MS) {
+        s->first_ms = now;
+        s->answered = false;
+    }
     s->last_ms = now;
     s->branch = received->branch;
+    s->authentic = received->authentic;
     return s;
 }
 
-/* @asked: it is the answer of the address at which this host expects another one. Returns whether
- * the statement counts, and then @own is the answer to it. */
-static bool hear(struct local_host *h, const json_t *json, bool asked,
+/* Asks without the usual pause, because the other host soon warns of one that stays apart. */
+static void ask_again(struct local_host *h, const struct generation_contact *contact)
+{
+    struct meet *m = meet_of(h);
+    for (struct question *q = m->questions; q < m->questions + CLUSTER_HOSTS_MAX; q++) {
+        q->host = q->host == contact->id && q->req.text == NULL ? 0 : q->host;
+    }
+    json_auto_t *host = generation_contact_json(contact);
+    meet_ask(h, host);
+}
+
+/* What becomes of this host, whose log goes beyond @fork. */
+static enum branch_fate fate_after(struct local_host *h, const struct generation_statement *own,
+                                   const struct generation_statement *received,
+                                   const struct generation *fork, bool compared)
+{
+    if (h->rejoin != NULL) { /* a damaged log may have changes that the store lacks */
+        return BRANCH_APART;
+    }
+    struct branch_facts facts = side_facts(h, fork);
+    facts.compared = compared;
+    return branch_after_fork(own, received, fork, &facts);
+}
+
+/* Returns unless this host begins to rejoin. */
+static void act(struct local_host *h, const struct generation_statement *received,
+                const struct generation *fork, const struct stranger *s, bool follows)
+{
+    if (h->rejoin != NULL) {
+        rejoin_heard_of(h->rejoin, follows ? received : NULL, s->text);
+        return;
+    }
+    if (follows) {
+        damage_follow(h, received, s->text);
+    }
+    if (s->fate != BRANCH_APART) {
+        superseded_begin(h->cluster, fork);
+    } else if (!follows && received->authentic && began_with_rollback(&received->lineage)) {
+        fork_too(h, received);
+    }
+    if (s->fate == BRANCH_UNCOMPARED) {
+        ask_again(h, &received->contact);
+    }
+}
+
+/* @asked: the question to the address at which this host expects another one, if it is the answer
+ * to that. Returns whether the statement counts, and then @own is the answer to it. */
+static bool hear(struct local_host *h, const json_t *json, const struct question *asked,
                  struct generation_statement *own)
 {
     struct generation_statement received;
@@ -204,7 +262,7 @@ static bool hear(struct local_host *h, const json_t *json, bool asked,
     if (atomic_load(&h->stopping) ||
         generation_statement_parse(json, h->files.cluster_key, &received) != 0 ||
         strcmp(received.cluster_id, h->files.me.cluster_id) != 0 ||
-        !(received.authentic || asked || lineage_has_restore(&h->files.lineage))) {
+        !(received.authentic || asked != NULL || lineage_has_restore(&h->files.lineage))) {
         return false;
     }
     struct log_position at = side_position(h);
@@ -223,20 +281,22 @@ static bool hear(struct local_host *h, const json_t *json, bool asked,
     if (relation == GENERATION_REJOIN && has_own_changes(h, own, &received)) {
         relation = GENERATION_AHEAD;
     }
-    if (h->rejoin == NULL && relation != GENERATION_EARLIER && (received.authentic || asked)) {
+    if (h->rejoin == NULL && relation != GENERATION_EARLIER &&
+        (received.authentic || asked != NULL)) {
         survivor_met_generation(h->cluster);
     }
     struct stranger *s = note_stranger(h, &received);
+    s->fate = BRANCH_APART;
+    if (relation == GENERATION_AHEAD) {
+        s->fate =
+            fate_after(h, own, &received, fork, asked != NULL ? asked->has_branch : s->answered);
+        relation = s->fate == BRANCH_REJOINS ? GENERATION_REJOIN : relation;
+    }
+    s->answered = s->answered || (asked == NULL && received.authentic);
     bool follows =
         relation == GENERATION_REJOIN || (received.authentic && branch_follows(own, &received));
     explain_all(own, &received, relation, fork, follows, s);
-    if (h->rejoin != NULL) {
-        rejoin_heard_of(h->rejoin, follows ? &received : NULL, s->text);
-    } else if (follows) {
-        damage_follow(h, &received, s->text);
-    } else if (received.authentic && began_with_rollback(&received.lineage)) {
-        fork_too(h, &received);
-    }
+    act(h, &received, fork, s, follows);
     return true;
 }
 
@@ -251,23 +311,49 @@ json_t *meet_answer(void *arg, const json_t *statement)
         describe(h, &own);
         return received.authentic ? generation_statement_sign(&own, grants.key) : NULL;
     }
-    return hear(h, statement, false, &own) ? generation_statement_sign(&own, h->files.cluster_key)
-                                           : NULL;
+    return hear(h, statement, NULL, &own) ? generation_statement_sign(&own, h->files.cluster_key)
+                                          : NULL;
 }
 
+/* A superseded host says so also while the other one is silent. */
 void meet_warn(const struct local_host *h, json_t *warnings)
+{
+    uint64_t now = loop_now_ms(h->env.control);
+    bool superseded = h->cluster != NULL && superseded_now(h->cluster), explained = false;
+    const char *address =
+        h->newest_cfg->virtual_ip.count > 0 && !superseded ? "; both may have the virtual IP" : "";
+    for (size_t i = 0; h->meet != NULL && i < CLUSTER_HOSTS_MAX; i++) {
+        const struct stranger *s = &h->meet->strangers[i];
+        struct warning w = {.code = WARNING_GENERATION_SPLIT, .host = h->files.me.name};
+        if (s->last_ms == 0 || now - s->last_ms >= FORGET_MS) {
+            continue;
+        }
+        explained = explained || s->fate != BRANCH_APART;
+        json_t *warning = NULL;
+        if (superseded && (s->fate == BRANCH_SUPERSEDED || s->fate == BRANCH_REJOINS)) {
+            warning = superseded_warn(h->cluster, warnings, s->text);
+        } else if (s->last_ms - s->first_ms >= WARN_AFTER_MS) {
+            warning = warning_add(warnings, w, "%s%s", s->text, address);
+        }
+        if (warning != NULL) {
+            (void)json_set_str(warning, "separate_host", s->name);
+        }
+    }
+    if (superseded && !explained) {
+        (void)superseded_warn(h->cluster, warnings, NULL);
+    }
+}
+
+bool meet_is_new(const struct local_host *h)
 {
     uint64_t now = loop_now_ms(h->env.control);
     for (size_t i = 0; h->meet != NULL && i < CLUSTER_HOSTS_MAX; i++) {
         const struct stranger *s = &h->meet->strangers[i];
-        if (s->last_ms - s->first_ms >= WARN_AFTER_MS && now - s->last_ms < FORGET_MS) {
-            const char *address =
-                h->newest_cfg->virtual_ip.count > 0 ? "; both may have the virtual IP" : "";
-            struct warning w = {.code = WARNING_GENERATION_SPLIT, .host = h->files.me.name};
-            (void)json_set_str(warning_add(warnings, w, "%s%s", s->text, address), "separate_host",
-                               s->name);
+        if (s->authentic && now - s->first_ms < WARN_AFTER_MS) {
+            return true;
         }
     }
+    return false;
 }
 
 /* --- asking --------------------------------------------------------------------------------- */
@@ -275,11 +361,12 @@ void meet_warn(const struct local_host *h, json_t *warnings)
 static void ask_done(struct meet_request *req)
 {
     struct generation_statement own;
-    (void)hear(req->h, req->answer, true, &own);
-    json_decref(req->answer);
+    struct question asked = *container_of(req, struct question, req); /* its place is free now */
+    json_auto_t *answer = req->answer;
     free(req->text);
     req->answer = NULL;
     req->text = NULL;
+    (void)hear(asked.req.h, answer, &asked, &own);
 }
 
 /* A free place, or NULL if @host is being asked or has just been. */
@@ -322,13 +409,16 @@ void meet_ask(void *arg, const json_t *host)
     struct generation_statement own;
     describe(h, &own);
     const struct branch *theirs = branch_heard(m, id);
-    if (h->files.lineage.count > 0 || theirs != NULL) { /* otherwise that host is only down */
+    bool superseded = h->rejoin == NULL && superseded_now(h->cluster);
+    /* Without any of these signs, that host is probably only down. */
+    if (h->files.lineage.count > 0 || theirs != NULL || superseded) {
         side_describe(h, theirs, &own);
     }
     json_auto_t *statement = generation_statement_sign(&own, h->files.cluster_key);
     *q = (struct question){.req = {.h = h, .text = json_text(statement, NULL), .done = ask_done},
                            .host = id,
-                           .asked_ms = now};
+                           .asked_ms = now,
+                           .has_branch = own.branch.host != 0};
     (void)tsr_need(q->req.text);
     (void)str_copy(q->req.url, sizeof(q->req.url), url);
     if (h->env.ops->ask_generation(h, &q->req) != 0) {

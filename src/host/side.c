@@ -7,11 +7,12 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/cluster/branch.h"
 #include "tessera/cluster/returning.h"
+#include "tessera/cluster/superseded.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/meta.h"
+#include "tessera/meta/last_change.h"
 #include "tessera/meta/walk.h"
 
 enum {
@@ -85,6 +86,25 @@ static void digest_text(struct local_host *h, uint64_t index, char out[BRANCH_DI
     }
 }
 
+static struct rollback_place search_log(const struct local_host *h)
+{
+    return rollback_last_command(h->consensus, branch_command_matters, SEARCH_ENTRIES);
+}
+
+/* The log has what is not applied yet, and the store knows what the log has forgotten. */
+struct branch_facts side_facts(struct local_host *h, const struct generation *fork)
+{
+    struct branch_facts facts = {.partner = superseded_partner(h->cluster, fork),
+                                 .alone_after = rollback_alone_after(h->consensus)};
+    struct rollback_place last = search_log(h);
+    struct last_change stored = {0};
+    bool earlier = !last.found && last_change_get(h->meta, &stored) == 0 &&
+                   stored.through >= last.index && stored.index <= last.index;
+    facts.index = earlier ? stored.index : last.index;
+    facts.term = earlier ? stored.term : last.term;
+    return facts;
+}
+
 static bool count_image(void *arg, const struct meta_text *record)
 {
     uint64_t *count = arg;
@@ -124,8 +144,9 @@ void side_describe(struct local_host *h, const struct branch *theirs,
         (st->leader == st->self || (theirs != NULL && raft_id_host(st->leader) != theirs->host));
     b->alone = (count_voters(st, &other) == 1 && other == 0) ||
                (st->member_count <= 2 && is_leaderless(h, st));
-    b->changed =
-        rollback_last_command(h->consensus, branch_command_matters, SEARCH_ENTRIES, &b->changed_us);
+    struct rollback_place last = search_log(h);
+    b->changed = last.index;
+    b->changed_us = last.wall_us;
     b->only_shared = g->rollback && b->changed <= g->shared;
     digest_text(h, b->changed, b->digest);
     digest_text(h, theirs != NULL ? theirs->changed : 0, b->holds);

@@ -1,5 +1,6 @@
-/* After a rollback two hosts have two branches of one history (docs/adr/0017-rolled-back-hosts.md).
- * This decides whether a host may give up its branch without an operator. Thread: any; no state. */
+/* After a rollback, or a takeover from a host that was the only voter, two hosts have two branches
+ * of one history (docs/adr/0017-rolled-back-hosts.md, docs/adr/0012-two-hosts.md). This decides
+ * whether a host may give up its branch without an operator. Thread: any; no state. */
 #ifndef TESSERA_CLUSTER_BRANCH_H
 #define TESSERA_CLUSTER_BRANCH_H
 
@@ -16,6 +17,26 @@ bool branch_is_held(const struct generation_statement *of,
  * follow each other. */
 bool branch_follows(const struct generation_statement *own,
                     const struct generation_statement *other);
+
+/* What a host knows besides its statement, when it hears of a generation that began in its own. */
+struct branch_facts {
+    uint64_t partner;     /* the host id of its only fellow member, or 0 */
+    uint64_t index, term; /* no change that matters follows this entry of its log */
+    uint64_t alone_after; /* see rollback_alone_after */
+    bool compared;        /* the other host knew this one's branch when it made its statement */
+};
+
+enum branch_fate {
+    BRANCH_APART,      /* that generation is no takeover from this host */
+    BRANCH_REJOINS,    /* it has every change that matters */
+    BRANCH_UNCOMPARED, /* it seems so, but the other host has yet to say what it has there */
+    BRANCH_SUPERSEDED, /* it may lack some */
+};
+/* For a host whose log goes beyond @fork, which lineage_compare has found in the lineage of @other.
+ * Both statements are authentic. */
+enum branch_fate branch_after_fork(const struct generation_statement *own,
+                                   const struct generation_statement *other,
+                                   const struct generation *fork, const struct branch_facts *facts);
 
 json_t *branch_json(const struct branch *b);
 void branch_parse(const json_t *json, struct branch *out); /* all zeros if @json is no branch */

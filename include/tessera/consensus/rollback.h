@@ -24,10 +24,15 @@ void rollback_split(struct consensus *c, struct rollback_split split);
  * not alone. */
 uint64_t rollback_alone_after(const struct consensus *c);
 
-/* An index after which the log has no command that @matters. It looks at @limit entries at most.
- * *wall_us_out: the time of the command there, or 0 if the search ended without finding one. */
-uint64_t rollback_last_command(const struct consensus *c,
-                               bool (*matters)(const char *data, size_t size), uint64_t limit,
-                               int64_t *wall_us_out);
+/* A place after which the log has no command that matters. */
+struct rollback_place {
+    uint64_t index, term; /* if the log has forgotten that entry's term, it is a later one */
+    bool found;           /* such a command is there; otherwise the search has ended there */
+    int64_t wall_us;      /* the time of that command, or 0 */
+};
+/* It looks at @limit entries at most. */
+struct rollback_place rollback_last_command(const struct consensus *c,
+                                            bool (*matters)(const char *data, size_t size),
+                                            uint64_t limit);
 
 #endif

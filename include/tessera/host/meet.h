@@ -9,8 +9,11 @@
 void meet_ask(void *arg, const json_t *host);
 /* cluster_options.meet: takes another host's statement, and returns this host's. NULL: refused. */
 json_t *meet_answer(void *arg, const json_t *statement);
-/* Adds GENERATION_SPLIT for each host of another generation that runs. */
+/* Adds GENERATION_SPLIT for each host of another generation that runs, or has superseded this one.
+ */
 void meet_warn(const struct local_host *h, json_t *warnings);
+/* Whether a host of another generation has appeared within the last second, with the same key. */
+bool meet_is_new(const struct local_host *h);
 void meet_free(struct local_host *h); /* after the control loop has ended */
 
 /* The name in a cache's statement, instead of a host name. */

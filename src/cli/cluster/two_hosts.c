@@ -121,6 +121,10 @@ static int take_over(struct cli *cli, bool accept_loss)
     }
     if (cli->json) {
         print_json(answer);
+    } else if (json_bool(answer, "superseded", false)) {
+        (void)printf("This host has taken over, and is the admin endpoint again. Host %s does not "
+                     "rejoin by itself: reset it, and let it join, before it serves clients.\n",
+                     json_str_or(answer, "host", "?"));
     } else {
         (void)printf(
             "This host has taken over and accepts changes. Host %s rejoins automatically%s.\n",

@@ -7,6 +7,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/state.h"
 #include "cluster/probes/reach.h"
+#include "tessera/cluster/superseded.h"
 #include "tessera/model/warning.h"
 
 void endpoint_report(struct cluster *c, json_t *report)
@@ -14,6 +15,9 @@ void endpoint_report(struct cluster *c, json_t *report)
     json_t *trouble = endpoint_trouble(c->o.endpoint);
     if (c->stops_soon) {
         json_set_bool(report, "stops_soon", true);
+    }
+    if (trouble != NULL && superseded_now(c)) {
+        json_set_bool(trouble, "unfit", true);
     }
     if (trouble != NULL) {
         json_object_set_new(report, "endpoint", trouble);
@@ -58,6 +62,9 @@ enum address_state endpoint_address(struct cluster *c)
     enum address_state seen = endpoint_seen(c->o.endpoint);
     if (seen == ADDRESS_NONE || seen == ADDRESS_HELD || seen == ADDRESS_BORROWED) {
         return seen;
+    }
+    if (superseded_now(c)) { /* a machine that answers for it belongs to the other cluster */
+        return seen == ADDRESS_GONE ? ADDRESS_GONE : ADDRESS_UNKNOWN;
     }
     bool contact = cluster_now(c) - state_contact_ms(c) < CONTACT_LOST_MS;
     return contact ? reported_by_holder(c) : seen;

@@ -15,13 +15,18 @@ bool branch_command_matters(const char *data, size_t size)
 
 /* --- who follows ------------------------------------------------------------------------------ */
 
+static bool digests_agree(const struct branch *of, const struct branch *other)
+{
+    return of->digest[0] != '\0' && strcmp(of->digest, other->holds) == 0;
+}
+
 /* A log that goes beyond a sole voter's note continues that voter's log, unless its own host voted
  * alone too. Such a host has a leader, and so has not begun a generation. */
 bool branch_is_held(const struct generation_statement *of, const struct generation_statement *other)
 {
     const struct branch *b = &of->branch;
     return (b->only_shared && other->lineage.count > 0 && other->lineage.list[0].rollback) ||
-           (b->digest[0] != '\0' && strcmp(b->digest, other->branch.holds) == 0);
+           digests_agree(b, &other->branch);
 }
 
 static const char *id_before_rollbacks(const struct lineage *l)
@@ -43,6 +48,44 @@ bool branch_follows(const struct generation_statement *own,
         return false;
     }
     return !theirs->alone || !branch_is_held(other, own) || theirs->host < mine->host;
+}
+
+/* --- after a takeover ------------------------------------------------------------------------- */
+
+/* The stores keep only their newest digests, so for an old change Raft's own argument must do: a
+ * log that ends at or after a committed entry, in its term or a later one, has that entry. It fails
+ * if a disk has gone back in time. So it does not count for what this host has never shown to the
+ * other one, or if the stores are known to differ before the fork. */
+static bool fork_has_change(const struct branch *mine, const struct branch *theirs,
+                            const struct generation *fork, const struct branch_facts *facts)
+{
+    bool unshown = facts->alone_after != 0 && facts->index > facts->alone_after;
+    bool differ = mine->changed <= fork->index && mine->digest[0] != '\0' &&
+                  theirs->holds[0] != '\0' && !digests_agree(mine, theirs);
+    return facts->index <= fork->index && facts->term <= fork->term && !unshown && !differ;
+}
+
+/* A takeover with --accept-loss is recorded like `tesserad --recover`, and for two hosts the two
+ * are the same. */
+enum branch_fate branch_after_fork(const struct generation_statement *own,
+                                   const struct generation_statement *other,
+                                   const struct generation *fork, const struct branch_facts *facts)
+{
+    const struct branch *mine = &own->branch, *theirs = &other->branch;
+#ifdef TSR_BREAK_PAIR_SPLIT
+    return BRANCH_APART;
+#endif
+    if (fork->restored || fork->rollback || fork->host != facts->partner) {
+        return BRANCH_APART;
+    }
+    if (digests_agree(mine, theirs)) {
+        return BRANCH_REJOINS;
+    }
+    /* A host without a branch is damaged, and could take nobody back. */
+    if (theirs->host == 0 || !fork_has_change(mine, theirs, fork, facts)) {
+        return BRANCH_SUPERSEDED;
+    }
+    return facts->compared ? BRANCH_REJOINS : BRANCH_UNCOMPARED;
 }
 
 /* --- in a statement --------------------------------------------------------------------------- */

@@ -36,7 +36,6 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/model/warning.h"
-#include "tessera/consensus/contact.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/base/raft_id.h"
 
@@ -45,7 +44,6 @@ enum {
     IDLE_TICK_MS = 500, /* in a cluster of another size */
     BREAK_MS = 2000,    /* a process that did not run for so long may have been given up */
     LEADERLESS_MS = 1500,
-    PING_MS = 1000,
 };
 
 /* The host that is further away gives its vote to the other one. */
@@ -331,33 +329,13 @@ static bool may_hand_over(struct pair *p)
     return p->other.hands_over && cluster_now(p->c) - p->led_ms < LEADERLESS_MS;
 }
 
-static void pinged(struct cluster *c, void *arg, int status, json_t *result)
-{
-    (void)arg;
-    (void)result;
-    c->pair->pinging = false;
-    c->pair->ping_failed = status != 0;
-}
-
-/* Silence does not show that the other host is off, because it may not have connected yet. So it
- * counts as running until a ping has failed. */
-static bool other_may_run(struct pair *p)
-{
-    if (!p->pinging && !p->ping_failed) {
-        p->pinging = true;
-        cluster_peer(p->c, raft_id_host(p->now.other), PEER_PING, json_object(), PING_MS, pinged,
-                     NULL);
-    }
-    return !p->ping_failed || consensus_hears(p->c->o.consensus, p->now.other, REPORT_EVERY_MS);
-}
-
 /* A host that has just started calls itself ready when it hears the leader, which may be before the
  * leader hears it. Until its first report arrives, the last one is that of its previous process. */
 static bool may_have_returned(struct pair *p)
 {
     uint64_t other = raft_id_host(p->now.other);
     return other != 0 && !p->now.other_votes &&
-           (health_stops(p->c, other) || !health_fresh(p->c, other)) && other_may_run(p);
+           (health_stops(p->c, other) || !health_fresh(p->c, other)) && partner_wait_may_run(p->c);
 }
 
 bool pair_awaits_return(struct cluster *c)
@@ -515,6 +493,7 @@ static void on_tick(struct timer *timer)
     } else if (p->now.other != 0 && p->now.leader == p->now.other) {
         offer_vote(p);
     }
+    superseded_tick(c);
     survivor_record_tick(c);
     fence_tick(c);
 }

@@ -6,7 +6,9 @@
  *   fence_agent.c      what is known of the programs of ClusterLabs
  *   survivor.c         this host serves while the other one is silent
  *   survivor_record.c  it goes on doing so after a short pause or a restart
- *   takeover.c         this host goes on alone */
+ *   takeover.c         this host goes on alone
+ *   superseded.c       the other host has done that
+ *   partner_wait.c     a host that stops looks for the other one first */
 #ifndef CLUSTER_MEMBERS_PAIR_H
 #define CLUSTER_MEMBERS_PAIR_H
 
@@ -88,6 +90,12 @@ void fence_op_disk_wait(struct cluster_op *op);
 
 /* fence_agent.c: the seconds that @program may take by default to switch a host off, or 0. */
 unsigned fence_agent_seconds(const char *program);
+
+/* superseded.c; tessera/cluster/superseded.h has the rest */
+void superseded_tick(struct cluster *c);
+
+/* partner_wait.c: for a process that stops. Whether the other host has not been given up yet. */
+bool partner_wait_may_run(struct cluster *c);
 
 /* takeover.c */
 void takeover_begin(struct cluster *c, bool complete); /* @complete: this host is in step */

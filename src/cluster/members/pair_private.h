@@ -41,6 +41,13 @@ struct fencing {
     uint64_t confirmed_ms; /* when the hook said "off"; 0: no such word waits to be believed */
 };
 
+/* The process stops, and asks whether the other host runs (partner_wait.c). */
+struct partner_search {
+    bool pinging, answers;
+    unsigned refusals;    /* pings in a row that could not connect */
+    uint64_t given_up_ms; /* when a wait for it last ended in vain; 0: none has */
+};
+
 struct pair {
     struct cluster *c;
     struct pair_options o;
@@ -61,7 +68,7 @@ struct pair {
     struct consensus_span pending; /* the entries whose commands deny access now */
     bool pending_unknown;          /* this release cannot tell what they revoke */
     bool leaving;                  /* the process stops, and has given the admin endpoint away */
-    bool pinging, ping_failed;     /* the process stops, and asks whether the other host runs */
+    struct partner_search search;
     /* leader */
     bool paired;          /* the other host may still believe that there are two voters */
     uint64_t unpaired_ms; /* when that ended */

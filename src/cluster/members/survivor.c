@@ -15,6 +15,7 @@
 #include "cluster/probes/belonging.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/cluster/superseded.h"
 #include "tessera/meta/pending.h"
 #include "tessera/model/warning.h"
 
@@ -49,7 +50,8 @@ static bool setting_is_missing(struct cluster *c)
 
 bool survivor_forbidden(struct cluster *c)
 {
-    return c->pair->met_generation || !(setting_is_on(c) || setting_is_missing(c));
+    return c->pair->met_generation || superseded_now(c) ||
+           !(setting_is_on(c) || setting_is_missing(c));
 }
 
 /* The command needs a quorum and both hosts, and a host that lacks changes may lack this one. */

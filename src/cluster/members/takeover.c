@@ -1,6 +1,7 @@
 /* One of two hosts goes on alone, after its fence_hook or an operator has confirmed that the other
  * one is off. An operator can be wrong, so this host first looks for every sign of life: a leader,
- * the other host's ports, and the virtual IP. */
+ * the other host's ports, and the virtual IP. A superseded host takes over in the same way, to be
+ * the admin endpoint again, although it may have a quorum by itself. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -67,9 +68,10 @@ static bool is_possible(struct takeover_request *t)
 {
     struct cluster *c = t->op->c;
     const struct pair *p = pair_refresh(c);
+    bool works = p->now.other == 0 ? p->now.leader != 0 : p->now.votes && !p->now.other_votes;
     if (c->stopping || c->stops_soon || c->closing || p->now.stopped || p->o.take_over == NULL) {
         refuse(t, TSR_EUNAVAILABLE, "This host is stopping, or is taking over already.");
-    } else if (p->now.other == 0 ? p->now.leader != 0 : p->now.votes && !p->now.other_votes) {
+    } else if (works && p->now.superseded_by == 0) {
         refuse(t, TSR_ECONFLICT, "This host accepts changes already, so it need not take over.");
     } else if (p->now.other == 0) {
         refuse(t, TSR_ECONFLICT,
@@ -97,6 +99,10 @@ static json_t *describe(const struct takeover_request *t, bool complete, bool be
     if (survivor != NULL) {
         json_object_set_new(out, "survivor", survivor);
     }
+    if (c->pair->now.superseded_by != 0) { /* its last quorum may be only itself */
+        json_set_bool(out, "superseded", true);
+        return out;
+    }
     cluster_health(c, &health);
     if (health.stale_ms != UINT64_MAX) {
         time_format_seconds(loop_wall_us(c->o.loop) - (int64_t)health.stale_ms * 1000, when);
@@ -109,9 +115,10 @@ static bool is_silent(struct cluster *c)
 {
     const struct pair *p = c->pair;
     /* A standby does not forget its leader, so only the time of the last contact tells. */
+    bool leaderless =
+        cluster_now(c) - state_contact_ms(c) >= SILENT_MS && (p->now.leader == 0 || !p->now.votes);
     return cluster_now(c) - c->started_ms >= SILENT_MS &&
-           cluster_now(c) - state_contact_ms(c) >= SILENT_MS &&
-           (p->now.leader == 0 || !p->now.votes) && reach_missed(c, raft_id_host(p->now.other));
+           (leaderless || p->now.superseded_by != 0) && reach_missed(c, raft_id_host(p->now.other));
 }
 
 static void decide(struct takeover_request *t)

@@ -1,4 +1,4 @@
-/* Which of two branches gives way after a rollback. */
+/* Which of two branches gives way after a rollback or a takeover. */
 #include "test.h"
 
 #include "tessera/base/str.h"
@@ -87,12 +87,111 @@ static void nobody_follows_across_a_restore_or_by_indexes(void **state)
     check(!branch_follows(&one, &two));
 }
 
+/* Host 2 has taken over at index 100 in term 5, and host 1 has last changed at 90 in term 4.
+ * Neither store has a digest there. */
+struct meeting {
+    struct generation_statement own, other;
+    struct generation fork;
+    struct branch_facts facts;
+};
+
+static struct meeting after_takeover(void)
+{
+    return (struct meeting){
+        .own.branch = {.host = 1, .changed = 90},
+        .other.branch = {.host = 2},
+        .fork = {.host = 2, .index = 100, .term = 5},
+        .facts = {.partner = 2, .index = 90, .term = 4, .alone_after = 100, .compared = true}};
+}
+
+static enum branch_fate fate(const struct meeting *m)
+{
+    return branch_after_fork(&m->own, &m->other, &m->fork, &m->facts);
+}
+
+static void compare(struct meeting *m, const char *digest, const char *holds)
+{
+    (void)str_copy(m->own.branch.digest, sizeof(m->own.branch.digest), digest);
+    (void)str_copy(m->other.branch.holds, sizeof(m->other.branch.holds), holds);
+}
+
+static void a_host_rejoins_if_its_last_change_is_before_the_takeover(void **state)
+{
+    (void)state;
+    for (uint64_t index = 99; index <= 101; index++) {
+        for (uint64_t term = 4; term <= 6; term++) {
+            for (uint64_t note = 98; note <= 102; note++) {
+                struct meeting m = after_takeover();
+                m.facts.index = m.own.branch.changed = index;
+                m.facts.term = term;
+                m.facts.alone_after = note;
+                bool held = index <= 100 && term <= 5 && index <= note;
+                check_int(fate(&m), held ? BRANCH_REJOINS : BRANCH_SUPERSEDED);
+                m.facts.compared = false;
+                check_int(fate(&m), held ? BRANCH_UNCOMPARED : BRANCH_SUPERSEDED);
+            }
+        }
+    }
+}
+
+static void digests_count_for_more_than_indexes(void **state)
+{
+    (void)state;
+    struct meeting m = after_takeover();
+    compare(&m, "one", "two");
+    check_int(fate(&m), BRANCH_SUPERSEDED);
+    m.own.branch.changed = 101; /* the search has ended among routine entries after the fork */
+    check_int(fate(&m), BRANCH_REJOINS);
+
+    m = after_takeover();
+    m.facts.alone_after = 80;
+    m.facts.compared = false;
+    compare(&m, "one", "one");
+    check_int(fate(&m), BRANCH_REJOINS);
+    compare(&m, "", "");
+    check_int(fate(&m), BRANCH_SUPERSEDED);
+}
+
+static void only_the_partner_takes_over(void **state)
+{
+    (void)state;
+    struct meeting restored = after_takeover(), rolled_back = restored, larger = restored;
+    struct meeting third_host = restored, damaged = restored;
+    restored.fork.restored = true;
+    check_int(fate(&restored), BRANCH_APART);
+    rolled_back.fork.rollback = true;
+    check_int(fate(&rolled_back), BRANCH_APART);
+    larger.facts.partner = 0;
+    check_int(fate(&larger), BRANCH_APART);
+    third_host.fork.host = 3;
+    check_int(fate(&third_host), BRANCH_APART);
+    damaged.other.branch = (struct branch){0};
+    check_int(fate(&damaged), BRANCH_SUPERSEDED);
+}
+
+static void the_host_that_took_over_never_follows(void **state)
+{
+    (void)state;
+    uint8_t random[16] = {9};
+    const struct generation *fork = NULL;
+    struct generation_statement old = statement(1, WORKS | ALONE | HOLDS);
+    struct generation_statement new = statement(2, WORKS | ALONE | HOLDS);
+    lineage_fork(&new.lineage, (struct generation){.host = 2, .index = 100}, random);
+    check(!branch_follows(&new, &old));
+    check_int(lineage_compare(&new.lineage, &(struct log_position){0}, &old.lineage, &fork),
+              GENERATION_EARLIER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_known_routine_commands_do_not_matter),
         cmocka_unit_test(a_host_follows_only_without_a_loss_and_never_both),
         cmocka_unit_test(nobody_follows_across_a_restore_or_by_indexes),
+        cmocka_unit_test(a_host_rejoins_if_its_last_change_is_before_the_takeover),
+        cmocka_unit_test(digests_count_for_more_than_indexes),
+        cmocka_unit_test(only_the_partner_takes_over),
+        cmocka_unit_test(the_host_that_took_over_never_follows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,6 +7,7 @@
 #include "cluster/members/duplicate_process.h"
 #include "cluster/members/pair.h"
 #include "cluster/probes/reach.h"
+#include "tessera/cluster/superseded.h"
 
 enum { SELF = 1, OTHER = 2, TERM = 1 };
 
@@ -250,6 +251,12 @@ bool pair_holder_may_stay(struct cluster *cluster, uint64_t holder)
 {
     (void)cluster;
     (void)holder;
+    return false;
+}
+
+bool superseded_now(struct cluster *cluster)
+{
+    (void)cluster;
     return false;
 }
 

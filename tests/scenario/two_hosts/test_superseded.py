@@ -1,0 +1,222 @@
+"""The only voter of two hosts returns after the other one's takeover (docs/two-hosts.md). It rejoins if it has no later changes, and otherwise
+stays off the admin endpoint. LONG=1 adds the other ways in which that ends, Keystone's catalog, and 0.7.0 on either side. The simulator's
+stories_takeover.c has the virtual IP.
+
+usage: tests/scenario/run superseded -- [STORY...]"""
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import time
+
+import lib
+from lib import machines, remedy
+from lib.fake_keystone import FakeKeystone
+from lib.pairs import in_step, voters
+from lib.releases import release
+from lib.snapshots import boot, roll_back, snapshot
+
+CUT = {"snapshot_entries": 16, "snapshot_trailing": 2}
+
+
+def holds(host):
+    return host.call("GET", "/health/admin").status == 200
+
+
+def stays_off(host, seconds=5):
+    """That is longer than a leader waits before it grants the admin endpoint."""
+    return host.ready() and not lib.wait_until(lambda: holds(host), seconds, 0.2)
+
+
+def split_of(host):
+    return next((w for w in host.status().get("warnings", []) if w["code"] == "GENERATION_SPLIT"), {})
+
+
+def is_superseded(host):
+    return split_of(host).get("reason") == "superseded"
+
+
+def open_files(host):
+    """Sockets come and go, but each file is open a fixed number of times."""
+    names = [os.path.realpath(path) for path in pathlib.Path(f"/proc/{host.process.pid}/fd").iterdir()]
+    return sorted(os.path.relpath(name, host.data) for name in names if name.endswith(".mdb"))
+
+
+def take_over(host):
+    host.must("cluster", "takeover", "--yes", "--accept-loss")
+    return host.upload(10)
+
+
+def superseded(site, programs=lib.BIN, prepare=lambda host: None, **settings):
+    """(the old host, the one that took over, an image that only the first has, one that only the second has). The old host is off."""
+    old, new = site.cluster(2, **settings)
+    in_step(old, new)
+    prepare(new.stop())
+    own = old.upload(1)
+    old.kill()
+    return old, new, own, take_over(new.start(programs))
+
+
+def meet(results, old):
+    results.check("the old host says that it is superseded", lib.wait_until(lambda: is_superseded(old), 30, 0.1), str(split_of(old)))
+
+
+def no_later_changes(site, results, programs=lib.BIN):
+    old, new = site.cluster(2)
+    deleted = old.upload(1)
+    in_step(old, new)
+    if programs != lib.BIN:
+        in_step(old, new.stop().start(programs))
+    old.must("host", "maintenance", new.name, "on")
+    lib.wait_for(lambda: voters(new) == [old.name] and old.status()["applied"] == new.status()["applied"], 30)
+    files = open_files(new)
+    old.kill()
+    image = take_over(new)
+    if programs == lib.BIN:
+        results.equal("the restarts of a takeover leave no file open", open_files(new), files)
+    new.must("host", "maintenance", new.name, "off")
+    new.call("DELETE", f"/v2/images/{deleted[0]}")
+    results.check("the only voter rejoins by itself", in_step(new, old.start()), str(old.warnings()))
+    results.check("it has the new image", old.serves(image))
+    results.equal("and not the deleted one", old.call("GET", f"/v2/images/{deleted[0]}").status, 404)
+
+
+def later_changes(site, results):
+    old, new, own, image = superseded(site)
+    meet(results, old.start())
+    results.check("the other host is the admin endpoint, and the old one is not", lib.wait_until(lambda: holds(new), 20) and not holds(old))
+    results.equal("nor does it name itself", old.call("GET", "/v1/admin-endpoint").status, 404)
+    code, said = old.command("cluster", "takeover", "--yes", "--accept-loss")
+    results.check("it does not take over from a host that answers", code == 3 and "still answers" in said, said)
+    new.kill()
+    results.check("it stays off after a restart, while the other host is silent", stays_off(old.kill().start()))
+    results.check("and keeps serving its own image", old.serves(own))
+    done = remedy.follow(site, results, "To serve clients from this host", remedy.of(site, old.name, "GENERATION_SPLIT"), old.name,
+                         only="tessera cluster takeover")
+    results.check("the command does not promise that the other host rejoins", "does not rejoin" in done.stdout, done.stdout)
+    results.check("then it is the admin endpoint again", lib.wait_until(lambda: holds(old), 20) and not split_of(old))
+    results.check("two hosts that have both taken over are equals", new.start().warns("GENERATION_SPLIT") and old.warns("GENERATION_SPLIT") and
+                  not is_superseded(old) and not is_superseded(new) and old.serves(own) and new.serves(image))
+
+
+def joins_the_other(site, results):
+    old, new, _, image = superseded(site)
+    meet(results, old.start())
+    files = old.files()
+    remedy.follow(site, results, "Copy what only this host has", remedy.of(site, old.name, "GENERATION_SPLIT"), old.name, new.name,
+                  only=("tessera host reset", "tessera cluster join"))
+    results.check("the hosts are one cluster, and no data is gone", in_step(new, old) and old.serves(image) and files <= old.files())
+    new.stop()
+    results.check("the old host can be the admin endpoint", lib.wait_until(lambda: holds(old), 20))
+
+
+def other_joins(site, results):
+    old, new, own, _ = superseded(site)
+    meet(results, old.start())
+    lib.wait_for(lambda: old.hosts()[new.name]["state"] == "down", 30, 0.2)
+    new.reset().start().join(old)
+    results.check("the other host joins the old one", in_step(old, new) and new.serves(own))
+    new.stop()
+    results.check("which is the admin endpoint again", lib.wait_until(lambda: holds(old) and not is_superseded(old), 20))
+
+
+def other_is_removed(site, results):
+    old, new, _, _ = superseded(site)
+    meet(results, old.start())
+    old.must("host", "remove", new.name, "--force", "--yes")
+    results.check("a removal ends it, although the other host runs", lib.wait_until(lambda: holds(old) and not is_superseded(old), 20))
+    results.check("also after a restart", old.stop().start().warns("GENERATION_SPLIT") and holds(old) and not is_superseded(old))
+
+
+def other_goes_back(site, results):
+    """The host that took over returns to a snapshot from before the takeover."""
+    old, new, own, _ = superseded(site, prepare=snapshot)
+    meet(results, old.start())
+    roll_back(new.kill()).start()
+    results.check("the hosts are one cluster, with the old host's image", in_step(old, new) and new.serves(own))
+    new.stop()
+    results.check("the old host is the admin endpoint again", lib.wait_until(lambda: holds(old) and not is_superseded(old), 20))
+
+
+def recovered_from_the_past(site, results):
+    """One host goes back to a time when it was the only voter, gets ahead by itself, and is recovered. By the indexes it has every change."""
+    old, new = site.cluster(2)
+    in_step(old, new)
+    old.stop(), snapshot(new.stop())
+    in_step(new.start(), old.start())
+    own = old.upload(1)
+    new.stop(), old.kill()
+    boot(roll_back(new), 6)
+    for seed in range(2, 12):
+        new.upload(seed)
+    new.stop().recover().start().ready()
+    meet(results, old.start())
+    results.check("it keeps the change that the other host has forgotten", stays_off(old) and old.serves(own))
+
+
+def long_ago(site, results):
+    """The old host's log has forgotten its last change, and the place at which the other host has stopped."""
+    old, new = site.cluster(2, **CUT)
+    old.upload(1)
+    in_step(old, new)
+    new.stop()
+    forgotten = old.status()["applied"] + CUT["snapshot_trailing"]
+    for _ in range(40):
+        if old.status()["snapshot"] <= forgotten:
+            old.kill().start().ready()
+    results.check("restarts have cut the log", old.status()["snapshot"] > forgotten)
+    old.kill()
+    image = take_over(new.start())
+    results.check("the old host rejoins", in_step(new, old.start()) and old.serves(image), str(old.warnings()))
+
+
+def catalog(site, results):
+    """The endpoint is given no epoch, so that either host could move it."""
+    with FakeKeystone() as keystone:
+        endpoint = {"id": "admin", "service_id": "image", "interface": "admin", "region_id": "RegionOne", "region": "RegionOne", "url": "", "enabled": True}
+        keystone.catalog.kinds.update(service=[{"id": "image", "type": "image", "name": "glance", "enabled": True}], endpoint=[endpoint])
+        password = pathlib.Path(site.dir, "password")
+        password.touch(0o600)
+        password.write_text("right\n", encoding="ascii")
+        old, new, _, _ = superseded(site, identity="keystone", keystone_url=keystone.url, keystone_username="tessera", keystone_password_file=password,
+                                    keystone_timeout_ms="1s")
+        urls = {name: host["api_url"] for name, host in new.hosts().items()}
+        time.sleep(6)  # the new host has looked twice, and will not look again for a minute
+        lib.pause(new.process.pid)
+        endpoint.update(url=urls[new.name], description="")
+        old.start()
+        results.check("a host that knows of no takeover moves the endpoint", lib.wait_until(lambda: endpoint["url"] == urls[old.name], 30))
+        endpoint.update(description="")
+        new.process.send_signal(signal.SIGCONT)
+        meet(results, old)
+        results.check("the other host takes it back when they meet", lib.wait_until(lambda: endpoint["url"] == urls[new.name], 20))
+        new.kill()
+        endpoint.update(description="")
+        results.check("the old host leaves it there after a restart", stays_off(old.stop().start()) and endpoint["url"] == urls[new.name])
+
+
+def older_host_takes_over(site, results):
+    no_later_changes(site, results, release("0.7.0"))
+
+
+def older_release_stays_off(site, results):
+    old, new, own, _ = superseded(site, release("0.7.0"))
+    meet(results, old.start())
+    new.kill(), old.stop()
+    done = subprocess.run([os.path.join(release("0.7.0"), "tesserad"), "--config", old.config], stdin=subprocess.DEVNULL, capture_output=True,
+                          timeout=60, check=False)
+    results.equal("0.7.0 refuses the data of a superseded host", done.returncode, 76)
+    results.check("and leaves it as it was", stays_off(old.start()) and is_superseded(old))
+    old.must("host", "remove", new.name, "--yes")
+    lib.wait_for(lambda: holds(old), 30)
+    results.check("it opens the data when that has ended", old.stop().start(release("0.7.0")).ready() and old.serves(own))
+
+
+SHORT = (no_later_changes, later_changes)
+LONG = (joins_the_other, other_joins, other_is_removed, other_goes_back, recovered_from_the_past, long_ago, catalog, older_host_takes_over,
+        older_release_stays_off)
+
+if __name__ == "__main__":
+    named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]
+    raise SystemExit(machines.run("superseded", *(named or SHORT + (LONG if lib.LONG else ()))))

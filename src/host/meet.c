@@ -218,15 +218,20 @@ static void ask_again(struct local_host *h, const struct generation_contact *con
     meet_ask(h, host);
 }
 
-/* What becomes of this host, whose log goes beyond @fork. */
+/* What becomes of this host if @fork was its partner's takeover. The indexes alone do for a partner
+ * that was in step. Any other one may have reached them with a history of its own. */
 static enum branch_fate fate_after(struct local_host *h, const struct generation_statement *own,
                                    const struct generation_statement *received,
-                                   const struct generation *fork, bool compared)
+                                   enum generation_relation relation, const struct generation *fork,
+                                   bool compared)
 {
-    if (h->rejoin != NULL) { /* a damaged log may have changes that the store lacks */
+    bool doubted = relation == GENERATION_REJOIN && !fork->takeover && received->branch.host != 0;
+    /* A damaged log may have changes that the store lacks. */
+    if (h->rejoin != NULL || (relation != GENERATION_AHEAD && !doubted)) {
         return BRANCH_APART;
     }
     struct branch_facts facts = side_facts(h, fork);
+    facts.within = doubted;
     facts.compared = compared;
     return branch_after_fork(own, received, fork, &facts);
 }
@@ -286,11 +291,10 @@ static bool hear(struct local_host *h, const json_t *json, const struct question
         survivor_met_generation(h->cluster);
     }
     struct stranger *s = note_stranger(h, &received);
-    s->fate = BRANCH_APART;
-    if (relation == GENERATION_AHEAD) {
-        s->fate =
-            fate_after(h, own, &received, fork, asked != NULL ? asked->has_branch : s->answered);
-        relation = s->fate == BRANCH_REJOINS ? GENERATION_REJOIN : relation;
+    bool compared = asked != NULL ? asked->has_branch : s->answered;
+    s->fate = fate_after(h, own, &received, relation, fork, compared);
+    if (s->fate != BRANCH_APART) {
+        relation = s->fate == BRANCH_REJOINS ? GENERATION_REJOIN : GENERATION_AHEAD;
     }
     s->answered = s->answered || (asked == NULL && received.authentic);
     bool follows =

@@ -13,7 +13,8 @@ struct log_position side_position(struct local_host *h);
  * A host that waits to rejoin has neither. */
 void side_describe(struct local_host *h, const struct branch *theirs,
                    struct generation_statement *own);
-/* What this host knows for branch_after_fork, except `compared`. It must run consensus. */
+/* What this host knows for branch_after_fork, except `within` and `compared`. It must run
+ * consensus. */
 struct branch_facts side_facts(struct local_host *h, const struct generation *fork);
 /* Whether this host has been without a leader for a while. */
 bool side_leaderless(struct local_host *h);

@@ -23,6 +23,7 @@ struct branch_facts {
     uint64_t partner;     /* the host id of its only fellow member, or 0 */
     uint64_t index, term; /* no change that matters follows this entry of its log */
     uint64_t alone_after; /* see rollback_alone_after */
+    bool within;          /* by the indexes, it has committed nothing beyond the fork */
     bool compared;        /* the other host knew this one's branch when it made its statement */
 };
 
@@ -32,8 +33,8 @@ enum branch_fate {
     BRANCH_UNCOMPARED, /* it seems so, but the other host has yet to say what it has there */
     BRANCH_SUPERSEDED, /* it may lack some */
 };
-/* For a host whose log goes beyond @fork, which lineage_compare has found in the lineage of @other.
- * Both statements are authentic. */
+/* @fork is the generation in the lineage of @other that began in this host's. Both statements are
+ * authentic. */
 enum branch_fate branch_after_fork(const struct generation_statement *own,
                                    const struct generation_statement *other,
                                    const struct generation *fork, const struct branch_facts *facts);

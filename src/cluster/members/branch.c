@@ -62,7 +62,8 @@ static bool fork_has_change(const struct branch *mine, const struct branch *thei
     bool unshown = facts->alone_after != 0 && facts->index > facts->alone_after;
     bool differ = mine->changed <= fork->index && mine->digest[0] != '\0' &&
                   theirs->holds[0] != '\0' && !digests_agree(mine, theirs);
-    return facts->index <= fork->index && facts->term <= fork->term && !unshown && !differ;
+    bool before = facts->within || (facts->index <= fork->index && facts->term <= fork->term);
+    return before && !unshown && !differ;
 }
 
 /* A takeover with --accept-loss is recorded like `tesserad --recover`, and for two hosts the two

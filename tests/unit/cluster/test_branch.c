@@ -144,6 +144,14 @@ static void digests_count_for_more_than_indexes(void **state)
     check_int(fate(&m), BRANCH_REJOINS);
 
     m = after_takeover();
+    m.facts.within = true;
+    m.facts.alone_after = 0;
+    m.facts.index = 101; /* both hosts voted, so that entry was not committed */
+    check_int(fate(&m), BRANCH_REJOINS);
+    compare(&m, "one", "two");
+    check_int(fate(&m), BRANCH_SUPERSEDED);
+
+    m = after_takeover();
     m.facts.alone_after = 80;
     m.facts.compared = false;
     compare(&m, "one", "one");

@@ -46,6 +46,15 @@ def run(*words, check=True):
     return done.stdout
 
 
+def with_port(ip, port):
+    return f"[{ip}]:{port}" if ":" in ip else f"{ip}:{port}"
+
+
+def on_network(ip):
+    """The words with which `ip addr add` sets it, for use at once."""
+    return (ip + "/64", "nodad") if ":" in ip else (ip + "/24",)
+
+
 def unavailable():
     """Why networks cannot be built here, or None."""
     return privileges.missing("networks")
@@ -122,7 +131,7 @@ class NetHost:
 
     def __init__(self, lab, number):
         self.lab, self.number, self.name = lab, number, f"host{number}"
-        self.peer_ip, self.client_ip = f"10.77.1.{number}", f"10.77.2.{number}"
+        self.peer_ip, self.client_ip = f"{lab.PEERS}{number}", f"{lab.CLIENTS}{number}"
         self.folder = os.path.join(lab.dir, self.name)
         self.socket = os.path.join(self.folder, "admin.sock")
         self.log_file = os.path.join(self.folder, "tesserad.log")
@@ -138,7 +147,7 @@ class NetHost:
             port = f"{net[0]}{number}"
             run("ip", "link", "add", "name", port, "type", "veth", "peer", "name", net, "netns", str(self.holder.pid))
             run("ip", "link", "set", port, BRIDGE, net, "up")
-            self.inside("ip", "addr", "add", ip + "/24", "dev", net)
+            self.inside("ip", "addr", "add", *on_network(ip), "dev", net)
             self.inside("ip", "link", "set", net, "up")
 
     def inside(self, *words, check=True):
@@ -147,8 +156,8 @@ class NetHost:
     def start(self, *through):
         """`through` is a command that runs tesserad."""
         values = {"data_dir": os.path.join(self.folder, "data"), "host_name": self.name,
-                  "api_listen": f"{self.client_ip}:9292", "peer_listen": f"{self.peer_ip}:9293",
-                  "raft_listen": f"{self.peer_ip}:9294", "log_file": self.log_file, "admin_socket": self.socket,
+                  "api_listen": with_port(self.client_ip, 9292), "peer_listen": with_port(self.peer_ip, 9293),
+                  "raft_listen": with_port(self.peer_ip, 9294), "log_file": self.log_file, "admin_socket": self.socket,
                   **self.lab.settings, **self.settings}
         config = os.path.join(self.folder, "tesserad.conf")
         with open(config, "w", encoding="utf-8") as f:
@@ -164,7 +173,7 @@ class NetHost:
 
     def record(self):
         return {"name": self.name, "pid": self.process.pid if self.process else None,
-                "api_url": f"https://{self.client_ip}:9292", "data_dir": os.path.join(self.folder, "data"),
+                "api_url": f"https://{with_port(self.client_ip, 9292)}", "data_dir": os.path.join(self.folder, "data"),
                 "log_file": self.log_file, "admin_socket": self.socket}
 
     def close(self):
@@ -176,6 +185,8 @@ class NetHost:
 
 class NetCluster(lib.Cluster):
     """A cluster whose hosts are NetHosts; the rest is as in lib.Cluster."""
+
+    PEERS, CLIENTS = "10.77.1.", "10.77.2."  # how the addresses of the two networks begin; they may be IPv6
 
     def __init__(self, hosts=3, settings=None):
         super().__init__(hosts, settings)
@@ -189,9 +200,9 @@ class NetCluster(lib.Cluster):
         try:
             unshare_network()
             run("ip", "link", "set", "lo", "up")
-            for net, ip in (("peers", "10.77.1.254"), ("clients", "10.77.2.254")):
+            for net, ip in (("peers", self.PEERS + "254"), ("clients", self.CLIENTS + "254")):
                 run("ip", "link", "add", "name", net, "type", "bridge")
-                run("ip", "addr", "add", ip + "/24", "dev", net)
+                run("ip", "addr", "add", *on_network(ip), "dev", net)
                 run("ip", "link", "set", net, "up")
             began = time.monotonic()
             for number in range(1, self.count + 1):

@@ -257,7 +257,7 @@ def check_leftovers(lab, clients, results):
     lab.settle()
     first = lab.names()[0]
     results.equal("no chunk of a deleted image stays", {name: len(found) for name in lab.names() if (found := data_files.files(lab, name, "chunks"))}, {})
-    results.equal("no job stays", [job["id"] for job in lab.must(first, "job", "list")["jobs"] if job["kind"] != "scrub"], [])
+    results.equal("no job stays", [job["id"] for job in lab.must(first, "job", "list") if job["kind"] != "scrub"], [])
     results.equal("no note stays", [note["code"] for note in lab.status(first)["notes"] if note["code"] != "COMPRESSION_OFF"], [])
 
 

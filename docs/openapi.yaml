@@ -342,6 +342,7 @@ paths:
                   generation: {type: string}
                   in_step: {type: boolean}
                   begun: {type: boolean}
+                  superseded: {type: boolean, description: 'Only present if the other host has taken over from this one, and will not rejoin it.'}
                   images_lacking: {type: integer}
                   images_unchecked: {type: integer}
                   lacking_images: {type: array, items: {type: string}}

@@ -48,6 +48,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/superseded.h"
 #include "tessera/meta.h"
 
 _Static_assert((int)LEASE_EXPIRY_MS > (int)LEASE_VALID_MS + (int)LEASE_RENEW_MS / 2,
@@ -123,6 +124,10 @@ void lease_op_show(struct cluster_op *op)
     struct cluster *c = op->c;
     struct meta_view *view = NULL;
     json_auto_t *endpoint = NULL, *host = NULL;
+    if (superseded_now(c)) {
+        op_fail(op, TSR_ENOENT, "the other host has taken over: ask that one");
+        return;
+    }
     int rv = meta_view_open(c->o.meta, &view);
     if (rv == 0) {
         rv = meta_endpoint_get(view, &endpoint);
@@ -213,6 +218,11 @@ bool lease_has_new_leader(struct cluster *c)
     return lease_awaits_answer(c) && cluster_leader_host(c) != c->lease->asked;
 }
 
+static void nobody_waits(void *arg)
+{
+    (void)arg;
+}
+
 void lease_renew(struct cluster *c)
 {
     struct lease *lease = c->lease;
@@ -221,6 +231,9 @@ void lease_renew(struct cluster *c)
     uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
     uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
     uint64_t leader = cluster_leader_host(c);
+    if (superseded_now(c) && epoch > lease->released_epoch) {
+        lease_give_back(c, epoch, nobody_waits, NULL);
+    }
     if (holder != c->o.self || epoch <= lease->released_epoch || c->stopping) {
         return;
     }
@@ -455,7 +468,7 @@ void lease_duty(struct cluster *c)
     }
     if (next != 0 && next != host && host != 0 && pair_holder_may_stay(c, host)) {
         lease_move_asking(c, NULL, MOVE_NO_RENEWAL);
-    } else if (next != 0) {
+    } else if (next != 0 && !(next == c->o.self && superseded_now(c))) {
         lease->granting = true;
         lease_grant(c, next, epoch + 1, "holder lost its lease", NULL);
     }

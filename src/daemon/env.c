@@ -10,6 +10,7 @@
 #include "tessera/base/log.h"
 #include "tessera/sys/built.h"
 #include "tessera/sys/clock.h"
+#include "tessera/sys/inherited.h"
 #include "tessera/sys/notify.h"
 #include "tessera/sys/signal.h"
 
@@ -24,6 +25,7 @@ void exec_self(char **argv)
     (void)notify_send("WATCHDOG_USEC=0\nSTATUS=Restarting");
     log_flush();
     signals_pass_on();
+    inherited_pass_on();
     ssize_t n = readlink("/proc/self/exe", path, sizeof(path) - 1);
     if (n > 0) {
         path[n] = '\0';

@@ -3,6 +3,7 @@
  *
  * First it leaves: the transfers at the virtual IP may finish, other hosts may fetch the pieces and
  * images that only this one has, and the host hands over its roles and ends its background work.
+ * One of two hosts looks for the other one before the transfers, and again before the handover.
  * These waits and the requests at the host's own addresses share drain_timeout_ms. Then its parts
  * are closed one after the other, in reverse order, each on its own loop. */
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 #include "tessera/base/share.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/cluster/partner_wait.h"
 #include "tessera/host/arrive.h"
 #include "tessera/host/meet.h"
 #include "tessera/repair.h"
@@ -93,11 +95,17 @@ static int64_t time_left_ms(const struct local_host *h)
 }
 
 /* No reload changes the setting any more, so from here on it is the time that is left. */
+static void step_down(void *arg)
+{
+    struct local_host *h = arg;
+    h->cfg->drain_timeout_ms = time_left_ms(h);
+    cluster_step_down(h->cluster, drained, h);
+}
+
 static void step_down_run(struct task *task)
 {
     struct local_host *h = task_end(task);
-    h->cfg->drain_timeout_ms = time_left_ms(h);
-    cluster_step_down(h->cluster, drained, h);
+    partner_wait_start(h->cluster, step_down, h);
 }
 
 static void pieces_copied(void *arg)
@@ -119,11 +127,17 @@ static void transfers_finished(void *arg)
     continue_on(h->workers[0]->loop, copy_pieces_run, h);
 }
 
+static void finish_transfers(void *arg)
+{
+    struct local_host *h = arg;
+    finish_before_stop(h->cluster, transfers_finished, h);
+}
+
 void local_host_leave(struct local_host *h, void (*cb)(void *arg), void *arg)
 {
     atomic_store(&h->stopping, true);
     h->stop = (struct host_stop){.began_ms = loop_now_ms(h->env.control), .cb = cb, .arg = arg};
-    finish_before_stop(h->cluster, transfers_finished, h);
+    partner_wait_start(h->cluster, finish_transfers, h);
 }
 
 /* --- closing, from the last step to the first ----------------------------------------------- */

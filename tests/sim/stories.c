@@ -1,6 +1,7 @@
 /* The written stories. story.h says what a story is, and which steps there are. */
 #include <string.h>
 
+#include "stories_takeover.h"
 #include "story.h"
 
 static json_t *naming(const struct sim_host *h)
@@ -176,6 +177,7 @@ static const struct story stories[] = {
     {.name = "restarts_in_turn", .tell = story_restarts_in_turn, .hosts = 2, .survivor = true},
     STORY(move_to_a_link_that_has_returned, .hosts = 3, .virtual_ip = true),
     STORY(switch_off_a_removed_voter, .hosts = 2),
+    TAKEOVER_STORIES,
     STORY(removed_host_keeps_its_replicas, .hosts = 4),
     STORY(rest_after_a_restart, .hosts = 3),
     STORY(leader_loses_large_messages, .hosts = 3),

@@ -23,7 +23,7 @@ static bool is_gone(const struct cluster *c, const struct hosts *hosts)
 {
     hosts_each_record(h, hosts) {
         if (h->id == c->o.self) {
-            return h->state == HOST_LEFT || h->raft_id > c->o.raft_id;
+            return belonging_has_ended(h, c->o.raft_id);
         }
     }
     return false;

@@ -51,6 +51,7 @@ struct sim_peers {
     bool zstd;
     uint64_t bytes_per_second; /* 0: no limit */
     bool cut[HOSTS_MAX][HOSTS_MAX];
+    bool blocked[HOSTS_MAX][HOSTS_MAX]; /* by the slots of caller and server */
     struct list all;
     uint64_t number;
     struct sim_peers_stats stats;
@@ -151,8 +152,16 @@ static struct host *host_find(struct sim_peers *peers, uint64_t id)
     return NULL;
 }
 
+static bool is_cut(const struct host *from, const struct host *to, enum kind kind)
+{
+    const struct host *caller = kind == REQUEST ? from : to, *server = kind == REQUEST ? to : from;
+    return from->peers->cut[from->slot][to->slot] ||
+           from->peers->blocked[caller->slot][server->slot];
+}
+
 /* What happens to a message that @from sends now, and how long it takes. On the loop of @from. */
-static enum fate fate_of(struct host *from, struct host *to, size_t size, uint64_t *delay_ms)
+static enum fate fate_of(struct host *from, struct host *to, enum kind kind, size_t size,
+                         uint64_t *delay_ms)
 {
     struct sim_peers *peers = from->peers;
     uint64_t chance[2];
@@ -163,7 +172,7 @@ static enum fate fate_of(struct host *from, struct host *to, size_t size, uint64
     if (from->down || !to->there || to->down) {
         fate = IS_REFUSED;
         peers->stats.refused++;
-    } else if (peers->cut[from->slot][to->slot] || chance[0] % 1000 < peers->loss_per_mille ||
+    } else if (is_cut(from, to, kind) || chance[0] % 1000 < peers->loss_per_mille ||
                (size_max != 0 && size > size_max)) {
         fate = IS_LOST;
         peers->stats.lost++;
@@ -303,7 +312,7 @@ static void sim_call_start(struct peer_net *net, struct peer_call *call)
     }
     uint64_t delay_ms = 0;
     enum fate fate =
-        to ? fate_of(host, to, call->head.size + call->body.size, &delay_ms) : IS_REFUSED;
+        to ? fate_of(host, to, REQUEST, call->head.size + call->body.size, &delay_ms) : IS_REFUSED;
     if (fate == ARRIVES && turns_away(host, to)) {
         fate = IS_REFUSED;
     }
@@ -351,7 +360,7 @@ static void reply_send(const struct sim_request *r, int code, struct peer_bytes 
     struct host *from = r->to, *to = r->from;
     uint64_t delay_ms = 0;
     if (!life_is(from, r->to_life) ||
-        fate_of(from, to, head.size + body.size, &delay_ms) != ARRIVES) {
+        fate_of(from, to, REPLY, head.size + body.size, &delay_ms) != ARRIVES) {
         return; /* the host is down, and the caller learns that by itself */
     }
     struct message *m = item_new(from->peers, sizeof(*m));
@@ -516,7 +525,7 @@ static void link_slice_passed(struct timer *timer)
 {
     struct link *link = container_of(timer, struct link, timer);
     struct message *m = container_of(link->queue.next, struct message, node);
-    if (m->item.peers->cut[m->from->slot][m->to->slot]) {
+    if (is_cut(m->from, m->to, m->kind)) {
         link_clear(link);
         return;
     }
@@ -699,10 +708,20 @@ void sim_peers_cut(struct sim_peers *peers, uint64_t from, uint64_t to, bool cut
     pthread_mutex_unlock(&peers->mutex);
 }
 
+void sim_peers_block(struct sim_peers *peers, uint64_t from, uint64_t to, bool blocked)
+{
+    pthread_mutex_lock(&peers->mutex);
+    struct host *a = host_find(peers, from), *b = host_find(peers, to);
+    tsr_assert(a && b);
+    peers->blocked[a->slot][b->slot] = blocked;
+    pthread_mutex_unlock(&peers->mutex);
+}
+
 void sim_peers_heal(struct sim_peers *peers)
 {
     pthread_mutex_lock(&peers->mutex);
     memset(peers->cut, 0, sizeof(peers->cut));
+    memset(peers->blocked, 0, sizeof(peers->blocked));
     peers->loss_per_mille = 0;
     for (unsigned i = 0; i < peers->host_count; i++) {
         peers->hosts[i]->down = false;

@@ -44,6 +44,9 @@ void sim_peers_down(struct sim_peers *peers, uint64_t host_id, bool down);
 void sim_peers_port(struct sim_peers *peers, uint64_t host_id, bool listens, uint32_t protocol);
 /* Messages from @from to @to are lost, in this direction only. */
 void sim_peers_cut(struct sim_peers *peers, uint64_t from, uint64_t to, bool cut);
+/* As with a firewall before the port of @to, the calls of @from to it are lost, and so are their
+ * replies. Calls in the other direction still work. */
+void sim_peers_block(struct sim_peers *peers, uint64_t from, uint64_t to, bool blocked);
 /* Ends all interruptions and losses, and no host is down. Crashed hosts stay away. */
 void sim_peers_heal(struct sim_peers *peers);
 /* The host's process is gone, with the memory of its calls and handlers. None of its callbacks runs

@@ -364,6 +364,8 @@ static bool inflict(struct world *w, enum sim_fault fault)
         return fault_split(w);
     case FAULT_one_way:
         return fault_one_way(w, h->n);
+    case FAULT_one_port:
+        return fault_one_port(h);
     case FAULT_loss:
         return fault_lose(w);
     case FAULT_slow_links:
@@ -523,7 +525,8 @@ static const fault_set themes[] = {
         KIND(scrub) | KIND(own_replicas) | KIND(may_stop) | KIND(retire) | KIND(drain) |
         KIND(fewer) | KIND(packing),
     KIND(isolate) | KIND(split) | KIND(one_way) | KIND(loss) | KIND(slow_links) | KIND(flap) |
-        KIND(large_loss) | KIND(kill),
+        KIND(large_loss) | KIND(one_port) | KIND(kill),
+    KIND(one_port) | KIND(may_stop) | KIND(rest) | KIND(endpoint_move) | KIND(transfer),
     KIND(thin_links) | KIND(slow_syncs) | KIND(frozen_disk) | KIND(transfer) | KIND(kill),
 };
 
@@ -588,6 +591,7 @@ void faults_heal(struct world *w)
     fault_place_heal(w);
     fault_copies_heal(w);
     net_heal(w);
+    net_unblock(w);
     net_loss(w, 0);
     net_bandwidth(w, 0);
     net_speed(w, 100, 2000);

@@ -20,6 +20,7 @@ bool fault_order(struct sim_host *h, const char *method, json_t *args);
 bool fault_isolate(struct world *w, unsigned n);
 bool fault_split(struct world *w);
 bool fault_one_way(struct world *w, unsigned a);
+bool fault_one_port(struct sim_host *h);
 bool fault_lose(struct world *w);
 bool fault_slow_links(struct world *w);
 bool fault_thin_links(struct world *w);

@@ -58,6 +58,50 @@ bool fault_one_way(struct world *w, unsigned a)
     return true;
 }
 
+static void firewall_opens(void *arg)
+{
+    struct world *w = arg;
+    world_note(w, "all ports are open");
+    net_unblock(w);
+}
+
+static bool some_port_is_blocked(const struct world *w)
+{
+    bool any = false;
+    for (unsigned a = 1; a <= w->host_count; a++) {
+        for (unsigned b = 1; b <= w->host_count; b++) {
+            any = any || net_blocked(w, a, b) || w->blocked[SIM_PORT_API][a][b];
+        }
+    }
+    return any;
+}
+
+/* A firewall's rule stays until somebody notices it, so this lasts longer than the other faults.
+ * In one of four cases the rule is about a single other host. */
+bool fault_one_port(struct sim_host *h)
+{
+    static const enum sim_port ports[] = {SIM_PORT_API, SIM_PORT_DATA, SIM_PORT_CONSENSUS,
+                                          SIM_PORT_CONSENSUS};
+    static const char *const ways[] = {"", "from", "to", "from and to"};
+    struct world *w = h->w;
+    enum sim_port port = ports[world_below(w, array_len(ports))];
+    unsigned directions = (unsigned)fault_between(w, BLOCK_IN, BLOCK_BOTH);
+    unsigned other = world_below(w, 4) == 0 ? 1 + (unsigned)world_below(w, w->host_count) : 0;
+    if (other == h->n || some_port_is_blocked(w)) {
+        return false;
+    }
+    world_note(w, "host %u drops connections to port %u %s %s", h->n, 9292 + (unsigned)port,
+               ways[directions], other != 0 ? w->hosts[other].name : "all hosts");
+    if (other != 0) {
+        net_block(w, port, other, h->n, (directions & BLOCK_IN) != 0);
+        net_block(w, port, h->n, other, (directions & BLOCK_OUT) != 0);
+    } else {
+        net_firewall(w, port, h->n, directions);
+    }
+    fault_later(w, 1000, 25000, firewall_opens, w);
+    return true;
+}
+
 bool fault_lose(struct world *w)
 {
     unsigned per_mille = (unsigned)fault_between(w, 10, 250);

@@ -169,7 +169,8 @@ static void net_send(struct consensus_net *net, uint64_t to_id, const char *addr
     unsigned to = (unsigned)(to_id >> 16);
     (void)address;
     if (to < 1 || to > w->host_count || w->hosts[to].raft_id != to_id || !w->hosts[to].up ||
-        w->cut[from->n][to] || pair_apart(w, from->n, to)) {
+        w->cut[from->n][to] || w->blocked[SIM_PORT_CONSENSUS][from->n][to] ||
+        pair_apart(w, from->n, to)) {
         return;
     }
     if (net_size_max(w, from->n, to) != 0 && size > net_size_max(w, from->n, to)) {
@@ -232,12 +233,50 @@ void net_cut_silently(struct world *w, unsigned from, unsigned to)
     sim_peers_cut(w->peers, from, to, true);
 }
 
+void net_block(struct world *w, enum sim_port port, unsigned from, unsigned to, bool blocked)
+{
+    if (from == to || w->blocked[port][from][to] == blocked) {
+        return;
+    }
+    w->blocked[port][from][to] = blocked;
+    if (port == SIM_PORT_DATA && w->hosts[from].life > 0 && w->hosts[to].life > 0) {
+        sim_peers_block(w->peers, from, to, blocked);
+    } else if (port == SIM_PORT_CONSENSUS && blocked) {
+        net_break(w, from, to);
+    }
+}
+
+void net_firewall(struct world *w, enum sim_port port, unsigned n, unsigned directions)
+{
+    for (unsigned i = 1; i <= w->host_count; i++) {
+        net_block(w, port, i, n, (directions & BLOCK_IN) != 0);
+        net_block(w, port, n, i, (directions & BLOCK_OUT) != 0);
+    }
+}
+
+void net_unblock(struct world *w)
+{
+    for (enum sim_port port = 0; port < SIM_PORTS; port++) {
+        for (unsigned n = 1; n <= w->host_count; n++) {
+            net_firewall(w, port, n, 0);
+        }
+    }
+}
+
+bool net_blocked(const struct world *w, unsigned a, unsigned b)
+{
+    return w->blocked[SIM_PORT_DATA][a][b] || w->blocked[SIM_PORT_DATA][b][a] ||
+           w->blocked[SIM_PORT_CONSENSUS][a][b] || w->blocked[SIM_PORT_CONSENSUS][b][a];
+}
+
 void net_started(struct world *w, unsigned n)
 {
     for (unsigned i = 1; i <= w->host_count; i++) {
         if (i != n && w->hosts[i].life > 0) {
             sim_peers_cut(w->peers, n, i, w->cut[n][i]);
             sim_peers_cut(w->peers, i, n, w->cut[i][n]);
+            sim_peers_block(w->peers, n, i, w->blocked[SIM_PORT_DATA][n][i]);
+            sim_peers_block(w->peers, i, n, w->blocked[SIM_PORT_DATA][i][n]);
             sim_peers_lose_large(w->peers, n, i, net_size_max(w, n, i));
             sim_peers_lose_large(w->peers, i, n, net_size_max(w, n, i));
         }

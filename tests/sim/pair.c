@@ -265,21 +265,17 @@ static void cut_at_offer(void *arg)
 
 static void ports_open(void *arg)
 {
-    struct world *w = arg;
-    w->ports_blocked = false;
-    net_started(w, 1);
+    net_firewall(arg, SIM_PORT_DATA, 1, 0);
 }
 
 /* Consensus goes on, but no renewal arrives. So the leader could give the address to another host
  * while its holder keeps it. */
 static void block_ports(struct world *w)
 {
-    if (!w->ports_blocked && fault_all_run(w)) {
+    if (!net_blocked(w, 1, 2) && fault_all_run(w)) {
         world_note(w, "the peer ports are blocked");
         w->pair_events[PAIR_blocked]++;
-        w->ports_blocked = true;
-        sim_peers_cut(w->peers, 1, 2, true);
-        sim_peers_cut(w->peers, 2, 1, true);
+        net_firewall(w, SIM_PORT_DATA, 1, BLOCK_BOTH);
         fault_later(w, 4000, 8000, ports_open, w);
     }
 }
@@ -397,7 +393,7 @@ void pair_faults_start(struct world *w)
                   KIND(one_way) | KIND(loss) | KIND(slow_links) | KIND(flap) | KIND(slow_disk) |
                   KIND(clock) | KIND(transfer) | KIND(handover_cut) | KIND(endpoint_move) |
                   KIND(rest) | KIND(log_full) | KIND(slow_syncs) | KIND(frozen_disk) |
-                  KIND(thin_links) | KIND(large_loss) | KIND(drift);
+                  KIND(thin_links) | KIND(large_loss) | KIND(drift) | KIND(one_port);
     }
     revocations_start(w);
     check_survivors(w);

@@ -15,7 +15,8 @@ enum port_answer { PORT_ACCEPTS, PORT_REFUSES, PORT_SILENT };
 
 struct attempt {
     struct sim_host *from, *to;
-    bool data_port, resent;
+    enum sim_port port;
+    bool resent;
     struct cluster *cluster;
     uint64_t key;
     bool reached;
@@ -32,6 +33,14 @@ struct sim_host *ports_owner(struct world *w, const char *address)
     return &w->hosts[n];
 }
 
+static enum sim_port port_of(const char *url)
+{
+    if (strstr(url, ":9293") != NULL) {
+        return SIM_PORT_DATA;
+    }
+    return strstr(url, ":9294") != NULL ? SIM_PORT_CONSENSUS : SIM_PORT_API;
+}
+
 static bool packet_passes(const struct sim_host *from, const struct sim_host *to)
 {
     struct world *w = from->w;
@@ -41,9 +50,9 @@ static bool packet_passes(const struct sim_host *from, const struct sim_host *to
 
 /* What becomes of the first packet of a connection. */
 static enum port_answer knock(const struct sim_host *from, const struct sim_host *to,
-                              bool data_port)
+                              enum sim_port port)
 {
-    if (!to->has_power || (data_port && from->w->ports_blocked) || !packet_passes(from, to) ||
+    if (!to->has_power || from->w->blocked[port][from->n][to->n] || !packet_passes(from, to) ||
         !packet_passes(to, from)) {
         return PORT_SILENT;
     }
@@ -67,7 +76,7 @@ static void attempt_ends(struct timer *timer)
 static void attempt_knocks(struct timer *timer)
 {
     struct attempt *a = container_of(timer, struct attempt, timer);
-    enum port_answer answer = knock(a->from, a->to, a->data_port);
+    enum port_answer answer = knock(a->from, a->to, a->port);
     uint64_t left_ms = a->resent ? TIMEOUT_MS - RESEND_MS : TIMEOUT_MS;
     uint64_t takes_ms = answer == PORT_SILENT ? UINT64_MAX : round_trip_ms(a->from->w);
     if (answer == PORT_SILENT && !a->resent) {
@@ -86,7 +95,7 @@ void ports_probe(struct sim_host *h, struct cluster *cluster, uint64_t key, cons
     tsr_assert(a != NULL);
     *a = (struct attempt){.from = h,
                           .to = ports_owner(h->w, url),
-                          .data_port = strstr(url, ":9293") != NULL,
+                          .port = port_of(url),
                           .cluster = cluster,
                           .key = key};
     timer_init(&a->timer, h->control, attempt_knocks);
@@ -115,7 +124,7 @@ void ports_probe_packets(struct sim_host *h, struct cluster *cluster, unsigned t
     struct measuring *m = malloc(sizeof(*m)); /* left behind if the host dies */
     tsr_assert(m != NULL);
     *m = (struct measuring){.cluster = cluster, .to = to};
-    enum port_answer answer = knock(h, &h->w->hosts[to], true);
+    enum port_answer answer = knock(h, &h->w->hosts[to], SIM_PORT_DATA);
     unsigned size_max = (unsigned)net_size_max(h->w, h->n, to);
     uint64_t ms = answer == PORT_SILENT ? TIMEOUT_MS : round_trip_ms(h->w);
     if (answer == PORT_ACCEPTS && size_max != 0) {
@@ -175,7 +184,7 @@ void ports_ask_generation(struct sim_host *h, struct meet_request *req)
     *q = (struct question){
         .req = req, .from = h, .to = ports_owner(w, req->url), .from_life = h->life};
     timer_init(&q->timer, h->control, question_ends);
-    enum port_answer answer = knock(h, q->to, false);
+    enum port_answer answer = knock(h, q->to, SIM_PORT_API);
     if (answer != PORT_ACCEPTS) {
         timer_start(&q->timer, answer == PORT_SILENT ? MEET_CONNECT_MS : round_trip_ms(w));
         return;

@@ -19,7 +19,7 @@ void reach_note(struct world *w)
         for (unsigned b = 1; b <= w->host_count; b++) {
             if (a != b &&
                 (w->cut[a][b] || w->cut[b][a] || w->loss_per_mille > 0 || w->size_max[a] != 0 ||
-                 w->size_max[b] != 0 || w->ports_blocked || pair_apart(w, a, b))) {
+                 w->size_max[b] != 0 || net_blocked(w, a, b) || pair_apart(w, a, b))) {
                 w->cut_ms[a][b] = now;
                 heard = false;
             }

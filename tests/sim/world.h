@@ -83,6 +83,7 @@ struct world;
     X(isolate, 8)       /* one host from all others */                                  \
     X(split, 5)         /* two halves */                                                \
     X(one_way, 6)       /* a hears b, b does not hear a */                              \
+    X(one_port, 8)      /* a firewall drops one port of a host, in or out */            \
     X(loss, 5)          /* messages and connections are lost */                         \
     X(slow_links, 5)    /* every message takes long */                                  \
     X(thin_links, 5)    /* image data gets little bandwidth */                          \
@@ -389,6 +390,8 @@ struct client;
 
 /* --- the world ------------------------------------------------------------------------------ */
 
+enum sim_port { SIM_PORT_API, SIM_PORT_DATA, SIM_PORT_CONSENSUS, SIM_PORTS };
+
 enum { RING_LINES = 200, RING_LINE = 200 };
 
 struct world {
@@ -426,6 +429,7 @@ struct world {
 
     /* network */
     bool cut[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
+    bool blocked[SIM_PORTS][SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1]; /* by net_block */
     /* number of the newest connection; the newest that the receiver knows of; the newest of which
      * all that was on its way is lost */
     unsigned connection[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
@@ -439,7 +443,6 @@ struct world {
     uint64_t held_until_ms[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1]; /* by net_hold */
     size_t size_max[SIM_HOSTS_MAX + 1]; /* larger messages from or to that host are lost; 0: none */
     unsigned loss_per_mille;
-    bool ports_blocked;           /* pair.c */
     bool hooks_hang;              /* no fence device answers */
     uint64_t hook_ends_ms;        /* when the last such call times out */
     struct sim_host *transfer_at; /* it has a transfer at the virtual IP that must not be cut */
@@ -520,6 +523,15 @@ void net_break(struct world *w, unsigned from, unsigned to);         /* the conn
 void net_hold(struct world *w, unsigned from, unsigned to, uint64_t ms);
 /* Like net_cut, but the connection lives, so that what is on its way still arrives. */
 void net_cut_silently(struct world *w, unsigned from, unsigned to);
+/* A firewall drops the connections that @from opens to that port of @to. Those that @to opens still
+ * carry data both ways. net_heal does not end this. */
+void net_block(struct world *w, enum sim_port port, unsigned from, unsigned to, bool blocked);
+/* The same between host @n and all others: for connections to it, from it, or both. */
+enum { BLOCK_IN = 1, BLOCK_OUT = 2, BLOCK_BOTH = 3 };
+void net_firewall(struct world *w, enum sim_port port, unsigned n, unsigned directions);
+void net_unblock(struct world *w); /* all ports of all hosts */
+/* Whether the data port or the consensus port is blocked between the two, in any direction. */
+bool net_blocked(const struct world *w, unsigned a, unsigned b);
 void net_started(struct world *w, unsigned n); /* it has a process: cuts count for its calls */
 void net_ports(struct sim_host *h); /* its generation has changed, or it has begun to listen */
 void net_heal(struct world *w);

@@ -51,6 +51,7 @@ static void answer_for(struct api_req *r, enum duty duty, bool able, const char 
         {FLAWS_DISK_HANGS, "a disk hangs\n"},
         {FLAW_BEHIND, "catching up\n"},
         {FLAW_ISOLATED, "image data reaches no other host\n"},
+        {FLAW_DEAF, "consensus port blocked\n"},
     };
     unsigned flaws = objections(r, duty);
     for (size_t i = 0; i < array_len(reasons); i++) {

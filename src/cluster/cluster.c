@@ -236,6 +236,7 @@ static void on_records(struct meta_watch *watch, unsigned kinds)
     if ((kinds & META_HOSTS) != 0) {
         report_send(c);
         state_publish(c);
+        symptoms_watch_leader(c); /* a maintenance may be over before the next report is due */
     }
     if ((kinds & META_SETTINGS) != 0) {
         settings_follow(c);

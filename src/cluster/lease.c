@@ -47,7 +47,9 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/raft_id.h"
 #include "tessera/base/str.h"
+#include "tessera/consensus/contact.h"
 #include "tessera/meta.h"
 
 _Static_assert((int)LEASE_EXPIRY_MS > (int)LEASE_VALID_MS + (int)LEASE_RENEW_MS / 2,
@@ -208,9 +210,21 @@ bool lease_awaits_answer(struct cluster *c)
            atomic_load(&lease->recorded_epoch) > lease->released_epoch;
 }
 
+/* A host follows a new leader only when it has stored the new term, and on a slow disk that takes
+ * longer than a lease lasts. So meanwhile it asks the host whose heartbeats are waiting. That is
+ * safe, because only a confirmed leader answers. If its disk hangs, it lets the lease end. */
+static uint64_t leader_to_ask(struct cluster *c)
+{
+    uint64_t waiting = raft_id_host(consensus_waiting_leader(c->o.consensus));
+    if (waiting != 0 && (judge_flaws(c, c->o.self) & FLAW_SYSTEM_DISK_HANGS) == 0) {
+        return waiting;
+    }
+    return cluster_leader_host(c);
+}
+
 bool lease_has_new_leader(struct cluster *c)
 {
-    return lease_awaits_answer(c) && cluster_leader_host(c) != c->lease->asked;
+    return lease_awaits_answer(c) && leader_to_ask(c) != c->lease->asked;
 }
 
 void lease_renew(struct cluster *c)
@@ -220,7 +234,7 @@ void lease_renew(struct cluster *c)
     json_auto_t *endpoint = lease_record(c);
     uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
     uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
-    uint64_t leader = cluster_leader_host(c);
+    uint64_t leader = leader_to_ask(c);
     if (holder != c->o.self || epoch <= lease->released_epoch || c->stopping) {
         return;
     }

@@ -46,5 +46,6 @@ void lease_move(struct cluster_op *op, enum move_cause cause);
 /* Begins a move that nobody waits for, unless one was tried a moment ago. @to NULL: the best host.
  */
 void lease_move_asking(struct cluster *c, const char *to, enum move_cause cause);
+bool lease_move_pauses(struct cluster *c); /* for that reason, it would do nothing now */
 
 #endif

@@ -99,9 +99,14 @@ static void moved_away(struct cluster_op *op, int status, json_t *result, const 
     op->c->lease->away_next_ms = cluster_now(op->c) + AWAY_PAUSE_MS;
 }
 
+bool lease_move_pauses(struct cluster *c)
+{
+    return cluster_now(c) < c->lease->away_next_ms;
+}
+
 void lease_move_asking(struct cluster *c, const char *to, enum move_cause cause)
 {
-    if (cluster_now(c) < c->lease->away_next_ms) {
+    if (lease_move_pauses(c)) {
         return;
     }
     struct cluster_op *op = tsr_need(calloc(1, sizeof(*op)));
@@ -172,6 +177,10 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
     }
     if (health_stops(c, to)) {
         op_fail(op, TSR_EUNAVAILABLE, "that host is about to stop");
+        return 0;
+    }
+    if (health_report(c, to)->verdicts[VERDICT_DEAF]) {
+        op_fail(op, TSR_EUNAVAILABLE, "that host does not answer at the consensus port");
         return 0;
     }
     if (op->done != moved_away && would_return(c, target, holder)) {

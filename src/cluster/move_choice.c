@@ -3,7 +3,8 @@
  *
  *   - another host ranks better, and has fresh evidence that it lacks the flaw;
  *   - that has been so for a while. Hosts notice a shared fault, and its end, seconds apart;
- *   - transfers that make progress have had as much time as docs/guarantees.md leaves them;
+ *   - transfers that make progress have had as much time as docs/guarantees.md leaves them. A drain
+ *     is in no hurry, so the holder then waits for all of them, as at a planned stop;
  *   - the move can be completed. The holder gives the address up before the grant is submitted, so
  *     a trial must just have been committed.
  *
@@ -11,14 +12,14 @@
  * leader that stalls all changes: its grant would never end, so it hands over nevertheless. */
 #include "cluster/move_choice.h"
 
-#include "tessera/base/assert.h"
-
 enum {
     MOMENT_MS = 1000, /* each host reports twice in this time */
     /* By then a host on the same SAN reports the hang too, even if it is too old to tell doubts. */
     HANG_LASTS_MS = 7000,
     SHORT_WAIT_MS = 5000, /* for a fault that is found at once, and may cost clients 10 s */
     LONG_WAIT_MS = 12000, /* for one that is found within 15 s, and may cost them 30 s */
+    DEAF_WAIT_MS = 3000,  /* for one that is found within 5 s, and may cost them 10 s */
+    FROZEN_MS = 12000,    /* a log write that takes so long is more than a few slow syncs */
     STUCK_MS = 60000,
     SLOWER_TIMES = 4,
     LOG_WAITS = FLAW_SLOW_LOG | FLAW_SYSTEM_DISK_HANGS,
@@ -36,36 +37,53 @@ enum proof {
  * so those flaws need not last here. */
 static const struct rule {
     enum duty duty;
-    unsigned flaw;               /* 0: the rule is about a borrower */
+    unsigned flaw;               /* of the host that has the duty; RULE_BORROWER needs none */
     unsigned lasts_ms, waits_ms; /* the second applies while the move would cost clients */
     enum proof proof;
     enum move_cause cause;
     const char *why;
-} rules[] = {
-    {DUTY_LEAD, FLAW_CUT_OFF, 0, 0, BY_NOTHING,
-     .why = "this host cannot exchange data with most voters"},
-    {DUTY_LEAD, FLAW_NO_COMMIT, 0, 0, BY_OTHERS, .why = "this host's disk is full"},
-    {DUTY_LEAD, FLAW_SYSTEM_DISK_HANGS, MOMENT_MS, HANG_LASTS_MS, BY_OTHERS,
-     .why = "this host's disk hangs"},
-    {DUTY_LEAD, FLAW_SLOW_LOG, MOMENT_MS, LONG_WAIT_MS + SHORT_WAIT_MS, BY_OTHERS,
-     .why = "the disk of this host's log is slow"},
-    {DUTY_LEAD, FLAW_REMOVED, 0, 0, BY_NOTHING, .why = "this host was removed"},
-    {DUTY_LEAD, FLAW_DAMAGED, 0, 0, BY_NOTHING, .why = "the store of this host is damaged"},
-    {DUTY_HOLD_ADDRESS, 0, 0, 0, BY_NOTHING, .cause = MOVE_BORROWED},
-    {DUTY_HOLD_ADDRESS, FLAW_NO_ADDRESS, 0, SHORT_WAIT_MS, BY_TRIAL, .cause = MOVE_NO_ADDRESS},
-    {DUTY_HOLD_ADDRESS, FLAW_UNREACHABLE, 0, 0, BY_TRIAL, .cause = MOVE_OUT_OF_REACH},
-    {DUTY_HOLD_ADDRESS, FLAW_HALTED, 0, 0, BY_TRIAL, .cause = MOVE_NO_COMMIT},
-    {DUTY_HOLD_ADDRESS, FLAW_NO_COMMIT, MOMENT_MS, SHORT_WAIT_MS, BY_TRIAL,
-     .cause = MOVE_NO_COMMIT},
-    {DUTY_HOLD_ADDRESS, FLAWS_DISK_HANGS, HANG_LASTS_MS, LONG_WAIT_MS, BY_TRIAL,
-     .cause = MOVE_HUNG_DISK},
-    {DUTY_HOLD_ADDRESS, FLAW_ISOLATED, 0, LONG_WAIT_MS, BY_TRIAL, .cause = MOVE_ISOLATED},
-    {DUTY_HOLD_ADDRESS, FLAWS_GOING_AWAY, 0, 0, BY_NOTHING, .cause = MOVE_MAINTENANCE},
-    {DUTY_LEAD, MOVE_GIVES_VOTE, 0, 0, BY_NOTHING,
-     .why = "this host is about to give its vote away"},
-    {DUTY_LEAD, FLAW_WITNESS, 0, 0, BY_TRIAL, .why = "this host is a witness"},
+} rules[MOVE_RULES] = {
+    [RULE_LEADER_CUT_OFF] = {DUTY_LEAD, FLAW_CUT_OFF, 0, 0, BY_NOTHING,
+                             .why = "this host cannot exchange data with most voters"},
+    [RULE_LEADER_FULL] = {DUTY_LEAD, FLAW_NO_COMMIT, 0, 0, BY_OTHERS,
+                          .why = "this host's disk is full"},
+    [RULE_LEADER_HANGS] = {DUTY_LEAD, FLAW_SYSTEM_DISK_HANGS, MOMENT_MS, HANG_LASTS_MS, BY_OTHERS,
+                           .why = "this host's disk hangs"},
+    [RULE_LEADER_SLOW] = {DUTY_LEAD, FLAW_SLOW_LOG, MOMENT_MS, LONG_WAIT_MS + SHORT_WAIT_MS,
+                          BY_OTHERS, .why = "the disk of this host's log is slow"},
+    [RULE_LEADER_REMOVED] = {DUTY_LEAD, FLAW_REMOVED, 0, 0, BY_NOTHING,
+                             .why = "this host was removed"},
+    [RULE_LEADER_DAMAGED] = {DUTY_LEAD, FLAW_DAMAGED, 0, 0, BY_NOTHING,
+                             .why = "the store of this host is damaged"},
+    [RULE_BORROWER] = {DUTY_HOLD_ADDRESS, .proof = BY_NOTHING, .cause = MOVE_BORROWED},
+    [RULE_HOLDER_NO_ADDRESS] = {DUTY_HOLD_ADDRESS, FLAW_NO_ADDRESS, 0, SHORT_WAIT_MS, BY_TRIAL,
+                                .cause = MOVE_NO_ADDRESS},
+    [RULE_HOLDER_UNREACHABLE] = {DUTY_HOLD_ADDRESS, FLAW_UNREACHABLE, 0, 0, BY_TRIAL,
+                                 .cause = MOVE_OUT_OF_REACH},
+    [RULE_HOLDER_HALTED] = {DUTY_HOLD_ADDRESS, FLAW_HALTED, 0, 0, BY_TRIAL,
+                            .cause = MOVE_NO_COMMIT},
+    [RULE_HOLDER_FULL] = {DUTY_HOLD_ADDRESS, FLAW_NO_COMMIT, MOMENT_MS, SHORT_WAIT_MS, BY_TRIAL,
+                          .cause = MOVE_NO_COMMIT},
+    [RULE_HOLDER_DEAF] = {DUTY_HOLD_ADDRESS, FLAW_DEAF, 0, DEAF_WAIT_MS, BY_TRIAL,
+                          .cause = MOVE_DEAF},
+    [RULE_HOLDER_HANGS] = {DUTY_HOLD_ADDRESS, FLAWS_DISK_HANGS, HANG_LASTS_MS, LONG_WAIT_MS,
+                           BY_TRIAL, .cause = MOVE_HUNG_DISK},
+    [RULE_HOLDER_ISOLATED] = {DUTY_HOLD_ADDRESS, FLAW_ISOLATED, 0, LONG_WAIT_MS, BY_TRIAL,
+                              .cause = MOVE_ISOLATED},
+    [RULE_HOLDER_IN_MAINTENANCE] = {DUTY_HOLD_ADDRESS, FLAW_MAINTENANCE, 0, 0, BY_NOTHING,
+                                    .cause = MOVE_MAINTENANCE},
+    [RULE_HOLDER_DRAINED] = {DUTY_HOLD_ADDRESS, FLAW_DRAINED, 0, 0, BY_NOTHING,
+                             .cause = MOVE_MAINTENANCE},
+    [RULE_LEADER_GIVES_VOTE] = {DUTY_LEAD, MOVE_GIVES_VOTE, 0, 0, BY_NOTHING,
+                                .why = "this host is about to give its vote away"},
+    [RULE_LEADER_WITNESS] = {DUTY_LEAD, FLAW_WITNESS, 0, 0, BY_TRIAL,
+                             .why = "this host is a witness"},
 };
-_Static_assert(array_len(rules) == MOVE_RULES, "each rule has its case in the memory");
+
+static bool is(const struct rule *r, enum move_rule name)
+{
+    return r == &rules[name];
+}
 
 static const struct move_host *find(const struct move_view *v, uint64_t id)
 {
@@ -80,7 +98,7 @@ static const struct move_host *find(const struct move_view *v, uint64_t id)
 /* The silence of the others is the fault of a leader that is cut off. */
 static unsigned rank_of(const struct rule *r, const struct move_host *h)
 {
-    unsigned excused = r->flaw == FLAW_CUT_OFF && h->only_votes ? FLAW_UNHEARD : 0;
+    unsigned excused = is(r, RULE_LEADER_CUT_OFF) && h->only_votes ? FLAW_UNHEARD : 0;
     return fitness_rank(r->duty, h->flaws & ~excused);
 }
 
@@ -89,25 +107,33 @@ static bool is_much_faster(const struct move_host *h, const struct move_host *th
     return h->sync_ms * SLOWER_TIMES <= than->sync_ms;
 }
 
+/* A better host has a lower rank than this. A deaf holder still serves downloads, so it is no worse
+ * than one that cannot commit, although it would never be given the address. */
+static unsigned rank_to_beat(const struct rule *r)
+{
+    return fitness_rank(r->duty, is(r, RULE_HOLDER_DEAF) ? FLAW_NO_COMMIT : r->flaw);
+}
+
 static bool would_help(const struct move_view *v, const struct rule *r,
                        const struct move_host *from, const struct move_host *to)
 {
-    if (r->flaw == 0) {
+    if (is(r, RULE_BORROWER)) {
         return to->borrows && rank_of(r, to) == 0;
     }
-    if (r->flaw == MOVE_GIVES_VOTE) { /* a leader that cannot commit may never have got a report */
+    /* A leader that cannot commit may never have got a report. */
+    if (is(r, RULE_LEADER_GIVES_VOTE)) {
         return to->succeeds &&
                ((to->flaws & FLAW_UNHEARD) == 0 || (from->flaws & FLAW_NO_COMMIT) != 0);
     }
     bool about_disks = (r->flaw & (FLAWS_DISK_HANGS | FLAW_SLOW_LOG)) != 0;
-    if (rank_of(r, to) >= fitness_rank(r->duty, r->flaw) ||
+    if (rank_of(r, to) >= rank_to_beat(r) ||
         (about_disks && (to->flaws & FLAW_DISK_IN_DOUBT) != 0)) {
         return false;
     }
     if (r->duty == DUTY_HOLD_ADDRESS) { /* it must apply the grant, and stay */
         return fitness_allows(DUTY_COMMIT, to->flaws) && (to->flaws & FLAW_STOPPING) == 0;
     }
-    return to->voter && (r->flaw != FLAW_SLOW_LOG || is_much_faster(to, from)) &&
+    return to->voter && (!is(r, RULE_LEADER_SLOW) || is_much_faster(to, from)) &&
            to->log_index >= v->commit_index;
 }
 
@@ -158,24 +184,34 @@ static bool majority_can_commit(const struct move_view *v, const struct rule *r,
 static bool has_case(const struct move_view *v, const struct rule *r, const struct move_host *from,
                      uint64_t *to_out)
 {
-    if (from == NULL || (r->flaw != 0 && (from->flaws & r->flaw) == 0)) {
+    if (from == NULL || (!is(r, RULE_BORROWER) && (from->flaws & r->flaw) == 0)) {
         return false;
     }
     *to_out = successor(v, r, from);
-    return (*to_out != 0 || r->flaw == FLAW_DAMAGED) &&
+    return (*to_out != 0 || is(r, RULE_LEADER_DAMAGED)) &&
            (r->proof == BY_NOTHING || majority_can_commit(v, r, from));
 }
 
 static bool costs_clients(const struct move_view *v, const struct rule *r,
                           const struct move_host *from, const struct move_case *k)
 {
-    /* A host whose disk is frozen cannot store the next term. So it would not follow the next
-     * leader, and would lose its lease some seconds later. */
+    /* A host whose disk is slow or frozen needs long to store the next term, and makes no changes
+     * for its clients until then. */
     if (r->duty == DUTY_LEAD) {
         return v->virtual_ip && from->id == v->holder;
     }
     /* Transfers stand still while a link is down, but they outlast one that only blinks. */
-    return from->serving || (r->flaw == FLAW_NO_ADDRESS && k->was_serving);
+    return from->serving || (is(r, RULE_HOLDER_NO_ADDRESS) && k->was_serving);
+}
+
+/* Clients of the virtual IP wait for the holder's disk whoever leads, and the election could fail
+ * their uploads. So a holder whose log is only slow keeps the lead until its transfers have ended.
+ */
+static bool spares_transfers(const struct move_view *v, const struct rule *r,
+                             const struct move_host *from)
+{
+    return is(r, RULE_LEADER_SLOW) && v->virtual_ip && from->id == v->holder && from->transfers &&
+           from->sync_ms < FROZEN_MS;
 }
 
 static bool is_due(const struct move_view *v, const struct rule *r, const struct move_host *from,
@@ -183,7 +219,7 @@ static bool is_due(const struct move_view *v, const struct rule *r, const struct
 {
     uint64_t age_ms = v->now_ms - k->since_ms;
     if (age_ms < r->lasts_ms || (costs_clients(v, r, from, k) && age_ms < r->waits_ms) ||
-        v->leadership_moves) {
+        spares_transfers(v, r, from) || v->leadership_moves) {
         return false;
     }
     if (r->duty == DUTY_HOLD_ADDRESS) {
@@ -197,7 +233,7 @@ static bool is_due(const struct move_view *v, const struct rule *r, const struct
 static bool awaits_report(const struct move_view *v, const struct rule *r,
                           const struct move_host *from)
 {
-    return r->flaw == FLAWS_DISK_HANGS && from->report_ms < v->proven_ms &&
+    return is(r, RULE_HOLDER_HANGS) && from->report_ms < v->proven_ms &&
            (from->flaws & FLAW_UNHEARD) == 0;
 }
 
@@ -205,15 +241,20 @@ static bool awaits_report(const struct move_view *v, const struct rule *r,
  * a trial in each round, which measures all logs again. */
 static bool measures_again(const struct move_view *v, const struct rule *r)
 {
-    return r->flaw == FLAW_SLOW_LOG && !v->keeps_lead && !v->leadership_moves &&
+    return is(r, RULE_LEADER_SLOW) && !v->keeps_lead && !v->leadership_moves &&
            v->now_ms - v->proven_ms >= MOMENT_MS / 10;
+}
+
+static bool awaits_finish(const struct move_view *v, const struct rule *r)
+{
+    return is(r, RULE_HOLDER_DRAINED) && v->virtual_ip && v->finished != v->holder;
 }
 
 struct move_choice move_choice_next(const struct move_view *view, struct move_memory *memory)
 {
     struct move_choice choice = {.step = CHOICE_NOTHING};
     bool proven = view->proven_ms != 0 && view->now_ms - view->proven_ms <= MOMENT_MS;
-    for (size_t i = 0; i < MOVE_RULES; i++) {
+    for (enum move_rule i = 0; i < MOVE_RULES; i++) {
         const struct rule *r = &rules[i];
         bool leads = r->duty == DUTY_LEAD;
         const struct move_host *from = find(view, leads ? view->leader : view->holder);
@@ -232,9 +273,15 @@ struct move_choice move_choice_next(const struct move_view *view, struct move_me
         bool due = is_due(view, r, from, k);
         if (due ? r->proof == BY_TRIAL && !proven : measures_again(view, r)) {
             choice.step = CHOICE_TRIAL_COMMIT;
+        } else if (due && awaits_finish(view, r)) {
+            choice.finish_transfers = true;
         } else if (due && !awaits_report(view, r, from)) {
-            choice = (struct move_choice){leads ? CHOICE_LEADERSHIP : CHOICE_ADDRESS, to, r->flaw,
-                                          r->cause, r->why};
+            choice = (struct move_choice){.step = leads ? CHOICE_LEADERSHIP : CHOICE_ADDRESS,
+                                          .rule = i,
+                                          .to = to,
+                                          .flaw = r->flaw,
+                                          .cause = r->cause,
+                                          .why = r->why};
         }
     }
     return choice;

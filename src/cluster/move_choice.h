@@ -9,11 +9,35 @@
 /* The flaws for which one of two hosts gives its vote to the other one. */
 enum { MOVE_GIVES_VOTE = FLAW_STOPPING | FLAW_NO_COMMIT | FLAW_MAINTENANCE };
 
+/* The reasons for a move, from the most urgent one on. move_choice.c has the rule of each. */
+enum move_rule {
+    RULE_LEADER_CUT_OFF,
+    RULE_LEADER_FULL,
+    RULE_LEADER_HANGS,
+    RULE_LEADER_SLOW,
+    RULE_LEADER_REMOVED,
+    RULE_LEADER_DAMAGED,
+    RULE_BORROWER,
+    RULE_HOLDER_NO_ADDRESS,
+    RULE_HOLDER_UNREACHABLE,
+    RULE_HOLDER_HALTED,
+    RULE_HOLDER_FULL,
+    RULE_HOLDER_DEAF,
+    RULE_HOLDER_HANGS,
+    RULE_HOLDER_ISOLATED,
+    RULE_HOLDER_IN_MAINTENANCE,
+    RULE_HOLDER_DRAINED,
+    RULE_LEADER_GIVES_VOTE,
+    RULE_LEADER_WITNESS,
+    MOVE_RULES
+};
+
 struct move_host {
     uint64_t id;
     unsigned flaws;
     uint64_t report_ms; /* when its last report came */
     bool serving;       /* its transfers at the virtual IP make progress */
+    bool transfers;     /* it has any there, even if they stand still */
     bool borrows;       /* it has the virtual IP without the role */
     bool voter;
     bool succeeds;   /* of two hosts, it is to become the only voter (members/pair.c) */
@@ -27,13 +51,13 @@ struct move_view {
     size_t count;
     uint64_t leader, holder, commit_index, now_ms;
     uint64_t proven_ms; /* when the last trial was committed; 0: none was */
+    uint64_t finished;  /* this holder has just said that it waits for no transfer; 0: none has */
     bool virtual_ip;    /* the admin endpoint has one */
     bool address_moves, leadership_moves;
     bool keeps_lead; /* the members are changing, or a handover has just failed */
 };
 
 /* What one round passes on to the next. It begins as zeros. */
-enum { MOVE_RULES = 16 };
 struct move_memory {
     struct move_case {
         uint64_t from, since_ms; /* since then, leaving that host would have helped */
@@ -43,6 +67,8 @@ struct move_memory {
 
 struct move_choice {
     enum { CHOICE_NOTHING, CHOICE_TRIAL_COMMIT, CHOICE_ADDRESS, CHOICE_LEADERSHIP } step;
+    bool finish_transfers; /* besides that step, the holder shall wait for its transfers */
+    enum move_rule rule;   /* for which something moves */
     uint64_t to;           /* for the leadership, 0 is any voter */
     unsigned flaw;         /* for which it moves */
     enum move_cause cause; /* for the address */

@@ -1,18 +1,21 @@
 /* In each round the leader describes the hosts to move_choice.c, and does what that chooses: it
- * commits a trial, moves the admin endpoint, or hands the leadership over.
+ * commits a trial, has a drained holder wait for its transfers, moves the admin endpoint, or hands
+ * the leadership over.
  *
  * Some flaws only a leader can find in itself. It is cut off if most voters answer its heartbeats,
  * but it cannot exchange anything larger with them. It would record them all as down, and store new
  * images only on itself. If the whole network is at fault, the next leader finds the same. So each
  * host gives up for this reason only once in a while, and then judges the others as usual.
  *
- * Invariant: at most one trial and one handover run at a time, and no handover begins during a
- * change of the members. */
+ * Invariant: at most one trial, one wait and one handover run at a time, and no handover begins
+ * during a change of the members. */
 #include "cluster/moves.h"
 
 #include <stdlib.h>
 
+#include "cluster/abilities.h"
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/endpoint/finish.h"
 #include "cluster/health.h"
 #include "cluster/leading.h"
 #include "cluster/lease.h"
@@ -39,6 +42,9 @@ struct moves {
     struct move_memory memory;
     bool trial_runs;
     uint64_t proven_ms;
+    uint64_t finishing; /* the holder that has been asked to wait, and has not answered; 0: none */
+    uint64_t finished;  /* for the next round only, as in struct move_view */
+    bool has_transfers; /* according to its last answer */
     unsigned hands_over_for; /* the flaw; 0: no handover runs */
     uint64_t handover_next_ms, cut_off_next_ms;
 };
@@ -52,7 +58,7 @@ struct moves *moves_new(void)
 void moves_on_leader(struct cluster *c)
 {
     c->moves->memory = (struct move_memory){0};
-    c->moves->proven_ms = c->moves->handover_next_ms = 0;
+    c->moves->proven_ms = c->moves->handover_next_ms = c->moves->finished = 0;
 }
 
 /* --- what the leader knows ------------------------------------------------------------------ */
@@ -100,11 +106,16 @@ static unsigned own_flaws(struct cluster *c, const struct consensus_status *st, 
            (is_cut_off(c, st) ? FLAW_CUT_OFF : 0) | (rejoin_needs_leader(c) ? FLAW_DAMAGED : 0);
 }
 
+static bool has_transfers(const struct host_report *report)
+{
+    return json_bool(report->endpoint, "transfers", false);
+}
+
 /* Without a link no transfer makes progress, so what counts then is whether any is still open. */
 static bool is_serving(const struct host_report *report)
 {
     bool no_link = report->endpoint != NULL && report->endpoint_unfit;
-    return no_link ? json_bool(report->endpoint, "transfers", false) : report->serving;
+    return no_link ? has_transfers(report) : report->serving;
 }
 
 /* @out has room for the hosts, and for members whose host has left or has a new incarnation. */
@@ -121,6 +132,7 @@ static size_t describe(struct cluster *c, const struct consensus_status *st,
                                     .flaws = fitness_flaws(&places[i]),
                                     .report_ms = seen != NULL ? seen->report_ms : 0,
                                     .serving = is_serving(health_report(c, id)),
+                                    .transfers = has_transfers(health_report(c, id)),
                                     .borrows = endpoint_borrowed_by(c, id),
                                     .succeeds = id == successor,
                                     .sync_ms = (uint64_t)health_report(c, id)->sync_ms};
@@ -166,6 +178,38 @@ static void commit_trial(struct cluster *c)
                                     (json_int_t)c->o.self, "state", "up");
         cluster_submit_verdict(c, command, trial_ended, NULL);
     }
+}
+
+/* A holder without transfers takes no new connections now, so the move must follow at once. One
+ * that is too old to wait loses the address without that. */
+static void holder_waited(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct moves *moves = c->moves;
+    (void)arg;
+    bool answered = status == 0 || abilities_method_unknown(status, result);
+    moves->has_transfers = status == 0 && json_int(result, "transfers", 0) > 0;
+    moves->finished = answered && !moves->has_transfers ? moves->finishing : 0;
+    moves->finishing = 0;
+    if (moves->finished != 0) {
+        cluster_kick(c);
+    }
+}
+
+static void finish_transfers(struct cluster *c, uint64_t holder)
+{
+    if (c->moves->finishing == 0 && !lease_move_pauses(c)) {
+        c->moves->finishing = holder;
+        finish_ask(c, holder, holder_waited, NULL);
+    }
+}
+
+enum drained_holder moves_drained_holder(struct cluster *c, uint64_t host)
+{
+    if (!endpoint_in_use(c->o.endpoint) ||
+        c->moves->memory.cases[RULE_HOLDER_DRAINED].from != host) {
+        return DRAINED_HOLDER_NONE;
+    }
+    return c->moves->has_transfers ? DRAINED_HOLDER_WAITS : DRAINED_HOLDER_LEAVES;
 }
 
 static void handed_over(void *arg, int status)
@@ -216,6 +260,7 @@ void moves_duty(struct cluster *c)
                              .commit_index = st->commit_index,
                              .now_ms = cluster_now(c),
                              .proven_ms = moves->proven_ms,
+                             .finished = moves->finished,
                              .virtual_ip = endpoint_in_use(c->o.endpoint),
                              .address_moves = lease_is_moving(c),
                              .leadership_moves = moves->hands_over_for != 0,
@@ -223,6 +268,10 @@ void moves_duty(struct cluster *c)
                                            cluster_now(c) < moves->handover_next_ms};
     free(st);
     struct move_choice choice = move_choice_next(&view, &moves->memory);
+    moves->finished = 0;
+    if (choice.finish_transfers) {
+        finish_transfers(c, view.holder);
+    }
     const struct host *to = hosts_by_id(records, choice.to);
     if (choice.step == CHOICE_TRIAL_COMMIT) {
         commit_trial(c);

@@ -11,5 +11,12 @@ void moves_duty(struct cluster *c);
 /* Whether the silence of other hosts is probably this leader's own fault, so that it is about to
  * hand over. */
 bool moves_is_cut_off(struct cluster *c);
+/* Leader: whether @host is being drained, and is still to give the virtual IP to another host. */
+enum drained_holder {
+    DRAINED_HOLDER_NONE,
+    DRAINED_HOLDER_LEAVES,
+    DRAINED_HOLDER_WAITS, /* for its transfers */
+};
+enum drained_holder moves_drained_holder(struct cluster *c, uint64_t host);
 
 #endif

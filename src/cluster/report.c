@@ -32,6 +32,7 @@
 #include "cluster/members/rejoin.h"
 #include "cluster/orphans/orphans.h"
 #include "cluster/probes/belonging.h"
+#include "cluster/probes/hearing.h"
 #include "cluster/probes/reach.h"
 #include "cluster/report.h"
 #include "cluster/report_table.h"
@@ -50,7 +51,9 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/raft_id.h"
 #include "tessera/base/str.h"
+#include "tessera/consensus/contact.h"
 
 /* The status reports a damaged chunk for a day. */
 enum { BAD_TOLD_MS = 24 * 60 * 60 * 1000 };
@@ -111,6 +114,7 @@ static json_t *make_report(struct cluster *c)
     missed_ask(c, r);
     symptoms_report(c, r);
     reach_report(c, r);
+    hearing_report(c, r);
     endpoint_report(c, r);
     duplicate_process_tell(c, r);
     duplicate_process_report(c, r);
@@ -321,6 +325,7 @@ static void note_report(struct cluster *c, uint64_t from, json_t *report)
     symptoms_note(c, &s->report, report);
     store_report(c, s, report);
     health_heard(c, s);
+    hearing_judge(c, s);
     if (was_unable && !s->report.cannot.store) {
         planner_want(c); /* it gets the images that it missed */
     }
@@ -410,7 +415,10 @@ void report_pull(struct cluster *c)
 static bool answer_pull(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    uint64_t leader = cluster_leader_host(c); /* 0: perhaps a firewall keeps its messages away */
+    /* While this host waits for its disk, the leader that it knows may have been replaced. */
+    uint64_t waiting = raft_id_host(consensus_waiting_leader(c->o.consensus));
+    /* 0: perhaps a firewall keeps its messages away */
+    uint64_t leader = waiting != 0 ? waiting : cluster_leader_host(c);
     if (!json_bool(op->args, "pull", false) || c->leader || (leader != 0 && op->from != leader)) {
         return false;
     }

@@ -458,7 +458,7 @@ int consensus_receive(struct consensus *c, uint64_t from, const void *data, size
         /* the message is dropped, as if the network had lost it */
         return rv == TSR_ENOMEM ? 0 : rv;
     }
-    contact_note(c, from);
+    contact_note(c, from, &m);
     rv = rollback_incoming(c, from, &m) ? host_message(c, from, &m) : 0;
     message_free(&m);
     host_pump(c);

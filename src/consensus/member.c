@@ -204,6 +204,7 @@ int consensus_transfer(struct consensus *c, uint64_t id, consensus_change_cb cb,
     if (rv) {
         return rv;
     }
+    id = id != 0 ? id : contact_successor(c);
     rv = core_transfer(c->core, host_now(c), id);
     if (rv) {
         if (!core_refusal(rv)) {

@@ -37,6 +37,8 @@ enum flaw {
     FLAW_ISOLATED = 1 << 21,    /* its image data gets to no other host, while another's does */
     FLAW_CUT_OFF = 1 << 22,     /* it leads, but exchanges only heartbeats with most voters */
     FLAW_SLOW_PEER = 1 << 23,   /* it has been slow to take this host's pieces */
+    FLAW_DEAF = 1 << 24, /* it reports, but it and the leader do not hear each other's consensus */
+    FLAW_MAYBE_DEAF = 1 << 25, /* this host leads, and has just had no answer there */
 
     FLAWS_DISK_HANGS = FLAW_SYSTEM_DISK_HANGS | FLAW_IMAGE_DISK_HANGS,
     FLAWS_GOING_AWAY = FLAW_MAINTENANCE | FLAW_DRAINED,

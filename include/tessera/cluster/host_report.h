@@ -50,6 +50,7 @@ enum verdict {
     VERDICT_TWICE,
     VERDICT_DIVERGED,
     VERDICT_ISOLATED, /* FLAW_ISOLATED; it is in the report only after it was true */
+    VERDICT_DEAF,     /* FLAW_DEAF; it is in the report only while it is true */
     VERDICT_COUNT,
 };
 
@@ -121,6 +122,8 @@ struct host_report host_report_decode(json_t *json);
 void host_report_keep(struct host_report *r, json_t *json);
 /* Changes the field and the JSON together. */
 void host_report_judge(struct host_report *r, enum verdict verdict, bool value);
+/* Whether it says that its host cannot connect to the "data" or the "consensus" @port of @host. */
+bool host_report_misses_port(const struct host_report *r, uint64_t host, const char *port);
 /* Adds all abilities of this release to the report that this host sends. */
 void host_report_put_abilities(json_t *json);
 /* Adds the member `can` to @json. */

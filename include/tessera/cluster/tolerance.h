@@ -38,11 +38,13 @@ struct tolerance {
     struct tolerance_host {
         uint64_t id;
         char name[64], zone[64];
+        uint64_t apart; /* the other followers with which it cannot connect for consensus */
     } hosts[CLUSTER_HOSTS_MAX];
     size_t count;
     /* sets of hosts */
     uint64_t image_hosts, voters;
     uint64_t up;                      /* it answers, and is not stopping */
+    uint64_t deaf;                    /* it is up, but it and the leader do not hear each other */
     uint64_t writable;                /* it has room for its log and metadata */
     uint64_t serving;                 /* clients get the data of its replicas, as far as is known */
     uint64_t hiding;                  /* it runs, but cannot read one of its disks or some files */
@@ -109,6 +111,7 @@ struct loss_cost {
     uint64_t unavailable; /* images that are served now, and would not be */
     uint64_t at_risk;     /* images that would be down to one host */
     uint64_t excused;     /* other hosts that run, but were not counted on: they may stop */
+    uint64_t deaf;        /* other hosts that run, but that a blocked port keeps from voting */
 };
 /* A host in maintenance, or one that a drain has emptied, may be switched off at any moment. So no
  * stop or crash counts on it. */

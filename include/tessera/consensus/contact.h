@@ -7,5 +7,14 @@
 /* Whether a message of @member has arrived within the last @within_ms. On the leader, each member
  * that runs answers every heartbeat. */
 bool consensus_hears(struct consensus *c, uint64_t member, uint64_t within_ms);
+/* On the leader: how long ago the member on @host last answered it. An answer shows that messages
+ * pass in both directions. UINT64_MAX: it never has. 0 also if no answer is expected, because this
+ * host does not lead, or @host is this one or no member. */
+uint64_t consensus_unanswered_ms(struct consensus *c, uint64_t host);
+/* Whether this host leaves messages unanswered because it must first write to its disk: a new term,
+ * the end of a survivor's record, or the state that it has received. */
+bool consensus_is_held_up(struct consensus *c);
+/* While it is held up, the member whose heartbeats are arriving and have to wait. Otherwise 0. */
+uint64_t consensus_waiting_leader(struct consensus *c);
 
 #endif

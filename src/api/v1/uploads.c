@@ -309,6 +309,8 @@ static bool sends_elsewhere(struct api_req *r)
             api_errorf(r, TSR_EUNAVAILABLE, "%s Use another host.",
                        (h->flaws & FLAW_ISOLATED) != 0
                            ? "This host cannot send image data to the others."
+                       : (h->flaws & FLAW_DEAF) != 0
+                           ? "This host cannot exchange changes with the leader."
                            : "The disk of this host is full or cannot be written to.");
             return true;
         }

@@ -48,7 +48,7 @@ static void tell_no_room(struct cli *cli, const struct progress *progress, const
 struct told {
     json_t *awaited, *outdated, *incomplete, *unconfirmed, *unanswered, *unseen;
     int64_t roomless;
-    bool checking;
+    bool checking, transfers;
 };
 
 static void tell_obstacles(struct cli *cli, const struct progress *progress, const json_t *now,
@@ -77,6 +77,14 @@ static void tell_obstacles(struct cli *cli, const struct progress *progress, con
         (void)puts("The other hosts are reading their replicas to confirm them.");
         (void)fflush(stdout);
         told->checking = true;
+    }
+    if (json_bool(now, "waits_for_transfers", false) && !told->transfers && !cli->quiet &&
+        !cli->json) {
+        progress_end(cli, progress);
+        (void)puts("The host keeps the virtual IP until its transfers have ended, for "
+                   "drain_timeout_ms at most.");
+        (void)fflush(stdout);
+        told->transfers = true;
     }
     tell_no_room(cli, progress, now, &told->roomless);
 }

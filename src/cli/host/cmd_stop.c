@@ -10,21 +10,50 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
 
-/* The maintenance has begun whatever this finds, and an older host has no answer to it. */
-static void warn_of_cost(struct cli *cli, const char *name)
+/* NULL: there is none. The maintenance begins whatever it says. */
+static json_t *read_status(struct cli *cli)
 {
     json_auto_t *status = NULL;
+    int http = connection_try(&cli->conn, "GET", "/v1/status", NULL, &status);
+    return http == 200 ? json_incref(status) : NULL;
+}
+
+/* What the stop of that host would cost. NULL: nothing, or the status is that of an older host. */
+static const char *cost_of_stop(const json_t *status, const char *name)
+{
     json_t *host;
     size_t i;
-    int http = connection_try(&cli->conn, "GET", "/v1/status", NULL, &status);
-    json_array_foreach(json_arr(json_obj(http == 200 ? status : NULL, "tolerance"), "hosts"), i,
-                       host)
+    json_array_foreach(json_arr(json_obj(status, "tolerance"), "hosts"), i, host)
     {
-        const char *cost = json_str(json_obj(host, "stop"), "text");
-        if (cost != NULL && strcmp(json_str_or(host, "host", ""), name) == 0) {
-            (void)fprintf(stderr, "tessera: warning: if host %s stops now, %s\n", name, cost);
+        if (strcmp(json_str_or(host, "host", ""), name) == 0) {
+            return json_str(json_obj(host, "stop"), "text");
         }
+    }
+    return NULL;
+}
+
+/* One of two hosts answers its maintenance by handing over the leadership and its vote, and for a
+ * moment no change is accepted. So the cost comes from the status @before. That may have shown such
+ * a moment too, at the end of the other host's maintenance, so a cost must also last. */
+static void warn_of_cost(struct cli *cli, json_t *before, const char *name)
+{
+    enum { LASTS_MS = 2000, LOOK_MS = 250 };
+    json_auto_t *status = json_incref(before);
+    uint64_t until_ms = clock_now_ms() + LASTS_MS;
+    while (cost_of_stop(status, name) != NULL && clock_now_ms() < until_ms) {
+        clock_sleep_ms(LOOK_MS);
+        json_t *again = read_status(cli);
+        if (again == NULL) {
+            break;
+        }
+        json_decref(status);
+        status = again;
+    }
+    if (cost_of_stop(status, name) != NULL) {
+        (void)fprintf(stderr, "tessera: warning: if host %s stops now, %s\n", name,
+                      cost_of_stop(status, name));
     }
     host_warn_of_failed_disks(cli, status, name);
 }
@@ -52,9 +81,10 @@ int cmd_host_maintenance(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
+    json_auto_t *before = on && !cli->quiet ? read_status(cli) : NULL;
     rv = host_set_flag(cli, cli->argv[0], "maintenance", on);
-    if (rv == CLI_OK && on && !cli->quiet) {
-        warn_of_cost(cli, cli->argv[0]);
+    if (rv == CLI_OK && before != NULL) {
+        warn_of_cost(cli, before, cli->argv[0]);
     }
     return rv;
 }
@@ -127,6 +157,10 @@ static void print_stop(const json_t *answer)
     if ((!majority || !address) && json_array_size(json_arr(answer, "not_counted_on")) > 0) {
         (void)puts("  These hosts are in maintenance or drained, so they may stop at any moment:");
         hosts_print_names(json_arr(answer, "not_counted_on"), 0);
+    }
+    if ((!majority || !address) && json_array_size(json_arr(answer, "deaf_hosts")) > 0) {
+        (void)puts("  These hosts run, but a blocked consensus port keeps them from voting:");
+        hosts_print_names(json_arr(answer, "deaf_hosts"), 0);
     }
     if (gone > 0) {
         (void)printf("  %s could not be downloaded%s%s.\n", str_count(images, gone, "image"),

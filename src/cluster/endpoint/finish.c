@@ -7,7 +7,8 @@
  * A stop also waits for hosts that fetch this one's only copies (only_copies.c). The address stays
  * open meanwhile, and both waits have the same limit.
  *
- * An operator's wait consists of short calls. It ends by itself when they stop coming. */
+ * The wait for an operator's move or for a drain consists of short calls. It ends by itself when
+ * they stop coming. */
 #include "cluster/endpoint/finish.h"
 
 #include <stdlib.h>
@@ -101,7 +102,6 @@ static void divert(struct cluster *c, bool redirects)
 /* Whether the address may move now. */
 static bool is_over(struct finish *f, uint64_t now)
 {
-    size_t running = transfers_list(true, NULL, 0);
     if (now - f->since_ms >= (uint64_t)*f->timeout_ms) {
         finish_log_cut(true);
         return true;
@@ -109,7 +109,7 @@ static bool is_over(struct finish *f, uint64_t now)
     if (f->awaits_copies) {
         return false;
     }
-    if (running == 0) {
+    if (!endpoint_has_transfers(f->c->o.endpoint, 0)) {
         transfers_shut_out(true);
         f->shut_ms = f->shut_ms != 0 ? f->shut_ms : now;
         return now - f->shut_ms >= (transfers_may_begin() ? SHUT_MS : SHUT_LOOK_MS);
@@ -122,7 +122,7 @@ static bool is_over(struct finish *f, uint64_t now)
         f->told = true;
         log_info("cluster",
                  "this host keeps the virtual IP until its transfers have ended count=%zu",
-                 running);
+                 transfers_list(true, NULL, 0));
     }
     return false;
 }
@@ -260,10 +260,32 @@ static void holder_answered(struct cluster *c, void *arg, int status, json_t *re
     }
 }
 
+struct own_call {
+    cluster_peer_cb cb;
+    void *arg;
+};
+
 static void self_answered(struct cluster_op *op, int status, json_t *result, const struct err *err)
 {
+    struct own_call *call = op->arg;
     (void)err;
-    holder_answered(op->c, op->arg, status, result);
+    call->cb(op->c, call->arg, status, result);
+    free(call);
+}
+
+void finish_ask(struct cluster *c, uint64_t holder, cluster_peer_cb cb, void *arg)
+{
+    if (holder != c->o.self) {
+        cluster_peer(c, holder, PEER_CONTROL, json_pack("{s:s}", "method", "endpoint.finish"),
+                     (uint64_t)4 * CALL_MS, cb, arg);
+        return;
+    }
+    struct own_call *call = tsr_need(malloc(sizeof(*call)));
+    struct cluster_op *own = tsr_need(malloc(sizeof(*own)));
+    *call = (struct own_call){cb, arg};
+    *own = (struct cluster_op){
+        .c = c, .args = json_object(), .from = c->o.self, .done = self_answered, .arg = call};
+    finish_op_wait(own);
 }
 
 void finish_op_move(struct cluster_op *op)
@@ -277,13 +299,5 @@ void finish_op_move(struct cluster_op *op)
         lease_op_move(op);
         return;
     }
-    if (holder != c->o.self) {
-        cluster_peer(c, holder, PEER_CONTROL, json_pack("{s:s}", "method", "endpoint.finish"),
-                     (uint64_t)4 * CALL_MS, holder_answered, op);
-        return;
-    }
-    struct cluster_op *own = tsr_need(malloc(sizeof(*own)));
-    *own = (struct cluster_op){
-        .c = c, .args = json_object(), .from = c->o.self, .done = self_answered, .arg = op};
-    finish_op_wait(own);
+    finish_ask(c, holder, holder_answered, op);
 }

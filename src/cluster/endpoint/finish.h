@@ -22,6 +22,10 @@ struct finish {
 };
 struct finish *endpoint_finish(struct endpoint *e);
 
+/* On the leader: has @holder wait for its transfers for a second. @cb gets the answer of
+ * finish_op_wait, and may run inside this call. */
+void finish_ask(struct cluster *c, uint64_t holder,
+                void (*cb)(struct cluster *c, void *arg, int status, json_t *result), void *arg);
 /* On the leader, with the arguments of lease_op_move. It moves the role if the holder's transfers
  * end within a second. Otherwise it answers {transfers}, and the caller asks again. */
 void finish_op_move(struct cluster_op *op);

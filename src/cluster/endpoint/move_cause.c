@@ -18,6 +18,7 @@ static const struct {
     [MOVE_BORROWED] = {REASONS("moved to the host that has borrowed the address")},
     [MOVE_HUNG_DISK] = {REASONS("moved because a disk of the holder hangs")},
     [MOVE_ISOLATED] = {REASONS("moved because the holder cannot send image data to others")},
+    [MOVE_DEAF] = {REASONS("moved because the holder's consensus port is blocked")},
 };
 
 const char *move_cause_reason(enum move_cause cause, bool handed_over)

@@ -18,6 +18,7 @@ enum move_cause {
     MOVE_BORROWED,
     MOVE_HUNG_DISK,
     MOVE_ISOLATED,
+    MOVE_DEAF,
     MOVE_CAUSE_COUNT
 };
 

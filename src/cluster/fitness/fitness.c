@@ -10,22 +10,25 @@
 
 enum {
     NO_SERVER = FLAW_DOWN | FLAW_WITNESS,
-    NO_CHANGES = FLAW_STOPPING | FLAW_NO_QUORUM | FLAW_NO_COMMIT | FLAW_BEHIND | FLAW_UNREACHABLE,
+    NO_CHANGES = FLAW_STOPPING | FLAW_NO_QUORUM | FLAW_NO_COMMIT | FLAW_BEHIND | FLAW_UNREACHABLE |
+                 FLAW_DEAF,
 };
 
 static const struct {
     unsigned excluded;
     unsigned demoted[FITNESS_EXCLUDED - 1]; /* from the least to the worst */
 } duties[DUTY_COUNT] = {
-    /* A failed image disk is no flaw here, because its host passes on the data of others. */
-    [DUTY_HOLD_ADDRESS] = {NO_SERVER | FLAW_UNHEARD,
+    /* A failed image disk is no flaw here, because its host passes on the data of others. A deaf
+     * host might never learn of its grant. */
+    [DUTY_HOLD_ADDRESS] = {NO_SERVER | FLAW_UNHEARD | FLAW_DEAF,
                            {FLAWS_GOING_AWAY, FLAW_ISOLATED, FLAWS_DISK_HANGS,
-                            FLAW_NO_COMMIT | FLAW_HALTED, FLAW_UNREACHABLE | FLAW_NO_ADDRESS}},
+                            FLAW_NO_COMMIT | FLAW_HALTED | FLAW_MAYBE_DEAF,
+                            FLAW_UNREACHABLE | FLAW_NO_ADDRESS}},
     /* Clients do not talk to the leader, so their network does not matter. */
     [DUTY_LEAD] = {FLAW_UNHEARD | FLAW_WITNESS | FLAW_REMOVED | FLAW_STOPPING | FLAW_NO_COMMIT |
-                       FLAW_SYSTEM_DISK_HANGS | FLAW_CUT_OFF,
-                   {FLAW_SLOW_LOG, FLAW_DAMAGED}},
-    [DUTY_COMMIT] = {FLAW_UNHEARD | FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS, {0}},
+                       FLAW_SYSTEM_DISK_HANGS | FLAW_CUT_OFF | FLAW_DEAF,
+                   {FLAW_SLOW_LOG | FLAW_MAYBE_DEAF, FLAW_DAMAGED}},
+    [DUTY_COMMIT] = {FLAW_UNHEARD | FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF, {0}},
     [DUTY_READY] = {NO_CHANGES | FLAW_MAINTENANCE | FLAW_DAMAGED, {FLAWS_DISK_HANGS}},
     /* Only writes are known to hang, and a frozen disk still reads. */
     [DUTY_READ] = {FLAW_STOPPING | FLAW_DAMAGED | FLAW_BEHIND, {0}},
@@ -34,13 +37,14 @@ static const struct {
     /* The host that redirects can serve the download itself, so it takes no risk. */
     [DUTY_TAKE_REDIRECTS] = {NO_SERVER | FLAW_STOPPING | FLAWS_GOING_AWAY | FLAW_NO_IMAGE_DISK |
                                  FLAWS_DISK_HANGS | FLAW_UNREACHABLE | FLAW_API_MISSED |
-                                 FLAW_ISOLATED,
+                                 FLAW_ISOLATED | FLAW_DEAF,
                              {0}},
     /* A cache finds out by itself which hosts it reaches. */
     [DUTY_CACHE_DOWNLOADS] = {FLAW_NO_REPLICAS | FLAWS_DISK_HANGS, {0}},
-    [DUTY_CACHE_UPLOADS] = {FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS, {0}},
-    [DUTY_RUN_WORK] = {NO_SERVER | FLAW_NO_COMMIT | FLAW_ISOLATED, {FLAW_SYSTEM_DISK_HANGS}},
-    [DUTY_TAKE_PIECES] = {0, {FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_SYSTEM_DISK_HANGS}},
+    [DUTY_CACHE_UPLOADS] = {FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF, {0}},
+    [DUTY_RUN_WORK] = {NO_SERVER | FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_DEAF,
+                       {FLAW_SYSTEM_DISK_HANGS}},
+    [DUTY_TAKE_PIECES] = {0, {FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF}},
     [DUTY_STORE] = {FLAW_NO_IMAGE_DISK, {FLAWS_GOING_AWAY | FLAW_SLOW_PEER}},
 };
 

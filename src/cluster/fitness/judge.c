@@ -5,6 +5,7 @@
 
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
+#include "cluster/probes/hearing.h"
 #include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
 
@@ -30,6 +31,8 @@ void judge_host(struct cluster *c, const struct host *record, struct placement_h
         {FLAW_API_MISSED, h->id != c->o.self && !reach_api_answered(c, h->id)},
         {FLAW_NO_ADDRESS, endpoint_unfit(c, h->id)},
         {FLAW_ISOLATED, report->verdicts[VERDICT_ISOLATED]},
+        {FLAW_DEAF, report->verdicts[VERDICT_DEAF]},
+        {FLAW_MAYBE_DEAF, hearing_in_doubt(c, h->id)},
     };
     h->cannot = health_cannot(c, h->id);
     h->flaws = 0;

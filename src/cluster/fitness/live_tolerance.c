@@ -37,6 +37,7 @@ static void use_reports(struct cluster *c, struct tolerance *t)
         bool up = health_fresh(c, id) || (health_awaited(c, id) && (t->up & host) != 0);
         t->up =
             up && !health_stops(c, id) && !roll_call_missed(c, id) ? t->up | host : t->up & ~host;
+        t->deaf |= roll_call_unheard(c, id) ? t->up & host : 0;
     }
 }
 
@@ -91,25 +92,31 @@ static void add_clause(struct buf *text, const char *subject, const char *rest)
     (void)buf_printf(text, "%s%s%s", text->size > 0 ? "; " : "", subject, rest);
 }
 
+static void add_uncounted(struct buf *text, const struct tolerance *t, uint64_t set,
+                          const char *why)
+{
+    const char *before = " (not counting on ";
+    for (size_t i = 0; i < t->count; i++) {
+        if ((set & host_set_of(i)) != 0) {
+            (void)buf_printf(text, "%s%s", before, t->hosts[i].name);
+            before = ", ";
+        }
+    }
+    (void)buf_printf(text, ", which %s)", why);
+}
+
 /* Names the running hosts that were not counted on, if the loss would cost less with them. */
 static void add_excused(struct buf *text, const struct tolerance *t, uint64_t lost, enum loss loss,
                         const struct loss_cost *cost)
 {
     struct tolerance all = *t;
-    const char *before = " (not counting on ";
     all.in_maintenance = all.leaving = 0;
     struct loss_cost least = tolerance_cost(&all, lost, loss);
     if (least.majority == cost->majority && least.address == cost->address &&
         least.unavailable == cost->unavailable) {
         return;
     }
-    for (size_t i = 0; i < t->count; i++) {
-        if ((cost->excused & host_set_of(i)) != 0) {
-            (void)buf_printf(text, "%s%s", before, t->hosts[i].name);
-            before = ", ";
-        }
-    }
-    (void)buf_printf(text, ", which may be switched off)");
+    add_uncounted(text, t, cost->excused, "may be switched off");
 }
 
 static json_t *render_cost(const struct live_tolerance *o, uint64_t lost, enum loss loss)
@@ -122,6 +129,9 @@ static json_t *render_cost(const struct live_tolerance *o, uint64_t lost, enum l
     }
     if (!cost.address) {
         add_clause(&text, "the virtual IP", " would be gone");
+    }
+    if (cost.deaf != 0 && (!cost.majority || !cost.address)) {
+        add_uncounted(&text, &o->t, cost.deaf, "a blocked consensus port keeps from voting");
     }
     if (cost.unavailable > 0) {
         add_clause(&text, str_count(images, (int64_t)cost.unavailable, "image"),

@@ -100,19 +100,43 @@ static bool is_pair(const struct tolerance *t)
     return t->count == 2 && host_set_size(t->voters) == 2 && t->former_voters == 0;
 }
 
+/* The most votes that one of @voting could get from them. */
+static unsigned most_votes(const struct tolerance *t, uint64_t voting)
+{
+    unsigned most = 0;
+    for (uint64_t rest = voting; rest != 0; rest &= rest - 1) {
+        unsigned votes = host_set_size(voting & ~t->hosts[__builtin_ctzll(rest)].apart);
+        most = votes > most ? votes : most;
+    }
+    return most;
+}
+
+/* Those of the running hosts @left that a blocked port keeps from voting with the others. */
+static uint64_t deaf_among(const struct tolerance *t, uint64_t left)
+{
+    uint64_t deaf = t->deaf & left, voting = t->voters & left & ~deaf;
+    if (most_votes(t, voting) == host_set_size(voting)) {
+        return deaf;
+    }
+    for (uint64_t rest = voting; rest != 0; rest &= rest - 1) {
+        deaf |= t->hosts[__builtin_ctzll(rest)].apart & voting;
+    }
+    return deaf;
+}
+
 /* @left: the hosts that still run. */
 static bool keeps_majority(const struct tolerance *t, uint64_t lost, uint64_t left, enum loss loss)
 {
     uint64_t voters = loss == LOSS_REMOVE ? t->voters & ~lost : t->voters;
-    uint64_t voting = voters & left & t->writable;
+    uint64_t voting = voters & left & t->writable & ~t->deaf;
     if (t->stalled) {
         return false;
     }
-    if (host_set_size(voting) > (host_set_size(voters) + t->former_voters) / 2) {
+    if (most_votes(t, voting) > (host_set_size(voters) + t->former_voters) / 2) {
         return true;
     }
     /* One of two voters can go on alone, if both work until then. */
-    if (!is_pair(t) || voting == 0 || (t->voters & ~(t->up & t->writable)) != 0) {
+    if (!is_pair(t) || voting == 0 || (t->voters & ~(t->up & t->writable & ~t->deaf)) != 0) {
         return false;
     }
     uint64_t other = t->voters & ~voting;
@@ -128,7 +152,7 @@ static bool keeps_address(const struct tolerance *t, uint64_t left, bool majorit
     }
     uint64_t holders = t->addressable & left;
     if (majority) {
-        return holders != 0;
+        return (holders & ~t->deaf) != 0;
     }
     uint64_t survivors = is_pair(t) ? holders & t->voters & t->hands_over : 0;
     return (t->borrows ? survivors : survivors & t->endpoint) != 0;
@@ -138,7 +162,7 @@ struct loss_cost tolerance_cost(const struct tolerance *t, uint64_t lost, enum l
 {
     uint64_t excused = loss == LOSS_REMOVE ? 0 : may_be_switched_off(t) & t->up & ~lost;
     uint64_t left = t->up & ~lost & ~excused;
-    struct loss_cost cost = {.excused = excused};
+    struct loss_cost cost = {.excused = excused, .deaf = deaf_among(t, left)};
     cost.majority = keeps_majority(t, lost, left, loss);
     cost.address = keeps_address(t, left, cost.majority);
     for (size_t i = 0; i < t->group_count; i++) {

@@ -73,6 +73,7 @@ static void read_host(struct tolerance *t, const struct host *host, bool led, in
         {&t->image_hosts, image},
         {&t->voters, host->voter},
         {&t->up, up},
+        {&t->deaf, up && report->verdicts[VERDICT_DEAF]},
         {&t->writable, !report->cannot.commit},
         {&t->serving, image && running && !report->cannot.serve},
         {&t->hiding, image && running && has_hidden_disk(host, NULL)},
@@ -94,6 +95,24 @@ static void read_host(struct tolerance *t, const struct host *host, bool led, in
     (void)str_copy(h->zone, sizeof(h->zone), host->zone);
 }
 
+/* Followers exchange nothing until they must elect a leader, so only their probes show whether they
+ * could. About its own links the leader has better evidence. */
+static void read_apart(struct tolerance *t, const struct hosts *hosts, const struct host *from)
+{
+    uint64_t one = tolerance_host(t, from->id) & t->up;
+    if (from->leader || from->report.unreached_ports == NULL || one == 0) {
+        return;
+    }
+    hosts_each(to, hosts) {
+        uint64_t other = tolerance_host(t, to->id) & t->up & ~one;
+        if (other != 0 && !to->leader &&
+            host_report_misses_port(&from->report, to->id, "consensus")) {
+            t->hosts[__builtin_ctzll(one)].apart |= other;
+            t->hosts[__builtin_ctzll(other)].apart |= one;
+        }
+    }
+}
+
 void tolerance_read(struct tolerance *t, const json_t *shown, unsigned replicas, int64_t now_us)
 {
     hosts_auto_t *hosts = hosts_decode(shown);
@@ -108,6 +127,13 @@ void tolerance_read(struct tolerance *t, const json_t *shown, unsigned replicas,
             read_host(t, host, led, now_us);
         }
     }
+#ifndef TSR_BREAK_DEAF_VOTER
+    hosts_each(host, hosts) {
+        read_apart(t, hosts, host);
+    }
+#else
+    (void)read_apart;
+#endif
 }
 
 json_t *tolerance_hiding_places(const struct tolerance *t, const json_t *shown, uint64_t set)

@@ -107,6 +107,10 @@ void host_op_transfer(struct cluster_op *op)
             op_fail(op, TSR_EUNAVAILABLE, "host %s does not answer", name);
             return;
         }
+        if (health_report(c, host->id)->verdicts[VERDICT_DEAF]) {
+            op_fail(op, TSR_EUNAVAILABLE, "host %s does not answer at the consensus port", name);
+            return;
+        }
     }
     cluster_pend(c);
     int rv = consensus_transfer(c->o.consensus, to, transferred, op);
@@ -553,6 +557,19 @@ static void doubt(struct cluster_op *op, uint64_t host)
     timer_start(&d->timer, DOUBT_MS);
 }
 
+static void refuse_minority(struct cluster_op *op, uint64_t host, const char *name)
+{
+    struct live_tolerance o;
+    bool blocked =
+        live_tolerance_read(op->c, &o) == 0 &&
+        (tolerance_cost(&o.t, tolerance_host(&o.t, host), LOSS_REMOVE).deaf & o.t.voters) != 0;
+    op_fail(
+        op, TSR_ECONFLICT, "without host %s too few voters would %s", name,
+        blocked
+            ? "hear each other for a quorum: first open the consensus port that the status names"
+            : "be up for a quorum: first start or remove the hosts that are down");
+}
+
 static bool is_last_image_host(const struct hosts *hosts, const struct host *host)
 {
     return host->role == HOST_IMAGE && hosts_with_role(hosts, HOST_IMAGE) == 1;
@@ -591,10 +608,7 @@ void host_op_remove(struct cluster_op *op)
     } else if (majority == TSR_EUNAVAILABLE) {
         hosts_fail(op);
     } else if (majority != 0) {
-        op_fail(op, TSR_ECONFLICT,
-                "without host %s too few voters would be up for a quorum: first start or remove "
-                "the hosts that are down",
-                name);
+        refuse_minority(op, id, name);
     } else {
         depart(op, id, "host.remove", HOST_NO_ROLE);
     }

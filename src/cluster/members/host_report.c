@@ -43,7 +43,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
 static const char *const verdict_keys[VERDICT_COUNT] = {
     [VERDICT_BEHIND] = "behind",     [VERDICT_UNREACHABLE] = "unreachable",
     [VERDICT_TWICE] = "twice",       [VERDICT_DIVERGED] = "diverged",
-    [VERDICT_ISOLATED] = "isolated",
+    [VERDICT_ISOLATED] = "isolated", [VERDICT_DEAF] = "deaf",
 };
 
 const struct host_report host_report_none = {.total_bytes = -1,
@@ -214,6 +214,18 @@ void host_report_judge(struct host_report *r, enum verdict verdict, bool value)
     tsr_assert(r->json != NULL);
     r->verdicts[verdict] = value;
     json_set_bool(r->json, verdict_keys[verdict], value);
+}
+
+bool host_report_misses_port(const struct host_report *r, uint64_t host, const char *port)
+{
+    for (size_t i = 0; i < json_array_size(r->unreached_ports); i++) {
+        const json_t *one = json_array_get(r->unreached_ports, i);
+        if ((uint64_t)json_int(one, "host", 0) == host &&
+            strcmp(json_str_or(one, "port", ""), port) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void host_report_put_abilities(json_t *json)

@@ -12,6 +12,7 @@
 #include "cluster/placement/planner.h"
 #include "cluster/placement/survey.h"
 #include "cluster/members/hosts.h"
+#include "cluster/moves.h"
 #include "cluster/send.h"
 #include "cluster/fitness/live_tolerance.h"
 #include "tessera/base/assert.h"
@@ -265,6 +266,10 @@ static bool show_tolerance(struct question *q, bool empty)
     }
     uint64_t lost = tolerance_host(&o.t, q->subject.id);
     struct loss_cost stop = tolerance_cost(&o.t, lost, LOSS_STOP);
+    /* The operator switches the host off when the drain ends, which would cut its transfers. */
+    enum drained_holder holder = moves_drained_holder(q->op->c, q->subject.id);
+    empty = empty && holder == DRAINED_HOLDER_NONE;
+    json_set_bool(out, "waits_for_transfers", holder == DRAINED_HOLDER_WAITS);
     json_set_bool(out, "empty", empty);
     json_set_bool(out, "majority", stop.majority);
     json_set_bool(out, "address", stop.address);

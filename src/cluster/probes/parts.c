@@ -4,6 +4,7 @@
 
 #include "cluster/probes/client_network.h"
 #include "cluster/probes/data_path.h"
+#include "cluster/probes/hearing.h"
 #include "cluster/probes/private.h"
 #include "cluster/probes/reach.h"
 #include "cluster/probes/roll_call.h"
@@ -15,6 +16,7 @@ struct probes_parts *probes_parts_new(void)
     struct probes_parts *parts = tsr_need(calloc(1, sizeof(*parts)));
     parts->reach = reach_new();
     parts->data_paths = data_paths_new();
+    parts->hearing = hearing_new();
     parts->client_network = client_network_new();
     parts->belonging = belonging_new();
     parts->roll_calls = roll_calls_new();
@@ -25,6 +27,7 @@ void probes_parts_free(struct probes_parts *parts)
 {
     reach_free(parts->reach);
     free(parts->data_paths);
+    free(parts->hearing);
     free(parts->client_network);
     free(parts->belonging);
     free(parts->roll_calls);

@@ -8,6 +8,7 @@
 struct probes_parts {
     struct reach *reach;
     struct data_paths *data_paths;
+    struct hearing *hearing;
     struct client_network *client_network;
     struct belonging *belonging;
     struct roll_calls *roll_calls;

@@ -403,20 +403,15 @@ bool reach_missed_by(struct cluster *c, const struct host *from, uint64_t host,
     if (port == REACH_API) {
         return from->state == HOST_UP && has(from->report.unreached, host);
     }
-    const json_t *list = from->report.unreached_ports;
-    for (size_t i = 0; from->state == HOST_UP && i < json_array_size(list); i++) {
-        const json_t *one = json_array_get(list, i);
-        if ((uint64_t)json_int(one, "host", 0) == host &&
-            strcmp(json_str_or(one, "port", ""), port_names[port]) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return from->state == HOST_UP && host_report_misses_port(&from->report, host, port_names[port]);
 }
 
 bool reach_blocked(struct cluster *c, const struct hosts *hosts, uint64_t host)
 {
     const struct host *own = hosts_by_id(hosts, host);
+    if (own != NULL && own->report.verdicts[VERDICT_DEAF]) {
+        return true;
+    }
     hosts_each(other, hosts) {
         if (other == own || own == NULL) {
             continue;
@@ -452,6 +447,21 @@ static void warn_port(struct cluster *c, json_t *list, const struct hosts *hosts
     }
 }
 
+/* The probes show which end is blocked, unless new connections get through and later packets do
+ * not. So this names the ports of both. A host that hears nothing does not know the leader. */
+static void warn_deaf(json_t *list, const struct hosts *hosts, const struct host *host)
+{
+    const char *leader = "that of the leader";
+    hosts_each(other, hosts) {
+        leader = other->leader ? other->raft_address : leader;
+    }
+    warning_add(
+        list, (struct warning){.code = WARNING_PORT_BLOCKED, .host = host->name, .reason = "deaf"},
+        "host %s runs, but cannot vote or make changes: messages get lost between its consensus "
+        "port %s and %s",
+        host->name, host->raft_address, leader);
+}
+
 static void warn_contact(struct cluster *c, json_t *list, const struct host *host,
                          enum reach_port port)
 {
@@ -469,6 +479,11 @@ void reach_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
         hosts_each(host, contacts) {
             warn_contact(c, list, host, REACH_DATA);
             warn_contact(c, list, host, REACH_CONSENSUS);
+        }
+    }
+    hosts_each(host, hosts) {
+        if (host->state == HOST_UP && host->report.verdicts[VERDICT_DEAF]) {
+            warn_deaf(list, hosts, host);
         }
     }
     hosts_each(host, hosts) {

@@ -5,17 +5,19 @@
 #include "cluster/health.h"
 #include "cluster/host_notes.h"
 #include "cluster/send.h"
+#include "cluster/probes/hearing.h"
 #include "cluster/probes/private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
-enum { PING_MS = 1000 };
+enum { PING_MS = 1000, LISTEN_MS = 10 };
 
 struct host_roll_call {
     struct cluster_op *op;
     void (*then)(struct cluster_op *op);
     uint64_t began_ms;
     size_t open;
+    struct timer timer;
     struct roll_ping {
         struct host_roll_call *call;
         uint64_t host;
@@ -24,6 +26,7 @@ struct host_roll_call {
 
 struct roll_calls {
     struct host_notes missed_ms; /* when each host last missed a roll call; 0: it answered */
+    uint64_t listened_ms;        /* the last roll call wanted answers to heartbeats from then on */
 };
 
 static uint64_t *missed_ms(struct cluster *c, const struct host_seen *host)
@@ -62,6 +65,40 @@ static void pinged(struct cluster *c, void *arg, int status, json_t *result)
     settle(ping->call);
 }
 
+/* With a long election_ms, heartbeats may be rarer than a roll call can wait. */
+static uint64_t listens_from_ms(const struct host_roll_call *call)
+{
+    uint64_t election_ms = call->op->c->o.election_ms;
+    uint64_t earlier_ms = election_ms > PING_MS ? election_ms - PING_MS : 0;
+    return call->began_ms > earlier_ms ? call->began_ms - earlier_ms : 0;
+}
+
+static bool awaits_heartbeat(const struct host_roll_call *call)
+{
+    struct cluster *c = call->op->c;
+    for (size_t i = 0; i < CLUSTER_HOSTS_MAX; i++) {
+        uint64_t host = call->pings[i].host;
+        if (host != 0 && !hearing_confirmed(c, host, listens_from_ms(call)) &&
+            !roll_call_missed(c, host) && !health_report(c, host)->verdicts[VERDICT_DEAF]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void listen_for_heartbeats(struct timer *timer)
+{
+    struct host_roll_call *call = container_of(timer, struct host_roll_call, timer);
+    struct cluster *c = call->op->c;
+    if (cluster_now(c) - call->began_ms < PING_MS && awaits_heartbeat(call)) {
+        timer_start(timer, LISTEN_MS);
+        return;
+    }
+    uint64_t *listened_ms = &c->probes->roll_calls->listened_ms;
+    *listened_ms = listens_from_ms(call) > *listened_ms ? listens_from_ms(call) : *listened_ms;
+    settle(call);
+}
+
 void roll_call_hosts(struct cluster_op *op, void (*then)(struct cluster_op *op))
 {
     struct cluster *c = op->c;
@@ -78,7 +115,8 @@ void roll_call_hosts(struct cluster_op *op, void (*then)(struct cluster_op *op))
             cluster_peer(c, host, PEER_PING, json_object(), PING_MS, pinged, &call->pings[i]);
         }
     }
-    settle(call);
+    timer_init(&call->timer, c->o.loop, listen_for_heartbeats);
+    listen_for_heartbeats(&call->timer);
 }
 
 static void pinged_without_quorum(struct cluster *c, void *arg, int status, json_t *result)
@@ -99,6 +137,11 @@ void roll_call_without_quorum(struct cluster *c)
                          (void *)(uintptr_t)host);
         }
     }
+}
+
+bool roll_call_unheard(struct cluster *c, uint64_t host)
+{
+    return !hearing_confirmed(c, host, c->probes->roll_calls->listened_ms);
 }
 
 bool roll_call_missed(struct cluster *c, uint64_t host)

@@ -1,5 +1,6 @@
 /* A report stays fresh for seconds after its host has died. So before the leader says that a host
- * may go, it pings the hosts that it counts on. Private to cluster/; control loop. */
+ * may go, it pings the hosts that it counts on, and waits for their next answer to a heartbeat.
+ * Private to cluster/; control loop. */
 #ifndef CLUSTER_PROBES_ROLL_CALL_H
 #define CLUSTER_PROBES_ROLL_CALL_H
 
@@ -9,6 +10,8 @@
 void roll_call_hosts(struct cluster_op *op, void (*then)(struct cluster_op *op));
 /* Whether @host has not reported since a roll call that it missed. */
 bool roll_call_missed(struct cluster *c, uint64_t host);
+/* Leader: whether @host has answered no heartbeat since the last roll call began, or lately. */
+bool roll_call_unheard(struct cluster *c, uint64_t host);
 /* Asks the other hosts while no leader does. roll_call_missed has the outcome a moment later. */
 void roll_call_without_quorum(struct cluster *c);
 

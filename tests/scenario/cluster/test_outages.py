@@ -90,6 +90,19 @@ def data_port_dropped(lab):
     drop_from_hosts(lab, lab.victim, others_of(lab), "-p", "tcp", "--dport", "9293")
 
 
+def consensus_port_in(lab):
+    drop_from_hosts(lab, lab.victim, others_of(lab), "-p", "tcp", "--dport", "9294")
+
+
+def consensus_port_out(lab):
+    lab.member(lab.victim).inside("iptables", "-w", "-A", "OUTPUT", "-p", "tcp", "--dport", "9294", "-j", "DROP")
+
+
+def consensus_port_both(lab):
+    consensus_port_in(lab)
+    consensus_port_out(lab)
+
+
 def large_packets_lost(lab):
     """The hosts use jumbo frames, and the victim's switch port no longer does."""
     large = ("-m", "length", "--length", "1501:")
@@ -122,10 +135,11 @@ def failed_only_disk(lab):
     netlab.run("mount", "-o", "remount,abort", lab.system_disk.path)
 
 
+DEAFNESS = (consensus_port_in, consensus_port_out, consensus_port_both)
 HIDDEN_FAULTS = {data_port_dropped: "has its data port dropped by a firewall", large_packets_lost: "loses large packets to and from the other hosts",
                  client_vlan_lost: "loses the clients' VLAN, and keeps its link", failed_only_disk: "has only one disk, which fails",
                  api_port_dropped: "has its API port dropped by a firewall", hung_image_disk: "has an image disk that hangs",
-                 hung_only_disk: "has only one disk, which hangs"}
+                 hung_only_disk: "has only one disk, which hangs", **dict.fromkeys(DEAFNESS, "has its consensus port dropped by a firewall")}
 
 
 # ---- what the manual promises -------------------------------------------------------------------------
@@ -320,10 +334,28 @@ def check_status_agrees(lab, results):
     check_status(lab, results, expected)
 
 
+def check_not_counted_on(lab, results):
+    good, other = others_of(lab)
+
+    def deaf_hosts():
+        return [w["host"] for w in lab.status(good)["warnings"] if (w["code"], w.get("reason")) == ("PORT_BLOCKED", "deaf")]
+
+    results.equal("the status names the host that cannot vote", lib.wait_until(deaf_hosts, 30, 0.5), [lab.victim])
+    results.equal("it spares no other host", lab.status(good)["tolerance"]["any_host"], False)
+    for name in (good, other):
+        refused = lab.run_tessera(good, "ok-to-stop", name, timeout=60)
+        results.check(f"ok-to-stop refuses {name}", refused.returncode == 1 and lab.victim in refused.stdout, refused.stdout + refused.stderr)
+    results.equal("the deaf host may stop", lab.run_tessera(good, "ok-to-stop", lab.victim, timeout=60).returncode, 0)
+
+
 def check_cause_is_named(lab, results, fault):
     good = others_of(lab)[0]
     if fault is data_port_dropped:
         results.check("the status names the port", ":9293" in warning_of(lab, good, "PORT_BLOCKED").get("text", ""))
+    elif fault in DEAFNESS:
+        results.check("the status names the port", ":9294" in warning_of(lab, good, "PORT_BLOCKED").get("text", ""))
+        if lab.count > 2:
+            check_not_counted_on(lab, results)
     elif fault is large_packets_lost:
         text = warning_of(lab, good, "LINK_FAILS").get("text", "")
         results.check("the status names the packet size", "1500 bytes works" in text, text)
@@ -352,8 +384,8 @@ def check_cause_is_named(lab, results, fault):
 
 
 def check_fencing(lab, results):
-    """The hosts lose their quorum with a failed disk, with a leader whose disk has hung for a minute, or at the first large change. So one of
-    them is switched off."""
+    """The hosts lose their quorum with a failed disk or a blocked consensus port, with a leader whose disk has hung for a minute, or at the
+    first large change. So one of them is switched off."""
     lab.expected_down.update(lab.names())
     with contextlib.suppress(*lib.NETWORK_ERRORS), lab.client() as client:
         client.create("large", timeout=2, text=os.urandom(2000).hex())
@@ -372,7 +404,7 @@ def hidden_fault_row(lab, results, fault):
     strike(lab, fault)
     check_promised(results, limits, longest_waits(lab, limits))
     check_transfers(lab, results)
-    if lab.layout == "hook" and (fault in (large_packets_lost, failed_only_disk) or (fault is hung_only_disk and lab.victim == "host1")):
+    if lab.layout == "hook" and (fault in (large_packets_lost, failed_only_disk, *DEAFNESS) or (fault is hung_only_disk and lab.victim == "host1")):
         check_fencing(lab, results)
     else:
         check_status_agrees(lab, results)
@@ -421,6 +453,31 @@ def data_port_both_ways(lab, results):
         refused = client.call("PUT", f"/v1/uploads/{upload}/pieces", b"piece", headers={"X-Tessera-Piece": "0"})
     results.equal("host2 takes no piece, because the others would not find it", refused.status, 503)
     check_status_agrees(lab, results)
+
+
+def deaf_beside_a_leader(lab, results, leader, fault):
+    """The rows of the table have the holder lead. Here no election follows the fault."""
+    if lab.status("host1")["leader"] != leader:
+        lab.must("host1", "leader", "transfer", leader)
+    limits = promised(lab.layout, fault)
+    strike(lab, fault)
+    check_promised(results, limits, longest_waits(lab, limits))
+    check_status_agrees(lab, results)
+    check_cause_is_named(lab, results, fault)
+
+
+def unheard_follower(lab, results):
+    deaf_beside_a_leader(lab, results, "host2", consensus_port_out)
+
+
+def unheard_older_follower(lab, results):
+    """The holder runs 0.7.0, whose reports do not say why it leaves heartbeats unanswered."""
+    unheard_follower(lab, results)
+
+
+def deaf_witness(lab, results):
+    lab.victim = "host3"
+    deaf_beside_a_leader(lab, results, "host1", consensus_port_in)
 
 
 def api_ports_both_ways(lab, results):
@@ -504,7 +561,7 @@ ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("hold
         *itertools.product(LAYOUTS, (fault.__name__ for fault in HIDDEN_FAULTS), ("holder", "other")),
         *itertools.product(["two"], (fault.__name__ for fault in SECOND_FAULTS), ("holder", "other")),
         *itertools.product(LAYOUTS, ("links_blink", "live_migration", "backup_on_san"), ("holder", "other")),
-        *itertools.product(LAYOUTS, ("paused_san", "slow_san", "clients_switch_reboots", "busy_image_disk", "first_name_server_down"), ["holder"]),
+        *itertools.product(LAYOUTS, ("paused_san", "slow_san", "holder_on_busy_san", "clients_switch_reboots", "busy_image_disk", "first_name_server_down"), ["holder"]),
         *itertools.product(("two", "hook"), ("one_corrected_clock", "suspended_clock"), ["holder"]),
         *itertools.product(["two"], ["haproxy_before_survivor"], ("holder", "other")),
         *itertools.product(("two", "witness", "three"), ("hosts_switch_reboots", "only_switch_reboots"), ["holder"]),
@@ -514,6 +571,7 @@ ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("hold
         ("two", "crash_in_maintenance", "holder"), ("witness", "witness_dies_too", "holder"), ("witness", "only_replica", "other"),
         ("two", "crash_after_config_set", "holder"), ("three", "outdated_password", "other"), ("three", "disabled_trustor", "holder"),
         ("witness", "data_port_both_ways", "other"), ("two", "api_ports_both_ways", "holder"), ("three", "keystone_route_lost", "holder"),
+        ("three", "unheard_follower", "holder"), ("three", "unheard_older_follower", "holder"), ("witness", "deaf_witness", "other"),
         ("two", "idle_failed_only_disk", "other"), ("two", "idle_failed_image_disk", "other"), ("two", "idle_hung_only_disk", "other")]
 USUAL_ROWS = [("two", "crash", "holder"), ("witness", "cut_from_clients", "holder"), ("witness", "leader_crashes", "other")]
 
@@ -527,7 +585,7 @@ def run_row(lab, results):
     results.check("host1 is the holder", Watch.has(lab.members[0])[0])
     stories = (crash_in_maintenance, witness_dies_too, only_replica, crash_after_config_set, data_port_both_ways, outdated_password, disabled_trustor,
                api_ports_both_ways, keystone_route_lost, idle_failed_only_disk, idle_failed_image_disk, idle_hung_only_disk, haproxy_before_survivor,
-               links_keep_blinking)
+               links_keep_blinking, unheard_follower, unheard_older_follower, deaf_witness)
     case = next(case for case in (*FAULTS, *HIDDEN_FAULTS, *SECOND_FAULTS, *EVENTS, *stories) if case.__name__ == lab.fault)
     if case in FAULTS:
         fault_row(lab, results, case)

@@ -84,6 +84,12 @@ def slow_san(lab):
         time.sleep(0.15)
 
 
+def holder_on_busy_san(lab):
+    for seconds in (1, 3, 2, 3) * 5:
+        stand_still([lab.shared_disks[lab.victim]], seconds)
+        time.sleep(0.12)
+
+
 def hosts_switch_reboots(lab):
     forward(lab.members, ["peers"], False)
     time.sleep(40)
@@ -187,6 +193,7 @@ EVENTS = {  # the row in the manual, and for how many seconds it lasts
     live_migration: ("A host stands still for three seconds, as in a live migration.", 3),
     backup_on_san: ("A backup freezes a host's disk for six seconds.", 6), paused_san: ("The disks of all hosts stand still for 30 seconds.", 30),
     slow_san: ("The disks of all hosts are slow.", 30), hosts_switch_reboots: ("The switch between the hosts reboots for 40 seconds.", 40),
+    holder_on_busy_san: ("Another program makes the holder's syncs take one to three seconds.", 48),
     clients_switch_reboots: ("The clients' switch reboots for 15 seconds.", 15),
     only_switch_reboots: ("One switch has all links, and reboots for 15 seconds.", 15),
     busy_image_disk: ("Forty first downloads keep the holder's disk busy for about 40 seconds.", STORM_SECONDS),

@@ -163,6 +163,21 @@ def commands_wait(lab, results):
     lab.command("host", "maintenance", before.name, "off", member=holder).communicate(timeout=60)
 
 
+def drain_waits(lab, results):
+    holder = lab.holder()
+    other = next(m for m in lab.members if m is not holder)
+    download = Download(lab)
+    command = lab.command("drain", holder.name, "--yes", member=other)
+    results.check("a drain says that it waits for transfers", any(WAITS in line for line in command.stdout))
+    results.check("new downloads go elsewhere", lib.wait_until(lambda: lab.first_bytes().status == 307, 20))
+    with lib.Client(lab, other.name) as client:
+        lib.wait_for(lambda: client.call("GET", f"/v1/hosts/{holder.name}/drain").json()["images_left"] == 0, 60, 0.5)
+    results.check("the empty holder keeps the address, and its drain goes on", lab.holders() == [holder] and command.poll() is None)
+    results.check("the download ends well, and then the drain", download.finish() and ends(command), command.communicate()[0])
+    results.check("the address has moved", lab.holder() is not holder)
+    lab.command("drain", holder.name, "--cancel", member=other).communicate(timeout=60)
+
+
 def deadline_cuts(lab, results):
     holder = lab.holder()
     reload(holder, drain_timeout_ms="1s")
@@ -190,6 +205,23 @@ def two_hosts(lab, results):
         holder.start()
 
 
+def maintenances_do_not_warn(lab, results):
+    """Each one makes the leader hand over, and the next one follows at once."""
+    lab.holder()
+    said = []
+    for member in lab.members * 2:
+        for state in ("on", "off"):
+            said.append(lib.wait_for(lambda m=member, s=state: maintain(lab, m, s), 30))
+    results.equal("the maintenances of two healthy hosts print no warning", [text for _, text in said if "warning" in text], [])
+
+
+def maintain(lab, member, state):
+    """(True, the output), or None if a change of leader has failed the command."""
+    command = lab.command("host", "maintenance", member.name, state, member=member)
+    text = command.communicate(timeout=60)[0]
+    return (True, text) if command.returncode == 0 else None
+
+
 def other_host_dies(lab, results):
     """A host that is about to stop must not switch the other one off, or none would be left."""
     holder = lab.holder()
@@ -209,7 +241,7 @@ def main():
     if why:
         results.skip(why)
         return results.close()
-    for hosts, parts in ((3, (stop_waits, commands_wait, deadline_cuts)), (2, (two_hosts, other_host_dies) if lib.LONG else (two_hosts,))):
+    for hosts, parts in ((3, (stop_waits, commands_wait, drain_waits, deadline_cuts)), (2, (two_hosts, maintenances_do_not_warn, *[other_host_dies] * lib.LONG))):
         try:
             with Lab(hosts) as lab:
                 for part in parts:

@@ -23,6 +23,25 @@ bool consensus_hears(struct consensus *consensus, uint64_t member, uint64_t with
     return w.hosts[member >> 16].still_votes;
 }
 
+uint64_t consensus_unanswered_ms(struct consensus *consensus, uint64_t host)
+{
+    (void)consensus;
+    bool deaf = host <= CLUSTER_HOSTS_MAX && w.hosts[host].deaf_ms != 0;
+    return deaf ? sim_now_ms(w.sim) - w.hosts[host].deaf_ms : 0;
+}
+
+bool consensus_is_held_up(struct consensus *consensus)
+{
+    (void)consensus;
+    return false;
+}
+
+uint64_t consensus_waiting_leader(struct consensus *consensus)
+{
+    (void)consensus;
+    return 0;
+}
+
 uint64_t consensus_applied(const struct consensus *consensus)
 {
     (void)consensus;

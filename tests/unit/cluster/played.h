@@ -41,6 +41,7 @@ struct played_host {
     bool silent;       /* nothing comes from it, and nothing arrives there */
     bool unheard;      /* nothing comes from it but answers */
     bool still_votes;  /* consensus hears it, whatever becomes of its reports */
+    uint64_t deaf_ms;  /* since then it has answered no heartbeat; 0: it answers all */
     bool loses_data;   /* only calls with a body get no answer from it */
     json_t *told;      /* members that its reports have besides the usual ones, or instead */
     uint64_t reported; /* how many reports it sent */

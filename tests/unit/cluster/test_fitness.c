@@ -32,6 +32,8 @@ static const struct {
     {FLAW_ISOLATED, "2....1.-..-1."},
     {FLAW_CUT_OFF, ".-..........."},
     {FLAW_SLOW_PEER, "............1"},
+    {FLAW_DEAF, "----.-.-.--1."},
+    {FLAW_MAYBE_DEAF, "41..........."},
 };
 
 static unsigned rank_in(size_t row, enum duty duty)

@@ -1,6 +1,7 @@
 /* Who leads: changes that mean trouble and those that have a cause, what a host does that knows no
  * leader, and whose reports the leader takes. */
 #include "service.h"
+#include "cluster/fitness/judge.h"
 #include "cluster/health.h"
 #include "cluster/lease_private.h"
 
@@ -62,6 +63,92 @@ static void a_leader_that_was_removed_explains_changes(void **state)
     check_ok(run(&w.s, "{'op':'host.remove','id':2}"));
     passes(1000);
     check(!flaps());
+    service_close();
+}
+
+/* Each maintenance ends before the host has sent another report. */
+static void handovers_for_a_maintenance_or_by_a_witness_are_planned(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    check_ok(run(&w.s, "{'op':'host.update','id':2,'set':{'roles':['witness']}}"));
+    for (unsigned n = 0; n < 4; n++) {
+        check_ok(run(&w.s, "{'op':'host.update','id':1,'set':{'maintenance':true}}"));
+        sim_run_for(w.sim, 1);
+        leads(false);
+        check_ok(run(&w.s, "{'op':'host.update','id':1,'set':{'maintenance':false}}"));
+        passes(1000);
+        leads(true);
+        passes(1000);
+    }
+    check(!flaps());
+    there_and_back(3);
+    check(flaps());
+    service_close();
+}
+
+/* --- hosts that report, and answer no heartbeat ------------------------------------------------
+ */
+
+/* Host 3 stops answering now. Takes the reference to @told. */
+static void host3_falls_silent(json_t *told)
+{
+    service_open(3, 3);
+    w.hosts[3].told = told;
+    passes(1000);
+    w.hosts[3].deaf_ms = sim_now_ms(w.sim);
+}
+
+static bool is_deaf_after(uint64_t ms)
+{
+    passes(ms);
+    return (judge_flaws(w.c, 3) & FLAW_DEAF) != 0;
+}
+
+static void a_host_is_deaf_after_four_seconds_and_until_its_next_answer(void **state)
+{
+    (void)state;
+    host3_falls_silent(json_pack("{s:b}", "held_up", 0));
+    check(!is_deaf_after(3750));
+    check_int(judge_flaws(w.c, 3), FLAW_MAYBE_DEAF);
+    check(is_deaf_after(750));
+    w.hosts[3].deaf_ms = sim_now_ms(w.sim); /* a single answer */
+    check(!is_deaf_after(3750));
+    check(is_deaf_after(750));
+    service_close();
+}
+
+static void a_pause_or_a_new_leader_begins_that_time_anew(void **state)
+{
+    (void)state;
+    host3_falls_silent(json_pack("{s:b}", "held_up", 0));
+    check(!is_deaf_after(2000));
+    w.hosts[3].silent = true;
+    check(!is_deaf_after(3000));
+    w.hosts[3].silent = false;
+    check(!is_deaf_after(2500));
+    leads(true);
+    check(!is_deaf_after(2500));
+    check(is_deaf_after(1000));
+    service_close();
+}
+
+static void a_host_that_waits_for_its_disk_is_not_deaf(void **state)
+{
+    (void)state;
+    host3_falls_silent(json_pack("{s:b}", "held_up", 1));
+    check(!is_deaf_after(30000));
+    service_close();
+}
+
+static void an_older_host_is_deaf_only_if_connections_fail_too(void **state)
+{
+    (void)state;
+    host3_falls_silent(NULL);
+    check(!is_deaf_after(30000));
+    w.hosts[3].told =
+        json_pack("{s:[{s:i,s:s}]}", "unreached_ports", "host", 1, "port", "consensus");
+    check(is_deaf_after(500));
     service_close();
 }
 
@@ -217,6 +304,11 @@ static void a_judgement_lasts_until_the_next_one(void **state)
 
 TEST_MAIN(cmocka_unit_test(a_leader_that_was_started_again_explains_changes),
           cmocka_unit_test(a_leader_that_was_removed_explains_changes),
+          cmocka_unit_test(handovers_for_a_maintenance_or_by_a_witness_are_planned),
+          cmocka_unit_test(a_host_is_deaf_after_four_seconds_and_until_its_next_answer),
+          cmocka_unit_test(a_pause_or_a_new_leader_begins_that_time_anew),
+          cmocka_unit_test(a_host_that_waits_for_its_disk_is_not_deaf),
+          cmocka_unit_test(an_older_host_is_deaf_only_if_connections_fail_too),
           cmocka_unit_test(an_open_grant_does_not_bind_the_next_term),
           cmocka_unit_test(who_leads_again_does_not_take_that_time_for_silence),
           cmocka_unit_test(hosts_without_room_may_change_often),

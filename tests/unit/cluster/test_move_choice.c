@@ -72,6 +72,7 @@ static const unsigned kinds[] = {0,
                                  FLAW_UNREACHABLE,
                                  FLAW_NO_ADDRESS,
                                  FLAW_ISOLATED,
+                                 FLAW_DEAF | FLAW_MAYBE_DEAF,
                                  FLAW_CUT_OFF,
                                  FLAW_DAMAGED};
 
@@ -109,9 +110,9 @@ static void moves_help_and_end(void)
         uint64_t *role = choice.step == CHOICE_ADDRESS ? &view.holder : &view.leader;
         unsigned from = hosts[*role - 1].flaws, to = hosts[choice.to - 1].flaws;
         check((from & choice.flaw) != 0);
-        check_int(
-            to & (choice.flaw | FLAW_DOWN | FLAW_WITNESS | FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS),
-            0);
+        check_int(to & (choice.flaw | FLAW_DOWN | FLAW_WITNESS | FLAW_NO_COMMIT |
+                        FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF),
+                  0);
         check(fitness_rank(duty, to) < fitness_rank(duty, from));
         *role = choice.to;
     }
@@ -218,6 +219,8 @@ static void transfers_are_waited_for_but_not_for_ever(void **state)
                 {FLAW_IMAGE_DISK_HANGS, 7000, 12000},
                 {FLAW_SYSTEM_DISK_HANGS, 7000, 12000},
                 {FLAW_ISOLATED, 0, 12000},
+                {FLAW_DEAF, 0, 3000},
+                {FLAW_MAYBE_DEAF, -1, -1},
                 {FLAW_MAINTENANCE | FLAW_IMAGE_DISK_HANGS, 0, 0},
                 {FLAW_NO_IMAGE_DISK, -1, -1},
                 {FLAW_SLOW_LOG, -1, -1}};
@@ -288,6 +291,54 @@ static void a_slow_log_is_measured_again_before_it_costs_the_leadership(void **s
     check_int(round_after(ROUND_MS).step, CHOICE_LEADERSHIP);
 }
 
+static void a_slow_leader_with_the_virtual_ip_spares_its_transfers_unless_it_is_frozen(void **state)
+{
+    (void)state;
+    begin(3, 1);
+    view.virtual_ip = hosts[0].transfers = true;
+    hosts[0].flaws = FLAW_SLOW_LOG;
+    hosts[0].sync_ms = 6000;
+    check_int(moves_after(), -1);
+    hosts[0].sync_ms = 17000;
+    check_int(round_after(ROUND_MS).rule, RULE_LEADER_SLOW);
+}
+
+static void the_address_goes_to_no_host_that_may_be_deaf_or_that_clients_miss(void **state)
+{
+    (void)state;
+    static const unsigned rows[][2] = {{FLAW_MAINTENANCE, FLAW_MAYBE_DEAF},
+                                       {FLAW_DEAF, FLAW_MAYBE_DEAF},
+                                       {FLAW_DEAF, FLAW_UNREACHABLE}};
+    for (size_t i = 0; i < array_len(rows); i++) {
+        begin(3, 2);
+        hosts[0].flaws = FLAW_WITNESS;
+        view.keeps_lead = true;
+        hosts[1].flaws = rows[i][0];
+        hosts[2].flaws = rows[i][1];
+        check_int(moves_after(), -1);
+        hosts[2].flaws = 0;
+        check_int(round_after(0).to, 3);
+    }
+}
+
+static void a_drained_holder_first_finishes_its_transfers(void **state)
+{
+    (void)state;
+    begin(3, 2);
+    view.virtual_ip = true;
+    hosts[1].flaws = FLAW_DRAINED;
+    view.finished = 3; /* the holder before it */
+    check_int(moves_after(), -1);
+    check(round_after(0).finish_transfers);
+    view.finished = 2;
+    check_int(round_after(0).rule, RULE_HOLDER_DRAINED);
+    view.finished = 0;
+    hosts[1].flaws |= FLAW_MAINTENANCE;
+    check_int(round_after(0).rule, RULE_HOLDER_IN_MAINTENANCE);
+    hosts[0].flaws = hosts[1].flaws = hosts[2].flaws = FLAW_DRAINED;
+    check(!round_after(0).finish_transfers); /* nobody would take the address afterwards */
+}
+
 static void a_flawless_borrower_gets_the_role(void **state)
 {
     (void)state;
@@ -344,17 +395,21 @@ static void the_next_leader_has_the_longest_log_and_all_that_is_committed(void *
     check_int(moves_after(), -1);
 }
 
-TEST_MAIN(cmocka_unit_test(each_move_helps_and_none_is_undone),
-          cmocka_unit_test(a_move_needs_a_commit_and_waits_for_the_one_before),
-          cmocka_unit_test(the_order_of_the_hosts_changes_nothing),
-          cmocka_unit_test(a_shared_pause_moves_nothing_whoever_reports_it_first),
-          cmocka_unit_test(a_report_from_before_the_trial_moves_nothing),
-          cmocka_unit_test(transfers_are_waited_for_but_not_for_ever),
-          cmocka_unit_test(the_wait_ends_with_the_transfers_unless_the_link_has_stalled_them),
-          cmocka_unit_test(a_host_whose_disk_is_in_doubt_is_no_better),
-          cmocka_unit_test(a_frozen_leader_is_in_no_hurry_if_it_has_the_virtual_ip),
-          cmocka_unit_test(a_slow_log_is_measured_again_before_it_costs_the_leadership),
-          cmocka_unit_test(a_flawless_borrower_gets_the_role),
-          cmocka_unit_test(one_of_two_hosts_gives_the_address_away_before_the_leadership),
-          cmocka_unit_test(only_a_full_one_of_two_hosts_waits_for_no_move_and_no_report),
-          cmocka_unit_test(the_next_leader_has_the_longest_log_and_all_that_is_committed))
+TEST_MAIN(
+    cmocka_unit_test(each_move_helps_and_none_is_undone),
+    cmocka_unit_test(a_move_needs_a_commit_and_waits_for_the_one_before),
+    cmocka_unit_test(the_order_of_the_hosts_changes_nothing),
+    cmocka_unit_test(a_shared_pause_moves_nothing_whoever_reports_it_first),
+    cmocka_unit_test(a_report_from_before_the_trial_moves_nothing),
+    cmocka_unit_test(transfers_are_waited_for_but_not_for_ever),
+    cmocka_unit_test(the_wait_ends_with_the_transfers_unless_the_link_has_stalled_them),
+    cmocka_unit_test(a_host_whose_disk_is_in_doubt_is_no_better),
+    cmocka_unit_test(a_frozen_leader_is_in_no_hurry_if_it_has_the_virtual_ip),
+    cmocka_unit_test(a_slow_log_is_measured_again_before_it_costs_the_leadership),
+    cmocka_unit_test(a_slow_leader_with_the_virtual_ip_spares_its_transfers_unless_it_is_frozen),
+    cmocka_unit_test(the_address_goes_to_no_host_that_may_be_deaf_or_that_clients_miss),
+    cmocka_unit_test(a_drained_holder_first_finishes_its_transfers),
+    cmocka_unit_test(a_flawless_borrower_gets_the_role),
+    cmocka_unit_test(one_of_two_hosts_gives_the_address_away_before_the_leadership),
+    cmocka_unit_test(only_a_full_one_of_two_hosts_waits_for_no_move_and_no_report),
+    cmocka_unit_test(the_next_leader_has_the_longest_log_and_all_that_is_committed))

@@ -3783,6 +3783,7 @@ components:
         address: {type: boolean}
         may_stop: {type: boolean}
         may_remove: {type: boolean}
+        waits_for_transfers: {type: boolean, description: The host keeps the virtual IP until its transfers have ended. It is not `empty` before that.}
         images_left: {type: integer}
         bytes_left: {type: integer}
         copies: {type: integer}
@@ -4199,6 +4200,7 @@ components:
               virtual_ip: {type: boolean}
               seconds: {type: integer}
         not_counted_on: {type: array, items: {type: string}}
+        deaf_hosts: {type: array, items: {type: string}, description: "Hosts that run, but that a blocked consensus port keeps from voting."}
         unanswered_hosts: {type: array, items: {type: string}}
         unavailable_images: {type: array, items: {type: string}}
         images: {type: integer}

@@ -248,8 +248,12 @@ struct apart {
 /* When a member was last heard (contact.c). */
 struct contact {
     uint64_t member, heard_ms;
+    uint64_t answered_ms,
+        appended_ms; /* its last answer to this leader; its last append. 0: none */
 };
-void contact_note(struct consensus *c, uint64_t from);
+void contact_note(struct consensus *c, uint64_t from, const struct message *m);
+/* The voter that should lead next; 0: libraft may choose. */
+uint64_t contact_successor(struct consensus *c);
 
 struct consensus {
     struct consensus_options options;

@@ -50,6 +50,15 @@ void story_last_holder(struct world *w);
 void story_fencing_turns(struct world *w);
 void story_late_heartbeats(struct world *w);
 
+/* stories_voters.c */
+void story_deaf_holder(struct world *w);
+void story_deaf_voter(struct world *w);
+void story_followers_apart(struct world *w);
+void story_maintenance_beside_a_deaf_host(struct world *w);
+void story_slow_holder(struct world *w);
+void story_drained_holder(struct world *w);
+void story_maintenances_in_turn(struct world *w);
+
 /* stories_survivor.c */
 void story_survivor_gaps(struct world *w);
 void story_address_ranks(struct world *w);

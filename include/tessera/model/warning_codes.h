@@ -79,7 +79,8 @@
       "Confirm the settings that the restore held back", "tessera config confirm")                 \
     X(LEADER_FLAPPING, WARNING,                                                                    \
       "The leader changed more than three times within ten minutes, as seen by the host that "     \
-      "answers. Changes do not count if the leader was stopped or restarted.",                     \
+      "answers. Changes do not count if the leader was stopped or restarted, was in "              \
+      "maintenance, or is a witness.",                                                             \
       "Look for an overloaded host or a lossy network.",                                           \
       "Look for an overloaded host or a lossy network",                                            \
       "tessera event list --about cluster --since 1h")                                             \
@@ -90,7 +91,8 @@
       "Check that host's network to its clients.", "Check the network of %s", "tessera doctor")    \
     X(PORT_BLOCKED, WARNING,                                                                       \
       "A host is running, but other hosts cannot connect to one of its internal ports. The text "  \
-      "names the hosts and the address.",                                                          \
+      "names the hosts and the address. With the reason `deaf`, that host and the leader do not "  \
+      "hear each other at the consensus port, so nothing counts on its vote.",                     \
       "Open that port in the firewalls between the hosts. If the settings of a host have a "       \
       "new address or port, put the old one back, and change one host at a time.",                 \
       "Open the port of %s in the firewall", "tessera doctor")                                     \

@@ -6,6 +6,7 @@
 #include "cluster/health.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/members/hosts.h"
+#include "cluster/moves.h"
 #include "cluster/placement/guard.h"
 #include "cluster/placement/planner.h"
 #include "cluster/placement/survey.h"
@@ -239,6 +240,10 @@ static void add_drain(struct listing *l, const struct host *host, int at)
         int64_t needed = count_still_needed(l, at, &why);
         empty = needed == 0;
         j.images_left = needed >= 0 ? needed : j.images_left;
+    }
+    if (empty && moves_drained_holder(l->op->c, host->id) == DRAINED_HOLDER_WAITS) {
+        empty = false;
+        (void)buf_printf(&why, "The host keeps the virtual IP until its transfers have ended.");
     }
     j.state = host->paused ? "paused" : empty ? "done" : why.size > 0 ? "waiting" : "running";
     if (empty) {

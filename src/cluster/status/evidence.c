@@ -198,7 +198,7 @@ void evidence_read(struct cluster *c, const struct hosts *hosts, const struct to
                    const json_t *warnings, size_t needed, struct service_facts *facts)
 {
     const struct host *holder = holder_of(c, hosts, facts->address);
-    unsigned entries = 0, no_logins = 0, no_uploads = 0, no_commits = 0;
+    unsigned entries = 0, no_logins = 0, no_uploads = 0, no_commits = 0, deaf = 0;
     bool all_images = true;
     hosts_each(host, hosts) {
         if (!is_entry(c, host, holder)) {
@@ -209,11 +209,14 @@ void evidence_read(struct cluster *c, const struct hosts *hosts, const struct to
         no_logins += !checks_tokens(host, warnings);
         no_uploads += !reaches_enough_hosts(c, t, reached, needed);
         all_images = all_images && reaches_all_images(t, reached);
+        deaf += host->report.verdicts[VERDICT_DEAF];
         no_commits += host->report.system_disk_hangs;
         facts->hung_host_in_use = facts->hung_host_in_use || host->report.system_disk_hangs ||
                                   host->report.image_disk_hangs;
     }
     facts->commits_hang = level_of(no_commits, entries) == SERVICE_NO || majority_hangs(hosts, t);
+    facts->deaf_host_in_use = deaf > 0;
+    facts->only_deaf_hosts = level_of(deaf, entries) == SERVICE_NO;
     facts->proven[SERVICE_LOGIN] = level_of(no_logins, entries);
     facts->proven[SERVICE_DOWNLOAD] = all_images ? SERVICE_YES : SERVICE_PARTLY;
     facts->proven[SERVICE_UPLOAD] = level_of(no_uploads, entries);

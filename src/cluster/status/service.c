@@ -32,6 +32,9 @@ static struct service_answer explain_login(const struct service_facts *f)
         return partly("a host with a full or failed system disk may refuse logins, but the others "
                       "accept them");
     }
+    if (!alone && f->deaf_host_in_use && !f->keystone) {
+        return partly("a host whose consensus port is blocked may refuse logins");
+    }
     return yes(alone ? "logins are accepted without a quorum" : "logins are accepted");
 }
 
@@ -88,6 +91,9 @@ static struct service_answer explain_upload(const struct service_facts *f)
     if (f->commits_hang) {
         return no("changes wait for a system disk that accepts no writes");
     }
+    if (f->only_deaf_hosts) {
+        return no("clients get to a host whose consensus port is blocked");
+    }
     if (f->metadata_full) {
         return no("the metadata store has no room for new images");
     }
@@ -96,6 +102,10 @@ static struct service_answer explain_upload(const struct service_facts *f)
     }
     if (f->room == ROOM_NONE) {
         return no("too few hosts have room for image data");
+    }
+    if (f->deaf_host_in_use) {
+        return partly(
+            "a host whose consensus port is blocked refuses changes, but the others accept them");
     }
     if (f->room == ROOM_LITTLE) {
         return partly("there is only room for small images");

@@ -47,10 +47,12 @@ _Static_assert((int)FLAPPING_CHANGES < (int)WATCH_CHANGES, "the ring holds the c
 struct leader_change {
     uint64_t at_ms, host; /* 0: unknown, the first leader that this host knows */
     int64_t life;         /* of the process that led */
+    bool planned;         /* that host was in maintenance, or is a witness */
 };
 
 struct symptoms {
     uint64_t term, leader_host;                  /* of the last known leader */
+    bool leader_yields;                          /* as `planned`, when it was last seen to lead */
     struct leader_change changes[WATCH_CHANGES]; /* the last ones, in a ring */
     unsigned change;                             /* how many there have been */
     /* Leader: the commit index at commit_ms, and the one that all hosts should have applied. */
@@ -70,6 +72,16 @@ static int64_t life_of(struct cluster *c, uint64_t host)
     return host == c->o.self ? (int64_t)c->o.life.mark : health_report(c, host)->life;
 }
 
+static bool yields_by_plan(struct cluster *c, uint64_t host)
+{
+    json_auto_t *record = NULL;
+    if (hosts_read_one(c, host, &record) != 0) {
+        return false;
+    }
+    struct host decoded = host_decode(record);
+    return decoded.in_maintenance || decoded.role == HOST_WITNESS;
+}
+
 void symptoms_watch_leader(struct cluster *c)
 {
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
@@ -80,9 +92,13 @@ void symptoms_watch_leader(struct cluster *c)
         if (!st->log_full && !st->store_full) {
             /* full hosts hand over, and DISK_FULL explains that */
             w->changes[w->change++ % WATCH_CHANGES] =
-                (struct leader_change){cluster_now(c), w->leader_host, life_of(c, w->leader_host)};
+                (struct leader_change){cluster_now(c), w->leader_host, life_of(c, w->leader_host),
+                                       w->leader_yields || yields_by_plan(c, w->leader_host)};
         }
         w->leader_host = raft_id_host(st->leader);
+    }
+    if (st->leader != 0) {
+        w->leader_yields = yields_by_plan(c, w->leader_host);
     }
     free(st);
 }
@@ -95,7 +111,7 @@ static bool is_explained(struct cluster *c, const struct leader_change *change,
     if (host == NULL) {
         return change->host != 0; /* it was removed */
     }
-    return host->state != HOST_UP || life_of(c, change->host) != change->life;
+    return change->planned || host->state != HOST_UP || life_of(c, change->host) != change->life;
 }
 
 static bool flapping(struct cluster *c, const struct hosts *hosts)

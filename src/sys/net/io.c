@@ -369,9 +369,13 @@ static const char *handshake_failure(const struct conn *c, int status)
         return "The TLS handshake failed";
     }
     bool saw_certificate = SSL_get_pending_cipher(c->ssl) != NULL;
-    return saw_certificate && status != TSR_ECANCELED && status != TSR_EBUSY
-               ? "The client left the TLS handshake, and may not trust this host's certificate"
-               : NULL;
+    if (!saw_certificate || status == TSR_ECANCELED || status == TSR_EBUSY) {
+        return NULL;
+    }
+    /* A client that refuses a certificate hangs up. Silence points to the network instead. */
+    return status == TSR_ETIMEOUT
+               ? "The client did not finish the TLS handshake, as when packets get lost"
+               : "The client left the TLS handshake, and may not trust this host's certificate";
 }
 
 bool conn_io_handshake_failure(const struct conn *c, int status, char out[ERR_MSG_SIZE])

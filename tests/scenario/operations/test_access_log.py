@@ -60,6 +60,22 @@ def handshakes(results, host):
     has(results, "a client that does not trust the CA", line_with(host["log_file"], "TLS handshake"), "this host's certificate")
 
 
+def begin_handshake(host):
+    """Returns a connection that has sent its first message, and then stays silent."""
+    address, hello = urllib.parse.urlsplit(host["api_url"]), ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        ssl.create_default_context().wrap_bio(ssl.MemoryBIO(), hello, server_hostname=address.hostname).do_handshake()
+    silent = socket.create_connection((address.hostname, address.port))
+    silent.sendall(hello.read())
+    return silent
+
+
+def silent_handshake(results, host):
+    with begin_handshake(host):
+        line = line_with(host["log_file"], "did not finish the TLS handshake")
+    results.check("a handshake that times out is logged, and not blamed on the certificate", line and "certificate" not in line, line)
+
+
 def stuck_log(cluster, results, client, host):
     """The log becomes a pipe that nobody reads."""
     pipe = os.path.join(cluster.dir, "pipe")
@@ -106,6 +122,7 @@ def test(cluster, results):
         links(results, client, host["log_file"], image)
         failed_logins(results, client, host["log_file"])
         handshakes(results, host)
+        silent_handshake(results, host)
         stuck_log(cluster, results, client, host)
 
 

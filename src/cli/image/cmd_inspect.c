@@ -32,6 +32,7 @@ struct tally {
  */
 static int show(struct cli *cli, const char *name, json_t *found, json_t *list)
 {
+    struct format_offer offer = {.cli = cli};
     bool ok = json_bool(found, "ok", false);
     const char *format = json_str_or(found, "format", "?"), *is = json_str(found, "data_is");
     if (cli->json && list != NULL) {
@@ -40,13 +41,13 @@ static int show(struct cli *cli, const char *name, json_t *found, json_t *list)
         print_json(found);
     } else if (ok && is != NULL && strcmp(format, "raw") == 0 && uuid_valid(name)) {
         char advice[160];
-        wrong_format_advice(inspect_type_named(is), name, advice);
+        wrong_format_advice(inspect_type_named(is), name, &offer, advice);
         (void)printf("%s: declared raw, but is %s; to fix it: %s\n", name, is, advice);
     } else if (ok && strcmp(json_str_or(found, "disk_format", ""), "raw") == 0 &&
                ((is != NULL && uuid_valid(name)) || inspect_raw_refuses(format))) {
         char advice[160] = "";
         if (uuid_valid(name)) { /* a stored image */
-            wrong_format_advice(inspect_type_named(format), name, advice);
+            wrong_format_advice(inspect_type_named(format), name, &offer, advice);
         }
         (void)printf("%s: declared raw, but holds %s%s%s\n", name, format,
                      advice[0] != '\0' ? "; to fix it: " : "", advice);

@@ -19,9 +19,10 @@
 
 /* --- printing ------------------------------------------------------------------------------- */
 
-static void print_wrong(const json_t *list)
+static void print_wrong(struct cli *cli, const json_t *list)
 {
     static const char *const titles[] = {"ID", "NAME", "FORMAT", "DATA IS", "WHAT MENDS IT!"};
+    struct format_offer offer = {.cli = cli};
     struct table *t = table_new(titles, array_len(titles));
     json_t *image;
     size_t i;
@@ -31,7 +32,7 @@ static void print_wrong(const json_t *list)
         const char *is =
             wrong_format_missing_bytes(image) > 0 ? "cut off" : wrong_format(image).name;
         if (wrong_format_missing_bytes(image) == 0) {
-            wrong_format_advice(wrong_format(image), json_str_or(image, "id", "?"), advice);
+            wrong_format_advice(wrong_format(image), json_str_or(image, "id", "?"), &offer, advice);
         }
         const char *cells[] = {json_str(image, "id"), json_str(image, "name"),
                                json_str(image, "disk_format"), is, advice};
@@ -132,7 +133,7 @@ static void print_list(struct cli *cli, const struct filter *f, json_t *images)
     if (cli->json) {
         print_json(images);
     } else if (f->wrong) {
-        print_wrong(images);
+        print_wrong(cli, images);
     } else {
         print_images(images, names);
     }

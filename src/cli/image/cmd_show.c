@@ -191,12 +191,13 @@ static void print_upload(const json_t *about)
     }
 }
 
-static void print_advice(const json_t *image)
+static void print_advice(struct cli *cli, const json_t *image)
 {
     struct data_type is = wrong_format(image);
     char advice[160];
     if (is.kind != DATA_UNREMARKABLE) {
-        wrong_format_advice(is, json_str_or(image, "id", "?"), advice);
+        wrong_format_advice(is, json_str_or(image, "id", "?"), &(struct format_offer){.cli = cli},
+                            advice);
         (void)printf("\nThe data is %s, and not %s as the image says: no guest can boot it.\nTo "
                      "fix it: %s\n",
                      is.name, json_str_or(image, "disk_format", "?"), advice);
@@ -244,7 +245,7 @@ static void print_image(struct cli *cli, json_t *image, const json_t *task, cons
                 json_str_or(names, json_str_or(image, "owner", ""), json_str(about, "owner_name")));
     print_ceph(ceph);
     print_properties(image);
-    print_advice(image);
+    print_advice(cli, image);
     print_import(image, task, about);
     print_upload(about);
     print_members(cli, json_str_or(image, "id", ""), names);

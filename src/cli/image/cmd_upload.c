@@ -181,7 +181,8 @@ static int upload_source(struct cli *cli, const struct upload_options *o, struct
         return rv;
     }
     if (!s->warned) {
-        source_print_verdict(s, id); /* before the id, as scripts take the last line for it */
+        /* before the id, as scripts take the last line for it */
+        source_print_verdict(s, id, &(struct format_offer){.cli = cli});
     }
     if (s->obstacle != NULL) {
         warn_of_obstacle(s, fields);

@@ -146,7 +146,7 @@ static int check_verdict(struct source *s, const struct inspect *i, bool guessed
     }
     if (is.kind != DATA_UNREMARKABLE) {
         if (is.kind != DATA_DISK) {
-            wrong_format_advice(is, NULL, advice);
+            wrong_format_advice(is, NULL, NULL, advice);
         }
         return err_set(&s->err, TSR_EMEDIA, "it is %s, and no raw disk to convert. To fix it: %s",
                        is.name, advice);

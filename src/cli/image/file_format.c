@@ -47,7 +47,7 @@ void file_format_doubt(int fd, uint64_t size, struct data_type other, char out[D
     if (size == 0) {
         (void)str_copy(out, DOUBT_TEXT, "it is empty: no guest can boot it");
     } else if (other.kind != DATA_UNREMARKABLE) {
-        wrong_format_advice(other, "", advice);
+        wrong_format_advice(other, "", NULL, advice);
         (void)snprintf(out, DOUBT_TEXT, "it is %s: no guest can boot it. To fix it: %s", other.name,
                        advice);
     } else if (!file_format_begins_as_disk(fd)) {

@@ -231,7 +231,7 @@ static int settle_format(struct cli *cli, const struct upload_options *import, c
         is = cli_call(cli, "PUT", text, body, NULL) == CLI_OK ? (struct data_type){0} : is;
     }
     if (is.kind != DATA_UNREMARKABLE) {
-        wrong_format_advice(is, id, text);
+        wrong_format_advice(is, id, &(struct format_offer){.cli = cli}, text);
         (void)fprintf(
             stderr,
             "tessera: %sthe data is %s, and not a raw disk: no guest can boot it. To fix it: %s\n",

@@ -22,14 +22,14 @@ static bool is_refused(const struct source *s)
     return s->fragment || (s->strict && flawed);
 }
 
-void source_print_verdict(struct source *s, const char *id)
+void source_print_verdict(struct source *s, const char *id, struct format_offer *offer)
 {
     struct data_type is = s->verdict.data_is;
     const char *level = s->strict ? "" : "warning: ";
     char text[160] = "leave --disk-format out";
     s->warned = true;
     if (s->fragment) {
-        wrong_format_advice(is, id, text);
+        wrong_format_advice(is, id, offer, text);
         (void)fprintf(stderr, "tessera: %s is no disk, but %s. To fix it: %s\n", s->path, is.name,
                       text);
     } else if (is.kind == DATA_EMPTY) {
@@ -37,7 +37,7 @@ void source_print_verdict(struct source *s, const char *id)
                       s->size == 0 ? "is" : "was");
     } else if (is.kind != DATA_UNREMARKABLE) {
         if ((id != NULL && s->bare) || is.kind != DATA_DISK) {
-            wrong_format_advice(is, id, text);
+            wrong_format_advice(is, id, offer, text);
         }
         (void)fprintf(
             stderr,
@@ -99,7 +99,7 @@ static int verdict_of_file(struct source *s, const char *format)
         good = false;
     }
     if (s->guessed || !good) {
-        source_print_verdict(s, NULL);
+        source_print_verdict(s, NULL, NULL);
     }
     if (plain && !s->fragment) {
         file_format_doubt(s->file.fd, (uint64_t)s->size, (struct data_type){0}, doubt);
@@ -184,7 +184,7 @@ long source_read_body(void *arg, void *data, size_t size)
 
 int source_failed(struct source *s)
 {
-    source_print_verdict(s, NULL);
+    source_print_verdict(s, NULL, NULL);
     (void)fprintf(stderr, "tessera: %s: %s\n", s->path, s->err.msg);
     return s->err.code == TSR_EMEDIA ? CLI_REFUSED : CLI_FAILED;
 }

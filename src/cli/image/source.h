@@ -16,6 +16,8 @@
 #include "client/transfer/stall.h"
 #include "tessera/client/meter.h"
 
+struct format_offer;
+
 struct source {
     struct file_range file;     /* its fd is -1 for a folder, and for a `disk` */
     struct verified_disk *disk; /* the data lies in its ranges; or NULL */
@@ -69,8 +71,9 @@ long source_read_data(struct source *s, void *data, size_t size);
 /* The same as the body of a request, which is hashed and inspected. @arg: the source. */
 long source_read_body(void *arg, void *data, size_t size);
 
-/* Prints what is wrong with the data. @id: of the image, or NULL if there is none. */
-void source_print_verdict(struct source *s, const char *id);
+/* Prints what is wrong with the data. @id: of the image; it and @offer are NULL if there is none.
+ */
+void source_print_verdict(struct source *s, const char *id, struct format_offer *offer);
 /* Prints `err`, and returns the exit code for it. */
 int source_failed(struct source *s);
 

@@ -5,6 +5,7 @@
 #include "cli/image/commands.h"
 #include "cli/image/image_patch.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 struct data_type wrong_format(const json_t *image)
@@ -46,12 +47,47 @@ static const char *advice_for(enum data_kind kind)
     }
 }
 
-void wrong_format_advice(struct data_type is, const char *id, char out[160])
+/* The schema of an image lists the formats that the setting disk_formats allows. */
+static void read_offer(struct format_offer *offer)
 {
-    if (is.kind == DATA_DISK) {
-        (void)snprintf(out, 160, "tessera image set-format %.40s %s", id, is.name);
-    } else {
+    json_auto_t *schema = NULL;
+    buf_auto_t names = {0};
+    offer->asked = true;
+    if (connection_try(&offer->cli->conn, "GET", "/v2/schemas/image", NULL, &schema) != 200) {
+        return;
+    }
+    const json_t *formats =
+        json_arr(json_obj(json_obj(schema, "properties"), "disk_format"), "enum");
+    for (size_t i = 0; i < json_array_size(formats); i++) {
+        const char *name = json_string_value(json_array_get(formats, i));
+        (void)buf_printf(&names, ",%s,", name != NULL ? name : "");
+    }
+    if (names.data != NULL && !names.failed && names.size < sizeof(offer->names)) {
+        (void)str_copy(offer->names, sizeof(offer->names), names.data);
+    }
+}
+
+static bool is_refused(struct format_offer *offer, const char *format)
+{
+    char word[40];
+    if (!offer->asked) {
+        read_offer(offer);
+    }
+    (void)snprintf(word, sizeof(word), ",%s,", format);
+    return offer->names[0] != '\0' && strstr(offer->names, word) == NULL;
+}
+
+void wrong_format_advice(struct data_type is, const char *id, struct format_offer *offer,
+                         char out[160])
+{
+    if (is.kind != DATA_DISK) {
         (void)str_copy(out, 160, advice_for(is.kind));
+    } else if (offer != NULL && is_refused(offer, is.name)) {
+        (void)snprintf(out, 160,
+                       "convert the disk and upload it again, as disk_formats does not allow %s",
+                       is.name);
+    } else {
+        (void)snprintf(out, 160, "tessera image set-format %.40s %s", id, is.name);
     }
 }
 

@@ -13,8 +13,17 @@ int64_t wrong_format_missing_bytes(const json_t *image);
 enum { MISSING_TEXT = 80 };
 void wrong_format_missing_text(int64_t bytes, char out[MISSING_TEXT]);
 #define MISSING_ADVICE "get the file again"
-/* What to do about data that is @is, of the image @id. */
-void wrong_format_advice(struct data_type is, const char *id, char out[160]);
+
+/* The formats that the service accepts. It is asked when they are first needed. Set only `cli`. */
+struct format_offer {
+    struct cli *cli;
+    bool asked;
+    char names[256]; /* each between commas; "": they are not known */
+};
+/* What to do about data that is @is, of the image @id. @offer may be NULL if the data is no disk.
+ */
+void wrong_format_advice(struct data_type is, const char *id, struct format_offer *offer,
+                         char out[160]);
 
 /* Why Nova, Cinder or QEMU will refuse @image, as the host has noted it; or NULL. */
 const char *wrong_format_obstacle(const json_t *image);

@@ -64,6 +64,18 @@ def check_told(cluster, results, client, disk):
     return ids
 
 
+def check_refused_format(cluster, results, ids):
+    """set-format would fail, so nothing advises it."""
+    lib.wait_for(lambda: command(cluster, "config", "set", "disk_formats", "raw")[0] == 0, 20)
+    for words in (("list", "--wrong-format"), ("show", ids["qcow2"]), ("inspect", ids["qcow2"])):
+        def advises_conversion(words=words):
+            out = command(cluster, "image", *words)[1]
+            return "disk_formats does not allow qcow2" in out and "set-format" not in out
+        results.check(f"image {words[0]} advises no format that is refused", lib.wait_until(advises_conversion, 20))
+    command(cluster, "config", "unset", "disk_formats")
+    lib.wait_for(lambda: "set-format" in command(cluster, "image", "list", "--wrong-format")[1], 20)
+
+
 def check_mended(cluster, results, client, ids):
     row = next(line for line in command(cluster, "image", "list", "--wrong-format")[1].splitlines() if ids["qcow2"] in line)
     done = remedy.follow(cluster, results, "tessera image set-format", row, client.name)
@@ -128,6 +140,7 @@ def check_nova(cluster, results, client, folder):
 def body(cluster, results):
     with lib.Client(cluster, cluster.names()[0]) as client, tempfile.TemporaryDirectory() as folder:
         ids = check_told(cluster, results, client, qcow2(folder))
+        check_refused_format(cluster, results, ids)
         check_mended(cluster, results, client, ids)
         check_names(cluster, results, client)
         check_nova(cluster, results, client, folder)

@@ -11,7 +11,11 @@ const table = (p) => html`<div class="wrap"><table>
 
 const held = (p) => p.waits_for_upgrade?.length && html`<p>Nothing can be moved until these hosts are upgraded: ${p.waits_for_upgrade.join(', ')}.</p>`;
 
-const left = (p) => html`<p role="status">Images are being moved: ${bytes(p.hosts.reduce((n, h) => n + h.bytes_to_fetch, 0))} left. This continues when the page is closed.</p>${held(p) || nothing}`;
+const leftOut = (p) => (p?.left_out ?? []).map((h) => html`<p>${h.text}</p>`);
+
+const balanced = (p) => html`<p>${p.left_out?.length ? 'Nothing can be moved now.' : 'The hosts are balanced: nothing has to be moved.'}</p>`;
+
+const left = (p) => html`<p role="status">The rebalance has ${bytes(p.hosts.reduce((n, h) => n + h.bytes_to_fetch, 0))} left to move. This continues when the page is closed.</p>${held(p) || nothing}`;
 
 export function rebalance() {
   const now = { plan: null, error: null, busy: false };
@@ -31,7 +35,8 @@ export function rebalance() {
   open(
     (close) => html`<header><h1>Rebalance</h1></header>
       <div class="in">${problem(now.error)}
-        ${!p() ? nothing : runs() ? left(p()) : held(p()) || (p().copies === 0 ? html`<p>The hosts are balanced: nothing has to be moved.</p>` : html`<p>${count(p().copies, 'replica')} (${bytes(p().bytes)}) would be moved. Images can be used meanwhile.</p>${table(p())}`)}
+        ${!p() ? nothing : runs() ? left(p()) : held(p()) || (p().copies === 0 ? balanced(p()) : html`<p>${count(p().copies, 'replica')} (${bytes(p().bytes)}) would be moved. Images can be used meanwhile.</p>${table(p())}`)}
+        ${leftOut(p())}
       </div>
       <footer>
         ${runs() ? html`<button class="btn" ?disabled=${now.busy} @click=${run('DELETE')}>Cancel rebalance</button>` : nothing}

@@ -10,6 +10,15 @@
 #include "tessera/client/interrupt.h"
 #include "tessera/sys/clock.h"
 
+/* Hosts of older versions do not say this. */
+static void print_left_out(const json_t *plan)
+{
+    const json_t *hosts = json_arr(plan, "left_out");
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        (void)puts(json_str_or(json_array_get(hosts, i), "text", ""));
+    }
+}
+
 static void print_plan(const json_t *plan)
 {
     static const char *const titles[] = {"HOST", "NOW", "THEN", "TO FETCH", "DISK"};
@@ -39,6 +48,21 @@ static void print_plan(const json_t *plan)
         (void)printf("At 100 MiB/s for each receiving host, %s.\n",
                      str_count(minutes, seconds / 60, "minute"));
     }
+    print_left_out(plan);
+}
+
+/* *@told is the list that was shown last, or NULL. */
+static void tell_left_out(struct cli *cli, const struct progress *progress, const json_t *plan,
+                          json_t **told)
+{
+    json_t *hosts = json_arr(plan, "left_out");
+    if (json_array_size(hosts) > 0 && !json_equal(hosts, *told) && !cli->json && !cli->quiet) {
+        progress_end(cli, progress);
+        print_left_out(plan);
+        (void)fflush(stdout);
+    }
+    json_decref(*told);
+    *told = json_incref(hosts);
 }
 
 static void tell_outdated(struct cli *cli, const struct progress *progress, const json_t *plan,
@@ -75,11 +99,12 @@ static int64_t bytes_left(const json_t *plan)
     return bytes;
 }
 
-static int follow(struct cli *cli, json_t **plan)
+/* @shown: *@plan has been printed. */
+static int follow(struct cli *cli, json_t **plan, bool shown)
 {
     struct progress progress = {0};
     bool was_paused = false;
-    json_auto_t *told = NULL;
+    json_auto_t *told = NULL, *left_out = shown ? json_incref(json_arr(*plan, "left_out")) : NULL;
     int rv = CLI_OK;
     interrupt_say("\nThe rebalance continues in the background. Run `tessera rebalance` to see "
                   "its\nprogress, or add --cancel to stop it.\n");
@@ -88,6 +113,7 @@ static int follow(struct cli *cli, json_t **plan)
         json_decref(*plan);
         *plan = NULL;
         rv = progress_ask(cli, "/v1/rebalance", plan);
+        tell_left_out(cli, &progress, *plan, &left_out);
         if (rv == CLI_OK && is_running(*plan)) {
             tell_outdated(cli, &progress, *plan, &told);
             progress_show(cli, &progress,
@@ -157,7 +183,7 @@ static int start(struct cli *cli, const char *version, bool yes, json_t **plan)
     do {
         rv = order(cli, version, yes, *plan, &begun);
     } while (rv == CLI_REFUSED && --plans > 0 && renew_plan(cli, plan));
-    return begun ? follow(cli, plan) : rv;
+    return begun ? follow(cli, plan, true) : rv;
 }
 
 int cmd_rebalance(struct cli *cli)
@@ -179,7 +205,7 @@ int cmd_rebalance(struct cli *cli)
         print_plan(plan);
         tell_outdated(cli, &(struct progress){0}, plan, &told);
     } else if (rv == CLI_OK && !dry) {
-        rv = is_running(plan) ? follow(cli, &plan) : start(cli, version, yes, &plan);
+        rv = is_running(plan) ? follow(cli, &plan, false) : start(cli, version, yes, &plan);
     }
     if (rv == CLI_OK && cli->json) {
         print_json(plan);

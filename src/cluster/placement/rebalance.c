@@ -94,6 +94,56 @@ static json_t *show_hosts(const struct hosts *hosts, const struct plan *plan, in
     return list;
 }
 
+/* Why no replica moves to a host at present. Returns a new array of words, and appends the clauses
+ * to @text. */
+static json_t *find_obstacles(const struct plan_host *h, const struct host *record,
+                              struct buf *text)
+{
+    bool ordered = record->in_maintenance || host_has_drain(record);
+    const struct {
+        bool applies;
+        const char *word, *clause;
+    } obstacles[] = {
+        {!h->up, "down", "is down"},
+        {record->in_maintenance, "maintenance", "is in maintenance"},
+        {host_has_drain(record), "drain", "is being drained"},
+        {h->up && !h->steady && !record->in_maintenance, "disk", "has no working disk"},
+        {h->up && h->steady && (h->full || h->room == 0), "full", "has no room"},
+        {h->up && h->steady && h->closed && !ordered, "closed", "takes no new replicas"},
+    };
+    json_t *words = tsr_need(json_array());
+    for (size_t i = 0; i < array_len(obstacles); i++) {
+        if (obstacles[i].applies) {
+            (void)buf_printf(text, "%s%s", text->size > 0 ? " and " : "", obstacles[i].clause);
+            json_array_append_new(words, json_string(obstacles[i].word));
+        }
+    }
+    return words;
+}
+
+/* Without this list, a plan that copies nothing would look as if the hosts were equally full. */
+static json_t *show_left_out(const struct hosts *hosts, const struct plan *plan)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct host *record = hosts_by_id(hosts, plan->hosts[i].id);
+        buf_auto_t why = {0};
+        json_auto_t *reasons =
+            record != NULL ? find_obstacles(&plan->hosts[i], record, &why) : NULL;
+        if (why.data == NULL) {
+            continue;
+        }
+        json_t *text =
+            plan->loads[i].coming > 0
+                ? json_sprintf("Host %s still has replicas to fetch, but it %s.", record->name,
+                               why.data)
+                : json_sprintf("Host %s is left out, because it %s.", record->name, why.data);
+        json_array_append_new(list, json_pack("{s:s,s:O,s:o}", "host", record->name, "reasons",
+                                              reasons, "text", text));
+    }
+    return list;
+}
+
 static void show_plan(struct cluster_op *op, const struct ask *ask)
 {
     char version[2 * VERSION_BYTES + 1];
@@ -112,6 +162,7 @@ static void show_plan(struct cluster_op *op, const struct ask *ask)
     json_set_int(out, "copies", (int64_t)ask->copies);
     json_set_int(out, "bytes", plan_on_disk(&ask->walk.plan, ask->bytes));
     json_object_set_new(out, "hosts", show_hosts(hosts, &ask->walk.plan, &most));
+    json_object_set_new(out, "left_out", show_left_out(hosts, &ask->walk.plan));
     json_object_set_new(out, "waits_for_upgrade", planner_outdated(ask->c, hosts));
     json_set_int(out, "seconds", most / usual_rate);
     op_done(op, 0, out, NULL);

@@ -133,6 +133,11 @@ def evens(cluster, results):
     results.equal("its own replicas go when others have them", held_by(cluster, "host1", "host4"), 0)
     results.equal("it stays", tessera(cluster, "host1", "drain", "host4", "--cancel")[0], 0)
     total = sum(held_by(cluster, "host1", n) for n in cluster.names())
+    tessera(cluster, "host1", "host", "maintenance", "host4", "on")
+    code, out, _ = tessera(cluster, "host1", "rebalance", "--dry-run")
+    results.check("the plan names a host that it leaves out", code == 0 and "host4 is left out, because it is in maintenance" in out, out)
+    tessera(cluster, "host1", "host", "maintenance", "host4", "off")
+    cluster.settle()
     plan = cluster.tessera("host1", "rebalance", "--dry-run")
     before = {h["host"]: h["bytes_before"] for h in plan["hosts"]}
     results.equal("the plan says which hosts have data", {name: size > 0 for name, size in before.items()},

@@ -1456,6 +1456,16 @@ paths:
                   bytes: {type: integer}
                   seconds: {type: integer}
                   waits_for_upgrade: {type: array, items: {type: string}}
+                  left_out:
+                    type: array
+                    description: The hosts to which no replica can move at present.
+                    items:
+                      type: object
+                      required: [host, reasons, text]
+                      properties:
+                        host: {type: string}
+                        reasons: {type: array, items: {type: string, enum: [down, maintenance, drain, disk, full, closed]}}
+                        text: {type: string}
                   hosts:
                     type: array
                     items:
@@ -4013,6 +4023,7 @@ components:
         damaged_records: {type: integer}
         replicas_present: {type: integer}
         replicas_missing: {type: integer}
+        replicas_moving: {type: integer, description: Those of the missing replicas that only move here from another host.}
         replicas_no_room: {type: integer}
         data_lost: {type: integer}
         fences: {type: boolean, description: It has a fence_hook.}
@@ -4114,6 +4125,7 @@ components:
               done: {type: boolean}
               text: {type: string}
               command: {type: string, description: The next step for an open item. Empty if it is done.}
+              interrupted: {type: boolean, description: The item is open only while a host is down.}
         image_data:
           type: [object, 'null']
           description: Sums over all images with data. Data that images share counts for each. It is null until the host has added them up.
@@ -4307,14 +4319,24 @@ components:
       type: object
       required: [code, text]
       properties:
-        code: {type: string, description: monitoring.md lists the codes.}
+        code: {type: string, description: reference/warnings.md lists the codes.}
         text: {type: string}
         remedy: {type: string}
         host: {type: string, description: The name of the host that the warning is about.}
         disk: {type: string, description: The path of that host's disk.}
-        reason: {type: string, description: Tells the causes of one code apart. monitoring.md lists the reasons.}
+        reason: {type: string, description: Tells the causes of one code apart. reference/warnings.md lists the reasons.}
         detail: {type: string, description: The cause in the words of whoever found it.}
         separate_host: {type: string}
+        hosts: {type: array, items: {type: string}, description: The hosts that a warning about the whole cluster concerns.}
+        seen_by: {type: string, description: 'The host that answers, if it is cut off and the warning only says what it sees of the others.'}
+        causes:
+          type: array
+          description: The warnings that explain this one. They stand before it in the list.
+          items:
+            type: object
+            required: [code]
+            properties: {code: {type: string}, host: {type: string}}
+        advice_dropped: {type: boolean, description: 'The causes make the usual advice wrong, so the remedy lacks it.'}
         severity: {type: string, enum: [ok, warning, error]}
         count: {type: integer}
         images: {type: array, items: {type: string}}

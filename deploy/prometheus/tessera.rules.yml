@@ -74,7 +74,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $value }} host(s) of the image library are down.'
-          description: Start the host, or remove it when it is gone for good. `tessera status` names it.
+          description: Run `tessera status`. It names the host, and says whether it needs a start or has another cause.
 
       - alert: TesseraDiskFull
         expr: max by (cluster, job) (tessera_warnings{code=~"DISK_FULL|DISK_NEARFULL"}) > 0

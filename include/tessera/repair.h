@@ -12,6 +12,7 @@ struct replicator_stats {
     uint64_t wanted, present, missing, fetching, fetched_bytes, failed;
     uint64_t partial_bytes; /* of the images that are being fetched, how much is here */
     uint64_t no_room;       /* how many of the missing ones do not fit on the disk */
+    uint64_t moving;        /* how many of them only move, so that their images lack none */
     uint64_t orphans;       /* manifests that the log does not explain */
     /* The drops of surplus replicas count as making progress until then, on the loops' clock. */
     uint64_t dropping_until_ms;

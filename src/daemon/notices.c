@@ -71,7 +71,10 @@ static void warn_authority(const struct daemon *d, json_t *list)
 static void warn_disk(const struct daemon *d, json_t *list)
 {
     if (disk_wait_reason()[0] != '\0') {
-        add(d, list, WARNING_DISK_ERRORS, disk_wait_reason());
+        warning_add_detail(list, (struct warning){.code = WARNING_DISK_ERRORS,
+                                                  .host = d->host.files.me.name,
+                                                  .reason = "data_dir",
+                                                  .detail = disk_wait_reason()});
     }
     system_disk_warn(list);
 }

@@ -39,12 +39,25 @@ const buttons = {
   DISK_NEARFULL: () => ['Rebalance…', rebalance],
 };
 
+/** The title and the command of a card to which the usual ones do not apply. */
+function specialCase(w, split) {
+  if (split) {
+    return ['End the split with %s', doctor]; // it needs no start, and cannot be removed
+  }
+  if (w.advice_dropped) {
+    return [`Mend ${w.causes[0].code} first`, ''];
+  }
+  if (/_DOWN$/.test(w.code) && w.reason) { // it runs
+    return { damaged: ['Let %s rebuild itself', ''], rejoining: ['Let %s rejoin', ''] }[w.reason] ?? ['Find out why %s is not heard', doctor];
+  }
+  return null;
+}
+
 export function card(w, s) {
   const host = s.hosts.find((h) => h.name === w.host); // hosts of older versions name none
-  const split = /_DOWN$/.test(w.code) && host && runsSeparately(host, s); // it needs no start, and cannot be removed
-  const special = split ? ['End the split with %s', doctor] : w.reason === 'damaged' && ['Let %s rebuild itself', ''];
+  const split = /_DOWN$/.test(w.code) && host && runsSeparately(host, s);
   const [, usualTitle = 'Look into this warning', command = doctor] = table.find((row) => row[0] === w.code) ?? []; // a code of a later version
-  const [title, line, button] = special || [usualTitle, commandFor(w) ?? command, buttons[w.code]];
+  const [title, line, button] = specialCase(w, split) || [usualTitle, commandFor(w) ?? command, buttons[w.code]];
   const away = !split && /_DOWN$/.test(w.code) && host;
   const text = !away
     ? `${cap(w.text)}.`
@@ -68,10 +81,9 @@ export function card(w, s) {
 
 /** What merely follows from a host that is down stands on its card. */
 const follows = (w, s) => w.code === 'QUORUM_AT_RISK' && s.warnings.some((x) => /_DOWN$/.test(x.code));
-/** Causes first. */
-const weight = (w) => (w.severity === 'error' ? 0 : /_DOWN$/.test(w.code) ? 1 : 2);
 
+/** The hosts have put the causes first. */
 export const cards = (s) =>
   s.warnings.length
-    ? [...s.warnings].filter((w) => !follows(w, s)).sort((a, b) => weight(a) - weight(b)).map((w) => card(w, s))
+    ? s.warnings.filter((w) => !follows(w, s)).map((w) => card(w, s))
     : html`<p class="mut">Nothing to do.</p>`;

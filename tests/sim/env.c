@@ -6,6 +6,7 @@
 
 #include "clocks.h"
 #include "disks.h"
+#include "story.h"
 #include "tessera/base/str.h"
 #include "tessera/host/fork.h"
 #include "tessera/host/meet.h"
@@ -242,6 +243,7 @@ static void warn(struct local_host *host, json_t *warnings)
 {
     fork_warn(host, warnings);
     meet_warn(host, warnings);
+    story_warn_of_address(sim_host_of(host), warnings);
 }
 
 static void add_to_report(struct local_host *host, json_t *report)

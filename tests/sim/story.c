@@ -43,13 +43,18 @@ int story_ask(struct sim_host *via, const char *method, json_t *args)
     return answer.status;
 }
 
-void story_order(struct sim_host *via, const char *method, json_t *args)
+json_t *story_result(struct sim_host *via, const char *method, json_t *args)
 {
     struct answer answer = ask(via, method, args);
-    json_decref(answer.result);
     if (answer.status != 0) {
         world_fail(via->w, "host %u refuses %s: %s", via->n, method, answer.err.msg);
     }
+    return answer.result;
+}
+
+void story_order(struct sim_host *via, const char *method, json_t *args)
+{
+    json_decref(story_result(via, method, args));
 }
 
 void story_upload(struct sim_host *via, unsigned count)

@@ -50,6 +50,14 @@ void story_last_holder(struct world *w);
 void story_fencing_turns(struct world *w);
 void story_late_heartbeats(struct world *w);
 
+/* stories_causes.c */
+void story_lost_address(struct world *w);
+void story_survivor_without_vote(struct world *w);
+void story_split_comes_first(struct world *w);
+void story_quiet_rebalance(struct world *w);
+/* Adds what the daemon would say if the machine of @h had lost its address. */
+void story_warn_of_address(const struct sim_host *h, json_t *warnings);
+
 /* stories_survivor.c */
 void story_survivor_gaps(struct world *w);
 void story_address_ranks(struct world *w);
@@ -61,6 +69,8 @@ void story_restarts_in_turn(struct world *w);
 int story_ask(struct sim_host *via, const char *method, json_t *args);
 /* The same, and the run fails with the host's message unless it succeeds. */
 void story_order(struct sim_host *via, const char *method, json_t *args);
+/* The same, and returns the result as a new reference. */
+json_t *story_result(struct sim_host *via, const char *method, json_t *args);
 /* Uploads @count images through @via. */
 void story_upload(struct sim_host *via, unsigned count);
 /* Waits until `tessera status --wait` would return. */

@@ -6,7 +6,7 @@
 #include "tessera/base/json.h"
 #include "tessera/model/warning_codes.h"
 
-/* All but the code may be NULL. docs/monitoring.md lists the reasons. */
+/* All but the code may be NULL. docs/reference/warnings.md lists the reasons. */
 struct warning {
     const char *code;   /* a constant of warning_codes.h */
     const char *host;   /* the name of the host that it is about */

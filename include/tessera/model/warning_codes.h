@@ -1,6 +1,7 @@
-/* The warnings of a status. The status, the web UI and docs/monitoring.md use this one table.
+/* The warnings of a status. The status, the web UI and docs/reference/warnings.md use this table.
  *
- * To add a warning, write a row here, call warning_add where the cause is found, and run
+ * To add a warning, write a row here, and call warning_add where the cause is found. If it explains
+ * other warnings or follows from some, say so in src/model/warning_rules.c. Then run
  * `tools/warning-codes`, which updates the docs. Add a scenario that produces the real cause and
  * checks that no other warning is shown (tests/scenario/lib/blame.py). A code never changes its
  * name, because programs look for it. An ERROR means that requests fail or data is lost now. After
@@ -47,7 +48,7 @@
       "The hosts are in several zones, but one zone has so many votes that changes are refused "   \
       "if it fails. The leader spreads the votes over the zones automatically, where there are "   \
       "enough hosts.",                                                                             \
-      "Add a host or a witness in a third zone, or start the one that is there.",                  \
+      "Add a host or a witness in a third zone, or bring back the one that is there.",             \
       "Add a host or a witness in another zone", "")                                               \
     X(FSYNC_SLOW, WARNING,                                                                         \
       "A host needs 250 ms or more to write to its log. If it leads, it hands leadership "         \
@@ -189,7 +190,7 @@
       "the other one fails now, the first one cannot take over without losing changes.",           \
       "Start the host, end its maintenance, or free up space on it. It gets its vote back "        \
       "automatically.",                                                                            \
-      "Let the other host vote again", "systemctl start tesserad")                                 \
+      "Let the other host vote again", "tessera host list")                                        \
     X(FENCE_FAILED, ERROR,                                                                         \
       "The other of two hosts is silent, and `fence_hook` has not confirmed that it is off. "      \
       "Changes are refused, and the hook is tried again.",                                         \
@@ -224,8 +225,9 @@
       "End it with `tessera host maintenance HOST off`. If the host stays away, remove it.",       \
       "End the maintenance of %s", "")                                                             \
     X(REPLICAS_LOW, WARNING,                                                                       \
-      "A host is still fetching replicas, or images have too few replicas and no host can make "   \
-      "the rest. The text then names the first images and the cause.",                             \
+      "Images have too few replicas. Either a host has yet to fetch them, or no host can make "    \
+      "them, and the text names the first images and the cause. A rebalance or a drain counts "    \
+      "only if a host has no room for it.",                                                        \
       "If a host is fetching replicas, wait, and read its log if the number does not fall. "       \
       "Otherwise free up space, or bring back the hosts that the text names. `tessera replica "    \
       "list --missing` lists the images.",                                                         \
@@ -233,7 +235,7 @@
     X(FEW_ZONES, WARNING,                                                                          \
       "The replicas of some images are in fewer zones than they could be. The leader moves them "  \
       "automatically as soon as a host in another zone can take them.",                            \
-      "Start the hosts of the other zones, end their maintenance, or free up space on them. "      \
+      "Bring back the hosts of the other zones, end their maintenance, or free up space on them. " \
       "`tessera replica list --missing` lists the images.",                                        \
       "Let another zone take replicas", "tessera replica list --missing")                          \
     X(IMAGES_UNAVAILABLE, ERROR,                                                                   \

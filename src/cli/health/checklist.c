@@ -17,3 +17,14 @@ void checklist_print(const json_t *status)
         }
     }
 }
+
+void checklist_print_interrupted(const json_t *status)
+{
+    const json_t *items = json_arr(status, "setup");
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *item = json_array_get(items, i);
+        if (json_bool(item, "interrupted", false)) {
+            (void)printf("Note: %s\n", json_str_or(item, "text", ""));
+        }
+    }
+}

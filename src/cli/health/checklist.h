@@ -6,5 +6,7 @@
 
 /* Prints nothing for a cache or an older host, which have no such list. */
 void checklist_print(const json_t *status);
+/* Prints only the items that are set up, but wait for a host that is down. */
+void checklist_print_interrupted(const json_t *status);
 
 #endif

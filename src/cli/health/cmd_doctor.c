@@ -13,11 +13,13 @@
 #include "cli/health/doctor.h"
 #include "cli/volume/commands.h"
 #include "tessera/base/digest_batch.h"
+#include "tessera/base/need.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
 #include "tessera/model/installed.h"
 #include "tessera/model/reason.h"
+#include "tessera/model/warning_causes.h"
 
 void doctor_find(struct doctor *d, const char *code, const char *remedy, const char *fmt, ...)
 {
@@ -76,7 +78,17 @@ static void address_in(const char *url, char out[300])
     out[strcspn(out, "/")] = '\0';
 }
 
-static void check_way_to(struct doctor *d, const json_t *host)
+/* Says of the last finding which host it concerns, so that its cause can be found. @member is
+ * `host` or `seen_by`. */
+static void name_host(struct doctor *d, const char *member, const json_t *host)
+{
+    json_t *finding = json_array_get(d->findings, json_array_size(d->findings) - 1);
+    if (json_str(host, "name") != NULL) {
+        (void)json_set_str(finding, member, json_str(host, "name"));
+    }
+}
+
+static void check_way_to(struct doctor *d, const json_t *host, const json_t *self)
 {
     static const struct {
         const char *field, *port;
@@ -92,6 +104,8 @@ static void check_way_to(struct doctor *d, const json_t *host)
                 "the right address: `tessera host list`.",
                 "the %s port of host %s (%s) cannot be reached from here: %s", ways[i].port,
                 json_str_or(host, "name", "?"), address, why);
+            name_host(d, "host", host);
+            name_host(d, "seen_by", d->cli->url == NULL ? self : NULL);
         }
     }
 }
@@ -107,6 +121,7 @@ static void check_way_from(struct doctor *d, const json_t *host, const json_t *s
                         "advertise_address and restart.",
                         "host %s cannot connect to the API of this one (%s)",
                         json_str_or(host, "name", "?"), json_str_or(self, "api_url", "?"));
+            name_host(d, "host", self);
         }
     }
 }
@@ -123,28 +138,52 @@ static void check_address(struct doctor *d, const json_t *status)
     }
 }
 
+/* The findings about this machine's settings stay in front, because no warning explains them. */
 static void check_cluster(struct doctor *d, const json_t *status)
 {
     const json_t *hosts = json_arr(status, "hosts"), *self = self_of(status);
-    json_t *w;
-    size_t i;
-    json_array_foreach(json_arr(status, "warnings"), i, w)
-    {
-        doctor_find(d, json_str_or(w, "code", "?"), json_str_or(w, "remedy", ""), "%s",
-                    json_str_or(w, "text", ""));
+    const json_t *warnings = json_arr(status, "warnings");
+    json_t *own = d->findings;
+    d->findings = tsr_need(warnings != NULL ? json_deep_copy(warnings) : json_array());
+    for (size_t i = 0; i < json_array_size(d->findings); i++) {
+        json_t *finding = json_array_get(d->findings, i);
+        if (json_str(finding, "remedy") == NULL) { /* a cache gives none */
+            (void)json_set_str(finding, "remedy", "");
+        }
     }
     check_address(d, status);
     check_versions(d, hosts, self);
-    for (i = 0; i < json_array_size(hosts); i++) {
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *h = json_array_get(hosts, i);
         if (h != self && strcmp(json_str_or(h, "state", ""), "up") == 0) {
-            check_way_to(d, h);
+            check_way_to(d, h, self);
             check_way_from(d, h, self);
         }
     }
+    warning_causes_apply(d->findings);
+    (void)json_array_extend(own, d->findings);
+    json_decref(d->findings);
+    d->findings = own;
 }
 
 /* --- all of it ------------------------------------------------------------------------------ */
+
+/* Whether clients get less than everything, or a host is away. */
+static bool is_outage(const json_t *status)
+{
+    const json_t *hosts = json_arr(status, "hosts");
+    bool outage = strcmp(json_str_or(status, "health", ""), "ERROR") == 0;
+    const char *action;
+    json_t *answer;
+    json_object_foreach(json_obj(status, "service"), action, answer)
+    {
+        outage = outage || strcmp(json_str_or(answer, "answer", ""), "yes") != 0;
+    }
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        outage = outage || strcmp(json_str_or(json_array_get(hosts, i), "state", ""), "up") != 0;
+    }
+    return outage;
+}
 
 static void tell(const struct doctor *d, const json_t *status)
 {
@@ -178,6 +217,10 @@ static void tell(const struct doctor *d, const json_t *status)
     json_array_foreach(json_arr(status, "notes"), i, f)
     {
         (void)printf("Note: %s.\n", json_str_or(f, "text", ""));
+    }
+    if (json_array_size(d->findings) > 0 && is_outage(status)) {
+        checklist_print_interrupted(status); /* the other advice can wait */
+        return;
     }
     if (hashing != NULL) {
         (void)printf("On this machine, %s.\n", hashing);

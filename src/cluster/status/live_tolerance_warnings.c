@@ -10,6 +10,7 @@
 #include "cluster/fitness/live_tolerance.h"
 #include "cluster/status/setup.h"
 #include "cluster/fitness/roster.h"
+#include "cluster/status/warning_hosts.h"
 #include "cluster/status/warnings.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -110,8 +111,9 @@ static uint64_t too_small(struct cluster *c, const struct tolerance *t, int64_t 
     return set;
 }
 
-static void add_cause(struct cluster *c, const struct tolerance *t, enum image_lack lack,
-                      const struct lacking *l, struct buf *text)
+/* Returns the hosts that are in the way. */
+static uint64_t add_cause(struct cluster *c, const struct tolerance *t, enum image_lack lack,
+                          const struct lacking *l, struct buf *text)
 {
     if (lack == LACK_HOST) {
         json_auto_t *hosts = roster_read(c), *places = tolerance_hiding_places(t, hosts, l->hiders);
@@ -119,16 +121,17 @@ static void add_cause(struct cluster *c, const struct tolerance *t, enum image_l
         if (places != NULL) {
             (void)buf_printf(text, "; it is unavailable while %s", json_string_value(places));
         }
-        return;
+        return (l->holders & ~t->serving) | l->hiders;
     }
     uint64_t away = l->takers & (t->in_maintenance | ~t->up | ~t->serving);
     add_hosts(text, "; down or in maintenance: ", t, away);
+    uint64_t full = t->full | ~t->writable | too_small(c, t, l->largest);
     if (lack == LACK_REPLICA) {
-        uint64_t full = t->full | ~t->writable | too_small(c, t, l->largest);
         add_hosts(text, "; not copied yet to: ", t, l->takers & ~away & ~full);
         add_hosts(text, "; no room: ", t, l->takers & ~away & full);
         (void)buf_printf(text, "%s", l->takers == 0 ? "; there are too few image hosts" : "");
     }
+    return away | (l->takers & full);
 }
 
 static void warn_images(struct cluster *c, const struct tolerance *t, json_t *list)
@@ -151,10 +154,11 @@ static void warn_images(struct cluster *c, const struct tolerance *t, json_t *li
         json_t *parts = json_pack("[s++]", str_count(images, (int64_t)l.count, "image"), " ",
                                   l.count == 1 ? rows[i].one : rows[i].many);
         add_images(c, &l, parts);
-        add_cause(c, t, rows[i].lack, &l, &cause);
+        uint64_t hosts = add_cause(c, t, rows[i].lack, &l, &cause);
         (void)json_array_append_new(parts, json_string(cause.data != NULL ? cause.data : ""));
         json_t *warning = warning_add_parts(list, (struct warning){.code = rows[i].code}, parts);
         (void)json_set_int(warning, "count", (int64_t)l.count);
+        warning_hosts_set(warning, t, hosts);
     }
 }
 
@@ -165,8 +169,10 @@ static void warn_service(const struct tolerance *t, json_t *list)
         return;
     }
     add_hosts(&names, "", t, t->serving);
-    status_warn(list, WARNING_NO_HOST_IN_SERVICE, "every running image host is in maintenance: %s",
-                names.data != NULL ? names.data : "");
+    json_t *warning = warning_add(list, (struct warning){.code = WARNING_NO_HOST_IN_SERVICE},
+                                  "every running image host is in maintenance: %s",
+                                  names.data != NULL ? names.data : "");
+    warning_hosts_set(warning, t, t->image_hosts);
 }
 
 static void warn_two_voters(struct cluster *c, const struct tolerance *t, json_t *list)
@@ -188,6 +194,11 @@ static void warn_two_voters(struct cluster *c, const struct tolerance *t, json_t
                                                   : "changes need both hosts");
 }
 
+static uint64_t all_hosts(const struct tolerance *t)
+{
+    return t->count < 64 ? host_set_of(t->count) - 1 : UINT64_MAX;
+}
+
 /* Four hosts vote for a moment whenever a vote is added or moved. */
 static void warn_voters(struct cluster *c, const struct tolerance *t, json_t *list)
 {
@@ -195,9 +206,11 @@ static void warn_voters(struct cluster *c, const struct tolerance *t, json_t *li
     bool fenced = (t->voters & ~t->fences) == 0;
     bool passing = host_set_size(t->up) == t->count && t->joining != 0;
     if (voters == 2 && t->count > 2 && !passing) {
-        status_warn(list, WARNING_EVEN_VOTERS,
-                    "2 voters: changes need both of them until a third host has a vote; start the "
-                    "other hosts, or remove those that are gone for good");
+        json_t *warning = warning_add(
+            list, (struct warning){.code = WARNING_EVEN_VOTERS},
+            "2 voters: changes need both of them until a third host has a vote; bring the "
+            "other hosts back, or remove those that are gone for good");
+        warning_hosts_set(warning, t, all_hosts(t) & ~t->voters);
     } else if (voters == 2 && !fenced) {
         warn_two_voters(c, t, list);
     } else if (voters > 2 && voters % 2 == 0 && !passing) {
@@ -207,9 +220,11 @@ static void warn_voters(struct cluster *c, const struct tolerance *t, json_t *li
     }
     uint64_t zone = t->joining == 0 ? tolerance_decisive_zone(t) : 0;
     if (zone != 0) {
-        status_warn(list, WARNING_ZONE_HAS_MAJORITY,
-                    "zone %s has %u of the %u votes, so changes are refused if it fails",
-                    t->hosts[__builtin_ctzll(zone)].zone, host_set_size(zone & t->voters), voters);
+        json_t *warning = warning_add(
+            list, (struct warning){.code = WARNING_ZONE_HAS_MAJORITY},
+            "zone %s has %u of the %u votes, so changes are refused if it fails",
+            t->hosts[__builtin_ctzll(zone)].zone, host_set_size(zone & t->voters), voters);
+        warning_hosts_set(warning, t, all_hosts(t) & ~zone & ~t->voters & ~t->up);
     }
 }
 

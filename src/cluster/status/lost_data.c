@@ -117,6 +117,7 @@ void lost_report(struct cluster *c, json_t *report)
         json_set_bool(report, "replicas_dropping", true);
     }
     if (stats.missing > 0) {
+        json_set_int(report, "replicas_moving", (int64_t)stats.moving);
         json_set_int(report, "replicas_partial_bytes", (int64_t)stats.partial_bytes);
         json_set_int(report, "replicas_fetch_rate", (int64_t)fetch_rate(c, stats.fetched_bytes));
     }

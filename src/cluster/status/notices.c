@@ -58,6 +58,9 @@ static void add_notice(json_t *list, const json_t *notice, const char *reporter)
         }
     }
     json_t *warning = warning_add(list, w, "%s", json_string_value(text));
+    if (json_str(notice, "separate_host") != NULL) {
+        json_set_str(warning, "separate_host", json_str(notice, "separate_host"));
+    }
     if (w.host == NULL && w.reason == NULL && w.detail == NULL) {
         old_text_warning(warning, reporter);
     }

@@ -8,9 +8,11 @@
 #include "cluster/probes/belonging.h"
 #include "cluster/status/notices.h"
 #include "cluster/probes/reach.h"
+#include "cluster/status/warning_hosts.h"
 #include "cluster/status/warnings.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/model/warning.h"
+#include "tessera/model/warning_causes.h"
 
 /* A host that was started needs this many time-outs to find its leader. The others need time to
  * connect, and a leader that died together with this host is missed after one at the earliest. */
@@ -88,14 +90,11 @@ static json_t *advise_takeover(const char *other, bool damaged, bool in_step, bo
                             other);
     }
     if (in_step) { /* the text has the command, so that a monitoring system shows it */
-        return json_sprintf(
-            "Start host %s, or repair the network to it. If it runs, read its status, because its "
-            "disk may have failed. Before a takeover, make sure that it is switched off.",
-            other);
+        return json_sprintf("Before a takeover, make sure that host %s is switched off.", other);
     }
-    return json_sprintf("Start host %s, or repair the network to it, because it may have accepted "
-                        "changes alone. If it is lost for good, switch it off, and give those "
-                        "changes up with `tessera cluster takeover --accept-loss` here.",
+    return json_sprintf("Host %s may have accepted changes alone. If it is lost for good, switch "
+                        "it off, and give those changes up with `tessera cluster takeover "
+                        "--accept-loss` here.",
                         other);
 }
 
@@ -139,36 +138,88 @@ static void warn_own_disk(struct cluster *c, json_t *list)
         list, (struct warning){.code = WARNING_NO_QUORUM, .reason = "failed_disk"},
         "this host's disk has failed, so it can neither vote nor hand its vote over: changes are "
         "refused");
-    json_object_set_new(warning, "remedy",
-                        json_sprintf("Repair the disk. To accept changes before that, follow the "
-                                     "status of host %s, which advises the takeover.",
-                                     other));
+    warning_causes_advise(warning, NULL,
+                          json_sprintf("Repair the disk. To accept changes before that, follow the "
+                                       "status of host %s, which advises the takeover.",
+                                       other));
 }
 
-static void warn_lost(struct cluster *c, json_t *list)
+/* The other voters that are known not to help this host to a quorum. */
+static uint64_t missing_voters(struct cluster *c, const struct tolerance *t)
 {
-    static const char text[] = "no majority of voters can be reached: changes are refused";
+    uint64_t set = ~t->up | with_failed_disk(c, t);
+    for (size_t i = 0; i < t->count; i++) {
+        if (reach_port_missed(c, t->hosts[i].id, REACH_CONSENSUS) ||
+            belonging_runs_separately(c, t->hosts[i].name)) {
+            set |= host_set_of(i);
+        }
+    }
+    return set & t->voters & ~tolerance_host(t, c->o.self);
+}
+
+/* Whether there are other voters, and the APIs of all of them accept connections. */
+static bool voters_run(struct cluster *c, const struct tolerance *t)
+{
+    uint64_t others = t->voters & ~tolerance_host(t, c->o.self);
+    for (size_t i = 0; i < t->count; i++) {
+        if ((others & host_set_of(i)) != 0 && !reach_api_answered(c, t->hosts[i].id)) {
+            return false;
+        }
+    }
+    return others != 0;
+}
+
+static const char no_majority[] = "no majority of voters can be reached: changes are refused";
+
+/* No takeover is possible, so only a forced recovery would restore the service. */
+static json_t *warn_lost_majority(struct cluster *c, bool run, json_t *list)
+{
+    struct warning w = {.code = WARNING_NO_QUORUM, .reason = run ? "voters_run" : NULL};
+    const char *usual = "Start hosts until a majority is up, and check the network between them.";
+    const char *lasting = "If most voters are lost for good, see docs/recovery.md.";
+    if (pair_facts(c)->other == 0 && endpoint_seen(c->o.endpoint) == ADDRESS_BORROWED) {
+        usual = "Start or reconnect the other voters.";
+        lasting = "If most voters are lost for good, switch them off, stop the service here, and "
+                  "run `tesserad --config FILE --recover`, which says how this host goes on alone "
+                  "(docs/recovery.md).";
+    }
+    if (run) {
+        usual = "The other voters answered a moment ago. Read their status, and check the network "
+                "between them.";
+    }
+    json_t *warning = warning_add(list, w, "%s", no_majority);
+    warning_causes_advise(warning, json_string(usual), json_string(lasting));
+    return warning;
+}
+
+static json_t *advise_return(const char *other, bool runs)
+{
+    if (runs) {
+        return json_sprintf(
+            "Host %s answered a moment ago. Read its status, because its disk may have failed, and "
+            "check the network to it.",
+            other);
+    }
+    return json_sprintf("Start host %s, or repair the network to it. If it runs, read its status, "
+                        "because its disk may have failed.",
+                        other);
+}
+
+/* @run: as voters_run says. */
+static json_t *warn_lost(struct cluster *c, bool run, json_t *list)
+{
     const struct consensus_pair *pair = pair_facts(c);
-    struct warning w = {.code = WARNING_NO_QUORUM};
     char other[64];
     pair_other_name(c, other);
-    if (pair->other == 0 && endpoint_seen(c->o.endpoint) == ADDRESS_BORROWED) {
-        json_set_str(warning_add(list, w, "%s", text), "remedy",
-                     "Start or reconnect the other voters. If they are lost for good, switch "
-                     "them off, stop the service here, and run `tesserad --config FILE --recover`, "
-                     "which says how this host goes on alone (docs/recovery.md).");
-        return;
-    }
     if (pair->other == 0 || !pair->other_votes || belonging_runs_separately(c, other)) {
-        warning_add(list, w, "%s", text);
-        return;
+        return warn_lost_majority(c, run, list);
     }
-    bool damaged = quorum_lacks_damaged(health_report(c, raft_id_host(pair->other)));
-    bool in_step = pair_in_step(c);
-    w.reason = in_step ? "in_step" : "not_in_step";
     uint64_t other_id = raft_id_host(pair->other);
+    bool damaged = quorum_lacks_damaged(health_report(c, other_id));
+    bool in_step = pair_in_step(c);
     bool failed_disk = notices_disk_failed(health_report(c, other_id)) && !pair->full &&
                        !reach_missed(c, other_id);
+    struct warning w = {.code = WARNING_NO_QUORUM, .reason = in_step ? "in_step" : "not_in_step"};
     const char *cause = "";
     if (failed_disk) {
         cause = ", because the other host's disk has failed, and it cannot hand its vote over";
@@ -178,10 +229,12 @@ static void warn_lost(struct cluster *c, json_t *list)
         cause =
             "; if the other host is off and cannot be started, run `tessera cluster takeover` here";
     }
-    json_t *warning = warning_add(list, w, "%s%s%s", text, cause, describe_survivor(c));
-    json_object_set_new(warning, "remedy",
-                        failed_disk ? advise_failed_disk(other, in_step)
-                                    : advise_takeover(other, damaged, in_step, pair->full));
+    json_t *warning = warning_add(list, w, "%s%s%s", no_majority, cause, describe_survivor(c));
+    bool may_return = !failed_disk && !damaged && !pair->full;
+    warning_causes_advise(warning, may_return ? advise_return(other, run) : NULL,
+                          failed_disk ? advise_failed_disk(other, in_step)
+                                      : advise_takeover(other, damaged, in_step, pair->full));
+    return warning;
 }
 
 void quorum_warnings(struct cluster *c, enum quorum quorum, const struct tolerance *t, json_t *list)
@@ -190,14 +243,17 @@ void quorum_warnings(struct cluster *c, enum quorum quorum, const struct toleran
     if (quorum == QUORUM_AWAITED) {
         status_warn(list, WARNING_STARTING, "%s", quorum_describe(quorum));
     } else if (quorum == QUORUM_NO_ROOM) {
-        status_warn(list, WARNING_NO_ROOM, "%s: changes are refused until there is room",
-                    quorum_describe(quorum));
+        json_t *warning =
+            warning_add(list, (struct warning){.code = WARNING_NO_ROOM},
+                        "%s: changes are refused until there is room", quorum_describe(quorum));
+        warning_hosts_set(warning, t, t->voters & ~t->writable);
     } else if (quorum == QUORUM_LOST) {
-        warn_lost(c, list);
+        warning_hosts_set(warn_lost(c, voters_run(c, t), list), t, missing_voters(c, t));
     } else if (quorum == QUORUM_LEFT) {
         warn_own_disk(c, list);
     } else if (quorum == QUORUM_HELD && voters >= 3 && up <= voters / 2 + 1 && up < voters) {
-        status_warn(list, WARNING_QUORUM_AT_RISK,
-                    "the cluster loses quorum if one more voter fails");
+        json_t *warning = warning_add(list, (struct warning){.code = WARNING_QUORUM_AT_RISK},
+                                      "the cluster loses quorum if one more voter fails");
+        warning_hosts_set(warning, t, t->voters & ~t->up);
     }
 }

@@ -21,6 +21,13 @@ static json_t *item(const char *name, json_t *text, const char *command)
                               text, "command", command != NULL ? command : ""));
 }
 
+/* Marks an item that is open only while a host is down. */
+static json_t *interrupted(json_t *open)
+{
+    json_set_bool(open, "interrupted", true);
+    return open;
+}
+
 /* NULL: this host has no settings file. */
 static json_t *settings_in_use(struct cluster *c)
 {
@@ -256,8 +263,9 @@ static json_t *backup_item(const json_t *runs, const json_t *hosts)
         return item("backup", json_sprintf("The first backup to %s has not ended yet.", place),
                     "tessera backup schedule");
     case BACKUP_HOST_DOWN:
-        return item("backup", json_sprintf("The host that backs up to %s is down.", place),
-                    "tessera doctor");
+        return interrupted(item("backup",
+                                json_sprintf("The host that backs up to %s is down.", place),
+                                "tessera doctor"));
     case BACKUP_TIMER_GONE:
         return item("backup",
                     json_sprintf("The host that backed up to %s has lost its schedule.", place),

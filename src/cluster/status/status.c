@@ -15,6 +15,7 @@
 #include "cluster/settings/settings.h"
 #include "cluster/status/capacity.h"
 #include "cluster/fitness/live_tolerance.h"
+#include "cluster/status/fetching.h"
 #include "cluster/status/image_room.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/setup.h"
@@ -142,6 +143,7 @@ void status_op(struct cluster_op *op)
         meta_view_close(view);
         survivor_note(c, json_arr(out, "notes"));
         capacity_note(c, records, json_arr(out, "notes"));
+        fetching_note(c, json_arr(out, "notes"));
     }
     json_object_set_new(out, "admin_endpoint", endpoint != NULL ? endpoint : json_null());
     json_set_str(out, "answered_by", name_of(records, c->o.self));

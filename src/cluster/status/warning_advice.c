@@ -38,13 +38,34 @@ enum warning_severity warning_explain(json_t *warnings)
     return worst;
 }
 
+void warning_advice_one_voter(json_t *warnings, const struct hosts *hosts)
+{
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        json_t *warning = json_array_get(warnings, i);
+        const struct host *host = hosts_by_name(hosts, json_str_or(warning, "host", ""));
+        if (strcmp(json_str_or(warning, "code", ""), WARNING_ONE_VOTER) != 0 || host == NULL ||
+            host->state != HOST_UP) {
+            continue;
+        }
+        const char *step = "Wait until it has caught up";
+        if (host->report.cannot.commit) {
+            step = host->in_maintenance ? "Free up space on it, and end its maintenance"
+                                        : "Free up space on it";
+        } else if (host->in_maintenance) {
+            step = "End its maintenance when the work is done";
+        }
+        json_object_set_new(warning, "remedy",
+                            json_sprintf("%s. It gets its vote back automatically.", step));
+    }
+}
+
 void warning_advice_defer(json_t *warnings)
 {
     static const char *const need_changes[] = {
         WARNING_CEPH_STRAYS,      WARNING_DATA_LOST,          WARNING_DISK_NEARFULL,
         WARNING_EVEN_VOTERS,      WARNING_FEW_IMAGE_HOSTS,    WARNING_IMAGES_UNPROTECTED,
         WARNING_MAINTENANCE_LONG, WARNING_NO_HOST_IN_SERVICE, WARNING_ONE_REPLICA,
-        WARNING_RUN_FAILED,       WARNING_RUN_OVERDUE};
+        WARNING_ONE_VOTER,        WARNING_RUN_FAILED,         WARNING_RUN_OVERDUE};
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         json_t *warning = json_array_get(warnings, i);
         for (size_t k = 0; k < array_len(need_changes); k++) {

@@ -1,6 +1,7 @@
 /* The warnings of a status. Each has a code of warning_codes.h and fields (model/warning.h).
  * Each group of warnings has a function here, and status/symptoms.c adds those that the leader
- * judges. One cause gives one warning, and mere consequences are left out. */
+ * judges. A consequence that says nothing new is left out. The others point to their causes, and
+ * follow them in the list (model/warning_causes.h). */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,11 +15,13 @@
 #include "cluster/members/pair.h"
 #include "cluster/origins.h"
 #include "cluster/probes/belonging.h"
+#include "cluster/probes/reach.h"
 #include "cluster/state.h"
 #include "cluster/status/capacity.h"
 #include "cluster/status/ceph.h"
 #include "cluster/probes/data_path.h"
 #include "cluster/status/evidence.h"
+#include "cluster/status/fetching.h"
 #include "cluster/status/lost_data.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/notices.h"
@@ -26,9 +29,11 @@
 #include "cluster/status/service_watch.h"
 #include "cluster/status/symptoms.h"
 #include "cluster/status/warning_advice.h"
+#include "cluster/status/warning_hosts.h"
 #include "cluster/status/warnings.h"
 #include "tessera/base/str.h"
 #include "tessera/model/warning.h"
+#include "tessera/model/warning_causes.h"
 #include "tessera/cluster/runs.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"
@@ -111,15 +116,6 @@ static void warn_data(json_t *list, const struct host *host)
 {
     const struct host_report *report = &host->report;
     const char *damage = report->damage;
-    int64_t missing = report->replicas_missing;
-    bool can_fetch = report->disk == REPORT_DISK_OK && report->disk_full == NULL;
-    if (missing > 0 && can_fetch && !disks_awaited(report)) {
-        char replicas[COUNT_TEXT];
-        warning_add(list, (struct warning){.code = WARNING_REPLICAS_LOW, .host = host->name},
-                    "host %s is still fetching %s%s", host->name,
-                    str_count(replicas, missing, "replica"),
-                    report->replicas_no_room > 0 ? ", but lacks the room to finish" : "");
-    }
     if (damage != NULL) {
         warning_add_detail(list, (struct warning){.code = damage,
                                                   .host = host->name,
@@ -161,6 +157,14 @@ static void warn_maintenance(struct cluster *c, json_t *list, const struct host 
     }
 }
 
+/* A host that has only just fallen silent may have died since its last probe. And the first probes
+ * of this host need time to fail. */
+static bool answers_although_down(struct cluster *c, const struct host *host)
+{
+    return host->state == HOST_DOWN && cluster_now(c) - c->started_ms >= c->o.down_ms &&
+           reach_api_answered(c, host->id);
+}
+
 /* The usual remedy would be of no use for a host that runs, and a removal needs a quorum. */
 static void advise_down(struct cluster *c, const struct host *host, json_t *warning)
 {
@@ -168,10 +172,20 @@ static void advise_down(struct cluster *c, const struct host *host, json_t *warn
         json_set_str(warning, "reason", "damaged");
         json_set_str(warning, "remedy",
                      "Leave it running. It rebuilds itself when there is a quorum without it.");
+    } else if (!host->report.own && host->report.damage != NULL) {
+        json_set_str(warning, "reason", "rejoining");
+        json_set_str(warning, "remedy",
+                     "Leave it running. It has asked to rejoin, which needs a quorum without it.");
     } else if (host->id == c->o.self) {
+        json_set_str(warning, "reason", "unheard");
         json_set_str(warning, "remedy",
                      "This host runs, but its reports do not reach the leader. Check the network "
                      "and the firewalls between them.");
+    } else if (answers_although_down(c, host)) {
+        json_set_str(warning, "reason", "answers");
+        json_set_str(warning, "remedy",
+                     "Its API accepts connections, so it seems to run. Read its own status and its "
+                     "log, and check its network to the other hosts.");
     } else if (!state_ready(c)) {
         json_set_str(warning, "remedy",
                      "Start it. If it runs, check the network to the other hosts.");
@@ -187,8 +201,7 @@ static void warn_host(struct cluster *c, json_t *list, const struct host *host, 
             warning_add(list, (struct warning){.code = code, .host = host->name},
                         "host %s runs, but as part of a separate cluster", host->name);
         json_set_str(warning, "separate_host", host->name);
-        json_set_str(warning, "remedy",
-                     "Do not remove it. Follow the advice for GENERATION_SPLIT.");
+        warning_causes_advise(warning, NULL, json_string("Do not remove it."));
     } else if (known && host->state != HOST_UP) {
         json_t *warning = warning_add(list, (struct warning){.code = code, .host = host->name},
                                       "host %s is %s", host->name, host->state_name);
@@ -231,8 +244,23 @@ static struct hosts *hosts_to_assess(const struct cluster *c, const json_t *all)
     return hosts_decode(chosen);
 }
 
+/* A schedule may say on which host its timer runs. */
+static void warn_runs(const json_t *runs, const struct tolerance *t, json_t *list)
+{
+    for (size_t i = 0; i < json_array_size(runs); i++) {
+        json_t *run = json_array_get(runs, i);
+        json_auto_t *one = json_pack("[O]", run);
+        uint64_t host = tolerance_host(t, (uint64_t)json_int(json_obj(run, "facts"), "host_id", 0));
+        size_t first = json_array_size(list);
+        runs_warnings(one, list);
+        for (size_t k = first; k < json_array_size(list); k++) {
+            warning_hosts_set(json_array_get(list, k), t, host);
+        }
+    }
+}
+
 /* Entries that cannot be read leave the status without `runs`, and STATE_DAMAGED follows. */
-static void add_runs(struct cluster *c, json_t *list, json_t *out)
+static void add_runs(struct cluster *c, const struct tolerance *t, json_t *list, json_t *out)
 {
     meta_view_auto_t *view = NULL;
     json_auto_t *entries = NULL;
@@ -242,7 +270,7 @@ static void add_runs(struct cluster *c, json_t *list, json_t *out)
     }
     runs_count_newer(view, entries);
     json_t *runs = runs_render(entries, loop_wall_us(c->o.loop));
-    runs_warnings(runs, list);
+    warn_runs(runs, t, list);
     origins_warn_unpaired(view, list);
     json_object_set_new(out, "runs", runs);
     if (c->o.ceph_pool != NULL) {
@@ -275,6 +303,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
     }
     hosts_each(host, hosts) {
         warn_host(c, list, host, known);
+        fetching_warn(list, &o->t, host);
         warn_maintenance(c, list, host);
     }
     lost_warnings(c, list, hosts);
@@ -282,10 +311,11 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
     endpoint_warnings(c, list, hosts);
     if (records != NULL) {
         pair_warnings(c, list, records);
+        warning_advice_one_voter(list, hosts);
         coverage_warnings(c, list, records);
     }
     caches_warnings(c, list);
-    add_runs(c, list, out);
+    add_runs(c, &o->t, list, out);
     /* otherwise nobody has told this host about the others */
     bool joined = json_array_size(all) > 0;
     if (joined && !belonging_removed(c)) {
@@ -310,6 +340,8 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
     }
     struct service service = service_watch_update(c, quorum, o, hosts, list);
     json_set_str(out, "health", health_name(warning_explain(list), &service, quorum));
+    warning_hosts_complete(c, quorum, &o->t, hosts, records, list);
+    warning_causes_apply(list);
     json_object_set_new(out, "service", service_render(&service));
     json_object_set_new(out, "warnings", list);
 }

@@ -32,6 +32,8 @@ static void look_at_advertised(struct daemon *d)
         } else if (owner == ADDRESS_FOREIGN && (w->had & 1U << i) == 0) {
             (void)str_copy(w->foreign, sizeof(w->foreign), host);
         } else if (owner == ADDRESS_FOREIGN) {
+            w->lost_api = w->lost_api || i == 0;
+            w->lost_peer = w->lost_peer || i > 0;
             host_interfaces_text(present, sizeof(present));
             (void)snprintf(w->lost, sizeof(w->lost),
                            "its machine no longer has the address %.64s (interfaces: %s)", host,
@@ -51,6 +53,10 @@ static void look_at_record(struct daemon *d)
     }
     host_known_address(d, "raft_address", recorded, sizeof(recorded));
     if (strcmp(recorded, advertised) != 0 && interfaces_owner(recorded) == ADDRESS_FOREIGN) {
+        char api[HOST_BYTES];
+        host_known_address(d, "api_url", api, sizeof(api));
+        w->lost_api = interfaces_owner(api) == ADDRESS_FOREIGN;
+        w->lost_peer = true;
         (void)snprintf(w->lost, sizeof(w->lost),
                        "its machine no longer has the address %.64s, and no quorum has recorded "
                        "its new address %.64s yet",
@@ -64,13 +70,17 @@ void address_watch_warn(struct daemon *d, json_t *list)
     if (loop_now_ms(d->control) >= w->next_look_ms) {
         w->next_look_ms = loop_now_ms(d->control) + LOOK_MS;
         w->lost[0] = w->foreign[0] = '\0';
+        w->lost_api = w->lost_peer = false;
         look_at_record(d);
         look_at_advertised(d);
     }
     if (w->lost[0] != '\0') {
-        warning_add_detail(list, (struct warning){.code = WARNING_ADDRESS_LOST,
-                                                  .host = d->host.files.me.name,
-                                                  .detail = w->lost});
+        const char *only = w->lost_api ? "api" : "peer";
+        warning_add_detail(list,
+                           (struct warning){.code = WARNING_ADDRESS_LOST,
+                                            .reason = w->lost_api && w->lost_peer ? NULL : only,
+                                            .host = d->host.files.me.name,
+                                            .detail = w->lost});
     }
 }
 
@@ -79,35 +89,15 @@ static bool has_code(const json_t *warning, const char *code)
     return strcmp(json_str_or(warning, "code", ""), code) == 0;
 }
 
-static bool has_lost_address(const json_t *warnings, const char *host)
-{
-    for (size_t i = 0; i < json_array_size(warnings); i++) {
-        const json_t *warning = json_array_get(warnings, i);
-        if (has_code(warning, WARNING_ADDRESS_LOST) &&
-            strcmp(json_str_or(warning, "host", ""), host) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void address_watch_explain(const struct daemon *d, json_t *warnings)
 {
     const char *foreign = d->address_watch.foreign;
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         json_t *warning = json_array_get(warnings, i);
         const char *host = json_str_or(warning, "host", "");
-        if (!has_code(warning, WARNING_PORT_BLOCKED) &&
-            !has_code(warning, WARNING_API_UNREACHABLE)) {
-            continue;
-        }
-        if (has_lost_address(warnings, host)) {
-            json_set_str(warning, "remedy", "That host's address has changed: see ADDRESS_LOST.");
-        } else if (d->address_watch.lost[0] != '\0') {
-            json_set_str(
-                warning, "remedy",
-                "This host's address has changed, and that host's may have too: see ADDRESS_LOST.");
-        } else if (foreign[0] != '\0' && strcmp(host, d->host.files.me.name) == 0) {
+        bool blames_network =
+            has_code(warning, WARNING_PORT_BLOCKED) || has_code(warning, WARNING_API_UNREACHABLE);
+        if (blames_network && foreign[0] != '\0' && strcmp(host, d->host.files.me.name) == 0) {
             json_object_set_new(
                 warning, "remedy",
                 json_sprintf("This machine does not have the address %s. Correct "

@@ -44,6 +44,8 @@ def all_hosts(lab, results):
     lab.start(*lab.names())
     blame.only(lab, results, "all addresses are new", lab.names(), "ADDRESS_LOST", follows={"NO_QUORUM": "the hosts cannot find each other"},
                besides={"PORT_BLOCKED": "the hosts still see each other in the clients' network"}, seconds=60)
+    results.equal("the cause comes first", lab.status("host1")["warnings"][0]["code"], "ADDRESS_LOST")
+    results.equal("no running host is to be started", [w for w in lab.status("host1")["warnings"] if "Start" in w["remedy"]], [])
     results.equal("no firewall is blamed", [w for w in lab.status("host1")["warnings"] if "firewall" in w["remedy"]], [])
     lab.kill(*lab.names())
     newest, *others = sorted(lab.members, key=log_end, reverse=True)

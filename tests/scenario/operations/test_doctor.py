@@ -11,6 +11,7 @@ import lib
 from lib import privileges
 
 NAME = "doctor"
+ADVICE = ("backup", "On this machine")
 
 
 def doctor(config):
@@ -20,6 +21,11 @@ def doctor(config):
     found = json.loads(done.stdout)["findings"]
     assert all(f["remedy"] for f in found)
     return done.returncode, {f["code"]: f["text"] for f in found}
+
+
+def printed(config):
+    return subprocess.run([os.path.join(lib.BIN, "tessera"), "doctor", "--config", config], stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, text=True, timeout=60, check=False).stdout
 
 
 def change(config, **settings):
@@ -62,9 +68,12 @@ def examined(cluster, results):
                   str(doctor(config["host1"])))
     without_root(cluster, results)
     workstation(results)
+    results.check("a healthy cluster gets the advice on backups and hashing", all(words in printed(config["host1"]) for words in ADVICE))
     cluster.stop("host3")
     results.check("a host that is down is named by the others", lib.wait_until(
         lambda: "HOST_DOWN" in doctor(config["host1"])[1], 20))
+    results.equal("and then that advice is left out", [words for words in ADVICE if words in printed(config["host1"])], [])
+    results.equal("the cause comes first", list(doctor(config["host1"])[1])[:2], ["HOST_DOWN", "QUORUM_AT_RISK"])
     code, found = doctor(config["host3"])
     results.check("and by itself", code == 1 and set(found) == {"NOT_RUNNING"}, str(found))
     with open(config["host3"], encoding="utf-8") as f:

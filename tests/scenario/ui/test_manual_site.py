@@ -15,7 +15,7 @@ FIRST = {
     "which ports": "network.html",
     "restore": "restore.html",
     "this host is part of a cluster already": "restore.html",
-    "EVEN_VOTERS": "monitoring.html",
+    "EVEN_VOTERS": "reference/warnings.html",
     "tessera host rename": "reference/commands.html#tessera-host-rename",
     "unins": "install.html",
     "+title:webhooks^": "webhooks.html",

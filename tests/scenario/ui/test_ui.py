@@ -331,6 +331,16 @@ def flow_fields(me):
               [['abc'], ['c'], ['ac'], ['ac', 'abc'], ['ab']].map((images) => health.prospect(hosts[2], {hosts}, images.map(on)))];
     })()""")
     me.results.equal("the cards name the host of the field, or none", titles, ["Set the clock of b", "Start the host"])
+    drawn = me.page.js("""(async () => {
+      const [app, cards] = await Promise.all(['app', 'cards'].map((name) => import(document.querySelector('script').src.replace('app.js', `${name}.js`))));
+      const box = document.createElement('div');
+      const follows = {causes: [{code: 'PORT_BLOCKED', host: 'c'}], advice_dropped: true, remedy: 'This follows from PORT_BLOCKED of c.'};
+      const warnings = [{code: 'PORT_BLOCKED', host: 'c', text: 'closed'}, {code: 'HOST_DOWN', host: 'c', text: 'down', ...follows}];
+      app.render(cards.cards({hosts: [{name: 'c', state: 'suspect'}], warnings}), box);
+      return [...box.querySelectorAll('h3, .cmd')].map((e) => e.textContent);
+    })()""")
+    me.results.equal("a cause comes first, and a running host gets no command to start it", drawn,
+                     ["Open the port of c in the firewall", "tessera doctor", "Mend PORT_BLOCKED first"])
     none, some = "No other host can take over the replicas of c, so its images lack one until it is back", "If c stays away, the other hosts make new replicas of "
     me.results.equal("what becomes of the replicas", prospects, [none, none, some + "what it held", some + "a part of what it held", ""])
 

@@ -39,9 +39,9 @@ static void a_host_with_a_damaged_log_comes_back_once_under_its_next_incarnation
     passes(SUSPECT_MS + 500);
     check_ok(rejoins(2, 1, NULL));
     check_int(applied("host.add"), 0); /* it asked only whether it may */
-    check_str(first_warning(), "host host2 is suspect");
+    check_str(first_warning(), "host host2: a bad sector");
     check_str(json_str(json_array_get(json_arr(last.result, "warnings"), 1), "text"),
-              "host host2: a bad sector");
+              "host host2 is suspect");
     check_ok(rejoins(2, 1, "n1"));
     check_int(json_int(w.hosts[2].answer, "raft_id", 0), 2 << 16 | 2);
     check_int(applied("host.add"), 1);

@@ -82,6 +82,11 @@ static void each_thing_that_a_host_tells_gives_its_warning(void **state)
         {"'replicas_missing':1", "REPLICAS_LOW: host host2 is still fetching 1 replica"},
         {"'replicas_missing':2,'replicas_no_room':1",
          "REPLICAS_LOW: host host2 is still fetching 2 replicas, but lacks the room to finish"},
+        {"'replicas_missing':3,'replicas_moving':3", ""},
+        {"'replicas_missing':3,'replicas_moving':2",
+         "REPLICAS_LOW: host host2 is still fetching 1 replica"},
+        {"'replicas_missing':3,'replicas_moving':3,'replicas_no_room':1",
+         "REPLICAS_LOW: host host2 is still fetching 3 replicas, but lacks the room to finish"},
         {"'damage':'LOG_DAMAGED','damage_reason':'a bit'", "LOG_DAMAGED: host host2: a bit"},
         {"'damage':'STATE_DAMAGED'", "STATE_DAMAGED: host host2: rebuilt"},
         {"'damaged_records':1",
@@ -165,6 +170,82 @@ static void a_silent_host_is_suspect_and_then_down(void **state)
     passes(1000);
     check_str(warned(), "");
     check_int(applied("host.state"), 2);
+    service_close();
+}
+
+static void a_host_that_is_off_is_not_said_to_fetch(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    told(3, "'replicas_missing':5,'replicas_moving':3");
+    passes(1000);
+    w.hosts[3].silent = true;
+    passes(DOWN_MS + 1000);
+    check_str(warned(), "HOST_DOWN: host host3 is down\n"
+                        "REPLICAS_LOW: host host3 lacked 2 replicas when it last reported\n"
+                        "QUORUM_AT_RISK: the cluster loses quorum if one more voter fails");
+    check_str(remedy_for("REPLICAS_LOW", "host3"),
+              "This follows from HOST_DOWN of host3, so mend that first.");
+    service_close();
+}
+
+/* No other warning says that the image is in one zone until the move has ended. */
+static void a_move_into_a_missing_zone_still_warns(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    w.o.replicas = 2;
+    cluster_reconfigure(w.c, &w.o);
+    check_ok(run(&w.s, "{'op':'host.update','id':3,'set':{'zone':'b'}}"));
+    image_on(1, 1, "[1,2]");
+    told(3, "'replicas_missing':1,'replicas_moving':1");
+    passes(35000);
+    check(strstr(warned(), "REPLICAS_LOW: host host3 is still fetching 1 replica") != NULL);
+    service_close();
+}
+
+/* Asks for a plan, and returns what it says of the first host that it leaves out. */
+static const char *left_out(void)
+{
+    passes(DOWN_MS + 1000);
+    ask("rebalance.show", "{}");
+    check_ok(answered(9000));
+    return json_str_or(json_array_get(json_arr(last.result, "left_out"), 0), "text", "");
+}
+
+static void a_rebalance_names_the_hosts_that_it_leaves_out(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    check_str(left_out(), "");
+    told(3, "'available_bytes':1000");
+    check_str(left_out(), "Host host3 is left out, because it has no room.");
+    told(3, "'disk':'gone'");
+    check_str(left_out(), "Host host3 is left out, because it has no working disk.");
+    told(3, "");
+    w.hosts[3].silent = true;
+    check_str(left_out(), "Host host3 is left out, because it is down.");
+    check_ok(run(&w.s, "{'op':'host.update','id':3,'set':{'maintenance':true}}"));
+    check_str(left_out(), "Host host3 is left out, because it is down and is in maintenance.");
+    w.hosts[3].silent = false;
+    check_str(left_out(), "Host host3 is left out, because it is in maintenance.");
+    check_ok(run(&w.s, "{'op':'host.update','id':3,'set':{'maintenance':false,'drain':true}}"));
+    check_str(left_out(), "Host host3 is left out, because it is being drained.");
+    service_close();
+}
+
+static void a_host_whose_api_answers_is_not_to_be_started(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    w.hosts[3].silent = true;
+    passes(2 * DOWN_MS);
+    check(strstr(warned(), "HOST_DOWN: host host3 is down") != NULL);
+    check(strstr(remedy_for("HOST_DOWN", "host3"), "seems to run") != NULL);
+    w.unreached = 1 << 3;
+    passes(DOWN_MS);
+    (void)warned();
+    check(strstr(remedy_for("HOST_DOWN", "host3"), "Start ") != NULL);
     service_close();
 }
 
@@ -506,6 +587,7 @@ static void a_host_that_starts_does_not_judge_the_others_or_itself(void **state)
 {
     (void)state;
     service_open(3, 3);
+    w.unreached = 1 << 3;
     starts_with_old_records();
     passes(BEAT_MS);
     check_str(warned(), "STARTING: this host was started a moment ago and is looking for the "
@@ -546,6 +628,10 @@ static void a_host_that_was_removed_says_only_that(void **state)
 TEST_MAIN(cmocka_unit_test(each_thing_that_a_host_tells_gives_its_warning),
           cmocka_unit_test(this_host_tells_of_its_own_disks),
           cmocka_unit_test(a_silent_host_is_suspect_and_then_down),
+          cmocka_unit_test(a_host_that_is_off_is_not_said_to_fetch),
+          cmocka_unit_test(a_move_into_a_missing_zone_still_warns),
+          cmocka_unit_test(a_rebalance_names_the_hosts_that_it_leaves_out),
+          cmocka_unit_test(a_host_whose_api_answers_is_not_to_be_started),
           cmocka_unit_test(a_witness_that_is_down_is_told_as_such),
           cmocka_unit_test(two_voters_are_told_and_one_or_three_are_not),
           cmocka_unit_test(uploads_that_too_few_hosts_have_room_for_are_told),

@@ -113,6 +113,24 @@ static void load_name(const _Atomic uint64_t name[4], struct chunk_id *out)
     memcpy(out->bytes, words, sizeof words);
 }
 
+/* How many of the missing replicas are not mere moves. */
+static uint64_t count_needed(struct replicator *r)
+{
+    size_t at = 0, size;
+    const void *key;
+    void *value;
+    uint64_t count = 0;
+    while (map_next(&r->jobs, &at, &key, &size, &value)) {
+        const struct job *job = value;
+        count += job->urgency.rank < URGENCY_DRAIN;
+    }
+    for (at = 0; map_next(&r->backoffs, &at, &key, &size, &value);) {
+        const struct backoff *b = value;
+        count += !b->moves && !b->lost && map_get(&r->jobs, key, size) == NULL;
+    }
+    return count;
+}
+
 static void publish_stats(struct replicator *r)
 {
     size_t at = 0, size;
@@ -135,6 +153,7 @@ static void publish_stats(struct replicator *r)
     atomic_store(&r->published.orphans, r->orphans.count);
     atomic_store(&r->published.no_room, no_room);
     atomic_store(&r->published.missing, missing);
+    atomic_store(&r->published.needed, count_needed(r));
     atomic_store(&r->published.lost, lost);
     atomic_store(&r->published.incomplete, incomplete);
     atomic_store(&r->published.fetching, r->running_count);
@@ -162,6 +181,8 @@ void replicator_stats(const struct replicator *r, struct replicator_stats *out)
                                      .orphans = atomic_load(&r->published.orphans),
                                      .present = chunks.manifest_count};
     out->dropping_until_ms = atomic_load(&r->published.dropping_until_ms);
+    uint64_t needed = atomic_load(&r->published.needed);
+    out->moving = out->missing > needed ? out->missing - needed : 0;
     out->wanted = out->present + out->missing;
 }
 

@@ -76,7 +76,8 @@ struct backoff {
     bool stops_at_line;
     bool plain; /* `lacking` is without compression */
     struct repair_kept kept;
-    bool lost; /* no host has all of it, until it is repaired or nobody wants it */
+    bool lost;  /* no host has all of it, until it is repaired or nobody wants it */
+    bool moves; /* the image has enough replicas without this one */
 };
 
 /* Data that so many images share that checking them all at each change would take long. */
@@ -193,6 +194,7 @@ struct replicator {
     struct {
         _Atomic uint64_t missing, fetching, fetched_bytes, partial_bytes, failed, lost, no_room,
             orphans, dropping_until_ms;
+        _Atomic uint64_t needed; /* the missing replicas that are not mere moves */
         /* Names as words. A name that is read while it changes is wrong, until the next look. */
         _Atomic uint64_t lost_names[REPLICATOR_LOST_MAX][4];
         _Atomic uint64_t incomplete, incomplete_names[REPLICATOR_INCOMPLETE_MAX][4];

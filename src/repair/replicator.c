@@ -109,6 +109,7 @@ static void note_failure(struct replicator *r, const struct job *job, uint64_t l
     b->plain = !chunks_packing(r->ctx->chunks);
     b->stops_at_line = job->urgency.stops_at_line;
     b->kept = job->kept;
+    b->moves = job->urgency.rank >= URGENCY_DRAIN;
     replicator_note_lost(b, job);
     b->room_ms = replicator_now(r) + ROOM_AGAIN_MS;
     if (r->retry_ms == 0 || b->due_ms < r->retry_ms) {
@@ -371,6 +372,7 @@ static void add_job(struct replicator *r, const struct chunk_id *id, const struc
     struct job *job = map_get(&r->jobs, id->bytes, 32);
     if (before != NULL) {
         before->stops_at_line = urgency.stops_at_line;
+        before->moves = urgency.rank >= URGENCY_DRAIN;
     }
     bool is_new = job == NULL;
     if (is_new && (postpone_after_failure(r, id) || (job = job_new(r, id)) == NULL)) {

@@ -27,6 +27,9 @@ static void check_holder(struct world *w)
     unsigned holder = 0;
     uint64_t held_epoch = 0;
     struct cluster_health latest = {0};
+    if (w->story != NULL && w->two_histories) {
+        return; /* the story has made two clusters, and each has its holder */
+    }
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
         struct cluster_health health;

@@ -1,4 +1,4 @@
-"""Transfers over loopback, where the processors and the disk are the limit."""
+"""Transfers of random data over loopback, where the processors and the disk are the limit."""
 import argparse
 import concurrent.futures
 import contextlib
@@ -8,15 +8,14 @@ import shutil
 import time
 from collections.abc import Callable, Sequence
 
-import measure
-from measure import GIB, MIB, Failure
+from measure import MIB, Failure
 
 from .stores import Store, Tessera
 from .system import curl, evict, run, share_priority, temporary_folder, wait, write_random
 from .tables import Figures, keep
+from .timing import AFTERMATH_SECONDS, timed
 
 SMALL_SIZES = (2 * MIB, 6 * MIB, 12 * MIB) * 8
-AFTERMATH_SECONDS = 1.5  # what a store does this long after an operation counts as the operation's CPU time
 ALONE_SECONDS = 3
 
 
@@ -34,17 +33,7 @@ class Loopback:
         self.last_image: dict[Store, list[str]] = {}
 
     def timed(self, phase: str, store: Store, operation: Callable[[], float], aftermath: Callable[[], None] = lambda: None) -> None:
-        """The operation returns how many bytes it has moved. Its aftermath adds to the CPU time, but not to the duration."""
-        pids = store.pids()
-        share_priority(pids)
-        with measure.Profile(self.args.profile if store is self.tessera else None, phase, pids):
-            cpu, began = measure.cpu_seconds(pids), time.monotonic()
-            moved = operation()
-            seconds = time.monotonic() - began
-            aftermath()
-            time.sleep(AFTERMATH_SECONDS)
-            cpu = measure.cpu_seconds(pids) - cpu
-        keep(self.figures, f"{phase} {store.name}", rate=moved / 1e6 / seconds, cpu=cpu * GIB / moved, seconds=seconds)
+        timed(self.figures, phase, store, operation, aftermath, self.args.profile if store is self.tessera else None)
 
     def get(self, store: Store) -> int:
         received = int(curl("-w", "%{size_download}", *self.last_image[store]))
@@ -56,13 +45,13 @@ class Loopback:
         curl("-T", source, *image)
         return self.size
 
-    def upload(self, phase: str, store: Store, source: str, disk_format: str) -> None:
-        self.last_image[store] = store.new_image(disk_format)
-        self.timed(phase, store, functools.partial(self.put, source, self.last_image[store]), store.settle)
+    def upload(self, store: Store, source: str) -> None:
+        self.last_image[store] = store.new_image()
+        self.timed("upload", store, functools.partial(self.put, source, self.last_image[store]), store.settle)
 
-    def download(self, phase: str, store: Store) -> None:
+    def download(self, store: Store) -> None:
         evict(store.dir)
-        self.timed(phase, store, functools.partial(self.get, store))
+        self.timed("download", store, functools.partial(self.get, store))
 
     def transfers(self) -> None:
         """The stores take turns, so that a slow minute of the disk affects all of them."""
@@ -70,9 +59,9 @@ class Loopback:
         for _ in range(self.args.images):
             write_random(source, self.size)
             for store in self.stores:
-                self.upload("upload", store, source, "raw")
+                self.upload(store, source)
                 if "download" in self.args.only:
-                    self.download("download", store)
+                    self.download(store)
         os.unlink(source)
 
     def refill(self, store: Store) -> None:
@@ -156,14 +145,6 @@ class Loopback:
             seconds += float(curl("-w", "%{time_total}", "-T", write_random(source, size), *self.tessera.new_image()))
             time.sleep(0.1)
         keep(self.figures, "small Tessera", rate=sum(SMALL_SIZES) / 1e6 / seconds)
-
-    def run_real(self, qcow2: str) -> None:
-        """A second upload would find its data stored already, so only the download is repeated."""
-        self.size = os.path.getsize(qcow2)
-        for store in self.stores:
-            self.upload("real upload", store, qcow2, "qcow2")
-        for store in self.stores * self.args.images:
-            self.download("real download", store)
 
     def run_random(self) -> None:
         only = self.args.only

@@ -1,4 +1,4 @@
-"""Tessera, Garage and MinIO behind one interface."""
+"""Tessera, Garage, MinIO and nginx behind one interface."""
 import abc
 import contextlib
 import glob
@@ -19,7 +19,7 @@ from measure import Failure, say
 
 from .system import START_SECONDS, curl, disk_bytes, once_started, run, temporary_folder, wait
 
-PACKAGES = {"garage": "garage", "minio": "minio-server"}  # by program
+PACKAGES = {"garage": "garage", "minio": "minio-server", "nginx": "nginx"}  # by program
 LOCAL_ADDRESS = "192.0.2.1"  # MinIO refuses loopback addresses for its hosts; this one exists only in our namespace
 BASELINE = "0.6.0"  # the last release that neither compressed nor relayed chunks
 
@@ -174,17 +174,20 @@ class Baseline(Tessera):
 
 
 class Peer(Store):
-    """A store with the API of S3."""
+    """Another server. All but nginx have the API of S3."""
     program: str
+    scheme, version_option = "http", "--version"
 
     def __init__(self, stack: contextlib.ExitStack, places: Sequence[Place] = (Place(),) * 3) -> None:
         self.places = places
         self.dir = stack.enter_context(temporary_folder())
         self.port = lib.free_port_base(3)
-        self.bucket = f"http://{self.address(0)}/images"
+        self.bucket = f"{self.scheme}://{self.address(0)}/images"
         self.key, self.secret = "GK" + secrets.token_hex(12), secrets.token_hex(32)  # in the form that Garage demands
         self.signed = ["--aws-sigv4", "aws:amz:us-east-1:s3", "-u", f"{self.key}:{self.secret}",
                        "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
+        self.certs = os.path.join(self.dir, "certs")
+        self.trusting = self.make_certificate() if self.scheme == "https" else []
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         for host in range(3):
             stack.callback(self.stop, host)
@@ -196,6 +199,16 @@ class Peer(Store):
     @abc.abstractmethod
     def form(self) -> None:
         """Starts the hosts, and makes the bucket."""
+
+    def make_certificate(self) -> list[str]:
+        """One for all hosts, with a key like Tessera's, under the names that MinIO expects. Returns curl's options for it."""
+        certificate = f"{self.certs}/public.crt"
+        os.makedirs(f"{self.certs}/CAs")
+        run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=store",
+            "-addext", "subjectAltName=" + ",".join(f"IP:{address}" for address in {place.address for place in self.places}),
+            "-keyout", f"{self.certs}/private.key", "-out", certificate)
+        shutil.copy(certificate, f"{self.certs}/CAs")
+        return ["--cacert", certificate, "--http1.1"]  # as Nova speaks it
 
     def address(self, host: int, offset: int = 0) -> str:
         return f"{self.places[host].address}:{self.port + offset + host}"
@@ -217,7 +230,8 @@ class Peer(Store):
         for path in glob.glob(f"{prefix}/conda-meta/{PACKAGES[self.program]}-[0-9]*.json"):
             with open(path, encoding="utf-8") as f:
                 return str(json.load(f)["version"])
-        return f"({run(self.program, '--version').splitlines()[0]})"
+        said = subprocess.run([self.program, self.version_option], capture_output=True, text=True, check=True)
+        return f"({(said.stdout or said.stderr).splitlines()[0]})"
 
     def pids(self) -> list[int]:
         return [process.pid for process in self.processes.values()]
@@ -226,7 +240,7 @@ class Peer(Store):
         return f"{self.dir}/data{host}"
 
     def new_image(self, disk_format: str = "raw") -> list[str]:
-        return [*self.signed, f"{self.bucket}/{lib.new_id()}"]
+        return [*self.trusting, *self.signed, f"{self.bucket}/{lib.new_id()}"]
 
 
 class Garage(Peer):
@@ -280,8 +294,8 @@ class MinIO(Peer):
     share = 0.5
 
     def start_host(self, host: int) -> None:
-        drives = [f"http://{self.address(n)}{self.data_dir(n)}" for n in range(3)]
-        self.start(host, "server", "--address", self.address(host), *drives,
+        drives = [f"{self.scheme}://{self.address(n)}{self.data_dir(n)}" for n in range(3)]
+        self.start(host, "server", "--certs-dir", self.certs, "--address", self.address(host), *drives,
                    MINIO_ROOT_USER=self.key, MINIO_ROOT_PASSWORD=self.secret, MINIO_UPDATE="off", MINIO_CALLHOME_ENABLE="off",
                    MINIO_BROWSER="off", MINIO_CI_CD="1")  # the last one allows drives on the root file system
 
@@ -289,8 +303,8 @@ class MinIO(Peer):
         for host in range(3):
             self.start_host(host)
         for host in range(3):  # an upload would leave out a host that is still starting
-            once_started(curl, f"http://{self.address(host)}/minio/health/cluster")
-        once_started(curl, *self.signed, "-X", "PUT", self.bucket)
+            once_started(curl, *self.trusting, f"{self.scheme}://{self.address(host)}/minio/health/cluster")
+        once_started(curl, *self.trusting, *self.signed, "-X", "PUT", self.bucket)
 
     def empty_last_host(self) -> None:
         self.stop(2)
@@ -298,16 +312,57 @@ class MinIO(Peer):
         self.start_host(2)
 
 
+class SecureMinIO(MinIO):
+    """With TLS for its clients and between its hosts, as Tessera has it."""
+    scheme = "https"
+    settings = MinIO.settings.replace("no TLS", "TLS")
+
+
+class Nginx(Peer):
+    """One server of plain files, which shows how fast a download with TLS can be."""
+    name, program, scheme, version_option = "nginx", "nginx", "https", "-v"
+    settings = "It serves a plain file."
+
+    def form(self) -> None:
+        os.makedirs(f"{self.data_dir(0)}/images")
+        temporary = " ".join(f"{kind}_temp_path {self.dir}/temporary;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+        with open(f"{self.dir}/nginx.conf", "w", encoding="utf-8") as f:
+            f.write(f"daemon off; user root; worker_processes auto; pid {self.dir}/nginx.pid; events {{}}\n"
+                    f"http {{ access_log off; {temporary} output_buffers 2 1m;\n"
+                    f"server {{ listen {self.address(0)} ssl; ssl_protocols TLSv1.3; root {self.data_dir(0)};\n"
+                    f"ssl_certificate {self.certs}/public.crt; ssl_certificate_key {self.certs}/private.key;\n"
+                    "location = /ready { return 204; } } }\n")
+        self.start(0, "-p", self.dir, "-e", "stderr", "-c", f.name)
+        once_started(curl, *self.trusting, f"https://{self.address(0)}/ready")
+
+    def stop(self, host: int) -> None:
+        """A SIGKILL would leave its workers behind."""
+        if process := self.processes.pop(host, None):
+            process.terminate()
+            process.wait()
+
+    def pids(self) -> list[int]:
+        return measure.tree_pids(self.processes[0].pid)
+
+    def serve(self, path: str) -> list[str]:
+        """The arguments with which curl gets a copy of this file."""
+        shutil.copyfile(path, f"{self.data_dir(0)}/images/image")
+        return [*self.trusting, f"{self.bucket}/image"]
+
+    def empty_last_host(self) -> None:
+        raise Failure("nginx has no other host to refill from")
+
+
 def install_peers() -> None:
     prefix = os.path.join(lib.ROOT, "build", "peers")
     os.environ["PATH"] += os.pathsep + os.path.join(prefix, "bin")
-    missing = " and ".join(program for program in PACKAGES if not shutil.which(program))
+    missing = ", ".join(program for program in PACKAGES if not shutil.which(program))
     if not missing:
         return
     advice = f"Put {missing} into PATH, or use --no-peers."
     if not shutil.which("micromamba"):
         raise Failure(f"cannot install {missing}, because micromamba is not in PATH. {advice}")
-    say(f"     installing {' and '.join(PACKAGES.values())} from conda-forge into {prefix}")
+    say(f"     installing {', '.join(PACKAGES.values())} from conda-forge into {prefix}")
     try:
         run("micromamba", "create", "-qy", "-p", prefix, "--override-channels", "-c", "conda-forge", *PACKAGES.values())
     except Failure as failure:

@@ -12,20 +12,19 @@ ZSTD_FACTOR = 1.3  # how many bytes an image may take, compared with its size un
 LINK_ROWS: tuple[tuple[str, str, str, float | str], ...] = (
     ("PUT, as a share of the link's speed", "link PUT", "speed", 0.95),
     ("the same for an image that is compressed already", "link compressed PUT", "speed", 0.9),
-    ("room on each host, for each byte of the image", "room", "bytes", "zstd qcow2"),
+    ("disk space on each host, for each byte of the image", "room", "bytes", "zstd qcow2"),
     ("bytes that a refill receives", "link refill", "bytes", "zstd qcow2"),
     ("bytes of a cache's fill", "cache", "bytes", "zstd qcow2"),
     ("bytes of a remote backup", "backup", "bytes", "zstd qcow2"),
     ("bytes of `tessera image download` for a sparse raw disk, for each byte of its data", "raw download", "bytes", "zstd raw"),
 )
 
-ROWS = {"real download": "download of a real image from disk", "real upload": "upload of a real image",
-        "download": "download from disk", "upload": "upload", "refill": "refill of an emptied host", "drain": "drain", "rebalance": "rebalance",
+ROWS = {"download": "download from disk", "upload": "upload", "refill": "refill of an emptied host", "drain": "drain", "rebalance": "rebalance",
         "scrub": "scrub", "put over TLS": "upload over TLS", "pieces": "`tessera image upload`", "small": "uploads of 2 to 12 MiB"}
 
 # what, the figure, the one that it is divided by, the key in both, and the limit
 RATIOS = (
-    ("a real image's download rate, compared with Garage's", "real download Tessera", "real download Garage", "rate", "at least", 1),
+    ("a real image's download rate, compared with Garage's", "loopback download Tessera", "loopback download Garage", "rate", "at least", 1),
     (f"an upload's CPU time, compared with {Baseline.name}", "upload Tessera", f"upload {Baseline.name}", "cpu", "at most", 1.05),
     (f"a refill's CPU time, compared with {Baseline.name}", "refill Tessera", f"refill {Baseline.name}", "cpu", "at most", 1.05),
     (f"a download's CPU time, compared with {Baseline.name}", "download Tessera", f"download {Baseline.name}", "cpu", "at most", 1.05),

@@ -1,0 +1,27 @@
+"""The rate and the CPU time of one operation of a store."""
+import time
+from collections.abc import Callable
+
+import measure
+from measure import GIB
+
+from .stores import Store
+from .system import share_priority
+from .tables import Figures, keep
+
+AFTERMATH_SECONDS = 1.5  # what a store does this long after an operation counts as the operation's CPU time
+
+
+def timed(figures: Figures, phase: str, store: Store, operation: Callable[[], float], aftermath: Callable[[], None] = lambda: None,
+          profile: str | None = None) -> None:
+    """The operation returns how many bytes it has moved. Its aftermath adds to the CPU time, but not to the duration."""
+    pids = store.pids()
+    share_priority(pids)
+    with measure.Profile(profile, phase.replace(" ", "-"), pids):
+        cpu, began = measure.cpu_seconds(pids), time.monotonic()
+        moved = operation()
+        seconds = time.monotonic() - began
+        aftermath()
+        time.sleep(AFTERMATH_SECONDS)
+        cpu = measure.cpu_seconds(pids) - cpu
+    keep(figures, f"{phase} {store.name}", rate=moved / 1e6 / seconds, cpu=cpu * GIB / moved, seconds=seconds)

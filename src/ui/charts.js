@@ -1,6 +1,5 @@
 // Small charts of the cluster's traffic and space over the last day.
 import { askAll, isAdmin } from './api.js';
-import { imagesAndOthers } from './space.js';
 import { bytes, count, html, moment, nothing, of, span, update } from './ui.js';
 
 const HOUR = 3600;
@@ -17,12 +16,12 @@ export async function readHistory() {
 const age = (s) => (Date.parse(samples.at(-1).at) - Date.parse(s.at)) / 1000;
 
 /** One bar for each sample, whose height is share(sample), from 0 to 1. The axis grows by hours until it has a day. */
-function chart(title, figure, top, share, remark = nothing) {
+function chart(title, figure, top, share) {
   const width = Math.min(24, Math.ceil((age(samples[0]) + samples[0].seconds) / HOUR)) * HOUR;
   const bars = samples.map((s) => `M${width - age(s)} 100v${-100 * share(s)}h${-Math.max(s.seconds, width / 288)}V100z`).join('');
   return html`<figure class="card chart"><figcaption><span>${title}</span><b>${figure}</b></figcaption><small>${top}</small>
     <svg viewBox=${`0 0 ${width} 100`} preserveAspectRatio="none" role="img" aria-label=${`${title}: ${figure}. ${top}`}><path d=${bars} /></svg>
-    <small><span>${span(width)} ago</span><span>${moment(samples.at(-1).at)}</span></small>${remark}</figure>`;
+    <small><span>${span(width)} ago</span><span>${moment(samples.at(-1).at)}</span></small></figure>`;
 }
 
 function traffic(title, key) {
@@ -38,13 +37,12 @@ function space() {
     return nothing;
   }
   const used = (capacity) => (capacity ? capacity.total_bytes - capacity.free_bytes : 0);
-  const remark = html`<small>${imagesAndOthers(used(last))}<a class="link" href="#/projects">By project</a></small>`;
   const most = Math.max(...samples.map((s) => s.capacity?.total_bytes ?? 0));
-  return chart('Disks used', of(used(last), last.total_bytes), `Capacity ${bytes(most)}, with ${count(last.replicas, 'replica')}`, (s) => used(s.capacity) / (most || 1), remark);
+  return chart('Disks used', of(used(last), last.total_bytes), `Capacity ${bytes(most)}, with ${count(last.replicas, 'replica')}`, (s) => used(s.capacity) / (most || 1));
 }
 
 export const charts = () =>
   samples.length
-    ? html`<section class="sec"><h2>Traffic and space <small>all hosts, since ${moment(Date.parse(samples[0].at) - samples[0].seconds * 1000)}</small></h2>
+    ? html`<section class="sec"><h2>History <small>all hosts, since ${moment(Date.parse(samples[0].at) - samples[0].seconds * 1000)}</small></h2>
         <div class="charts">${traffic('Sent to clients', 'bytes_out')}${traffic('Received from clients', 'bytes_in')}${space()}</div></section>`
     : nothing;

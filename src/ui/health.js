@@ -9,8 +9,8 @@ import { diskTable } from './disks.js';
 import { newest, readEvents, row } from './events.js';
 import { actions, drainButton, joinToken, witnessToken } from './hosts.js';
 import { checklist, unfinished } from './setup.js';
-import { imagesAndOthers } from './space.js';
-import { bones, bytes, cap, command, count, html, menu, moment, nothing, of, problem, span, update, withCode } from './ui.js';
+import { clusterSpace, hostSpace } from './space.js';
+import { bones, bytes, cap, command, count, html, menu, moment, nothing, problem, span, update, withCode } from './ui.js';
 
 const COLUMNS = 150; // of the map; more images share them
 let stops = [];
@@ -136,12 +136,11 @@ const restOf = (h) => (up(h) && h.drain ? ['run', 'Draining'] : up(h) && h.maint
 function hostRow(h, s) {
   const away = span((Date.now() - Date.parse(h.state_since)) / 1000);
   const state = restOf(h) ?? { up: ['ok', 'Up'], down: ['bad', `Down for ${away}`], suspect: ['wa', 'Does not answer'] }[h.state] ?? ['off', h.state];
-  const used = h.total_bytes - h.available_bytes;
   return html`<tr>
     <th scope="row"><b>${h.name}</b></th>
     <td><span class=${`st ${state[0]}`}>${state[1]}</span></td>
     <td data-label="Role">${roles(h, s)}</td>
-    <td data-label="Disk used">${h.total_bytes > 0 ? html`<progress class="disk" max=${h.total_bytes} .value=${used} aria-hidden="true"></progress>${of(used, h.total_bytes)}<div class="mut parts">${imagesAndOthers(used, h.name)}</div>` : '–'}</td>
+    <td data-label="Disk used">${h.total_bytes > 0 ? hostSpace(h, s) : '–'}</td>
     <td class="num" data-label="Sync latency">${up(h) && h.report?.sync_ms !== undefined ? `${h.report.sync_ms || '< 1'} ms` : '–'}</td>
     <td class="num mut" data-label="Version">${h.version}</td>
     <td class="act"><span class="acts">${takesChanges() ? html`${drainButton(h)}${actions(h, s).some(Boolean) ? menu(`Actions for ${h.name}`, () => actions(h, s)) : nothing}` : nothing}</span></td>
@@ -211,6 +210,6 @@ export function view() {
   }
   return html`<div class="lead"><h1 role="status">${sentence(s)}</h1>${heard(s)}</div>
     ${answerList([...answers(), ['Lose one more host', canLose(s)]])}
-    <div class="two"><section><h2>To do</h2>${s.warnings.length || !(unreached.length || unfinished(s)) ? cards(s) : nothing}${strangers()}${notes(s)}${deleted(s.deleted_images)}${s.ceph ? ceph(s.ceph) : nothing}${checklist(s)}${charts()}</section><section><h2>Events ${newest ? html`<a class="link" href="#/activity">See all</a>` : nothing}</h2>${events(s)}</section></div>
+    <div class="two"><section><h2>To do</h2>${s.warnings.length || !(unreached.length || unfinished(s)) ? cards(s) : nothing}${strangers()}${notes(s)}${deleted(s.deleted_images)}${s.ceph ? ceph(s.ceph) : nothing}${checklist(s)}${clusterSpace(s)}${charts()}</section><section><h2>Events ${newest ? html`<a class="link" href="#/activity">See all</a>` : nothing}</h2>${events(s)}</section></div>
     ${hostTable(s)}${diskTable(s)}${cacheTable()}${map(s)}${newest ? care(s) : nothing}`;
 }

@@ -13,7 +13,7 @@ let panel = null; // image.js, once it was asked for
 let panelId = '';
 let stops = [];
 
-const lists = { '': 'Usual list', hidden: 'Hidden images', community: 'Community images', deleted: 'Deleted images' };
+const lists = { '': 'Main list', hidden: 'Hidden images', community: 'Community images', deleted: 'Deleted images' };
 const kinds = { all: 'All', images: 'Images', snapshots: 'Snapshots', backups: 'Backups' };
 const ages = { 1: 'Over a day', 7: 'Over a week', 30: 'Over 30 days', 90: 'Over 90 days', 180: 'Over 180 days', 365: 'Over a year' };
 const showsDeleted = () => filter.list === 'deleted';
@@ -186,9 +186,10 @@ function cutInMiddle(name) {
     return name;
   }
   const parts = letters ? Array.from(letters.segment(name), (s) => s.segment) : [...name];
-  const end = parts.slice(-END);
+  const gap = parts.slice(-END - 2, -END / 2).findIndex((c) => ' -_'.includes(c));
+  const end = parts.slice(gap < 0 ? -END : gap - END - 1); // it begins with a whole word, if one begins nearby
   const ems = end.reduce((sum, c) => sum + (c > '\u2e7f' ? 1.3 : /[mwMW@%]/.test(c) ? 1 : /\p{Lu}/u.test(c) ? 0.78 : 0.64), 0); // at most
-  return html`<span class="start" .style=${`--end:${ems}em`}>${parts.slice(0, -END).join('')}</span><span class="end">${end.join('')}</span>`;
+  return html`<span class="start" .style=${`--end:${ems}em`}>${parts.slice(0, -end.length).join('')}</span><span class="end">${end.join('')}</span>`;
 }
 
 function row(image, n) {
@@ -325,12 +326,18 @@ const choice = (key, label, words) => html`<select aria-label=${label} .value=${
 </select>`;
 
 const keepsDeleted = () => now.deleteDelay || now.hasDeleted || showsDeleted();
-const listChoice = () => html`<select aria-label="List" .value=${filter.list} @change=${(e) => setFilter({ list: e.target.value })}>${options(Object.entries(lists).filter(([list]) => list !== 'deleted' || keepsDeleted()), filter.list)}</select>`;
+
+/** Each list opens without filters, because a status or an age means something else among the deleted images. */
+const listTabs = () => html`<div class="tabs" role="group" aria-label="List">
+  ${Object.entries(lists)
+    .filter(([list]) => list !== 'deleted' || keepsDeleted())
+    .map(([list, name]) => html`<button aria-pressed=${filter.list === list} aria-label=${name} @click=${() => setFilter({ ...NO_FILTER, list })}>${name.replace(' images', '')}</button>`)}
+</div>`;
 
 const explainList = () =>
   ({
     hidden: 'A hidden image is left out of lists. It can still be used, and counts toward the quota.',
-    community: 'Every project can use a community image, but only its owner has it in the usual list.',
+    community: 'Every project can use a community image, but only its owner has it in the main list.',
     deleted: `${now.deleteDelay ? `A deleted image is kept for ${span(now.deleteDelay)}. ` : ''}Undeleting brings it back with its ID, properties and members, but without its links.`,
   })[filter.list];
 
@@ -343,7 +350,7 @@ function narrowing() {
   const numbers = sums();
   return html`<label class="find"
       ><svg viewBox="0 0 16 16" width="13" height="13" aria-hidden="true" fill="none" stroke="currentColor" stroke-width="1.6"><circle cx="6.5" cy="6.5" r="4.5" /><path d="m10 10 4 4" /></svg
-      ><input id="find" type="search" placeholder="Name, ID, tag or system" aria-label="Search images" .value=${filter.text} @input=${(e) => setFilter({ text: e.target.value })} /><kbd>/</kbd></label
+      ><input id="find" type="search" placeholder="Name, ID, tag or OS" aria-label="Search images" .value=${filter.text} @input=${(e) => setFilter({ text: e.target.value })} /><kbd>/</kbd></label
     >
     <div class="seg" role="group" aria-label="Kind">
       ${Object.entries(kinds).map(([k, word]) => html`<button aria-pressed=${filter.kind === k} @click=${() => setFilter({ kind: k })}>${word} ${now.list ? number(numbers[k]) : ''}</button>`)}
@@ -353,14 +360,13 @@ function narrowing() {
     ${isAdmin() ? choice('owner', 'Owner', Object.fromEntries([...numbers.owners, filter.owner].filter(Boolean).map((id) => [id, projectName(id)]).sort((a, b) => (a[1] < b[1] ? -1 : 1)))) : nothing}`;
 }
 
-/** An empty list has nothing to filter, but another list may have images. */
-const filters = (none) => html`<div class="flt">${none ? nothing : narrowing()}${listChoice()}${filtered() && !none ? html`<button class="link" @click=${clear}>Clear filters</button>` : nothing}</div>`;
+const filters = () => html`<div class="flt">${narrowing()}${filtered() ? html`<button class="link" @click=${clear}>Clear filters</button>` : nothing}</div>`;
 
 function body() {
   const list = found();
   const none = now.list?.length === 0 && !now.error;
   const instead = () => (!none ? nothingFound() : filter.list ? noneInList() : mayAdd() ? empty() : emptyForReaders());
-  return html`${filters(none)}${marked.size ? markedBar() : nothing}${now.list && !list.length ? instead() : table(list)}
+  return html`${listTabs()}${none ? nothing : filters()}${marked.size ? markedBar() : nothing}${now.list && !list.length ? instead() : table(list)}
     <div class="foot">
       <span role="status">${now.list && !none ? `${filtered() ? `${number(list.length)} of ` : ''}${count(now.list.length, 'image')}${now.reading ? ', and more are being read' : now.more ? ', the newest ones' : ''}` : ''}</span>
       ${now.more && filter.text.trim() ? html`<button class="link" @click=${() => searchAll(filter.text.trim())}>Look among the others for exactly this name or ID</button>` : nothing}
@@ -404,7 +410,7 @@ function quotaLine() {
 export function view(id) {
   return html`<div class="hd"><h1>Images</h1>
       <span class="mut">${now.list ? summary() : ''}</span><span class="sp"></span>
-      ${keepsDeleted() ? html`<button class="btn" @click=${() => setFilter({ ...NO_FILTER, list: showsDeleted() ? '' : 'deleted' })}>${showsDeleted() ? 'Back to the images' : 'Deleted images'}</button>` : nothing}${buttons()}</div>
+      ${buttons()}</div>
     ${now.error?.status || (now.error && !now.list) ? problem(now.error, refresh) : nothing}
     ${mayAdd() ? nothing : html`<div class="note"><p>On this project you may see images, ${may('download_image') ? 'and download them, ' : ''}but not add any. To upload and change them, ask an administrator for the role “member”.</p></div>`}
     ${quotaLine()}${sharedNotes()}${uploads()}${body()}${side(id)}`;

@@ -234,7 +234,7 @@ export const filtered = () => Object.entries(NO_FILTER).some(([key, none]) => fi
 /** Changes what is shown. That ends the selection, so that no action meets an image that the user does not see. */
 export function setFilter(changes) {
   const other = (changes.list ?? filter.list) !== filter.list;
-  Object.assign(filter, changes, changes.list === 'deleted' && { status: '' });
+  Object.assign(filter, changes);
   marked.clear();
   if (other) {
     Object.assign(now, { list: null, more: false });

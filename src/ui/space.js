@@ -1,14 +1,51 @@
-// What takes the room on the hosts' disks, which often have other files too.
-import { health, imageBytes } from './api.js';
-import { bytes, html, nothing } from './ui.js';
+// What takes the space on the hosts' disks, which often have other files too: a bar, and its legend.
+import { imageBytes } from './api.js';
+import { bytes, count, html, nothing, of } from './ui.js';
 
-/** Images take less room than their size, by about the same ratio on each host. @host: a name, or '' for one replica of everything. */
-export function imagesAndOthers(used, host = '') {
-  if (!imageBytes) {
+const within = (n, most) => Math.max(0, Math.min(Math.round(n), most));
+
+/** The parts of a disk as [class, name, bytes]. The hosts count their trash as free. @images is an estimate, or null if there is none. */
+function divide(total, free, images, trash) {
+  const used = total - free;
+  const [stored, thrown] = [within(images, used), within(trash, free)];
+  const taken = images === null ? [['other', 'Used', used]] : [['images', 'Images', stored], ['other', 'Other files', used - stored]];
+  return [...taken, ['trash', 'Trash', thrown], ['free', 'Free', free - thrown]];
+}
+
+const trashOf = (host) => (host.disks ?? []).reduce((sum, disk) => sum + Math.max(0, disk.trash_bytes ?? 0), 0);
+
+function bar(parts, total) {
+  const text = parts.map(([, name, n]) => `${name} ${bytes(n)}`).join(', ');
+  return html`<span class="space" role="img" aria-label=${text} title=${text}
+    >${parts.map(([part, , n]) => (n > 0 ? html`<i class=${part} .style=${`flex-grow:${(1000 * n) / total}`}></i>` : nothing))}</span
+  >`;
+}
+
+/** Images take less space than their size, by about the same ratio on each host. */
+function storedOn(host, data) {
+  if (!imageBytes || !data) {
+    return null;
+  }
+  return data.stored_bytes * (imageBytes.get('') ? (imageBytes.get(host.name) ?? 0) / imageBytes.get('') : 0);
+}
+
+/** @param {any} s the status of the cluster */
+export function hostSpace(host, s) {
+  const { total_bytes: total, available_bytes: free } = host;
+  return html`${bar(divide(total, free, storedOn(host, s.image_data), trashOf(host)), total)}${of(total - free, total)}`;
+}
+
+/** The capacity is what images can use, so the disks of hosts that mirror each other count once. */
+export function clusterSpace(s) {
+  if (!s.capacity) {
     return nothing;
   }
-  const images = imageBytes.get(host) ?? 0;
-  const data = health.status?.image_data;
-  const room = data?.bytes ? Math.round(images * (data.stored_bytes / data.bytes)) : images;
-  return html`<span>Images ${bytes(images)}${room < images ? `, stored in ${bytes(room)}` : ''}${used > room ? `, other files and trash ${bytes(used - room)}` : ''}</span>`;
+  const { total_bytes: total, free_bytes: free, replicas } = s.capacity;
+  const data = s.image_data;
+  const parts = divide(total, free, data?.stored_bytes ?? null, s.hosts.reduce((sum, host) => sum + trashOf(host), 0) / replicas);
+  const saved = data?.stored_bytes < 0.95 * data?.bytes ? `The images have ${bytes(data.bytes)} before compression. ` : '';
+  return html`<section class="sec" id="space"><h2>Disk space <small>${bytes(total)}, for images with ${count(replicas, 'replica')}</small><a class="link" href="#/projects">By project</a></h2>
+    <div class="card">${bar(parts, total)}
+      <ul>${parts.map(([part, name, n]) => html`<li><i class=${part}></i>${name} <b>${bytes(n)}</b></li>`)}</ul>
+      <p class="mut">${saved}The trash is emptied when its space is needed.</p></div></section>`;
 }

@@ -55,7 +55,7 @@ class Person:
 
     def offered(self):
         """What can be pressed on the screen, without what only sorts, filters or copies."""
-        return self.page.js("[...document.querySelectorAll('main button, main summary, main input[type=checkbox]')].filter((b) => !b.closest('th, .seg') && b.checkVisibility())"
+        return self.page.js("[...document.querySelectorAll('main button, main summary, main input[type=checkbox]')].filter((b) => !b.closest('th, .seg, .tabs') && b.checkVisibility())"
                             ".map((b) => b.ariaLabel || b.innerText).filter((name) => !name.startsWith('Copy '))")
 
     def log_in(self, user, password):

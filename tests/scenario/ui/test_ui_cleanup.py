@@ -36,10 +36,27 @@ def confirm(me, word):
     me.check(f"{word} ends", me.page.wait("!document.querySelector('dialog')", 120))
 
 
+def trash(me):
+    """A real trash empties within seconds of a purge, so the bar is drawn for a status that is made up."""
+    legend = me.page.js("""(async () => {
+      const [app, space] = await Promise.all(['app', 'space'].map((name) => import(document.querySelector('script').src.replace('app.js', `${name}.js`))));
+      const [box, GiB] = [document.createElement('div'), 2 ** 30];
+      const host = {disks: [{trash_bytes: 50 * GiB}, {trash_bytes: -1}]};
+      app.render(space.clusterSpace({capacity: {total_bytes: 900 * GiB, free_bytes: 400 * GiB, replicas: 2}, hosts: [host, host, {}],
+                                     image_data: {bytes: 800 * GiB, stored_bytes: 300 * GiB}}), box);
+      return box.querySelector('.space').ariaLabel;
+    })()""")
+    me.results.equal("the trash is a part of the free space, and counts for one replica", legend,
+                     "Images 300 GiB, Other files 200 GiB, Trash 50.0 GiB, Free 350 GiB")
+
+
 def find(me):
     page = me.page
     page.js("location.hash = '#/health'")
-    me.sees("Images 1.0 MiB, other files and trash", 60)
+    me.sees("Images 1.0 MiB", 60)
+    me.results.equal("the disk space has four parts", page.js("[...document.querySelectorAll('#space li i')].map((part) => part.className)"),
+                     ["images", "other", "trash", "free"])
+    me.check("the host's bar has the same images", page.wait("document.querySelector('td .space').ariaLabel.startsWith('Images 1.0 MiB, Other files')"))
     page.js("scrollTo(0, 1e6)")
     me.picture("cleanup-health", narrow=True)
     page.js("location.hash = '#/projects'")
@@ -50,6 +67,9 @@ def find(me):
     page.press("Snapshots")
     page.choose("Age", "Over 90 days")
     me.sees("101 of 106 images")
+    page.look(False, 1280)
+    me.results.equal("at 1280 pixels, the filters fit into one line", page.js("document.querySelector('.flt').offsetHeight"), 32)
+    page.look(False)
 
 
 def delete(me):
@@ -86,7 +106,7 @@ def purge(me):
     me.page.press("Purge…", back=True)
     me.sees("Purge 100 images?")
     confirm(me, "Purge")
-    me.page.press("Back to the images")
+    me.page.press("Main list")
     me.sees("refused")
     me.page.press("refused")
     me.sees("The upload failed: Image disk_format qcow2 does not match")
@@ -99,7 +119,7 @@ def run(cluster, results):
         stock(admin, demo)
         me = Person(b, cluster, results)
         me.log_in_as("admin")
-        for step in (find, delete, purge):
+        for step in (trash, find, delete, purge):
             step(me)
         me.close()
         results.equal("all other images are there", sorted(image["name"] for image in admin.list()), SPARED)

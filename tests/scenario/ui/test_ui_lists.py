@@ -53,14 +53,14 @@ def names_and_offers(me):
 def selections(me):
     page = me.page
     for change in (lambda: page.fill("Search images", "debian"), lambda: page.press("Clear filters"), lambda: page.choose("Status", "Ready"),
-                   lambda: page.press("Images 4"), lambda: page.choose("List", "Hidden images")):
+                   lambda: page.press("Images 4"), lambda: page.press("Hidden images", back=True)):
         page.tab_to("Select all")
         page.js("document.activeElement.click()")
         me.sees(" selected")
         page.tab_to("Search images", back=True)
         change()
         me.check("another search or filter ends the selection", page.wait("!document.querySelector('.marked, .list input:checked')"))
-    page.press("Clear filters")
+    me.check("another list opens without filters", not page.js("document.querySelector('.flt .link')?.innerText"))
 
 
 def other_lists(me):
@@ -68,9 +68,9 @@ def other_lists(me):
     me.page.press("Actions for old")
     me.page.press("Unhide")
     me.sees("No hidden images")
-    me.page.choose("List", "Community images")
+    me.page.press("Community images")
     lists(me, ["fedora"])
-    me.page.choose("List", "Usual list")
+    me.page.press("Main list", back=True)
     lists(me, [*OWN, "old"])
 
 

@@ -16,7 +16,7 @@
 #include "tessera/model/space.h"
 #include "tessera/peer.h"
 
-enum { REPLICA_HOSTS_MAX = 16 };
+enum { REPLICA_HOSTS_MAX = 16, REPLICA_RESERVE_BUFFERS = 2 };
 
 /* How much room the replicas may take that this host keeps on request, in addition to its
  * placement. */
@@ -46,6 +46,8 @@ struct replica_ctx {
     struct bufpool *upload_buffers; /* chunk_bytes each; client uploads */
     struct bufpool *relay_buffers;  /* chunks that readers and pulls are loading */
     struct bufpool *repair_buffers; /* replicator */
+    /* REPLICA_RESERVE_BUFFERS for the sources of mapped images, while no relay buffer is free */
+    struct bufpool *reserve_buffers;
     uint32_t chunk_bytes;
     struct replica_pin_limits pin_limits;
     struct replica_spill spill;
@@ -228,9 +230,9 @@ typedef void (*replica_supplied_cb)(void *arg, int status, size_t size);
 struct replica_supplier {
     /* Fills @buffer with the verified chunk @n, and calls @cb later. Returns what `cancel` takes,
      * or NULL if there is no memory. */
-    void *(*get)(struct replica_supplier *s, uint32_t n, void *buffer, replica_supplied_cb cb,
-                 void *arg);
-    /* The callback does not run any more. The buffer goes back to relay_buffers when it is free. */
+    void *(*get)(struct replica_supplier *s, uint32_t n, struct bufpool *pool, void *buffer,
+                 replica_supplied_cb cb, void *arg);
+    /* The callback does not run any more. The buffer goes back to its pool when it is free. */
     void (*cancel)(void *request);
 };
 

@@ -117,6 +117,7 @@ static void describe_image(struct local_host *h, struct host_worker *w)
         .import = &h->import,
         .fetch_pool = h->env.imports.fetch_pool,
         .upload_shares = h->upload_shares,
+        .compare_shares = h->compare_shares,
         .shares = h->env.imports.shares,
         .resolve_pool = h->env.imports.resolve_pool,
         .lookups = h->env.imports.lookups,
@@ -139,6 +140,11 @@ int host_worker_open(struct local_host *h, struct host_worker *w, struct loop *l
         return err_set(err, rv, "cannot create worker %u", number);
     }
     describe_replica(h, w);
+    const struct bufpool_options reserve = {.buffer_bytes = h->files.me.chunk_bytes,
+                                            .count_max = REPLICA_RESERVE_BUFFERS};
+    if ((rv = bufpool_new(&reserve, &w->replica.reserve_buffers)) != 0) {
+        return err_set(err, rv, "cannot create worker %u", number);
+    }
     settings_pins(h->cfg, &w->replica.pin_limits);
     rv = open_spill(w);
     if (rv != 0) {
@@ -156,7 +162,8 @@ int host_worker_open(struct local_host *h, struct host_worker *w, struct loop *l
 
 bool host_worker_busy(const struct host_worker *w)
 {
-    return bufpool_in_use(w->upload) > 0 || bufpool_in_use(w->relay) > 0;
+    return bufpool_in_use(w->upload) > 0 || bufpool_in_use(w->relay) > 0 ||
+           bufpool_in_use(w->replica.reserve_buffers) > 0;
 }
 
 void host_worker_close(struct host_worker *w, void (*cb)(void *arg), void *arg)
@@ -170,4 +177,5 @@ void host_worker_free(struct host_worker *w)
     bufpool_free(w->upload);
     bufpool_free(w->relay);
     bufpool_free(w->repair);
+    bufpool_free(w->replica.reserve_buffers);
 }

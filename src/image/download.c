@@ -18,10 +18,12 @@
 #include "image/webhook/download_meter.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/model/image_form.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
 #include "tessera/http.h"
+#include "tessera/replica/mapped.h"
 
 enum { TRIAL_MS = 2000 };
 
@@ -33,7 +35,7 @@ struct image_download {
     uint64_t hosts[REPLICA_HOSTS_MAX];
     size_t host_count;
     char image[UUID_TEXT + 1], request[128];
-    bool want_files, no_files, with_frames;
+    bool want_files, no_files, with_frames, mapped;
     bool recorded;         /* a host is recorded to have a complete replica */
     bool all_asked;        /* `hosts` includes those that the record does not name */
     bool host_unasked;     /* one of those may have the data, and is not among them */
@@ -149,6 +151,9 @@ static int reader_open(struct image_download *d)
     if (rv == 0) {
         replica_reader_trace(d->reader, d->image, d->request);
     }
+    if (rv == 0 && d->mapped) {
+        replica_reader_through_map(d->reader);
+    }
     if (rv == 0 && d->no_files) {
         replica_reader_no_files(d->reader);
     }
@@ -253,6 +258,7 @@ static int begin_reading(struct image_download *d, const json_t *record, const c
     (void)str_copy(d->image, sizeof(d->image), json_str_or(record, "id", ""));
     (void)str_copy(d->request, sizeof(d->request), request != NULL ? request : "");
     d->host_count = upload_hosts_holding(d->ctx, record, d->hosts);
+    d->mapped = image_form_is_mapped(record);
     d->recorded = download_has_replica(record);
     if (!d->recorded) {
         (void)add_other_hosts(d);

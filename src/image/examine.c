@@ -8,6 +8,8 @@
 
 #include "image/upload/hosts.h"
 #include "image/upload/inspection.h"
+#include "tessera/model/image_form.h"
+#include "tessera/replica/mapped.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
@@ -127,6 +129,9 @@ static void look_on(struct image_examination *e)
         return;
     }
     replica_reader_in_memory(e->reader);
+    if (image_form_is_mapped(e->record)) {
+        replica_reader_through_map(e->reader);
+    }
 }
 
 static void begin(struct task *task)

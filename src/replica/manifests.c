@@ -3,6 +3,8 @@
  * timer, so that loops need not know about each other. They load it themselves if that takes long,
  * because they may have better sources.
  *
+ * A map is kept in the same way, under the inverted name of its stored manifest.
+ *
  * Invariant: once an entry has its manifest, that never changes. So it is read without the lock. */
 #include "tessera/replica/manifests.h"
 
@@ -10,6 +12,7 @@
 #include <stdlib.h>
 
 #include "replica/manifest_fetch.h"
+#include "replica/map_load.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
 
@@ -18,7 +21,7 @@ enum { LOOK_AGAIN_MS = 2, WAIT_MAX_MS = 2000 };
 struct entry {
     struct list node; /* in manifests.unused, if it has no users */
     struct chunk_id id;
-    struct manifest manifest;
+    struct image_map content; /* of a manifest, it has only `plain` */
     bool loaded;
     uint64_t fresh_until_ms;
     unsigned users, loaders;
@@ -35,8 +38,9 @@ struct manifests_request {
     struct replica_ctx *ctx;
     struct source_set *sources;
     struct entry *entry; /* NULL: the context shares nothing, and the manifest is `own` */
-    struct manifest own;
-    struct manifest_fetch *fetch;
+    struct image_map own;
+    struct stored_image *image; /* not NULL: its map is wanted */
+    void *fetch;                /* a struct manifest_fetch, or a struct map_load */
     struct timer timer;
     uint64_t wait_until_ms;
     manifests_cb cb;
@@ -47,7 +51,7 @@ struct manifests_request {
 
 static size_t bytes_of(const struct entry *e)
 {
-    return e->manifest.count * sizeof(struct chunk_id);
+    return image_map_bytes(&e->content);
 }
 
 /* With the lock. */
@@ -57,7 +61,7 @@ static void entry_free(struct manifests *all, struct entry *e)
     all->bytes -= bytes_of(e);
     list_remove(&e->node);
     (void)map_del(&all->entries, &e->id, sizeof(e->id));
-    manifest_free(&e->manifest);
+    image_map_free(&e->content);
     free(e);
 }
 
@@ -104,7 +108,8 @@ static void entry_release(struct manifests *all, struct entry *e)
 {
     pthread_mutex_lock(&all->lock);
     e->users--;
-    if (e->users == 0 && e->manifest.count < MANIFESTS_CHUNKS_MIN) {
+    if (e->users == 0 && e->content.plain.count < MANIFESTS_CHUNKS_MIN &&
+        e->content.places == NULL) {
         entry_free(all, e);
     } else if (e->users == 0) {
         list_push(&all->unused, &e->node);
@@ -159,38 +164,57 @@ size_t manifests_bytes(struct manifests *all)
 
 /* --- requests ------------------------------------------------------------------------------- */
 
-/* Takes @manifest, which is NULL if the load has failed. Returns the one that the caller gets. */
-static const struct manifest *end_load(struct manifests_request *r, struct manifest *manifest)
+/* Takes @content, which is NULL if the load has failed. */
+static void end_load(struct manifests_request *r, struct image_map *content)
 {
     struct manifests *all = r->ctx->manifests;
     struct entry *e = r->entry;
     r->fetch = NULL;
     if (e == NULL) {
-        r->own = manifest != NULL ? *manifest : r->own;
-        return &r->own;
+        r->own = content != NULL ? *content : r->own;
+        return;
     }
     pthread_mutex_lock(&all->lock);
     e->loaders--;
-    if (manifest != NULL) {
+    if (content != NULL) {
         e->fresh_until_ms = loop_now_ms(r->ctx->loop) + MANIFESTS_FRESH_MS;
         if (e->loaded) {
-            manifest_free(manifest);
+            image_map_free(content);
         } else {
             e->loaded = true;
-            e->manifest = *manifest;
+            e->content = *content;
             all->bytes += bytes_of(e);
             keep_budget(all);
         }
     }
     pthread_mutex_unlock(&all->lock);
-    return &e->manifest;
+}
+
+const struct image_map *manifests_map(const struct manifests_request *r)
+{
+    return r->entry != NULL ? &r->entry->content : &r->own;
 }
 
 static void fetched(void *arg, int status, struct manifest *manifest, bool here)
 {
     struct manifests_request *r = arg;
-    const struct manifest *shared = end_load(r, manifest);
-    r->cb(r->arg, status, status == 0 ? shared : NULL, here);
+    end_load(r, manifest != NULL ? &(struct image_map){.plain = *manifest} : NULL);
+    r->cb(r->arg, status, status == 0 ? &manifests_map(r)->plain : NULL, here);
+}
+
+static void map_loaded(void *arg, int status, struct image_map *map)
+{
+    struct manifests_request *r = arg;
+    end_load(r, map);
+    r->cb(r->arg, status, status == 0 ? &manifests_map(r)->plain : NULL, false);
+}
+
+static void *load(struct manifests_request *r, const struct chunk_id *id)
+{
+    if (r->image != NULL) {
+        return map_load_start(r->image, map_loaded, r);
+    }
+    return manifest_fetch_start(r->ctx, id, r->sources, fetched, r);
 }
 
 static void look(struct timer *timer)
@@ -205,30 +229,27 @@ static void look(struct timer *timer)
     e->loaders += loads;
     pthread_mutex_unlock(&ctx->manifests->lock);
     if (usable) {
-        r->cb(r->arg, 0, &e->manifest,
-              ctx->chunks != NULL && chunk_manifest_here(ctx->chunks, &e->id));
+        r->cb(r->arg, 0, &e->content.plain,
+              ctx->chunks != NULL && r->image == NULL && chunk_manifest_here(ctx->chunks, &e->id));
     } else if (!loads) {
         timer_start(timer, LOOK_AGAIN_MS);
-    } else if ((r->fetch = manifest_fetch_start(ctx, &e->id, r->sources, fetched, r)) == NULL) {
+    } else if ((r->fetch = load(r, &e->id)) == NULL) {
         fetched(r, TSR_ENOMEM, NULL, false);
     }
 }
 
-struct manifests_request *manifests_get(struct replica_ctx *ctx, const struct chunk_id *id,
-                                        struct source_set *sources, manifests_cb cb, void *arg)
+static struct manifests_request *request(struct manifests_request wanted, const struct chunk_id *id)
 {
+    struct replica_ctx *ctx = wanted.ctx;
     struct manifests_request *r = malloc(sizeof(*r));
     if (r == NULL) {
         return NULL;
     }
-    *r = (struct manifests_request){.ctx = ctx,
-                                    .sources = sources,
-                                    .wait_until_ms = loop_now_ms(ctx->loop) + WAIT_MAX_MS,
-                                    .cb = cb,
-                                    .arg = arg};
+    *r = wanted;
+    r->wait_until_ms = loop_now_ms(ctx->loop) + WAIT_MAX_MS;
     timer_init(&r->timer, ctx->loop, look);
     if (ctx->manifests == NULL) {
-        r->fetch = manifest_fetch_start(ctx, id, sources, fetched, r);
+        r->fetch = load(r, id);
     } else if ((r->entry = entry_acquire(ctx->manifests, id)) != NULL) {
         timer_start(&r->timer, 0);
     }
@@ -239,16 +260,37 @@ struct manifests_request *manifests_get(struct replica_ctx *ctx, const struct ch
     return r;
 }
 
+struct manifests_request *manifests_get(struct replica_ctx *ctx, const struct chunk_id *id,
+                                        struct source_set *sources, manifests_cb cb, void *arg)
+{
+    return request((struct manifests_request){.ctx = ctx, .sources = sources, .cb = cb, .arg = arg},
+                   id);
+}
+
+struct manifests_request *manifests_get_map(struct stored_image *image, manifests_cb cb, void *arg)
+{
+    struct chunk_id name = image->id;
+    for (size_t i = 0; i < sizeof(name.bytes); i++) {
+        name.bytes[i] ^= 0xff;
+    }
+    return request(
+        (struct manifests_request){.ctx = image->ctx, .image = image, .cb = cb, .arg = arg}, &name);
+}
+
 void manifests_release(struct manifests_request *r)
 {
     timer_stop(&r->timer);
     if (r->fetch != NULL) {
-        manifest_fetch_cancel(r->fetch);
-        (void)end_load(r, NULL);
+        if (r->image != NULL) {
+            map_load_cancel(r->fetch);
+        } else {
+            manifest_fetch_cancel(r->fetch);
+        }
+        end_load(r, NULL);
     }
     if (r->entry != NULL) {
         entry_release(r->ctx->manifests, r->entry);
     }
-    manifest_free(&r->own);
+    image_map_free(&r->own);
     free(r);
 }

@@ -6,6 +6,9 @@
  * when it is ready, and releases it at the following call. The time between the two is the caller's
  * pace.
  *
+ * The chunks of a mapped image are in no store, so they are always loaded, by map_chunk.c. Each
+ * must be hashed, and a fast reader opens its slots in groups, so that they are hashed together.
+ *
  * A slot that failed ends the reading there: everything before it was good, and nothing follows.
  * The reader can be closed at any time. Operations under way end by themselves and free it. */
 #include <stdlib.h>
@@ -13,11 +16,12 @@
 
 #include "replica/reader_private.h"
 #include "tessera/base/digest_batch.h"
-#include "tessera/replica/manifests.h"
+#include "tessera/replica/mapped.h"
 
 enum {
     WINDOW = 5,
     WINDOW_SLOW = 2,
+    GROUP_LEFT = 2, /* of the slots of one group, when the next is opened */
     FAILURE_STALE_MS = 2000,
 };
 
@@ -120,9 +124,14 @@ void reader_slot_open(struct read_slot *slot)
 
 /* --- the window ----------------------------------------------------------------------------- */
 
+static bool opens_groups(const struct replica_reader *r)
+{
+    return r->stored.mapped && (r->pace == PACE_FAST || r->in_memory) && digest_batch_is_on();
+}
+
 unsigned reader_window(const struct replica_reader *r)
 {
-    if (r->in_memory && digest_batch_is_on()) {
+    if ((r->in_memory && digest_batch_is_on()) || opens_groups(r)) {
         return DIGEST_BATCH;
     }
     return r->pace == PACE_SLOW ? WINDOW_SLOW : WINDOW;
@@ -132,14 +141,15 @@ static void slot_start(struct read_slot *slot)
 {
     struct replica_reader *r = slot->r;
     slot->state = slot->zero ? SLOT_READY : SLOT_EMPTY;
-    if (!slot->zero && !r->in_memory && r->ctx->chunks != NULL) {
+    if (!slot->zero && !r->in_memory && !r->stored.mapped && r->ctx->chunks != NULL) {
         reader_slot_open(slot);
     }
 }
 
 static void fill(struct replica_reader *r)
 {
-    while (r->slot_count < reader_window(r) && r->next_n < r->end_n) {
+    unsigned window = opens_groups(r) && r->slot_count > GROUP_LEFT ? 0 : reader_window(r);
+    while (r->slot_count < window && r->next_n < r->end_n) {
         struct read_slot *slot = calloc(1, sizeof *slot);
         if (slot == NULL) {
             /* read fewer chunks ahead; if there are none at all, the next piece reports it */
@@ -305,17 +315,11 @@ static void begin(struct replica_reader *r)
     fill(r); /* read ahead while the head of the reply is made */
 }
 
-static void manifest_cb(void *arg, int status, const struct manifest *manifest, bool here)
+static void stored_opened(struct stored_image *stored, int status)
 {
-    struct replica_reader *r = arg;
+    struct replica_reader *r = container_of(stored, struct replica_reader, stored);
     if (status == 0) {
-        r->manifest = *manifest;
-        r->here = here;
-        if (manifest->chunk_bytes != r->ctx->chunk_bytes) {
-            status = TSR_ECORRUPT; /* buffers have the cluster's chunk size */
-        }
-    }
-    if (status == 0) {
+        r->manifest = stored->mapped ? stored->map->plain : *stored->manifest;
         begin(r);
     }
     r->open_cb(r->open_arg, status, status == 0 ? r->manifest.size : 0);
@@ -350,6 +354,31 @@ struct replica_reader *replica_reader_supplied(struct replica_ctx *ctx,
     return r;
 }
 
+struct replica_reader *
+replica_reader_supplied_map(struct replica_ctx *ctx, const struct chunk_id *id,
+                            const struct manifest *manifest, uint64_t offset, uint64_t length,
+                            struct replica_supplier *supplier, replica_open_cb cb, void *arg)
+{
+    struct replica_reader *r = reader_new(ctx, offset, length);
+    if (r == NULL) {
+        return NULL;
+    }
+    r->id = *id;
+    r->open_cb = cb;
+    r->open_arg = arg;
+    r->stored = (struct stored_image){.ctx = ctx,
+                                      .id = *id,
+                                      .mapped = true,
+                                      .supplier = supplier,
+                                      .manifest = manifest,
+                                      .on_open = stored_opened};
+    if (stored_image_open(&r->stored) != 0) {
+        replica_reader_close(r);
+        return NULL;
+    }
+    return r;
+}
+
 int replica_reader_open(struct replica_ctx *ctx, const struct chunk_id *manifest, uint64_t offset,
                         uint64_t length, const uint64_t *hosts, size_t host_count, bool want_files,
                         replica_open_cb cb, void *arg, struct replica_reader **out)
@@ -362,8 +391,10 @@ int replica_reader_open(struct replica_ctx *ctx, const struct chunk_id *manifest
     r->open_cb = cb;
     r->open_arg = arg;
     sources_init(&r->sources, ctx->self, hosts, host_count);
-    r->shared = manifests_get(ctx, manifest, &r->sources, manifest_cb, r);
-    if (r->shared == NULL) {
+    r->stored = (struct stored_image){
+        .ctx = ctx, .id = *manifest, .sources = &r->sources, .on_open = stored_opened};
+    if (stored_image_open(&r->stored) != 0) {
+        stored_image_close(&r->stored);
         free(r);
         return TSR_ENOMEM;
     }
@@ -373,6 +404,22 @@ int replica_reader_open(struct replica_ctx *ctx, const struct chunk_id *manifest
     }
     *out = r;
     return 0;
+}
+
+void replica_reader_through_map(struct replica_reader *r)
+{
+    tsr_assert(!r->have_manifest);
+    r->stored.mapped = true;
+}
+
+uint64_t replica_reader_stored_size(const struct replica_reader *r)
+{
+    return r->stored.manifest->size;
+}
+
+const struct image_map *replica_reader_map(const struct replica_reader *r)
+{
+    return r->stored.map;
 }
 
 void replica_reader_no_files(struct replica_reader *r)
@@ -408,8 +455,6 @@ void replica_reader_close(struct replica_reader *r)
         slot_free(slot_at(node));
     }
     reader_memory_end(r);
-    if (r->shared != NULL) {
-        manifests_release(r->shared);
-    }
+    stored_image_close(&r->stored);
     maybe_free(r);
 }

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "replica/frames.h"
+#include "replica/map_chunk.h"
 #include "replica/reader_private.h"
 
 enum {
@@ -92,7 +93,9 @@ static void release(struct read_slot *slot, bool failed)
 {
     struct replica_reader *r = slot->r;
     if (slot->fetch != NULL) { /* its buffer returns when the fetch has ended */
-        if (r->supplier != NULL) {
+        if (r->stored.mapped) {
+            map_chunk_cancel(slot->fetch);
+        } else if (r->supplier != NULL) {
             r->supplier->cancel(slot->fetch);
         } else {
             fetch_cancel(slot->fetch);
@@ -170,30 +173,43 @@ static void loaded(void *arg, int status, size_t size)
     reader_step_soon(r);
 }
 
-static void fetch_slot(struct read_slot *slot)
+/* Returns the slot's `fetch`. */
+static void *begin_load(struct read_slot *slot)
 {
     struct replica_reader *r = slot->r;
+    if (r->stored.mapped) {
+        return map_chunk_start(&(struct map_chunk_options){&r->stored, slot->n, slot->buffer,
+                                                           slot->encoded, loaded, slot});
+    }
+    if (r->supplier != NULL) {
+        return r->supplier->get(r->supplier, slot->n, r->ctx->relay_buffers, slot->buffer, loaded,
+                                slot);
+    }
     struct fetch_options o = {
         .ctx = r->ctx,
         .pool = r->ctx->relay_buffers,
         .sources = &r->sources,
         .id = r->manifest.chunks[slot->n],
         .size = slot_chunk_size(slot),
-        .flags = (slot->here ? FETCH_LOCAL : 0u) | (r->here ? FETCH_HEAL : 0u) |
+        .flags = (slot->here ? FETCH_LOCAL : 0u) | (r->stored.here ? FETCH_HEAL : 0u) |
                  (r->in_memory ? FETCH_LOCAL | FETCH_VERIFY | FETCH_MANY : 0u) |
                  (slot->blocked ? FETCH_BLOCKED : 0u) | (slot->encoded ? FETCH_ENCODED : 0u),
-        .buffer = r->spare,
+        .buffer = slot->buffer,
         .frame_out =
             r->in_memory && r->with_frames && reader_slot_is_whole(slot) ? &slot->frame : NULL,
         .cb = loaded,
         .arg = slot,
     };
+    return fetch_start(&o);
+}
+
+static void fetch_slot(struct read_slot *slot)
+{
+    struct replica_reader *r = slot->r;
     slot->buffer = r->spare;
     r->spare = NULL;
     slot->state = SLOT_FETCHING;
-    slot->fetch = r->supplier != NULL
-                      ? r->supplier->get(r->supplier, slot->n, slot->buffer, loaded, slot)
-                      : fetch_start(&o);
+    slot->fetch = begin_load(slot);
     if (slot->fetch == NULL) {
         load_failed(slot, TSR_ENOMEM);
     }

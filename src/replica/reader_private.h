@@ -3,7 +3,7 @@
 #ifndef REPLICA_READER_PRIVATE_H
 #define REPLICA_READER_PRIVATE_H
 
-#include "replica/fetch.h"
+#include "replica/stored_image.h"
 #include "tessera/base/assert.h"
 #include "tessera/replica/shared_chunks.h"
 
@@ -42,7 +42,7 @@ struct read_slot {
     void *buffer;
     size_t size;              /* of what was loaded; less than the chunk's: that is its frame */
     struct chunk_frame frame; /* beside the bytes in the buffer, after replica_reader_in_memory */
-    void *fetch;              /* a struct fetch, or the request of the supplier */
+    void *fetch;              /* a struct fetch or map_chunk, or the request of the supplier */
 };
 
 enum reader_pace { PACE_UNKNOWN, PACE_FAST, PACE_SLOW };
@@ -51,13 +51,13 @@ enum reader_turn { TURN_NONE, TURN_WAITING, TURN_HELD };
 struct replica_reader {
     struct replica_ctx *ctx;
     struct chunk_id id;       /* of the manifest, which is held here until the reader ends */
-    struct manifest manifest; /* borrowed from `shared` or from the supplier, until the close */
-    bool have_manifest, here; /* the manifest is in our own store */
-    uint64_t offset, end;     /* of the range, once the size is known */
+    struct manifest manifest; /* the plain one; borrowed from `stored` or from the supplier */
+    bool have_manifest;
+    uint64_t offset, end; /* of the range, once the size is known */
     uint64_t length;
     bool want_files, no_files, in_memory, with_frames;
     struct source_set sources;
-    struct manifests_request *shared;
+    struct stored_image stored;        /* a supplier's plain image does without */
     struct replica_supplier *supplier; /* or NULL */
 
     struct list slots; /* in order; the first slot may be the one that the caller has */

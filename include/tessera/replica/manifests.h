@@ -1,4 +1,4 @@
-/* The decoded manifests that the readers of a host share.
+/* The decoded manifests and maps that the readers of a host share.
  *
  * The manifest of an image of 1 TiB has 8 MiB. If each reader loaded its own, a range of 512 bytes
  * would cost that much reading, hashing and memory. A manifest is named by its digest, so one in
@@ -34,6 +34,12 @@ typedef void (*manifests_cb)(void *arg, int status, const struct manifest *manif
  * context's loop. NULL: out of memory. */
 struct manifests_request *manifests_get(struct replica_ctx *ctx, const struct chunk_id *id,
                                         struct source_set *sources, manifests_cb cb, void *arg);
+/* The same for the map of @image, which has its manifest already. @cb gets the plain manifest. */
+struct stored_image;
+struct image_map;
+struct manifests_request *manifests_get_map(struct stored_image *image, manifests_cb cb, void *arg);
+/* The whole map, from a good callback of that request on. */
+const struct image_map *manifests_map(const struct manifests_request *request);
 /* Each request ends with this call: before, in or after its callback. Thread: the loop's. */
 void manifests_release(struct manifests_request *request);
 

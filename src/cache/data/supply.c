@@ -15,6 +15,7 @@ struct fill {
     struct cache *cache;
     struct demand *demand; /* NULL: it was canceled */
     uint32_t n;
+    struct bufpool *pool; /* of the buffer */
     void *buffer;
     replica_supplied_cb cb;
     void *arg;
@@ -191,7 +192,7 @@ void supply_offer(struct copy *copy, const struct swarm_chunk *chunk)
 
 static void fill_drop(struct fill *f)
 {
-    bufpool_put(f->cache->readers.relay_buffers, f->buffer);
+    bufpool_put(f->pool, f->buffer);
     free(f);
 }
 
@@ -232,7 +233,7 @@ void supply_retry(struct cache *c)
     urge(c);
 }
 
-static void *fill_start(struct replica_supplier *s, uint32_t n, void *buffer,
+static void *fill_start(struct replica_supplier *s, uint32_t n, struct bufpool *pool, void *buffer,
                         replica_supplied_cb cb, void *arg)
 {
     struct demand *demand = container_of(s, struct demand, supplier);
@@ -241,6 +242,7 @@ static void *fill_start(struct replica_supplier *s, uint32_t n, void *buffer,
         *f = (struct fill){.cache = demand->copy->cache,
                            .demand = demand,
                            .n = n,
+                           .pool = pool,
                            .buffer = buffer,
                            .cb = cb,
                            .arg = arg};

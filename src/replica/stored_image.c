@@ -1,0 +1,77 @@
+#include "replica/stored_image.h"
+
+#include "tessera/replica/manifests.h"
+#include "tessera/replica/shared_chunks.h"
+
+/* The shared chunks keep a chunk after its use only for an image with several readers. A source is
+ * needed again by the same reader, which therefore counts as two. The sources get an audience of
+ * their own, so that this does not keep the chunks that were put together from them. */
+enum { SEATS = 2 };
+
+static void enter(struct stored_image *image)
+{
+    struct shared_chunks *all = image->ctx->shared_chunks;
+    image->audience = image->id;
+    image->audience.bytes[0] ^= 0xff;
+    while (all != NULL && image->entered < SEATS && shared_chunks_enter(all, &image->audience)) {
+        image->entered++;
+    }
+}
+
+static void got_map(void *arg, int status, const struct manifest *plain, bool here)
+{
+    struct stored_image *image = arg;
+    (void)plain;
+    (void)here;
+    image->map = status == 0 ? manifests_map(image->map_request) : NULL;
+    image->on_open(image, status);
+}
+
+static int get_map(struct stored_image *image)
+{
+    enter(image);
+    image->map_request = manifests_get_map(image, got_map, image);
+    return image->map_request != NULL ? 0 : TSR_ENOMEM;
+}
+
+static void got_manifest(void *arg, int status, const struct manifest *manifest, bool here)
+{
+    struct stored_image *image = arg;
+    image->manifest = manifest;
+    image->here = here;
+    if (status == 0 && manifest->chunk_bytes != image->ctx->chunk_bytes) {
+        status = TSR_ECORRUPT; /* buffers have the cluster's chunk size */
+    }
+    if (status != 0 || !image->mapped || (status = get_map(image)) != 0) {
+        image->on_open(image, status);
+    }
+}
+
+int stored_image_open(struct stored_image *image)
+{
+    if (image->supplier != NULL) {
+        return get_map(image);
+    }
+    if (image->lends) {
+        enter(image);
+    }
+    image->manifest_request =
+        manifests_get(image->ctx, &image->id, image->sources, got_manifest, image);
+    return image->manifest_request != NULL ? 0 : TSR_ENOMEM;
+}
+
+void stored_image_close(struct stored_image *image)
+{
+    if (image->map_request != NULL) {
+        manifests_release(image->map_request);
+    }
+    if (image->manifest_request != NULL) {
+        manifests_release(image->manifest_request);
+    }
+    for (; image->entered > 0; image->entered--) {
+        shared_chunks_leave(image->ctx->shared_chunks, &image->audience);
+    }
+    image->map_request = image->manifest_request = NULL;
+    image->manifest = NULL;
+    image->map = NULL;
+}

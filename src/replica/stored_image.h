@@ -1,0 +1,38 @@
+/* The stored form of an image, opened: its manifest, its map if it has one, and the way to its
+ * chunks (ADR 0030). The reader of a mapped image uses it, and so does an upload for its base.
+ * Thread: the loop of the context. */
+#ifndef REPLICA_STORED_IMAGE_H
+#define REPLICA_STORED_IMAGE_H
+
+#include "replica/fetch.h"
+#include "tessera/model/image_map.h"
+
+struct stored_image {
+    /* The owner sets these, and zeroes the rest. */
+    struct replica_ctx *ctx;
+    struct chunk_id id; /* of the stored manifest */
+    bool mapped; /* without a supplier, this may still be set right after stored_image_open */
+    bool lends;  /* chunks are borrowed even if it is not mapped */
+    struct source_set *sources;        /* it stays the owner's */
+    struct replica_supplier *supplier; /* or else this, together with `manifest` */
+    /* Runs once, later. TSR_ECORRUPT: the data has no valid map. Otherwise as for a reader. */
+    void (*on_open)(struct stored_image *image, int status);
+
+    /* valid from a good on_open on */
+    const struct manifest *manifest;
+    const struct image_map *map; /* NULL unless it is mapped */
+    bool here;                   /* this host has a replica */
+
+    /* private */
+    struct manifests_request *manifest_request, *map_request;
+    struct chunk_id audience; /* its name among the shared chunks */
+    unsigned entered;
+    unsigned assembling; /* map_chunk.c */
+};
+
+/* Returns 0 or TSR_ENOMEM. Close it in either case. */
+int stored_image_open(struct stored_image *image);
+/* At any time, after its loans have ended or were left to a pool. No callback comes afterwards. */
+void stored_image_close(struct stored_image *image);
+
+#endif

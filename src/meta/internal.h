@@ -25,7 +25,7 @@ struct meta {
     size_t run_bytes;
     /* apply pool: an import failed halfway, so nothing may be applied */
     bool broken;
-    bool packed;                    /* apply pool: the store has the mark of meta/packed.h */
+    int mark; /* apply pool: META_FORMAT_PACKED or META_FORMAT_MAPS if the store has that; or 0 */
     _Atomic uint64_t applied;       /* at.index, for any thread */
     _Atomic uint64_t directory;     /* changes of the directory and settings, from 1 */
     _Atomic(meta_amend_fn) amend;   /* any thread; may be NULL */
@@ -58,7 +58,8 @@ void manifest_list_add(struct manifest_list *list, const uint8_t name[32]);
 void manifest_list_free(struct manifest_list *list);
 
 /* Commands and imports write the format that the records need. Before their transaction commits,
- * this puts the mark of meta/packed.h back. */
+ * this puts the mark of meta/packed.h back. It also sets the mark of mapped images, as soon as
+ * share_snapshot_blocks is on or such an image exists. Both marks stay. */
 int meta_keep_mark(struct meta *m, struct kv_txn *txn);
 
 /* A damaged record was read. Counts it, logs it from time to time, and returns TSR_ECORRUPT. */

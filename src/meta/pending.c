@@ -8,6 +8,7 @@
 #include "meta/view.h"
 #include "tessera/base/assert.h"
 #include "tessera/chunk/packing.h"
+#include "tessera/model/image_map.h"
 #include "tessera/model/config.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
@@ -54,6 +55,7 @@ static bool cannot_revoke(const json_t *setting)
     return has_text(setting, "name", "scrub_days") ||
            has_text(setting, "name", "repair_mib_per_second") ||
            has_text(setting, "name", PACKING_SETTING) ||
+           has_text(setting, "name", SHARING_SETTING) ||
            has_text(setting, "name", SOFT_DELETE_SETTING);
 }
 

@@ -12,6 +12,8 @@
 #include "meta/view.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/model/image_form.h"
+#include "tessera/model/image_map.h"
 #include "tessera/model/image_status.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/settings.h"
@@ -28,6 +30,7 @@ const char *const meta_limit_names[LIMIT_NUMBER] = {
 const char meta_quota_all[] = "*";
 const char usage_of_deleted[] = "\xff"; /* no valid UTF-8 */
 static const char usage_of_marked[] = "\xfe";
+static const char usage_of_mapped[] = "\xfd";
 
 int meta_limit_find(const char *name)
 {
@@ -95,6 +98,8 @@ static struct meta_usage usage_for(const json_t *image, const char *owner)
     const char *own = counted_for(image);
     if (owner == usage_of_marked) {
         usage.count = is_marked(image);
+    } else if (owner == usage_of_mapped) {
+        usage.count = image_form_is_mapped(image);
     } else if (own != NULL && strcmp(own, owner) == 0) {
         meta_usage_of(image, &usage);
     }
@@ -224,6 +229,40 @@ int usage_format(struct kv *kv, struct kv_txn *txn, int *out)
     int rv = w.error;
     writeset_free(&w);
     return rv;
+}
+
+int usage_has_mapped(struct kv *kv, struct kv_txn *txn, bool *out)
+{
+    struct key key;
+    struct kv_val value;
+    usage_key(&key, usage_of_mapped);
+    int rv = kv_get(kv, txn, DB_USAGE, key_val(&key), &value);
+    *out = rv == 0;
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
+bool meta_usage_has_mapped(struct meta_view *v)
+{
+    bool any = false;
+    return usage_has_mapped(v->meta->kv, v->txn, &any) == 0 && any;
+}
+
+int usage_needs_maps(struct kv *kv, struct kv_txn *txn, bool *out)
+{
+    struct key key;
+    struct kv_val value;
+    const char *text;
+    size_t size;
+    key_of_text(&key, SHARING_SETTING);
+    int rv = kv_get(kv, txn, DB_SETTING, key_val(&key), &value);
+    if (rv == 0 && record_decode(key_val(&key), value, &text, &size) == 0) {
+        json_auto_t *setting = json_parse(text, size);
+        if (json_bool(setting, "value", false)) {
+            *out = true;
+            return 0;
+        }
+    }
+    return rv == 0 || rv == TSR_ENOENT ? usage_has_mapped(kv, txn, out) : rv;
 }
 
 int usage_note_format(struct apply *a)
@@ -368,7 +407,8 @@ static int change_of(struct apply *a, const char *owner, const json_t *old, cons
     }
     after = before;
     usage_move(&after, &from, &to);
-    bool limited = owner != usage_of_deleted && owner != usage_of_marked;
+    bool limited =
+        owner != usage_of_deleted && owner != usage_of_marked && owner != usage_of_mapped;
     rv = !limited ? 0 : limits_check(a, owner, &before, &after, &to);
     if (rv != 0) {
         return rv;
@@ -395,6 +435,9 @@ int apply_usage_change(struct apply *a, const json_t *old, const json_t *next)
     int rv = from != NULL ? change_of(a, from, old, next) : 0;
     if (rv == 0 && to != NULL && (from == NULL || strcmp(from, to) != 0)) {
         rv = change_of(a, to, old, next);
+    }
+    if (rv == 0) {
+        rv = change_of(a, usage_of_mapped, old, next);
     }
     return rv == 0 && is_marked(old) != is_marked(next) ? change_marked(a, old, next) : rv;
 }
@@ -451,5 +494,8 @@ int usage_count(struct kv *kv, struct kv_txn *txn, const json_t *image)
 {
     const char *owner = counted_for(image);
     int rv = owner != NULL ? count_for(kv, txn, image, owner) : 0;
+    if (rv == 0 && image_form_is_mapped(image)) {
+        rv = count_for(kv, txn, image, usage_of_mapped);
+    }
     return rv == 0 && is_marked(image) ? count_for(kv, txn, image, usage_of_marked) : rv;
 }

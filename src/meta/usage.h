@@ -11,6 +11,10 @@ extern const char usage_of_deleted[];
 /* The oldest format that no release would misread. Release 0.3.0 would show an image that can be
  * undeleted, and let users change a mirrored one. Release 0.4.0 would ignore stored settings. */
 int usage_format(struct kv *kv, struct kv_txn *txn, int *out);
+/* Whether any image is mapped, including those that can be undeleted. */
+int usage_has_mapped(struct kv *kv, struct kv_txn *txn, bool *out);
+/* The same, or share_snapshot_blocks is on. */
+int usage_needs_maps(struct kv *kv, struct kv_txn *txn, bool *out);
 /* Gives the store that format, after a command has changed what it depends on. */
 int usage_note_format(struct apply *a);
 

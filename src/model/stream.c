@@ -129,7 +129,7 @@ static int read_header(struct stream_reader *s, struct stream_point *out)
     out->term = read_u64(&r);
     const void *digest = read_bytes(&r, DIGEST_SIZE);
     bool ours = memcmp(magic, STREAM_MAGIC, STREAM_MAGIC_SIZE) == 0;
-    if (ours && version > STREAM_VERSION_SETTINGS) {
+    if (ours && version > STREAM_VERSION_MAPS) {
         return TSR_ENOTSUP; /* its digest was right, so the leader has a newer version */
     }
     if (!ours || version < STREAM_VERSION) {

@@ -92,6 +92,21 @@ static void read_deletion(const struct json_member *deleted, struct image_data *
     }
 }
 
+static void read_map(const struct json_member *map, struct image_data *out)
+{
+    struct json_member m;
+    size_t at = 0;
+    while (json_member_next(map->value, map->value_size, &at, &m)) {
+        if (KEY_IS(&m, "length")) {
+            (void)json_member_int(&m, &out->length);
+        } else if (KEY_IS(&m, "added")) {
+            (void)json_member_int(&m, &out->added);
+        } else if (KEY_IS(&m, "series")) {
+            (void)json_member_plain(&m, out->series, sizeof(out->series));
+        }
+    }
+}
+
 static enum image_status read_status(const struct json_member *m)
 {
     char name[16];
@@ -122,6 +137,9 @@ static void read_member(const struct json_member *m, struct image_data *out)
         (void)json_member_plain(m, out->manifest_hex, sizeof(out->manifest_hex));
     } else if (KEY_IS(m, "size")) {
         (void)json_member_int(m, &out->size);
+        out->length = out->length >= 0 ? out->length : out->size;
+    } else if (KEY_IS(m, "map")) {
+        read_map(m, out);
     } else if (KEY_IS(m, "stored")) {
         (void)json_member_int(m, &out->stored);
     } else if (KEY_IS(m, "replicas_wanted")) {
@@ -145,7 +163,9 @@ static void clear(struct image_data *out)
     out->version = out->deleted_us = out->undeleted_us = 0;
     out->status = IMAGE_STATUS_UNKNOWN;
     out->has_manifest = out->incomplete = false;
-    out->size = out->stored = -1;
+    out->size = out->stored = out->length = -1;
+    out->added = 0;
+    out->series[0] = '\0';
     out->replicas_wanted = 0;
     out->placement.count = out->present.count = 0;
 }
@@ -171,8 +191,8 @@ bool image_data_manifest(const struct image_data *image, struct chunk_id *out)
 
 struct space_data image_data_space(const struct image_data *image, enum space_form measured_as)
 {
-    return space_of_record((struct plain_bytes){image->size}, (struct stored_bytes){image->stored},
-                           measured_as);
+    return space_of_record((struct plain_bytes){image->length},
+                           (struct stored_bytes){image->stored}, measured_as);
 }
 
 bool image_hosts_contain(const struct image_hosts *hosts, uint64_t id)

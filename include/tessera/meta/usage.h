@@ -27,6 +27,9 @@ extern const char meta_quota_all[]; /* the id of the entry for all projects: "*"
 struct meta_usage {
     int64_t size, stage, count, uploading;
 };
+/* Whether any image is mapped (model/image_form.h), including those that can be undeleted. False
+ * after an error. */
+bool meta_usage_has_mapped(struct meta_view *v);
 /* Limits as they are set. Sizes are in MiB except LIMIT_STORAGE; -1: no limit. */
 struct meta_quota {
     int64_t limit[LIMIT_NUMBER];

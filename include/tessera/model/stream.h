@@ -18,6 +18,7 @@ enum {
     STREAM_VERSION = 1,
     STREAM_VERSION_MARKS = 2,    /* the same, with mirrored images or such that can be undeleted */
     STREAM_VERSION_SETTINGS = 3, /* the same, with stored settings */
+    STREAM_VERSION_MAPS = 4,     /* the same, with mapped images */
     STREAM_MAGIC_SIZE = 8,
     STREAM_RECORD = 1,
     STREAM_END = 2,

@@ -33,6 +33,11 @@ struct image_data {
     int64_t size;   /* in bytes; -1: unknown */
     int64_t stored; /* what a replica takes, packed or without its zeros; -1: unknown */
 
+    /* as in model/image_form.h; `length` is `size`, and `series` is "", unless the image is mapped
+     */
+    int64_t length, added;
+    char series[64];
+
     unsigned replicas_wanted;     /* 0: as many as the cluster's setting says */
     struct image_hosts placement; /* the hosts that should have a replica */
     struct image_hosts present;   /* the hosts that have reported one */

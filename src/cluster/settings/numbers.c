@@ -1,7 +1,8 @@
 /* Most stored settings are texts in one common record (change.c). Five are older than that record,
  * and hosts of older releases still read and write them. Another one is set in every new cluster,
- * which such hosts may still join. So each of these keeps a record of its own, with a number or a
- * boolean, which its users read from the store. The code calls them all "numbers". */
+ * which such hosts may still join, and one marks the store. So each of these keeps a record of its
+ * own, with a number or a boolean, which its users read from the store. The code calls them all
+ * "numbers". */
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,6 +14,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/chunk/packing.h"
 #include "tessera/model/duration.h"
+#include "tessera/model/image_map.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -79,6 +81,13 @@ static const struct cluster_setting {
      .max = 1,
      .ability = ABILITY_PACKS,
      .lacking = "cannot store image data compressed"},
+    {.name = SHARING_SETTING,
+     .help = "Whether a snapshot shares its unchanged blocks with the same server's last one. "
+             "Versions before 0.8.0 can then neither run as hosts nor make or restore backups.",
+     .type = SETTING_SWITCH,
+     .max = 1,
+     .ability = ABILITY_MAPS,
+     .lacking = "cannot read snapshots that share blocks"},
 };
 
 static const struct cluster_setting *find(const char *name)

@@ -196,6 +196,8 @@ const struct command_row *command_find(const char *op);
     X("image.replica", image_replica, ALWAYS, NOTHING)              \
     X("image.reserve", image_reserve, ALWAYS, NOTHING)              \
     X("image.stored", image_stored, ALWAYS, NOTHING)                \
+    X("image.map", image_map, NEVER, NOTHING)                       \
+    X("image.unmap", image_unmap, NEVER, NOTHING)                   \
     X("quota.check", quota_check, ALWAYS, NOTHING)                  \
     X("image.stage", image_stage, NEVER, NOTHING)                   \
     X("image.format", image_format, NEVER, BY_FIELDS)               \

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "meta/apply/apply.h"
+#include "tessera/model/image_form.h"
 #include "meta/usage.h"
 #include "tessera/base/id.h"
 #include "tessera/base/hosts.h"
@@ -345,6 +346,7 @@ static void seal_set(struct apply *a, const json_t *cmd, json_t *image, const js
     put_copy(a, image, "placement", placement);
     put_str(a, image, "session", NULL);
     json_object_del(image, "stored"); /* of staged data that this replaces */
+    json_object_del(image, IMAGE_FORM_MAP);
 }
 
 int apply_data_seal(struct apply *a, const json_t *cmd, json_t *image)
@@ -420,6 +422,7 @@ void apply_data_drop(struct apply *a, json_t *image)
     put_value(a, image, "replicas", json_object());
     json_object_del(image, "staged");
     json_object_del(image, "stored");
+    json_object_del(image, IMAGE_FORM_MAP);
     put_str(a, image, "status", image_status_name(IMAGE_QUEUED));
 }
 
@@ -641,7 +644,7 @@ int apply_image_replica(struct apply *a, const json_t *cmd)
 
 static void stored_set(struct apply *a, json_t *image, const json_t *cmd)
 {
-    int64_t bytes = json_int(cmd, "bytes", 0), size = json_int(image, "size", 0);
+    int64_t bytes = json_int(cmd, "bytes", 0), size = image_form_length(image);
     put_int(a, image, "stored", bytes < size ? bytes : size);
 }
 

@@ -44,12 +44,13 @@ static int export_header(struct fsm_export *e, const struct fsm_point *at)
                                         [META_FORMAT_MARKS] = STREAM_VERSION_MARKS,
                                         [META_FORMAT_SETTINGS] = STREAM_VERSION_SETTINGS};
     int format = 0;
+    bool maps = false;
     int rv = usage_format(e->meta->kv, e->txn, &format);
-    if (rv != 0) {
+    if (rv != 0 || (rv = usage_has_mapped(e->meta->kv, e->txn, &maps)) != 0) {
         return rv;
     }
     buf_append(&e->out, STREAM_MAGIC, STREAM_MAGIC_SIZE);
-    buf_put_u32(&e->out, versions[format]);
+    buf_put_u32(&e->out, maps ? STREAM_VERSION_MAPS : versions[format]);
     buf_put_u64(&e->out, at->index);
     buf_put_u64(&e->out, at->term);
     buf_append(&e->out, at->digest, FSM_DIGEST_SIZE);

@@ -16,7 +16,8 @@ VALUES = {"disk_formats": "raw, qcow2",
           "glance_regions": "West=https://west.example.org", "import_schemes": "https", "import_ports": "443, 8443",
           "import_hosts_allowed": "a.example.org", "import_hosts_denied": "b.example.org", "import_addresses_allowed": "192.0.2.0/24",
           "image_tag_quota": "1", "write_replicas": "1", "suspect_ms": "3s", "down_ms": "6s", "delete_delay": "60"}
-OLDER = ("replicas", "repair_mib_per_second", "scrub_days", "delete_delay", "survivor_serves", "compress_images")  # they have records of their own
+OLDER = ("replicas", "repair_mib_per_second", "scrub_days", "delete_delay", "survivor_serves", "compress_images",
+         "share_snapshot_blocks")  # they have records of their own
 SECRET = "s3cret-0123456789abcdef"
 
 

@@ -257,7 +257,53 @@ static void the_mark_of_packed_chunks_outlasts_other_formats_and_is_in_no_digest
     check_mem(ends[0].digest, ends[1].digest, sizeof(ends[0].digest));
 }
 
-TEST_MAIN(cmocka_unit_test(the_mark_of_packed_chunks_outlasts_other_formats_and_is_in_no_digest),
+static uint32_t stream_version_of(struct store *s)
+{
+    struct fsm *fsm = meta_fsm(s->m);
+    struct fsm_export *export = NULL;
+    struct fsm_point at;
+    uint8_t head[STREAM_MAGIC_SIZE + 4];
+    check_ok(fsm->ops->export_open(fsm, &export, &at));
+    check_int(fsm->ops->export_read(export, head, sizeof(head)), sizeof(head));
+    fsm->ops->export_close(export);
+    return head[STREAM_MAGIC_SIZE];
+}
+
+static int map_image(struct store *s, int length)
+{
+    return run(s,
+               "{'op':'image.map','id':'%s','manifest':'%s','length':%d,'series':'%s','added':1}",
+               uuid(1), MANIFEST_A, length, uuid(1));
+}
+
+static void mapped_images_and_their_setting_keep_older_releases_out(void **state)
+{
+    (void)state;
+    for (unsigned by_setting = 0; by_setting < 2; by_setting++) {
+        struct store s;
+        store_open(&s);
+        add_hosts(&s, 1);
+        upload(&s, 1);
+        check_ok(run(&s, "{'op':'setting.put','name':'share_snapshot_blocks','value':%s}",
+                     by_setting ? "true" : "false"));
+        check_int(format_of(&s), by_setting ? META_FORMAT_MAPS : META_FORMAT);
+        check_code(map_image(&s, SIZE), TSR_EINVAL);
+        check_int(stream_version_of(&s), STREAM_VERSION);
+        check_ok(map_image(&s, SIZE + 1));
+        check_ok(meta_mark_packed(s.m));
+        check_ok(run(&s, "{'op':'image.soft_delete','id':'%s','seconds':9}", uuid(1)));
+        check_int(format_of(&s), META_FORMAT_MAPS);
+        check_int(stream_version_of(&s), STREAM_VERSION_MAPS);
+        check_ok(
+            run(&s, "{'op':'image.purge','id':'%s','deleted_at':%lld}", uuid(1), (long long)s.now));
+        check_int(format_of(&s), META_FORMAT_MAPS);
+        check_int(stream_version_of(&s), STREAM_VERSION);
+        store_close(&s);
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(mapped_images_and_their_setting_keep_older_releases_out),
+          cmocka_unit_test(the_mark_of_packed_chunks_outlasts_other_formats_and_is_in_no_digest),
           cmocka_unit_test(a_mirrored_image_keeps_older_releases_out_too),
           cmocka_unit_test(clients_lose_a_deleted_image_and_hosts_keep_it),
           cmocka_unit_test(a_restore_starts_the_delay_again))

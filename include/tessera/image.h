@@ -58,6 +58,7 @@ struct image_ctx {
     uint64_t self;
     const char *zone;
     struct shares *upload_shares;      /* of the buffers for uploads; NULL: no limits */
+    struct shares *compare_shares;     /* of comparisons with a snapshot; NULL: no limits */
     const struct import_rules *import; /* NULL: no import method is enabled */
     struct image_importer *importer;   /* runs the imports of this loop */
     struct pieces_host *pieces;        /* uploads in pieces, on this host; NULL: there are none */
@@ -180,6 +181,11 @@ void image_member_remove(struct image_ctx *ctx, const struct caller *caller, con
 struct image_upload;
 /* An upload begins with all checks that need no data, and they end with the image in the state
  * `saving`. */
+struct image_stored_form {
+    int64_t size;     /* of the image */
+    char sha512[129]; /* of the image, in hexadecimal */
+    int64_t added;    /* as in model/image_form.h; -1: all of its room */
+};
 struct image_upload_options {
     const struct caller *caller;
     const char *id;
@@ -192,6 +198,8 @@ struct image_upload_options {
     bool rest_only; /* an empty body may be such a rest, so it is refused without a length */
     /* with an Idempotency-Key: how many activations under the key were refused before */
     unsigned key_attempt;
+    /* Only for administrators. Not NULL: the body is the stored form of this mapped image. */
+    const struct image_stored_form *stored_form;
     /* Called once. 0: write the data now. Otherwise the upload is refused and gone. */
     image_cb on_ready;
     /* After a write asked for a pause: continue. */

@@ -6,6 +6,11 @@
  * of data that cannot become one. The second pass is the body of an ordinary upload, which hashes
  * the data, places its replicas, and activates the image.
  *
+ * No record says whether an orphan is mapped. So the first pass tries to read it through a map,
+ * which carries the image's size and checksum. If there is none, or they prove wrong, the pass
+ * begins again with the bytes as they are. A mapped orphan stays mapped while share_snapshot_blocks
+ * is on, and is stored plain otherwise.
+ *
  * The image's id is derived from the manifest. So a recovery that was killed leaves at most one
  * `queued` image, which the next one uses. If that image was deleted, nobody knows whether it ever
  * had the data, so the next recovery derives another id. */
@@ -16,7 +21,11 @@
 #include <string.h>
 
 #include "image/change.h"
+#include "image/compare/base.h"
 #include "image/upload/inspection.h"
+#include "image/upload/verifier.h"
+#include "tessera/model/image_map.h"
+#include "tessera/replica/mapped.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/meta.h"
@@ -35,7 +44,10 @@ struct image_recovery {
     bool paused, reading; /* the upload takes no data; a piece was asked for */
     char manifest[65], id[UUID_TEXT + 1];
     bool exists; /* the image */
-    uint64_t size;
+    bool through_map;
+    uint64_t size, stored_size;
+    struct image_stored_form form;
+    struct verifier *verifier; /* of the map's checksum */
     struct meta_barrier barrier;
     struct task task;
     struct inspection inspection;
@@ -49,6 +61,8 @@ static void read_open(struct image_recovery *r);
 
 static void stop_moving(struct image_recovery *r)
 {
+    verifier_free(r->verifier);
+    r->verifier = NULL;
     if (r->reader != NULL) {
         replica_reader_close(r->reader);
         r->reader = NULL;
@@ -165,10 +179,14 @@ static void upload_begin(struct image_recovery *r)
 {
     struct caller caller = *r->o.caller;
     caller.keyed = false;
+    bool stays_mapped = r->through_map && base_sharing_is_on(r->ctx);
+    int64_t length = (int64_t)(stays_mapped ? r->stored_size : r->size);
+    r->through_map = r->through_map && !stays_mapped;
     struct image_upload_options o = {.caller = &caller,
                                      .id = r->id,
-                                     .content_length = (int64_t)r->size,
-                                     .size_header = (int64_t)r->size,
+                                     .content_length = length,
+                                     .size_header = stays_mapped ? -1 : length,
+                                     .stored_form = stays_mapped ? &r->form : NULL,
                                      .on_ready = upload_ready,
                                      .on_drain = upload_drained,
                                      .on_fail = upload_failed,
@@ -215,11 +233,81 @@ static void inspected(struct image_recovery *r)
 
 /* --- reading, in both passes ---------------------------------------------------------------- */
 
+static void inspect(struct image_recovery *r, bool through_map)
+{
+    static const struct declared any_disk = {.container_format = "bare"};
+    stop_moving(r);
+    inspection_end(&r->inspection);
+    r->inspection = (struct inspection){0};
+    r->step = INSPECTING;
+    r->through_map = through_map;
+    r->paused = r->reading = false;
+    if (inspection_begin(&r->inspection, r->ctx, &any_disk) != 0) {
+        finish(r, TSR_ENOMEM, NULL, NULL);
+    } else {
+        read_open(r);
+    }
+}
+
+static void read_failed(struct image_recovery *r, int status)
+{
+    bool tries_map = r->step == INSPECTING && r->through_map;
+    if (tries_map && status == TSR_ECORRUPT) {
+        inspect(r, false);
+    } else if (tries_map && status == TSR_ENOTSUP) {
+        fail(r, TSR_ECONFLICT, "A newer version of Tessera has stored this data.");
+    } else {
+        unreadable(r, status);
+    }
+}
+
+static void map_verified(void *arg, int status, const struct err *err)
+{
+    struct image_recovery *r = arg;
+    (void)err;
+    stop_moving(r);
+    if (status == 0) {
+        inspected(r);
+    } else {
+        inspect(r, false);
+    }
+}
+
+static void verifier_drained(void *arg)
+{
+    struct image_recovery *r = arg;
+    r->paused = verifier_full(r->verifier);
+    read_more(r);
+}
+
+static int believe_map(struct image_recovery *r)
+{
+    const struct image_map *map = replica_reader_map(r->reader);
+    struct expected_digests expected = {0};
+    char md5[2 * sizeof(map->md5) + 1];
+    r->stored_size = replica_reader_stored_size(r->reader);
+    r->form = (struct image_stored_form){.size = (int64_t)map->plain.size, .added = -1};
+    hex_encode(map->sha512, sizeof(map->sha512), r->form.sha512);
+    hex_encode(map->md5, sizeof(map->md5), md5);
+    int rv = verifier_digests_parse("sha512", r->form.sha512, md5, &expected, NULL);
+    return rv != 0 ? rv : verifier_new(r->ctx, NULL, &expected, verifier_drained, r, &r->verifier);
+}
+
+static int inspect_piece(struct image_recovery *r, const struct replica_piece *piece,
+                         struct err *err)
+{
+    int rv = r->verifier != NULL ? verifier_write(r->verifier, piece->data, piece->size) : 0;
+    r->paused = verifier_full(r->verifier);
+    return rv != 0 ? rv : inspection_write(&r->inspection, piece->data, piece->size, err);
+}
+
 static void read_ended(struct image_recovery *r)
 {
     replica_reader_close(r->reader);
     r->reader = NULL;
-    if (r->step == INSPECTING) {
+    if (r->verifier != NULL) {
+        verifier_finish(r->verifier, map_verified);
+    } else if (r->step == INSPECTING) {
         inspected(r);
     } else {
         r->step = FINISHING;
@@ -233,7 +321,7 @@ static void piece_cb(void *arg, int status, const struct replica_piece *piece)
     struct err err = {0};
     r->reading = false;
     if (status != 0) {
-        unreadable(r, status);
+        read_failed(r, status);
         return;
     }
     if (piece->size == 0) {
@@ -245,7 +333,7 @@ static void piece_cb(void *arg, int status, const struct replica_piece *piece)
             image_upload_next_is(r->upload, piece->chunk);
         }
         r->paused = !image_upload_write(r->upload, piece->data, piece->size);
-    } else if ((status = inspection_write(&r->inspection, piece->data, piece->size, &err)) != 0) {
+    } else if ((status = inspect_piece(r, piece, &err)) != 0) {
         finish(r, status, NULL, &err);
         return;
     }
@@ -256,8 +344,11 @@ static void opened(void *arg, int status, uint64_t size)
 {
     struct image_recovery *r = arg;
     r->reading = false;
+    if (status == 0 && r->step == INSPECTING && r->through_map) {
+        status = believe_map(r);
+    }
     if (status != 0) {
-        unreadable(r, status);
+        read_failed(r, status);
         return;
     }
     r->size = size;
@@ -274,6 +365,9 @@ static void read_open(struct image_recovery *r)
     }
     r->reading = true;
     replica_reader_in_memory(r->reader);
+    if (r->through_map) {
+        replica_reader_through_map(r->reader);
+    }
 }
 
 /* --- what the cluster knows ----------------------------------------------------------------- */
@@ -306,7 +400,6 @@ static int add_other_hosts(struct image_recovery *r, struct meta_view *view)
 
 static void decide(struct image_recovery *r, const json_t *user, const json_t *own)
 {
-    static const struct declared any_disk = {.container_format = "bare"};
     const char *name = json_str_or(own, "status", image_status_name(IMAGE_QUEUED));
     enum image_status status = image_status_find(name);
     if (user != NULL) {
@@ -315,12 +408,9 @@ static void decide(struct image_recovery *r, const json_t *user, const json_t *o
         fail(r, TSR_EBUSY, "Another recovery of this data is running.");
     } else if (status != IMAGE_QUEUED) {
         fail(r, TSR_ECONFLICT, "The image that was made for this data has different data now.");
-    } else if (inspection_begin(&r->inspection, r->ctx, &any_disk) != 0) {
-        finish(r, TSR_ENOMEM, NULL, NULL);
     } else {
         r->exists = own != NULL;
-        r->step = INSPECTING;
-        read_open(r);
+        inspect(r, true);
     }
 }
 

@@ -8,6 +8,7 @@
 #include "tessera/base/str.h"
 #include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
+#include "tessera/meta/usage.h"
 
 /* The members of a deleted image have lost it, and so has everybody if it was public. */
 static int check_right(const struct caller *caller, const json_t *image, enum image_action action,
@@ -95,8 +96,9 @@ int undelete_list(const struct image_ctx *ctx, struct meta_view *view, const str
     const char *last = json_str(json_array_get(images, limit - 1), "id");
     json_t *next =
         last != NULL ? json_sprintf("/v1/deleted-images?limit=%zu&marker=%s", limit, last) : NULL;
-    *out = json_pack("{s:O,s:I,s:o*}", "deleted_images", entries, "delete_delay", (json_int_t)delay,
-                     "next", next);
+    *out = json_pack("{s:O,s:I,s:o*,s:o*}", "deleted_images", entries, "delete_delay",
+                     (json_int_t)delay, "next", next, "snapshots_share_blocks",
+                     meta_usage_has_mapped(view) ? json_true() : NULL);
     return *out != NULL ? 0 : TSR_ENOMEM;
 }
 

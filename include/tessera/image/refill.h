@@ -1,7 +1,7 @@
 /* Gives an image that has lost its data the same bytes again (docs/restore.md). The image's record
  * decides: data whose manifest has another digest is refused. So nothing is inspected, no quota is
- * used, and only the list of replicas changes. Thread: the loop of the image_ctx. Callbacks never
- * run inside a call. */
+ * used, and only the list of replicas changes. A mapped image also takes its own bytes instead of
+ * its stored form. Thread: the loop of the image_ctx. Callbacks never run inside a call. */
 #ifndef TESSERA_IMAGE_REFILL_H
 #define TESSERA_IMAGE_REFILL_H
 
@@ -16,7 +16,8 @@ struct image_refill_options {
     void (*on_end)(void *arg, int status, const struct err *err);
     void *arg;
 };
-/* Refuses an image without data, a @length other than its size, and a lack of hosts or room. */
+/* Refuses an image without data, a @length that none of its forms has, and a lack of hosts or room.
+ */
 int image_refill_start(struct image_ctx *ctx, const struct image_refill_options *options,
                        int64_t length, struct image_refill **out, struct err *err);
 /* False: pause until on_drain or on_end. */

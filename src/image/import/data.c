@@ -3,6 +3,7 @@
  * that will be converted, and the result then takes a second pipeline. */
 #include <string.h>
 
+#include "image/compare/base.h"
 #include "image/import/job.h"
 #include "image/upload/ledger.h"
 #include "tessera/base/log.h"
@@ -143,6 +144,14 @@ static int replace_pipeline(struct import_job *job, const struct pipeline_image 
     return rv == 0 ? place(job, err) : rv;
 }
 
+/* Staged data is stored whole, so a snapshot is stored once more, to compare it. */
+static bool has_base(const struct import_job *job)
+{
+    struct base base;
+    base_find(job->ctx, job->id, &base);
+    return base.compares;
+}
+
 static int open_input(struct import_job *job, bool guessed, struct err *err)
 {
     struct pipeline_image image = job->image;
@@ -150,7 +159,7 @@ static int open_input(struct import_job *job, bool guessed, struct err *err)
     image.declared.stored_before |= job->kind == IMPORT_REMOTE;
     int rv = import_convert_open(job, &image.declared);
     job->spooling = job->convert != NULL;
-    job->in_place = import_staged_is_own(job) && !job->spooling;
+    job->in_place = import_staged_is_own(job) && !job->spooling && !has_base(job);
     return rv != 0 ? rv : replace_pipeline(job, &image, &job->digests, err);
 }
 

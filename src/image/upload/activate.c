@@ -100,6 +100,19 @@ static json_t *with_added(const struct pipeline *p, json_t *command)
     return command;
 }
 
+/* The record gets the image's own size, and the length of what was sealed as a part of its map. */
+static json_t *map_command(const struct pipeline *p)
+{
+    const struct replica_result *sealed = &p->result.sealed;
+    int64_t room = sealed->data.measured.n > 0 ? sealed->data.measured.n : 0;
+    char manifest[2 * 32 + 1];
+    hex_encode(sealed->manifest.bytes, 32, manifest);
+    return json_pack("{s:s, s:s, s:s, s:I, s:s, s:I}", "op", "image.map", "id", p->id, "manifest",
+                     manifest, "length", (json_int_t)sealed->size, "series",
+                     p->base.found ? p->base.series : p->id, "added",
+                     (json_int_t)(p->added >= 0 && p->added < room ? p->added : room));
+}
+
 static json_t *command_new(struct pipeline *p)
 {
     const struct inspection *v = &p->result.inspection;
@@ -116,7 +129,12 @@ static json_t *command_new(struct pipeline *p)
         tsr_need(json_object_set_new(command, "write_replicas", required) == 0 ? command : NULL);
     json_t *stored =
         p->in_place ? NULL : cluster_stored_command(p->ctx->load, &sealed->manifest, &sealed->data);
+    if (p->mapped) {
+        command =
+            tsr_need(json_set_int(command, "size", (int64_t)p->result.size) == 0 ? command : NULL);
+    }
     command = inspection_apply(v, a->properties, command);
+    command = p->mapped ? change_batch(command, SIZE_MAX, map_command(p)) : command;
     command = stored != NULL ? change_batch(command, SIZE_MAX, stored) : command;
     command = p->in_place ? with_added(p, command) : command;
     if (p->o.data == PIPELINE_IMAGE && p->reservation.waiting) {

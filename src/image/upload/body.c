@@ -19,7 +19,7 @@
 
 struct image_upload {
     struct image_ctx *ctx;
-    struct image_upload_options o; /* caller and id are not used after the start */
+    struct image_upload_options o; /* its pointers are not used after the start */
     struct pipeline *pipeline;     /* NULL: its session was closed */
     bool ready;                    /* on_ready was called without an error */
     bool dropping;                 /* the data was refused, and the rest of the body is dropped */
@@ -113,7 +113,11 @@ static int start_checks(struct image_upload *u, int64_t size, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    rv = upload_check(u->ctx, record, &u->o, err);
+    struct image_upload_options judged = u->o;
+    if (u->o.stored_form != NULL) { /* limits apply to the image, whatever form it has */
+        judged.content_length = u->o.stored_form->size;
+    }
+    rv = upload_check(u->ctx, record, &judged, err);
     if (rv != 0) {
         return rv;
     }
@@ -132,6 +136,7 @@ void image_upload_start(struct image_ctx *ctx, const struct image_upload_options
     struct err err = {0};
     int64_t size = options->content_length >= 0 ? options->content_length : options->size_header;
     const struct pipeline_options o = {.data = options->stage ? PIPELINE_STAGED : PIPELINE_IMAGE,
+                                       .stored_form = options->stored_form,
                                        .image_id = options->id,
                                        .on_drain = on_drain,
                                        .on_begun = on_begun,
@@ -151,6 +156,7 @@ void image_upload_start(struct image_ctx *ctx, const struct image_upload_options
         pipeline_fail(u->pipeline, rv, &err);
         return;
     }
+    size = options->stored_form != NULL ? options->stored_form->size : size;
     upload_session_begin(u->pipeline, size > 0 ? size : 0, options->content_length, u->o.repeats);
 }
 

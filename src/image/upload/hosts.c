@@ -7,6 +7,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster.h"
+#include "tessera/model/image_form.h"
 
 enum { SPARES_MAX = 4 };
 
@@ -282,7 +283,8 @@ json_t *upload_hosts_seal_command(struct image_ctx *ctx, const char *op, const c
 
 struct space_data upload_hosts_data_of(const json_t *record)
 {
-    return space_of_record((struct plain_bytes){json_int(record, "size", SPACE_UNKNOWN)},
+    int64_t size = json_int(record, "size", SPACE_UNKNOWN);
+    return space_of_record((struct plain_bytes){size >= 0 ? image_form_length(record) : size},
                            (struct stored_bytes){json_int(record, "stored", SPACE_UNKNOWN)},
                            SPACE_EITHER);
 }

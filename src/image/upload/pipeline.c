@@ -5,6 +5,7 @@
 #include "image/change.h"
 #include "image/upload/pipeline_private.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/log.h"
 #include "tessera/base/share.h"
 #include "tessera/base/str.h"
 #include "tessera/chunk/claims.h"
@@ -81,6 +82,13 @@ void pipeline_stop(struct pipeline *p)
     room_release(&p->claim, SIZE_MAX);
     verifier_free(p->verifier);
     p->verifier = NULL;
+    stored_form_stop(p->stored_form);
+    if (p->comparer != NULL) {
+        struct comparer *comparer = p->comparer;
+        p->comparer = NULL;
+        p->holds++;
+        comparer_close(comparer, pipeline_release);
+    }
     if (p->writer != NULL && !p->sealing) { /* a seal runs to its end */
         p->holds++;
         replica_writer_abort(p->writer, pipeline_release, p);
@@ -105,6 +113,7 @@ static void pipeline_free(struct pipeline *p)
     }
     inspection_end(&p->result.inspection);
     json_decref(p->activation.asker);
+    free(p->stored_form);
     free(p);
     if (cb != NULL) {
         cb(arg);
@@ -152,7 +161,7 @@ static void writer_failed(void *arg, int status, const struct err *err)
     pipeline_fail(p, status, err);
 }
 
-static void sealed(struct pipeline *p)
+void pipeline_sealed(struct pipeline *p)
 {
     p->sealed_ms = loop_now_ms(p->ctx->loop);
     pipeline_enter(p, PIPELINE_SEALED);
@@ -185,6 +194,27 @@ void pipeline_seal_again(struct pipeline *p, const uint64_t *hosts, size_t count
     }
 }
 
+/* The writer has only seen the stored form of an image that was compared. */
+static void take_compared(struct pipeline *p)
+{
+    const struct comparer_result *compared = &p->compared;
+    struct replica_result *sealed = &p->result.sealed;
+    struct err err = {0};
+    if (!chunk_id_equal(&sealed->manifest, &compared->manifest)) {
+        log_error("image", "the hosts have not sealed the stored form of image=%s", p->id);
+        pipeline_fail(p, err_set(&err, TSR_EUNAVAILABLE, COMPARER_FAILED_CHECK), &err);
+        return;
+    }
+    memcpy(sealed->checksum, compared->checksum, sizeof(sealed->checksum));
+    memcpy(sealed->sha512, compared->sha512, sizeof(sealed->sha512));
+    p->mapped = compared->mapped;
+    if (compared->all_bytes > 0) {
+        double part = (double)compared->new_bytes / (double)compared->all_bytes;
+        p->added = (int64_t)((double)sealed->data.measured.n * part);
+    }
+    pipeline_sealed(p);
+}
+
 static void writer_sealed(void *arg, int status, const struct replica_result *result,
                           const struct err *err)
 {
@@ -200,9 +230,33 @@ static void writer_sealed(void *arg, int status, const struct replica_result *re
         writer_failed(p, status, err);
     } else if (p->state == PIPELINE_SEALING) {
         p->result.sealed = *result;
-        sealed(p);
+        if (p->stored_form != NULL) {
+            stored_form_check(p->stored_form);
+        } else if (p->compared.compared) {
+            take_compared(p);
+        } else {
+            pipeline_sealed(p);
+        }
     }
     pipeline_release(p);
+}
+
+static void seal(struct pipeline *p)
+{
+    p->sealing = true;
+    p->holds++;
+    replica_writer_finish(p->writer, writer_sealed, p);
+}
+
+static void comparer_ended(void *arg, int status, const struct comparer_result *result,
+                           const struct err *err)
+{
+    struct pipeline *p = arg;
+    pipeline_fail(p, status, err);
+    if (p->state == PIPELINE_SEALING) {
+        p->compared = *result;
+        seal(p);
+    }
 }
 
 static void verified(void *arg, int status, const struct err *err)
@@ -215,11 +269,11 @@ static void verified(void *arg, int status, const struct err *err)
     pipeline_enter(p, PIPELINE_SEALING);
     if (p->writer == NULL) {
         post(p);
-        return;
+    } else if (p->comparer != NULL) {
+        comparer_finish(p->comparer);
+    } else {
+        seal(p);
     }
-    p->sealing = true;
-    p->holds++;
-    replica_writer_finish(p->writer, writer_sealed, p);
 }
 
 void pipeline_finish(struct pipeline *p)
@@ -253,7 +307,7 @@ static void run_posted(struct task *task)
         pipeline_stop(p);
         p->o.on_fail(p->o.arg, p->err.code, &p->err);
     } else if (p->state == PIPELINE_SEALING) { /* there are no hosts */
-        sealed(p);
+        pipeline_sealed(p);
     }
 }
 
@@ -274,11 +328,21 @@ static void may_continue(void *arg)
     }
 }
 
-static void writer_drained(void *arg)
+static void drained(void *arg)
 {
     struct pipeline *p = arg;
     p->writer_full = false;
     may_continue(p);
+}
+
+static void writer_drained(void *arg)
+{
+    struct pipeline *p = arg;
+    if (p->comparer != NULL) {
+        comparer_writer_drained(p->comparer);
+    } else {
+        drained(p);
+    }
 }
 
 static bool disks_full(void *arg)
@@ -301,7 +365,7 @@ static bool written(struct pipeline *p, int status, const struct err *err)
 
 static int check_cap(const struct pipeline *p, uint64_t size, struct err *err)
 {
-    return p->o.admitted ? 0 : upload_check_cap(p->ctx, size, err);
+    return p->o.admitted || p->stored_form != NULL ? 0 : upload_check_cap(p->ctx, size, err);
 }
 
 bool pipeline_receive(struct pipeline *p, const void *data, size_t size)
@@ -339,8 +403,9 @@ static bool store(struct pipeline *p, const void *data, size_t size, void **buff
         return written(p, rv, &err);
     }
     if (p->writer != NULL) {
-        p->writer_full = buffer != NULL ? !replica_writer_trade(p->writer, buffer, size)
-                                        : !replica_writer_write(p->writer, data, size);
+        p->writer_full = p->comparer != NULL ? !comparer_write(p->comparer, data, size)
+                         : buffer != NULL    ? !replica_writer_trade(p->writer, buffer, size)
+                                             : !replica_writer_write(p->writer, data, size);
         (void)reservation_need(&p->reservation, p->result.size);
     }
     return written(p, rv, &err);
@@ -368,6 +433,9 @@ void pipeline_hash_on(struct pipeline *p, struct pool *pool)
     if (p->writer != NULL) {
         replica_writer_hash_on(p->writer, pool);
     }
+    if (p->comparer != NULL) {
+        comparer_hash_on(p->comparer, pool);
+    }
 }
 
 void pipeline_rest(struct pipeline *p)
@@ -378,7 +446,9 @@ void pipeline_rest(struct pipeline *p)
 void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk, const void *frame,
                       size_t frame_size)
 {
-    if (p->state == PIPELINE_OPEN && p->writer != NULL) {
+    if (p->state == PIPELINE_OPEN && p->comparer != NULL) {
+        comparer_next_is(p->comparer, chunk);
+    } else if (p->state == PIPELINE_OPEN && p->writer != NULL) {
         replica_writer_next_is(p->writer, chunk);
         replica_writer_next_frame(p->writer, frame, frame_size);
     }
@@ -393,6 +463,10 @@ struct pipeline *pipeline_new(struct image_ctx *ctx, const struct pipeline_optio
         return NULL;
     }
     *p = (struct pipeline){.ctx = ctx, .o = *options, .holds = 1, .task.run = run_posted};
+    if (options->stored_form != NULL && stored_form_new(p, options->stored_form) != 0) {
+        free(p);
+        return NULL;
+    }
     p->result.inspection.virtual_size = -1;
     timer_init(&p->timer, ctx->loop, NULL);
     (void)str_copy(p->id, sizeof(p->id), options->image_id);
@@ -438,6 +512,20 @@ static struct pool *cpu_lane(const struct pipeline *p)
     return thread_pool_lane(p->ctx->replica->cpu_pool, party(p));
 }
 
+static int comparer_open(struct pipeline *p)
+{
+    const struct comparer_options o = {.base = &p->base,
+                                       .image = p->id,
+                                       .project = party(p),
+                                       .writer = p->writer,
+                                       .pool = cpu_lane(p),
+                                       .on_drain = drained,
+                                       .on_end = comparer_ended,
+                                       .arg = p};
+    p->comparer = comparer_new(p->ctx, &o);
+    return p->comparer != NULL ? 0 : TSR_ENOMEM;
+}
+
 static int writer_open(struct pipeline *p)
 {
     struct replica_writer_options w = {.hosts = p->hosts.ids,
@@ -457,8 +545,12 @@ static int writer_open(struct pipeline *p)
     }
     replica_writer_hash_on(p->writer, cpu_lane(p));
     replica_writer_spares(p->writer, p->hosts.spares, p->hosts.spare_count);
-    if (p->o.data != PIPELINE_PIECE) {
+    if (p->stored_form != NULL) { /* its check computes the image's digests */
+        replica_writer_digest_by_chunks(p->writer);
         return 0;
+    }
+    if (p->o.data != PIPELINE_PIECE) {
+        return p->base.compares ? comparer_open(p) : 0;
     }
     replica_writer_may_settle(p->writer);
     if (p->o.chunk_digests) {
@@ -466,6 +558,15 @@ static int writer_open(struct pipeline *p)
         return 0;
     }
     return replica_writer_one_digest(p->writer);
+}
+
+/* A snapshot goes to the hosts that have most of its chunks already. */
+static void follow_base(struct pipeline *p)
+{
+    if (p->o.data == PIPELINE_IMAGE) {
+        base_find(p->ctx, p->id, &p->base);
+        base_prefer_hosts(p->ctx, &p->base, &p->hosts);
+    }
 }
 
 static int find_room(struct pipeline *p, const struct pipeline_image *image, int64_t size,
@@ -479,6 +580,8 @@ static int find_room(struct pipeline *p, const struct pipeline_image *image, int
     if (rv != 0) {
         return rv;
     }
+    follow_base(p);
+    size = p->base.found ? p->base.added : size;
     upload_hosts_expect(p->ctx, &p->hosts, size);
     /* A raw disk claims nothing, because its zeros take no room. */
     bool claims = size > 0 && strcmp(image->declared.disk_format, "raw") != 0;
@@ -513,11 +616,16 @@ void pipeline_place_on(struct pipeline *p, const struct upload_hosts *hosts)
 {
     tsr_assert(p->state == PIPELINE_NEW);
     p->hosts = *hosts;
+    follow_base(p);
 }
 
 int pipeline_open(struct pipeline *p, const struct pipeline_image *image,
                   const struct expected_digests *expected)
 {
+    if (p->stored_form != NULL) {
+        stored_form_of_image(p->stored_form, image);
+        image = NULL;
+    }
     bool whole = image != NULL && p->o.data == PIPELINE_IMAGE;
     pipeline_enter(p, PIPELINE_OPEN);
     int rv = verifier_new(p->ctx, whole ? &image->signature : NULL, expected, may_continue, p,

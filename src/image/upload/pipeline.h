@@ -11,6 +11,8 @@
  *   FAILING     the failure waits for the loop                 on_fail             STOPPED
  *   STOPPED     nothing; the hosts still keep the data         pipeline_close
  *
+ * On its way, a snapshot may be compared with an earlier one (image/compare/comparer.h).
+ *
  * A failure leads from each of the first six states to FAILING, and pipeline_stop from any state to
  * STOPPED. A pipeline without hosts only verifies and inspects. That is for data that is stored
  * already, or that will be converted.
@@ -52,6 +54,8 @@ struct pipeline_options {
     enum pipeline_data data;
     bool chunk_digests; /* the SHA-256 of a piece is that of the names of its chunks */
     bool admitted;      /* the image had this data before, so image_size_cap does not apply */
+    /* Not NULL: the bytes are the stored form of this image, which is checked after the seal. */
+    const struct image_stored_form *stored_form;
     const char *image_id, *request; /* @request is for logs, and may be NULL */
     const char *project; /* whose shares it uses; NULL: the owner of the image that it is given */
     const uint8_t *session; /* NULL: a new one */

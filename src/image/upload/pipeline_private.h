@@ -2,6 +2,7 @@
 #ifndef IMAGE_UPLOAD_PIPELINE_PRIVATE_H
 #define IMAGE_UPLOAD_PIPELINE_PRIVATE_H
 
+#include "image/compare/comparer.h"
 #include "image/upload/ledger.h"
 #include "image/upload/pipeline.h"
 
@@ -70,6 +71,13 @@ struct pipeline {
     bool in_place; /* it activates staged data, and `hosts` are those that it tried to add */
     bool paused;   /* the source waits for on_drain */
 
+    struct base base;
+    struct comparer *comparer; /* not NULL: it stands before the writer */
+    struct comparer_result compared;
+    struct stored_form *stored_form; /* not NULL: the source brings that */
+    bool mapped;                     /* what was sealed is a stored form */
+    int64_t added;                   /* as in model/image_form.h; -1: all of its room */
+
     struct upload_session upload;
     struct activation activation;
     struct more_replicas more;
@@ -90,10 +98,20 @@ struct pipeline {
 void pipeline_enter(struct pipeline *p, enum pipeline_state state);
 /* Ends one of the holds. The pipeline stays valid until the loop runs again. */
 void pipeline_release(void *pipeline);
+/* The hosts have sealed the data, and it has passed all checks. */
+void pipeline_sealed(struct pipeline *p);
 /* Something that the activation waits for has changed, so its next attempt is made now. */
 void pipeline_activate_soon(struct pipeline *p);
 /* Turns the failure of an upload's activation into what its client should hear. */
 void upload_session_explain(struct pipeline *p);
+
+/* Sets p->stored_form, which pipeline_free frees. Returns 0 or TSR_ENOMEM. */
+int stored_form_new(struct pipeline *p, const struct image_stored_form *claimed);
+void stored_form_of_image(struct stored_form *f, const struct pipeline_image *image);
+/* Checks what the hosts have sealed. pipeline_sealed or pipeline_fail follows. */
+void stored_form_check(struct stored_form *f);
+/* @f may be NULL. */
+void stored_form_stop(struct stored_form *f);
 
 /* Begins to add hosts to the sealed data. @on_more: there is one more replica or one host less
  * that could have one, or the probe has ended, so ask for the activation now. */

@@ -1,6 +1,9 @@
 /* No image names the session of a refill, so it runs as that of a piece. Its hosts then keep the
  * session while the data flows, and their claim says that it was never acknowledged. Wrong data
- * therefore goes to the trash, and the right data gets the claims of its images (ADR 0016). */
+ * therefore goes to the trash, and the right data gets the claims of its images (ADR 0016).
+ *
+ * A mapped image takes either of its forms, which differ in length (ADR 0030). Its own bytes lack
+ * the unused parts of its stored chunks, so they replace its data, and it is plain afterwards. */
 #include "tessera/image/refill.h"
 
 #include <stdio.h>
@@ -8,6 +11,7 @@
 #include <string.h>
 
 #include "image/upload/pipeline.h"
+#include "tessera/model/image_form.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -18,6 +22,8 @@ struct image_refill {
     struct image_refill_options o;
     struct pipeline *pipeline;
     char id[UUID_TEXT + 1], manifest[65];
+    bool unmaps;
+    struct upload_hosts homes; /* to which the data is sent */
     struct meta_submit report;
     bool reporting, left;
 };
@@ -42,22 +48,41 @@ static void reported(struct meta_submit *req, int status, json_t *result, const 
     end(f, status, err);
 }
 
+static void add_replicas(json_t *commands, const struct replica_result *sealed,
+                         const char *manifest)
+{
+    for (size_t i = 0; i < sealed->sealed_count; i++) {
+        json_array_append_new(
+            commands, json_pack("{s:s,s:s,s:I,s:s}", "op", "image.replica", "manifest", manifest,
+                                "host", (json_int_t)sealed->sealed[i], "state", "present"));
+    }
+}
+
+static json_t *unmap_command(const struct image_refill *f, const struct replica_result *sealed)
+{
+    json_t *command =
+        upload_hosts_seal_command(f->ctx, "image.unmap", f->id, "", &f->homes, sealed, -1);
+    (void)json_object_del(command, "checksum"); /* the writer of a piece has computed none */
+    (void)json_object_del(command, "os_hash_value");
+    return tsr_need(json_set_str(command, "from", f->manifest) == 0 ? command : NULL);
+}
+
 static void on_sealed(void *arg)
 {
     struct image_refill *f = arg;
     const struct replica_result *sealed = &pipeline_result(f->pipeline)->sealed;
     char manifest[65];
     hex_encode(sealed->manifest.bytes, sizeof(sealed->manifest.bytes), manifest);
-    if (strcmp(manifest, f->manifest) != 0) {
+    if (!f->unmaps && strcmp(manifest, f->manifest) != 0) {
         struct err err = {0};
         end(f, err_set(&err, TSR_EINVAL, "This is not the data of image %s.", f->id), &err);
         return;
     }
     json_t *commands = json_array();
-    for (size_t i = 0; i < sealed->sealed_count; i++) {
-        json_array_append_new(
-            commands, json_pack("{s:s,s:s,s:I,s:s}", "op", "image.replica", "manifest", manifest,
-                                "host", (json_int_t)sealed->sealed[i], "state", "present"));
+    if (f->unmaps) {
+        json_array_append_new(commands, unmap_command(f, sealed));
+    } else {
+        add_replicas(commands, sealed, manifest);
     }
     /* The record may be from a time when the hosts did not compress. */
     json_t *stored = cluster_stored_command(f->ctx->load, &sealed->manifest, &sealed->data);
@@ -135,23 +160,33 @@ static int check_image(const json_t *record, int64_t length, struct err *err)
     if (json_str(record, "manifest") == NULL) {
         return err_set(err, TSR_ECONFLICT, "The image has never had data on the hosts.");
     }
-    if (length != size) {
+    if (length != size && length != image_form_length(record)) {
         return err_set(err, TSR_EINVAL, "The Content-Length must be the image's size, %lld bytes.",
                        (long long)size);
     }
     return 0;
 }
 
+/* The plain manifest is in the map, which may be what was lost. So the record's hash decides. */
+static int expect_plain(const json_t *record, struct expected_digests *out, struct err *err)
+{
+    return verifier_digests_parse(json_str_or(record, "os_hash_algo", ""),
+                                  json_str_or(record, "os_hash_value", ""), NULL, out, err);
+}
+
 int image_refill_start(struct image_ctx *ctx, const struct image_refill_options *options,
                        int64_t length, struct image_refill **out, struct err *err)
 {
     struct upload_hosts hosts;
+    struct expected_digests expected = {0};
+    bool unmaps = length != image_form_length(options->record);
     int rv = check_image(options->record, length, err);
-    if (rv != 0 || (rv = choose_hosts(ctx, options->record, &hosts, err)) != 0) {
+    if (rv != 0 || (unmaps && (rv = expect_plain(options->record, &expected, err)) != 0) ||
+        (rv = choose_hosts(ctx, options->record, &hosts, err)) != 0) {
         return rv;
     }
     struct image_refill *f = tsr_need(calloc(1, sizeof(*f)));
-    *f = (struct image_refill){.ctx = ctx, .o = *options};
+    *f = (struct image_refill){.ctx = ctx, .o = *options, .unmaps = unmaps, .homes = hosts};
     (void)str_copy(f->id, sizeof(f->id), json_str_or(options->record, "id", ""));
     (void)str_copy(f->manifest, sizeof(f->manifest), json_str(options->record, "manifest"));
     const struct pipeline_options o = {.data = PIPELINE_PIECE,
@@ -164,7 +199,7 @@ int image_refill_start(struct image_ctx *ctx, const struct image_refill_options 
                                        .arg = f};
     f->pipeline = tsr_need(pipeline_new(ctx, &o));
     pipeline_place_on(f->pipeline, &hosts);
-    pipeline_fail(f->pipeline, pipeline_open(f->pipeline, NULL, NULL), NULL);
+    pipeline_fail(f->pipeline, pipeline_open(f->pipeline, NULL, unmaps ? &expected : NULL), NULL);
     *out = f;
     return 0;
 }

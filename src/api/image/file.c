@@ -111,12 +111,13 @@ static int size_header(const struct api_req *r, int64_t *out)
     return text == NULL ? 0 : str_to_i64(text, 0, INT64_MAX, out);
 }
 
-static void upload_begin(struct api_req *r, bool stage)
+static void upload_begin(struct api_req *r, bool stage, const struct image_stored_form *form)
 {
     struct image_upload_options options = {.caller = &r->caller,
                                            .id = r->args[0],
                                            .content_length = http_content_length(r->http),
                                            .stage = stage,
+                                           .stored_form = form,
                                            .repeats = api_client_repeats(r),
                                            .rest_only = api_client_repeats(r) && host_lost(r),
                                            .key_attempt = r->key_attempt,
@@ -126,6 +127,7 @@ static void upload_begin(struct api_req *r, bool stage)
                                            .arg = r};
     struct image_upload *u = NULL;
     (void)size_header(r, &options.size_header);
+    options.size_header = form != NULL ? -1 : options.size_header;
     transfers_begin(http_conn(r->http), true, r->args[0]);
     image_upload_start(r->o->image, &options, &u);
     r->state = u;
@@ -134,12 +136,17 @@ static void upload_begin(struct api_req *r, bool stage)
 
 static void upload_run(struct api_req *r)
 {
-    upload_begin(r, false);
+    upload_begin(r, false, NULL);
+}
+
+void api_image_upload_stored(struct api_req *r, const struct image_stored_form *form)
+{
+    upload_begin(r, false, form);
 }
 
 static void stage_run(struct api_req *r)
 {
-    upload_begin(r, true);
+    upload_begin(r, true, NULL);
 }
 
 /* A request that has neither a length nor chunks has no body (RFC 9112 section 6.3), whatever

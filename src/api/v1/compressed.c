@@ -12,6 +12,7 @@
 #include "api/image/face.h"
 #include "api/image/sender.h"
 #include "api/v1/mirror.h"
+#include "api/v1/form.h"
 #include "image/download.h"
 #include "replica/spill.h"
 #include "tessera/base/assert.h"
@@ -269,8 +270,12 @@ static void compressed_get(struct api_req *r)
     }
     int rv = image_read(r, view, r->args[0], ACT_DOWNLOAD, &record, &err);
     meta_view_close(view);
+    json_auto_t *asked = rv == 0 ? form_asked_record(r, record) : NULL;
+    if (rv == 0 && asked == NULL) {
+        return;
+    }
     if (rv == 0) {
-        rv = image_download_plan(&r->caller, record, range, &info, &err);
+        rv = image_download_plan(&r->caller, asked, range, &info, &err);
     }
     if (rv != 0) {
         api_error(r, rv, &err);
@@ -282,7 +287,7 @@ static void compressed_get(struct api_req *r)
     } else if (info.length > RANGE_MAX) {
         api_errorf(r, TSR_EINVAL, "The header Range must name at most %d bytes.", RANGE_MAX);
     } else {
-        packing_start(r, record, range, &info);
+        packing_start(r, asked, range, &info);
     }
 }
 

@@ -1,6 +1,7 @@
 /* Reading an image by its manifest. A manifest tells which data an image has, so it needs exactly
  * the rights of a download. The routes below /v1/backup are for administrators: they also give
- * staged data and that of images which can be undeleted, and nobody is billed for them. */
+ * staged data and that of images which can be undeleted, and nobody is billed for them. They give
+ * a mapped image in its stored form, and the others in its plain one (form.h). */
 #include "api/v1/manifest.h"
 
 #include <stdio.h>
@@ -8,8 +9,12 @@
 #include <string.h>
 
 #include "api/image/face.h"
+#include "api/v1/form.h"
 #include "image/upload/hosts.h"
 #include "replica/manifest_fetch.h"
+#include "replica/stored_image.h"
+#include "tessera/base/assert.h"
+#include "tessera/model/image_form.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -18,6 +23,8 @@
 struct search_state {
     struct source_set sources;
     struct manifest_fetch *fetch;
+    struct stored_image mapped; /* instead, because its plain manifest is in its map */
+    struct api_req *r;
     bool host_unasked; /* it may have the manifest */
 };
 
@@ -42,26 +49,26 @@ static json_t *find_record(struct api_req *r)
         api_error(r, rv, &err);
         return NULL;
     }
-    if (!backup || json_obj(record, "staged") == NULL) {
-        return json_incref(record);
+    if (!backup) {
+        return form_asked_record(r, record);
     }
-    json_t *complete = tsr_need(json_copy(record));
-    (void)json_set_str(complete, "status", image_status_name(IMAGE_ACTIVE));
-    return complete;
-}
-
-static void search_forget(struct api_req *r)
-{
-    free(r->state);
-    r->state = NULL;
-    r->on_dead = NULL;
+    json_t *stored = form_stored_record(record);
+    if (json_obj(record, "staged") != NULL) {
+        (void)json_set_str(stored, "status", image_status_name(IMAGE_ACTIVE));
+    }
+    return stored;
 }
 
 static void search_dead(struct api_req *r)
 {
     struct search_state *s = r->state;
-    manifest_fetch_cancel(s->fetch);
-    search_forget(r);
+    if (s->fetch != NULL) {
+        manifest_fetch_cancel(s->fetch);
+    }
+    stored_image_close(&s->mapped);
+    free(s);
+    r->state = NULL;
+    r->on_dead = NULL;
 }
 
 static void send_manifest(struct api_req *r, const struct manifest *manifest)
@@ -83,16 +90,14 @@ static void send_manifest(struct api_req *r, const struct manifest *manifest)
     api_replied(r);
 }
 
-static void search_done(void *arg, int status, struct manifest *manifest, bool here)
+static void answer(struct api_req *r, int status, const struct manifest *manifest)
 {
-    struct api_req *r = arg;
-    const struct search_state *s = r->state;
+    struct search_state *s = r->state;
     bool lost = status == TSR_EIO && !s->host_unasked && !r->stale;
-    (void)here;
-    search_forget(r);
+    r->state = NULL;
+    r->on_dead = NULL;
     if (status == 0) {
         send_manifest(r, manifest);
-        manifest_free(manifest);
     } else if (lost) {
         api_errorf(r, TSR_ENOENT, "No host has the data of this image.");
     } else if (status == TSR_EIO || status == TSR_EUNAVAILABLE) {
@@ -102,6 +107,23 @@ static void search_done(void *arg, int status, struct manifest *manifest, bool h
     } else {
         api_error(r, status, NULL);
     }
+    stored_image_close(&s->mapped);
+    free(s);
+}
+
+static void search_done(void *arg, int status, struct manifest *manifest, bool here)
+{
+    (void)here;
+    answer(arg, status, manifest);
+    if (status == 0) {
+        manifest_free(manifest);
+    }
+}
+
+static void map_opened(struct stored_image *image, int status)
+{
+    const struct search_state *s = container_of(image, struct search_state, mapped);
+    answer(s->r, status, status == 0 ? &image->map->plain : NULL);
 }
 
 /* The record does not name a host that lost sight of its replica, so the others are asked last. */
@@ -131,8 +153,20 @@ static void search_begin(struct api_req *r, const json_t *record)
     choose_sources(r->o->image, record, s);
     r->state = s;
     r->on_dead = search_dead;
-    s->fetch =
-        tsr_need(manifest_fetch_start(r->o->image->replica, &id, &s->sources, search_done, r));
+    if (!image_form_is_mapped(record)) {
+        s->fetch =
+            tsr_need(manifest_fetch_start(r->o->image->replica, &id, &s->sources, search_done, r));
+        return;
+    }
+    s->r = r;
+    s->mapped = (struct stored_image){.ctx = r->o->image->replica,
+                                      .id = id,
+                                      .mapped = true,
+                                      .sources = &s->sources,
+                                      .on_open = map_opened};
+    if (stored_image_open(&s->mapped) != 0) {
+        answer(r, TSR_ENOMEM, NULL);
+    }
 }
 
 static void get_manifest(struct api_req *r)

@@ -1,6 +1,7 @@
 /* PUT /v1/images/{}/data: an administrator gives an image its lost data back. */
 #include "api/v1/refill.h"
 
+#include "api/v1/form.h"
 #include "tessera/image/refill.h"
 #include "tessera/image/undelete.h"
 #include "tessera/sys/transfers.h"
@@ -57,6 +58,10 @@ void api_refill_put(struct api_req *r)
     struct image_refill *f = NULL;
     json_auto_t *record = NULL;
     http_body_hear_out(r->http);
+    if (form_stored_is_asked(r)) {
+        form_put_stored(r);
+        return;
+    }
     struct meta_view *view = api_view(r);
     if (view == NULL) {
         return;

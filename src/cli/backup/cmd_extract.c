@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agents/backup/backup_objects.h"
+#include "agents/backup/backup_map.h"
 #include "agents/backup/backup_order.h"
 #include "cli/backup/commands.h"
 #include "cli/image/export_folder.h"
@@ -17,6 +17,7 @@
 #include "tessera/client/sink.h"
 #include "tessera/model/backup_file.h"
 #include "tessera/model/image_fields.h"
+#include "tessera/model/image_form.h"
 
 struct extraction {
     const struct cli *cli;
@@ -206,16 +207,17 @@ static json_t *shown_of(const json_t *record)
 
 /* --- the data ------------------------------------------------------------------------------- */
 
-static int copy_chunks(const struct extraction *x, const struct manifest *m, int fd,
-                       struct checksum_state *sum, const char *out, struct err *err)
+static int copy_chunks(struct backup_map *from, int fd, struct checksum_state *sum, const char *out,
+                       struct err *err)
 {
+    const struct manifest *m = from->plain;
     char_auto_t *chunk = tsr_need(malloc(m->chunk_bytes));
     struct sink *sink = tsr_need(sink_open(fd, 0, sum));
     struct meter meter;
     int rv = 0, error = 0;
     meter_start(&meter, NULL, 0);
     for (uint32_t n = 0; n < m->count && rv == 0 && error == 0; n++) {
-        rv = backup_objects_read_chunk(x->dir, m, n, chunk, err);
+        rv = backup_map_read(from, n, chunk, err);
         if (rv == 0) {
             error = sink_add(sink, chunk, manifest_chunk_size(m, n));
         }
@@ -241,21 +243,22 @@ static int write_data(const struct extraction *x, const json_t *image, const cha
     char path[USER_FILE_ROOM];
     struct output to;
     struct err err = {0};
-    struct manifest m = {0};
+    struct backup_map from = {0};
     struct checksum_state sum;
     (void)snprintf(path, sizeof(path), "%.4000s/data", out);
     int fd = output_find(&to, path) ? output_open(&to, 0600) : -1;
     if (fd < 0) {
         return CLI_FAILED;
     }
-    bool good = checksum_init(&sum, image, &err) == 0 &&
-                backup_objects_read_manifest(x->dir, &x->manifest, &m, &err) == 0 &&
-                copy_chunks(x, &m, fd, &sum, out, &err) == 0;
+    bool good =
+        checksum_init(&sum, image, &err) == 0 &&
+        backup_map_open(&from, x->dir, &x->manifest, image_form_is_mapped(x->record), &err) == 0 &&
+        copy_chunks(&from, fd, &sum, out, &err) == 0;
     if (!good) {
         (void)complain(x->dir->path, &err);
     }
     checksum_free(&sum);
-    manifest_free(&m);
+    backup_map_close(&from);
     return output_close(&to, fd, good) ? CLI_OK : CLI_FAILED;
 }
 

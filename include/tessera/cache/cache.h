@@ -35,7 +35,7 @@ struct cache_options {
     struct fs *fs;
     const char *dir; /* for the cache alone; it is created, and emptied if it is another's */
     const char *cluster_id;
-    struct pool *disk_pool;
+    struct pool *disk_pool, *cpu_pool;
     struct cache_settings settings;
     /* Writes the ids of up to @max image hosts, the best first, and returns their number. */
     size_t (*hosts)(void *arg, uint64_t *out, size_t max);

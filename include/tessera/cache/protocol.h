@@ -20,7 +20,8 @@
  *   `hosts` has no witnesses. `api_cert` is the operator's own certificate, if the API shows one.
  *
  * CACHE_REPORT {version, zone, peer_address, bytes, limit_bytes, every_ms, cert: the one in use,
- *               authority: the version that is stored, troubles: [{code, message}],
+ *               maps?: as in GRANT, authority: the version that is stored,
+ *               troubles: [{code, message}],
  *               images: [{id, manifest: hex, state: "done" | "running" | "failed", bytes, error?,
  *                         rights?: from its last GRANT, while it remembers tokens}],
  *               sent?: {name: random, readings: [as in base/readings.h]}}
@@ -38,11 +39,14 @@
  * GRANT {image, token, service_token?, request_id?}  judged like a download by that user
  *     | {image, warm: true}                          for an image in `warm`
  *     | {grant: hex}                                 extends a grant that has not ended
- *   each with have?: the hex id of a manifest that need not be sent
+ *   each with have?: the hex id of a manifest that need not be sent,
+ *   and maps?: true if the cache reads mapped images (model/image_map.h)
  *   -> {grant: hex, now_us, size, checksum, etag, public, stale, holders: [host id], rights,
- *       subject?: who gets which image, with a proof; for the download's reading};
+ *       subject?: who gets which image, with a proof; for the download's reading,
+ *       mapped_size?: the manifest is the image's stored one, and this is its own size};
  *      body: the manifest
- *   TSR_ECONFLICT: the image has no data. Other codes are those of a download.
+ *   TSR_ECONFLICT: the image has no data, or a map that the cache does not read. Other codes are
+ *   those of a download.
  *
  * CACHE_CHUNK grant, number u32 -> body: the chunk
  *   TSR_EFORBIDDEN, TSR_EUNAUTHORIZED: as cache_grant_check. TSR_ENOENT: it is not here. TSR_EBUSY:

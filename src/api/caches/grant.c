@@ -10,6 +10,7 @@
 #include "image/download.h"
 #include "image/upload/hosts.h"
 #include "replica/manifest_fetch.h"
+#include "tessera/model/image_form.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
@@ -122,6 +123,10 @@ static int sign(struct granting *g, const struct image_download_info *info)
         json_pack("{s:I,s:I,s:s,s:s,s:b,s:b,s:o}", "now_us", (json_int_t)now, "size",
                   (json_int_t)info->size, "checksum", info->checksum, "etag", info->etag, "public",
                   open_to_all(g), "stale", !g->call->current, "holders", holders);
+    if (image_form_is_mapped(g->record) &&
+        (rv = json_set_int(g->call->answer, "mapped_size", info->size)) != 0) {
+        return rv;
+    }
     if (!download_has_replica(g->record)) {
         json_set_bool(g->call->answer, "incomplete", true);
     }
@@ -156,6 +161,11 @@ static void judged(struct granting *g, int status)
     struct image_download_info info = {0};
     if (status == 0) {
         status = image_download_plan(&g->check.caller, g->record, NULL, &info, &g->err);
+    }
+    if (status == 0 && image_form_is_mapped(g->record) &&
+        !json_bool(g->call->head, "maps", false)) {
+        g->certain = true; /* so the cache passes the request to a host at once */
+        status = err_set(&g->err, TSR_ECONFLICT, "This cache is too old to read the image.");
     }
     if (status == 0) {
         status =

@@ -118,6 +118,7 @@ struct ask *cache_ask_start(struct cache *c, json_t *request, const struct copy 
         return NULL;
     }
     *a = (struct ask){.cache = c, .request = json_copy(request), .cb = cb, .arg = arg};
+    (void)json_set_bool(a->request, "maps", true);
     a->host_count = c->o.hosts(c->o.arg, a->hosts, array_len(a->hosts));
     for (size_t i = 0; i < a->host_count; i++) {
         a->first = a->hosts[i] == c->granting_host ? i : a->first;

@@ -6,7 +6,10 @@
 
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/replica/manifests.h"
 #include "tessera/replica/shared_chunks.h"
+
+enum { MAPS_BYTES = 4 * 1024 * 1024 }; /* of the maps that no download uses */
 
 enum {
     READ_BUFFERS = 16,  /* 64 MiB for the chunks that all downloads are loading */
@@ -38,6 +41,10 @@ static void cache_free(struct cache *c)
     if (c->readers.relay_buffers != NULL) {
         bufpool_free(c->readers.relay_buffers);
     }
+    if (c->readers.reserve_buffers != NULL) {
+        bufpool_free(c->readers.reserve_buffers);
+    }
+    manifests_free(c->readers.manifests);
     if (c->send_buffers != NULL) {
         bufpool_free(c->send_buffers);
     }
@@ -88,7 +95,9 @@ static void tick(struct timer *timer)
     bufpool_poll(c->readers.relay_buffers);
     if (++c->ticks % TICKS_PER_SHRINK == 0) {
         bufpool_shrink(c->readers.relay_buffers);
+        bufpool_shrink(c->readers.reserve_buffers);
         bufpool_shrink(c->send_buffers);
+        manifests_shrink(c->readers.manifests, cache_now(c));
         shared_chunks_shrink(c->readers.shared_chunks, cache_now(c));
     }
     if (c->ticks % TICKS_PER_SENT == 0) {
@@ -131,6 +140,8 @@ int cache_open(const struct cache_options *options, struct cache **out, struct e
     }
     c->o = *options;
     c->readers.loop = options->loop;
+    c->readers.cpu_pool = options->cpu_pool;
+    c->readers.manifests = manifests_new(MAPS_BYTES);
     c->readers.shared_chunks = shared_chunks_new(CHUNK_BYTES_MAX, SHARED_CHUNKS);
     c->readers.spill = (struct replica_spill){.fs = options->fs, .pool = options->disk_pool};
     (void)snprintf(c->readers.spill.dir, sizeof c->readers.spill.dir, "%s/tmp", options->dir);
@@ -148,7 +159,9 @@ int cache_open(const struct cache_options *options, struct cache **out, struct e
     if (!str_copy(c->dir, sizeof c->dir, options->dir)) {
         rv = err_set(err, TSR_EINVAL, "the path of the cache's directory is too long");
     } else if (c->disk.store == NULL || c->readers.shared_chunks == NULL ||
+               c->readers.manifests == NULL ||
                new_buffers(READ_BUFFERS, &c->readers.relay_buffers) != 0 ||
+               new_buffers(REPLICA_RESERVE_BUFFERS, &c->readers.reserve_buffers) != 0 ||
                new_buffers(SEND_BUFFERS, &c->send_buffers) != 0) {
         rv = err_set(err, TSR_ENOMEM, "out of memory");
     } else {

@@ -1,14 +1,19 @@
 /* images.json names the images in the store (docs/formats.md). If it is lost or damaged, or is of
- * another cluster or version, the cache starts empty. It has no tokens and no grants. */
+ * another cluster or version, the cache starts empty. It has no tokens and no grants.
+ *
+ * A cache before 0.8.0 would serve the stored form of a mapped image as the image. So a catalog
+ * with such an image has a version of its own. */
 #include "cache/data/private.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
-enum { CATALOG_VERSION = 1, CATALOG_MAX = 16 * 1024 * 1024, PATH_SIZE = SCRATCH_DIR_MAX + 16 };
+enum { CATALOG_VERSION = 1, CATALOG_VERSION_MAPS = 2 };
+enum { CATALOG_MAX = 16 * 1024 * 1024, PATH_SIZE = SCRATCH_DIR_MAX + 16 };
 
 static const char *path_of(const struct cache *c, char out[PATH_SIZE])
 {
@@ -21,26 +26,29 @@ static json_t *row_of(const struct cache *c, const struct image *image)
     char hex[65];
     int64_t age_ms = (int64_t)cache_now(c) - image->granted_ms;
     hex_encode(image->copy->id.bytes, sizeof image->copy->id.bytes, hex);
-    return json_pack("{ss ss ss ss sb sb sI sI}", "id", image->id, "manifest", hex, "checksum",
+    return json_pack("{ss ss ss ss sb sb sI sI so*}", "id", image->id, "manifest", hex, "checksum",
                      image->checksum, "etag", image->etag, "public", image->is_public, "warm",
                      image->warm, "granted_us",
                      (json_int_t)(loop_wall_us(c->o.loop) - age_ms * 1000), "used_us",
-                     (json_int_t)image->copy->rank.used_us);
+                     (json_int_t)image->copy->rank.used_us, "mapped_size",
+                     image->mapped_size != 0 ? tsr_need(json_integer(image->mapped_size)) : NULL);
 }
 
 char *catalog_text(struct cache *c)
 {
     json_t *rows = json_array();
+    int version = CATALOG_VERSION;
     size_t size;
     list_each(node, &c->images)
     {
         const struct image *image = container_of(node, struct image, node);
         if (image->copy != NULL && image->copy->kept) {
             (void)json_array_append_new(rows, row_of(c, image));
+            version = image->mapped_size != 0 ? CATALOG_VERSION_MAPS : version;
         }
     }
-    json_t *all = json_pack("{si ss so}", "version", CATALOG_VERSION, "cluster_id", c->cluster_id,
-                            "images", rows);
+    json_t *all =
+        json_pack("{si ss so}", "version", version, "cluster_id", c->cluster_id, "images", rows);
     char *text = json_text(all, &size);
     json_decref(all);
     return text;
@@ -116,7 +124,8 @@ void catalog_load(struct cache *c)
         all = json_parse(text, size);
         free(text);
     }
-    if (json_int(all, "version", 0) == CATALOG_VERSION &&
+    int64_t version = json_int(all, "version", 0);
+    if ((version == CATALOG_VERSION || version == CATALOG_VERSION_MAPS) &&
         strcmp(json_str_or(all, "cluster_id", ""), c->cluster_id) == 0) {
         const json_t *rows = json_arr(all, "images");
         for (size_t i = 0; i < json_array_size(rows); i++) {

@@ -101,6 +101,7 @@ struct image *images_granted(struct cache *c, const char *id, const char *token,
         image->copy = answer->copy;
         image->copy->names++;
     }
+    image->mapped_size = json_int(answer->head, "mapped_size", 0);
     (void)str_copy(image->checksum, sizeof image->checksum,
                    json_str_or(answer->head, "checksum", ""));
     (void)str_copy(image->etag, sizeof image->etag, json_str_or(answer->head, "etag", ""));

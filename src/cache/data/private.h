@@ -81,7 +81,8 @@ struct demand {
 struct image {
     struct list node;
     char id[UUID_TEXT + 1];
-    struct copy *copy; /* only an image that is ordered may have none */
+    struct copy *copy;   /* only an image that is ordered may have none */
+    int64_t mapped_size; /* not 0: the copy is its stored form, and this is its own size */
     char checksum[40], etag[132], rights[40];
     bool is_public;
     int64_t granted_ms; /* on the loop's clock, so it may be negative after a restart */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cache/data/private.h"
+#include "tessera/replica/mapped.h"
 
 enum {
     ASK_AGAIN_MS = 250,
@@ -27,6 +28,7 @@ struct cache_transfer {
     uint64_t sent;   /* of what was given */
     json_t *subject; /* or NULL */
     bool counts;     /* the reply has begun here, and not at an image host */
+    bool mapped;     /* the copy is the image's stored form */
     bool begun, reopened;
 };
 
@@ -63,18 +65,50 @@ void transfer_next(struct cache_transfer *t)
     replica_reader_next(t->reader, deliver, t);
 }
 
+static void map_read(void *arg, int status, uint64_t size)
+{
+    struct cache_transfer *t = arg;
+    if (status != 0 || size != (uint64_t)t->head.size) {
+        deliver(t, status != 0 ? status : TSR_ECORRUPT, NULL);
+    } else {
+        transfer_next(t);
+    }
+}
+
 static void read_rest(struct cache_transfer *t)
 {
+    struct replica_ctx *ctx = &t->cache->readers;
+    const struct copy *copy = t->demand.copy;
+    uint64_t offset = (uint64_t)t->head.offset + t->given;
+    uint64_t length = (uint64_t)t->head.length - t->given;
     replica_reader_close(t->reader);
-    t->reader = replica_reader_supplied(&t->cache->readers, &t->demand.copy->manifest,
-                                        (uint64_t)t->head.offset + t->given,
-                                        (uint64_t)t->head.length - t->given, &t->demand.supplier);
+    t->reader = t->mapped ? replica_reader_supplied_map(ctx, &copy->id, &copy->manifest, offset,
+                                                        length, &t->demand.supplier, map_read, t)
+                          : replica_reader_supplied(ctx, &copy->manifest, offset, length,
+                                                    &t->demand.supplier);
     if (t->reader == NULL) {
         deliver(t, TSR_ENOMEM, NULL);
         return;
     }
     replica_reader_on_wanted(t->reader, give_up, t);
-    transfer_next(t);
+    if (t->mapped) {
+        t->since_ms = cache_now(t->cache);
+        timer_start(&t->timer, LOOK_MS);
+    } else {
+        transfer_next(t);
+    }
+}
+
+/* A part of a mapped image may need any of its stored chunks, so these are fetched as the reader
+ * asks for them. */
+static void demand(struct cache_transfer *t, struct copy *copy)
+{
+    const struct transfer_head *h = &t->head;
+    if (t->mapped) {
+        demand_begin(&t->demand, copy, 0, h->length == h->size ? copy->manifest.size : 0);
+    } else {
+        demand_begin(&t->demand, copy, (uint64_t)h->offset, (uint64_t)h->length);
+    }
 }
 
 static void begin(struct cache_transfer *t, struct image *image)
@@ -84,7 +118,8 @@ static void begin(struct cache_transfer *t, struct image *image)
         t->o.if_range != NULL && image->etag[0] != '\0' && strcmp(t->o.if_range, image->etag) != 0;
     memcpy(h->checksum, image->checksum, sizeof h->checksum);
     memcpy(h->etag, image->etag, sizeof h->etag);
-    h->size = h->length = (int64_t)image->copy->manifest.size;
+    t->mapped = image->mapped_size != 0;
+    h->size = h->length = t->mapped ? image->mapped_size : (int64_t)image->copy->manifest.size;
     enum http_range range =
         http_range_parse(changed ? NULL : t->o.range, h->size, &h->offset, &h->length);
     if (range != HTTP_RANGE_NONE && range != HTTP_RANGE_ONE) {
@@ -93,7 +128,7 @@ static void begin(struct cache_transfer *t, struct image *image)
     }
     t->subject = json_incref(images_subject(image, t->o.token));
     h->partial = range == HTTP_RANGE_ONE;
-    demand_begin(&t->demand, image->copy, (uint64_t)h->offset, (uint64_t)h->length);
+    demand(t, image->copy);
     read_rest(t);
 }
 

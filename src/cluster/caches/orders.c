@@ -16,6 +16,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/model/image_form.h"
 #include "tessera/model/image_status.h"
 #include "tessera/meta.h"
 
@@ -45,6 +46,9 @@ static void add_image(json_t *images, const json_t *record)
                                             json_str(record, "name"), "manifest", manifest, "size",
                                             (json_int_t)json_int(record, "size", 0), "visibility",
                                             json_str_or(record, "visibility", "")));
+        if (image_form_is_mapped(record)) {
+            (void)json_set_bool(json_obj(images, id), "mapped", true);
+        }
     }
 }
 
@@ -164,6 +168,7 @@ static int render(struct cluster *c, struct meta_view *view, const json_t *cache
     json_object_foreach(images, id, image)
     {
         (void)json_object_del(image, "manifest");
+        (void)json_object_del(image, "mapped");
         (void)json_array_append(json_arr(order, "images"), image);
     }
     for (size_t i = 0; i < json_array_size(caches); i++) {

@@ -249,6 +249,7 @@ static void report(struct timer *timer)
     cache_each_image(r->cache, add_image, images);
     (void)json_set_str(head, "version", tsr_version);
     (void)json_set_str(head, "zone", r->cfg->zone);
+    (void)json_set_bool(head, "maps", true);
     (void)json_set_str(head, "peer_address", r->d->host.addresses.peer_address);
     (void)json_set_int(head, "bytes", usage.bytes);
     (void)json_set_int(head, "limit_bytes", usage.limit_bytes);

@@ -199,6 +199,7 @@ static int open_cache(struct cache_role *r, struct err *err)
         .dir = r->images_dir,
         .cluster_id = r->cluster_id,
         .disk_pool = r->disk_pool,
+        .cpu_pool = r->cpu_pool,
         .settings = settings_of(r->cfg),
         .hosts = role_hosts,
         .admit = role_admit,

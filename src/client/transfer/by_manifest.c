@@ -65,8 +65,9 @@ int by_manifest_fetch(const struct by_manifest *from, struct manifest *out, stru
         .read_size = -1, .stall_timeout_ms = STALL_MS, .reply_max = MANIFEST_BYTES_MAX};
     struct http_client_reply reply = {0};
     struct err why = {0};
-    (void)snprintf(path, sizeof(path), "/v1%s/images/%.64s/manifest",
-                   from->for_backup ? "/backup" : "", from->image);
+    const char *query = from->stored_form ? "?form=stored" : "";
+    (void)snprintf(path, sizeof(path), "/v1%s/images/%.64s/manifest%s",
+                   from->for_backup ? "/backup" : "", from->image, query);
     int status = site_transfer(from->link, path, &request, &reply, &why);
     if (status != 200) {
         return refusal(from, status, &reply, &why, err);

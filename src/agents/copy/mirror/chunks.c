@@ -162,14 +162,12 @@ static bool from_here(struct chunks *s, struct site_link here, const struct mani
     return true;
 }
 
-static int from_source(struct chunks *s, struct site_link *source, const char *image,
+static int from_source(struct chunks *s, struct site_link *source, const char *path,
                        const struct manifest *m, uint32_t n, char *out, struct err *err)
 {
-    char path[128];
     size_t size = manifest_chunk_size(m, n);
     buf_auto_t frame = {0};
     struct arrival a = {.paid_by = s, .body = &frame, .size_max = compress_bound(size)};
-    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/compressed", image);
     int rv = get_range(source, path, (uint64_t)n * m->chunk_bytes, size, &a, err);
     if (rv != 0) {
         return rv;
@@ -180,15 +178,18 @@ static int from_source(struct chunks *s, struct site_link *source, const char *i
     return spool_put(&s->spool, &m->chunks[n], &frame, err);
 }
 
-int chunks_get(struct chunks *s, struct worker *w, const char *image, const struct manifest *m,
-               uint32_t n, char *out, struct err *err)
+int chunks_get(struct chunks *s, struct worker *w, const char *image, bool stored_form,
+               const struct manifest *m, uint32_t n, char *out, struct err *err)
 {
+    char path[128];
     if (from_spool(s, m, n, out) || from_here(s, w->target, m, n, out)) {
         return 0;
     }
-    int rv = from_source(s, &w->source, image, m, n, out, err);
+    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/compressed%s", image,
+                   stored_form ? "?form=stored" : "");
+    int rv = from_source(s, &w->source, path, m, n, out, err);
     for (struct retry retry = retry_begin(RETRY_BROKEN_DATA); retry_again(&retry, rv);) {
-        rv = from_source(s, &w->source, image, m, n, out, err);
+        rv = from_source(s, &w->source, path, m, n, out, err);
     }
     return rv;
 }

@@ -26,10 +26,11 @@ struct chunks {
  * case. */
 int chunks_open(struct chunks *s, struct migration *m, const char *spool, int64_t rate,
                 struct err *err);
-/* Writes chunk @n of the source's @image, which is not all zeros, to @out. Thread: any, each with
- * its own worker and for another digest. */
-int chunks_get(struct chunks *s, struct worker *w, const char *image, const struct manifest *m,
-               uint32_t n, char *out, struct err *err);
+/* Writes chunk @n of the source's @image, which is not all zeros, to @out. @stored_form: @m is the
+ * stored manifest of a mapped image. Thread: any, each with its own worker and for another
+ * digest. */
+int chunks_get(struct chunks *s, struct worker *w, const char *image, bool stored_form,
+               const struct manifest *m, uint32_t n, char *out, struct err *err);
 /* @clear: no unfinished image needs what the spool has. */
 void chunks_close(struct chunks *s, bool clear);
 

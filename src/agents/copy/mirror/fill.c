@@ -199,7 +199,7 @@ static int run_upload(struct filling *f, struct err *err)
 static int fill_from_manifest(struct filling *f, struct chunks *chunks, const char *id,
                               struct err *err)
 {
-    int rv = gather_open(&f->gather, chunks, id, err);
+    int rv = gather_open(&f->gather, chunks, id, false, err);
     if (rv != 0) {
         return rv;
     }
@@ -223,7 +223,12 @@ int mirror_fill(struct mirror *mi, struct site_link *here, const json_t *image, 
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s/file", id);
         return mirror_put(here, path, &(struct http_client_request){.body = ""}, err);
     }
-    int rv = fill_from_manifest(&f, mi->chunks, id, err);
+    bool done = false;
+    int rv = mirror_fill_stored(mi, here, image, &done, err);
+    if (rv != 0 || done) {
+        return rv;
+    }
+    rv = fill_from_manifest(&f, mi->chunks, id, err);
     gather_close(&f.gather);
     return rv;
 }

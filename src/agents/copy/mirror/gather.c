@@ -45,10 +45,12 @@ static void find_repeats(struct gather *g)
     free(sorted);
 }
 
-int gather_open(struct gather *g, struct chunks *chunks, const char *image, struct err *err)
+int gather_open(struct gather *g, struct chunks *chunks, const char *image, bool stored_form,
+                struct err *err)
 {
-    struct by_manifest from = {.link = &chunks->workers[0].source, .image = image};
-    *g = (struct gather){.chunks = chunks, .image = image};
+    struct by_manifest from = {
+        .link = &chunks->workers[0].source, .image = image, .stored_form = stored_form};
+    *g = (struct gather){.chunks = chunks, .image = image, .stored_form = stored_form};
     int rv = by_manifest_fetch(&from, &g->manifest, &g->id, err);
     if (rv == 0) {
         find_repeats(g);
@@ -126,8 +128,8 @@ static void job_run(struct work *work)
         if (chunk_id_is_zero(&g->manifest.chunks[n]) || repeated != p->repeated) {
             continue;
         }
-        job->status =
-            chunks_get(g->chunks, job->worker, g->image, &g->manifest, n, chunk, &job->err);
+        job->status = chunks_get(g->chunks, job->worker, g->image, g->stored_form, &g->manifest, n,
+                                 chunk, &job->err);
         if (job->status != 0) {
             atomic_store(&p->failed, true);
             return;

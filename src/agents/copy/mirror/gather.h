@@ -8,6 +8,7 @@
 struct gather {
     struct chunks *chunks;
     const char *image;
+    bool stored_form; /* as in struct by_manifest */
     struct manifest manifest;
     struct chunk_id id; /* of the manifest */
     /* private */
@@ -16,7 +17,8 @@ struct gather {
 };
 
 /* Reads the manifest from the source. Call gather_close in either case. */
-int gather_open(struct gather *g, struct chunks *chunks, const char *image, struct err *err);
+int gather_open(struct gather *g, struct chunks *chunks, const char *image, bool stored_form,
+                struct err *err);
 /* Whether the manifest has only chunks of zeros there. */
 bool gather_is_zero(const struct gather *g, uint64_t offset, size_t size);
 int gather_read(struct gather *g, uint64_t offset, size_t size, char *out, struct err *err);

@@ -50,7 +50,8 @@ int mirror_find_lost(struct mirror *mi, struct err *err)
 }
 
 struct body {
-    struct gather gather;
+    struct gather *gather;
+    bool releases;
     char *part;
     uint64_t offset; /* of the part */
     size_t size, at; /* in the part */
@@ -60,15 +61,17 @@ struct body {
 static long read_body(void *arg, void *out, size_t room)
 {
     struct body *b = arg;
-    uint64_t left = b->gather.manifest.size - b->offset - b->size;
+    uint64_t left = b->gather->manifest.size - b->offset - b->size;
     if (b->at == b->size && left > 0) {
         b->offset += b->size;
         b->size = left < PART ? (size_t)left : PART;
         b->at = 0;
-        if (gather_read(&b->gather, b->offset, b->size, b->part, &b->failure) != 0) {
+        if (gather_read(b->gather, b->offset, b->size, b->part, &b->failure) != 0) {
             return TSR_ECANCELED;
         }
-        gather_release(&b->gather, b->offset, b->size);
+        if (b->releases) {
+            gather_release(b->gather, b->offset, b->size);
+        }
     }
     size_t size = b->size - b->at < room ? b->size - b->at : room;
     memcpy(out, b->part + b->at, size);
@@ -76,24 +79,32 @@ static long read_body(void *arg, void *out, size_t room)
     return (long)size;
 }
 
+int mirror_put_whole(struct site_link *here, const char *path, struct gather *gather, bool releases,
+                     struct err *err)
+{
+    char_auto_t *part = tsr_need(malloc(PART));
+    struct body body = {.gather = gather, .releases = releases, .part = part};
+    struct http_client_request request = {.read_body = read_body,
+                                          .read_size = (int64_t)gather->manifest.size,
+                                          .stall_timeout_ms = SEAL_MS,
+                                          .arg = &body};
+    int rv = mirror_put(here, path, &request, err);
+    if (body.failure.code != 0) {
+        *err = body.failure;
+    }
+    return rv;
+}
+
 /* The cluster takes the data only if it has the image's digests. */
 int mirror_fetch_again(struct mirror *mi, struct site_link *here, const char *id, struct err *err)
 {
     char path[128];
-    char_auto_t *part = tsr_need(malloc(PART));
-    struct body body = {.part = part};
-    int rv = gather_open(&body.gather, mi->chunks, id, err);
+    struct gather gather;
+    int rv = gather_open(&gather, mi->chunks, id, false, err);
     if (rv == 0) {
-        struct http_client_request request = {.read_body = read_body,
-                                              .read_size = (int64_t)body.gather.manifest.size,
-                                              .stall_timeout_ms = SEAL_MS,
-                                              .arg = &body};
         (void)snprintf(path, sizeof(path), "/v1/images/%.64s/data", id);
-        rv = mirror_put(here, path, &request, err);
+        rv = mirror_put_whole(here, path, &gather, true, err);
     }
-    gather_close(&body.gather);
-    if (body.failure.code != 0) {
-        *err = body.failure;
-    }
+    gather_close(&gather);
     return rv == 0 ? 0 : err_wrap(err, rv, "its data is lost here, and was not fetched again");
 }

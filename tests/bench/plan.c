@@ -61,6 +61,7 @@ static struct plan_image view_of(const struct image *image)
     view.data = space_of_record((struct plain_bytes){image->size},
                                 (struct stored_bytes){image->size}, SPACE_EITHER);
     view.refusal_count = 0;
+    view.series = NULL;
     view.replicas = 0;
     view.count = view.placed = REPLICAS;
     for (size_t k = 0; k < REPLICAS; k++) {

@@ -11,6 +11,9 @@
  * Images share chunks, so the sum of their sizes may be far more than a disk holds. The plan counts
  * in those sizes, and converts them by what the hosts report wherever the disks matter.
  *
+ * The snapshots of a series (series.h) stay together. Each counts with an equal part of the series'
+ * room. A host that has none of them must have room for all, and the others then follow for free.
+ *
  * What a new replica costs is a range (model/space.h). The plan prefers hosts that have room for
  * its high end. If there are none, it tries those with the most free bytes, one after the other,
  * until each has refused the image.
@@ -70,12 +73,14 @@ struct plan_copy {
     bool present; /* according to the record */
 };
 
+struct series;
 struct plan_image {
     int64_t size; /* what a replica took when the record was written */
     struct space_data data;
     const struct plan_refusal *refusals;
     size_t refusal_count;
-    unsigned replicas; /* how many this image should have; 0 = as the others */
+    struct series *series; /* NULL: it shares no blocks. The plan notes its hosts there. */
+    unsigned replicas;     /* how many this image should have; 0 = as the others */
     size_t count, placed;
     /* the first `placed` ones are the placement, in its order; then other hosts with a replica */
     struct plan_copy copies[PLAN_COPIES_MAX];

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cluster/placement/plan.h"
+#include "cluster/placement/plan_series.h"
 #include "tessera/repair/room.h"
 
 /* A host that matters for the image. */
@@ -38,7 +39,9 @@ static bool is_unseen(const struct draft *d, const struct spot *s)
 
 static struct space_cost cost_on(const struct draft *d, int host)
 {
-    return d->costs[d->p->hosts[host].form];
+    return d->image->series != NULL && series_on(d->image->series, host) == NULL
+               ? plan_series_cost(d->p, d->image->series, host)
+               : d->costs[d->p->hosts[host].form];
 }
 
 static const struct plan_refusal *refusal_of(const struct draft *d, int host)
@@ -247,9 +250,13 @@ static bool has_room_before_line(const struct draft *d, int host)
     return (room < 0 || fits) && !has_refused(d, host, true);
 }
 
+/* A host that has other snapshots of the series comes before all others. */
 static double fullness(const struct draft *d, int host)
 {
-    return (double)(d->p->loads[host].used + cost_on(d, host).high.n) / d->p->loads[host].share;
+    return series_on(d->image->series, host) != NULL
+               ? -1
+               : (double)(d->p->loads[host].used + cost_on(d, host).high.n) /
+                     d->p->loads[host].share;
 }
 
 /* The best host that has nothing of the image, or -1. @up: only a host that can begin at once.
@@ -270,6 +277,7 @@ static int best_new(const struct draft *d, bool up, bool line)
             .new_zone = zones_used(d, -1, i) > zones,
             .fullness = (double)plan_on_host(d->p, (size_t)i, load->used + cost_on(d, i).high.n) /
                         load->share};
+        rank.fullness = series_on(d->image->series, i) != NULL ? -1 : rank.fullness;
         if (best < 0 || room_rank_is_better(rank, best_rank)) {
             best = i;
             best_rank = rank;
@@ -330,9 +338,12 @@ static void load_add(struct draft *d, int host, bool present)
 
 static void add_copy(struct draft *d, int host, struct plan_change *out)
 {
-    load_add(d, host, false);
     out->copies++;
-    out->bytes += cost_on(d, host).high.n;
+    if (!plan_series_is_paid(d->image->series, host)) {
+        load_add(d, host, false);
+        out->bytes += cost_on(d, host).high.n;
+    }
+    plan_series_add(d->image->series, host);
 }
 
 /* No host can take another replica of the image. Returns whether only more room would help, so that
@@ -459,7 +470,7 @@ static bool is_under(const struct draft *d, int host)
  * share to one below. @lacks is the result of lacks_zones. */
 static bool is_better(const struct draft *d, int at, int to, bool lacks, bool even)
 {
-    even = even && is_under(d, to) && is_over(d, d->spots[at].host);
+    even = even && d->image->series == NULL && is_under(d, to) && is_over(d, d->spots[at].host);
     if (!d->p->loads[to].shares || (!even && !lacks)) {
         return false;
     }
@@ -512,17 +523,47 @@ static int best_move(const struct draft *d, int at)
     return best;
 }
 
-/* Puts the new host in the old one's place. The old one waits at the end of the list. */
-static void move_replicas(struct draft *d, struct plan_change *out)
+/* In a rebalance: the host to which the replica at spot @at moves with its series, or -1. */
+static int series_move(const struct draft *d, int at, bool leads)
 {
+    int from = d->spots[at].host, best = -1;
+    for (unsigned i = 0; i < d->count; i++) {
+        if (!leads && d->spots[i].stays &&
+            plan_series_is_fewer(d->image->series, d->spots[i].host, from)) {
+            return -1; /* that one goes first */
+        }
+    }
+    for (int i = 0; i < (int)d->p->count; i++) {
+        if (d->p->hosts[i].sure && d->p->loads[i].shares && !is_spot(d, i) && has_room(d, i) &&
+            zones_used(d, at, i) >= zones_used(d, -1, -1) &&
+            plan_series_is_better(d->p, d->image->series, from, i, leads) &&
+            (best < 0 || fullness(d, i) < fullness(d, best))) {
+            best = i;
+        }
+    }
+    return best;
+}
+
+/* Puts the new host in the old one's place. The old one waits at the end of the list. */
+static void move_replicas(struct draft *d, struct plan_change *out, bool leads)
+{
+    struct series *series = d->image->series;
     unsigned count = d->count;
     for (unsigned i = 0; i < count; i++) {
         int to = d->spots[i].stays ? best_move(d, (int)i) : -1;
-        if (to < 0) {
+        bool follows = to < 0 && d->spots[i].stays && series != NULL && d->p->balance;
+        to = follows ? series_move(d, (int)i, false) : to;
+        bool takes_all = follows && leads && to < 0;
+        if ((to = takes_all ? series_move(d, (int)i, true) : to) < 0) {
             continue;
         }
-        load_remove(d, d->spots[i].host);
+        if (plan_series_remove(series, d->spots[i].host)) {
+            load_remove(d, d->spots[i].host);
+        }
         add_copy(d, to, out);
+        if (takes_all) {
+            plan_series_move(d->p, series, d->spots[i].host, to, weight_on(d, d->spots[i].host));
+        }
         d->spots[d->count] = d->spots[i];
         d->spots[d->count].stays = false;
         d->spots[d->count++].kept = true;
@@ -632,9 +673,13 @@ bool plan_count(struct plan *p, const struct plan_image *image)
     for (unsigned i = 0; i < d.count; i++) {
         struct plan_load *load = &p->loads[d.spots[i].host];
         load->recorded += d.spots[i].present ? d.size : 0;
-        load->recorded_high += d.spots[i].present ? cost_on(&d, d.spots[i].host).high.n : 0;
+        load->recorded_high +=
+            d.spots[i].present ? d.costs[p->hosts[d.spots[i].host].form].high.n : 0;
         if (d.spots[i].stays) {
             moving = moving || !d.spots[i].present;
+            if (image->series != NULL) {
+                (void)series_stays(image->series, d.spots[i].host);
+            }
             load_add(&d, d.spots[i].host, d.spots[i].present);
         } else if (is_held(&d, &d.spots[i], solid)) {
             load->held++;
@@ -676,12 +721,13 @@ void plan_next(struct plan *p, const struct plan_image *image, struct plan_chang
     out->refusal = untold_refusal(&d);
     out->short_of = out->roomless = out->at_line = false;
     out->replaces = d.replaces;
+    bool leads = plan_series_meet(image->series);
     out->solid = is_solid(&d);
     if (!out->solid) {
         add_hosts(&d, out);
     } else {
         choose_surplus(&d);
-        move_replicas(&d, out);
+        move_replicas(&d, out, leads);
     }
     write_placement(&d, out->solid, out);
     out->changed = is_changed(image, out);

@@ -2,6 +2,7 @@
 
 #include "cluster/placement/refusals.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/usage.h"
 #include "tessera/repair/image_data.h"
 
 /* --- reading -------------------------------------------------------------------------------- */
@@ -26,7 +27,9 @@ bool plan_record_read(const struct meta_text *text, struct plan_record *out)
     int rv = image_data_decode(text, &data);
     (void)str_copy(out->id, sizeof(out->id), data.id);
     (void)str_copy(out->manifest, sizeof(out->manifest), data.manifest_hex);
+    (void)str_copy(out->series, sizeof(out->series), data.series);
     out->version = data.version;
+    image->series = NULL;
     image->data = image_data_space(&data, SPACE_EITHER);
     image->size = image->data.measured.n;
     image->refusals = NULL;
@@ -53,6 +56,45 @@ struct slice {
     void *arg;
 };
 
+static bool gather(void *arg, const struct meta_text *text)
+{
+    struct image_data data;
+    if (image_data_decode(text, &data) == 0) {
+        series_add(arg, &data);
+    }
+    return true;
+}
+
+/* The record of the plain image with which a series began does not tell of it. So in a library with
+ * mapped images, a round before the others finds the series. Returns as plan_walk_step. */
+static int find_series(struct plan_walk *w, struct meta *meta, size_t max)
+{
+    meta_view_auto_t *view = NULL;
+    int rv = meta_view_open(meta, &view);
+    if (rv != 0) {
+        return rv;
+    }
+    if (meta_usage_has_mapped(view)) {
+        rv = meta_walk_step_in(&w->walk, view, max, gather, &w->series);
+        if (rv != 0 || !w->walk.ended) {
+            return rv != 0 ? rv : TSR_EAGAIN;
+        }
+    }
+    w->has_series = true;
+    meta_walk_begin(&w->walk);
+    return 0;
+}
+
+static void join_series(struct plan_walk *w, struct plan_record *record)
+{
+    struct series *series = series_find(&w->series, record->id, record->series);
+    if (series != NULL) {
+        record->image.series = series;
+        record->image.size = record->series[0] != '\0' ? series_bytes(series) / series->count : 0;
+        record->image.data = series_data(series, record->image.size);
+    }
+}
+
 static bool visit(void *arg, const struct meta_text *text)
 {
     struct slice *s = arg;
@@ -61,6 +103,7 @@ static bool visit(void *arg, const struct meta_text *text)
     if (!plan_record_read(text, &record)) {
         return true;
     }
+    join_series(s->w, &record);
     if (s->w->refusals != NULL) {
         refusals_find(s->w->refusals, record.manifest, &record.image);
     }
@@ -76,9 +119,15 @@ void plan_walk_begin(struct plan_walk *w, const struct plan_host *hosts, size_t 
                      unsigned replicas, unsigned least, bool balance)
 {
     plan_begin(&w->plan, hosts, count, replicas, least, balance);
-    w->second = w->needed = w->whole = false;
+    plan_walk_end(w);
+    w->second = w->needed = w->whole = w->has_series = false;
     w->refusals = NULL;
     meta_walk_begin(&w->walk);
+}
+
+void plan_walk_end(struct plan_walk *w)
+{
+    series_clear(&w->series);
 }
 
 /* The walk has two rounds. The first one only counts what each host holds, because the second one
@@ -86,7 +135,11 @@ void plan_walk_begin(struct plan_walk *w, const struct plan_host *hosts, size_t 
 int plan_walk_step(struct plan_walk *w, struct meta *meta, size_t max, plan_each_fn each, void *arg)
 {
     struct slice s = {.w = w, .each = each, .arg = arg};
-    int rv = meta_walk_step(&w->walk, meta, max, visit, &s);
+    int rv = w->has_series ? 0 : find_series(w, meta, max);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_walk_step(&w->walk, meta, max, visit, &s);
     if (rv != 0 || !w->walk.ended) {
         return rv != 0 ? rv : TSR_EAGAIN;
     }

@@ -6,12 +6,14 @@
 #define CLUSTER_PLACEMENT_PLAN_WALK_H
 
 #include "cluster/placement/plan.h"
+#include "cluster/placement/series.h"
 #include "tessera/meta.h"
 #include "tessera/meta/walk.h"
 
 /* An image that has data. */
 struct plan_record {
     char id[64], manifest[2 * sizeof(struct chunk_id) + 1];
+    char series[64];
     int64_t version;
     struct plan_image image;
 };
@@ -26,11 +28,16 @@ struct plan_walk {
     bool needed;                     /* the first round found something to do */
     bool whole;                      /* run the second round anyway */
     const struct refusals *refusals; /* NULL, until the owner sets it after plan_walk_begin */
+    bool has_series;                 /* `series` is complete, so the first round has begun */
+    struct series_table series;
     struct meta_walk walk;
 };
 
+/* @w is zeroed, or was used before. */
 void plan_walk_begin(struct plan_walk *w, const struct plan_host *hosts, size_t count,
                      unsigned replicas, unsigned least, bool balance);
+/* Frees the memory of a walk, also of an unfinished one. */
+void plan_walk_end(struct plan_walk *w);
 /* Handles up to @max images. 0: the walk is complete; TSR_EAGAIN: there are more images; otherwise
  * an error of the store. If there is nothing to do, the second round, with its calls of @each, is
  * skipped. */

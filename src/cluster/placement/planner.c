@@ -98,6 +98,9 @@ void planner_report(struct cluster *c, json_t *report)
 void planner_end(struct cluster *c)
 {
     struct planner *planner = c->placement->planner;
+    if (planner->walk != NULL) {
+        plan_walk_end(planner->walk);
+    }
     free(planner->walk);
     planner->walk = NULL;
     planner->walking = false;

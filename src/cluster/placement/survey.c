@@ -198,6 +198,7 @@ static void end(struct ask *ask, int status)
 {
     struct cluster *c = ask->c;
     json_decref(ask->lost);
+    plan_walk_end(&ask->walk);
     ask->done(ask, status);
     cluster_unpend(c);
 }

@@ -4,7 +4,7 @@
 
 #include "tessera/repair.h"
 
-enum { REPLICATOR_LOST_MAX = 8 };
+enum { REPLICATOR_LOST_MAX = 64 }; /* one chunk may be in the snapshots of two months */
 /* Returns the number of manifests of which no host has all chunks, and the names of the first ones.
  * They do not count as missing in replicator_stats. Any thread, until the replicator is closed. */
 uint64_t replicator_lost(const struct replicator *r, struct chunk_id names[REPLICATOR_LOST_MAX]);

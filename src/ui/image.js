@@ -52,6 +52,9 @@ function totals(images) {
   return images.length > 1 ? html`<p><b>${bytes(totalSize(images))} in all</b>${isAdmin() ? `: ${whose}` : ''}.</p>` : nothing;
 }
 
+const sharedWarning = (images) =>
+  now.sharesBlocks && images.some((i) => i.instance_uuid) ? html`<p>Snapshots of one server share their blocks, so only those that no other snapshot uses become free.</p>` : nothing;
+
 const shelvedWarning = (image) =>
   isShelved(image) ? html`<div class="note er"><p>This is probably the only disk of a shelved server, which cannot be unshelved without it. Nova deletes it when the server is unshelved or deleted.</p></div>` : nothing;
 
@@ -87,7 +90,7 @@ function askToDelete(images, remark, then = () => {}) {
   const fate = undoable ? `You can undelete ${it} for ${span(now.deleteDelay)}. Until then,` : 'The data is lost on all hosts, and';
   ask({
     title: `Delete ${what(images)}?`,
-    text: html`${remark}<p>${fate} no new VM can start from ${it}. ${images.some(isShelved) ? '' : 'Running VMs are not affected.'}</p>${totals(images)}${names(images)}`,
+    text: html`${remark}<p>${fate} no new VM can start from ${it}. ${images.some(isShelved) ? '' : 'Running VMs are not affected.'}</p>${totals(images)}${sharedWarning(images)}${names(images)}`,
     yes: 'Delete',
     bad: true,
     run: () => deleteAll(images, '/v2/images', 'deleted').then(then),
@@ -97,7 +100,7 @@ function askToDelete(images, remark, then = () => {}) {
 function askToPurge(images, remark, then = () => {}) {
   ask({
     title: `Purge ${what(images)}?`,
-    text: html`${remark}<p>The data is lost on all hosts, and can no longer be undeleted.</p>${totals(images)}${names(images)}`,
+    text: html`${remark}<p>The data is lost on all hosts, and can no longer be undeleted.</p>${totals(images)}${sharedWarning(images)}${names(images)}`,
     yes: 'Purge',
     bad: true,
     run: () => deleteAll(images, '/v1/deleted-images', 'purged').then(then),

@@ -10,6 +10,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/model/config.h"
+#include "tessera/model/image_map.h"
 
 static char *value_text(const json_t *value)
 {
@@ -151,6 +152,13 @@ static void explain_refusal(struct cli *cli, const struct config_setting *s)
     }
 }
 
+static bool turns_on(const struct cli *cli)
+{
+    const char *value = cli->argc == 2 ? cli->argv[1] : "";
+    return str_ieq(value, "yes") || str_ieq(value, "true") || str_ieq(value, "on") ||
+           strcmp(value, "1") == 0;
+}
+
 /* Without a value, what the hosts' files say counts again. */
 static int put(struct cli *cli)
 {
@@ -174,13 +182,22 @@ static int put(struct cli *cli)
         return rv;
     }
     rv = cli_call(cli, "PUT", path, body, NULL);
-    if (rv == CLI_REFUSED) {
+    if (rv == CLI_REFUSED && strcmp(name, SHARING_SETTING) == 0 && turns_on(cli)) {
+        /* An older leader only says that it has no such setting. */
+        (void)fputs("tessera: this setting needs version 0.8.0 or later on all hosts\n", stderr);
+    } else if (rv == CLI_REFUSED) {
         explain_refusal(cli, s);
     }
     if (rv == CLI_OK && whole && number > 0 && number < 60 && strcmp(name, "delete_delay") == 0) {
         (void)fprintf(stderr,
                       "tessera: warning: delete_delay counts seconds. For days, write %sd\n",
                       cli->argv[1]);
+    }
+    if (rv == CLI_OK && strcmp(name, SHARING_SETTING) == 0 && turns_on(cli)) {
+        (void)fputs("tessera: note: hosts cannot go back to a version before 0.8.0 any more. Older "
+                    "commands can neither make nor restore backups once snapshots share blocks, "
+                    "so upgrade them too.\n",
+                    stderr);
     }
     if (rv == CLI_OK && s != NULL && s->reload == CONFIG_RESTART && !cli->json) {
         (void)printf("A change of %s takes effect when each host restarts.\n", s->name);

@@ -15,6 +15,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/model/image_form.h"
 #include "tessera/model/image_status.h"
 
 /* --- set and unset -------------------------------------------------------------------------- */
@@ -241,6 +242,19 @@ static int read_filtered(struct cli *cli, const struct filter *f, json_t *images
     return rv == CLI_OK ? selection_make(cli, f, images) : rv;
 }
 
+static bool has_snapshot(json_t *images)
+{
+    const char *id;
+    json_t *image;
+    json_object_foreach(images, id, image)
+    {
+        if (json_str(image, IMAGE_FORM_SERVER) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void preview(struct cli *cli, const struct verb *verb, json_t *images)
 {
     if (json_object_size(images) == 0) {
@@ -249,6 +263,11 @@ static void preview(struct cli *cli, const struct verb *verb, json_t *images)
     }
     (void)fprintf(cli_confirm_stream(), "%s\n", consequence(cli, verb, images));
     selection_print(cli, images);
+    if (has_snapshot(images) && deleted_may_stay_in_use(cli)) {
+        (void)fputs("Snapshots of one server share their blocks, so only those that no other "
+                    "snapshot uses become free.\n",
+                    cli_confirm_stream());
+    }
 }
 
 static int end_dry_run(const struct cli *cli, json_t *images)

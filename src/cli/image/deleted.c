@@ -61,6 +61,13 @@ int64_t deleted_delay(struct cli *cli)
                : 0;
 }
 
+bool deleted_may_stay_in_use(struct cli *cli)
+{
+    json_auto_t *page = NULL;
+    return connection_try(&cli->conn, "GET", list_path, NULL, &page) == 200 &&
+           json_bool(page, "snapshots_share_blocks", false);
+}
+
 /* --- finding -------------------------------------------------------------------------------- */
 
 bool deleted_is_kept(struct cli *cli, const char *id)

@@ -18,5 +18,7 @@ bool deleted_is_kept(struct cli *cli, const char *id);
 void deleted_print(struct cli *cli, const json_t *entries);
 /* For how many seconds a deletion can be undone. 0: not at all, or nobody can say. */
 int64_t deleted_delay(struct cli *cli);
+/* Whether other snapshots may use the blocks of a deleted one. */
+bool deleted_may_stay_in_use(struct cli *cli);
 
 #endif

@@ -61,7 +61,7 @@ static void lost_data_is_told_with_its_names_as_far_as_they_are_kept(void **stat
         check_int(json_array_size(names), rows[i].names);
         const char *name = json_string_value(json_array_get(names, rows[i].names - 1));
         check(name != NULL && strlen(name) == 64);
-        check_int(name[1], (int)('0' + rows[i].names - 1));
+        check_int(name[1], "0123456789abcdef"[(rows[i].names - 1) % 16]);
     }
     service_close();
 }

@@ -3789,6 +3789,14 @@ components:
         bytes: {type: integer}
         room_bytes: {type: integer}
         images_without_room: {type: integer}
+        missing_room:
+          type: array
+          description: The hosts on which those images would fit with at most so many more bytes of room.
+          items:
+            type: object
+            properties:
+              host: {type: string}
+              bytes: {type: integer}
         replicas: {type: integer}
         replicas_then: {type: integer}
         images_incomplete: {type: integer}
@@ -4014,6 +4022,18 @@ components:
         replicas_present: {type: integer}
         replicas_missing: {type: integer}
         replicas_no_room: {type: integer}
+        missing_room_bytes: {type: integer, description: How much more room those replicas need at most.}
+        has_packed: {type: boolean, description: The host has stored compressed chunks.}
+        refusals:
+          type: array
+          description: Some of the replicas that the host has no room for. Each needs between `low` and `high` bytes.
+          items:
+            type: object
+            properties:
+              manifest: {type: string}
+              low: {type: integer}
+              high: {type: integer}
+              at_line: {type: boolean, description: Only the room before the near-full line counts.}
         data_lost: {type: integer}
         fences: {type: boolean, description: It has a fence_hook.}
         fence_error: {type: string, description: Why it cannot fence now.}

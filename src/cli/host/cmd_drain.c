@@ -39,6 +39,13 @@ static void tell_no_room(struct cli *cli, const struct progress *progress, const
         progress_end(cli, progress);
         (void)printf("The other hosts have no room for %s: add a disk or a host.\n",
                      str_count(images, count, "image"));
+        const json_t *missing = json_arr(now, "missing_room");
+        for (size_t i = 0; i < json_array_size(missing); i++) {
+            char bytes[32];
+            format_bytes(json_int(json_array_get(missing, i), "bytes", 0), bytes);
+            (void)printf("Host %s lacks up to %s. The drain goes on when there is room.\n",
+                         json_str_or(json_array_get(missing, i), "host", "?"), bytes);
+        }
         (void)fflush(stdout);
     }
     *told = count;

@@ -32,6 +32,7 @@ void judge_host(struct cluster *c, const struct host *record, struct placement_h
         {FLAW_ISOLATED, report->verdicts[VERDICT_ISOLATED]},
     };
     h->cannot = health_cannot(c, h->id);
+    h->space.form = cluster_host_form(c->o.load, report);
     h->flaws = 0;
     for (size_t i = 0; i < array_len(facts); i++) {
         h->flaws |= facts[i].found ? facts[i].flaw : 0;

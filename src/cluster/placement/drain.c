@@ -245,6 +245,23 @@ static json_t *awaited_hosts(const struct hosts *hosts, const struct plan *plan)
     return names;
 }
 
+/* Names the hosts on which more room would let the drain go on. */
+static void show_missing_room(json_t *out, const struct hosts *hosts, const struct plan *plan)
+{
+    json_auto_t *list = json_array();
+    for (size_t i = 0; i < plan->count; i++) {
+        struct stored_bytes missing = plan_missing(plan, i);
+        if (plan->loads[i].wanting.drains && missing.n > 0) {
+            (void)json_array_append_new(list, json_pack("{s:s,s:I}", "host",
+                                                        hosts_name(hosts, plan->hosts[i].id),
+                                                        "bytes", (json_int_t)missing.n));
+        }
+    }
+    if (json_array_size(list) > 0) {
+        json_object_set(out, "missing_room", list);
+    }
+}
+
 static void show_incomplete(json_t *out, const struct image_list *images)
 {
     json_set_int(out, "images_incomplete", (int64_t)images->count);
@@ -347,6 +364,7 @@ static void drain_shown(struct ask *ask, int status)
     json_set_int(out, "bytes", plan_on_disk(plan, ask->bytes));
     json_set_int(out, "room_bytes", room);
     json_set_int(out, "images_without_room", (int64_t)ask->without_room);
+    show_missing_room(out, hosts, plan);
     json_set_int(out, "replicas", planner_replicas(ask->c));
     json_set_int(out, "replicas_then", plan->replicas);
     json_object_set_new(out, "waits_for", awaited_hosts(hosts, plan));

@@ -346,6 +346,12 @@ uint64_t replicator_lost(const struct replicator *r, struct chunk_id names[REPLI
     return w.lost_count;
 }
 
+void replicator_refusals(const struct replicator *r, struct replicator_refusals *out)
+{
+    (void)r;
+    *out = (struct replicator_refusals){0};
+}
+
 size_t replicator_incomplete(const struct replicator *r,
                              struct chunk_id names[REPLICATOR_INCOMPLETE_MAX])
 {

@@ -1538,7 +1538,7 @@ paths:
       operationId: getManifestForBackup
       tags: [Backups]
       summary: Get the list of an image's chunks for a backup
-      description: This is like getManifest, but includes staged data. The caller also needs the right download_image.
+      description: This is like getManifest, but includes staged data, and gives the stored form of a snapshot that shares blocks. The caller also needs the right download_image.
       x-access: admin
       security:
       - {token: [admin]}
@@ -1561,7 +1561,7 @@ paths:
       operationId: getDataForBackup
       tags: [Backups]
       summary: Read an image's data for a backup
-      description: This is like a download, but includes staged data, and causes no image.send notice. The caller also needs the right download_image.
+      description: This is like a download, but includes staged data, gives the stored form of a snapshot that shares blocks, and causes no image.send notice. The caller also needs the right download_image.
       x-access: admin
       security:
       - {token: [admin]}
@@ -1963,7 +1963,16 @@ paths:
       operationId: refillImage
       tags: [Replicas]
       summary: Give an image its lost data back
-      description: The body must have a Content-Length, and be exactly the data that the image had.
+      description: >-
+        The body must have a Content-Length, and be exactly the data that the image had. A snapshot that shares blocks takes its stored form or its own bytes.
+        With `form=stored`, the body is instead the stored form of a queued image, as a mirror sends it. That needs share_snapshot_blocks and the same chunk_bytes.
+      parameters:
+      - {name: form, in: query, description: '`stored`, which needs size, sha512 and chunk_bytes.', schema: {type: string}}
+      - {name: size, in: query, description: Of the image., schema: {type: integer}}
+      - {name: sha512, in: query, description: 'Of the image, in hexadecimal.', schema: {type: string}}
+      - {name: chunk_bytes, in: query, description: Of the stored form., schema: {type: integer}}
+      - {name: added, in: query, description: 'The room of the chunks that this cluster lacked, for its estimates.', schema: {type: integer}}
+      - {name: dry_run, in: query, description: Only says whether this cluster accepts such a form., schema: {type: boolean}}
       x-access: admin
       security:
       - {token: [admin]}
@@ -2220,6 +2229,10 @@ paths:
       - {token: []}
       description: It needs the rights of a download. A host serves 16 such requests of administrators and 4 of other users at a time.
       parameters:
+      - name: form
+        in: query
+        description: With `stored`, an administrator gets the stored form of a snapshot that shares blocks, or 409 while share_snapshot_blocks is off.
+        schema: {type: string}
       - name: Range
         in: header
         description: One range of at most 4 MiB. A smaller image needs none.
@@ -2425,6 +2438,11 @@ paths:
       summary: Get the list of an image's chunks
       description: The caller needs the same rights as for a download. The ETag is the SHA-256 of the body, whose format is in formats.md.
       x-access: user
+      parameters:
+      - name: form
+        in: query
+        description: With `stored`, an administrator gets the stored form of a snapshot that shares blocks, or 409 while share_snapshot_blocks is off.
+        schema: {type: string}
       responses:
         '200': {description: OK, content: {application/octet-stream: {}}}
         '204': {description: The image has no data.}
@@ -2666,6 +2684,7 @@ paths:
                         deleted_at: {type: string, format: date-time}
                         purge_at: {type: string, format: date-time}
                   delete_delay: {type: integer, description: The setting in seconds. It is 0 if images are deleted at once.}
+                  snapshots_share_blocks: {type: boolean, description: 'Only if true. Deleting a snapshot may then free less than its size.'}
                   next: {type: string, description: The path of the next page. A page before the last one may be empty.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -4141,6 +4160,8 @@ components:
           properties:
             bytes: {type: integer, description: Their size.}
             stored_bytes: {type: integer, description: 'The room that one replica of each takes, compressed and without zeros.'}
+            taken_bytes: {type: integer, description: 'Only while snapshots share blocks. About the same room, with those blocks counted once.'}
+            sharing_images: {type: integer, description: How many images share blocks.}
         deleted_images:
           type: [object, 'null']
           description: The images that can still be undeleted. Their size counts once, whatever their replicas take.

@@ -66,7 +66,7 @@ struct local_host {
 
     /* The parts, in the order of their opening. The owner may use them. */
     struct buf_budget upload_budget, relay_budget, repair_budget;
-    struct shares *upload_shares; /* of the buffers in upload_budget */
+    struct shares *upload_shares, *compare_shares; /* of the buffers in upload_budget */
     struct manifests *manifests;
     struct shared_chunks *shared_chunks;
     struct meta *meta;

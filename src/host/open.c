@@ -87,6 +87,9 @@ static int open_memory(struct local_host *h, struct err *err)
     unsigned buffers = (unsigned)(h->upload_budget.limit / h->files.me.chunk_bytes);
     h->upload_shares =
         tsr_need(shares_new((struct share_limits){.units = buffers, .spare = SHARE_NO_LIMIT}));
+    /* Each comparison has two chunks, so they take little more than half of the buffers. */
+    h->compare_shares =
+        tsr_need(shares_new((struct share_limits){.units = (buffers + 3) / 4, .spare = 2}));
     open_budget(h, &h->relay_budget, h->cfg->buffers_relay_bytes);
     size_t relayed = h->relay_budget.limit / h->files.me.chunk_bytes;
     h->shared_chunks = tsr_need(shared_chunks_new(h->files.me.chunk_bytes, relayed));

@@ -173,6 +173,7 @@ void local_host_free(struct local_host *h)
     manifests_free(h->manifests);
     shared_chunks_free(h->shared_chunks);
     shares_free(h->upload_shares);
+    shares_free(h->compare_shares);
     chunks_close(h->chunks);
     meta_close(h->meta);
     cluster_load_free(h->load);

@@ -113,7 +113,7 @@ struct found {
     struct fsm_point at;
     bool fresh;    /* it must be formatted, because it is new or an import did not end */
     bool migrated; /* it was upgraded to this format, and the transaction must be committed */
-    bool packed;   /* it has the mark of meta/packed.h */
+    int mark;      /* as in struct meta */
 };
 
 static int check_version(struct kv *kv, struct kv_txn *txn, struct found *found, struct err *err)
@@ -126,15 +126,15 @@ static int check_version(struct kv *kv, struct kv_txn *txn, struct found *found,
     if (rv != 0) {
         return err_set(err, rv, "the metadata store's version cannot be read");
     }
-    found->packed = format == META_FORMAT_PACKED;
+    found->mark = format >= META_FORMAT_PACKED && format <= META_FORMAT_MAPS ? (int)format : 0;
     found->migrated = format == 1 || format == 2;
     if (found->migrated) {
         return migrate(kv, txn, format, err);
     }
-    if (format < META_FORMAT || format > META_FORMAT_PACKED) {
+    if (format < META_FORMAT || format > META_FORMAT_MAPS) {
         return err_set(err, TSR_ENOTSUP,
                        "the metadata store has format %lld, this program knows format %d",
-                       (long long)format, META_FORMAT_PACKED);
+                       (long long)format, META_FORMAT_MAPS);
     }
     return 0;
 }
@@ -193,8 +193,8 @@ static int open_store(struct kv *kv, struct found *found, struct err *err)
         return rv;
     }
     rv = found->fresh ? store_format(kv, txn) : 0;
-    if (rv == 0 && found->packed) {
-        rv = store_version_write(kv, txn, META_FORMAT_PACKED);
+    if (rv == 0 && found->mark != 0) {
+        rv = store_version_write(kv, txn, found->mark);
     }
     if (rv == 0) {
         rv = kv_commit(kv, txn);
@@ -257,7 +257,7 @@ int meta_open(struct kv *kv, struct meta **out, struct err *err)
     m->kv = kv;
     m->digest = digest;
     m->at = found.at;
-    m->packed = found.packed;
+    m->mark = found.mark;
     atomic_store(&m->applied, found.at.index);
     atomic_store(&m->directory, 1);
     list_init(&m->watches);
@@ -283,17 +283,20 @@ void meta_close(struct meta *m)
 
 int meta_keep_mark(struct meta *m, struct kv_txn *txn)
 {
-    return m->packed ? store_version_write(m->kv, txn, META_FORMAT_PACKED) : 0;
+    bool maps = m->mark == META_FORMAT_MAPS;
+    int rv = maps ? 0 : usage_needs_maps(m->kv, txn, &maps);
+    m->mark = maps ? META_FORMAT_MAPS : m->mark;
+    return rv == 0 && m->mark != 0 ? store_version_write(m->kv, txn, m->mark) : rv;
 }
 
-static int write_mark(struct kv *kv)
+static int write_mark(struct kv *kv, int mark)
 {
     struct kv_txn *txn;
     int rv = kv_begin(kv, true, &txn);
     if (rv != 0) {
         return rv;
     }
-    rv = store_version_write(kv, txn, META_FORMAT_PACKED);
+    rv = store_version_write(kv, txn, mark);
     if (rv != 0) {
         kv_abort(kv, txn);
         return rv;
@@ -303,8 +306,9 @@ static int write_mark(struct kv *kv)
 
 int meta_mark_packed(struct meta *m)
 {
-    int rv = m->packed ? 0 : write_mark(m->kv);
-    m->packed = rv == 0;
+    int mark = m->mark != 0 ? m->mark : META_FORMAT_PACKED;
+    int rv = m->mark == META_FORMAT_PACKED ? 0 : write_mark(m->kv, mark);
+    m->mark = rv == 0 ? mark : m->mark;
     return rv == 0 ? kv_sync(m->kv) : rv;
 }
 

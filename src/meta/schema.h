@@ -20,6 +20,7 @@ enum {
         4, /* the same, while it has mirrored images or such that can be undeleted */
     META_FORMAT_SETTINGS = 5, /* the same, while it has the record of meta/settings.h */
     META_FORMAT_PACKED = 6,   /* any of these, with the mark of meta/packed.h */
+    META_FORMAT_MAPS = 7,     /* any of these, if it may have mapped images: meta_keep_mark */
     META_RING_SIZE = 4096,    /* (index, digest) pairs kept */
     META_IMAGE_ID_SIZE = 36,  /* text of a UUID */
     ENDING_KEY_MARK = 0,      /* the first byte of an ending's key in DB_TOMBSTONE */

@@ -11,7 +11,7 @@ const DAY_MS = 86400000;
 const SOON = 20000; // ms after which it is, when so much happened that deletions were not heard of
 
 /** list: null before the first data; owners: names of projects that share images with this one; more: there are more than are held here; reading: the rest of the list is on its way. */
-export const now = { list: null, more: false, reading: false, error: null, shared: [], owners: new Map(), tasks: {}, usage: null, deleteDelay: 0, hasDeleted: false };
+export const now = { list: null, more: false, reading: false, error: null, shared: [], owners: new Map(), tasks: {}, usage: null, deleteDelay: 0, hasDeleted: false, sharesBlocks: false };
 export const marked = new Set();
 
 let dueAt = 0; // when all is to be read again
@@ -186,7 +186,7 @@ export async function readAbout(image) {
   return reply;
 }
 
-const readDelay = () => call('GET', '/v1/deleted-images?limit=1', { quiet: true }).then((page) => Object.assign(now, { deleteDelay: page.delete_delay, hasDeleted: page.deleted_images.length > 0 }));
+const readDelay = () => call('GET', '/v1/deleted-images?limit=1', { quiet: true }).then((page) => Object.assign(now, { deleteDelay: page.delete_delay, sharesBlocks: page.snapshots_share_blocks, hasDeleted: page.deleted_images.length > 0 }));
 
 /** The quota, the owners' names, and whether images can be undeleted. The list works without them, so a failure keeps what was read before. */
 const readContext = () => Promise.allSettled([readDirectory(), readDelay(), session?.project && call('GET', '/v2/info/usage').then((reply) => (now.usage = reply.usage))]);

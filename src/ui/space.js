@@ -9,6 +9,6 @@ export function imagesAndOthers(used, host = '') {
   }
   const images = imageBytes.get(host) ?? 0;
   const data = health.status?.image_data;
-  const room = data?.bytes ? Math.round(images * (data.stored_bytes / data.bytes)) : images;
-  return html`<span>Images ${bytes(images)}${room < images ? `, stored in ${bytes(room)}` : ''}${used > room ? `, other files and trash ${bytes(used - room)}` : ''}</span>`;
+  const room = data?.bytes ? Math.round(images * ((data.taken_bytes ?? data.stored_bytes) / data.bytes)) : images;
+  return html`<span>Images ${bytes(images)}${room < images ? `, stored in ${bytes(room)}` : ''}${data?.sharing_images ? ' with the blocks that snapshots share' : ''}${used > room ? `, other files and trash ${bytes(used - room)}` : ''}</span>`;
 }

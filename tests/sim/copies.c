@@ -405,8 +405,9 @@ static void on_check(void *arg, struct peer_request *req)
     hex_encode(req->head.data, sizeof(struct chunk_id), hex);
     (void)snprintf(path, sizeof(path), "blobs/manifests/%.2s/%s", hex, hex);
     const struct blob *manifest = blob_at(path);
-    tsr_assert(manifest != NULL);
-    note_reading(h, manifest->content, (unsigned)req->from_host);
+    if (manifest != NULL) { /* otherwise it is a night's, which stories_nights.c checks */
+        note_reading(h, manifest->content, (unsigned)req->from_host);
+    }
     h->process->served.handlers[PEER_CHECK].fn(h->process->served.handlers[PEER_CHECK].arg, req);
 }
 

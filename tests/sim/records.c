@@ -27,9 +27,19 @@ static json_t *records_read(struct sim_host *h, enum records which, const char *
     return rv == 0 ? out : NULL;
 }
 
+static bool is_night(const json_t *image)
+{
+    return strcmp(json_str_or(image, "name", ""), RECORDS_NIGHT) == 0;
+}
+
 json_t *records_images(struct sim_host *h)
 {
     json_t *images = records_read(h, RECORDS_IMAGES, NULL);
+    for (size_t i = json_array_size(images); i-- > 0;) {
+        if (is_night(json_array_get(images, i))) {
+            json_array_remove(images, i);
+        }
+    }
     for (size_t i = 0; i < json_array_size(images); i++) {
         if (strcmp(record_id(json_array_get(images, i)), clocks_deleted_image) == 0) {
             json_array_remove(images, i); /* it is no client's */

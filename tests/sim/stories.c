@@ -180,6 +180,7 @@ static const struct story stories[] = {
     STORY(rest_after_a_restart, .hosts = 3),
     STORY(leader_loses_large_messages, .hosts = 3),
     {.name = "crash_during_index_check", .tell = story_crash_during_index_check, .hosts = 3},
+    {.name = "nights", .tell = story_nights, .hosts = 4},
     {.name = "thin_link", .tell = story_thin_link, .hosts = 2},
     {.name = "relay", .tell = story_relay, .hosts = 4},
     {.name = "sparse_disk", .tell = story_sparse_disk, .hosts = 2},

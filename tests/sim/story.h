@@ -28,6 +28,8 @@ const struct story *story_find(const char *name, uint64_t seed);
 /* stories_index.c */
 void story_crash_during_index_check(struct world *w);
 
+/* stories_nights.c */
+void story_nights(struct world *w);
 /* stories_slow.c */
 void story_thin_link(struct world *w);
 void story_relay(struct world *w);

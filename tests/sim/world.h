@@ -580,6 +580,7 @@ bool reach_since(const struct sim_host *from, const struct sim_host *to, uint64_
 void check_verdicts(struct world *w); /* no host is recorded as down without a cause */
 
 /* records.c */
+#define RECORDS_NIGHT "night" /* images of this name are left out: stories_nights.c checks them */
 json_t *records_images(struct sim_host *h); /* all that @h knows; NULL: unknown, or @h is NULL */
 json_t *records_image(struct sim_host *h, const char *id);
 json_t *records_hosts(struct sim_host *h);

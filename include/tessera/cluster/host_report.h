@@ -40,6 +40,7 @@ enum ability {
     ABILITY_CLOSED_KEYS,     /* it honors signs_until of token keys: identity/future.c */
     ABILITY_SURVIVOR_RECORD, /* its takeover allows for one: members/survivor_record.c */
     ABILITY_PACKS,           /* it follows compress_images: chunk/packing.h */
+    ABILITY_MAPS,            /* it reads mapped images: model/image_map.h */
     ABILITY_COUNT,
 };
 

@@ -229,6 +229,12 @@ static void print_image_data(const json_t *data)
     format_bytes(json_int(data, "bytes", -1), size);
     format_bytes(json_int(data, "stored_bytes", -1), stored);
     (void)printf("Image data      %s, stored in about %s for each replica\n", size, stored);
+    if (json_int(data, "sharing_images", 0) > 0) {
+        format_bytes(json_int(data, "taken_bytes", -1), stored);
+        (void)printf("Space taken     about %s for each replica, because %s blocks\n", stored,
+                     json_int(data, "sharing_images", 0) > 1 ? "snapshots share"
+                                                             : "a snapshot shares");
+    }
 }
 
 static void print_deleted(const json_t *s)

@@ -27,6 +27,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_MIRRORS] = "mirrors",
     [ABILITY_ORIGINS] = "origins",
     [ABILITY_PACKS] = "packs",
+    [ABILITY_MAPS] = "maps",
     [ABILITY_REASONS] = "reasons",
     [ABILITY_REFUSALS] = "refusals",
     [ABILITY_REQUEUE] = "requeue",

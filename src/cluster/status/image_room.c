@@ -8,6 +8,7 @@
 #include "cluster/status/private.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/walk.h"
+#include "tessera/model/warning.h"
 #include "tessera/repair/image_data.h"
 
 enum { SLICE = 2048, UNASKED_EVERY_MS = 5 * 60 * 1000 };
@@ -17,12 +18,19 @@ struct image_room {
     bool walking, known;
     uint64_t index, began_ms; /* when the latest walk began */
     struct image_sums partial, sums;
+    struct snapshots snapshots;
 };
 
 struct image_room *image_room_new(void)
 {
     struct image_room *room = tsr_need(calloc(1, sizeof(*room)));
     return room;
+}
+
+void image_room_free(struct image_room *room)
+{
+    (void)snapshots_end(&room->snapshots, NULL);
+    free(room);
 }
 
 static void add(int64_t *sum, int64_t bytes)
@@ -32,12 +40,14 @@ static void add(int64_t *sum, int64_t bytes)
 
 static bool add_image(void *arg, const struct meta_text *record)
 {
-    struct image_sums *sums = arg;
+    struct image_room *room = arg;
+    struct image_sums *sums = &room->partial;
     struct image_data image;
     if (image_data_decode(record, &image) != 0 || !image.has_manifest || image.size <= 0) {
         return true;
     }
-    int64_t stored = image.stored >= 0 ? image.stored : image.size;
+    int64_t stored = image.stored >= 0 ? image.stored : image.length;
+    snapshots_add(&room->snapshots, record, &image);
     add(&sums->bytes, image.size);
     add(&sums->stored_bytes, stored);
     for (size_t i = 0; i < image.present.count; i++) {
@@ -55,14 +65,16 @@ static void step(struct cluster *c, struct image_room *room)
         }
         meta_walk_begin(&room->walk);
         room->partial = (struct image_sums){0};
+        snapshots_begin(&room->snapshots, c->o.meta);
         room->index = applied;
         room->began_ms = cluster_now(c);
     }
-    int rv = meta_walk_step(&room->walk, c->o.meta, SLICE, add_image, &room->partial);
+    int rv = meta_walk_step(&room->walk, c->o.meta, SLICE, add_image, room);
     room->walking = rv == 0 && !room->walk.ended;
     if (!room->walking) {
         room->known = rv == 0;
         room->sums = room->partial;
+        room->sums.snapshots = snapshots_end(&room->snapshots, c->o.meta);
     }
 }
 
@@ -91,5 +103,20 @@ json_t *image_room_render(const struct image_sums *sums)
     json_t *out = json_object();
     json_set_int(out, "bytes", sums->bytes);
     json_set_int(out, "stored_bytes", sums->stored_bytes);
+    const struct snapshot_sums *shared = &sums->snapshots;
+    if (shared->count > 0) {
+        json_set_int(out, "taken_bytes", sums->stored_bytes - shared->alone_bytes + shared->bytes);
+        json_set_int(out, "sharing_images", shared->count);
+    }
     return out;
+}
+
+void image_room_note(struct cluster *c, json_t *notes)
+{
+    const struct image_sums *sums = image_room_sums(c);
+    if (sums != NULL && sums->snapshots.could_share && cluster_all_know(c->o.load, ABILITY_MAPS)) {
+        warning_add(notes, (struct warning){.code = "SNAPSHOTS_UNSHARED"},
+                    "a server has three or more snapshots, each stored in full: "
+                    "share_snapshot_blocks can store only their changes (docs/snapshots.md)");
+    }
 }

@@ -16,6 +16,7 @@
 #include "cluster/status/warnings.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/model/image_form.h"
 #include "tessera/model/warning.h"
 #include "tessera/cluster/tolerance.h"
 #include "tessera/repair.h"
@@ -140,7 +141,7 @@ struct telling {
 
 static bool tell_image(void *arg, const struct meta_text *record)
 {
-    static const char *const members[] = {"deleted", "id", NULL};
+    static const char *const members[] = {"deleted", "id", IMAGE_FORM_MAP, NULL};
     struct telling *t = arg;
     char name[IMAGE_NAME_SHOWN];
     char id[UUID_TEXT + 1];
@@ -150,18 +151,19 @@ static bool tell_image(void *arg, const struct meta_text *record)
         t->skipped = true;
         return true;
     }
-    if (t->images == IMAGES_TOLD) {
+    json_auto_t *image = json_parse_members(record->text, record->size, members);
+    bool shares = image_form_is_mapped(image); /* one chunk damages many of these, so name all */
+    if (t->images == IMAGES_TOLD && !shares) {
         t->more = true;
         return false;
     }
-    json_auto_t *image = json_parse_members(record->text, record->size, members);
     image_name_shown(record, name);
     warning_add_parts(t->list, (struct warning){.code = WARNING_DATA_LOST},
                       json_pack("[s,o,s]",
                                 soft_delete_marks(image) ? "the deleted image " : "image ",
                                 warning_image_part(json_str_or(image, "id", "?"), name),
                                 " is damaged: no host has all of its data"));
-    t->images++;
+    t->images += !shares;
     return true;
 }
 

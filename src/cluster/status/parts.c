@@ -29,7 +29,7 @@ void status_parts_free(struct status_parts *parts)
 {
     free(parts->symptoms);
     free(parts->history);
-    free(parts->image_room);
+    image_room_free(parts->image_room);
     free(parts->service_watch);
     free(parts->service_tokens);
     free(parts->lost_data);

@@ -97,6 +97,7 @@ static json_t *render_notes(struct cluster *c, struct meta_view *view, const str
         orphans_note(c, view, records, notes);
     }
     settings_note_packing(c, view, notes);
+    image_room_note(c, notes);
     return notes;
 }
 

@@ -179,9 +179,25 @@ static int import_image(struct import *im, const json_t *image)
 static int parse_image(struct kv_val key, struct kv_val value, json_t **out)
 {
     static const char *const members[] = {
-        "container_format", "created_at", "deleted",   "disk_format", "id",         "manifest",
-        "mirror",           "name",       "os_hidden", "owner",       "session",    "size",
-        "staged",           "status",     "tags",      "updated_at",  "visibility", NULL,
+        "container_format",
+        "created_at",
+        "deleted",
+        "disk_format",
+        "id",
+        "manifest",
+        "map",
+        "mirror",
+        "name",
+        "os_hidden",
+        "owner",
+        "session",
+        "size",
+        "staged",
+        "status",
+        "tags",
+        "updated_at",
+        "visibility",
+        NULL,
     };
     const char *text;
     size_t size;
@@ -268,8 +284,10 @@ static int import_format(struct import *im)
 {
     int format = 0;
     int rv = usage_format(im->kv, im->txn, &format);
-    bool raises = format != META_FORMAT && !im->meta->packed;
-    return rv == 0 && raises ? store_version_write(im->kv, im->txn, format) : rv;
+    if (rv == 0 && format != META_FORMAT) {
+        rv = store_version_write(im->kv, im->txn, format);
+    }
+    return rv == 0 ? meta_keep_mark(im->meta, im->txn) : rv;
 }
 
 static int import_store(struct import *im, struct stream_reader *s, struct fsm_point *at)

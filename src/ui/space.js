@@ -42,8 +42,10 @@ export function clusterSpace(s) {
   }
   const { total_bytes: total, free_bytes: free, replicas } = s.capacity;
   const data = s.image_data;
-  const parts = divide(total, free, data?.stored_bytes ?? null, s.hosts.reduce((sum, host) => sum + trashOf(host), 0) / replicas);
-  const saved = data?.stored_bytes < 0.95 * data?.bytes ? `The images have ${bytes(data.bytes)} before compression. ` : '';
+  const taken = data?.taken_bytes ?? data?.stored_bytes ?? null;
+  const parts = divide(total, free, taken, s.hosts.reduce((sum, host) => sum + trashOf(host), 0) / replicas);
+  const how = data?.sharing_images ? 'compression and the sharing of blocks between snapshots' : 'compression';
+  const saved = taken < 0.95 * data?.bytes ? `The images have ${bytes(data.bytes)} before ${how}. ` : '';
   return html`<section class="sec" id="space"><h2>Disk space <small>${bytes(total)}, for images with ${count(replicas, 'replica')}</small><a class="link" href="#/projects">By project</a></h2>
     <div class="card">${bar(parts, total)}
       <ul>${parts.map(([part, name, n]) => html`<li><i class=${part}></i>${name} <b>${bytes(n)}</b></li>`)}</ul>

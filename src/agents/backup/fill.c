@@ -338,7 +338,7 @@ int fill_run(struct site *cluster, const struct backup_dir *dir, bool quick,
         (void)err_set(err, rv, "%s", f.err.msg);
     }
     json_decref(f.images);
-    fill_refused_free(&f.refused);
+    fill_send_forget(&f.refused);
     site_link_free(&f.link);
     return rv;
 }

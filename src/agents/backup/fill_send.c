@@ -95,7 +95,7 @@ static enum fill_sent put_data(struct fill_send *s, const struct manifest *m)
 
 enum { KEY_BYTES = 8 }; /* if two names begin alike, an image is at worst sent in vain */
 
-void fill_refused_free(struct fill_refused *refused)
+void fill_send_forget(struct fill_refused *refused)
 {
     json_decref(refused->counted);
     map_free(&refused->chunks);

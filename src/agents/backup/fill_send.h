@@ -30,7 +30,7 @@ struct fill_refused {
     json_t *counted;        /* its keys are the manifests whose chunks are in `chunks` */
     struct map chunks;      /* by the beginning of their names */
 };
-void fill_refused_free(struct fill_refused *refused);
+void fill_send_forget(struct fill_refused *refused);
 
 struct fill_send {
     struct site_link *link;

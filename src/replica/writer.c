@@ -345,7 +345,7 @@ static void offer(struct writer_slot *slot)
         if (host->self) {
             (void)writer_send_begin(slot, host);
             writer_put_here(slot);
-        } else if ((host->ask || slot->known) && (slot->lackers & writer_host_bit(host)) == 0) {
+        } else if ((host->ask || slot->asks) && (slot->lackers & writer_host_bit(host)) == 0) {
             send_ask(writer_send_begin(slot, host));
         } else {
             peers |= writer_host_bit(host);
@@ -466,6 +466,8 @@ void writer_dispatch(struct replica_writer *w)
     slot->zero = w->zeros == slot->size;
     slot->uses = w->chain_count + (writer_digests_name(w) ? 0 : 1);
     slot->known = w->known && slot->size == w->cutter.chunk_bytes;
+    /* A mapped image may end with the short chunk of its base, which the peers have. */
+    slot->asks = slot->known || (w->known && w->chain_count == 0);
     if (slot->known) {
         slot->id = w->next;
         slot->frame = w->next_frame;

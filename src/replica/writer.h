@@ -93,6 +93,7 @@ struct writer_slot {
     size_t size;
     struct chunk_id id;
     bool known;               /* the id was given */
+    bool asks;                /* the peers are always asked whether they have it */
     bool zero;                /* the chunk is all zeros, which were not copied into `data` */
     bool putting;             /* `put` is under way */
     size_t stored;            /* size without the zeros; 0: a zero chunk */

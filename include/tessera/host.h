@@ -20,6 +20,7 @@
 #include "tessera/host/damage.h"
 #include "tessera/host/env.h"
 #include "tessera/host/files.h"
+#include "tessera/host/system_disk.h"
 #include "tessera/image.h"
 #include "tessera/image/import.h"
 #include "tessera/model/config.h"
@@ -100,6 +101,7 @@ struct local_host {
     char convert_dir[PATH_BYTES];
     atomic_bool stopping;
     struct host_stop stop;
+    struct system_disk system_disk;
 
     /* init.c */
     json_t *init_batch; /* first commands of a new cluster, until they are in the log */

@@ -21,7 +21,7 @@ void write_probe_end(struct write_probe *p)
     atomic_store(&p->running, false);
 }
 
-bool write_probe_hangs(struct write_probe *p, uint64_t limit_ms)
+bool write_probe_hangs(const struct write_probe *p, uint64_t limit_ms)
 {
     return atomic_load(&p->running) && p->quiet_ms >= limit_ms;
 }

@@ -17,9 +17,7 @@
 #include "daemon/certs/cert_store.h"
 #include "daemon/config/stored.h"
 #include "daemon/storage/data_dir.h"
-#include "daemon/storage/disk_wait.h"
 #include "daemon/storage/lost_folder.h"
-#include "daemon/storage/system_disk.h"
 #include "daemon/storage/image_store.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/cores.h"
@@ -63,6 +61,7 @@ static int open_threads(struct daemon *d, struct err *err)
         (rv = thread_pool_new("apply", 1, &pools->apply)) != 0 ||
         (rv = thread_pool_new("index", 1, &pools->index)) != 0 ||
         (rv = thread_pool_new("files", 1, &pools->files)) != 0 ||
+        (rv = thread_pool_new("probe", 1, &pools->probe)) != 0 ||
         (rv = thread_pool_new("disk", (unsigned)d->cfg.disk_threads, &pools->disk)) != 0 ||
         (rv = thread_pool_new_batch("cpu", cores_or(d->cfg.cpu_threads), &pools->cpu)) != 0 ||
         (rv = thread_pool_add_digest_threads(pools->cpu)) != 0 ||
@@ -218,9 +217,8 @@ static void free_all(struct daemon *d)
     struct host_imports *imports = &d->host.env.imports;
     timer_stop(&d->certificate_timer);
     installed_close(d);
-    disk_wait_end();
     lost_folder_end();
-    system_disk_end();
+    thread_pool_free(pools->probe);
     for (unsigned i = 0; i < d->worker_count; i++) {
         worker_join(&d->workers[i]); /* all of them first, because they post to each other */
     }
@@ -345,9 +343,6 @@ int daemon_run(struct daemon *d)
     int rv = local_host_open(&d->host, &err);
     if (rv == 0) {
         rv = start_all(d, &err);
-    }
-    if (rv == 0) {
-        rv = system_disk_watch(d, &err);
     }
     if (rv != 0) {
         log_exit(daemon_start_failed(d, rv, &err));

@@ -4,9 +4,7 @@
 
 #include "daemon/config/stored.h"
 #include "daemon/forming/meet_call.h"
-#include "daemon/storage/disk_wait.h"
 #include "daemon/storage/image_store.h"
-#include "daemon/storage/system_disk.h"
 #include "tessera/base/log.h"
 #include "tessera/sys/built.h"
 #include "tessera/sys/clock.h"
@@ -59,12 +57,23 @@ static void set_clock(struct local_host *h, const struct clock_anchor *anchor)
     reload_certificate(d);
 }
 
-/* --- the daemon's own parts ----------------------------------------------------------------- */
+/* --- the system disk ------------------------------------------------------------------------ */
 
-static bool awaits_disk(struct local_host *h)
+static int try_write(struct local_host *h, bool *read_only)
 {
-    return disk_wait_begin(daemon_of(h));
+    char path[PATH_BYTES], why[USABLE_WHY];
+    path_join(path, h->cfg->data_dir, "raft");
+    int rv = usable_for_writes(path);
+    *read_only = rv != 0 && usable(path, NULL, 0, false, why) == TSR_EIO;
+    return rv;
 }
+
+static int look_at_data_dir(struct local_host *h, char why[USABLE_WHY])
+{
+    return usable_data_dir(h->cfg->data_dir, why);
+}
+
+/* --- the daemon's own parts ----------------------------------------------------------------- */
 
 static void leader_minute(struct local_host *h)
 {
@@ -85,7 +94,6 @@ static void warn(struct local_host *h, json_t *warnings)
 static void add_to_report(struct local_host *h, json_t *report)
 {
     backup_timer_report(daemon_of(h), report);
-    system_disk_report(daemon_of(h), report);
 }
 
 /* --- the table ------------------------------------------------------------------------------ */
@@ -111,7 +119,8 @@ static const struct host_env_ops ops = {
     .drop_cached = stores_drop_cached,
     .open_disks = image_store_open_disks,
     .mark_packed = image_store_mark_packed,
-    .awaits_disk = awaits_disk,
+    .try_write = try_write,
+    .look_at_data_dir = look_at_data_dir,
 
     .open_peers = links_open_peers,
     .close_peers = links_close_peers,

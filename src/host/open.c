@@ -167,6 +167,7 @@ static void on_report(void *arg, json_t *report)
 {
     struct local_host *h = arg;
     h->env.ops->report(h, report);
+    system_disk_report(h, report);
 }
 
 /* --- services ------------------------------------------------------------------------------- */
@@ -332,6 +333,7 @@ int local_host_start(struct local_host *h, struct err *err)
     rejoin_keep_hosts(h);
     init_start(h);
     arrive_start(h);
+    system_disk_watch(h);
     return 0;
 }
 

@@ -53,7 +53,7 @@ static void on_fatal(void *arg, int code, const char *reason)
         damage_rebuild(h, meta_damaged(h->meta) > 0 ? WARNING_STATE_DAMAGED : WARNING_LOG_DAMAGED,
                        reason, false);
     }
-    if (code == TSR_EIO && h->env.ops->awaits_disk(h)) {
+    if (code == TSR_EIO && system_disk_await(h)) {
         return;
     }
     log_error("daemon", "this host stops: %s (%s)", reason, err_name(code));

@@ -24,6 +24,15 @@ void host_endpoint_save_clients(const struct local_host *h); /* for the next pro
 int init_load(struct local_host *h, struct err *err);
 void init_start(struct local_host *h);
 
+/* system_disk.c */
+void system_disk_watch(struct local_host *h);
+void system_disk_end(struct local_host *h);
+/* Consensus has stopped because a write failed. True: the disk refuses all writes, so the host
+ * waits until it takes them, and then restarts. False: the disk seems fine. */
+bool system_disk_await(struct local_host *h);
+/* Adds what the probes of this disk and of an only image disk show to this host's report. */
+void system_disk_report(const struct local_host *h, json_t *report);
+
 /* damage.c */
 void damage_set(struct damage *damage, const char *code, const char *reason);
 int damage_store(const struct local_host *h, const struct damage *damage);

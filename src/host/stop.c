@@ -148,6 +148,7 @@ static void consensus_closed(void *arg)
     h->consensus = NULL;
     timer_stop(&h->init_timer);
     timer_stop(&h->hosts_timer);
+    system_disk_end(h);
     h->stop.cb(h->stop.arg);
 }
 

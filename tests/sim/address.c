@@ -1,6 +1,8 @@
 /* The kernels of the machines, as far as they have the virtual IP. It outlives the process that set
  * it, until its time is up; the kernel may notice that late. Clients' network is never cut here:
  * whoever asks for the address hears of it. */
+#include <string.h>
+
 #include "story.h"
 
 enum {
@@ -23,13 +25,34 @@ static int address_find(struct virtual_ip_net *net, const struct network *ip, co
                                    : 0;
 }
 
+/* The only other machine that the hosts know on the clients' network. */
+static struct network router(void)
+{
+    struct network ip;
+    tsr_assert(network_parse("192.0.2.1", &ip));
+    return ip;
+}
+
+static size_t address_neighbours(struct virtual_ip_net *net, const struct network *ip,
+                                 const struct virtual_ip_place *place, struct network *out,
+                                 size_t room)
+{
+    (void)net, (void)ip, (void)place;
+    tsr_assert(room > 0);
+    *out = router();
+    return 1;
+}
+
 static int address_probe(struct virtual_ip_net *net, const struct network *ip,
                          const struct virtual_ip_place *place,
                          const struct virtual_ip_question *question, struct err *err)
 {
     struct sim_host *h = host_of(net);
-    (void)ip;
+    struct network other_machine = router();
     (void)place;
+    if (memcmp(ip->bytes, other_machine.bytes, sizeof(ip->bytes)) == 0) {
+        return address_on_network(h) ? err_set(err, TSR_EEXIST, "the router has it") : 0;
+    }
     bool outranked =
         address_here(h) && question->rank != VIRTUAL_IP_ONLOOKER && h->ip_demand > question->rank;
     if (question->rank != VIRTUAL_IP_ONLOOKER) {
@@ -84,21 +107,37 @@ static int address_withdraw(struct virtual_ip_net *net, const struct network *ip
 
 static bool address_has_transfers(struct virtual_ip_net *net, uint64_t age_ms)
 {
-    (void)age_ms;
-    return host_of(net)->w->transfer_at == host_of(net);
+    return host_of(net)->w->transfer_at == host_of(net) || visits_transfer(host_of(net), age_ms);
 }
 
 static int address_drop(struct virtual_ip_net *net, const struct network *ip, struct err *err)
 {
-    if (address_has_transfers(net, 0)) {
+    if (host_of(net)->w->transfer_at == host_of(net)) {
         world_fail(host_of(net)->w, "host %u resets a running transfer", host_of(net)->n);
     }
+    visits_reset(host_of(net));
     return address_withdraw(net, ip, err);
 }
 
 bool address_here(const struct sim_host *h)
 {
     return world_ms(h->w) < h->ip_until_ms;
+}
+
+bool address_on_network(const struct sim_host *h)
+{
+    return h->has_power && !h->link_down && !h->vlan_lost;
+}
+
+struct sim_host *address_reached(struct world *w)
+{
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        struct sim_host *h = &w->hosts[n];
+        if (address_here(h) && address_on_network(h) && !h->api_closed) {
+            return h;
+        }
+    }
+    return NULL;
 }
 
 bool address_in_use(const struct world *w)
@@ -118,7 +157,10 @@ void address_make(struct sim_host *h)
                                               .drop = address_drop,
                                               .withdraw = address_withdraw,
                                               .has_transfers = address_has_transfers};
-    h->ip_net.ops = &ops;
+    static struct virtual_ip_ops with_router;
+    with_router = ops;
+    with_router.neighbours = address_neighbours;
+    h->ip_net.ops = h->w->two_networks ? &with_router : &ops;
     h->ip_pool = sim_pool_new(h->w->sim, h->n, 1, 20, 3000);
 }
 

@@ -239,7 +239,7 @@ static bool image_settled(struct world *w, const json_t *image, char *why, size_
         return true;
     }
     unsigned want = (unsigned)json_int(image, "replicas_wanted", w->replicas);
-    want = want < hosts_live(w) ? want : hosts_live(w);
+    want = want < hosts_storing(w) ? want : hosts_storing(w);
     if (json_array_size(json_arr(image, "placement")) < want) {
         (void)snprintf(why, size, "image %s is placed on %zu hosts", id,
                        json_array_size(json_arr(image, "placement")));

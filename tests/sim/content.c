@@ -12,7 +12,7 @@
 #include "tessera/sys/chunk_codec.h"
 
 struct content {
-    size_t size;
+    size_t size, chunk_bytes;
     uint8_t *data;
     char md5[33];
     uint32_t md5_head;                      /* its first characters: most comparisons end there */
@@ -24,6 +24,17 @@ static struct content contents[SIM_CONTENTS_MAX];
 static uint32_t content_count = 1;
 static struct map blobs_by_path;
 
+static void fill_from(uint64_t x, uint8_t *at, size_t size)
+{
+    uint8_t mask = (x & 2) != 0 ? 0x43 : 0xff;
+    for (size_t i = 0; i < size; i++) {
+        x ^= x << 13;
+        x ^= x >> 7;
+        x ^= x << 17;
+        at[i] = (uint8_t)(x >> 11) & mask;
+    }
+}
+
 static void fill_block(struct world *w, uint8_t *at, size_t size)
 {
     unsigned kind = (unsigned)world_below(w, 10);
@@ -32,14 +43,7 @@ static void fill_block(struct world *w, uint8_t *at, size_t size)
         return;
     }
     /* One of a few that many images share, or one of its own. */
-    uint64_t x = kind < 6 ? 1000 + world_below(w, 6) : world_below(w, UINT64_MAX) | 1;
-    uint8_t mask = (x & 2) != 0 ? 0x43 : 0xff;
-    for (size_t i = 0; i < size; i++) {
-        x ^= x << 13;
-        x ^= x >> 7;
-        x ^= x << 17;
-        at[i] = (uint8_t)(x >> 11) & mask;
-    }
+    fill_from(kind < 6 ? 1000 + world_below(w, 6) : world_below(w, UINT64_MAX) | 1, at, size);
 }
 
 struct blob *blob_at(const char *path)
@@ -71,7 +75,8 @@ static struct blob *blob_of(const char *folder, const struct chunk_id *id, const
     tsr_assert(b != NULL);
     add_file(b, path, "", data, size);
     b->path = b->files[0].path;
-    uint8_t frame[SIM_CHUNK_BYTES];
+    uint8_t frame[2 * SIM_CHUNK_BYTES];
+    tsr_assert(size <= sizeof(frame));
     size_t frame_size = strcmp(folder, "chunks") == 0 ? chunk_codec_pack(data, size, frame) : 0;
     if (frame_size > 0) {
         add_file(b, path, CHUNK_FILE_SUFFIX, chunk_file_make(frame, frame_size, size),
@@ -83,13 +88,13 @@ static struct blob *blob_of(const char *folder, const struct chunk_id *id, const
 static void list_blobs(struct content *c, uint32_t number)
 {
     struct chunk_id ids[SIM_CHUNKS_MAX] = {0}, id;
-    struct manifest m = {.chunk_bytes = SIM_CHUNK_BYTES, .size = c->size, .chunks = ids};
+    struct manifest m = {.chunk_bytes = (uint32_t)c->chunk_bytes, .size = c->size, .chunks = ids};
     unsigned stored = 1;
     char *text = NULL;
     size_t size = 0;
-    m.count = (uint32_t)((c->size + SIM_CHUNK_BYTES - 1) / SIM_CHUNK_BYTES);
+    m.count = (uint32_t)((c->size + c->chunk_bytes - 1) / c->chunk_bytes);
     for (uint32_t i = 0; i < m.count; i++) {
-        const uint8_t *data = c->data + (size_t)i * SIM_CHUNK_BYTES;
+        const uint8_t *data = c->data + i * c->chunk_bytes;
         size_t n = manifest_chunk_size(&m, i);
         if (chunk_data_is_zero(data, n)) {
             continue;
@@ -107,11 +112,12 @@ static void list_blobs(struct content *c, uint32_t number)
     c->blobs[0]->content = number;
 }
 
-static struct content *content_make(size_t size)
+static struct content *content_make(const struct world *w, size_t size)
 {
     tsr_assert(content_count < SIM_CONTENTS_MAX);
     struct content *c = &contents[content_count];
     c->size = size;
+    c->chunk_bytes = w->chunk_bytes;
     c->data = malloc(size);
     tsr_assert(c->data != NULL);
     return c;
@@ -136,22 +142,29 @@ uint32_t content_new(struct world *w)
 {
     size_t chunks = (size_t)world_below(w, SIM_CHUNKS_MAX);
     struct content *c =
-        content_make(chunks * SIM_CHUNK_BYTES + (size_t)world_below(w, SIM_CHUNK_BYTES) + 1);
-    for (size_t at = 0; at < c->size; at += SIM_CHUNK_BYTES) {
+        content_make(w, chunks * w->chunk_bytes + (size_t)world_below(w, w->chunk_bytes) + 1);
+    for (size_t at = 0; at < c->size; at += w->chunk_bytes) {
         size_t left = c->size - at;
-        fill_block(w, c->data + at, left < SIM_CHUNK_BYTES ? left : SIM_CHUNK_BYTES);
+        fill_block(w, c->data + at, left < w->chunk_bytes ? left : w->chunk_bytes);
     }
+    return content_keep(c);
+}
+
+uint32_t content_fresh(struct world *w, unsigned chunks)
+{
+    struct content *c = content_make(w, (size_t)chunks * w->chunk_bytes);
+    fill_from(world_below(w, UINT64_MAX) | 1, c->data, c->size);
     return content_keep(c);
 }
 
 uint32_t content_like(struct world *w, uint32_t old)
 {
     const struct content *from = &contents[old];
-    struct content *c = content_make(from->size);
-    size_t blocks = (from->size + SIM_CHUNK_BYTES - 1) / SIM_CHUNK_BYTES;
-    size_t at = (size_t)world_below(w, blocks) * SIM_CHUNK_BYTES, left = from->size - at;
+    struct content *c = content_make(w, from->size);
+    size_t blocks = (from->size + w->chunk_bytes - 1) / w->chunk_bytes;
+    size_t at = (size_t)world_below(w, blocks) * w->chunk_bytes, left = from->size - at;
     memcpy(c->data, from->data, from->size);
-    fill_block(w, c->data + at, left < SIM_CHUNK_BYTES ? left : SIM_CHUNK_BYTES);
+    fill_block(w, c->data + at, left < w->chunk_bytes ? left : w->chunk_bytes);
     return content_keep(c);
 }
 
@@ -172,7 +185,7 @@ const char *content_md5(uint32_t content)
 
 struct blob *content_chunk_at(uint32_t content, size_t offset)
 {
-    return contents[content].chunks[offset / SIM_CHUNK_BYTES];
+    return contents[content].chunks[offset / contents[content].chunk_bytes];
 }
 
 struct blob *const *content_blobs(uint32_t content)

@@ -63,7 +63,7 @@ void sim_disks_new(struct sim_host *h)
     h->data_fs = sim_fs_new(world_below(h->w, UINT64_MAX));
     h->disk_count = 0;
     (void)sim_disk_new(h);
-    for (uint64_t more = world_below(h->w, 3); more > 0; more--) {
+    for (uint64_t more = h->w->one_disk ? 0 : world_below(h->w, 3); more > 0; more--) {
         sim_disk_new(h)->in_settings = true;
     }
 }
@@ -145,6 +145,7 @@ int sim_disks_open(struct sim_host *h, struct disks_options *options, struct chu
     own.fs_of = fs_of;
     own.paths = paths;
     own.arg = h;
+    own.threads = h->w->one_disk; /* they only start with a second disk, but allow the probe */
     each_disk(d, h)
     {
         if (d->in_settings) {
@@ -152,6 +153,18 @@ int sim_disks_open(struct sim_host *h, struct disks_options *options, struct chu
         }
     }
     return disks_open(&own, out, err);
+}
+
+int sim_disks_try_write(struct local_host *host, bool *read_only)
+{
+    *read_only = sim_host_of(host)->read_only;
+    return *read_only ? TSR_EIO : 0;
+}
+
+int sim_disks_look_at_data_dir(struct local_host *host, char why[USABLE_WHY])
+{
+    (void)snprintf(why, USABLE_WHY, "data_dir is on a read-only file system");
+    return sim_host_of(host)->read_only ? TSR_EIO : 0;
 }
 
 void sim_disks_crash(struct sim_host *h, enum sim_fs_crash_mode mode)

@@ -24,6 +24,9 @@ bool sim_disk_move(struct sim_disk *d, struct sim_host *to);
 const struct disk_info *sim_disk_listed(const struct sim_disk *d);
 int sim_disks_open(struct sim_host *h, struct disks_options *options, struct chunk_store **out,
                    struct err *err);
+/* These two are host_env_ops.try_write and look_at_data_dir. */
+int sim_disks_try_write(struct local_host *host, bool *read_only);
+int sim_disks_look_at_data_dir(struct local_host *host, char why[USABLE_WHY]);
 void sim_disks_crash(struct sim_host *h, enum sim_fs_crash_mode mode);
 
 struct sim_disk *sim_disk_any(struct sim_host *h);

@@ -6,6 +6,7 @@
 
 #include "copies.h"
 #include "fault.h"
+#include "strikes.h"
 
 enum { SETTLE_LOOK_MS = 500, HIT_LOOK_MS = 2500 };
 
@@ -71,10 +72,8 @@ bool fault_slow_syncs(struct world *w)
 
 void fault_freeze(struct sim_host *h, uint64_t ms)
 {
-    struct pool *pools[] = {h->log_pool, h->apply_pool, h->index_pool, h->files_pool, h->disk_pool};
-    for (size_t i = 0; i < array_len(pools); i++) {
-        sim_pool_freeze(pools[i], world_ms(h->w) + ms);
-    }
+    strike_freeze_writes(h, ms);
+    sim_pool_freeze(h->disk_pool, world_ms(h->w) + ms);
 }
 
 bool fault_frozen_disk(struct sim_host *h)
@@ -138,7 +137,7 @@ static void log_full_over(void *arg)
     h->log_full = false;
 }
 
-static void log_room_again(void *arg)
+void fault_log_room_again(void *arg)
 {
     struct sim_host *h = arg;
     sim_fs_limit(h->raft_fs, 0);
@@ -157,7 +156,7 @@ bool fault_log_full(struct sim_host *h)
     h->log_full = true;
     sim_fs_limit(h->raft_fs,
                  (int64_t)sim_fs_used(h->raft_fs) + (int64_t)world_below(h->w, 70000) + 1);
-    fault_later(h->w, 500, 5000, log_room_again, h);
+    fault_later(h->w, 500, 5000, fault_log_room_again, h);
     return true;
 }
 
@@ -199,7 +198,7 @@ bool fault_index_error(struct sim_host *h)
     return false;
 }
 
-static void room_again(void *arg)
+void fault_room_again(void *arg)
 {
     struct sim_host *h = arg;
     each_disk(d, h)
@@ -223,7 +222,7 @@ bool fault_blob_full(struct sim_host *h)
             sim_fs_limit(d->fs, (int64_t)(sim_fs_used(d->fs) + world_below(h->w, 20000) + 1));
         }
     }
-    fault_later(h->w, 500, 5000, room_again, h);
+    fault_later(h->w, 500, 5000, fault_room_again, h);
     return true;
 }
 
@@ -592,13 +591,13 @@ void fault_disks_heal(struct sim_host *h)
     fault_unseen_heal(h);
     disk_back(h);
     syncs_back(h);
-    room_again(h);
+    fault_room_again(h);
     each_disk(d, h)
     {
         blobs_back(d);
         writes_again(d);
     }
-    log_room_again(h);
+    fault_log_room_again(h);
     sim_fs_fail(h->raft_fs, 0, 0, 0, 0);
     kv_mem_fail_after(h->meta_kv, 0);
     kv_mem_fail_after(h->index_kv, 0);

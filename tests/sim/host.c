@@ -43,6 +43,15 @@ unsigned hosts_live(const struct world *w)
     return live;
 }
 
+unsigned hosts_storing(const struct world *w)
+{
+    unsigned count = 0;
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        count += !w->hosts[n].gone && !w->hosts[n].witness;
+    }
+    return count;
+}
+
 struct sim_host *host_any(struct world *w)
 {
     unsigned first = (unsigned)world_below(w, w->host_count);
@@ -141,7 +150,8 @@ static void process_gone(struct sim_host *h)
     h->cluster = NULL;
     h->image = NULL;
     h->led_term = 0;
-    h->stopping = h->leaving = false;
+    h->stopping = h->leaving = h->read_only = h->disk_hangs = false;
+    h->answered_ms = 0;
     h->up = false;
 }
 

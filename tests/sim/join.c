@@ -20,7 +20,7 @@ static const char cluster_id[] = "00000000-0000-4000-8000-000000000001";
 static void write_identity(struct sim_host *h, bool fresh)
 {
     struct host_files files = {
-        .me = {.host_id = h->n, .raft_id = h->raft_id, .chunk_bytes = SIM_CHUNK_BYTES},
+        .me = {.host_id = h->n, .raft_id = h->raft_id, .chunk_bytes = h->w->chunk_bytes},
         .lineage = h->lineage,
         .fresh = fresh};
     (void)str_copy(files.me.cluster_id, sizeof(files.me.cluster_id), cluster_id);
@@ -53,7 +53,7 @@ static json_t *add_command(const struct sim_host *h, bool rejoin)
 {
     const struct host_addresses *a = &h->addresses;
     json_t *c = json_pack("{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s}", "op", "host.add", "name", h->name,
-                          "zone", "z", "roles", "image", "api_url", a->api_url, "peer_address",
+                          "zone", "z", "roles", h->witness ? "witness" : "image", "api_url", a->api_url, "peer_address",
                           a->peer_address, "raft_address", a->raft_address, "version", tsr_version);
     if (rejoin) {
         json_set_int(c, "rejoin", (int64_t)h->n);
@@ -190,6 +190,7 @@ void host_make(struct world *w, unsigned n)
     h->apply_pool = sim_pool_new(w->sim, n, 1, 50, 400);
     h->index_pool = sim_pool_new(w->sim, n, 1, 20, 300);
     h->files_pool = sim_pool_new(w->sim, n, 1, 100, 1500);
+    h->probe_pool = sim_pool_new(w->sim, n, 1, 100, 1500);
     h->disk_pool = sim_pool_new(w->sim, n, 4, 50, 1500);
     sim_pool_tail(h->disk_pool, w->slow_blobs ? 10 : 0, 80000);
     h->cpu_pool = sim_pool_new(w->sim, n, 2, 10, 100);
@@ -210,7 +211,7 @@ void host_bootstrap(struct sim_host *h)
     tsr_assert(consensus_bootstrap(h->raft_fs, "raft", h->raft_id, h->addresses.raft_address) == 0);
     json_t *list = json_pack("[{s:s,s:s,s:s,s:I},o,{s:s,s:I,s:s},{s:s,s:I,s:I,s:s,s:s}]", "op",
                              "cluster.init", "cluster_id", cluster_id, "name", "sim", "chunk_bytes",
-                             (json_int_t)SIM_CHUNK_BYTES, add_command(h, false), "op", "host.state",
+                             (json_int_t)h->w->chunk_bytes, add_command(h, false), "op", "host.state",
                              "id", (json_int_t)h->n, "state", "up", "op", "endpoint.grant", "host",
                              (json_int_t)h->n, "epoch", (json_int_t)1, "address",
                              h->addresses.api_url, "reason", "cluster formed");

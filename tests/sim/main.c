@@ -9,7 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "story.h"
+#include "reactions.h"
+#include "story_choice.h"
 
 enum { CHAOS_MS = 12000, JOBS_MAX = 64, OPS_COUNT = 500, FAULTS_COUNT = 3, SEED_CPU_S = 120 };
 
@@ -20,7 +21,7 @@ struct options {
     fault_set only;
     const char *file, *story;
     enum sim_run kind;
-    bool pair, trace, twice, single, keep_going, all_count, all_kinds;
+    bool pair, trace, twice, single, keep_going, all_count, all_kinds, all_reactions;
 };
 
 /* What a run tells its parent. */
@@ -28,12 +29,14 @@ struct result {
     uint64_t seed, hash, ops, faults[FAULT_COUNT], steps, ms, leaders, holders;
     uint64_t ops_all[OP_COUNT], ops_ok[OP_COUNT], pair_events[PAIR_COUNT], excuses[EXCUSE_COUNT];
     enum sim_run kind;
+    struct reactions reactions;
 };
 
 static struct totals {
     uint64_t runs, runs_of[RUN_BLIND_SPOTS + 1], counted, failed, ops, steps, ms;
     uint64_t seeds_with[FAULT_COUNT], faults[FAULT_COUNT], ops_all[OP_COUNT], ops_ok[OP_COUNT];
     uint64_t pair_events[PAIR_COUNT];
+    struct reactions reactions;
     struct {
         uint64_t times, seeds, example;
     } excuses[EXCUSE_COUNT];
@@ -65,7 +68,7 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
     w->traced_file = o->file;
     w->kind = o->kind;
     if (o->story != NULL) {
-        world_tell(w, story_find(o->story, seed));
+        world_tell(w, story_choose(o->story, seed));
     } else {
         world_run(w, o->chaos_ms);
     }
@@ -76,7 +79,8 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
                            .steps = w->steps,
                            .ms = world_ms(w),
                            .leaders = w->leaders,
-                           .holders = w->holder_changes};
+                           .holders = w->holder_changes,
+                           .reactions = *reactions_of_run()};
     memcpy(out->faults, w->faults, sizeof(out->faults));
     memcpy(out->pair_events, w->pair_events, sizeof(out->pair_events));
     memcpy(out->excuses, w->excuses, sizeof(out->excuses));
@@ -84,6 +88,8 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
     memcpy(out->ops_ok, w->ops_ok, sizeof(out->ops_ok));
     if (o->single) {
         world_totals(w);
+        reactions_add(&totals.reactions, &out->reactions);
+        (void)reactions_show(&totals.reactions);
     }
 }
 
@@ -110,6 +116,7 @@ static void add(const struct result *r)
     totals.ops += r->ops;
     totals.steps += r->steps;
     totals.ms += r->ms;
+    reactions_add(&totals.reactions, &r->reactions);
     for (unsigned i = 0; i < EXCUSE_COUNT; i++) {
         if (r->excuses[i] > 0) {
             totals.excuses[i].times += r->excuses[i];
@@ -255,11 +262,11 @@ static void on_stop(int sig)
     stopped = 1; /* what runs ends, and the totals are told */
 }
 
-static const char *flag_of(const struct options *o)
+static const char *flag_of(const struct options *o, uint64_t seed)
 {
     static char story[100];
     if (o->story != NULL) {
-        (void)snprintf(story, sizeof(story), " --story %s", o->story);
+        (void)snprintf(story, sizeof(story), " --story %s", story_choose(o->story, seed)->name);
         return story;
     }
     return o->pair                      ? " --pair"
@@ -296,7 +303,7 @@ static int hunt(const struct options *o)
         if (!ok) {
             totals.failed++;
             fprintf(stderr, "seed %llu FAILED; replay with: tools/sim --seed %llu --trace%s\n",
-                    (unsigned long long)jobs[i].seed, (unsigned long long)jobs[i].seed, flag_of(o));
+                    (unsigned long long)jobs[i].seed, (unsigned long long)jobs[i].seed, flag_of(o, jobs[i].seed));
             continue;
         }
         if (o->twice && !jobs[i].second) {
@@ -325,6 +332,10 @@ static int hunt(const struct options *o)
     if (o->pair ? !all_pair_events_seen() && o->all_kinds : o->all_kinds && !all_kinds_seen()) {
         good = false;
     }
+    if (!reactions_show(&totals.reactions) && o->all_reactions) {
+        fprintf(stderr, "a rule of `enum move_rule` has never fired: see stories_moves.c\n");
+        good = false;
+    }
     printf("%llu passed, %llu failed\n", (unsigned long long)totals.runs,
            (unsigned long long)totals.failed);
     return good ? 0 : 1;
@@ -343,9 +354,12 @@ static int usage(void)
             "  --blind-spots every run has rollbacks, disks that are away, and lost copies\n"
             "  --crashes     every run has only crashes and power cuts, and must leave nothing\n"
             "  --story NAME  that story of stories.c instead of random faults; all: each in turn\n"
+            "  --story P,P.. the stories of outages and moves with such a part in their names, like\n"
+            "                outage/two/hang or move/; without seeds, each of them once\n"
             "  --twice       run each seed twice: both runs must be the same\n"
             "  --all-count   fail unless every seed counts: 500 operations, 3 faults\n"
             "  --all-kinds   fail unless each kind of fault happens in one of 20 seeds\n"
+            "  --all-reactions  fail unless each rule for moving the address or the leadership fires\n"
             "  --only F,F..  these kinds of fault only, as named in the totals\n"
             "  --file HEX    also trace what hosts do to the files with this in their names\n"
             "  --ms N        length of the part with faults, in virtual milliseconds\n");
@@ -388,6 +402,8 @@ static bool parse(int argc, char **argv, struct options *o)
             o->all_count = true;
         } else if (strcmp(a, "--all-kinds") == 0) {
             o->all_kinds = true;
+        } else if (strcmp(a, "--all-reactions") == 0) {
+            o->all_reactions = true;
         } else if (strcmp(a, "--keep-going") == 0) {
             o->keep_going = true;
         } else if (v != NULL && strcmp(a, "--seed") == 0) {
@@ -410,13 +426,17 @@ static bool parse(int argc, char **argv, struct options *o)
             }
         } else if (v != NULL && strcmp(a, "--file") == 0) {
             o->file = argv[++i];
-        } else if (v != NULL && strcmp(a, "--story") == 0 && story_find(v, 0) != NULL) {
+        } else if (v != NULL && strcmp(a, "--story") == 0 && story_choose(v, 1) != NULL) {
             o->story = argv[++i];
         } else if (v != NULL && strcmp(a, "--ms") == 0) {
             o->chaos_ms = strtoull(argv[++i], NULL, 10);
         } else {
             return false;
         }
+    }
+    if (o->story != NULL && o->last == 0) {
+        o->first = 1;
+        o->last = story_matches(o->story);
     }
     return o->last >= o->first && o->jobs >= 1 && o->jobs <= JOBS_MAX && o->last > 0;
 }

@@ -41,6 +41,34 @@ static void ask(struct sim_host *via, const char *method, json_t *args, answer_f
     cluster_call(via->cluster, &q->call);
 }
 
+struct awaited {
+    bool came;
+    json_t *result;
+};
+
+static void note_answer(void *arg, int status, json_t *result)
+{
+    *(struct awaited *)arg = (struct awaited){true, status == 0 ? json_incref(result) : NULL};
+}
+
+json_t *operator_ask(struct sim_host *via, const char *method, json_t *args)
+{
+    enum { ANSWER_MS = 20000 };
+    struct awaited *a = calloc(1, sizeof(*a)); /* an answer may come at any time, so it stays */
+    unsigned life = via->life;
+    tsr_assert(a != NULL);
+    if (!host_runs(via)) {
+        json_decref(args);
+        return NULL;
+    }
+    ask(via, method, args, note_answer, a);
+    for (uint64_t end_ms = world_ms(via->w) + ANSWER_MS;
+         !a->came && via->up && via->life == life && world_ms(via->w) < end_ms;) {
+        world_step(via->w);
+    }
+    return a->result;
+}
+
 bool operator_decides(struct world *w)
 {
     for (unsigned n = 1; n <= w->host_count; n++) {

@@ -223,6 +223,9 @@ struct world *world_new(uint64_t seed, bool trace)
     w->repair_after_ms = world_below(w, 3) == 0 ? 15 * 60 * 1000 : SIM_DOWN_MS;
     w->refetch_ms = world_below(w, 3) == 0 ? 10 * 60 * 1000 : 1000;
     w->trash_keep_ms = seed % 7 == 0 ? 24 * 3600 * 1000 : seed % 7 * 500;
+    w->fence_timeout_ms = SIM_FENCE_TIMEOUT_MS;
+    w->chunk_bytes = SIM_CHUNK_BYTES;
+    list_init(&w->visits);
     list_init(&w->debts);
     list_init(&w->readings);
     list_init(&w->deletions);
@@ -318,6 +321,9 @@ void world_tell(struct world *w, const struct story *story)
         w->window_bytes = 4 << 20;
         w->snapshot_entries = 150;
         w->snapshot_trailing = 100;
+    }
+    if (story->prepare != NULL) {
+        story->prepare(w);
     }
     world_note(w, "story %s", story->name);
     form(w);

@@ -25,8 +25,13 @@
  * check_log.c    what must hold of the logs of all hosts
  * check_copies.c what must hold of image data, judged by the disks
  * check.c        other invariants while it runs, and the state of rest
+ * check_status.c the status agrees with what clients get
  * check_end.c    what must hold at the end
  * stor*.c        runs that follow a written story instead of random faults
+ * outage*.c      the outage table of docs/guarantees.md as such stories
+ * visits.c       single requests of stock clients, which show whether the cluster serves
+ * strikes.c      faults that stay until somebody mends them
+ * reactions.c    how often each rule for moves has fired
  * main.c         the command line
  *
  * A crashed host's memory is left behind: nothing of it runs any more, and a run is one process. */
@@ -256,7 +261,8 @@ struct sim_host {
     char name[16];
     struct host_addresses addresses;
     struct loop *control, *worker;
-    struct pool *log_pool, *apply_pool, *index_pool, *files_pool, *disk_pool, *cpu_pool;
+    struct pool *log_pool, *apply_pool, *index_pool, *files_pool, *probe_pool;
+    struct pool *disk_pool, *cpu_pool;
     struct fs *raft_fs, *data_fs; /* data_fs has only the list of disks */
     struct sim_disk disks[SIM_DISKS_MAX];
     unsigned disk_count;
@@ -267,6 +273,12 @@ struct sim_host {
     enum virtual_ip_rank ip_rank, ip_demand; /* of its last probe; of another host's since */
     uint64_t ip_shared_ms; /* since when another host has the address too; 0: none has */
     bool link_down;        /* its interface to the clients has no link */
+    bool vlan_lost;        /* it has one, but nothing passes */
+    bool api_closed;       /* a firewall drops the connections of clients */
+    uint64_t answered_ms;  /* when a client at the virtual IP last got a reply */
+    bool witness;          /* it stores no images */
+    bool read_only;        /* its system disk has failed, and takes no writes */
+    bool disk_hangs;       /* until the machine is switched off */
     bool formed;           /* it has an id and may be started */
     bool up;               /* the process runs, and does not only wait to rejoin */
     bool has_power;
@@ -424,7 +436,10 @@ struct world {
     uint64_t log_bytes_per_ms, log_link_busy_us[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     uint64_t log_link_bytes;
     uint64_t snapshot_entries, snapshot_trailing, window_bytes, segment_bytes;
-    uint64_t repair_after_ms, refetch_ms, trash_keep_ms;
+    uint64_t repair_after_ms, refetch_ms, trash_keep_ms, fence_timeout_ms;
+    uint32_t chunk_bytes;
+    int64_t reserve_bytes; /* that hosts leave free on each disk of the images */
+    bool one_disk;         /* each host has only one, and so probes it by itself */
     bool slow_blobs; /* some calls on the blobs' disks take long */
 
     /* network */
@@ -443,6 +458,7 @@ struct world {
     uint64_t held_until_ms[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1]; /* by net_hold */
     size_t size_max[SIM_HOSTS_MAX + 1]; /* larger messages from or to that host are lost; 0: none */
     unsigned loss_per_mille;
+    bool two_networks; /* the APIs are on the clients' network, and not on that between the hosts */
     bool hooks_hang;              /* no fence device answers */
     uint64_t hook_ends_ms;        /* when the last such call times out */
     struct sim_host *transfer_at; /* it has a transfer at the virtual IP that must not be cut */
@@ -451,6 +467,7 @@ struct world {
     /* clients */
     struct client *clients[SIM_CLIENTS_MAX];
     unsigned client_count, busy;
+    struct list visits;
     bool closing; /* no new operations */
     struct sim_image images[SIM_IMAGES_MAX];
     unsigned image_count;
@@ -574,6 +591,7 @@ void host_restart_after(struct sim_host *h, uint64_t ms);
 void host_pause(struct sim_host *h, uint64_t ms);
 bool host_runs(const struct sim_host *h);      /* up and not paused */
 unsigned hosts_live(const struct world *w);    /* not gone for good */
+unsigned hosts_storing(const struct world *w); /* and no witness */
 struct sim_host *host_leader(struct world *w); /* NULL: none that has applied its own entry */
 struct sim_host *host_any(struct world *w);    /* one that runs; NULL: none */
 struct sim_host *host_ahead(struct world *w);  /* that has applied most */
@@ -605,6 +623,8 @@ bool record_present(const json_t *image, unsigned host);
 /* content.c */
 uint32_t content_new(struct world *w);                /* returns its number, 1 .. */
 uint32_t content_like(struct world *w, uint32_t old); /* shares most of its chunks */
+/* Of so many chunks, which no other content has. Half of such contents are compressible. */
+uint32_t content_fresh(struct world *w, unsigned chunks);
 size_t content_size(uint32_t content);
 const uint8_t *content_data(uint32_t content);
 const char *content_md5(uint32_t content);
@@ -617,6 +637,15 @@ void clients_host_crashed(struct world *w, struct sim_host *h);
 /* One more client creates an image now, and uploads new data through @h at @at_ms. */
 void clients_upload_through(struct sim_host *h, uint64_t at_ms);
 const struct caller *sim_caller(void);
+
+/* visits.c */
+/* Whether a transfer has run at the virtual IP of @h for so long. */
+bool visits_transfer(const struct sim_host *h, uint64_t age_ms);
+void visits_reset(struct sim_host *h); /* its connections at the virtual IP */
+
+/* operator.c */
+/* Takes @args, and runs the world until the answer comes. NULL: a refusal, or no answer. */
+json_t *operator_ask(struct sim_host *via, const char *method, json_t *args);
 
 /* history.c */
 void history_record(struct world *w, unsigned image, const struct sim_event *event);
@@ -645,6 +674,8 @@ void pair_promises(struct world *w); /* on a cluster that has come to rest */
 void address_make(struct sim_host *h);
 bool address_in_use(const struct world *w); /* this run has a virtual IP */
 bool address_here(const struct sim_host *h);
+bool address_on_network(const struct sim_host *h); /* of the clients */
+struct sim_host *address_reached(struct world *w); /* by clients; NULL: nobody answers */
 void check_address(struct world *w); /* one machine has it at most */
 
 /* check_log.c */
@@ -662,6 +693,9 @@ bool check_formed(struct world *w);
 bool check_all_applied(struct world *w);
 bool check_settled(struct world *w); /* replicas and members are as the records say */
 void check_settled_why(struct world *w, char *out, size_t size);
+
+/* check_status.c */
+bool check_status_agrees(struct world *w); /* returns whether all requests have worked */
 
 /* check_end.c */
 void check_end(struct world *w);

@@ -26,9 +26,9 @@ struct write_probe {
 bool write_probe_tick(struct write_probe *p, uint64_t writes, uint64_t served, uint64_t passed_ms);
 void write_probe_end(struct write_probe *p); /* any thread */
 /* Whether a probe has waited for @limit_ms, and the disk has completed nothing in that time. */
-bool write_probe_hangs(struct write_probe *p, uint64_t limit_ms);
+bool write_probe_hangs(const struct write_probe *p, uint64_t limit_ms);
 /* Whether it has waited so long that the disk's last success is no fresh evidence any more. */
-static inline bool write_probe_in_doubt(struct write_probe *p)
+static inline bool write_probe_in_doubt(const struct write_probe *p)
 {
     return write_probe_hangs(p, WRITE_PROBE_EVERY_MS / 2);
 }

@@ -14,6 +14,7 @@
 #include "tessera/cluster/pair.h"
 #include "tessera/image/import_turns.h"
 #include "tessera/image/pieces.h"
+#include "tessera/sys/usable.h"
 #include "tessera/sys/virtual_ip.h"
 
 struct local_host;
@@ -77,9 +78,11 @@ struct host_env_ops {
                       struct err *err);
     /* Has meta_mark_packed run by the store's only writer. Any thread of a pool. */
     int (*mark_packed)(struct local_host *h);
-    /* A write to data_dir has failed. True: the owner restarts the host when the disk works again,
-     * and until then it serves what it knows. */
-    bool (*awaits_disk)(struct local_host *h);
+    /* Writes and syncs a file beside the log. TSR_EIO: the disk fails, and *read_only says whether
+     * its file system refuses all writes. A full disk is no failure. On the pool `probe`. */
+    int (*try_write)(struct local_host *h, bool *read_only);
+    /* As usable_data_dir (sys/usable.h). Any thread. */
+    int (*look_at_data_dir)(struct local_host *h, char why[USABLE_WHY]);
 
     /* --- Other hosts --- */
 
@@ -109,6 +112,7 @@ struct host_env_ops {
 struct host_pools {
     struct pool *log, *apply, *index, *files, *endpoint; /* one thread each, so they keep order */
     struct pool *hook;                                   /* the same; NULL without endpoint_hook */
+    struct pool *probe; /* one thread, which may hang with the system disk */
     struct pool *disk, *cpu;
 };
 

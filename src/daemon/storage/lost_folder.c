@@ -6,7 +6,6 @@
 #include <stdio.h>
 
 #include "daemon/daemon.h"
-#include "daemon/storage/disk_wait.h"
 #include "tessera/base/assert.h"
 
 enum { LOOK_MS = 500 };
@@ -52,7 +51,7 @@ static void looked(struct work *work)
                    "%s was deleted from data_dir, so this host accepts no changes: read \"A "
                    "deleted log or store\" in docs/disks.md before you restart it",
                    the_watch.lost);
-    disk_wait_for_operator(the_watch.d, why);
+    system_disk_give_up(&the_watch.d->host, why);
 }
 
 static void due(struct timer *timer)

@@ -1,0 +1,35 @@
+/* Faults of one host that stay until somebody mends them, and the mending. Unlike those of fault.h
+ * they have no random length, so a check can ask what the cluster does meanwhile. */
+#ifndef TESSERA_TESTS_SIM_STRIKES_H
+#define TESSERA_TESTS_SIM_STRIKES_H
+
+#include "world.h"
+
+/* It falls silent, and no connection is seen to end. */
+void strike_unplug(struct sim_host *h);
+void strike_power_off(struct sim_host *h); /* as in random runs, the others notice it at once */
+void strike_hang(struct sim_host *h);
+void strike_cut_off(struct sim_host *h); /* from the other hosts */
+void strike_close_api(struct sim_host *h);
+void strike_fill_system_disk(struct sim_host *h);
+void strike_fill_image_disks(struct sim_host *h);
+void strike_unmount_image_disks(struct sim_host *h);
+void strike_fail_image_disks(struct sim_host *h);
+void strike_fail_system_disk(struct sim_host *h); /* it becomes read-only */
+void strike_hang_image_disks(struct sim_host *h);
+/* The system disk completes no write for @ms. Images are still read, as from the page cache. */
+void strike_freeze_writes(struct sim_host *h, uint64_t ms);
+void strike_hang_system_disk(struct sim_host *h);
+
+/* fault_disk.c: the end of a full disk; @arg: the host */
+void fault_room_again(void *arg);
+void fault_log_room_again(void *arg);
+
+bool strike_is_off(const struct sim_host *h);
+void mend_process(struct sim_host *h); /* starts it, unless it runs */
+void mend_network(struct sim_host *h);
+void mend_ports(struct sim_host *h);
+void mend_room(struct sim_host *h);
+void mend_disks(struct sim_host *h);
+
+#endif

@@ -488,8 +488,7 @@ static int op_space(struct fs *fs, const char *path, struct fs_space *out)
         rv = sim_find(s, path, &n);
     if (rv != 0)
         return rv;
-    int64_t total = s->limit > 0 ? s->limit : INT64_C(1) << 40, now = (int64_t)sim_used(s);
-    *out = (struct fs_space){.total = total, .available = now < total ? total - now : 0};
+    *out = sim_fs_space(fs);
     return 0;
 }
 

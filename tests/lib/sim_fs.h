@@ -76,6 +76,9 @@ uint64_t sim_fs_calls(const struct fs *fs, unsigned kinds);
 void sim_fs_away(struct fs *fs, bool away);
 /* Limits the bytes in files; TSR_ENOSPC above. 0 = no limit. */
 void sim_fs_limit(struct fs *fs, int64_t bytes);
+/* Without a limit the disk says that it has room for @bytes in all, but enforces nothing. With or
+ * without one, it is larger by @others, which the files of other programs take. */
+void sim_fs_size(struct fs *fs, int64_t bytes, int64_t others);
 /* Each write goes to a new place, as on btrfs and ZFS. So it needs free space of its own size even
  * if the file has space already. */
 void sim_fs_copy_on_write(struct fs *fs, bool on);
@@ -130,7 +133,8 @@ enum sim_fs_event {
 };
 typedef void (*sim_fs_watch_cb)(void *arg, enum sim_fs_event event, const char *path);
 void sim_fs_watch(struct fs *fs, sim_fs_watch_cb cb, void *arg);
-uint64_t sim_fs_used(const struct fs *fs); /* bytes in files */
+uint64_t sim_fs_used(const struct fs *fs);         /* bytes in files */
+struct fs_space sim_fs_space(const struct fs *fs); /* as fs_space, but it never fails */
 unsigned sim_fs_open_files(const struct fs *fs);
 
 #endif

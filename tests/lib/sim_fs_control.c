@@ -67,6 +67,12 @@ void sim_fs_limit(struct fs *fs, int64_t bytes)
     sim_of(fs)->limit = bytes;
 }
 
+void sim_fs_size(struct fs *fs, int64_t bytes, int64_t others)
+{
+    sim_of(fs)->size = bytes;
+    sim_of(fs)->others = others;
+}
+
 void sim_fs_latency(struct fs *fs, unsigned kinds, uint64_t us)
 {
     for (int i = 0; i < SIM_KINDS; i++)
@@ -216,6 +222,14 @@ void sim_fs_watch(struct fs *fs, sim_fs_watch_cb cb, void *arg)
 uint64_t sim_fs_used(const struct fs *fs)
 {
     return sim_used(sim_of(fs));
+}
+
+struct fs_space sim_fs_space(const struct fs *fs)
+{
+    const struct sim_fs *s = sim_of(fs);
+    int64_t own = s->limit > 0 ? s->limit : s->size > 0 ? s->size : INT64_C(1) << 40;
+    int64_t used = (int64_t)sim_used(s);
+    return (struct fs_space){.total = own + s->others, .available = used < own ? own - used : 0};
 }
 
 unsigned sim_fs_open_files(const struct fs *fs)

@@ -78,7 +78,7 @@ struct sim_fs {
     char fail_part[SIM_PART_SIZE]; /* of the paths of files whose reads fail; "": none */
     bool fail_set, stop_set, hit;
     uint64_t calls[SIM_KINDS], latency[SIM_KINDS], time_us;
-    int64_t limit;
+    int64_t limit, size, others;
     bool copy_on_write;
     bool away;
     char bad_part[SIM_PART_SIZE];

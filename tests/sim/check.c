@@ -33,7 +33,7 @@ static void check_holder(struct world *w)
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
         struct cluster_health health;
-        if (!h->up) {
+        if (!h->up || h->outlived) {
             continue;
         }
         cluster_health(h->cluster, &health);
@@ -76,7 +76,7 @@ static void check_states(struct world *w)
     static struct consensus_status st;
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
-        if (!h->up) {
+        if (!h->up || h->outlived) {
             continue;
         }
         consensus_status(h->consensus, &st);
@@ -124,7 +124,7 @@ void check_step(struct world *w)
 
 void check_leader(struct sim_host *h, uint64_t term)
 {
-    if (!h->w->rolled_back) {
+    if (!h->w->rolled_back && !h->outlived) {
         note_leader(h->w, term, h->raft_id);
     }
 }
@@ -133,7 +133,7 @@ void check_applied(struct sim_host *h, uint64_t index)
 {
     struct world *w = h->w;
     struct fsm_point p;
-    if (h->failing || w->rolled_back || meta_point(h->meta, &p) != 0) {
+    if (h->failing || h->outlived || w->rolled_back || meta_point(h->meta, &p) != 0) {
         return;
     }
     if (p.index < index || p.index >= SIM_INDEX_MAX) {
@@ -318,6 +318,10 @@ static bool settled(struct world *w, char *why, size_t size)
                            n);
             return false;
         }
+    }
+    if (w->closing && clients_left_uploads(w)) {
+        (void)snprintf(why, size, "an upload in pieces is not canceled yet");
+        return false;
     }
     if (!fault_place_healed(w)) {
         (void)snprintf(why, size, "an operator's order on placements still stands");

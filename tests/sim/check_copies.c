@@ -134,7 +134,19 @@ static bool returns_slowly(const struct sim_host *h, uint64_t began_ms)
            2 * h->w->delay_max_us > BRIEF_US;
 }
 
-void check_upload(struct sim_host *h, const char *id, uint64_t began_ms)
+/* @from NULL: by every host. */
+static bool was_reached(const struct sim_host *from, const struct sim_host *to, uint64_t since_ms)
+{
+    bool all = true;
+    for (const struct sim_host *h = to->w->hosts + 1; h <= to->w->hosts + to->w->host_count; h++) {
+        all = all && ((from != NULL && h != from) || reach_since(h, to, since_ms));
+    }
+    return all;
+}
+
+/* @writer: the host that has sent the data to the others, or NULL if that is not known. */
+static void check_stored(struct sim_host *h, const struct sim_host *writer, const char *id,
+                         uint64_t began_ms)
 {
     struct world *w = h->w;
     json_t *image = acknowledged(h, id);
@@ -143,9 +155,9 @@ void check_upload(struct sim_host *h, const char *id, uint64_t began_ms)
     }
     unsigned good = count_replicas(w, image, began_ms, false), reached = 0, prompt = 0;
     for (unsigned n = 1; n <= w->host_count; n++) {
-        if (reach_since(h, &w->hosts[n], began_ms)) {
+        if (!w->hosts[n].witness && was_reached(writer, &w->hosts[n], began_ms)) {
             reached++;
-            prompt += n == h->n || !returns_slowly(&w->hosts[n], began_ms);
+            prompt += &w->hosts[n] == writer || !returns_slowly(&w->hosts[n], began_ms);
         }
     }
     if (good < (unsigned)w->write_replicas && good < reached && w->kind != RUN_BLIND_SPOTS &&
@@ -155,6 +167,16 @@ void check_upload(struct sim_host *h, const char *id, uint64_t began_ms)
                    id, good, reached);
     }
     json_decref(image);
+}
+
+void check_upload(struct sim_host *h, const char *id, uint64_t began_ms)
+{
+    check_stored(h, h, id, began_ms);
+}
+
+void check_pieces(struct sim_host *h, const char *id, uint64_t began_ms)
+{
+    check_stored(h, NULL, id, began_ms);
 }
 
 static bool names_bad_replica(struct world *w, const json_t *image)

@@ -169,7 +169,7 @@ void check_logs(struct world *w)
     uint64_t newest = w->logs->led;
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
-        if (!h->up) {
+        if (!h->up || h->outlived) {
             continue;
         }
         if (w->logs->of[n].life != h->life) {

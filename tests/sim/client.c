@@ -21,6 +21,7 @@ enum {
     LATE_US = 2500000,
     DELETED_MS = 3000,
     THINK_US = 40000,
+    REST_US = 800000, /* between two long operations */
 };
 
 const char *const sim_op_names[OP_COUNT] = {
@@ -56,7 +57,8 @@ static void try_now(void *arg);
 
 static void think(struct client *c)
 {
-    uint64_t us = c->unsure ? 0 : world_below(c->w, THINK_US);
+    bool rests = c->habit != HABIT_NONE && c->op != OP_create;
+    uint64_t us = c->unsure ? 0 : world_below(c->w, rests ? REST_US : THINK_US);
     sim_after(c->w->sim, 0, 500 + us, begin, NULL, c);
 }
 
@@ -74,7 +76,7 @@ void client_end(struct client *c, const char *how)
 
 void client_record(struct client *c, struct sim_event *e, int outcome)
 {
-    e->op = c->op;
+    e->op = c->op == OP_pieces ? OP_upload : c->op == OP_slow_read ? OP_download : c->op;
     e->invoked = c->invoked;
     e->outcome = outcome;
     e->returned = outcome == OUTCOME_MAYBE ? UINT64_MAX : c->w->order++;
@@ -82,10 +84,15 @@ void client_record(struct client *c, struct sim_event *e, int outcome)
     owed_told(c->w, c->image, e);
 }
 
+static bool stores(enum sim_op op)
+{
+    return op == OP_upload || op == OP_stage || op == OP_pieces;
+}
+
 static struct sim_event event_of(const struct client *c)
 {
     struct sim_event e = {.value = (uint32_t)c->value};
-    if (c->op == OP_upload || c->op == OP_stage) {
+    if (stores(c->op)) {
         e.value = c->content;
     }
     return e;
@@ -98,14 +105,15 @@ static bool retried(enum sim_op op)
 
 static bool changes(enum sim_op op)
 {
-    return op != OP_show && op != OP_download && op != OP_list && op != OP_abandon;
+    return op != OP_show && op != OP_download && op != OP_slow_read && op != OP_list &&
+           op != OP_abandon;
 }
 
 /* What was stored last, and what was deleted last: somebody may upload it once more. */
 static void remember_content(struct client *c)
 {
     struct sim_image *image = &c->w->images[c->image];
-    if (c->op == OP_upload || c->op == OP_stage) {
+    if (stores(c->op)) {
         image->content = c->content;
     } else if (c->op == OP_delete && image->content != 0) {
         c->w->deleted_content = image->content;
@@ -118,6 +126,7 @@ void client_decided(struct client *c, int outcome)
     static const char *const names[] = {"ok", "absent", "exists", "maybe", "missing", "dropped"};
     struct sim_event e = event_of(c);
     if (outcome == OUTCOME_OK) {
+        c->status = 0;
         c->w->ops_ok[c->op]++;
         remember_content(c);
     }
@@ -143,7 +152,8 @@ void client_unclear(struct client *c)
         client_end(c, "no answer");
         return;
     }
-    bool waits = c->task[0] != '\0'; /* an import was accepted: how it ends can be looked up */
+    /* How an accepted import or an upload in pieces ends can be looked up. */
+    bool waits = c->task[0] != '\0' || c->op == OP_pieces;
     if ((retried(c->op) || waits) && c->tries < TRIES_MAX * (waits ? 8 : 1)) {
         bool late = world_below(c->w, 4) == 0; /* others may have changed much meanwhile */
         client_again(c, RETRY_MS * 1000 + world_below(c->w, late ? LATE_US : 100000));
@@ -240,9 +250,13 @@ static void go(struct run *r)
         }
         look(r);
         return;
+    case OP_pieces:
+        client_pieces_step(r);
+        return;
     case OP_show:
     case OP_list:
     case OP_download:
+    case OP_slow_read:
         look(r);
         return;
     default:
@@ -376,8 +390,35 @@ static uint32_t new_content(struct world *w)
     return world_below(w, 2) == 0 ? old : content_like(w, old);
 }
 
+/* Mostly an image that it has just created, because others would soon take a queued one. */
+static void choose_pieces(struct client *c)
+{
+    if (c->op == OP_create || (world_below(c->w, 4) == 0 && pick_image(c))) {
+        c->op = OP_pieces;
+    } else {
+        new_image(c);
+    }
+}
+
+static void choose_slow_read(struct client *c)
+{
+    struct world *w = c->w;
+    bool found = pick_image(c);
+    for (unsigned i = 0; found && i < 10 && w->images[c->image].content == 0; i++) {
+        (void)pick_image(c);
+    }
+    c->op = OP_slow_read;
+    if (!found) {
+        new_image(c);
+    }
+}
+
 static void choose_any(struct client *c)
 {
+    if (c->habit != HABIT_NONE) {
+        (c->habit == HABIT_PIECES ? choose_pieces : choose_slow_read)(c);
+        return;
+    }
     if (c->unsure && world_below(c->w, 2) == 0) {
         c->op = OP_show; /* of the same image */
         return;
@@ -409,23 +450,17 @@ static bool choose_through(struct client *c)
     return true;
 }
 
-static void begin(void *arg)
+/* @content 0: any. */
+static void invoke(struct client *c, uint32_t content)
 {
-    struct client *c = arg;
     struct world *w = c->w;
-    if (w->closing) {
-        return;
-    }
-    if (c->through == NULL) {
-        choose_any(c);
-    } else if (!choose_through(c)) {
-        return;
-    }
     c->unsure = false;
     c->value = new_value(c);
     c->task[0] = '\0';
-    if (c->op == OP_upload || c->op == OP_abandon || c->op == OP_stage) {
-        c->content = new_content(w);
+    c->pieces = (struct client_pieces){0};
+    c->status = TSR_ETIMEOUT;
+    if (stores(c->op) || c->op == OP_abandon) {
+        c->content = content != 0 ? content : new_content(w);
     }
     for (size_t i = 0; i < sizeof(c->id); i++) {
         c->id[i] = (uint8_t)world_below(w, 256);
@@ -436,6 +471,45 @@ static void begin(void *arg)
     c->busy = true;
     w->busy++;
     try_now(c);
+}
+
+static void begin(void *arg)
+{
+    struct client *c = arg;
+    if (c->w->closing) {
+        return;
+    }
+    if (c->through == NULL) {
+        choose_any(c);
+    } else if (!choose_through(c)) {
+        return;
+    }
+    invoke(c, 0);
+}
+
+static void await_client(struct client *c)
+{
+    enum { ERRAND_MS = 180000 };
+    while (c->busy) {
+        if (world_ms(c->w) > c->began_ms + ERRAND_MS) {
+            world_fail(c->w, "%s of image %u does not end", sim_op_names[c->op], c->image);
+        }
+        world_step(c->w);
+    }
+}
+
+int clients_errand(struct world *w, enum sim_op op, uint32_t content)
+{
+    struct client *c = w->clients[0];
+    tsr_assert(w->closing && !c->busy);
+    c->habit = HABIT_ERRAND;
+    new_image(c);
+    invoke(c, 0);
+    await_client(c);
+    c->op = op;
+    invoke(c, content);
+    await_client(c);
+    return c->status;
 }
 
 void clients_tell(struct world *w)
@@ -476,6 +550,13 @@ void clients_start(struct world *w, unsigned count)
     for (unsigned i = 0; i < count; i++) {
         (void)client_new(w);
     }
+    for (enum client_habit habit = HABIT_PIECES; habit <= HABIT_SLOW_READS; habit++) {
+        if (world_below(w, 2) == 0) {
+            struct client *c = client_new(w);
+            c->habit = habit;
+            c->op = OP_COUNT; /* none yet */
+        }
+    }
 }
 
 void clients_upload_through(struct sim_host *h, uint64_t at_ms)
@@ -492,8 +573,12 @@ bool clients_sending(struct world *w, const struct blob *b)
 {
     for (unsigned i = 0; i < w->client_count; i++) {
         const struct client *c = w->clients[i];
-        if (c->busy && (c->op == OP_upload || c->op == OP_stage) &&
-            content_find(c->content, b) >= 0) {
+        if (c->busy && stores(c->op) && content_find(c->content, b) >= 0) {
+            return true;
+        }
+    }
+    for (unsigned i = 0; i < w->image_count; i++) { /* a check goes on without its client */
+        if (w->images[i].deletions == 0 && content_find(w->images[i].assembling, b) >= 0) {
             return true;
         }
     }

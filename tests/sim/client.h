@@ -13,6 +13,8 @@ struct run {
     struct meta_barrier barrier;
     struct meta_submit submit;
     struct image_upload *upload;
+    struct image_piece *piece;
+    unsigned piece_number;
     struct image_download *download;
     size_t at; /* bytes sent or got */
     struct image_download_info info;
@@ -21,9 +23,26 @@ struct run {
     struct timer timer;
 };
 
+/* Operations that take long have clients of their own, so that the others keep their pace. */
+enum client_habit { HABIT_NONE, HABIT_PIECES, HABIT_SLOW_READS, HABIT_ERRAND };
+
+enum pieces_step { PIECES_START, PIECES_SEND, PIECES_SEAL, PIECES_WATCH, PIECES_CANCEL };
+
+struct client_pieces {
+    enum pieces_step step;
+    char id[UUID_TEXT + 1]; /* of the upload */
+    size_t bytes;           /* of one piece */
+    unsigned count, sent;   /* the second has a bit for each piece */
+    unsigned rounds;        /* in which all were sent again */
+    bool sealed;            /* perhaps */
+};
+
 struct client {
     struct world *w;
     unsigned n;
+    enum client_habit habit;
+    struct client_pieces pieces;
+    int status;      /* of an upload: why it has failed; 0: it has succeeded */
     struct run *run; /* NULL: thinking or waiting to try again */
     bool busy;       /* an operation is open */
     enum sim_op op;
@@ -63,7 +82,8 @@ extern const char *const sim_visibilities[SIM_VISIBILITIES];
 void client_change(struct run *r); /* client_change.c */
 void client_upload(struct run *r); /* client_data.c */
 void client_download(struct run *r, struct meta_view *view);
-void client_import(struct run *r); /* client_import.c */
+void client_pieces_step(struct run *r); /* client_pieces.c */
+void client_import(struct run *r);      /* client_import.c */
 void client_import_look(struct run *r, struct meta_view *view);
 /* An import that happened or failed, then or later: what others see may be explained by either. */
 void client_import_unsure(struct client *c);

@@ -18,6 +18,7 @@ static void upload_finished(void *arg, int status, json_t *result, const struct 
     if (!run_end(r)) {
         return;
     }
+    r->c->status = status;
     if (status == 0) {
         check_upload(r->h, client_image(r->c), r->began_ms);
         client_decided(r->c, OUTCOME_OK);
@@ -35,6 +36,7 @@ static void upload_failed(void *arg, int status, const struct err *err)
     (void)err;
     r->upload = NULL;
     if (run_end(r)) {
+        r->c->status = status;
         client_end(r->c, err_name(status));
     }
 }
@@ -106,6 +108,7 @@ static void upload_ready(void *arg, int status, json_t *result, const struct err
     if (!run_end(r)) {
         return;
     }
+    r->c->status = status;
     if (status == TSR_ENOENT && r->c->op != OP_abandon) {
         client_decided(r->c, OUTCOME_ABSENT);
     } else {
@@ -152,7 +155,7 @@ static void download_end(struct run *r, int status)
         client_end(c, err_name(status));
         return;
     }
-    c->w->ops_ok[OP_download]++;
+    c->w->ops_ok[c->op]++;
     client_record(c, &e, OUTCOME_OK);
     client_end(c, "ok");
 }
@@ -163,6 +166,14 @@ static bool rot_is_unseen(const struct run *r, size_t from)
 {
     const struct blob *b = content_chunk_at(r->c->content, from);
     return b != NULL && b->copies[r->h->n].blind_life == r->h->life;
+}
+
+static void download_piece(void *arg, int status, const struct replica_piece *piece);
+
+static void download_goes_on(struct timer *timer)
+{
+    struct run *r = container_of(timer, struct run, timer);
+    image_download_next(r->download, download_piece, r);
 }
 
 static void download_piece(void *arg, int status, const struct replica_piece *piece)
@@ -192,7 +203,12 @@ static void download_piece(void *arg, int status, const struct replica_piece *pi
                    from);
     }
     r->at += piece->size;
-    image_download_next(r->download, download_piece, r);
+    if (c->op == OP_slow_read && !c->w->closing) { /* meanwhile its replicas may move or go */
+        timer_init(&r->timer, r->h->worker, download_goes_on);
+        timer_start(&r->timer, world_below(c->w, world_below(c->w, 8) == 0 ? 4000 : 400));
+    } else {
+        image_download_next(r->download, download_piece, r);
+    }
 }
 
 static void download_open(void *arg, int status, const struct image_download_info *info,

@@ -93,8 +93,9 @@ void copies_watch_checks(struct sim_host *h); /* with each new process */
 
 void check_deletions(struct world *w); /* no image needs what was deleted for good */
 void check_durable(struct world *w);   /* all that images need is on some disk */
-/* @h has just acknowledged an upload or reported an import as done. */
+/* @h has just acknowledged an upload, or reported one in pieces or an import as done. */
 void check_upload(struct sim_host *h, const char *id, uint64_t began_ms);
+void check_pieces(struct sim_host *h, const char *id, uint64_t began_ms);
 void check_import(struct sim_host *h, const char *id, uint64_t staged_ms);
 /* The ids of the images with data that only @h has, as an operator's question about it begins.
  * @for_good: its data is to be given up; otherwise it is only to stop. */

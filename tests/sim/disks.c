@@ -39,6 +39,19 @@ static uint64_t true_time_ns(void *sim)
     return (uint64_t)SIM_START_US * 1000 + sim_now_ns(sim);
 }
 
+bool sim_disks_are_small(const struct sim_host *h)
+{
+    return (h->n + h->w->seed / 8) % 2 == 0;
+}
+
+static void give_size(struct sim_disk *d)
+{
+    struct world *w = d->h->w;
+    int64_t own = (int64_t)(100 + world_below(w, 200)) << 20;
+    int64_t others = sim_disks_are_small(d->h) ? 0 : (int64_t)(200 + world_below(w, 300)) << 20;
+    sim_fs_size(d->fs, own + others / 4, others);
+}
+
 struct sim_disk *sim_disk_new(struct sim_host *h)
 {
     if (h->disk_count == SIM_DISKS_MAX) {
@@ -48,6 +61,9 @@ struct sim_disk *sim_disk_new(struct sim_host *h)
     *d =
         (struct sim_disk){.h = h, .fs = sim_fs_new(world_below(h->w, UINT64_MAX)), .root = "blobs"};
     sim_fs_clock(d->fs, true_time_ns, h->w->sim);
+    if (h->w->reserve_bytes != 0 && h->w->story == NULL) {
+        give_size(d);
+    }
     if (d != h->disks) { /* the operator makes the directory, durably */
         (void)snprintf(d->root, sizeof(d->root), "/d%u/blobs", h->disk_count);
         d->mount_size = strlen(d->root) - strlen("blobs");

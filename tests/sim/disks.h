@@ -17,6 +17,8 @@ void sim_disks_new(struct sim_host *h);            /* one to three, in place of 
 struct sim_disk *sim_disk_new(struct sim_host *h); /* one more; NULL: no slot is left */
 void sim_disk_destroy(struct sim_disk *d);         /* its data is lost for good */
 void sim_disk_away(struct sim_disk *d, bool away);
+/* Where hosts differ in size, half of them are small, and other files fill most of the rest. */
+bool sim_disks_are_small(const struct sim_host *h);
 bool sim_disks_away(struct sim_host *h); /* any of them */
 /* The disk of a dead host becomes the last one of @to. False: no slot is left. */
 bool sim_disk_move(struct sim_disk *d, struct sim_host *to);

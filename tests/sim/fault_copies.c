@@ -170,7 +170,8 @@ static void limit_rate(void *arg)
     for (unsigned n = 1; n <= w->host_count; n++) {
         const struct sim_host *h = &w->hosts[n];
         if (h->up && !h->leaving) {
-            replicator_set_rate(h->process->host.replicator, slow ? 4 * SIM_CHUNK_BYTES : 0);
+            replicator_set_rate(h->process->host.replicator,
+                                slow ? 4 * (uint64_t)w->chunk_bytes : 0);
         }
     }
     if (slow) {

@@ -219,7 +219,8 @@ bool fault_blob_full(struct sim_host *h)
     each_disk(d, h)
     {
         if (only == NULL || d == only) {
-            sim_fs_limit(d->fs, (int64_t)(sim_fs_used(d->fs) + world_below(h->w, 20000) + 1));
+            uint64_t room = world_below(h->w, h->w->reserve_bytes != 0 ? 200000 : 20000) + 1;
+            sim_fs_limit(d->fs, (int64_t)(sim_fs_used(d->fs) + room) + h->w->reserve_bytes);
         }
     }
     fault_later(h->w, 500, 5000, fault_room_again, h);

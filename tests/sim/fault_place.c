@@ -92,6 +92,9 @@ bool fault_place_healed(struct world *w)
 void fault_place_heal(void *arg)
 {
     struct world *w = arg;
+    if (w->lasting) {
+        return;
+    }
     if (fault_place_healed(w)) {
         fault_later(w, 5000, 5000, fault_place_heal, w);
         return;

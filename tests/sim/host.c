@@ -27,7 +27,7 @@ struct sim_host *host_leader(struct world *w)
     struct sim_host *best = NULL;
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
-        if (host_runs(h) && h->led_term != 0 && (best == NULL || h->led_term > best->led_term)) {
+        if (host_runs(h) && !h->outlived && h->led_term != 0 && (best == NULL || h->led_term > best->led_term)) {
             best = h;
         }
     }
@@ -69,7 +69,7 @@ struct sim_host *host_ahead(struct world *w)
     struct sim_host *best = NULL;
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
-        if (h->up && (best == NULL ||
+        if (h->up && !h->outlived && (best == NULL ||
                       consensus_applied(h->consensus) > consensus_applied(best->consensus))) {
             best = h;
         }
@@ -277,7 +277,7 @@ static void rejoined(void *arg)
     world_note(h->w, "host %u rejoins as incarnation %llu", h->n,
                (unsigned long long)(host->files.me.raft_id & 0xffff));
     h->w->pair_events[PAIR_rejoin] += host->damage.follows;
-    h->rotten = h->fragile = false;
+    h->rotten = h->fragile = h->outlived = false;
     sim_fs_bad_write_cancel(h->raft_fs);
     host_restarts(h);
 }

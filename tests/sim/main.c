@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "lasting.h"
 #include "reactions.h"
 #include "story_choice.h"
 
@@ -21,6 +22,7 @@ struct options {
     fault_set only;
     const char *file, *story;
     enum sim_run kind;
+    enum sim_lasting lasting;
     bool pair, trace, twice, single, keep_going, all_count, all_kinds, all_reactions;
 };
 
@@ -29,13 +31,15 @@ struct result {
     uint64_t seed, hash, ops, faults[FAULT_COUNT], steps, ms, leaders, holders;
     uint64_t ops_all[OP_COUNT], ops_ok[OP_COUNT], pair_events[PAIR_COUNT], excuses[EXCUSE_COUNT];
     enum sim_run kind;
+    enum sim_lasting lasted;
+    uint64_t approved_stops;
     struct reactions reactions;
 };
 
 static struct totals {
     uint64_t runs, runs_of[RUN_BLIND_SPOTS + 1], counted, failed, ops, steps, ms;
     uint64_t seeds_with[FAULT_COUNT], faults[FAULT_COUNT], ops_all[OP_COUNT], ops_ok[OP_COUNT];
-    uint64_t pair_events[PAIR_COUNT];
+    uint64_t pair_events[PAIR_COUNT], lasted[LASTING_COUNT + 1], approved_stops;
     struct reactions reactions;
     struct {
         uint64_t times, seeds, example;
@@ -67,6 +71,7 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
     w->pair = o->pair;
     w->traced_file = o->file;
     w->kind = o->kind;
+    w->only_lasting = o->lasting;
     if (o->story != NULL) {
         world_tell(w, story_choose(o->story, seed));
     } else {
@@ -74,6 +79,8 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
     }
     *out = (struct result){.seed = seed,
                            .kind = w->kind,
+.lasted = w->lasted,
+.approved_stops = w->approved_stops,
                            .hash = w->hash,
                            .ops = w->ops_done,
                            .steps = w->steps,
@@ -116,6 +123,8 @@ static void add(const struct result *r)
     totals.ops += r->ops;
     totals.steps += r->steps;
     totals.ms += r->ms;
+    totals.lasted[r->lasted]++;
+    totals.approved_stops += r->approved_stops;
     reactions_add(&totals.reactions, &r->reactions);
     for (unsigned i = 0; i < EXCUSE_COUNT; i++) {
         if (r->excuses[i] > 0) {
@@ -205,6 +214,10 @@ static void show_totals(double seconds)
         printf("  %-14s %6llu in %llu seeds\n", sim_fault_names[i],
                (unsigned long long)totals.faults[i], (unsigned long long)totals.seeds_with[i]);
     }
+    for (unsigned i = 0; i < LASTING_COUNT; i++) {
+        printf("  lasting %-14s in %llu seeds\n", sim_lasting_names[i], (unsigned long long)totals.lasted[i]);
+    }
+    printf("  approved stops %6llu\n", (unsigned long long)totals.approved_stops);
 }
 
 static void show_excuses(void)
@@ -361,6 +374,7 @@ static int usage(void)
             "  --all-kinds   fail unless each kind of fault happens in one of 20 seeds\n"
             "  --all-reactions  fail unless each rule for moving the address or the leadership fires\n"
             "  --only F,F..  these kinds of fault only, as named in the totals\n"
+            "  --lasting F   this fault lasts at the end, where the run allows it\n"
             "  --file HEX    also trace what hosts do to the files with this in their names\n"
             "  --ms N        length of the part with faults, in virtual milliseconds\n");
     return 2;
@@ -424,6 +438,8 @@ static bool parse(int argc, char **argv, struct options *o)
             if (!parse_only(argv[++i], &o->only)) {
                 return false;
             }
+        } else if (v != NULL && strcmp(a, "--lasting") == 0 && lasting_parse(v, &o->lasting)) {
+            i++;
         } else if (v != NULL && strcmp(a, "--file") == 0) {
             o->file = argv[++i];
         } else if (v != NULL && strcmp(a, "--story") == 0 && story_choose(v, 1) != NULL) {
@@ -443,7 +459,7 @@ static bool parse(int argc, char **argv, struct options *o)
 
 int main(int argc, char **argv)
 {
-    struct options o = {.jobs = 1, .chaos_ms = CHAOS_MS};
+    struct options o = {.jobs = 1, .chaos_ms = CHAOS_MS, .lasting = LASTING_COUNT};
     if (!parse(argc, argv, &o)) {
         return usage();
     }

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "lasting.h"
 #include "story.h"
 #include "tessera/base/log.h"
 
@@ -230,6 +231,7 @@ struct world *world_new(uint64_t seed, bool trace)
     list_init(&w->readings);
     list_init(&w->deletions);
     w->calm = true;
+    w->only_lasting = w->lasted = LASTING_COUNT;
     net_speed(w, 100, 200 + world_below(w, 5000));
     return w;
 }
@@ -262,6 +264,7 @@ static void heal(struct world *w)
 {
     w->closing = true;
     faults_heal(w);
+    clients_cancel_uploads(w);
     world_note(w, "healed");
     if (!world_wait(w, ops_ended, LOOK_MS, HEAL_MS)) {
         clients_tell(w);
@@ -310,6 +313,23 @@ static unsigned count_clients(struct world *w)
                                       : 3 + (unsigned)world_below(w, 5);
 }
 
+/* Sizes matter most where a replica has several hosts to choose from. A disk stores whole blocks of
+ * 4 KiB, so only a larger chunk takes less room when it is compressed. */
+static void choose_sizes(struct world *w)
+{
+    unsigned with_choice = (unsigned)w->replicas + 2; /* of a host for one more replica */
+    if (w->kind != RUN_ORDINARY || w->pair) {
+        return;
+    }
+    if (w->only_lasting == LASTING_shortage && w->host_count < with_choice) {
+        w->host_count = with_choice;
+    }
+    if (w->host_count >= with_choice || w->seed % 8 == 1) {
+        w->reserve_bytes = HOST_SIZES.disk_reserve_bytes;
+        w->chunk_bytes = 2 * SIM_CHUNK_BYTES;
+    }
+}
+
 void world_tell(struct world *w, const struct story *story)
 {
     w->story = story;
@@ -339,6 +359,7 @@ void world_run(struct world *w, uint64_t chaos_ms)
     if (w->kind == RUN_BLIND_SPOTS) {
         blind_spots_prepare(w);
     }
+    choose_sizes(w);
     form(w);
     clients_start(w, count_clients(w));
     if (w->kind == RUN_BLIND_SPOTS) {
@@ -364,6 +385,8 @@ void world_run(struct world *w, uint64_t chaos_ms)
             pair_promises(w);
         }
         check_end(w);
+        lasting_run(w);
+        settle(w);
     }
     if (!w->rolled_back) {
         history_check(w);

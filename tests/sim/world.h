@@ -20,12 +20,16 @@
  * history.c      what they saw must have an order (linearizability per image)
  * fault*.c       what goes wrong, and never more at once than was promised
  * blind_spots.c  runs in which more than that goes wrong
+ * lasting.c      the last part of a run, in which one fault lasts
+ * advice.c       the operator of that part, who does what the status says
  * clocks.c       wrong clocks, and what they must not erase
  * operator.c     the operator of those runs, who follows all advice
  * check_log.c    what must hold of the logs of all hosts
  * check_copies.c what must hold of image data, judged by the disks
  * check.c        other invariants while it runs, and the state of rest
  * check_status.c the status agrees with what clients get
+ * check_stop.c   an approved stop costs no quorum
+ * check_space.c  whatever fits is stored and repaired
  * check_end.c    what must hold at the end
  * stor*.c        runs that follow a written story instead of random faults
  * outage*.c      the outage table of docs/guarantees.md as such stories
@@ -169,6 +173,29 @@ static inline bool fault_is_blind_spot(unsigned fault)
     return fault >= FAULT_late_disk;
 }
 
+/* The fault that lasts at the end of a run (X: name, weight). */
+#define SIM_LASTING(X) \
+    X(off, 3) /* a host has no power */ \
+    X(hang, 2) /* its process stands still */ \
+    X(cut_off, 2) /* from the other hosts */ \
+    X(api_port, 3) /* a firewall drops it; only with a virtual IP */ \
+    X(data_port, 3) /* the same, in one direction or both */ \
+    X(consensus_port, 4) /* the same */ \
+    X(system_full, 2) /* the disk of the log */ \
+    X(system_fails, 2) /* it becomes read-only */ \
+    X(system_hangs, 2) /* it completes no write */ \
+    X(images_full, 2) /* all disks of a host's images */ \
+    X(images_away, 2) /* they are not mounted */ \
+    X(only_voter, 8) /* of two hosts dies, while the other one is in maintenance */ \
+    X(shortage, 60) /* small hosts have hardly any room; only with unequal hosts */
+enum sim_lasting {
+#define X(name, weight) LASTING_##name,
+    SIM_LASTING(X)
+#undef X
+        LASTING_COUNT
+};
+extern const char *const sim_lasting_names[LASTING_COUNT];
+
 enum sim_run {
     RUN_BY_SEED,
     RUN_ORDINARY,    /* all that the cluster promises to survive */
@@ -190,6 +217,7 @@ enum sim_run {
     X(hook_fails)    /* before or after it has cut the power */         \
     X(hook_hangs)    /* until its deadline */                           \
     X(operator)      /* asks for a takeover */                          \
+    X(advised_takeover) /* the status has named it */ \
     X(takeover)      /* by the hook or the operator */                  \
     X(rejoin)        /* of the other host */
 enum sim_pair_event {
@@ -312,6 +340,7 @@ struct sim_host {
     /* pair.c */
     unsigned boots; /* of its machine */
     bool leaving;
+    bool outlived; /* it was the only voter at a takeover, so its log may go on by itself */
     uint64_t off_until_ms, watched_until_ms;
 
     struct consensus_net net;
@@ -348,7 +377,9 @@ struct sim_host {
     X(abandon, 2)       \
     X(download, 13)     \
     X(show, 17)         \
-    X(list, 3)
+    X(list, 3) \
+    X(pieces, 0) /* these two are for clients with that habit */ \
+    X(slow_read, 0)
 enum sim_op {
 #define X(name, weight) OP_##name,
     SIM_OPS(X)
@@ -394,6 +425,7 @@ struct sim_image {
     bool retired;                   /* clients leave it alone from now on */
     uint32_t content;               /* the last that was stored for it */
     uint32_t saving;                /* the last whose upload began */
+    uint32_t assembling; /* the last whose pieces were sealed, until that has succeeded */
     uint64_t staged_ms;             /* when its first staging began; 0: never */
     int deletions, imports;         /* requests that were not refused */
 };
@@ -438,7 +470,7 @@ struct world {
     uint64_t snapshot_entries, snapshot_trailing, window_bytes, segment_bytes;
     uint64_t repair_after_ms, refetch_ms, trash_keep_ms, fence_timeout_ms;
     uint32_t chunk_bytes;
-    int64_t reserve_bytes; /* that hosts leave free on each disk of the images */
+    int64_t reserve_bytes; /* that hosts leave free on each disk; 0 unless their sizes differ */
     bool one_disk;         /* each host has only one, and so probes it by itself */
     bool slow_blobs; /* some calls on the blobs' disks take long */
 
@@ -509,6 +541,11 @@ struct world {
     bool unscrubbed; /* some copy may be damaged without anybody knowing */
     uint64_t slow_repair_until_ms;
     bool calm; /* no new faults */
+
+    /* lasting.c */
+    enum sim_lasting only_lasting, lasted; /* LASTING_COUNT: any; none */
+    bool lasting;
+    uint64_t approved_stops;
 };
 
 /* world.c */
@@ -636,7 +673,14 @@ void clients_tell(struct world *w); /* notes the operations that are open */
 void clients_host_crashed(struct world *w, struct sim_host *h);
 /* One more client creates an image now, and uploads new data through @h at @at_ms. */
 void clients_upload_through(struct sim_host *h, uint64_t at_ms);
+/* When no client is busy: uploads @content into a new image with OP_upload or OP_pieces. Returns
+ * when that has ended, with 0 or the error. */
+int clients_errand(struct world *w, enum sim_op op, uint32_t content);
 const struct caller *sim_caller(void);
+
+/* client_pieces.c */
+void clients_cancel_uploads(void *arg); /* from now on, those that no client has; @arg: the world */
+bool clients_left_uploads(struct world *w);
 
 /* visits.c */
 /* Whether a transfer has run at the virtual IP of @h for so long. */

@@ -1,0 +1,175 @@
+#include "lasting.h"
+
+#include <string.h>
+
+#include "fault.h"
+#include "strikes.h"
+#include "tessera/consensus/pair.h"
+
+enum {
+    LASTED_MS = 8000,
+    HANG_FOUND_MS = 15000, /* the next probe, disk_timeout_ms and a report */
+    LOOK_MS = 50,
+    STEP_MS = 30000,
+};
+
+const char *const sim_lasting_names[LASTING_COUNT] = {
+#define X(name, weight) #name,
+    SIM_LASTING(X)
+#undef X
+};
+
+bool lasting_parse(const char *name, enum sim_lasting *out)
+{
+    for (*out = 0; *out < LASTING_COUNT; (*out)++) {
+        if (strcmp(name, sim_lasting_names[*out]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- the faults ----------------------------------------------------------------------------- */
+
+static void block_port(struct sim_host *h, enum sim_port port)
+{
+    unsigned directions = (unsigned)fault_between(h->w, BLOCK_IN, BLOCK_BOTH);
+    world_note(h->w, "port %u is blocked in the directions %u", 9292 + (unsigned)port, directions);
+    net_firewall(h->w, port, h->n, directions);
+}
+
+static bool one_votes_and_both_know(struct world *w)
+{
+    static struct consensus_status st;
+    struct consensus_pair pair = {.other_votes = true};
+    struct sim_host *leader = host_leader(w);
+    if (leader == NULL || !fault_all_run(w)) {
+        return false;
+    }
+    consensus_pair(leader->consensus, &pair);
+    consensus_status(leader->consensus, &st);
+    return !pair.other_votes &&
+           consensus_applied(w->hosts[3 - leader->n].consensus) == st.last_index;
+}
+
+/* The other host is in maintenance, so it has no vote, but it has every change. */
+static void lose_only_voter(struct sim_host *h)
+{
+    struct world *w = h->w;
+    json_decref(
+        operator_ask(h, "host.maintenance",
+                     json_pack("{s:s,s:b}", "host", w->hosts[3 - h->n].name, "maintenance", 1)));
+    world_for(w, fault_between(w, 500, 5000));
+    if (!world_wait(w, one_votes_and_both_know, LOOK_MS, STEP_MS)) {
+        world_fail(w, "a host in maintenance does not hand its vote over");
+    }
+    strike_power_off(h);
+}
+
+static void strike(struct sim_host *h, enum sim_lasting fault)
+{
+    static void (*const strikes[LASTING_COUNT])(struct sim_host *) = {
+        [LASTING_off] = strike_power_off,
+        [LASTING_hang] = strike_hang,
+        [LASTING_cut_off] = strike_cut_off,
+        [LASTING_api_port] = strike_close_api,
+        [LASTING_system_full] = strike_fill_system_disk,
+        [LASTING_system_fails] = strike_fail_system_disk,
+        [LASTING_system_hangs] = strike_hang_system_disk,
+        [LASTING_images_full] = strike_fill_image_disks,
+        [LASTING_images_away] = strike_unmount_image_disks,
+        [LASTING_only_voter] = lose_only_voter,
+    };
+    if (strikes[fault] != NULL) {
+        strikes[fault](h);
+    } else {
+        block_port(h, fault == LASTING_data_port ? SIM_PORT_DATA : SIM_PORT_CONSENSUS);
+    }
+}
+
+/* --- the choice ----------------------------------------------------------------------------- */
+
+static bool is_possible(const struct world *w, enum sim_lasting fault)
+{
+    if (fault == LASTING_only_voter) {
+        return w->pair;
+    }
+    return fault == LASTING_shortage ? w->reserve_bytes != 0
+                                     : fault != LASTING_api_port || address_in_use(w);
+}
+
+static enum sim_lasting choose_fault(struct world *w)
+{
+    static const unsigned weights[LASTING_COUNT] = {
+#define X(name, weight) weight,
+        SIM_LASTING(X)
+#undef X
+    };
+    enum sim_lasting chosen = LASTING_off;
+    unsigned sum = 0;
+    if (w->only_lasting != LASTING_COUNT && is_possible(w, w->only_lasting)) {
+        return w->only_lasting;
+    }
+    for (enum sim_lasting fault = 0; fault < LASTING_COUNT; fault++) {
+        sum += is_possible(w, fault) ? weights[fault] : 0;
+        chosen = is_possible(w, fault) && world_below(w, sum) < weights[fault] ? fault : chosen;
+    }
+    return chosen;
+}
+
+/* The holder and the leader have most to lose. */
+static struct sim_host *choose_victim(struct world *w)
+{
+    struct sim_host *hosts[] = {&w->hosts[w->holder], host_leader(w), host_any(w), host_any(w)};
+    struct sim_host *h = hosts[world_below(w, array_len(hosts))];
+    return h != NULL && host_runs(h) ? h : hosts[2];
+}
+
+/* --- the run -------------------------------------------------------------------------------- */
+
+static bool are_one_cluster(struct world *w)
+{
+    return !w->hosts[1].outlived && !w->hosts[2].outlived;
+}
+
+static void mend_all(struct world *w)
+{
+    for (struct sim_host *h = w->hosts + 1; h <= w->hosts + w->host_count; h++) {
+        if (!h->gone) {
+            mend_network(h);
+            mend_room(h);
+            mend_disks(h);
+            mend_process(h);
+        }
+    }
+    if (!world_wait(w, are_one_cluster, LOOK_MS, STEP_MS)) {
+        world_fail(w, "the hosts stay split after a takeover that the status advised, although no "
+                      "change of a user was lost");
+    }
+}
+
+void lasting_run(struct world *w)
+{
+    enum sim_lasting fault = choose_fault(w);
+    struct sim_host *h = choose_victim(w);
+    w->lasting = w->promising = true;
+    w->lasted = fault;
+    world_note(w, "a fault lasts: %s, at host %u", sim_lasting_names[fault], h->n);
+    if (fault == LASTING_shortage) {
+        check_shortage(w);
+        (void)check_status_agrees(w);
+        check_approved_stop(w);
+    } else {
+        strike(h, fault);
+        world_for(w, fault == LASTING_system_hangs ? HANG_FOUND_MS : LASTED_MS);
+        (void)check_status_agrees(w);
+        if (check_accepts_changes(w)) {
+            check_replicas_return(w, h);
+            check_approved_stop(w);
+        }
+        advice_follow(w);
+    }
+    mend_all(w);
+    w->lasting = false;
+    fault_place_heal(w);
+}

@@ -233,6 +233,11 @@ static int damage_resume(struct local_host *h)
 
 int damage_finish(struct local_host *h, uint64_t raft_id)
 {
+    struct host_files before = h->files;
+    int rv = host_files_keep_room(h->env.fs, h->cfg->data_dir, h->env.sizes.first_start_bytes);
+    if (rv != 0) {
+        return rv;
+    }
     h->files.me.raft_id = raft_id;
     h->files.discard = true;
     if (strcmp(h->damage.code, WARNING_NEW_GENERATION) != 0) { /* otherwise no disk needs a check */
@@ -240,8 +245,13 @@ int damage_finish(struct local_host *h, uint64_t raft_id)
         (void)str_copy(h->files.rebuilt_reason, sizeof(h->files.rebuilt_reason), h->damage.reason);
     }
     h->files.discard_index = h->damage.index;
-    int rv = local_host_store_files(h);
-    return rv == 0 ? damage_resume(h) : rv;
+    rv = local_host_store_files(h);
+    if (rv != 0) {
+        h->files = before; /* the leader is asked again, and gives the same incarnation */
+        return rv;
+    }
+    rv = damage_resume(h);
+    return rv == TSR_ENOSPC ? 0 : rv; /* the next start has room for the rest */
 }
 
 /* A host that was rebuilt after damage says so for a minute (cluster/members/rejoin.c). Then it

@@ -105,6 +105,34 @@ int host_files_store_identity(struct fs *fs, const char *data_dir, const struct 
     return j != NULL ? host_files_write_json(fs, data_dir, "host.json", j) : TSR_ENOMEM;
 }
 
+static const char room_file[] = "first-start.room";
+
+int host_files_keep_room(struct fs *fs, const char *data_dir, int64_t bytes)
+{
+    char path[PATH_BYTES];
+    struct fs_file *file = NULL;
+    path_join(path, data_dir, room_file);
+    int rv = fs_open(fs, path, FS_WRITE | FS_CREATE, &file);
+    if (rv == 0) {
+        rv = fs_allocate(fs, file, bytes);
+    }
+    if (rv == 0) {
+        rv = fs_sync(fs, file); /* its name becomes durable with host.json */
+    }
+    fs_close(fs, file);
+    if (rv != 0) {
+        host_files_free_room(fs, data_dir);
+    }
+    return rv;
+}
+
+void host_files_free_room(struct fs *fs, const char *data_dir)
+{
+    char path[PATH_BYTES];
+    path_join(path, data_dir, room_file);
+    (void)fs_unlink(fs, path); /* mostly there is none */
+}
+
 int host_files_write_json(struct fs *fs, const char *dir, const char *name, const json_t *value)
 {
     char path[PATH_BYTES];

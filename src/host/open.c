@@ -313,6 +313,7 @@ static int begin_generation(struct local_host *h, struct err *err)
 
 int local_host_open(struct local_host *h, struct err *err)
 {
+    host_files_free_room(h->env.fs, h->cfg->data_dir);
     if (h->files.forking) {
         return begin_generation(h, err);
     }

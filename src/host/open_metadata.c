@@ -24,7 +24,9 @@ int facts_open_meta(struct local_host *h, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    h->env.ops->keep_reserve(kv);
+    if (!h->files.forking) { /* a generation must begin even on a disk that has filled up since */
+        h->env.ops->keep_reserve(kv);
+    }
     damage_set(&h->damage, "", "");
     return 0;
 }

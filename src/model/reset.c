@@ -18,9 +18,19 @@ static const char note_name[] = "resetting";
 
 /* Other files in data_dir, such as a log or the settings, are the operator's. host.json goes first
  * and meta/ last, because releases that know no reset refuse to start on one without the other. */
-static const char *const state[] = {
-    "host.json",        "hosts.json", "init.json", "restore.json", "settings.json", "damage.json",
-    "second-look.json", "certs",      "raft",      "index",        "blobs",         "meta"};
+static const char *const state[] = {"host.json",
+                                    "hosts.json",
+                                    "init.json",
+                                    "restore.json",
+                                    "settings.json",
+                                    "damage.json",
+                                    "second-look.json",
+                                    "first-start.room",
+                                    "certs",
+                                    "raft",
+                                    "index",
+                                    "blobs",
+                                    "meta"};
 
 static const char *join(char out[PATH_ROOM], const char *dir, const char *name)
 {

@@ -27,7 +27,8 @@ struct sim_host *host_leader(struct world *w)
     struct sim_host *best = NULL;
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
-        if (host_runs(h) && !h->outlived && h->led_term != 0 && (best == NULL || h->led_term > best->led_term)) {
+        if (host_runs(h) && !h->outlived && h->led_term != 0 &&
+            (best == NULL || h->led_term > best->led_term)) {
             best = h;
         }
     }
@@ -69,8 +70,9 @@ struct sim_host *host_ahead(struct world *w)
     struct sim_host *best = NULL;
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
-        if (h->up && !h->outlived && (best == NULL ||
-                      consensus_applied(h->consensus) > consensus_applied(best->consensus))) {
+        if (h->up && !h->outlived &&
+            (best == NULL ||
+             consensus_applied(h->consensus) > consensus_applied(best->consensus))) {
             best = h;
         }
     }
@@ -252,16 +254,15 @@ void hosts_run(struct world *w, void (*code)(void *arg), void *arg)
 
 /* --- the start of a process ----------------------------------------------------------------- */
 
-/* A host that refuses to start: right only if its disk was hurt. A full disk is no reason, unless
- * the host @must_write a new log or generation. */
-static void refused(struct sim_host *h, int rv, const struct err *err, bool must_write)
+/* A host that refuses to start: right only if its disk was hurt. A full disk is no reason. */
+static void refused(struct sim_host *h, int rv, const struct err *err)
 {
     struct world *w = h->w;
     world_note(w, "host %u does not start: %s (%s)", h->n, err->msg, err_name(rv));
     host_crash(h, h->failing && !h->fragile ? SIM_FS_RANDOM : SIM_FS_KILL);
     if (rv == TSR_ECORRUPT && h->rotten) {
         host_join_anew(h, false);
-    } else if (h->failing || sim_disks_away(h) || (must_write && h->log_full && rv == TSR_ENOSPC)) {
+    } else if (h->failing || sim_disks_away(h)) {
         h->failing = false;
         host_restart_after(h, 500);
     } else {
@@ -343,7 +344,6 @@ static void process_main(void *arg)
     struct local_host *host = &h->process->host;
     struct err err = {0};
     int rv = host_files_load_identity(h->raft_fs, "", &host->files, &err);
-    bool must_write = host->files.forking || host->files.discard || host->files.fresh;
     if (rv == 0) {
         memcpy(host->files.cluster_key, cluster_key, sizeof(cluster_key));
         h->raft_id = host->files.me.raft_id;
@@ -356,7 +356,7 @@ static void process_main(void *arg)
     } else if (damage_leads_to_rejoin(host, rv, err.msg)) {
         ask_to_rejoin(h);
     } else {
-        refused(h, rv, &err, must_write);
+        refused(h, rv, &err);
     }
 }
 

@@ -25,7 +25,8 @@ static void write_identity(struct sim_host *h, bool fresh)
         .fresh = fresh};
     (void)str_copy(files.me.cluster_id, sizeof(files.me.cluster_id), cluster_id);
     (void)str_copy(files.me.name, sizeof(files.me.name), h->name);
-    tsr_assert(fork_guard(h->raft_fs, "", &files) == 0 &&
+    tsr_assert(host_files_keep_room(h->raft_fs, "", SIM_FIRST_START_BYTES) == 0 &&
+               fork_guard(h->raft_fs, "", &files) == 0 &&
                host_files_store_identity(h->raft_fs, "", &files) == 0);
     h->formed = true;
 }
@@ -53,8 +54,9 @@ static json_t *add_command(const struct sim_host *h, bool rejoin)
 {
     const struct host_addresses *a = &h->addresses;
     json_t *c = json_pack("{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s}", "op", "host.add", "name", h->name,
-                          "zone", "z", "roles", h->witness ? "witness" : "image", "api_url", a->api_url, "peer_address",
-                          a->peer_address, "raft_address", a->raft_address, "version", tsr_version);
+                          "zone", "z", "roles", h->witness ? "witness" : "image", "api_url",
+                          a->api_url, "peer_address", a->peer_address, "raft_address",
+                          a->raft_address, "version", tsr_version);
     if (rejoin) {
         json_set_int(c, "rejoin", (int64_t)h->n);
     }
@@ -211,10 +213,10 @@ void host_bootstrap(struct sim_host *h)
     tsr_assert(consensus_bootstrap(h->raft_fs, "raft", h->raft_id, h->addresses.raft_address) == 0);
     json_t *list = json_pack("[{s:s,s:s,s:s,s:I},o,{s:s,s:I,s:s},{s:s,s:I,s:I,s:s,s:s}]", "op",
                              "cluster.init", "cluster_id", cluster_id, "name", "sim", "chunk_bytes",
-                             (json_int_t)h->w->chunk_bytes, add_command(h, false), "op", "host.state",
-                             "id", (json_int_t)h->n, "state", "up", "op", "endpoint.grant", "host",
-                             (json_int_t)h->n, "epoch", (json_int_t)1, "address",
-                             h->addresses.api_url, "reason", "cluster formed");
+                             (json_int_t)h->w->chunk_bytes, add_command(h, false), "op",
+                             "host.state", "id", (json_int_t)h->n, "state", "up", "op",
+                             "endpoint.grant", "host", (json_int_t)h->n, "epoch", (json_int_t)1,
+                             "address", h->addresses.api_url, "reason", "cluster formed");
     json_array_append_new(list, json_pack("{s:s,s:s,s:b}", "op", "setting.put", "name",
                                           PACKING_SETTING, "value", h->w->seed % 4 != 0));
     clocks_plant(list);

@@ -64,6 +64,7 @@ enum {
     SIM_DISKS_MAX = 5, /* of one host, with those that are gone */
     SIM_CHUNK_BYTES = 4096,
     SIM_CHUNKS_MAX = 12, /* of one image */
+    SIM_FIRST_START_BYTES = 32768,
     SIM_SUSPECT_MS = 2000,
     SIM_DOWN_MS = 5000,
     SIM_FENCE_TIMEOUT_MS = 2000,
@@ -174,20 +175,20 @@ static inline bool fault_is_blind_spot(unsigned fault)
 }
 
 /* The fault that lasts at the end of a run (X: name, weight). */
-#define SIM_LASTING(X) \
-    X(off, 3) /* a host has no power */ \
-    X(hang, 2) /* its process stands still */ \
-    X(cut_off, 2) /* from the other hosts */ \
-    X(api_port, 3) /* a firewall drops it; only with a virtual IP */ \
-    X(data_port, 3) /* the same, in one direction or both */ \
-    X(consensus_port, 4) /* the same */ \
-    X(system_full, 2) /* the disk of the log */ \
-    X(system_fails, 2) /* it becomes read-only */ \
-    X(system_hangs, 2) /* it completes no write */ \
-    X(images_full, 2) /* all disks of a host's images */ \
-    X(images_away, 2) /* they are not mounted */ \
-    X(only_voter, 8) /* of two hosts dies, while the other one is in maintenance */ \
-    X(shortage, 60) /* small hosts have hardly any room; only with unequal hosts */
+#define SIM_LASTING(X)                                                                  \
+    X(off, 3)            /* a host has no power */                                      \
+    X(hang, 2)           /* its process stands still */                                 \
+    X(cut_off, 2)        /* from the other hosts */                                     \
+    X(api_port, 3)       /* a firewall drops it; only with a virtual IP */              \
+    X(data_port, 3)      /* the same, in one direction or both */                       \
+    X(consensus_port, 4) /* the same */                                                 \
+    X(system_full, 2)    /* the disk of the log */                                      \
+    X(system_fails, 2)   /* it becomes read-only */                                     \
+    X(system_hangs, 2)   /* it completes no write */                                    \
+    X(images_full, 2)    /* all disks of a host's images */                             \
+    X(images_away, 2)    /* they are not mounted */                                     \
+    X(only_voter, 8)     /* of two hosts dies, while the other one is in maintenance */ \
+    X(shortage, 60)      /* small hosts have hardly any room; only with unequal hosts */
 enum sim_lasting {
 #define X(name, weight) LASTING_##name,
     SIM_LASTING(X)
@@ -204,22 +205,22 @@ enum sim_run {
 };
 
 /* What happens in runs with two hosts, besides the faults above. */
-#define SIM_PAIR_EVENTS(X)                                              \
-    X(vote_given)    /* at an orderly stop */                           \
-    X(cut_at_offer)  /* the link breaks when the leader takes a vote */ \
-    X(long_cut)      /* for longer than fencing waits */                \
-    X(blocked)       /* the peer ports, while consensus goes on */      \
-    X(denial)        /* by a revocation that is only pending */         \
-    X(lost_right)    /* the same, of an account in the directory */     \
-    X(survivor_gap)  /* a survivor is paused or restarted */            \
-    X(two_survivors) /* one of them is silenced for a takeover */       \
-    X(hook_works)    /* and confirms it */                              \
-    X(hook_fails)    /* before or after it has cut the power */         \
-    X(hook_hangs)    /* until its deadline */                           \
-    X(operator)      /* asks for a takeover */                          \
-    X(advised_takeover) /* the status has named it */ \
-    X(takeover)      /* by the hook or the operator */                  \
-    X(rejoin)        /* of the other host */
+#define SIM_PAIR_EVENTS(X)                                                 \
+    X(vote_given)       /* at an orderly stop */                           \
+    X(cut_at_offer)     /* the link breaks when the leader takes a vote */ \
+    X(long_cut)         /* for longer than fencing waits */                \
+    X(blocked)          /* the peer ports, while consensus goes on */      \
+    X(denial)           /* by a revocation that is only pending */         \
+    X(lost_right)       /* the same, of an account in the directory */     \
+    X(survivor_gap)     /* a survivor is paused or restarted */            \
+    X(two_survivors)    /* one of them is silenced for a takeover */       \
+    X(hook_works)       /* and confirms it */                              \
+    X(hook_fails)       /* before or after it has cut the power */         \
+    X(hook_hangs)       /* until its deadline */                           \
+    X(operator)         /* asks for a takeover */                          \
+    X(advised_takeover) /* the status has named it */                      \
+    X(takeover)         /* by the hook or the operator */                  \
+    X(rejoin)           /* of the other host */
 enum sim_pair_event {
 #define X(name) PAIR_##name,
     SIM_PAIR_EVENTS(X)
@@ -357,27 +358,27 @@ struct sim_host {
 /* --- clients -------------------------------------------------------------------------------- */
 
 /* X: name, weight */
-#define SIM_OPS(X)      \
-    X(create, 5)        \
-    X(patch, 10)        \
-    X(put, 12)          \
-    X(update, 5)        \
-    X(tag_add, 8)       \
-    X(tag_remove, 6)    \
-    X(member_add, 5)    \
-    X(member_remove, 4) \
-    X(member_status, 4) \
-    X(visibility, 4)    \
-    X(deactivate, 3)    \
-    X(reactivate, 4)    \
-    X(delete, 3)        \
-    X(upload, 9)        \
-    X(stage, 3)         \
-    X(import, 8)        \
-    X(abandon, 2)       \
-    X(download, 13)     \
-    X(show, 17)         \
-    X(list, 3) \
+#define SIM_OPS(X)                                               \
+    X(create, 5)                                                 \
+    X(patch, 10)                                                 \
+    X(put, 12)                                                   \
+    X(update, 5)                                                 \
+    X(tag_add, 8)                                                \
+    X(tag_remove, 6)                                             \
+    X(member_add, 5)                                             \
+    X(member_remove, 4)                                          \
+    X(member_status, 4)                                          \
+    X(visibility, 4)                                             \
+    X(deactivate, 3)                                             \
+    X(reactivate, 4)                                             \
+    X(delete, 3)                                                 \
+    X(upload, 9)                                                 \
+    X(stage, 3)                                                  \
+    X(import, 8)                                                 \
+    X(abandon, 2)                                                \
+    X(download, 13)                                              \
+    X(show, 17)                                                  \
+    X(list, 3)                                                   \
     X(pieces, 0) /* these two are for clients with that habit */ \
     X(slow_read, 0)
 enum sim_op {
@@ -425,9 +426,9 @@ struct sim_image {
     bool retired;                   /* clients leave it alone from now on */
     uint32_t content;               /* the last that was stored for it */
     uint32_t saving;                /* the last whose upload began */
-    uint32_t assembling; /* the last whose pieces were sealed, until that has succeeded */
-    uint64_t staged_ms;             /* when its first staging began; 0: never */
-    int deletions, imports;         /* requests that were not refused */
+    uint32_t assembling;    /* the last whose pieces were sealed, until that has succeeded */
+    uint64_t staged_ms;     /* when its first staging began; 0: never */
+    int deletions, imports; /* requests that were not refused */
 };
 
 struct client;
@@ -472,7 +473,7 @@ struct world {
     uint32_t chunk_bytes;
     int64_t reserve_bytes; /* that hosts leave free on each disk; 0 unless their sizes differ */
     bool one_disk;         /* each host has only one, and so probes it by itself */
-    bool slow_blobs; /* some calls on the blobs' disks take long */
+    bool slow_blobs;       /* some calls on the blobs' disks take long */
 
     /* network */
     bool cut[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
@@ -491,7 +492,7 @@ struct world {
     size_t size_max[SIM_HOSTS_MAX + 1]; /* larger messages from or to that host are lost; 0: none */
     unsigned loss_per_mille;
     bool two_networks; /* the APIs are on the clients' network, and not on that between the hosts */
-    bool hooks_hang;              /* no fence device answers */
+    bool hooks_hang;   /* no fence device answers */
     uint64_t hook_ends_ms;        /* when the last such call times out */
     struct sim_host *transfer_at; /* it has a transfer at the virtual IP that must not be cut */
     uint64_t delay_min_us, delay_max_us;
@@ -720,7 +721,7 @@ bool address_in_use(const struct world *w); /* this run has a virtual IP */
 bool address_here(const struct sim_host *h);
 bool address_on_network(const struct sim_host *h); /* of the clients */
 struct sim_host *address_reached(struct world *w); /* by clients; NULL: nobody answers */
-void check_address(struct world *w); /* one machine has it at most */
+void check_address(struct world *w);               /* one machine has it at most */
 
 /* check_log.c */
 void check_logs(struct world *w);

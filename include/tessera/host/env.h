@@ -12,6 +12,7 @@
 #include "tessera/chunk/home.h"
 #include "tessera/cluster.h"
 #include "tessera/cluster/pair.h"
+#include "tessera/host/files.h"
 #include "tessera/image/import_turns.h"
 #include "tessera/image/pieces.h"
 #include "tessera/sys/usable.h"
@@ -129,11 +130,13 @@ struct host_imports {
 struct host_sizes {
     uint64_t window_bytes;      /* of the log, on its way to one host */
     int64_t disk_reserve_bytes; /* left free on each disk of the images */
+    int64_t first_start_bytes;  /* see host_files_keep_room */
     uint32_t piece_bytes;       /* of an upload in pieces */
 };
-#define HOST_SIZES                                               \
-    ((struct host_sizes){.window_bytes = 4 * 1024 * 1024,        \
-                         .disk_reserve_bytes = 64 * 1024 * 1024, \
+#define HOST_SIZES                                                    \
+    ((struct host_sizes){.window_bytes = 4 * 1024 * 1024,             \
+                         .disk_reserve_bytes = 64 * 1024 * 1024,      \
+                         .first_start_bytes = HOST_FIRST_START_BYTES, \
                          .piece_bytes = IMAGE_PIECE_BYTES})
 
 struct host_env {

@@ -126,11 +126,11 @@ static int write_text(const char *dir, const char *name, const char *text)
 int host_files_store(const char *data_dir, const struct host_files *f)
 {
     char certs[PATH_BYTES], key[66];
-    int rv;
+    int rv = host_files_keep_room(fs_real(), data_dir, HOST_FIRST_START_BYTES);
     path_join(certs, data_dir, "certs");
     hex_encode(f->cluster_key, 32, key);
     strcat(key, "\n");
-    if ((rv = fs_mkdirs(fs_real(), certs)) != 0 ||
+    if (rv != 0 || (rv = fs_mkdirs(fs_real(), certs)) != 0 ||
         (rv = write_text(certs, "ca.pem", f->ca_pem)) != 0 ||
         (rv = write_text(certs, "host.pem", f->cert_pem)) != 0 ||
         (rv = write_text(certs, "host.key", f->key_pem)) != 0 ||

@@ -11,6 +11,7 @@
 
 #include "lasting.h"
 #include "reactions.h"
+#include "shortcuts.h"
 #include "story_choice.h"
 
 enum { CHAOS_MS = 12000, JOBS_MAX = 64, OPS_COUNT = 500, FAULTS_COUNT = 3, SEED_CPU_S = 120 };
@@ -58,6 +59,7 @@ static uint64_t faults_of(const struct result *r)
 static void run(uint64_t seed, const struct options *o, bool other_memory, struct result *out)
 {
     if (other_memory) { /* addresses and stale bytes must not matter */
+        shortcuts_off = true;
         (void)mallopt(M_PERTURB, 0x5a);
         for (unsigned i = 0; i < 300; i++) {
             void *volatile hole = malloc(17 + i * 13);
@@ -79,8 +81,8 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
     }
     *out = (struct result){.seed = seed,
                            .kind = w->kind,
-.lasted = w->lasted,
-.approved_stops = w->approved_stops,
+                           .lasted = w->lasted,
+                           .approved_stops = w->approved_stops,
                            .hash = w->hash,
                            .ops = w->ops_done,
                            .steps = w->steps,
@@ -215,7 +217,8 @@ static void show_totals(double seconds)
                (unsigned long long)totals.faults[i], (unsigned long long)totals.seeds_with[i]);
     }
     for (unsigned i = 0; i < LASTING_COUNT; i++) {
-        printf("  lasting %-14s in %llu seeds\n", sim_lasting_names[i], (unsigned long long)totals.lasted[i]);
+        printf("  lasting %-14s in %llu seeds\n", sim_lasting_names[i],
+               (unsigned long long)totals.lasted[i]);
     }
     printf("  approved stops %6llu\n", (unsigned long long)totals.approved_stops);
 }
@@ -316,7 +319,8 @@ static int hunt(const struct options *o)
         if (!ok) {
             totals.failed++;
             fprintf(stderr, "seed %llu FAILED; replay with: tools/sim --seed %llu --trace%s\n",
-                    (unsigned long long)jobs[i].seed, (unsigned long long)jobs[i].seed, flag_of(o, jobs[i].seed));
+                    (unsigned long long)jobs[i].seed, (unsigned long long)jobs[i].seed,
+                    flag_of(o, jobs[i].seed));
             continue;
         }
         if (o->twice && !jobs[i].second) {
@@ -358,25 +362,26 @@ static int hunt(const struct options *o)
 
 static int usage(void)
 {
-    fprintf(stderr,
-            "usage: sim --seed S [--trace] [--ms N]\n"
-            "       sim --seeds A..B [--jobs N] [--seconds T] [--twice] [--keep-going] [--ms N]\n"
-            "  --seed S      replay one seed; --trace prints each event\n"
-            "  --seeds A..B  run many, N at a time, for at most about T seconds\n"
-            "  --pair        two hosts, with orderly stops, fencing and takeovers\n"
-            "  --blind-spots every run has rollbacks, disks that are away, and lost copies\n"
-            "  --crashes     every run has only crashes and power cuts, and must leave nothing\n"
-            "  --story NAME  that story of stories.c instead of random faults; all: each in turn\n"
-            "  --story P,P.. the stories of outages and moves with such a part in their names, like\n"
-            "                outage/two/hang or move/; without seeds, each of them once\n"
-            "  --twice       run each seed twice: both runs must be the same\n"
-            "  --all-count   fail unless every seed counts: 500 operations, 3 faults\n"
-            "  --all-kinds   fail unless each kind of fault happens in one of 20 seeds\n"
-            "  --all-reactions  fail unless each rule for moving the address or the leadership fires\n"
-            "  --only F,F..  these kinds of fault only, as named in the totals\n"
-            "  --lasting F   this fault lasts at the end, where the run allows it\n"
-            "  --file HEX    also trace what hosts do to the files with this in their names\n"
-            "  --ms N        length of the part with faults, in virtual milliseconds\n");
+    fprintf(
+        stderr,
+        "usage: sim --seed S [--trace] [--ms N]\n"
+        "       sim --seeds A..B [--jobs N] [--seconds T] [--twice] [--keep-going] [--ms N]\n"
+        "  --seed S      replay one seed; --trace prints each event\n"
+        "  --seeds A..B  run many, N at a time, for at most about T seconds\n"
+        "  --pair        two hosts, with orderly stops, fencing and takeovers\n"
+        "  --blind-spots every run has rollbacks, disks that are away, and lost copies\n"
+        "  --crashes     every run has only crashes and power cuts, and must leave nothing\n"
+        "  --story NAME  that story of stories.c instead of random faults; all: each in turn\n"
+        "  --story P,P.. the stories of outages and moves with such a part in their names, like\n"
+        "                outage/two/hang or move/; without seeds, each of them once\n"
+        "  --twice       run each seed twice: both runs must be the same\n"
+        "  --all-count   fail unless every seed counts: 500 operations, 3 faults\n"
+        "  --all-kinds   fail unless each kind of fault happens in one of 20 seeds\n"
+        "  --all-reactions  fail unless each rule for moving the address or the leadership fires\n"
+        "  --only F,F..  these kinds of fault only, as named in the totals\n"
+        "  --lasting F   this fault lasts at the end, where the run allows it\n"
+        "  --file HEX    also trace what hosts do to the files with this in their names\n"
+        "  --ms N        length of the part with faults, in virtual milliseconds\n");
     return 2;
 }
 

@@ -4255,6 +4255,7 @@ components:
               seconds: {type: integer}
         not_counted_on: {type: array, items: {type: string}}
         deaf_hosts: {type: array, items: {type: string}, description: "Hosts that run, but that a blocked consensus port keeps from voting."}
+        hung_hosts: {type: array, items: {type: string}, description: "Voters whose system disks hang."}
         unanswered_hosts: {type: array, items: {type: string}}
         unavailable_images: {type: array, items: {type: string}}
         images: {type: integer}

@@ -5,8 +5,6 @@
 
 #include "daemon/daemon.h"
 #include "daemon/config/stored.h"
-#include "daemon/storage/disk_wait.h"
-#include "daemon/storage/system_disk.h"
 #include "tessera/host/fork.h"
 #include "tessera/host/meet.h"
 #include "tessera/host/arrive.h"
@@ -66,17 +64,6 @@ static void warn_authority(const struct daemon *d, json_t *list)
             "it and the other hosts have certificates from different authorities, and refuse each "
             "other. Probably its disk is older than the last `tessera cert rotate-ca`");
     }
-}
-
-static void warn_disk(const struct daemon *d, json_t *list)
-{
-    if (disk_wait_reason()[0] != '\0') {
-        warning_add_detail(list, (struct warning){.code = WARNING_DISK_ERRORS,
-                                                  .host = d->host.files.me.name,
-                                                  .reason = "data_dir",
-                                                  .detail = disk_wait_reason()});
-    }
-    system_disk_warn(list);
 }
 
 static void warn_name(const struct daemon *d, json_t *list)
@@ -163,7 +150,7 @@ void notices_warn(void *daemon, json_t *warnings)
     cert_uses_warn(d, own);
     warn_arrival(d, own);
     warn_authority(d, own);
-    warn_disk(d, own);
+    system_disk_warn(&d->host, own);
     warn_name(d, own);
     warn_log(d, own);
     warn_metrics(d, own);

@@ -32,7 +32,11 @@ struct takeover {
 static void record_run(struct work *work)
 {
     struct takeover *t = container_of(work, struct takeover, work);
-    int rv = fork_guard(t->h->env.fs, t->h->cfg->data_dir, &t->files);
+    int rv =
+        host_files_keep_room(t->h->env.fs, t->h->cfg->data_dir, t->h->env.sizes.first_start_bytes);
+    if (rv == 0) {
+        rv = fork_guard(t->h->env.fs, t->h->cfg->data_dir, &t->files);
+    }
     if (rv == 0) {
         rv = host_files_store_identity(t->h->env.fs, t->h->cfg->data_dir, &t->files);
     }

@@ -45,13 +45,13 @@ static void configure(struct sim_host *h, struct config *cfg)
     cfg->disk_refetch_ms = (int64_t)w->refetch_ms;
     cfg->trash_keep_ms = (int64_t)w->trash_keep_ms;
     cfg->reservation_life_ms = RESERVATION_MS;
-    cfg->fence_timeout_ms = SIM_FENCE_TIMEOUT_MS;
+    cfg->fence_timeout_ms = (int64_t)w->fence_timeout_ms;
     cfg->snapshot_entries = (int64_t)w->snapshot_entries;
     cfg->snapshot_trailing = (int64_t)w->snapshot_trailing;
     cfg->log_segment_bytes = (int64_t)w->segment_bytes;
-    cfg->buffers_upload_bytes = BUFFERS * SIM_CHUNK_BYTES;
-    cfg->buffers_relay_bytes = BUFFERS * SIM_CHUNK_BYTES;
-    cfg->buffers_repair_bytes = BUFFERS * SIM_CHUNK_BYTES;
+    cfg->buffers_upload_bytes = BUFFERS * w->chunk_bytes;
+    cfg->buffers_relay_bytes = BUFFERS * w->chunk_bytes;
+    cfg->buffers_repair_bytes = BUFFERS * w->chunk_bytes;
     tsr_assert(cfg->suspect_ms == SIM_SUSPECT_MS && cfg->down_ms == SIM_DOWN_MS);
 }
 
@@ -71,6 +71,7 @@ static int open_threads(struct local_host *host, struct err *err)
                                           .index = h->index_pool,
                                           .files = h->files_pool,
                                           .endpoint = h->ip_pool,
+                                          .probe = h->probe_pool,
                                           .disk = h->disk_pool,
                                           .cpu = h->cpu_pool};
     return 0;
@@ -171,13 +172,6 @@ static int mark_packed(struct local_host *host)
     return meta_mark_packed(host->meta);
 }
 
-/* No simulated file system becomes read-only. */
-static bool awaits_disk(struct local_host *host)
-{
-    (void)host;
-    return false;
-}
-
 /* --- other hosts ---------------------------------------------------------------------------- */
 
 static int open_peers(struct local_host *host, struct peer_net **out)
@@ -244,6 +238,7 @@ static void warn(struct local_host *host, json_t *warnings)
     fork_warn(host, warnings);
     meet_warn(host, warnings);
     story_warn_of_address(sim_host_of(host), warnings);
+    system_disk_warn(host, warnings);
 }
 
 static void add_to_report(struct local_host *host, json_t *report)
@@ -274,7 +269,8 @@ static const struct host_env_ops ops = {
     .drop_cached = drop_cached,
     .open_disks = open_disks,
     .mark_packed = mark_packed,
-    .awaits_disk = awaits_disk,
+    .try_write = sim_disks_try_write,
+    .look_at_data_dir = sim_disks_look_at_data_dir,
 
     .open_peers = open_peers,
     .close_peers = close_peers,
@@ -302,7 +298,10 @@ struct sim_process *env_new_process(struct sim_host *h)
         .fs = h->raft_fs,
         .net = &h->net,
         .virtual_ip = &h->ip_net,
-        .sizes = {.window_bytes = h->w->window_bytes, .piece_bytes = 2 * SIM_CHUNK_BYTES},
+        .sizes = {.window_bytes = h->w->window_bytes,
+                  .disk_reserve_bytes = h->w->reserve_bytes,
+                  .first_start_bytes = SIM_FIRST_START_BYTES,
+                  .piece_bytes = 2 * h->w->chunk_bytes},
         .built_us = SIM_START_US - INT64_C(100) * 86400 * 1000000,
     };
     bool listed = sim_fs_has(h->data_fs, "disks.json");

@@ -1,7 +1,7 @@
 /* Connections to the three ports of a host, as its probes and questions open them. The kernel
  * answers, so a paused process is reached. A machine without the process refuses at once, and one
  * without power says nothing. The hosts reach each other's API over the same links as the other
- * ports. */
+ * ports, unless the run has two networks. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -41,9 +41,13 @@ static enum sim_port port_of(const char *url)
     return strstr(url, ":9294") != NULL ? SIM_PORT_CONSENSUS : SIM_PORT_API;
 }
 
-static bool packet_passes(const struct sim_host *from, const struct sim_host *to)
+static bool packet_passes(const struct sim_host *from, const struct sim_host *to,
+                          enum sim_port port)
 {
     struct world *w = from->w;
+    if (port == SIM_PORT_API && w->two_networks) {
+        return address_on_network(from) && address_on_network(to);
+    }
     return !w->cut[from->n][to->n] && world_ms(w) >= w->held_until_ms[from->n][to->n] &&
            (w->loss_per_mille == 0 || world_below(w, 1000) >= w->loss_per_mille);
 }
@@ -52,8 +56,8 @@ static bool packet_passes(const struct sim_host *from, const struct sim_host *to
 static enum port_answer knock(const struct sim_host *from, const struct sim_host *to,
                               enum sim_port port)
 {
-    if (!to->has_power || from->w->blocked[port][from->n][to->n] || !packet_passes(from, to) ||
-        !packet_passes(to, from)) {
+    if (!to->has_power || from->w->blocked[port][from->n][to->n] ||
+        !packet_passes(from, to, port) || !packet_passes(to, from, port)) {
         return PORT_SILENT;
     }
     return to->up ? PORT_ACCEPTS : PORT_REFUSES;
@@ -162,7 +166,7 @@ static void question_answered(struct cluster_call *call, int status, json_t *res
     struct question *q = call->arg;
     (void)err;
     bool waits = q->req != NULL && q->from->process != NULL && q->from->life == q->from_life;
-    if (waits && packet_passes(q->to, q->from)) {
+    if (waits && packet_passes(q->to, q->from, SIM_PORT_API)) {
         q->answer = status == 0 ? json_deep_copy(result) : NULL;
         timer_start(&q->timer, round_trip_ms(q->from->w) / 2);
     }

@@ -14,11 +14,12 @@ struct story {
     const char *name;
     unsigned hosts;
     bool virtual_ip;
-    bool fencing;                  /* two hosts, with the fence devices of pair.c */
-    bool upgraded;                 /* neither of them plays an older release */
-    bool survivor;                 /* two hosts without fence devices */
-    bool full_size;                /* as much of the log may be under way as on a real host */
-    void (*tell)(struct world *w); /* begins when the cluster has formed */
+    bool fencing;                     /* two hosts, with the fence devices of pair.c */
+    bool upgraded;                    /* neither of them plays an older release */
+    bool survivor;                    /* two hosts without fence devices */
+    bool full_size;                   /* as much of the log may be under way as on a real host */
+    void (*prepare)(struct world *w); /* before the hosts are made; may be NULL */
+    void (*tell)(struct world *w);    /* begins when the cluster has formed */
 };
 
 /* stories.c. The story of that name, or for "all" the one whose turn @seed is. NULL: there is none.

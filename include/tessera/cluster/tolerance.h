@@ -46,6 +46,7 @@ struct tolerance {
     uint64_t up;                      /* it answers, and is not stopping */
     uint64_t deaf;                    /* it is up, but it and the leader do not hear each other */
     uint64_t writable;                /* it has room for its log and metadata */
+    uint64_t hung;                    /* the disk of its log hangs, so it could not store a vote */
     uint64_t serving;                 /* clients get the data of its replicas, as far as is known */
     uint64_t hiding;                  /* it runs, but cannot read one of its disks or some files */
     uint64_t denied;                  /* of those: the service's user may not open some files */

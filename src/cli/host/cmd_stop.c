@@ -162,6 +162,10 @@ static void print_stop(const json_t *answer)
         (void)puts("  These hosts run, but a blocked consensus port keeps them from voting:");
         hosts_print_names(json_arr(answer, "deaf_hosts"), 0);
     }
+    if (!majority && json_array_size(json_arr(answer, "hung_hosts")) > 0) {
+        (void)puts("  These hosts run, but cannot vote while their system disks hang:");
+        hosts_print_names(json_arr(answer, "hung_hosts"), 0);
+    }
     if (gone > 0) {
         (void)printf("  %s could not be downloaded%s%s.\n", str_count(images, gone, "image"),
                      first != NULL ? ", say " : "", first != NULL ? first : "");

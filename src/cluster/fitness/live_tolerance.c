@@ -133,6 +133,10 @@ static json_t *render_cost(const struct live_tolerance *o, uint64_t lost, enum l
     if (cost.deaf != 0 && (!cost.majority || !cost.address)) {
         add_uncounted(&text, &o->t, cost.deaf, "a blocked consensus port keeps from voting");
     }
+    if (!cost.majority && loss != LOSS_CRASH && (o->t.hung & o->t.voters & ~lost) != 0) {
+        add_uncounted(&text, &o->t, o->t.hung & o->t.voters & ~lost,
+                      "a hung disk keeps from voting");
+    }
     if (cost.unavailable > 0) {
         add_clause(&text, str_count(images, (int64_t)cost.unavailable, "image"),
                    " could not be downloaded");

@@ -124,11 +124,13 @@ static uint64_t deaf_among(const struct tolerance *t, uint64_t left)
     return deaf;
 }
 
-/* @left: the hosts that still run. */
+/* @left: the hosts that still run. A disk that hangs may only be frozen for a backup. That is a
+ * reason to put off a planned step, but none to warn of a crash. */
 static bool keeps_majority(const struct tolerance *t, uint64_t lost, uint64_t left, enum loss loss)
 {
     uint64_t voters = loss == LOSS_REMOVE ? t->voters & ~lost : t->voters;
-    uint64_t voting = voters & left & t->writable & ~t->deaf;
+    uint64_t able = t->writable & ~t->deaf & (loss == LOSS_CRASH ? UINT64_MAX : ~t->hung);
+    uint64_t voting = voters & left & able;
     if (t->stalled) {
         return false;
     }
@@ -136,7 +138,7 @@ static bool keeps_majority(const struct tolerance *t, uint64_t lost, uint64_t le
         return true;
     }
     /* One of two voters can go on alone, if both work until then. */
-    if (!is_pair(t) || voting == 0 || (t->voters & ~(t->up & t->writable & ~t->deaf)) != 0) {
+    if (!is_pair(t) || voting == 0 || (t->voters & ~(t->up & able)) != 0) {
         return false;
     }
     uint64_t other = t->voters & ~voting;

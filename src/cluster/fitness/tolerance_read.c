@@ -75,6 +75,7 @@ static void read_host(struct tolerance *t, const struct host *host, bool led, in
         {&t->up, up},
         {&t->deaf, up && report->verdicts[VERDICT_DEAF]},
         {&t->writable, !report->cannot.commit},
+        {&t->hung, up && report->system_disk_hangs},
         {&t->serving, image && running && !report->cannot.serve},
         {&t->hiding, image && running && has_hidden_disk(host, NULL)},
         {&t->denied, image && running && has_denied_disk(host)},

@@ -175,12 +175,14 @@ static bool is_cut_off(struct cluster *c, const struct hosts *hosts)
     if (self == NULL || self->state != HOST_DOWN) {
         return false;
     }
+    bool hears_none = true;
     hosts_each(host, hosts) {
         if (host->state == HOST_UP && reach_port_missed(c, host->id, REACH_DATA)) {
             return true;
         }
+        hears_none = hears_none && host->state != HOST_UP;
     }
-    return false;
+    return hears_none;
 }
 
 /* The voters that are up may be a majority only with those that would never store an entry. */

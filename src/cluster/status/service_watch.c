@@ -85,12 +85,19 @@ static unsigned count_warnings(const json_t *warnings, const char *code)
     return count;
 }
 
+/* The others record a host as down that they cannot reach, but it still serves its own clients. */
+static uint64_t image_hosts_up(struct cluster *c, const struct tolerance *t)
+{
+    return t->image_hosts & (t->up | (c->stopping ? 0 : tolerance_host(t, c->o.self)));
+}
+
 /* Without a quorum nobody records that a host is down, and the ports of one that hangs still
  * accept. So its replicas count only while it answers this host. */
 static void read_images(struct cluster *c, const struct live_tolerance *live,
                         struct service_facts *facts)
 {
     struct tolerance t = live->t;
+    t.serving |= health_cannot(c, c->o.self).serve ? 0 : image_hosts_up(c, &t) & ~t.up;
     for (size_t i = 0; i < t.count && facts->quorum == QUORUM_LOST; i++) {
         if (roll_call_missed(c, t.hosts[i].id)) {
             t.serving &= ~host_set_of(i);
@@ -125,7 +132,7 @@ static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
         .address = endpoint_address(c),
         .room = room.state,
         .metadata_full = metadata_space_refuses(c),
-        .hosts = host_set_size(t->image_hosts & t->up),
+        .hosts = host_set_size(image_hosts_up(c, t)),
         .hosts_unreachable = count_warnings(warnings, WARNING_API_UNREACHABLE),
         .data_lost = count_warnings(warnings, WARNING_DATA_LOST) > 0,
     };

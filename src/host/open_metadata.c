@@ -24,7 +24,9 @@ int facts_open_meta(struct local_host *h, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    h->env.ops->keep_reserve(kv);
+    if (!h->files.forking) { /* a generation must begin even on a disk that has filled up since */
+        h->env.ops->keep_reserve(kv);
+    }
     damage_set(&h->damage, "", "");
     return 0;
 }
@@ -53,7 +55,7 @@ static void on_fatal(void *arg, int code, const char *reason)
         damage_rebuild(h, meta_damaged(h->meta) > 0 ? WARNING_STATE_DAMAGED : WARNING_LOG_DAMAGED,
                        reason, false);
     }
-    if (code == TSR_EIO && h->env.ops->awaits_disk(h)) {
+    if (code == TSR_EIO && system_disk_await(h)) {
         return;
     }
     log_error("daemon", "this host stops: %s (%s)", reason, err_name(code));

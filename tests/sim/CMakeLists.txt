@@ -3,6 +3,12 @@ file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(sim ${sim_sources})
 target_include_directories(sim PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/src)
 target_link_libraries(sim PRIVATE tsr_test tessera_flags tsr_host)
+target_link_options(sim PRIVATE "LINKER:--wrap=json_loadb") # shortcut_json.c
+set_source_files_properties(guarantees.c PROPERTIES COMPILE_DEFINITIONS SIM_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+# reactions.c listens in on the first of these, and visits.c answers the others for each host.
+foreach(wrapped move_choice_next transfers_list transfers_progress transfers_answered_within)
+    target_link_options(sim PRIVATE "LINKER:--wrap=${wrapped}")
+endforeach()
 
 # A busy machine must not reach this limit. The simulator itself limits the processor time of each seed.
 set(sim_seconds 3600)
@@ -24,6 +30,8 @@ add_test(NAME sim/pair COMMAND sim --pair --seeds 1..20)
 set_tests_properties(sim/pair PROPERTIES TIMEOUT ${sim_seconds} LABELS "sim;first-seeds;release-only")
 add_test(NAME sim/stories COMMAND sim --story all --seeds 1..80)
 set_tests_properties(sim/stories PROPERTIES TIMEOUT ${sim_seconds} LABELS "sim;first-seeds;release-only")
+add_test(NAME sim/outages COMMAND sim --story outage/,move/,start/ --jobs ${sim_jobs} --all-reactions)
+set_tests_properties(sim/outages PROPERTIES TIMEOUT ${sim_seconds} PROCESSORS ${sim_jobs} LABELS "sim;release-only")
 add_test(NAME sim/few_pair COMMAND sim --pair --seeds 2..2 --ms 3000)
 set_tests_properties(sim/few_pair PROPERTIES TIMEOUT ${sim_seconds} LABELS sim)
 add_test(NAME sim/same_seed_same_run COMMAND sim --seeds 1..20 --twice --ms 2000)

@@ -39,6 +39,19 @@ static uint64_t true_time_ns(void *sim)
     return (uint64_t)SIM_START_US * 1000 + sim_now_ns(sim);
 }
 
+bool sim_disks_are_small(const struct sim_host *h)
+{
+    return (h->n + h->w->seed / 8) % 2 == 0;
+}
+
+static void give_size(struct sim_disk *d)
+{
+    struct world *w = d->h->w;
+    int64_t own = (int64_t)(100 + world_below(w, 200)) << 20;
+    int64_t others = sim_disks_are_small(d->h) ? 0 : (int64_t)(200 + world_below(w, 300)) << 20;
+    sim_fs_size(d->fs, own + others / 4, others);
+}
+
 struct sim_disk *sim_disk_new(struct sim_host *h)
 {
     if (h->disk_count == SIM_DISKS_MAX) {
@@ -48,6 +61,9 @@ struct sim_disk *sim_disk_new(struct sim_host *h)
     *d =
         (struct sim_disk){.h = h, .fs = sim_fs_new(world_below(h->w, UINT64_MAX)), .root = "blobs"};
     sim_fs_clock(d->fs, true_time_ns, h->w->sim);
+    if (h->w->reserve_bytes != 0 && h->w->story == NULL) {
+        give_size(d);
+    }
     if (d != h->disks) { /* the operator makes the directory, durably */
         (void)snprintf(d->root, sizeof(d->root), "/d%u/blobs", h->disk_count);
         d->mount_size = strlen(d->root) - strlen("blobs");
@@ -63,7 +79,7 @@ void sim_disks_new(struct sim_host *h)
     h->data_fs = sim_fs_new(world_below(h->w, UINT64_MAX));
     h->disk_count = 0;
     (void)sim_disk_new(h);
-    for (uint64_t more = world_below(h->w, 3); more > 0; more--) {
+    for (uint64_t more = h->w->one_disk ? 0 : world_below(h->w, 3); more > 0; more--) {
         sim_disk_new(h)->in_settings = true;
     }
 }
@@ -145,6 +161,7 @@ int sim_disks_open(struct sim_host *h, struct disks_options *options, struct chu
     own.fs_of = fs_of;
     own.paths = paths;
     own.arg = h;
+    own.threads = h->w->one_disk; /* they only start with a second disk, but allow the probe */
     each_disk(d, h)
     {
         if (d->in_settings) {
@@ -152,6 +169,18 @@ int sim_disks_open(struct sim_host *h, struct disks_options *options, struct chu
         }
     }
     return disks_open(&own, out, err);
+}
+
+int sim_disks_try_write(struct local_host *host, bool *read_only)
+{
+    *read_only = sim_host_of(host)->read_only;
+    return *read_only ? TSR_EIO : 0;
+}
+
+int sim_disks_look_at_data_dir(struct local_host *host, char why[USABLE_WHY])
+{
+    (void)snprintf(why, USABLE_WHY, "data_dir is on a read-only file system");
+    return sim_host_of(host)->read_only ? TSR_EIO : 0;
 }
 
 void sim_disks_crash(struct sim_host *h, enum sim_fs_crash_mode mode)

@@ -9,7 +9,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "story.h"
+#include "lasting.h"
+#include "reactions.h"
+#include "shortcuts.h"
+#include "story_choice.h"
 
 enum { CHAOS_MS = 12000, JOBS_MAX = 64, OPS_COUNT = 500, FAULTS_COUNT = 3, SEED_CPU_S = 120 };
 
@@ -20,7 +23,8 @@ struct options {
     fault_set only;
     const char *file, *story;
     enum sim_run kind;
-    bool pair, trace, twice, single, keep_going, all_count, all_kinds;
+    enum sim_lasting lasting;
+    bool pair, trace, twice, single, keep_going, all_count, all_kinds, all_reactions;
 };
 
 /* What a run tells its parent. */
@@ -28,12 +32,16 @@ struct result {
     uint64_t seed, hash, ops, faults[FAULT_COUNT], steps, ms, leaders, holders;
     uint64_t ops_all[OP_COUNT], ops_ok[OP_COUNT], pair_events[PAIR_COUNT], excuses[EXCUSE_COUNT];
     enum sim_run kind;
+    enum sim_lasting lasted;
+    uint64_t approved_stops;
+    struct reactions reactions;
 };
 
 static struct totals {
     uint64_t runs, runs_of[RUN_BLIND_SPOTS + 1], counted, failed, ops, steps, ms;
     uint64_t seeds_with[FAULT_COUNT], faults[FAULT_COUNT], ops_all[OP_COUNT], ops_ok[OP_COUNT];
-    uint64_t pair_events[PAIR_COUNT];
+    uint64_t pair_events[PAIR_COUNT], lasted[LASTING_COUNT + 1], approved_stops;
+    struct reactions reactions;
     struct {
         uint64_t times, seeds, example;
     } excuses[EXCUSE_COUNT];
@@ -51,6 +59,7 @@ static uint64_t faults_of(const struct result *r)
 static void run(uint64_t seed, const struct options *o, bool other_memory, struct result *out)
 {
     if (other_memory) { /* addresses and stale bytes must not matter */
+        shortcuts_off = true;
         (void)mallopt(M_PERTURB, 0x5a);
         for (unsigned i = 0; i < 300; i++) {
             void *volatile hole = malloc(17 + i * 13);
@@ -64,19 +73,23 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
     w->pair = o->pair;
     w->traced_file = o->file;
     w->kind = o->kind;
+    w->only_lasting = o->lasting;
     if (o->story != NULL) {
-        world_tell(w, story_find(o->story, seed));
+        world_tell(w, story_choose(o->story, seed));
     } else {
         world_run(w, o->chaos_ms);
     }
     *out = (struct result){.seed = seed,
                            .kind = w->kind,
+                           .lasted = w->lasted,
+                           .approved_stops = w->approved_stops,
                            .hash = w->hash,
                            .ops = w->ops_done,
                            .steps = w->steps,
                            .ms = world_ms(w),
                            .leaders = w->leaders,
-                           .holders = w->holder_changes};
+                           .holders = w->holder_changes,
+                           .reactions = *reactions_of_run()};
     memcpy(out->faults, w->faults, sizeof(out->faults));
     memcpy(out->pair_events, w->pair_events, sizeof(out->pair_events));
     memcpy(out->excuses, w->excuses, sizeof(out->excuses));
@@ -84,6 +97,8 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
     memcpy(out->ops_ok, w->ops_ok, sizeof(out->ops_ok));
     if (o->single) {
         world_totals(w);
+        reactions_add(&totals.reactions, &out->reactions);
+        (void)reactions_show(&totals.reactions);
     }
 }
 
@@ -110,6 +125,9 @@ static void add(const struct result *r)
     totals.ops += r->ops;
     totals.steps += r->steps;
     totals.ms += r->ms;
+    totals.lasted[r->lasted]++;
+    totals.approved_stops += r->approved_stops;
+    reactions_add(&totals.reactions, &r->reactions);
     for (unsigned i = 0; i < EXCUSE_COUNT; i++) {
         if (r->excuses[i] > 0) {
             totals.excuses[i].times += r->excuses[i];
@@ -198,6 +216,11 @@ static void show_totals(double seconds)
         printf("  %-14s %6llu in %llu seeds\n", sim_fault_names[i],
                (unsigned long long)totals.faults[i], (unsigned long long)totals.seeds_with[i]);
     }
+    for (unsigned i = 0; i < LASTING_COUNT; i++) {
+        printf("  lasting %-14s in %llu seeds\n", sim_lasting_names[i],
+               (unsigned long long)totals.lasted[i]);
+    }
+    printf("  approved stops %6llu\n", (unsigned long long)totals.approved_stops);
 }
 
 static void show_excuses(void)
@@ -255,11 +278,11 @@ static void on_stop(int sig)
     stopped = 1; /* what runs ends, and the totals are told */
 }
 
-static const char *flag_of(const struct options *o)
+static const char *flag_of(const struct options *o, uint64_t seed)
 {
     static char story[100];
     if (o->story != NULL) {
-        (void)snprintf(story, sizeof(story), " --story %s", o->story);
+        (void)snprintf(story, sizeof(story), " --story %s", story_choose(o->story, seed)->name);
         return story;
     }
     return o->pair                      ? " --pair"
@@ -296,7 +319,8 @@ static int hunt(const struct options *o)
         if (!ok) {
             totals.failed++;
             fprintf(stderr, "seed %llu FAILED; replay with: tools/sim --seed %llu --trace%s\n",
-                    (unsigned long long)jobs[i].seed, (unsigned long long)jobs[i].seed, flag_of(o));
+                    (unsigned long long)jobs[i].seed, (unsigned long long)jobs[i].seed,
+                    flag_of(o, jobs[i].seed));
             continue;
         }
         if (o->twice && !jobs[i].second) {
@@ -325,6 +349,10 @@ static int hunt(const struct options *o)
     if (o->pair ? !all_pair_events_seen() && o->all_kinds : o->all_kinds && !all_kinds_seen()) {
         good = false;
     }
+    if (!reactions_show(&totals.reactions) && o->all_reactions) {
+        fprintf(stderr, "a rule of `enum move_rule` has never fired: see stories_moves.c\n");
+        good = false;
+    }
     printf("%llu passed, %llu failed\n", (unsigned long long)totals.runs,
            (unsigned long long)totals.failed);
     return good ? 0 : 1;
@@ -334,21 +362,26 @@ static int hunt(const struct options *o)
 
 static int usage(void)
 {
-    fprintf(stderr,
-            "usage: sim --seed S [--trace] [--ms N]\n"
-            "       sim --seeds A..B [--jobs N] [--seconds T] [--twice] [--keep-going] [--ms N]\n"
-            "  --seed S      replay one seed; --trace prints each event\n"
-            "  --seeds A..B  run many, N at a time, for at most about T seconds\n"
-            "  --pair        two hosts, with orderly stops, fencing and takeovers\n"
-            "  --blind-spots every run has rollbacks, disks that are away, and lost copies\n"
-            "  --crashes     every run has only crashes and power cuts, and must leave nothing\n"
-            "  --story NAME  that story of stories.c instead of random faults; all: each in turn\n"
-            "  --twice       run each seed twice: both runs must be the same\n"
-            "  --all-count   fail unless every seed counts: 500 operations, 3 faults\n"
-            "  --all-kinds   fail unless each kind of fault happens in one of 20 seeds\n"
-            "  --only F,F..  these kinds of fault only, as named in the totals\n"
-            "  --file HEX    also trace what hosts do to the files with this in their names\n"
-            "  --ms N        length of the part with faults, in virtual milliseconds\n");
+    fprintf(
+        stderr,
+        "usage: sim --seed S [--trace] [--ms N]\n"
+        "       sim --seeds A..B [--jobs N] [--seconds T] [--twice] [--keep-going] [--ms N]\n"
+        "  --seed S      replay one seed; --trace prints each event\n"
+        "  --seeds A..B  run many, N at a time, for at most about T seconds\n"
+        "  --pair        two hosts, with orderly stops, fencing and takeovers\n"
+        "  --blind-spots every run has rollbacks, disks that are away, and lost copies\n"
+        "  --crashes     every run has only crashes and power cuts, and must leave nothing\n"
+        "  --story NAME  that story of stories.c instead of random faults; all: each in turn\n"
+        "  --story P,P.. the stories of outages and moves with such a part in their names, like\n"
+        "                outage/two/hang or move/; without seeds, each of them once\n"
+        "  --twice       run each seed twice: both runs must be the same\n"
+        "  --all-count   fail unless every seed counts: 500 operations, 3 faults\n"
+        "  --all-kinds   fail unless each kind of fault happens in one of 20 seeds\n"
+        "  --all-reactions  fail unless each rule for moving the address or the leadership fires\n"
+        "  --only F,F..  these kinds of fault only, as named in the totals\n"
+        "  --lasting F   this fault lasts at the end, where the run allows it\n"
+        "  --file HEX    also trace what hosts do to the files with this in their names\n"
+        "  --ms N        length of the part with faults, in virtual milliseconds\n");
     return 2;
 }
 
@@ -388,6 +421,8 @@ static bool parse(int argc, char **argv, struct options *o)
             o->all_count = true;
         } else if (strcmp(a, "--all-kinds") == 0) {
             o->all_kinds = true;
+        } else if (strcmp(a, "--all-reactions") == 0) {
+            o->all_reactions = true;
         } else if (strcmp(a, "--keep-going") == 0) {
             o->keep_going = true;
         } else if (v != NULL && strcmp(a, "--seed") == 0) {
@@ -408,9 +443,11 @@ static bool parse(int argc, char **argv, struct options *o)
             if (!parse_only(argv[++i], &o->only)) {
                 return false;
             }
+        } else if (v != NULL && strcmp(a, "--lasting") == 0 && lasting_parse(v, &o->lasting)) {
+            i++;
         } else if (v != NULL && strcmp(a, "--file") == 0) {
             o->file = argv[++i];
-        } else if (v != NULL && strcmp(a, "--story") == 0 && story_find(v, 0) != NULL) {
+        } else if (v != NULL && strcmp(a, "--story") == 0 && story_choose(v, 1) != NULL) {
             o->story = argv[++i];
         } else if (v != NULL && strcmp(a, "--ms") == 0) {
             o->chaos_ms = strtoull(argv[++i], NULL, 10);
@@ -418,12 +455,16 @@ static bool parse(int argc, char **argv, struct options *o)
             return false;
         }
     }
+    if (o->story != NULL && o->last == 0) {
+        o->first = 1;
+        o->last = story_matches(o->story);
+    }
     return o->last >= o->first && o->jobs >= 1 && o->jobs <= JOBS_MAX && o->last > 0;
 }
 
 int main(int argc, char **argv)
 {
-    struct options o = {.jobs = 1, .chaos_ms = CHAOS_MS};
+    struct options o = {.jobs = 1, .chaos_ms = CHAOS_MS, .lasting = LASTING_COUNT};
     if (!parse(argc, argv, &o)) {
         return usage();
     }

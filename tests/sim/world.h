@@ -20,13 +20,22 @@
  * history.c      what they saw must have an order (linearizability per image)
  * fault*.c       what goes wrong, and never more at once than was promised
  * blind_spots.c  runs in which more than that goes wrong
+ * lasting.c      the last part of a run, in which one fault lasts
+ * advice.c       the operator of that part, who does what the status says
  * clocks.c       wrong clocks, and what they must not erase
  * operator.c     the operator of those runs, who follows all advice
  * check_log.c    what must hold of the logs of all hosts
  * check_copies.c what must hold of image data, judged by the disks
  * check.c        other invariants while it runs, and the state of rest
+ * check_status.c the status agrees with what clients get
+ * check_stop.c   an approved stop costs no quorum
+ * check_space.c  whatever fits is stored and repaired
  * check_end.c    what must hold at the end
  * stor*.c        runs that follow a written story instead of random faults
+ * outage*.c      the outage table of docs/guarantees.md as such stories
+ * visits.c       single requests of stock clients, which show whether the cluster serves
+ * strikes.c      faults that stay until somebody mends them
+ * reactions.c    how often each rule for moves has fired
  * main.c         the command line
  *
  * A crashed host's memory is left behind: nothing of it runs any more, and a run is one process. */
@@ -55,6 +64,7 @@ enum {
     SIM_DISKS_MAX = 5, /* of one host, with those that are gone */
     SIM_CHUNK_BYTES = 4096,
     SIM_CHUNKS_MAX = 12, /* of one image */
+    SIM_FIRST_START_BYTES = 32768,
     SIM_SUSPECT_MS = 2000,
     SIM_DOWN_MS = 5000,
     SIM_FENCE_TIMEOUT_MS = 2000,
@@ -164,6 +174,29 @@ static inline bool fault_is_blind_spot(unsigned fault)
     return fault >= FAULT_late_disk;
 }
 
+/* The fault that lasts at the end of a run (X: name, weight). */
+#define SIM_LASTING(X)                                                                  \
+    X(off, 3)            /* a host has no power */                                      \
+    X(hang, 2)           /* its process stands still */                                 \
+    X(cut_off, 2)        /* from the other hosts */                                     \
+    X(api_port, 3)       /* a firewall drops it; only with a virtual IP */              \
+    X(data_port, 3)      /* the same, in one direction or both */                       \
+    X(consensus_port, 4) /* the same */                                                 \
+    X(system_full, 2)    /* the disk of the log */                                      \
+    X(system_fails, 2)   /* it becomes read-only */                                     \
+    X(system_hangs, 2)   /* it completes no write */                                    \
+    X(images_full, 2)    /* all disks of a host's images */                             \
+    X(images_away, 2)    /* they are not mounted */                                     \
+    X(only_voter, 8)     /* of two hosts dies, while the other one is in maintenance */ \
+    X(shortage, 60)      /* small hosts have hardly any room; only with unequal hosts */
+enum sim_lasting {
+#define X(name, weight) LASTING_##name,
+    SIM_LASTING(X)
+#undef X
+        LASTING_COUNT
+};
+extern const char *const sim_lasting_names[LASTING_COUNT];
+
 enum sim_run {
     RUN_BY_SEED,
     RUN_ORDINARY,    /* all that the cluster promises to survive */
@@ -172,21 +205,22 @@ enum sim_run {
 };
 
 /* What happens in runs with two hosts, besides the faults above. */
-#define SIM_PAIR_EVENTS(X)                                              \
-    X(vote_given)    /* at an orderly stop */                           \
-    X(cut_at_offer)  /* the link breaks when the leader takes a vote */ \
-    X(long_cut)      /* for longer than fencing waits */                \
-    X(blocked)       /* the peer ports, while consensus goes on */      \
-    X(denial)        /* by a revocation that is only pending */         \
-    X(lost_right)    /* the same, of an account in the directory */     \
-    X(survivor_gap)  /* a survivor is paused or restarted */            \
-    X(two_survivors) /* one of them is silenced for a takeover */       \
-    X(hook_works)    /* and confirms it */                              \
-    X(hook_fails)    /* before or after it has cut the power */         \
-    X(hook_hangs)    /* until its deadline */                           \
-    X(operator)      /* asks for a takeover */                          \
-    X(takeover)      /* by the hook or the operator */                  \
-    X(rejoin)        /* of the other host */
+#define SIM_PAIR_EVENTS(X)                                                 \
+    X(vote_given)       /* at an orderly stop */                           \
+    X(cut_at_offer)     /* the link breaks when the leader takes a vote */ \
+    X(long_cut)         /* for longer than fencing waits */                \
+    X(blocked)          /* the peer ports, while consensus goes on */      \
+    X(denial)           /* by a revocation that is only pending */         \
+    X(lost_right)       /* the same, of an account in the directory */     \
+    X(survivor_gap)     /* a survivor is paused or restarted */            \
+    X(two_survivors)    /* one of them is silenced for a takeover */       \
+    X(hook_works)       /* and confirms it */                              \
+    X(hook_fails)       /* before or after it has cut the power */         \
+    X(hook_hangs)       /* until its deadline */                           \
+    X(operator)         /* asks for a takeover */                          \
+    X(advised_takeover) /* the status has named it */                      \
+    X(takeover)         /* by the hook or the operator */                  \
+    X(rejoin)           /* of the other host */
 enum sim_pair_event {
 #define X(name) PAIR_##name,
     SIM_PAIR_EVENTS(X)
@@ -256,7 +290,8 @@ struct sim_host {
     char name[16];
     struct host_addresses addresses;
     struct loop *control, *worker;
-    struct pool *log_pool, *apply_pool, *index_pool, *files_pool, *disk_pool, *cpu_pool;
+    struct pool *log_pool, *apply_pool, *index_pool, *files_pool, *probe_pool;
+    struct pool *disk_pool, *cpu_pool;
     struct fs *raft_fs, *data_fs; /* data_fs has only the list of disks */
     struct sim_disk disks[SIM_DISKS_MAX];
     unsigned disk_count;
@@ -267,6 +302,12 @@ struct sim_host {
     enum virtual_ip_rank ip_rank, ip_demand; /* of its last probe; of another host's since */
     uint64_t ip_shared_ms; /* since when another host has the address too; 0: none has */
     bool link_down;        /* its interface to the clients has no link */
+    bool vlan_lost;        /* it has one, but nothing passes */
+    bool api_closed;       /* a firewall drops the connections of clients */
+    uint64_t answered_ms;  /* when a client at the virtual IP last got a reply */
+    bool witness;          /* it stores no images */
+    bool read_only;        /* its system disk has failed, and takes no writes */
+    bool disk_hangs;       /* until the machine is switched off */
     bool formed;           /* it has an id and may be started */
     bool up;               /* the process runs, and does not only wait to rejoin */
     bool has_power;
@@ -300,6 +341,7 @@ struct sim_host {
     /* pair.c */
     unsigned boots; /* of its machine */
     bool leaving;
+    bool outlived; /* it was the only voter at a takeover, so its log may go on by itself */
     uint64_t off_until_ms, watched_until_ms;
 
     struct consensus_net net;
@@ -316,27 +358,29 @@ struct sim_host {
 /* --- clients -------------------------------------------------------------------------------- */
 
 /* X: name, weight */
-#define SIM_OPS(X)      \
-    X(create, 5)        \
-    X(patch, 10)        \
-    X(put, 12)          \
-    X(update, 5)        \
-    X(tag_add, 8)       \
-    X(tag_remove, 6)    \
-    X(member_add, 5)    \
-    X(member_remove, 4) \
-    X(member_status, 4) \
-    X(visibility, 4)    \
-    X(deactivate, 3)    \
-    X(reactivate, 4)    \
-    X(delete, 3)        \
-    X(upload, 9)        \
-    X(stage, 3)         \
-    X(import, 8)        \
-    X(abandon, 2)       \
-    X(download, 13)     \
-    X(show, 17)         \
-    X(list, 3)
+#define SIM_OPS(X)                                               \
+    X(create, 5)                                                 \
+    X(patch, 10)                                                 \
+    X(put, 12)                                                   \
+    X(update, 5)                                                 \
+    X(tag_add, 8)                                                \
+    X(tag_remove, 6)                                             \
+    X(member_add, 5)                                             \
+    X(member_remove, 4)                                          \
+    X(member_status, 4)                                          \
+    X(visibility, 4)                                             \
+    X(deactivate, 3)                                             \
+    X(reactivate, 4)                                             \
+    X(delete, 3)                                                 \
+    X(upload, 9)                                                 \
+    X(stage, 3)                                                  \
+    X(import, 8)                                                 \
+    X(abandon, 2)                                                \
+    X(download, 13)                                              \
+    X(show, 17)                                                  \
+    X(list, 3)                                                   \
+    X(pieces, 0) /* these two are for clients with that habit */ \
+    X(slow_read, 0)
 enum sim_op {
 #define X(name, weight) OP_##name,
     SIM_OPS(X)
@@ -382,8 +426,9 @@ struct sim_image {
     bool retired;                   /* clients leave it alone from now on */
     uint32_t content;               /* the last that was stored for it */
     uint32_t saving;                /* the last whose upload began */
-    uint64_t staged_ms;             /* when its first staging began; 0: never */
-    int deletions, imports;         /* requests that were not refused */
+    uint32_t assembling;    /* the last whose pieces were sealed, until that has succeeded */
+    uint64_t staged_ms;     /* when its first staging began; 0: never */
+    int deletions, imports; /* requests that were not refused */
 };
 
 struct client;
@@ -424,8 +469,11 @@ struct world {
     uint64_t log_bytes_per_ms, log_link_busy_us[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     uint64_t log_link_bytes;
     uint64_t snapshot_entries, snapshot_trailing, window_bytes, segment_bytes;
-    uint64_t repair_after_ms, refetch_ms, trash_keep_ms;
-    bool slow_blobs; /* some calls on the blobs' disks take long */
+    uint64_t repair_after_ms, refetch_ms, trash_keep_ms, fence_timeout_ms;
+    uint32_t chunk_bytes;
+    int64_t reserve_bytes; /* that hosts leave free on each disk; 0 unless their sizes differ */
+    bool one_disk;         /* each host has only one, and so probes it by itself */
+    bool slow_blobs;       /* some calls on the blobs' disks take long */
 
     /* network */
     bool cut[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
@@ -443,7 +491,8 @@ struct world {
     uint64_t held_until_ms[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1]; /* by net_hold */
     size_t size_max[SIM_HOSTS_MAX + 1]; /* larger messages from or to that host are lost; 0: none */
     unsigned loss_per_mille;
-    bool hooks_hang;              /* no fence device answers */
+    bool two_networks; /* the APIs are on the clients' network, and not on that between the hosts */
+    bool hooks_hang;   /* no fence device answers */
     uint64_t hook_ends_ms;        /* when the last such call times out */
     struct sim_host *transfer_at; /* it has a transfer at the virtual IP that must not be cut */
     uint64_t delay_min_us, delay_max_us;
@@ -451,6 +500,7 @@ struct world {
     /* clients */
     struct client *clients[SIM_CLIENTS_MAX];
     unsigned client_count, busy;
+    struct list visits;
     bool closing; /* no new operations */
     struct sim_image images[SIM_IMAGES_MAX];
     unsigned image_count;
@@ -492,6 +542,11 @@ struct world {
     bool unscrubbed; /* some copy may be damaged without anybody knowing */
     uint64_t slow_repair_until_ms;
     bool calm; /* no new faults */
+
+    /* lasting.c */
+    enum sim_lasting only_lasting, lasted; /* LASTING_COUNT: any; none */
+    bool lasting;
+    uint64_t approved_stops;
 };
 
 /* world.c */
@@ -574,6 +629,7 @@ void host_restart_after(struct sim_host *h, uint64_t ms);
 void host_pause(struct sim_host *h, uint64_t ms);
 bool host_runs(const struct sim_host *h);      /* up and not paused */
 unsigned hosts_live(const struct world *w);    /* not gone for good */
+unsigned hosts_storing(const struct world *w); /* and no witness */
 struct sim_host *host_leader(struct world *w); /* NULL: none that has applied its own entry */
 struct sim_host *host_any(struct world *w);    /* one that runs; NULL: none */
 struct sim_host *host_ahead(struct world *w);  /* that has applied most */
@@ -605,6 +661,8 @@ bool record_present(const json_t *image, unsigned host);
 /* content.c */
 uint32_t content_new(struct world *w);                /* returns its number, 1 .. */
 uint32_t content_like(struct world *w, uint32_t old); /* shares most of its chunks */
+/* Of so many chunks, which no other content has. Half of such contents are compressible. */
+uint32_t content_fresh(struct world *w, unsigned chunks);
 size_t content_size(uint32_t content);
 const uint8_t *content_data(uint32_t content);
 const char *content_md5(uint32_t content);
@@ -616,7 +674,23 @@ void clients_tell(struct world *w); /* notes the operations that are open */
 void clients_host_crashed(struct world *w, struct sim_host *h);
 /* One more client creates an image now, and uploads new data through @h at @at_ms. */
 void clients_upload_through(struct sim_host *h, uint64_t at_ms);
+/* When no client is busy: uploads @content into a new image with OP_upload or OP_pieces. Returns
+ * when that has ended, with 0 or the error. */
+int clients_errand(struct world *w, enum sim_op op, uint32_t content);
 const struct caller *sim_caller(void);
+
+/* client_pieces.c */
+void clients_cancel_uploads(void *arg); /* from now on, those that no client has; @arg: the world */
+bool clients_left_uploads(struct world *w);
+
+/* visits.c */
+/* Whether a transfer has run at the virtual IP of @h for so long. */
+bool visits_transfer(const struct sim_host *h, uint64_t age_ms);
+void visits_reset(struct sim_host *h); /* its connections at the virtual IP */
+
+/* operator.c */
+/* Takes @args, and runs the world until the answer comes. NULL: a refusal, or no answer. */
+json_t *operator_ask(struct sim_host *via, const char *method, json_t *args);
 
 /* history.c */
 void history_record(struct world *w, unsigned image, const struct sim_event *event);
@@ -645,7 +719,9 @@ void pair_promises(struct world *w); /* on a cluster that has come to rest */
 void address_make(struct sim_host *h);
 bool address_in_use(const struct world *w); /* this run has a virtual IP */
 bool address_here(const struct sim_host *h);
-void check_address(struct world *w); /* one machine has it at most */
+bool address_on_network(const struct sim_host *h); /* of the clients */
+struct sim_host *address_reached(struct world *w); /* by clients; NULL: nobody answers */
+void check_address(struct world *w);               /* one machine has it at most */
 
 /* check_log.c */
 void check_logs(struct world *w);
@@ -662,6 +738,9 @@ bool check_formed(struct world *w);
 bool check_all_applied(struct world *w);
 bool check_settled(struct world *w); /* replicas and members are as the records say */
 void check_settled_why(struct world *w, char *out, size_t size);
+
+/* check_status.c */
+bool check_status_agrees(struct world *w); /* returns whether all requests have worked */
 
 /* check_end.c */
 void check_end(struct world *w);

@@ -12,8 +12,10 @@
 #include "tessera/chunk/home.h"
 #include "tessera/cluster.h"
 #include "tessera/cluster/pair.h"
+#include "tessera/host/files.h"
 #include "tessera/image/import_turns.h"
 #include "tessera/image/pieces.h"
+#include "tessera/sys/usable.h"
 #include "tessera/sys/virtual_ip.h"
 
 struct local_host;
@@ -77,9 +79,11 @@ struct host_env_ops {
                       struct err *err);
     /* Has meta_mark_packed run by the store's only writer. Any thread of a pool. */
     int (*mark_packed)(struct local_host *h);
-    /* A write to data_dir has failed. True: the owner restarts the host when the disk works again,
-     * and until then it serves what it knows. */
-    bool (*awaits_disk)(struct local_host *h);
+    /* Writes and syncs a file beside the log. TSR_EIO: the disk fails, and *read_only says whether
+     * its file system refuses all writes. A full disk is no failure. On the pool `probe`. */
+    int (*try_write)(struct local_host *h, bool *read_only);
+    /* As usable_data_dir (sys/usable.h). Any thread. */
+    int (*look_at_data_dir)(struct local_host *h, char why[USABLE_WHY]);
 
     /* --- Other hosts --- */
 
@@ -109,6 +113,7 @@ struct host_env_ops {
 struct host_pools {
     struct pool *log, *apply, *index, *files, *endpoint; /* one thread each, so they keep order */
     struct pool *hook;                                   /* the same; NULL without endpoint_hook */
+    struct pool *probe; /* one thread, which may hang with the system disk */
     struct pool *disk, *cpu;
 };
 
@@ -125,11 +130,13 @@ struct host_imports {
 struct host_sizes {
     uint64_t window_bytes;      /* of the log, on its way to one host */
     int64_t disk_reserve_bytes; /* left free on each disk of the images */
+    int64_t first_start_bytes;  /* see host_files_keep_room */
     uint32_t piece_bytes;       /* of an upload in pieces */
 };
-#define HOST_SIZES                                               \
-    ((struct host_sizes){.window_bytes = 4 * 1024 * 1024,        \
-                         .disk_reserve_bytes = 64 * 1024 * 1024, \
+#define HOST_SIZES                                                    \
+    ((struct host_sizes){.window_bytes = 4 * 1024 * 1024,             \
+                         .disk_reserve_bytes = 64 * 1024 * 1024,      \
+                         .first_start_bytes = HOST_FIRST_START_BYTES, \
                          .piece_bytes = IMAGE_PIECE_BYTES})
 
 struct host_env {

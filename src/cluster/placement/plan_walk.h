@@ -5,18 +5,10 @@
 #ifndef CLUSTER_PLACEMENT_PLAN_WALK_H
 #define CLUSTER_PLACEMENT_PLAN_WALK_H
 
-#include "cluster/placement/plan.h"
+#include "cluster/placement/plan_record.h"
 #include "cluster/placement/series.h"
 #include "tessera/meta.h"
 #include "tessera/meta/walk.h"
-
-/* An image that has data. */
-struct plan_record {
-    char id[64], manifest[2 * sizeof(struct chunk_id) + 1];
-    char series[64];
-    int64_t version;
-    struct plan_image image;
-};
 
 /* Receives the result for an image. False: pause after it. */
 typedef bool (*plan_each_fn)(void *arg, const struct plan_record *record,
@@ -43,9 +35,5 @@ void plan_walk_end(struct plan_walk *w);
  * skipped. */
 int plan_walk_step(struct plan_walk *w, struct meta *meta, size_t max, plan_each_fn each,
                    void *arg);
-
-/* Decodes a record (tessera/repair/image_data.h) into the form that the plan needs. False: the
- * image has no data. */
-bool plan_record_read(const struct meta_text *text, struct plan_record *out);
 
 #endif

@@ -6,8 +6,10 @@
 #include "cluster/lease_private.h"
 #include "cluster/members/duplicate_process.h"
 #include "cluster/members/pair.h"
+#include "cluster/probes/hearing.h"
 #include "cluster/probes/reach.h"
 #include "tessera/cluster/superseded.h"
+#include "tessera/consensus/contact.h"
 
 enum { SELF = 1, OTHER = 2, TERM = 1 };
 
@@ -210,6 +212,19 @@ bool reach_api_answered(const struct cluster *cluster, uint64_t host)
 {
     (void)cluster;
     return !hosts[host].cut;
+}
+
+bool hearing_in_doubt(struct cluster *cluster, uint64_t host)
+{
+    (void)cluster;
+    (void)host;
+    return false;
+}
+
+uint64_t consensus_waiting_leader(struct consensus *consensus)
+{
+    (void)consensus;
+    return 0;
 }
 
 void endpoint_follow(struct cluster *cluster)

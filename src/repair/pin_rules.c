@@ -51,8 +51,14 @@ struct stored_bytes pin_room(const struct replica_ctx *ctx, const struct image_d
     return space_cost(&data, (struct space_host){.form = chunks_form(ctx->chunks)}).high;
 }
 
+/* A copy that is here may be compressed, although the host stores new chunks plain. */
+static struct stored_bytes pin_room_taken(const struct image_data *image)
+{
+    struct space_data data = image_data_space(image, SPACE_EITHER);
+    return space_cost(&data, (struct space_host){.form = SPACE_PACKED}).high;
+}
+
 struct sizes {
-    const struct replica_ctx *ctx;
     struct plain_bytes bytes;
     struct stored_bytes room;
 };
@@ -67,7 +73,7 @@ static bool take_size(void *arg, const struct image_data *image)
 {
     struct sizes *sizes = arg;
     sizes->bytes.n = image->size;
-    sizes->room = pin_room(sizes->ctx, image);
+    sizes->room = pin_room_taken(image);
     return false;
 }
 
@@ -76,7 +82,7 @@ static bool only_pinned(struct replica_ctx *ctx, struct meta_view *view,
                         const struct chunk_pin *pin, struct sizes *out)
 {
     enum verdict verdict;
-    *out = (struct sizes){.ctx = ctx, .bytes = {-1}}; /* no image has this data */
+    *out = (struct sizes){.bytes = {-1}}; /* no image has this data */
     return chunk_manifest_here(ctx->chunks, &pin->manifest) &&
            image_data_scan(view, &pin->manifest, take_size, out) == 0 && out->bytes.n >= 0 &&
            wanted_verdict_all(view, &pin->manifest, ctx->self, &verdict) == 0 &&

@@ -15,7 +15,7 @@ enum pin_state pin_check(struct meta_view *view, const struct chunk_pin *pin,
                          struct image_data *image);
 /* Whether a copy that takes so much @room may be fetched for a pin. */
 bool pin_has_room(struct replica_ctx *ctx, struct stored_bytes room);
-/* What a copy of @image takes on this host's disks at most, which is what the limits count. */
+/* What a new copy of @image takes on this host's disks at most. */
 struct stored_bytes pin_room(const struct replica_ctx *ctx, const struct image_data *image);
 
 #endif

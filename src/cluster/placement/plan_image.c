@@ -288,7 +288,8 @@ static int best_new(const struct draft *d, bool up, bool line)
 
 /* Whether the image may fit on a host that has no room for the high end. That host may have any of
  * the chunks, and only it can know. So it is asked even without room for the low end, unless the
- * plan is @cautious, or the image has enough copies to stop at the @line. */
+ * image has enough copies to stop at the @line. A @cautious plan asks it only if the low end is a
+ * guess: the record may have been measured plain, and this host may compress. */
 static bool may_fit(const struct draft *d, int host, bool line, bool cautious)
 {
     const struct plan_host *h = &d->p->hosts[host];
@@ -301,7 +302,9 @@ static bool may_fit(const struct draft *d, int host, bool line, bool cautious)
         int64_t left = room_before_line(h->room, h->capacity) - load->coming;
         return !d->p->line_unknown && left > 0 && left >= low;
     }
-    return (h->tells && !cautious) || h->room - plan_on_disk(d->p, load->coming_low) >= low;
+    bool guessed = h->form != SPACE_PLAIN && d->image->data.measured_as == SPACE_EITHER;
+    return (h->tells && (!cautious || guessed)) ||
+           h->room - plan_on_disk(d->p, load->coming_low) >= low;
 }
 
 /* Of the hosts where the image may fit, the one with the most free bytes, or -1. */
@@ -413,6 +416,27 @@ static void note_wanting(struct draft *d, bool line)
     }
 }
 
+/* The refusal of a host before 0.8.0 is only inferred, and may have been about another image. So if
+ * no host is left, the replica had better wait there. Returns -1 if there is no such host, or if
+ * the replica waits on one already. */
+static int best_untold(const struct draft *d)
+{
+    int best = -1;
+    for (const struct spot *s = d->spots; s < d->spots + d->count; s++) {
+        if (!d->p->hosts[s->host].tells && is_stuck(d, s, false)) {
+            return -1;
+        }
+    }
+    for (int i = 0; i < (int)d->p->count; i++) {
+        const struct plan_host *h = &d->p->hosts[i];
+        if (!h->tells && h->up && !h->lost && !h->leaving && !h->closed && !is_spot(d, i) &&
+            refusal_of(d, i) != NULL && (best < 0 || h->room > d->p->hosts[best].room)) {
+            best = i;
+        }
+    }
+    return best;
+}
+
 /* Gives an image with too few hosts new ones. If not enough are found, placed hosts that have no
  * room keep their place, and fetch the replica when they get room. */
 static void add_hosts(struct draft *d, struct plan_change *out)
@@ -423,6 +447,7 @@ static void add_hosts(struct draft *d, struct plan_change *out)
         int host = best_new(d, true, line);
         host = host >= 0 ? host : best_new(d, false, line); /* it fetches when it is back */
         host = host >= 0 ? host : best_trial(d, line, d->p->cautious);
+        host = host >= 0 || line || d->p->cautious ? host : best_untold(d);
         if (host < 0) {
             out->at_line =
                 line && (best_new(d, false, false) >= 0 || best_trial(d, false, true) >= 0);

@@ -223,6 +223,10 @@ static void finish(struct cluster *c)
     struct planner *planner = c->placement->planner;
     const struct plan *plan = &planner->walk->plan;
     bool moving = planner->changes > 0 || plan->moving > 0;
+    for (size_t i = 0; plan->balance && i < plan->count; i++) {
+        const struct plan_host *h = &plan->hosts[i]; /* its next report may allow more moves */
+        moving = moving || (plan->loads[i].uncertain && h->sure && !h->full && !h->left_out);
+    }
     if (plan->balance && !moving) {
         end_order(c);
     }

@@ -37,11 +37,13 @@ static bool pinned(const struct replica_reader *r, size_t eighths)
     return usage.pinned * 8 >= usage.count * eighths;
 }
 
-/* A slow reader stops earlier than it would have to give up, or it would load ahead in vain. */
+/* A slow reader stops earlier than it would have to give up, or it would load ahead in vain.
+ * So does one with a supplier, whose slots each borrow a second buffer, perhaps for minutes. */
 static bool is_roomy(const struct replica_reader *r)
 {
     bool slow = r->pace == PACE_SLOW;
-    return !bufpool_crowded(r->ctx->relay_buffers, slow ? 4 : 2) &&
+    bool borrows = r->stored.supplier != NULL;
+    return !bufpool_crowded(r->ctx->relay_buffers, slow || borrows ? 4 : 2) &&
            !pinned(r, slow ? QUIET : CROWDED);
 }
 

@@ -59,7 +59,10 @@ static void closing_tick(struct timer *timer)
     if (!list_empty(&c->disk.writes)) {
         cache_disk_work(c);
     }
-    if (c->busy > 0 || !list_empty(&c->disk.writes)) {
+    /* A canceled chunk of a mapped image keeps its buffers while a pool works on it. */
+    if (c->busy > 0 || !list_empty(&c->disk.writes) ||
+        bufpool_in_use(c->readers.relay_buffers) > 0 ||
+        bufpool_in_use(c->readers.reserve_buffers) > 0) {
         timer_start(timer, CLOSING_TICK_MS);
         return;
     }

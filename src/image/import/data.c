@@ -5,6 +5,7 @@
 
 #include "image/compare/base.h"
 #include "image/import/job.h"
+#include "image/upload/hosts.h"
 #include "image/upload/ledger.h"
 #include "tessera/base/log.h"
 #include "tessera/inspect/other.h"
@@ -144,12 +145,16 @@ static int replace_pipeline(struct import_job *job, const struct pipeline_image 
     return rv == 0 ? place(job, err) : rv;
 }
 
-/* Staged data is stored whole, so a snapshot is stored once more, to compare it. */
-static bool has_base(const struct import_job *job)
+/* Staged data is stored whole, so a snapshot is stored once more, to compare it. If the hosts have
+ * no room for that, the staged data becomes the image as it is. */
+static bool is_compared(const struct import_job *job)
 {
     struct base base;
+    struct upload_hosts hosts;
+    struct err ignored = {0};
     base_find(job->ctx, job->id, &base);
-    return base.compares;
+    return base.compares && upload_hosts_choose(job->ctx, job->id, -1, &hosts, &ignored) == 0 &&
+           upload_hosts_suffice(job->ctx, &hosts, &ignored) == 0;
 }
 
 static int open_input(struct import_job *job, bool guessed, struct err *err)
@@ -159,7 +164,7 @@ static int open_input(struct import_job *job, bool guessed, struct err *err)
     image.declared.stored_before |= job->kind == IMPORT_REMOTE;
     int rv = import_convert_open(job, &image.declared);
     job->spooling = job->convert != NULL;
-    job->in_place = import_staged_is_own(job) && !job->spooling && !has_base(job);
+    job->in_place = import_staged_is_own(job) && !job->spooling && !is_compared(job);
     return rv != 0 ? rv : replace_pipeline(job, &image, &job->digests, err);
 }
 

@@ -199,7 +199,7 @@ static int run_upload(struct filling *f, struct err *err)
 static int fill_from_manifest(struct filling *f, struct chunks *chunks, const char *id,
                               struct err *err)
 {
-    int rv = gather_open(&f->gather, chunks, id, false, err);
+    int rv = f->gather.chunks != NULL ? 0 : gather_open(&f->gather, chunks, id, false, err);
     if (rv != 0) {
         return rv;
     }
@@ -224,7 +224,7 @@ int mirror_fill(struct mirror *mi, struct site_link *here, const json_t *image, 
         return mirror_put(here, path, &(struct http_client_request){.body = ""}, err);
     }
     bool done = false;
-    int rv = mirror_fill_stored(mi, here, image, &done, err);
+    int rv = mirror_fill_stored(mi, here, image, &done, &f.gather, err);
     if (rv != 0 || done) {
         return rv;
     }

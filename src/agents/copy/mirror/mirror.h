@@ -166,12 +166,12 @@ extern const char mirror_former_owner[];
 
 /* fill.c: gives a queued copy the data of @image, or continues with that. */
 int mirror_fill(struct mirror *mi, struct site_link *here, const json_t *image, struct err *err);
-/* The same in the stored form of a mapped image. If it returns 0 without *@done_out, the image
- * needs its plain bytes. */
-int mirror_fill_stored(struct mirror *mi, struct site_link *here, const json_t *image,
-                       bool *done_out, struct err *err);
-/* Sends all of @gather in one PUT. @releases: each part leaves the spool as soon as it was read. */
 struct gather;
+/* The same in the stored form of a mapped image. If it returns 0 without *@done_out, the image
+ * needs its plain bytes. If it has no map, @plain_out has its manifest already. */
+int mirror_fill_stored(struct mirror *mi, struct site_link *here, const json_t *image,
+                       bool *done_out, struct gather *plain_out, struct err *err);
+/* Sends all of @gather in one PUT. @releases: each part leaves the spool as soon as it was read. */
 int mirror_put_whole(struct site_link *here, const char *path, struct gather *gather, bool releases,
                      struct err *err);
 /* Sends image data. TSR_ECONFLICT: another run has sealed or completed the upload. */

@@ -95,7 +95,7 @@ static bool is_refusal(int status)
 }
 
 int mirror_fill_stored(struct mirror *mi, struct site_link *here, const json_t *image,
-                       bool *done_out, struct err *err)
+                       bool *done_out, struct gather *plain_out, struct err *err)
 {
     struct gather g;
     struct err why = {0};
@@ -104,9 +104,13 @@ int mirror_fill_stored(struct mirror *mi, struct site_link *here, const json_t *
         strcmp(json_str_or(image, "os_hash_algo", ""), "sha512") != 0) {
         return 0;
     }
-    bool agreed = gather_open(&g, mi->chunks, json_str_or(image, "id", ""), true, &why) == 0 &&
-                  g.manifest.size != (uint64_t)json_int(image, "size", 0) && g.manifest.size > 0 &&
-                  ask_here(here, &g, image, &why) == 0;
+    bool opened = gather_open(&g, mi->chunks, json_str_or(image, "id", ""), true, &why) == 0;
+    if (opened && g.manifest.size == (uint64_t)json_int(image, "size", 0)) {
+        g.stored_form = false;
+        *plain_out = g;
+        return 0;
+    }
+    bool agreed = opened && g.manifest.size > 0 && ask_here(here, &g, image, &why) == 0;
     bool spools = agreed && missing_bytes(&g) <= SPOOLED_MAX;
     int rv = agreed ? send(here, &g, image, spools, &why) : 0;
     *done_out = agreed && rv == 0;

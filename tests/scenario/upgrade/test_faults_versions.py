@@ -14,7 +14,7 @@ REASON = "newer version"
 
 
 def newer_store(store):
-    """The store's record of its format says 7, with a right checksum."""
+    """The store's record of its format says 8, with a right checksum."""
     with open(store, "rb") as f:
         data = bytearray(f.read())
     found, at = 0, data.find(b"version")
@@ -22,7 +22,7 @@ def newer_store(store):
         value = at + len(b"version")
         text = bytes(data[value + 4:value + 16])
         if text in (b'{"format":3}', b'{"format":6}') and crc32c(b"version" + text) == struct.unpack("<I", data[value:value + 4])[0]:
-            text = b'{"format":7}'
+            text = b'{"format":8}'
             data[value:value + 16] = struct.pack("<I", crc32c(b"version" + text)) + text
             found += 1
         at = data.find(b"version", at + 1)
@@ -55,7 +55,7 @@ def alone(cluster, results):
     saved = data + ".saved"
     shutil.copytree(data, saved)
     for what, change, reason in (
-            ("a newer format of the store", lambda: newer_store(store), "format 7, this program knows format 6"),
+            ("a newer format of the store", lambda: newer_store(store), "format 8, this program knows format 7"),
             ("a newer command in the log", lambda: append(raft, 1, '{"op":"image.fly"}'), REASON),
             ("a newer version of a command", lambda: append(raft, 1, '{"op":"batch","commands":[],"v":2}'), REASON),
             ("a newer form of an entry", lambda: append(raft, 2, '{"op":"batch","commands":[]}'), REASON),

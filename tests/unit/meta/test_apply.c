@@ -366,7 +366,7 @@ static void a_store_that_is_not_ours_or_newer_is_refused(void **state)
     check_ok(kv_commit(kv, txn));
     check_code(meta_open(kv, &m, &err), TSR_ECORRUPT); /* data without a version */
 
-    static const char text[] = "{\"format\":7}";
+    static const char text[] = "{\"format\":8}";
     struct kv_val key = kv_val_of("version", 7);
     uint8_t value[sizeof(text) + 3];
     uint32_t crc = crc32c(crc32c(0, key.data, key.size), text, sizeof(text) - 1);
@@ -383,7 +383,7 @@ static void a_store_that_is_not_ours_or_newer_is_refused(void **state)
     check_ok(kv_put(kv, txn, db, key, kv_val_of(value, sizeof(value))));
     check_ok(kv_commit(kv, txn));
     check_code(meta_open(kv, &m, &err), TSR_ENOTSUP);
-    check_str(err.msg, "the metadata store has format 7, this program knows format 6");
+    check_str(err.msg, "the metadata store has format 8, this program knows format 7");
 }
 
 static void no_more_outcomes_are_kept_than_may_be(void **state)

@@ -5,6 +5,7 @@
 #include "meta/internal.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/log.h"
+#include "tessera/model/stream.h"
 #include "tessera/sys/fs.h"
 
 static void quiet(void *arg, enum log_level level, const char *line)
@@ -116,6 +117,15 @@ static const char *save(const struct buf *b)
     return path;
 }
 
+/* Skips the place of the last change (meta/last_change.c), which each host keeps for itself. */
+static int next_shared(struct kv *kv, struct kv_cursor *c, unsigned db, struct kv_val *key,
+                       struct kv_val *value)
+{
+    int rv = kv_cursor_move(kv, c, KV_NEXT, key, value);
+    bool own = rv == 0 && db == DB_META && key->size == 6 && memcmp(key->data, "change", 6) == 0;
+    return own ? kv_cursor_move(kv, c, KV_NEXT, key, value) : rv;
+}
+
 static void check_same(struct kv *a, struct kv *b)
 {
     struct kv_txn *ta, *tb;
@@ -131,8 +141,8 @@ static void check_same(struct kv *a, struct kv *b)
         check_ok(kv_cursor_open(b, tb, db, &cb));
         int ra, rb;
         do {
-            ra = kv_cursor_move(a, ca, KV_NEXT, &ka, &va);
-            rb = kv_cursor_move(b, cb, KV_NEXT, &kb, &vb);
+            ra = next_shared(a, ca, db, &ka, &va);
+            rb = next_shared(b, cb, db, &kb, &vb);
             check_code(ra, rb);
             if (ra == 0) {
                 check_int(ka.size, kb.size);
@@ -258,7 +268,7 @@ static void a_damaged_or_cut_stream_changes_nothing(void **state)
     check_code(fsm->ops->import_file(fsm, fs_real(), "/nowhere/at/all", &at), TSR_ENOENT);
     stream.size = whole;
     check_int(stream.data[8], 1);
-    stream.data[8] = 4; /* not damaged, of a newer version */
+    stream.data[8] = STREAM_VERSION_MAPS + 1; /* not damaged, of a newer version */
     check_code(fsm->ops->import_file(fsm, fs_real(), save(&stream), &at), TSR_ENOTSUP);
     log_set_sink(NULL, NULL);
     after = point(&b);

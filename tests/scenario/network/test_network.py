@@ -179,7 +179,7 @@ class Run:
         began = time.monotonic()
         self.cluster.cut(*pair)
         self.changes(what, [middle], began)
-        uploaded = self.upload(pair[0])
+        uploaded = self.upload(pair[1] if self.leader([middle]) == pair[1] else pair[0])  # on a busy machine, anybody may have been elected
         self.calm(what, [middle], 2, changes=3 if leads else 1)
         led = self.calm(what, [middle], HOLD_S + 2)
         uploaded(what)

@@ -211,8 +211,8 @@ def maintenances_do_not_warn(lab, results):
     said = []
     for member in lab.members * 2:
         for state in ("on", "off"):
-            said.append(lib.wait_for(lambda m=member, s=state: maintain(lab, m, s), 30))
-    results.equal("the maintenances of two healthy hosts print no warning", [text for _, text in said if "warning" in text], [])
+            said.append(lib.wait_until(lambda m=member, s=state: maintain(lab, m, s), 30) or (False, "it kept failing"))
+    results.equal("the maintenances of two healthy hosts print no warning", [text for done, text in said if not done or "warning" in text], [])
 
 
 def maintain(lab, member, state):

@@ -18,7 +18,7 @@ tests:
           - exp_labels: {severity: warning, job: t}
             exp_annotations:
               summary: 1 host(s) of the image library are down.
-              description: Start the host, or remove it when it is gone for good. `tessera status` names it.
+              description: Run `tessera status`. It names the host, and says whether it needs a start or has another cause.
       - {alertname: TesseraRefusesChanges, eval_time: 25m}
       - {alertname: TesseraWarning, eval_time: 25m}
       - {alertname: TesseraGone, eval_time: 25m}

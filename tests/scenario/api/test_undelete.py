@@ -112,7 +112,7 @@ def in_the_page(cluster, results, api, owner):
     with browser.Browser() as b:
         me = Person(b, cluster, results)
         me.log_in_as("demo")
-        me.sees("Deleted images")
+        me.sees("Deleted")
         for image in (first, second):
             api.ok(owner, "DELETE", f"/v2/images/{image}")
         me.page.press("Deleted images")
@@ -127,7 +127,7 @@ def in_the_page(cluster, results, api, owner):
         me.page.press("Purge")
         me.sees("No deleted images")
         me.page.wait("!document.querySelector('dialog')")
-        me.page.press("Back to the images")
+        me.page.press("Main list", back=True)
         me.check("the image is in the list again", me.page.wait("[...document.querySelectorAll('.list tbody th a')].map((a) => a.innerText).join() === 'first'"))
         me.close()
     results.equal("the page has undeleted one and purged the other", [api.call(owner, "GET", f"/v2/images/{i}").status for i in (first, second)], [200, 404])

@@ -79,7 +79,7 @@ class World:
         for host in self.hosts[1:]:
             host.start(lib.BIN if host in self.new else releases.release(self.release)).join(self.first)
         self.first.settle()
-        self.overfilled, over = set(), threading.Event()
+        self.overfilled, self.last_check, over = {}, "the start", threading.Event()
         watcher = threading.Thread(target=self.watch_reserves, args=(over,))
         watcher.start()
         stack.callback(watcher.join)
@@ -99,9 +99,10 @@ class World:
         while not over.wait(0.2):
             for host in self.hosts:
                 if shutil.disk_usage(blobs(host)).free < RESERVE - SMALL_FILES and max(room(host) for _ in range(3)) < -SMALL_FILES:
-                    self.overfilled.add(host.name)
+                    self.overfilled.setdefault(host.name, f"room {room(host)} after '{self.last_check}', {usage(host)}")
 
     def check(self, what, good, detail=""):
+        self.last_check = what
         return self.results.check(f"seed {self.seed}: {what}", good, f"{detail} packs={self.packs} room={[room(host) for host in self.hosts]}")
 
     def draw_setting(self):
@@ -156,6 +157,10 @@ class World:
 
 def blobs(host):
     return host.data / "blobs"
+
+
+def usage(host):
+    return subprocess.run(["du", "-sk", *blobs(host).iterdir()], capture_output=True, text=True, check=False).stdout.replace(f"{blobs(host)}/", "").split()
 
 
 def room(host):

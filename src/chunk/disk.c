@@ -8,6 +8,8 @@
  *
  * Only a write shows that a disk takes writes. disks/health.c probes each of several disks, and
  * this file a host's only one. Its calls have no deadline, so a hang is noticed from the loop. */
+#include <pthread.h>
+
 #include "chunk/chunks.h"
 #include "chunk/disks/set.h"
 #include "chunk/file_store.h"
@@ -53,15 +55,33 @@ static void note_disk(struct chunks *c, enum chunk_disk disk, uint64_t now)
                              "stored here");
 }
 
-/* The file system has said how much is @vacant, and may not know of the writes that were under
- * way, with @unsettled bytes. Within that margin our own count is the better one. Without it, these
+/* `available` and `taken` must change together, or a correction could undo a write's share. */
+static pthread_mutex_t count_lock = PTHREAD_MUTEX_INITIALIZER;
+
+/* The file system has said how much is @vacant, and may not know of the writes that were not among
+ * the @settled bytes before. Within that margin our own count is the better one. Without it, these
  * writes would get their room a second time, out of the reserve. */
-static void note_available(struct chunks *c, long long vacant, long long unsettled)
+static void note_available(struct chunks *c, long long vacant, unsigned long long settled)
 {
+    pthread_mutex_lock(&count_lock);
+    long long unsettled = (long long)(atomic_load(&c->taken) - settled);
     long long own = atomic_load(&c->available), least = vacant > unsettled ? vacant - unsettled : 0;
     long long now = own > least ? own : least;
     now = now < vacant ? now : vacant;
     atomic_fetch_add(&c->available, now - own);
+    pthread_mutex_unlock(&count_lock);
+}
+
+static bool take_available(struct chunks *c, size_t size)
+{
+    pthread_mutex_lock(&count_lock);
+    bool fits = atomic_load(&c->available) - (long long)size >= c->options.reserve_bytes;
+    if (fits) {
+        atomic_fetch_sub(&c->available, (long long)size);
+        atomic_fetch_add(&c->taken, size);
+    }
+    pthread_mutex_unlock(&count_lock);
+    return fits;
 }
 
 void disk_settle(struct chunks *c, size_t size)
@@ -87,18 +107,15 @@ int disk_take(struct chunks *c, size_t size)
         bool hangs = st.disk == CHUNK_DISK_FINE && atomic_load(&c->disk_hangs);
         note_disk(c, hangs ? CHUNK_DISK_READONLY : st.disk, now);
         atomic_store(&c->total, st.total_bytes);
-        note_available(c, st.available_bytes, (long long)(atomic_load(&c->taken) - settled));
+        note_available(c, st.available_bytes, settled);
     }
     if (!disk_is_fine(c)) {
         return TSR_EIO;
     }
-    long long left = atomic_fetch_sub(&c->available, (long long)size) - (long long)size;
-    if (left < c->options.reserve_bytes) {
-        atomic_fetch_add(&c->available, (long long)size);
+    if (!take_available(c, size)) {
         atomic_store(&c->no_room_ms, now);
         return TSR_ENOSPC;
     }
-    atomic_fetch_add(&c->taken, size);
     return 0;
 }
 

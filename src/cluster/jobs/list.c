@@ -161,7 +161,7 @@ static void name_missing(const struct listing *l, uint64_t host, struct stored_b
     enum { MIB = 1024 * 1024 };
     if (missing.n > 0) {
         (void)buf_printf(out, " Host %s lacks up to %lld MiB.", hosts_name(l->hosts, host),
-                         (long long)((missing.n - 1) / MIB + 1));
+                         ((long long)missing.n - 1) / MIB + 1);
     }
 }
 

@@ -130,7 +130,7 @@ void system_disk_end(struct local_host *h)
     timer_stop(&h->system_disk.wait_timer);
 }
 
-/* --- what others are told ------------------------------------------------------------------- */
+/* --- reports and warnings ------------------------------------------------------------------- */
 
 static bool takes_no_writes(const struct local_host *h)
 {

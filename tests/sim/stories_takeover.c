@@ -298,8 +298,8 @@ static void cut(struct world *w)
     net_cut(w, 2, 1, true);
 }
 
-/* The link is away when a voter is told to stop: first while both vote, and then while the other
- * host has just started. The last host does not wait that long for one whose ports refuse. */
+/* The operator stops a voter while the link is down: first while both hosts vote, and then just
+ * after the other host has started. If that host refuses connections, the voter stops sooner. */
 void story_vote_outlasts_blink(struct world *w)
 {
     struct sim_host *first = begin(w), *second = other_of(first);

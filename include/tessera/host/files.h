@@ -37,8 +37,8 @@ int host_files_write_json(struct fs *fs, const char *dir, const char *name, cons
 json_t *host_files_read_json(struct fs *fs, const char *dir, const char *name);
 
 /* The first start after a join, a rejoin, a takeover or a restore has to write, and the disk may
- * fill up before it. So whoever is about to store such an identity first sets room aside, and the
- * start gives it back. TSR_ENOSPC: the host must stay what it is. */
+ * fill up before it. So the host reserves space before it stores its new identity, and frees that
+ * space when it starts. After TSR_ENOSPC, the caller must not store the new identity. */
 enum { HOST_FIRST_START_BYTES = 1024 * 1024 };
 int host_files_keep_room(struct fs *fs, const char *data_dir, int64_t bytes);
 void host_files_free_room(struct fs *fs, const char *data_dir);

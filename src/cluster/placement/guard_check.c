@@ -405,7 +405,8 @@ static int settle_image(struct guard_check *k, const struct guard_image *image)
             k->result.held_in_vain += image->present && image->awaited;
         }
     }
-    if (!image->unrecorded && !image->present) {
+    /* If the record loses the subject's replica meanwhile, the subject lists the image again. */
+    if (!image->unrecorded && (!image->present || needed)) {
         guard_orphans_skip(k, image->manifest);
     }
     k->result.images += held && !image->unrecorded;

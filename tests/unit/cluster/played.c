@@ -544,8 +544,7 @@ static json_t *played_holdings(const struct played_host *h, const json_t *args)
     return json_pack("{s:s,s:i}", "states", states, "next", 0);
 }
 
-/* The answer to a guard that asks what the host in question has. It has no orphans and no pieces.
- */
+/* The answer to a guard that asks what the host in question has. It has no pieces. */
 static bool played_inventory(struct answer *a)
 {
     json_t *head = json_parse(a->call->head.data, a->call->head.size);
@@ -554,8 +553,10 @@ static bool played_inventory(struct answer *a)
         indexed != NULL || json_str(args, "upload") != NULL || json_bool(args, "unrecorded", false);
     char states[1024] = "";
     if (is) {
-        memset(states, w.hosts[a->call->host_id].unindexed ? 'a' : 'w', json_array_size(indexed));
-        a->text = quoted("{'indexed':'%s','manifests':[],'pieces':null}", states);
+        const struct played_host *h = &w.hosts[a->call->host_id];
+        memset(states, h->unindexed ? 'a' : 'w', json_array_size(indexed));
+        a->text = quoted("{'indexed':'%s','manifests':[%s],'pieces':null}", states,
+                         h->unrecorded != NULL ? h->unrecorded : "");
         sim_after(w.sim, SELF, 500, call_return, NULL, a);
     }
     json_decref(head);

@@ -54,6 +54,7 @@ struct played_host {
     uint64_t gone;            /* chunks without a file, a bit for each */
     uint64_t rotten;          /* chunks that turn out to be bad when they are read */
     bool unindexed;           /* its index does not know the manifest */
+    const char *unrecorded;   /* the items of its list of orphans, as JSON; NULL: none */
     bool failed_disk;         /* its answers say so, whatever its reports say */
     bool plain;               /* it knows only the plain form of replica.check */
     int check_code;           /* it fails that call with this code */

@@ -367,6 +367,25 @@ static void a_missing_replica_on_a_failed_disk_may_be_the_last(void **state)
     }
 }
 
+/* The leader reads the record while it has the replica, and the host after it has lost it. */
+static void an_image_counts_once_although_its_record_changes(void **state)
+{
+    (void)state;
+    begin();
+    char *item = quoted("{'manifest':'%s00000001','image':'%s'}",
+                        "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", uuid(1));
+    disk_of_host_2_fails("missing");
+    w.hosts[2].unrecorded = item;
+    for (unsigned host = 3; host <= 5; host++) {
+        w.hosts[host].gone = 1;
+    }
+    w.hosts[SELF].wiped = true;
+    check(!may_stop());
+    check_int(json_array_size(json_arr(last.result, "unseen_images")), 1);
+    service_close();
+    free(item);
+}
+
 static void an_answer_tells_of_a_failed_disk_before_the_report_does(void **state)
 {
     (void)state;
@@ -530,6 +549,7 @@ static void nobody_waits_for_a_checking_host_if_another_one_confirms(void **stat
 TEST_MAIN(cmocka_unit_test(a_host_that_is_still_checking_has_said_neither_yes_nor_no),
           cmocka_unit_test(nobody_waits_for_a_checking_host_if_another_one_confirms),
           cmocka_unit_test(a_missing_replica_on_a_failed_disk_may_be_the_last),
+          cmocka_unit_test(an_image_counts_once_although_its_record_changes),
           cmocka_unit_test(an_answer_tells_of_a_failed_disk_before_the_report_does),
           cmocka_unit_test(the_index_says_what_a_failed_disk_has_if_the_records_do_not),
           cmocka_unit_test(a_host_that_is_down_may_have_what_no_other_one_has),

@@ -49,6 +49,13 @@ def recover(cluster):
     return done.returncode, sorted(o["outcome"] for o in json.loads(done.stdout)["orphans"]), done.stderr
 
 
+def claimed_only_by(cluster, image):
+    """Each host learns by itself that the new image replaces the forgotten one. If it is deleted before that, its data is an orphan again."""
+    def names(host):
+        return [[line.split()[1] for line in path.read_text().splitlines()] for path in pathlib.Path(cluster.host(host)["data_dir"], "blobs", "claims").iterdir()]
+    return all([image] in names(host) for host in HOSTS)
+
+
 def killed(cluster):
     """The command dies as soon as it has made an image, whatever its state, and in a second run the host does."""
     words = [os.path.join(lib.BIN, "tessera"), "--socket", cluster.host("host2")["admin_socket"], "orphans", "--recover"]
@@ -87,6 +94,7 @@ def run(cluster, results):
             results.equal("with its bytes", client.download(image["id"])[1], hashlib.sha256(data).hexdigest())
         done = remedy.on(cluster, "host1", "image", "verify", "--all")
         results.check("all replicas are whole", done.returncode == 0, done.stdout + done.stderr)
+        results.check("the new image has taken the old one's place", lib.wait_until(lambda: claimed_only_by(cluster, image["id"]), 60, 0.1))
         client.delete(image["id"])
     results.equal("another run makes none twice, and none of a deleted image", (recover(cluster)[1], len(images(cluster))), (["failed"], 2))
     results.equal("the rest is removed", remedy.on(cluster, "host1", "orphans", "--remove").returncode, 0)

@@ -190,10 +190,11 @@ bool certificate_renew(struct daemon *d, const struct config *cfg)
         authority_free(&a);
         return false;
     }
+    uint64_t pause_ms = changed || rv == TSR_ENOENT ? SOON_MS : AGAIN_MS;
     rv = rv == 0 ? take(d, cfg, &a, is_due || other, &err)
                  : err_set(&err, rv, "the cluster's authority cannot be read on this host");
+    d->certificate_next_ms = rv == 0 ? 0 : loop_now_ms(d->control) + pause_ms;
     if (rv != 0) {
-        d->certificate_next_ms = loop_now_ms(d->control) + (changed ? SOON_MS : AGAIN_MS);
         log_warn("daemon", "%s: %s",
                  other    ? "this host cannot get a certificate of the new authority"
                  : is_due ? "this host's certificate expires soon, lasts too long, or lacks one of "
@@ -264,8 +265,9 @@ static void look(struct timer *timer)
     int64_t now = loop_wall_us(d->control) / 1000000;
     bool good = !d->certificate_due && is_fit(d, NULL, 0, now);
     bool is_due = !good && clock_plausible(d, now);
-    bool wanted = installed_follow(d) || d->tls_due || authority_changed(d) || is_due;
-    if (wanted && loop_now_ms(d->control) >= d->certificate_next_ms) {
+    bool wanted = d->tls_due || authority_changed(d) || is_due;
+    /* A newly installed certificate does not wait for the pause after a failed renewal. */
+    if (installed_follow(d) || (wanted && loop_now_ms(d->control) >= d->certificate_next_ms)) {
         reload_certificate(d);
     }
     cert_store_soon(d);

@@ -4056,6 +4056,7 @@ components:
         replicas_no_room: {type: integer}
         missing_room_bytes: {type: integer, description: How much more room those replicas need at most.}
         has_packed: {type: boolean, description: The host has stored compressed chunks.}
+        has_plain: {type: boolean, description: "Compression was turned on since the host started, and it had chunks from before."}
         refusals:
           type: array
           description: Some of the replicas that the host has no room for. Each needs between `low` and `high` bytes.

@@ -55,6 +55,7 @@ struct plan_host {
     int64_t overdrawn;      /* how much of its reserve is used */
     enum space_form form;   /* of the chunks that it stores from now on */
     bool has_packed;        /* some of its files may be packed */
+    bool has_plain;         /* it is known to have files from before compression was turned on */
     bool tells;             /* it reports its refusals; a host before 0.8.0 only says `full` */
     bool fetching;          /* so `stored` may be behind the records */
 };

@@ -53,6 +53,7 @@ static void read_space(struct cluster *c, const struct host_report *report, stru
     out->form = cluster_host_form(c->o.load, report);
     out->has_packed = json_bool(report->json, "has_packed",
                                 report->able[ABILITY_PACKS] && settings_packing_chosen(c));
+    out->has_plain = json_bool(report->json, "has_plain", false);
     out->full = report->replicas_no_room > 0;
     out->tells = json_arr(report->json, "refusals") != NULL;
     out->fetching = report->replicas_missing > 0;

@@ -16,6 +16,7 @@
 #include "cluster/health.h"
 #include "cluster/placement/planner.h"
 #include "cluster/placement/private.h"
+#include "cluster/settings/settings.h"
 #include "repair/lost.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
@@ -210,6 +211,7 @@ void refusals_report(struct cluster *c, json_t *report)
     }
     (void)json_object_set_new(report, "refusals", entries);
     json_set_bool(report, "has_packed", own.has_packed);
+    json_set_bool(report, "has_plain", settings_has_plain(c));
     if (own.missing.n > 0) {
         json_set_int(report, "missing_room_bytes", own.missing.n);
     }

@@ -31,6 +31,8 @@ struct settings_in_use {
     uint64_t repair_rate;     /* bytes a second; 0: no limit */
     unsigned replicas_logged; /* as last seen, so that a message is logged only after a change */
     bool packing_chosen;
+    bool stores_plain; /* as last seen */
+    bool has_plain;
 };
 
 struct settings_in_use *settings_in_use_new(void)
@@ -143,6 +145,16 @@ void settings_use_rate(struct cluster *c)
     }
 }
 
+static void follow_packing(struct cluster *c, bool on)
+{
+    struct settings_in_use *in_use = c->settings;
+    struct chunks_stats stats = {0};
+    chunks_stats(c->o.chunks, &stats);
+    in_use->has_plain = in_use->has_plain || (in_use->stores_plain && on && stats.chunk_count > 0);
+    in_use->stores_plain = !on;
+    chunks_set_packing(c->o.chunks, on);
+}
+
 void settings_follow(struct cluster *c)
 {
     struct settings_in_use *in_use = c->settings;
@@ -160,7 +172,7 @@ void settings_follow(struct cluster *c)
     cluster_load_set_packing(c->o.load, json_is_true(packing));
     in_use->packing_chosen = json_is_boolean(packing);
     if (c->o.chunks != NULL) {
-        chunks_set_packing(c->o.chunks, json_is_true(packing));
+        follow_packing(c, json_is_true(packing));
     }
     if (c->o.settings_user != NULL) {
         c->o.settings_user->follow(c->o.arg);
@@ -170,6 +182,11 @@ void settings_follow(struct cluster *c)
 bool settings_packing_chosen(struct cluster *c)
 {
     return c->settings->packing_chosen;
+}
+
+bool settings_has_plain(struct cluster *c)
+{
+    return c->settings->has_plain;
 }
 
 void settings_note_packing(struct cluster *c, struct meta_view *view, json_t *notes)

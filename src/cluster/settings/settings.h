@@ -35,6 +35,8 @@ json_t *settings_number_command(struct cluster_op *op, const char *name, const j
 void settings_follow(struct cluster *c);
 void settings_use_rate(struct cluster *c);       /* the replicator repairs at the stored rate */
 bool settings_packing_chosen(struct cluster *c); /* compress_images is set to either value */
+/* Whether this process has seen compress_images turned on while the host had chunks. */
+bool settings_has_plain(struct cluster *c);
 /* Suggests compress_images if all hosts know it, and nobody has set it to either value. */
 void settings_note_packing(struct cluster *c, struct meta_view *view, json_t *notes);
 

@@ -1,5 +1,7 @@
 """Draining a host whose images fit nowhere else, that has the only replica of some, or the only good one."""
+import hashlib
 import os
+import random
 
 import lib
 from lib.data_files import files, flip, is_whole
@@ -9,8 +11,18 @@ from lib.small_disks import SmallDisks
 LONG_ONLY = True
 
 
-def upload(client, seed, size):
-    image, data = client.create(f"image {seed}").json()["id"], lib.Noise(seed, size)
+class HalfText(bytes):
+    """It takes `size` bytes when it is compressed."""
+
+    def __new__(cls, seed, size):
+        dice = random.Random(seed)
+        self = super().__new__(cls, b"".join(dice.randbytes(2048) + b"a" * 2048 for _ in range(size // 2048)))
+        self.sha256 = hashlib.sha256(self).hexdigest()
+        return self
+
+
+def upload(client, seed, size, make=lib.Noise):
+    image, data = client.create(f"image {seed}").json()["id"], make(seed, size)
     return image, data, client.upload(image, data).status
 
 
@@ -23,7 +35,7 @@ def no_room(cluster, results):
             return
         cluster.await_ready(40)
         with lib.Client(cluster, "host1") as client:
-            stored = [upload(client, seed, 60 * lib.MIB) for seed in range(5)]
+            stored = [upload(client, seed, 60 * lib.MIB, HalfText) for seed in range(5)]
         results.equal("uploads", [s for _, _, s in stored], [204] * 5)
         code, _, error = tessera(cluster, "host1", "drain", "host1", "--yes")
         results.check("a drain is refused where the others have no room, with numbers",

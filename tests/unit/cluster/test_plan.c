@@ -345,6 +345,8 @@ static void a_drain_begins_if_a_host_might_compress_the_image_further(void **sta
     struct plan_image sparse = view_of(m, &m->images[0]);
     noise.data = space_of_record((struct plain_bytes){noise.size},
                                  (struct stored_bytes){noise.size}, SPACE_EITHER);
+    check_int(copies_of_a_drain(m, &sparse, true), 0); /* compression has always been on */
+    host_of(m, 1)->has_plain = true;
     check_int(copies_of_a_drain(m, &sparse, true), 1);
     check_int(copies_of_a_drain(m, &noise, true), 0);
     host_of(m, 3)->form = SPACE_PLAIN;

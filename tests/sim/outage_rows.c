@@ -363,6 +363,8 @@ const struct outage outages[] = {
     FAULT("failed_only_disk", failed_only_disk, "has only one disk, which fails"),
     FAULT("hung_image_disk", strike_hang_image_disks, "has an image disk that hangs"),
     FAULT("hung_only_disk", hung_only_disk, "has only one disk, which hangs"),
+    {"hung_system_disk", OUTAGE_FAULT, TRIPLES, OUTAGE_EITHER, strike_hang_system_disk,
+     "has only one disk, which hangs", NULL},
     FAULT("data_port_dropped", data_port_dropped, "has its data port dropped by a firewall"),
     FAULT("consensus_port_in", consensus_port_in, "has its consensus port dropped by a firewall"),
     FAULT("consensus_port_out", consensus_port_out, "has its consensus port dropped by a firewall"),

@@ -45,7 +45,9 @@ static const struct {
     [DUTY_RUN_WORK] = {NO_SERVER | FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_DEAF,
                        {FLAW_SYSTEM_DISK_HANGS}},
     [DUTY_TAKE_PIECES] = {0, {FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF}},
-    [DUTY_STORE] = {FLAW_NO_IMAGE_DISK, {FLAWS_GOING_AWAY | FLAW_SLOW_PEER}},
+    /* The chunk index is on the system disk. */
+    [DUTY_STORE] = {FLAW_NO_IMAGE_DISK | FLAW_SYSTEM_DISK_HANGS,
+                    {FLAWS_GOING_AWAY | FLAW_SLOW_PEER}},
 };
 
 unsigned fitness_rank(enum duty duty, unsigned flaws)

@@ -4067,6 +4067,7 @@ components:
               low: {type: integer}
               high: {type: integer}
               at_line: {type: boolean, description: Only the room before the near-full line counts.}
+              plain: {type: boolean, description: The host did not compress when it found that out.}
         data_lost: {type: integer}
         fences: {type: boolean, description: It has a fence_hook.}
         fence_error: {type: string, description: Why it cannot fence now.}

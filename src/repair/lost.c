@@ -182,6 +182,7 @@ static void list_refusals(struct replicator *r, struct replicator_refusals *out)
             memcpy(refusal->manifest.bytes, key, sizeof refusal->manifest.bytes);
             refusal->needs = b->needs;
             refusal->at_line = b->stops_at_line;
+            refusal->plain = b->plain;
         }
     }
     r->refusals_at = r->refusals_at + out->count < seen ? r->refusals_at + out->count : 0;

@@ -24,6 +24,7 @@ struct replicator_refusals {
         struct chunk_id manifest;
         struct space_cost needs; /* it is tried again when there is room for the low end */
         bool at_line;            /* only the room before the near-full line counts for it */
+        bool plain;              /* `needs` is without compression */
     } list[REPLICATOR_REFUSALS_MAX];
     bool has_packed; /* as chunks_have_packed */
 };

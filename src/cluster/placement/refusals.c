@@ -120,7 +120,9 @@ static bool take_reported(struct cluster *c, const struct plan_host *host)
         bool sane = strlen(manifest) == NAME_DIGITS && refusal.needs.low.n > 0 &&
                     refusal.needs.low.n <= refusal.needs.high.n &&
                     refusal.needs.high.n <= 2 * manifest_size_max(CHUNK_BYTES_MAX);
-        if (sane && holds(&refusal, host)) {
+        /* The leader may know before the host does that it compresses from now on. */
+        bool outdated = json_bool(entry, "plain", false) && host->form == SPACE_PACKED;
+        if (sane && !outdated && holds(&refusal, host)) {
             news = note(c, manifest, &refusal) || news;
         }
     }
@@ -204,10 +206,11 @@ void refusals_report(struct cluster *c, json_t *report)
         const struct replicator_refusal *refusal = &own.list[i];
         char manifest[NAME_DIGITS + 1];
         hex_encode(refusal->manifest.bytes, sizeof(refusal->manifest.bytes), manifest);
-        (void)json_array_append_new(entries, json_pack("{s:s,s:I,s:I,s:b}", "manifest", manifest,
-                                                       "low", (json_int_t)refusal->needs.low.n,
-                                                       "high", (json_int_t)refusal->needs.high.n,
-                                                       "at_line", refusal->at_line));
+        (void)json_array_append_new(entries,
+                                    json_pack("{s:s,s:I,s:I,s:b,s:b}", "manifest", manifest, "low",
+                                              (json_int_t)refusal->needs.low.n, "high",
+                                              (json_int_t)refusal->needs.high.n, "at_line",
+                                              refusal->at_line, "plain", refusal->plain));
     }
     (void)json_object_set_new(report, "refusals", entries);
     json_set_bool(report, "has_packed", own.has_packed);

@@ -190,6 +190,25 @@ static void a_replica_tries_each_host_once_and_waits_for_the_missing_room(void *
     }
 }
 
+/* Its report is older than the setting, and the next one no longer names the image. */
+static void a_refusal_from_before_compression_is_not_remembered(void **state)
+{
+    (void)state;
+    service_open(2, 2);
+    reports_room(2, 60, 120, false);
+    json_set_bool(json_array_get(json_arr(w.hosts[2].told, "refusals"), 0), "plain", true);
+    json_set_bool(w.hosts[2].told, "packs", true);
+    check_ok(run(&w.s, "{'op':'setting.put','name':'compress_images','value':true}"));
+    passes(3000);
+    reports_room(2, 60, 0, false);
+    json_set_bool(w.hosts[2].told, "packs", true);
+    passes(1000);
+    image_on(1, 120, "[1]");
+    passes(35000);
+    check(is_placed_on(2));
+    service_close();
+}
+
 static void a_host_that_is_empty_is_drained(void **state)
 {
     (void)state;
@@ -380,6 +399,7 @@ static void jobs_of_hosts_are_told_in_full(void **state)
 TEST_MAIN(cmocka_unit_test(a_drain_tells_how_far_it_is),
           cmocka_unit_test(a_drain_that_waits_says_for_what),
           cmocka_unit_test(a_replica_tries_each_host_once_and_waits_for_the_missing_room),
+          cmocka_unit_test(a_refusal_from_before_compression_is_not_remembered),
           cmocka_unit_test(a_host_that_is_empty_is_drained),
           cmocka_unit_test(a_rebalance_that_was_canceled_has_ended),
           cmocka_unit_test(a_repair_waits_for_room),

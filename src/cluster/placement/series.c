@@ -34,8 +34,7 @@ void series_add(struct series_table *table, const struct image_data *image)
     }
     struct space_data data = image_data_space(image, SPACE_EITHER);
     int64_t added = image->added < data.measured.n ? image->added : data.measured.n;
-    int64_t old = data.measured.n - added;
-    s->least_old = s->count == 0 || old < s->least_old ? old : s->least_old;
+    s->first_old = s->count == 0 ? data.measured.n - added : s->first_old;
     s->largest = s->count == 0 || data.measured.n > s->largest.measured.n ? data : s->largest;
     s->added += added;
     s->count++;
@@ -43,7 +42,7 @@ void series_add(struct series_table *table, const struct image_data *image)
 
 int64_t series_bytes(const struct series *s)
 {
-    int64_t sum = s->least_old + s->added;
+    int64_t sum = s->first_old + s->added;
     return sum > s->largest.measured.n ? sum : s->largest.measured.n;
 }
 

@@ -15,7 +15,7 @@ enum { SERIES_HOSTS_MAX = 32 };
 struct series {
     unsigned count;            /* of its mapped images */
     struct space_data largest; /* of these */
-    int64_t least_old, added;
+    int64_t first_old, added;
 
     /* for a plan */
     bool met; /* the second round has met one of its images */
@@ -33,7 +33,8 @@ struct series_table {
     struct map by_id;
 };
 void series_clear(struct series_table *table);
-/* Adds @image if it is mapped. Without memory it counts as an image that shares nothing. */
+/* Adds @image if it is mapped. Call this in the order of the ids, which begin with the time, so
+ * that the oldest comes first. Without memory it counts as an image that shares nothing. */
 void series_add(struct series_table *table, const struct image_data *image);
 /* Finds the series of an image with this id and this `series` in its data, or returns NULL. */
 struct series *series_find(const struct series_table *table, const char *id, const char *series);

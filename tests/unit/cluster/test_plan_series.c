@@ -154,5 +154,22 @@ static void a_rebalance_evens_out_whole_series_and_gathers_strays(void **state)
     store_close(&l.s);
 }
 
-TEST_MAIN(cmocka_unit_test(a_drain_moves_each_series_as_a_whole),
+/* The third night has hardly anything of the others, whose chunks stay all the same. */
+static void a_night_that_is_nearly_all_new_adds_to_the_room(void **state)
+{
+    (void)state;
+    static const int64_t added[] = {ADDED, ADDED, SIZE - ADDED, ADDED};
+    struct series_table table = {0};
+    struct image_data night = {
+        .series = "s", .has_manifest = true, .size = 2 * SIZE, .length = 2 * SIZE, .stored = SIZE};
+    for (size_t i = 0; i < array_len(added); i++) {
+        night.added = added[i];
+        series_add(&table, &night);
+    }
+    check_int(series_bytes(series_find(&table, "", "s")), 2 * SIZE + ADDED);
+    series_clear(&table);
+}
+
+TEST_MAIN(cmocka_unit_test(a_night_that_is_nearly_all_new_adds_to_the_room),
+          cmocka_unit_test(a_drain_moves_each_series_as_a_whole),
           cmocka_unit_test(a_rebalance_evens_out_whole_series_and_gathers_strays))

@@ -12,6 +12,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/cache/tracker.h"
+#include "tessera/cluster/superseded.h"
 #include "tessera/meta.h"
 
 struct cache_service {
@@ -113,7 +114,8 @@ static void barrier_passed(struct meta_barrier *barrier, int status)
     struct cluster_health health;
     cluster_health(call->api->o.cluster, &health);
     call->current = status == 0;
-    int rv = health.removed
+    /* A cache that no host answers looks for the cluster's newer generation. */
+    int rv = health.removed || superseded_seen(call->api->o.cluster)
                  ? TSR_ENOQUORUM
                  : find_caller(call->api, call->req->from_host, call->current, &call->cache);
     if (rv == 0) {

@@ -5,7 +5,8 @@
  * nothing is ever left behind. When the client disconnects, the thread first ends its step.
  *
  * A backup is current only if a majority confirmed this host's state after the request arrived.
- * Otherwise its head says that it may be stale, and a host that was removed writes none. */
+ * Otherwise its head says that it may be stale, and a host that was removed writes none. A
+ * superseded host is its own majority, but its backups must not displace those of the other one. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 #include "api/face.h"
 #include "api/v1/refill.h"
 #include "api/v1/runs.h"
+#include "tessera/cluster/superseded.h"
 #include "tessera/base/assert.h"
 #include "tessera/identity/asker.h"
 #include "tessera/identity/backup.h"
@@ -262,6 +264,7 @@ static void belongs_done(struct cluster_call *call, int status, json_t *result,
 
 static void write_if_member(struct backup *b)
 {
+    b->stale = b->stale || (b->r->o->cluster != NULL && superseded_seen(b->r->o->cluster));
     if (!b->stale) {
         backup_step(b, write_run, write_done);
         return;

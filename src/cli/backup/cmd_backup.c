@@ -72,7 +72,7 @@ static void print_created(const struct creation *c, const char *path)
     if (c->file.stale) {
         (void)fprintf(stderr,
                       "tessera: warning: the backup in %s may be stale, because this host has no "
-                      "quorum. %s\n",
+                      "quorum, or another host has taken over. %s\n",
                       c->file.to.path,
                       c->diverted ? "The named file keeps its earlier backup"
                                   : "No current backup was deleted for it");

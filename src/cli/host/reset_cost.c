@@ -10,6 +10,9 @@
 static const char only_voter[] =
     "This host is the only voter of its cluster, so the reset ends the cluster: " ONLY_A_BACKUP
     " Make one first with `tessera backup create FILE`.";
+static const char superseded[] = "Another host has taken over, and goes on serving. The changes "
+                                 "that only this host has are lost, "
+                                 "unless you have copied them (docs/restore.md).";
 static const char needed_voter[] =
     "This host is a working voter, and the other voters that are up have no quorum without it. "
     "After the reset the cluster accepts no changes, and this host cannot join it again, until "
@@ -40,6 +43,9 @@ struct reset_cost reset_cost_of(const json_t *status, const json_t *known, bool 
     {
         if (is(item, "code", WARNING_HOST_REMOVED)) {
             return (struct reset_cost){false, ""};
+        }
+        if (is(item, "code", WARNING_GENERATION_SPLIT) && is(item, "reason", "superseded")) {
+            return (struct reset_cost){true, superseded};
         }
     }
     json_array_foreach(json_arr(status, "hosts"), i, item)

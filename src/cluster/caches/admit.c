@@ -55,6 +55,13 @@ static struct host_work advice_on(struct cluster *c, const struct host *record)
                               .serve = !fitness_allows(DUTY_CACHE_DOWNLOADS, fitness_flaws(&h))};
 }
 
+/* A host that a takeover or a restore has left behind may run as a cluster of its own. Other
+ * connections to it fail by their generation, but a cache could pass requests on to its API. */
+static const char *api_url_of(const struct host *record)
+{
+    return record->left_behind ? "" : record->api_url;
+}
+
 /* The image hosts, as a cache needs to know them. NULL: their records cannot be read. */
 static json_t *image_hosts(struct cluster *c)
 {
@@ -67,7 +74,7 @@ static json_t *image_hosts(struct cluster *c)
         if (h->role == HOST_IMAGE) {
             json_t *host = tsr_need(json_pack(
                 "{s:I,s:s,s:s,s:s,s:s,s:b,s:s*}", "id", (json_int_t)h->id, "name", h->name, "zone",
-                h->zone, "api_url", h->api_url, "peer_address", h->peer_address, "up",
+                h->zone, "api_url", api_url_of(h), "peer_address", h->peer_address, "up",
                 h->state == HOST_UP, "api_cert", json_str(h->certificates, "api")));
             host_report_put_work(host, advice_on(c, h));
             (void)json_array_append_new(out, host);

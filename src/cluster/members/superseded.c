@@ -4,9 +4,10 @@
  * used it since. If this host took the virtual IP or the catalog's endpoint at the other one's next
  * restart, they would lose their new images.
  *
- * So this host keeps its data and answers at its own address, but is never the admin endpoint. The
- * note of that is in the vote record, which can be written on a full disk, goes with the log that
- * it is about, and keeps older releases from starting. It ends in these ways:
+ * So this host keeps its data and answers at its own address, but is never the admin endpoint. It
+ * turns caches away, and its backups count as stale. The note of that is in the vote record, which
+ * can be written on a full disk, goes with the log that it is about, and keeps older releases from
+ * starting. It ends in these ways:
  *
  *   this host rejoins, or is reset        it gets a new vote record
  *   it takes over, or is recovered        a new generation begins without the note
@@ -22,7 +23,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/lease.h"
 #include "cluster/members/hosts.h"
-#include "cluster/members/pair.h"
+#include "cluster/members/pair_private.h"
 #include "cluster/probes/belonging.h"
 #include "cluster/report.h"
 #include "tessera/base/log.h"
@@ -82,6 +83,7 @@ void superseded_begin(struct cluster *c, const struct generation *fork)
     }
     log_warn("cluster", "the other host has taken over, so this host gives up the admin endpoint");
     consensus_note_superseded(c->o.consensus, now.other, number_of(fork));
+    atomic_store(&c->pair->superseded, true);
     lease_renew(c); /* it gives the lease back, and ends a loan */
     report_send(c);
 }
@@ -91,9 +93,15 @@ bool superseded_now(struct cluster *c)
     return facts_of(c).superseded_by != 0;
 }
 
+bool superseded_seen(struct cluster *c)
+{
+    return atomic_load(&c->pair->superseded);
+}
+
 void superseded_tick(struct cluster *c)
 {
     struct consensus_pair now = facts_of(c);
+    atomic_store(&c->pair->superseded, now.superseded_by != 0);
     if (now.superseded_by == 0) {
         return;
     }

@@ -3,15 +3,18 @@ stays off the admin endpoint. LONG=1 adds the other ways in which that ends, Key
 stories_takeover.c has the virtual IP.
 
 usage: tests/scenario/run superseded -- [STORY...]"""
+import contextlib
+import http.client
 import os
 import pathlib
 import signal
 import subprocess
 import sys
 import time
+import types
 
 import lib
-from lib import machines, remedy
+from lib import caches, compressible, machines, remedy
 from lib.fake_keystone import FakeKeystone
 from lib.pairs import in_step, voters
 from lib.releases import release
@@ -109,6 +112,44 @@ def joins_the_other(site, results):
     results.check("the hosts are one cluster, and no data is gone", in_step(new, old) and old.serves(image) and files <= old.files())
     new.stop()
     results.check("the old host can be the admin endpoint", lib.wait_until(lambda: holds(old), 20))
+
+
+def caches_and_backups(site, results):
+    """One cache follows the takeover, and the other one is off until the old host is back."""
+    def shows(cache, image):
+        """A cache without a host keeps its client waiting."""
+        connection = http.client.HTTPSConnection(cache.settings["api_listen"], timeout=5, context=lib.trusting(cache.ca_file))
+        with contextlib.closing(connection), contextlib.suppress(TimeoutError):
+            connection.request("GET", f"/v2/images/{image[0]}", headers={"X-Auth-Token": token})
+            return connection.getresponse().status == 200
+        return False
+
+    def follows(cache):
+        return lib.wait_until(lambda: cache.identity()["generation"] == new.generation()["id"] and shows(cache, image), 60, 0.3)
+
+    old, new = site.machine().start(), site.machine().start()
+    (old.dir / "password").write_text(compressible.PASSWORD, encoding="utf-8")
+    old.must("cluster", "init", "--admin-password-file", old.dir / "password")
+    new.join(old)
+    in_step(old, new)
+    token, names = compressible.token_of(old), types.SimpleNamespace(dir=site.dir, names=lambda: [old.name], expected_down=(), host=site.host)
+    with caches.Cache(names, "early") as early, caches.Cache(names, "late") as late:
+        late.stop(), new.stop()
+        own = old.upload(1)
+        old.kill()
+        image = take_over(new.start())
+        results.check("a cache follows the takeover", follows(early))
+        meet(results, old.start())
+        late.start()
+        results.check("so does one that finds the old host first", follows(late))
+        folder = os.path.join(site.dir, "backups")
+        new.must("backup", "create", folder, "--data", "--init")
+        results.check("the old host's backup may be stale", "may be stale" in old.command("backup", "create", folder, "--data")[1])
+        new.kill()
+        results.check("no cache falls back on the old host", not shows(early, own) and not shows(late, own))
+    restored = site.machine().start()
+    restored.must("restore", folder, "--yes")
+    results.check("a restore takes the other host's backup", restored.ready() and restored.serves(image))
 
 
 def other_joins(site, results):
@@ -214,7 +255,7 @@ def older_release_stays_off(site, results):
 
 
 SHORT = (no_later_changes, later_changes)
-LONG = (joins_the_other, other_joins, other_is_removed, other_goes_back, recovered_from_the_past, long_ago, catalog, older_host_takes_over,
+LONG = (caches_and_backups, joins_the_other, other_joins, other_is_removed, other_goes_back, recovered_from_the_past, long_ago, catalog, older_host_takes_over,
         older_release_stays_off)
 
 if __name__ == "__main__":

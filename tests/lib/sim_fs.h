@@ -120,6 +120,8 @@ bool sim_fs_has(struct fs *fs, const char *path);
 /* The same, and the file can be read and has exactly these bytes; @durably: after a power cut, too.
  */
 bool sim_fs_holds(struct fs *fs, const char *path, const void *data, size_t size, bool durably);
+/* What the file has now, until the next call that changes the disk. NULL: there is none. */
+const void *sim_fs_peek(struct fs *fs, const char *path, size_t *size_out);
 /* How many files at any depth below @dir hold these bytes in that sense. @data NULL: all. */
 unsigned sim_fs_count(struct fs *fs, const char *dir, const void *data, size_t size);
 /* Calls @cb within each successful call of these kinds. @cb must not change the disk. */

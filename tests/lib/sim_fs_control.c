@@ -192,6 +192,15 @@ bool sim_fs_holds(struct fs *fs, const char *path, const void *data, size_t size
     return stored && stored->node == n && bytes_are(&n->disk, data, size);
 }
 
+const void *sim_fs_peek(struct fs *fs, const char *path, size_t *size_out)
+{
+    struct sim_node *dir;
+    char name[SIM_NAME_SIZE];
+    const struct sim_node *n = file_at(fs, path, &dir, name);
+    *size_out = n ? n->live.size : 0;
+    return n ? n->live.data : NULL;
+}
+
 static unsigned count_below(const struct sim_node *n, const void *data, size_t size)
 {
     if (!n->is_dir)

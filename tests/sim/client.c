@@ -50,6 +50,16 @@ const struct caller *sim_caller(void)
     return &admin;
 }
 
+bool clients_is_night(const struct world *w, unsigned image)
+{
+    return w->sharing && image % 3 != 0;
+}
+
+uint32_t clients_stored(const struct world *w, unsigned image)
+{
+    return w->images[image].mapped != 0 ? w->images[image].mapped : w->images[image].content;
+}
+
 static void begin(void *arg);
 static void try_now(void *arg);
 
@@ -81,7 +91,7 @@ void client_record(struct client *c, struct sim_event *e, int outcome)
     e->outcome = outcome;
     e->returned = outcome == OUTCOME_MAYBE ? UINT64_MAX : c->w->order++;
     history_record(c->w, c->image, e);
-    owed_told(c->w, c->image, e);
+    owed_told(c->w, c->run != NULL ? c->run->h : NULL, c->image, e);
 }
 
 static bool stores(enum sim_op op)
@@ -390,6 +400,13 @@ static uint32_t new_content(struct world *w)
     return world_below(w, 2) == 0 ? old : content_like(w, old);
 }
 
+/* Now and then the server is rebuilt, and its snapshots begin anew. */
+static uint32_t next_night(struct world *w)
+{
+    bool anew = w->last_night == 0 || world_below(w, 12) == 0;
+    return w->last_night = anew ? new_content(w) : content_next_night(w, w->last_night);
+}
+
 /* Mostly an image that it has just created, because others would soon take a queued one. */
 static void choose_pieces(struct client *c)
 {
@@ -460,7 +477,12 @@ static void invoke(struct client *c, uint32_t content)
     c->pieces = (struct client_pieces){0};
     c->status = TSR_ETIMEOUT;
     if (stores(c->op) || c->op == OP_abandon) {
-        c->content = content != 0 ? content : new_content(w);
+        c->content = content != 0                    ? content
+                     : clients_is_night(w, c->image) ? next_night(w)
+                                                     : new_content(w);
+    }
+    if (clients_is_night(w, c->image) && (stores(c->op) || c->op == OP_import)) {
+        copies_compared(w, c->op == OP_import ? 0 : c->content);
     }
     for (size_t i = 0; i < sizeof(c->id); i++) {
         c->id[i] = (uint8_t)world_below(w, 256);

@@ -6,6 +6,7 @@
 #include "client.h"
 #include "owed.h"
 #include "revocations.h"
+#include "tessera/model/image_form.h"
 
 /* --- changes -------------------------------------------------------------------------------- */
 
@@ -37,6 +38,9 @@ static void do_create(struct run *r)
     json_t *body =
         json_pack("{s:s,s:s,s:s,s:s,s:s}", "id", client_image(r->c), "name", name, "disk_format",
                   "raw", "container_format", "bare", "visibility", "shared");
+    if (clients_is_night(r->c->w, r->c->image)) {
+        json_set_str(body, IMAGE_FORM_SERVER, "server");
+    }
     image_create(r->h->image, sim_caller(), body, r->c->id, changed, r);
     json_decref(body);
 }

@@ -1,5 +1,9 @@
 /* What clients upload: short images of blocks that repeat within and across images, of sizes that
- * do not fit the chunks. Some blocks are zeros, and half of the others are compressible. */
+ * do not fit the chunks. Some blocks are zeros, and half of the others are compressible.
+ *
+ * A content also names the files in which hosts store it. Those of a mapped image depend on its
+ * base, so they are learned when a host writes them. Such an image has a content of its own, with
+ * the bytes of the plain one and these files. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,20 +12,27 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 #include "tessera/base/map.h"
+#include "tessera/base/need.h"
 #include "copies.h"
 #include "tessera/sys/chunk_codec.h"
+
+enum {
+    BLOCK_BYTES = 4096,                 /* in which snapshots are compared */
+    FILES_MAX = 2 * SIM_CHUNKS_MAX + 6, /* of a mapped image; the checks have a bit for each */
+};
 
 struct content {
     size_t size, chunk_bytes;
     uint8_t *data;
     char md5[33];
-    uint32_t md5_head;                      /* its first characters: most comparisons end there */
-    struct blob *chunks[SIM_CHUNKS_MAX];    /* NULL: a chunk of zeros, which nobody stores */
-    struct blob *blobs[SIM_CHUNKS_MAX + 2]; /* the manifest, each stored chunk once, and NULL */
+    uint32_t md5_head;                   /* its first characters: most comparisons end there */
+    struct blob *chunks[SIM_CHUNKS_MAX]; /* NULL: a chunk of zeros, which nobody stores */
+    struct blob *blobs[FILES_MAX + 1];   /* the manifest, each stored chunk once, and NULL */
+    unsigned mapped_chunks;              /* how many of these a mapped image has; 0: it is plain */
 };
 
 static struct content contents[SIM_CONTENTS_MAX];
-static uint32_t content_count = 1;
+static uint32_t content_count = 1, mapped_count;
 static struct map blobs_by_path;
 
 static void fill_from(uint64_t x, uint8_t *at, size_t size)
@@ -85,6 +96,17 @@ static struct blob *blob_of(const char *folder, const struct chunk_id *id, const
     return b;
 }
 
+/* Returns whether the file is new to the content. */
+static bool add_to_content(struct blob *b, uint32_t number)
+{
+    if (b->content == number) {
+        return false;
+    }
+    b->shared = b->content != 0;
+    b->content = number;
+    return true;
+}
+
 static void list_blobs(struct content *c, uint32_t number)
 {
     struct chunk_id ids[SIM_CHUNKS_MAX] = {0}, id;
@@ -101,9 +123,7 @@ static void list_blobs(struct content *c, uint32_t number)
         }
         digest_of(DIGEST_SHA256, data, n, ids[i].bytes);
         struct blob *b = c->chunks[i] = blob_of("chunks", &ids[i], data, n);
-        if (b->content != number) {
-            b->shared = b->content != 0;
-            b->content = number;
+        if (add_to_content(b, number)) {
             c->blobs[stored++] = b;
         }
     }
@@ -168,6 +188,102 @@ uint32_t content_like(struct world *w, uint32_t old)
     return content_keep(c);
 }
 
+uint32_t content_next_night(struct world *w, uint32_t last)
+{
+    const struct content *from = &contents[last];
+    struct content *c = content_make(w, from->size);
+    memcpy(c->data, from->data, from->size);
+    for (uint64_t changes = world_below(w, 5); changes > 0; changes--) {
+        size_t at = (size_t)world_below(w, c->size) / BLOCK_BYTES * BLOCK_BYTES;
+        fill_block(w, c->data + at, c->size - at < BLOCK_BYTES ? c->size - at : BLOCK_BYTES);
+    }
+    return content_keep(c);
+}
+
+/* --- mapped images -------------------------------------------------------------------------- */
+
+void blob_learn(const char *path, const void *file, size_t file_size)
+{
+    uint8_t plain[2 * SIM_CHUNK_BYTES];
+    struct chunk_id id;
+    char hex[65];
+    bool is_chunk = strstr(path, "/chunks/") != NULL;
+    if (file == NULL || (!is_chunk && strstr(path, "/manifests/") == NULL)) {
+        return;
+    }
+    long size = (long)file_size;
+    if (strstr(path, CHUNK_FILE_SUFFIX) != NULL) {
+        size = chunk_file_unpack(file, file_size, plain, sizeof(plain));
+        file = plain;
+    }
+    if (size <= 0) {
+        return;
+    }
+    digest_of(DIGEST_SHA256, file, (size_t)size, id.bytes);
+    hex_encode(id.bytes, sizeof(id.bytes), hex);
+    if (strstr(path, hex) != NULL) {
+        void *kept = memcpy(tsr_need(malloc((size_t)size)), file, (size_t)size);
+        blob_of(is_chunk ? "chunks" : "manifests", &id, kept, (size_t)size)->of_night = true;
+    }
+}
+
+static struct blob *blob_named(const char *folder, const char *hex)
+{
+    char path[BLOB_PATH];
+    (void)snprintf(path, sizeof(path), "blobs/%s/%.2s/%s", folder, hex, hex);
+    return blob_at(path);
+}
+
+uint32_t content_of_manifest(const char *hex)
+{
+    struct blob *manifest = blob_named("manifests", hex);
+    struct manifest m;
+    if (manifest == NULL || manifest->content != 0) {
+        return manifest != NULL ? manifest->content : 0;
+    }
+    tsr_assert(content_count < SIM_CONTENTS_MAX);
+    tsr_assert(manifest_decode(manifest->files[0].data, manifest->files[0].size, &m) == 0);
+    uint32_t number = manifest->content = content_count++;
+    struct content *c = &contents[number];
+    *c = (struct content){.blobs = {manifest}};
+    for (uint32_t i = 0; i < m.count; i++) {
+        char name[65];
+        hex_encode(m.chunks[i].bytes, sizeof(m.chunks[i].bytes), name);
+        struct blob *b = blob_named("chunks", name);
+        tsr_assert(b != NULL || chunk_id_is_zero(&m.chunks[i]));
+        if (b != NULL && add_to_content(b, number)) {
+            tsr_assert(c->mapped_chunks + 1 < FILES_MAX);
+            c->blobs[++c->mapped_chunks] = b;
+            b->offers++;
+        }
+    }
+    manifest_free(&m);
+    return number;
+}
+
+uint32_t content_mapped(uint32_t plain, const char *manifest_hex)
+{
+    uint32_t number = content_of_manifest(manifest_hex);
+    struct content *c = &contents[number];
+    tsr_assert(c->mapped_chunks > 0 && (c->data == NULL || c->data == contents[plain].data));
+    mapped_count += c->data == NULL;
+    c->size = contents[plain].size;
+    c->data = contents[plain].data;
+    return number;
+}
+
+uint64_t content_mapped_count(void)
+{
+    return mapped_count;
+}
+
+/* --- looking -------------------------------------------------------------------------------- */
+
+uint32_t content_last(void)
+{
+    return content_count - 1;
+}
+
 size_t content_size(uint32_t content)
 {
     return contents[content].size;
@@ -185,7 +301,9 @@ const char *content_md5(uint32_t content)
 
 struct blob *content_chunk_at(uint32_t content, size_t offset)
 {
-    return contents[content].chunks[offset / contents[content].chunk_bytes];
+    const struct content *c = &contents[content];
+    return c->mapped_chunks > 0 ? c->blobs[1 + offset * c->mapped_chunks / c->size]
+                                : c->chunks[offset / c->chunk_bytes];
 }
 
 struct blob *const *content_blobs(uint32_t content)

@@ -226,6 +226,7 @@ bool copies_may_damage(struct sim_host *h, const struct blob *b)
     bool may = images != NULL;
     json_array_foreach(images, i, image)
     {
+        may = may && !(b->of_night && record_is_compared(image));
         if (!record_has_data(image)) {
             may = may && !is_arriving(w, image, b);
         } else if (may && content_find(record_content(image), b) >= 0) {
@@ -273,14 +274,34 @@ void copies_spoiled(struct sim_host *h)
 }
 
 /* A host may take a chunk that has rotted since it was verified for a copy of the new image. */
+static void may_rely_on(struct world *w, struct blob *b)
+{
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        struct copy *copy = &b->copies[n];
+        if (copy->blind && copy->blind_life == w->hosts[n].life) {
+            copy->relied_on = true;
+        }
+    }
+}
+
 void copies_offered(struct world *w, uint32_t content)
 {
     for (struct blob *const *b = content_blobs(content); *b != NULL; b++) {
         (*b)->offers++;
-        for (unsigned n = 1; n <= w->host_count; n++) {
-            struct copy *copy = &(*b)->copies[n];
-            if (copy->blind && copy->blind_life == w->hosts[n].life) {
-                copy->relied_on = true;
+        may_rely_on(w, *b);
+    }
+}
+
+/* Nobody knows yet which snapshot will be the base. */
+void copies_compared(struct world *w, uint32_t content)
+{
+    for (struct blob *const *b = content_blobs(content); *b != NULL; b++) {
+        (*b)->of_night = true;
+    }
+    for (uint32_t other = 1; other <= content_last(); other++) {
+        for (struct blob *const *b = content_blobs(other); *b != NULL; b++) {
+            if ((*b)->of_night) {
+                may_rely_on(w, *b);
             }
         }
     }
@@ -342,6 +363,11 @@ static void on_disk_event(void *arg, enum sim_fs_event event, const char *path)
         [SIM_FS_WILL_MOVE] = "moves",     [SIM_FS_WAS_MOVED] = "has made"};
     struct sim_disk *d = arg;
     struct sim_host *h = d->h;
+    if (h->w->sharing && event == SIM_FS_WAS_MOVED && blob_at(strstr(path, "blobs")) == NULL) {
+        size_t size;
+        const void *file = sim_fs_peek(d->fs, path, &size);
+        blob_learn(path, file, size);
+    }
     struct blob *b = blob_at(strstr(path, "blobs"));
     if (h->w->traced_file != NULL && strstr(path, h->w->traced_file) != NULL) {
         log_info("sim", "host %u %s %s", h->n, names[event], path);
@@ -400,13 +426,12 @@ static void note_reading(struct sim_host *h, uint32_t content, unsigned asker)
 static void on_check(void *arg, struct peer_request *req)
 {
     struct sim_host *h = arg;
-    char hex[65], path[BLOB_PATH];
+    char hex[65];
     tsr_assert(req->head.size >= WIRE_CHECK);
     hex_encode(req->head.data, sizeof(struct chunk_id), hex);
-    (void)snprintf(path, sizeof(path), "blobs/manifests/%.2s/%s", hex, hex);
-    const struct blob *manifest = blob_at(path);
-    if (manifest != NULL) { /* otherwise it is a night's, which stories_nights.c checks */
-        note_reading(h, manifest->content, (unsigned)req->from_host);
+    uint32_t content = content_of_manifest(hex);
+    if (content != 0) { /* otherwise it is a night's, which stories_nights.c checks */
+        note_reading(h, content, (unsigned)req->from_host);
     }
     h->process->served.handlers[PEER_CHECK].fn(h->process->served.handlers[PEER_CHECK].arg, req);
 }

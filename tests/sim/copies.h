@@ -21,13 +21,14 @@ struct blob_file {
     size_t size;
 };
 
-/* A chunk or a manifest of something that a client has offered. */
+/* A chunk or a manifest of something that a client has offered, or of a mapped image. */
 struct blob {
     const char *path;          /* of its plain file, by which it is known */
     struct blob_file files[2]; /* the plain one, and the packed one if it shrinks */
     unsigned file_count;
     uint32_t content; /* the newest one that has it */
     bool shared;      /* an older one has it, too */
+    bool of_night;    /* the comparison of a snapshot may take it into the new image */
     unsigned offers;  /* how many uploads have had it */
     struct copy copies[SIM_HOSTS_MAX + 1];
     bool written_off; /* no good copy was left, and the faults explain that */
@@ -44,10 +45,13 @@ struct deletion {
 };
 
 /* content.c */
-struct blob *blob_at(const char *path);                         /* NULL: no chunk or manifest */
-struct blob *content_chunk_at(uint32_t content, size_t offset); /* NULL: zeros, never stored */
-struct blob *const *content_blobs(uint32_t content);            /* the manifest, chunks, NULL */
-int content_find(uint32_t content, const struct blob *b);       /* its place there, or -1 */
+struct blob *blob_at(const char *path); /* NULL: no chunk or manifest */
+/* A host has written this file, which is no blob yet. It becomes one if it is a good one. */
+void blob_learn(const char *path, const void *file, size_t file_size);
+/* NULL: zeros, never stored. Of a mapped image, offsets only choose evenly among its chunks. */
+struct blob *content_chunk_at(uint32_t content, size_t offset);
+struct blob *const *content_blobs(uint32_t content);      /* the manifest, chunks, NULL */
+int content_find(uint32_t content, const struct blob *b); /* its place there, or -1 */
 
 /* client.c */
 bool clients_sending(struct world *w, const struct blob *b);
@@ -85,6 +89,7 @@ bool copies_may_damage(struct sim_host *h, const struct blob *b);
 void copies_damaged(struct sim_host *h, struct blob *b, bool below);
 void copies_spoiled(struct sim_host *h);                /* any of its copies may be destroyed now */
 void copies_offered(struct world *w, uint32_t content); /* an upload begins */
+void copies_compared(struct world *w, uint32_t content); /* a snapshot's upload or import begins */
 
 void copies_watch_disk(struct sim_disk *d);   /* with each new disk */
 void copies_watch_checks(struct sim_host *h); /* with each new process */

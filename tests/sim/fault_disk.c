@@ -523,7 +523,7 @@ static struct blob *pick_trusted(struct sim_host *h)
     unsigned newest = w->image_count < 12 ? w->image_count : 12;
     for (unsigned tries = 0; tries < 30 && newest > 0; tries++) {
         unsigned i = w->image_count - 1 - (unsigned)world_below(w, newest);
-        uint32_t content = w->images[i].content;
+        uint32_t content = clients_stored(w, i);
         if (content == 0) {
             continue;
         }

@@ -74,7 +74,7 @@ static uint32_t pick_content(struct sim_host *h)
     struct world *w = h->w;
     for (unsigned tries = 0; tries < 30 && w->image_count > 0; tries++) {
         unsigned newest = w->image_count < 24 ? w->image_count : 24;
-        uint32_t content = w->images[w->image_count - 1 - world_below(w, newest)].content;
+        uint32_t content = clients_stored(w, w->image_count - 1 - (unsigned)world_below(w, newest));
         if (content != 0 && copy_exists(h, content_blobs(content)[0])) {
             return content;
         }

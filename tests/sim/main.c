@@ -33,7 +33,7 @@ struct result {
     uint64_t ops_all[OP_COUNT], ops_ok[OP_COUNT], pair_events[PAIR_COUNT], excuses[EXCUSE_COUNT];
     enum sim_run kind;
     enum sim_lasting lasted;
-    uint64_t approved_stops;
+    uint64_t approved_stops, mapped;
     struct reactions reactions;
 };
 
@@ -41,6 +41,7 @@ static struct totals {
     uint64_t runs, runs_of[RUN_BLIND_SPOTS + 1], counted, failed, ops, steps, ms;
     uint64_t seeds_with[FAULT_COUNT], faults[FAULT_COUNT], ops_all[OP_COUNT], ops_ok[OP_COUNT];
     uint64_t pair_events[PAIR_COUNT], lasted[LASTING_COUNT + 1], approved_stops;
+    uint64_t mapped, seeds_with_mapped, seeds_with_both[FAULT_COUNT];
     struct reactions reactions;
     struct {
         uint64_t times, seeds, example;
@@ -83,6 +84,7 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
                            .kind = w->kind,
                            .lasted = w->lasted,
                            .approved_stops = w->approved_stops,
+                           .mapped = content_mapped_count(),
                            .hash = w->hash,
                            .ops = w->ops_done,
                            .steps = w->steps,
@@ -127,6 +129,8 @@ static void add(const struct result *r)
     totals.ms += r->ms;
     totals.lasted[r->lasted]++;
     totals.approved_stops += r->approved_stops;
+    totals.mapped += r->mapped;
+    totals.seeds_with_mapped += r->mapped > 0;
     reactions_add(&totals.reactions, &r->reactions);
     for (unsigned i = 0; i < EXCUSE_COUNT; i++) {
         if (r->excuses[i] > 0) {
@@ -141,6 +145,7 @@ static void add(const struct result *r)
     for (unsigned i = 0; i < FAULT_COUNT; i++) {
         totals.faults[i] += r->faults[i];
         totals.seeds_with[i] += r->faults[i] > 0;
+        totals.seeds_with_both[i] += r->faults[i] > 0 && r->mapped > 0;
     }
     for (unsigned i = 0; i < OP_COUNT; i++) {
         totals.ops_all[i] += r->ops_all[i];
@@ -221,6 +226,8 @@ static void show_totals(double seconds)
                (unsigned long long)totals.lasted[i]);
     }
     printf("  approved stops %6llu\n", (unsigned long long)totals.approved_stops);
+    printf("  mapped images  %6llu in %llu seeds\n", (unsigned long long)totals.mapped,
+           (unsigned long long)totals.seeds_with_mapped);
 }
 
 static void show_excuses(void)
@@ -237,7 +244,7 @@ static void show_excuses(void)
 }
 
 /* Each kind of fault must be seen in one of twenty seeds of its kind of run: what hardly happens
- * tests nothing. */
+ * tests nothing. It must also meet mapped images. */
 static bool all_kinds_seen(void)
 {
     bool all = true;
@@ -246,6 +253,9 @@ static bool all_kinds_seen(void)
         if (totals.seeds_with[i] * 20 < runs) {
             fprintf(stderr, "%s happened in %llu of %llu seeds only\n", sim_fault_names[i],
                     (unsigned long long)totals.seeds_with[i], (unsigned long long)runs);
+            all = false;
+        } else if (runs > 0 && totals.seeds_with_both[i] == 0) {
+            fprintf(stderr, "%s never happened beside a mapped image\n", sim_fault_names[i]);
             all = false;
         }
     }

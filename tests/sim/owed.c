@@ -65,14 +65,26 @@ static void owe(struct world *w, unsigned image, uint32_t content, bool staged)
     list_push(&w->debts, &debt->node);
 }
 
-void owed_told(struct world *w, unsigned image, const struct sim_event *e)
+/* Only its record says whether a snapshot is mapped. Without one, it has been deleted. */
+static void owe_active(struct sim_host *by, unsigned image, uint32_t plain)
+{
+    struct world *w = by->w;
+    uint32_t content =
+        clients_is_night(w, image) ? records_form(by, w->images[image].id, plain) : plain;
+    if (content != 0) {
+        w->images[image].mapped = content != plain ? content : 0;
+        owe(w, image, content, false);
+    }
+}
+
+void owed_told(struct world *w, struct sim_host *by, unsigned image, const struct sim_event *e)
 {
     if (e->outcome == OUTCOME_ABSENT) {
         owed_refused(w, image, e->op);
-    } else if (e->outcome == OUTCOME_OK && (e->op == OP_upload || e->op == OP_stage)) {
-        owe(w, image, e->value, e->op == OP_stage);
-    } else if (e->outcome == OUTCOME_OK && e->content != 0) {
-        owe(w, image, e->content, false);
+    } else if (e->outcome == OUTCOME_OK && e->op == OP_stage) {
+        owe(w, image, e->value, true);
+    } else if (e->outcome == OUTCOME_OK && (e->op == OP_upload || e->content != 0)) {
+        owe_active(by, image, e->op == OP_upload ? e->value : e->content);
     }
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "clocks.h"
+#include "tessera/model/image_form.h"
 
 enum records { RECORDS_IMAGES, RECORDS_IMAGE, RECORDS_HOSTS };
 
@@ -76,7 +77,28 @@ uint32_t record_content(const json_t *image)
     const json_t *staged = json_obj(image, "staged");
     uint32_t content = content_of_md5(json_str(staged != NULL ? staged : image, "checksum"));
     tsr_assert(content != 0 && content != UINT32_MAX);
-    return content;
+    return staged == NULL && image_form_is_mapped(image)
+               ? content_mapped(content, json_str(image, "manifest"))
+               : content;
+}
+
+bool record_is_compared(const json_t *image)
+{
+    return json_str(json_obj(image, "props"), IMAGE_FORM_SERVER) != NULL &&
+           json_obj(image, "session") != NULL;
+}
+
+uint32_t records_form(struct sim_host *h, const char *id, uint32_t plain)
+{
+    struct world *w = h->w;
+    for (unsigned i = 0; i < w->host_count; i++) {
+        struct sim_host *asked = &w->hosts[1 + (h->n - 1 + i) % w->host_count];
+        json_auto_t *image = asked->up ? records_image(asked, id) : NULL;
+        if (content_of_md5(json_str(image, "checksum")) == plain && record_has_data(image)) {
+            return record_content(image);
+        }
+    }
+    return 0;
 }
 
 bool record_placed(const json_t *image, unsigned host)

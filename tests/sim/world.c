@@ -9,6 +9,7 @@
 #include "lasting.h"
 #include "story.h"
 #include "tessera/base/log.h"
+#include "tessera/model/image_map.h"
 
 enum {
     FORM_MS = 60000,
@@ -148,6 +149,7 @@ void world_totals(struct world *w)
     for (unsigned i = 0; i < FAULT_COUNT; i++) {
         printf("  %-14s %5llu\n", sim_fault_names[i], (unsigned long long)w->faults[i]);
     }
+    printf("  mapped images  %5llu\n", (unsigned long long)content_mapped_count());
     for (unsigned i = 0; i < EXCUSE_COUNT; i++) {
         printf("  excuse %-14s %5llu\n", sim_excuse_names[i], (unsigned long long)w->excuses[i]);
     }
@@ -330,6 +332,14 @@ static void choose_sizes(struct world *w)
     }
 }
 
+/* The setting is refused until all hosts have reported that they know it. */
+static bool turns_sharing_on(struct world *w)
+{
+    json_auto_t *done = operator_ask(host_any(w), "setting.put",
+                                     json_pack("{s:s,s:i}", "name", SHARING_SETTING, "value", 1));
+    return done != NULL;
+}
+
 void world_tell(struct world *w, const struct story *story)
 {
     w->story = story;
@@ -360,7 +370,15 @@ void world_run(struct world *w, uint64_t chaos_ms)
         blind_spots_prepare(w);
     }
     choose_sizes(w);
+    /* Other choices go by the seed's remainders of 2, 4 and 8, and each of them gets both. */
+    w->sharing = (w->seed + w->seed / 8) % 2 == 1;
+    if (w->sharing) {
+        w->chunk_bytes = 2 * SIM_CHUNK_BYTES; /* so that a night can use half of a chunk */
+    }
     form(w);
+    if (w->sharing && !world_wait(w, turns_sharing_on, SETTLED_LOOK_MS, FORM_MS)) {
+        world_fail(w, "%s cannot be turned on", SHARING_SETTING);
+    }
     clients_start(w, count_clients(w));
     if (w->kind == RUN_BLIND_SPOTS) {
         blind_spots_start(w);

@@ -425,6 +425,7 @@ struct sim_image {
     unsigned count, capacity, open; /* open: never answered */
     bool retired;                   /* clients leave it alone from now on */
     uint32_t content;               /* the last that was stored for it */
+    uint32_t mapped;                /* the last in which a client has seen it mapped, or 0 */
     uint32_t saving;                /* the last whose upload began */
     uint32_t assembling;    /* the last whose pieces were sealed, until that has succeeded */
     uint64_t staged_ms;     /* when its first staging began; 0: never */
@@ -472,6 +473,7 @@ struct world {
     uint64_t repair_after_ms, refetch_ms, trash_keep_ms, fence_timeout_ms;
     uint32_t chunk_bytes;
     int64_t reserve_bytes; /* that hosts leave free on each disk; 0 unless their sizes differ */
+    bool sharing;          /* share_snapshot_blocks is on */
     bool one_disk;         /* each host has only one, and so probes it by itself */
     bool slow_blobs;       /* some calls on the blobs' disks take long */
 
@@ -509,6 +511,7 @@ struct world {
     unsigned op_weights[OP_COUNT];
     uint32_t deleted_content; /* of an image that was deleted not long ago */
     uint64_t deleted_ms;
+    uint32_t last_night; /* the content of the newest snapshot */
 
     /* checkers */
     uint8_t (*digests)[FSM_DIGEST_SIZE];
@@ -655,6 +658,10 @@ json_t *records_hosts(struct sim_host *h);
 const char *record_id(const json_t *image);
 bool record_has_data(const json_t *image);    /* on which clients may rely */
 uint32_t record_content(const json_t *image); /* of an image that has data */
+bool record_is_compared(const json_t *image); /* with its base, perhaps, at this moment */
+/* The content with the files in which the image has the bytes of @plain, by the records of @h or
+ * else of another host. 0: none of them says so. */
+uint32_t records_form(struct sim_host *h, const char *id, uint32_t plain);
 bool record_placed(const json_t *image, unsigned host);
 bool record_present(const json_t *image, unsigned host);
 
@@ -663,6 +670,11 @@ uint32_t content_new(struct world *w);                /* returns its number, 1 .
 uint32_t content_like(struct world *w, uint32_t old); /* shares most of its chunks */
 /* Of so many chunks, which no other content has. Half of such contents are compressible. */
 uint32_t content_fresh(struct world *w, unsigned chunks);
+uint32_t content_next_night(struct world *w, uint32_t last); /* differs in a few blocks at most */
+uint32_t content_of_manifest(const char *hex);               /* 0: no host has written it */
+uint32_t content_mapped(uint32_t plain, const char *manifest_hex);
+uint64_t content_mapped_count(void);
+uint32_t content_last(void); /* the highest number */
 size_t content_size(uint32_t content);
 const uint8_t *content_data(uint32_t content);
 const char *content_md5(uint32_t content);
@@ -678,6 +690,9 @@ void clients_upload_through(struct sim_host *h, uint64_t at_ms);
  * when that has ended, with 0 or the error. */
 int clients_errand(struct world *w, enum sim_op op, uint32_t content);
 const struct caller *sim_caller(void);
+bool clients_is_night(const struct world *w, unsigned image); /* a snapshot of the one server */
+/* The content whose files hosts have for the image, as far as clients have seen. 0: none. */
+uint32_t clients_stored(const struct world *w, unsigned image);
 
 /* client_pieces.c */
 void clients_cancel_uploads(void *arg); /* from now on, those that no client has; @arg: the world */

@@ -168,7 +168,36 @@ static void put_setting(struct world *w, const char *name, json_int_t value)
     }
 }
 
-/* Then all images want one more replica. In half of the runs, new ones are stored plain. */
+static void want_replicas(struct world *w, const struct sim_image *image, int count)
+{
+    json_decref(operator_ask(host_any(w), "image.replicas",
+                             json_pack("{s:s,s:i}", "id", image->id, "replicas", count)));
+    world_for(w, LOOK_MS);
+}
+
+/* The image is left with one replica, because the second one may use all the room of a host. All
+ * hosts but one have enough for it only if they compress it. */
+static void check_second_replica(struct world *w, const struct sim_image *image)
+{
+    if (image->content == 0) {
+        return;
+    }
+    want_replicas(w, image, 1);
+    const struct sim_host *roomy = host_any(w);
+    size_t size = content_size(image->content);
+    for (struct sim_host *h = w->hosts + 1; h <= w->hosts + w->host_count; h++) {
+        if (!h->gone) {
+            leave_room(h, h == roomy ? AMPLE_BYTES : (int64_t)fault_between(w, size / 2, size - 1),
+                       false);
+        }
+    }
+    world_for(w, REPORTED_MS);
+    want_replicas(w, image, 2);
+    check_replicas_return(w, NULL);
+}
+
+/* Then each of the new images must get a replica again, and at last all images want one more. In
+ * half of the runs, these replicas are stored plain. */
 void check_shortage(struct world *w)
 {
     for (unsigned i = 0; i < UPLOADS; i++) {
@@ -176,6 +205,9 @@ void check_shortage(struct world *w)
     }
     if (world_below(w, 2) == 0) {
         put_setting(w, PACKING_SETTING, 0);
+    }
+    for (unsigned i = w->image_count - UPLOADS; i < w->image_count; i++) {
+        check_second_replica(w, &w->images[i]);
     }
     make_room_scarce(w, (uint64_t)4 * SIM_CHUNKS_MAX * w->chunk_bytes, true);
     put_setting(w, "replicas", w->replicas + 1);

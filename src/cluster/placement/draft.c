@@ -29,7 +29,7 @@ bool draft_has_refused(const struct draft *d, int host, bool line)
 {
     const struct plan_refusal *r = draft_refusal_of(d, host);
 #ifdef TSR_BREAK_PLAIN_REPAIR
-    r = d->p->hosts[host].room < d->size ? r : NULL;
+    r = d->p->hosts[host].form == SPACE_PLAIN ? NULL : r;
 #endif
     return r != NULL && (line || !r->at_line || d->p->hosts[host].room < r->needs.low.n);
 }

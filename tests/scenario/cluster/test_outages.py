@@ -27,6 +27,7 @@ from lib.outage_lab import (COLUMNS, Lab, check_promised, check_status, check_tr
                             promised_wait, start_transfers, table_of, works)
 from lib.vip_watch import Watch
 
+LONG_ONLY = True  # in CI, the simulator tells the same table as stories
 SLOW = True
 ROWS_AT_ONCE = int(os.environ.get("TESSERA_JOBS", "4"))
 LAYOUTS = {"two": "two hosts", "hook": "two hosts with fencing", "witness": "two hosts and a witness", "three": "three hosts"}

@@ -276,7 +276,7 @@ static void copy_answer(struct ask *to, const struct ask *from)
     memcpy(to->moving, from->moving, sizeof(to->moving));
     memcpy(to->untaken, from->untaken, sizeof(to->untaken));
     memcpy(to->roomless, from->roomless, sizeof(to->roomless));
-    to->walk = from->walk;
+    to->walk.plan = from->walk.plan; /* the rest of the walk has memory that @from will free */
     to->begun = from->begun;
 }
 

@@ -209,6 +209,39 @@ static void a_refusal_from_before_compression_is_not_remembered(void **state)
     service_close();
 }
 
+static void count_answer(struct cluster_call *call, int status, json_t *result,
+                         const struct err *err)
+{
+    (void)err;
+    *(unsigned *)call->arg += status == 0 && json_arr(result, "jobs") != NULL;
+}
+
+/* They get the answer of one walk, whose table of series only the first of them owns. */
+static void requests_at_one_time_share_a_walk_over_mapped_images(void **state)
+{
+    (void)state;
+    struct cluster_call calls[3];
+    unsigned answers = 0;
+    char prefix[57] = "";
+    memset(prefix, 'a', 56);
+    open_with_two_replicas();
+    check_ok(run(&w.s,
+                 "{'op':'image.map','id':'%s','manifest':'%s00000002','length':9,"
+                 "'series':'00000000-0000-4000-8000-000000000001','added':1}",
+                 uuid(2), prefix));
+    for (size_t i = 0; i < array_len(calls); i++) {
+        calls[i] = (struct cluster_call){.loop = w.loop,
+                                         .method = "job.list",
+                                         .args = json_object(),
+                                         .cb = count_answer,
+                                         .arg = &answers};
+        cluster_call(w.c, &calls[i]);
+    }
+    passes(3000);
+    check_int(answers, array_len(calls));
+    service_close();
+}
+
 static void a_host_that_is_empty_is_drained(void **state)
 {
     (void)state;
@@ -400,6 +433,7 @@ TEST_MAIN(cmocka_unit_test(a_drain_tells_how_far_it_is),
           cmocka_unit_test(a_drain_that_waits_says_for_what),
           cmocka_unit_test(a_replica_tries_each_host_once_and_waits_for_the_missing_room),
           cmocka_unit_test(a_refusal_from_before_compression_is_not_remembered),
+          cmocka_unit_test(requests_at_one_time_share_a_walk_over_mapped_images),
           cmocka_unit_test(a_host_that_is_empty_is_drained),
           cmocka_unit_test(a_rebalance_that_was_canceled_has_ended),
           cmocka_unit_test(a_repair_waits_for_room),

@@ -213,7 +213,7 @@ static void count_answer(struct cluster_call *call, int status, json_t *result,
                          const struct err *err)
 {
     (void)err;
-    *(unsigned *)call->arg += status == 0 && json_arr(result, "jobs") != NULL;
+    *(unsigned *)call->arg += status == 0 && json_int(result, "images_left", 0) == 1;
 }
 
 /* They get the answer of one walk, whose table of series only the first of them owns. */
@@ -231,8 +231,8 @@ static void requests_at_one_time_share_a_walk_over_mapped_images(void **state)
                  uuid(2), prefix));
     for (size_t i = 0; i < array_len(calls); i++) {
         calls[i] = (struct cluster_call){.loop = w.loop,
-                                         .method = "job.list",
-                                         .args = json_object(),
+                                         .method = "host.drain.show",
+                                         .args = json_pack("{s:s}", "host", "host4"),
                                          .cb = count_answer,
                                          .arg = &answers};
         cluster_call(w.c, &calls[i]);

@@ -232,9 +232,12 @@ def trusting(authorities):
 # ---- bodies ------------------------------------------------------------------------------------------
 
 def random_pieces(seed, size):
-    source = random.Random(seed)
+    """One seed in 65,536 would begin with a broken partition table, which hosts refuse."""
+    source, whole = random.Random(seed), size
     while size:
         piece = source.randbytes(min(size, Body.PIECE))
+        if size == whole and piece[510:512] == b"\x55\xaa":
+            piece = piece[:510] + bytes(2) + piece[512:]
         size -= len(piece)
         yield piece
 

@@ -6,6 +6,7 @@
 #include "image/upload/pipeline_private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/metric.h"
 #include "tessera/base/share.h"
 #include "tessera/base/str.h"
 #include "tessera/chunk/claims.h"
@@ -70,6 +71,14 @@ void pipeline_release(void *pipeline)
     }
 }
 
+/* A closed comparison may still have work in a pool, and holds no buffer that would show it. So it
+ * counts as an upload until then, for which a stopping worker keeps its connections. */
+static void comparer_closed(void *arg)
+{
+    pipeline_release(arg);
+    metric_add(METRIC_uploads_active, -1);
+}
+
 void pipeline_stop(struct pipeline *p)
 {
     if (p == NULL) {
@@ -87,7 +96,8 @@ void pipeline_stop(struct pipeline *p)
         struct comparer *comparer = p->comparer;
         p->comparer = NULL;
         p->holds++;
-        comparer_close(comparer, pipeline_release);
+        metric_add(METRIC_uploads_active, 1);
+        comparer_close(comparer, comparer_closed);
     }
     if (p->writer != NULL && !p->sealing) { /* a seal runs to its end */
         p->holds++;

@@ -22,6 +22,7 @@ SLOW = True
 MIB, CHUNK, BLOCK = lib.MIB, 256 << 10, 4096
 RESERVE, PIECE = 64 * MIB, 32 * MIB
 SMALL_FILES = 64 << 10  # manifests and claims
+WRITES_AT_ONCE = 16  # of one upload
 SETTINGS = {"chunk_bytes": CHUNK, "election_ms": "2s", "suspect_ms": "4s", "down_ms": "5s", "repair_after_ms": "6s",
             "import_addresses_allowed": "127.0.0.1/32"}
 
@@ -96,9 +97,11 @@ class World:
         return host
 
     def watch_reserves(self, over):
+        """An earlier release does not count the writes that are under way, so these may still go into its reserve."""
         while not over.wait(0.2):
             for host in self.hosts:
-                if shutil.disk_usage(blobs(host)).free < RESERVE - SMALL_FILES and max(room(host) for _ in range(3)) < -SMALL_FILES:
+                allowed = SMALL_FILES + (0 if host in self.new else WRITES_AT_ONCE * CHUNK)
+                if shutil.disk_usage(blobs(host)).free < RESERVE - allowed and max(room(host) for _ in range(3)) < -allowed:
                     self.overfilled.setdefault(host.name, f"room {room(host)} after '{self.last_check}', {usage(host)}")
 
     def check(self, what, good, detail=""):

@@ -96,6 +96,7 @@ struct submits {
     struct map flying; /* leader: ids in the log, not applied yet */
     uint64_t batch;    /* index of the last batch, while leading */
     unsigned forwards_out;
+    uint64_t answered_ms; /* when a leader last answered a forward */
     uint64_t seq;
     struct list failed; /* requests that ended at once */
 };

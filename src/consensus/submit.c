@@ -7,7 +7,7 @@
  * after a long wait. The state machine ignores commands that arrive twice.
  *
  * A request ends at its deadline, whatever its proposal does. A request without a deadline of its
- * own keeps waiting while there is a leader and entries are applied, because its turn will come.
+ * own keeps waiting while the leader answers and entries are applied, because its turn will come.
  * The proposal ends with its last request. If it has left this host by then, it may still be
  * applied. The request is told so (`unsettled`), and the proposal is remembered for a while, for
  * requests with the same id. */
@@ -110,10 +110,18 @@ static void proposal_fail(struct consensus *c, struct proposal *p, int status)
     }
 }
 
+/* A host that the leader does not hear may still get the entries of the others. */
+static bool reaches_leader(struct consensus *c, const struct proposal *p)
+{
+    uint64_t leader = core_leader(c->core);
+    return leader != 0 && (leader == c->options.self || p->state == PROPOSAL_ACCEPTED ||
+                           host_now(c) - c->submits.answered_ms < SUBMIT_TIMEOUT_MS);
+}
+
 /* Whether the request should keep waiting, because its turn will come. */
 static bool submit_waits_on(struct consensus *c, struct submit_private *p)
 {
-    if (submit_of(&p->link)->timeout_ms != 0 || core_leader(c->core) == 0 ||
+    if (submit_of(&p->link)->timeout_ms != 0 || !reaches_leader(c, p->proposal) ||
         c->applied == p->applied || p->waited_ms + SUBMIT_TIMEOUT_MS >= SUBMIT_PATIENCE_MS) {
         return false;
     }
@@ -352,6 +360,7 @@ static void forwards_count(struct consensus *c)
 void submit_forward_reply(struct consensus *c, uint64_t from, const struct message *m)
 {
     (void)from;
+    c->submits.answered_ms = host_now(c);
     list_each(link, &c->submits.sent)
     {
         struct proposal *p = container_of(link, struct proposal, link);

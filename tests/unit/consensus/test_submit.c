@@ -206,7 +206,36 @@ static void the_same_id_settles_it(void **state)
     cluster_free(w);
 }
 
-TEST_MAIN(cmocka_unit_test(many_long_commands_are_served_once_each),
+static bool drop_forwards(struct cluster *w, struct host *from, struct host *to,
+                          const struct message *m)
+{
+    (void)w;
+    (void)from;
+    (void)to;
+    return m->kind == MESSAGE_FORWARD;
+}
+
+/* The commands of the others are applied here, but that says nothing about the turn of our own. */
+static void an_unheard_host_does_not_wait_for_its_turn(void **state)
+{
+    (void)state;
+    struct cluster *w = three(6);
+    unsigned leader = cluster_leader(w)->n, host = leader == 1 ? 2 : 1;
+    w->drop = drop_forwards;
+    uint64_t began_ms = sim_now_ms(w->sim);
+    const struct command *own = command(w, host, SHORT, 0);
+    while (!own->ended) {
+        command(w, leader, SHORT, 0);
+        sim_run_for(w->sim, 500);
+    }
+    check(store_ops(&w->hosts[host].store) > 10);
+    check(own->status != 0 && own->unsettled);
+    check_int(own->at_ms - began_ms, 10000);
+    cluster_free(w);
+}
+
+TEST_MAIN(cmocka_unit_test(an_unheard_host_does_not_wait_for_its_turn),
+          cmocka_unit_test(many_long_commands_are_served_once_each),
           cmocka_unit_test(short_commands_pass_long_ones),
           cmocka_unit_test(what_is_too_much_is_refused_at_once),
           cmocka_unit_test(a_refusal_is_true), cmocka_unit_test(the_same_id_settles_it))

@@ -324,6 +324,7 @@ struct cluster_health {
     uint64_t applied;
     bool may_survive; /* it is one of two hosts, and survivor_serves is in force */
     bool survivor;    /* the other one is silent, and this one knows every revocation */
+    bool superseded;  /* the other one has taken over without it; may lag behind by one tick */
     bool frozen;      /* its disk is full or has failed, so it applies no changes */
     bool uninformed;  /* a leader has changes that this host lacks, and they may revoke access */
     bool lags;        /* a working leader has committed changes that this host waits for in vain */

@@ -10,8 +10,6 @@ uint64_t superseded_partner(struct cluster *c, const struct generation *fork);
 /* That member has begun @fork. This host gives up the admin endpoint, and stores that. */
 void superseded_begin(struct cluster *c, const struct generation *fork);
 bool superseded_now(struct cluster *c);
-/* The same for any thread. It may lag behind by one tick. */
-bool superseded_seen(struct cluster *c);
 /* Adds GENERATION_SPLIT with the ways out, and returns it (borrowed). @heard says how the two sides
  * differ, or is NULL while the other one is silent. */
 json_t *superseded_warn(struct cluster *c, json_t *warnings, const char *heard);

@@ -12,7 +12,6 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/cache/tracker.h"
-#include "tessera/cluster/superseded.h"
 #include "tessera/meta.h"
 
 struct cache_service {
@@ -115,7 +114,7 @@ static void barrier_passed(struct meta_barrier *barrier, int status)
     cluster_health(call->api->o.cluster, &health);
     call->current = status == 0;
     /* A cache that no host answers looks for the cluster's newer generation. */
-    int rv = health.removed || superseded_seen(call->api->o.cluster)
+    int rv = health.removed || health.superseded
                  ? TSR_ENOQUORUM
                  : find_caller(call->api, call->req->from_host, call->current, &call->cache);
     if (rv == 0) {

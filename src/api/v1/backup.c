@@ -14,7 +14,6 @@
 #include "api/face.h"
 #include "api/v1/refill.h"
 #include "api/v1/runs.h"
-#include "tessera/cluster/superseded.h"
 #include "tessera/base/assert.h"
 #include "tessera/identity/asker.h"
 #include "tessera/identity/backup.h"
@@ -264,7 +263,11 @@ static void belongs_done(struct cluster_call *call, int status, json_t *result,
 
 static void write_if_member(struct backup *b)
 {
-    b->stale = b->stale || (b->r->o->cluster != NULL && superseded_seen(b->r->o->cluster));
+    struct cluster_health health = {.superseded = false};
+    if (b->r->o->cluster != NULL) {
+        cluster_health(b->r->o->cluster, &health);
+    }
+    b->stale = b->stale || health.superseded;
     if (!b->stale) {
         backup_step(b, write_run, write_done);
         return;

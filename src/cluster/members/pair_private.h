@@ -78,7 +78,7 @@ struct pair {
     /* What other threads read, through survivor_health. */
     atomic_bool may_survive, survivor, uninformed;
     atomic_uint_fast64_t lacked; /* missed_lacked */
-    atomic_bool superseded;      /* through superseded_seen */
+    atomic_bool superseded;      /* through cluster_health */
 };
 
 /* Asks consensus for the present facts, notes whether they end the time in which this host was in

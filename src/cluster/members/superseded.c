@@ -93,11 +93,6 @@ bool superseded_now(struct cluster *c)
     return facts_of(c).superseded_by != 0;
 }
 
-bool superseded_seen(struct cluster *c)
-{
-    return atomic_load(&c->pair->superseded);
-}
-
 void superseded_tick(struct cluster *c)
 {
     struct consensus_pair now = facts_of(c);

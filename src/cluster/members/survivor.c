@@ -125,6 +125,7 @@ void survivor_health(struct cluster *c, struct cluster_health *out)
 {
     out->may_survive = atomic_load(&c->pair->may_survive);
     out->survivor = atomic_load(&c->pair->survivor);
+    out->superseded = atomic_load(&c->pair->superseded);
     out->uninformed = atomic_load(&c->pair->uninformed);
     out->lags = atomic_load(&c->pair->lacked) > consensus_applied(c->o.consensus);
 }

@@ -118,8 +118,9 @@ class World:
         return sum(room_of[packs] for name, room_of in data.room.items() if name not in has)
 
     def demand(self, host, data):
-        """An earlier release fetches a replica only with room for all missing chunks in full."""
-        return self.cost(host, data) if host in self.new else CHUNK * len(set(data.room) - host.files())
+        """An earlier release fetches a replica only with room for all missing chunks in full. It does not tell the leader
+        which chunks it has, so it is chosen only with room for those too."""
+        return self.cost(host, data) if host in self.new else CHUNK * len(data.room)
 
     def leave(self, rooms):
         """Gives hosts so much room, and waits until all know it."""

@@ -21,7 +21,7 @@ static const struct {
     {FLAW_HALTED, "4............"},
     {FLAW_DAMAGED, ".2.--........"},
     {FLAW_SLOW_LOG, ".1..........."},
-    {FLAW_SYSTEM_DISK_HANGS, "3--1.2.---11."},
+    {FLAW_SYSTEM_DISK_HANGS, "3--1.2.---11-"},
     {FLAW_IMAGE_DISK_HANGS, "3..1.2.--...."},
     {FLAW_DISK_IN_DOUBT, "............."},
     {FLAW_NO_IMAGE_DISK, ".......-....-"},

@@ -93,8 +93,10 @@ static bool may_fit(const struct draft *d, int host, bool line, bool cautious)
         return false;
     }
     if (line) {
+        /* One night may fit where its whole series does not. */
+        int64_t own = plan_on_disk(d->p, d->costs[h->form].low.n);
         int64_t left = room_before_line(h->room, h->capacity) - load->coming;
-        return !d->p->line_unknown && left > 0 && left >= low;
+        return !d->p->line_unknown && left > 0 && (left >= low || left >= own);
     }
     bool guessed = h->form != SPACE_PLAIN && may_be_measured_plain(d);
     return (h->tells && (!cautious || guessed)) ||

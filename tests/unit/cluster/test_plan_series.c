@@ -1,12 +1,14 @@
 /* The plan keeps the snapshots of a series together, and counts their shared chunks once. */
 #include "../meta/fixture.h"
 #include "cluster/placement/plan_walk.h"
+#include "tessera/repair/room.h"
 
 enum { HOSTS = 5, SERIES = 8, NIGHTS = 6, IMAGES = SERIES * NIGHTS, SIZE = 1000000, ADDED = 20000 };
 
 struct library {
     struct store s;
     struct plan_host hosts[HOSTS];
+    unsigned replicas;
     unsigned places[IMAGES + 1]; /* the hosts that stay, as bits */
     uint64_t orders[IMAGES + 1][REPLICA_HOSTS_MAX];
     size_t counts[IMAGES + 1]; /* 0: the last walk has not changed it */
@@ -41,6 +43,7 @@ static void open_library(struct library *l)
 {
     memset(l, 0, sizeof(*l));
     store_open(&l->s);
+    l->replicas = 2;
     for (unsigned n = 1; n <= HOSTS; n++) {
         check_ok(run(&l->s,
                      "{'op':'host.add','name':'host%u','zone':'z','roles':['image','voter'],"
@@ -88,19 +91,25 @@ static void carry_out(struct library *l, unsigned n)
     buf_free(&list);
 }
 
+static struct plan_walk w;
+
+static void walk(struct library *l, bool balance)
+{
+    int rv = TSR_EAGAIN;
+    plan_walk_begin(&w, l->hosts, HOSTS, l->replicas, 1, balance);
+    w.whole = true;
+    while (rv == TSR_EAGAIN) {
+        rv = plan_walk_step(&w, l->s.m, 7, note, l);
+    }
+    check_ok(rv);
+}
+
 /* Walks, and carries the changes out, until there are none. */
 static void settle(struct library *l, bool balance)
 {
-    static struct plan_walk w;
     for (unsigned walks = 0, changes = 1; changes > 0; walks++) {
-        int rv = TSR_EAGAIN;
         check(walks < 10);
-        plan_walk_begin(&w, l->hosts, HOSTS, 2, 1, balance);
-        w.whole = true;
-        while (rv == TSR_EAGAIN) {
-            rv = plan_walk_step(&w, l->s.m, 7, note, l);
-        }
-        check_ok(rv);
+        walk(l, balance);
         changes = 0;
         for (unsigned n = 1; n <= IMAGES; n++) {
             if (l->counts[n] > 0) {
@@ -154,6 +163,26 @@ static void a_rebalance_evens_out_whole_series_and_gathers_strays(void **state)
     store_close(&l.s);
 }
 
+static void a_night_gets_a_third_replica_where_its_series_does_not_fit(void **state)
+{
+    struct library l;
+    unsigned gained = 0;
+    (void)state;
+    open_library(&l);
+    l.replicas = 3;
+    l.hosts[3].closed = l.hosts[4].closed = true;
+    l.hosts[2].form = SPACE_PLAIN;
+    l.hosts[2].capacity = 100 * (int64_t)SIZE;
+    l.hosts[2].room = room_behind_line(l.hosts[2].capacity) + SIZE + 2 * (int64_t)ADDED;
+    walk(&l, false);
+    for (unsigned n = 1; n <= IMAGES; n++) {
+        gained += l.places[n] >> 3 & 1;
+    }
+    check(gained > 0);
+    plan_walk_end(&w);
+    store_close(&l.s);
+}
+
 /* The third night has hardly anything of the others, whose chunks stay all the same. */
 static void a_night_that_is_nearly_all_new_adds_to_the_room(void **state)
 {
@@ -170,6 +199,7 @@ static void a_night_that_is_nearly_all_new_adds_to_the_room(void **state)
     series_clear(&table);
 }
 
-TEST_MAIN(cmocka_unit_test(a_night_that_is_nearly_all_new_adds_to_the_room),
+TEST_MAIN(cmocka_unit_test(a_night_gets_a_third_replica_where_its_series_does_not_fit),
+          cmocka_unit_test(a_night_that_is_nearly_all_new_adds_to_the_room),
           cmocka_unit_test(a_drain_moves_each_series_as_a_whole),
           cmocka_unit_test(a_rebalance_evens_out_whole_series_and_gathers_strays))

@@ -208,6 +208,9 @@ static void take(struct life *l, uint64_t raft_id, const json_t *report, uint64_
     if (raft_id > l->raft_id) {
         *l = (struct life){.raft_id = raft_id};
     }
+    if (l->mark != reported.mark) {
+        l->former = l->mark;
+    }
     l->mark = reported.mark;
     l->starts = reported.starts;
     l->applied = applied > l->applied ? applied : l->applied;
@@ -226,7 +229,10 @@ bool duplicate_process_refuses(struct cluster_op *op)
     if (l == NULL || raft_id < l->raft_id) {
         return false;
     }
-    int rv = assess(c, l, raft_id, &reported, false);
+    /* TCP may deliver the last report of a process long after its end, when a partition has healed.
+     * So that is no sign of two processes. One that still runs shows when it asks to rejoin. */
+    bool late = raft_id == l->raft_id && reported.mark == l->former;
+    int rv = late ? TSR_ECORRUPT : assess(c, l, raft_id, &reported, false);
     if (rv == 0) {
         if (l->mark != reported.mark) {
             l->gone_ms = 0; /* it was the previous process that ended */

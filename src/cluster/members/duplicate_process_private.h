@@ -7,6 +7,7 @@
 /* What was last seen of a host's process. */
 struct life {
     uint64_t raft_id, mark, starts;
+    uint64_t former;   /* the mark of the process before this one */
     uint64_t applied;  /* the highest index that it said it had applied, in any life */
     uint64_t heard_ms; /* when it was known to be alive; 0: its connection has ended since */
     uint64_t gone_ms;  /* when the connection ended */

@@ -174,6 +174,24 @@ static void the_last_report_of_a_process_does_not_keep_its_successor_out(void **
     service_close();
 }
 
+static void a_late_report_of_a_process_that_has_ended_raises_no_warning(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    check_ok(reports_as(5, 1));
+    cluster_disconnected(w.c, 2 << 16 | 1);
+    check_ok(reports_as(6, 2));
+    check_code(reports_as(5, 1), TSR_ECORRUPT);
+    check_ok(reports_as(6, 2));
+    passes(1000);
+    check_str(first_warning(), "");
+    check_code(reports_as(9, 1), TSR_ECORRUPT); /* a copy */
+    check_ok(reports_as(6, 2));
+    passes(1000);
+    check(strstr(first_warning(), "with the identity of host host2") != NULL);
+    service_close();
+}
+
 static void two_processes_that_both_connect_are_told_after_a_while(void **state)
 {
     (void)state;
@@ -287,6 +305,7 @@ static void each_incarnation_has_a_life_of_its_own(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(a_host_with_a_damaged_log_comes_back_once_under_its_next_incarnation),
+          cmocka_unit_test(a_late_report_of_a_process_that_has_ended_raises_no_warning),
           cmocka_unit_test(the_status_says_why_a_host_wants_to_rejoin),
           cmocka_unit_test(a_host_tells_for_a_minute_that_it_was_rebuilt),
           cmocka_unit_test(a_copy_that_wants_to_rejoin_is_told_to_operators),

@@ -400,7 +400,7 @@ static uint32_t new_content(struct world *w)
     return world_below(w, 2) == 0 ? old : content_like(w, old);
 }
 
-/* Now and then the server is rebuilt, and its snapshots begin anew. */
+/* One snapshot in twelve shares nothing with the last, as if the tenant had rebuilt the server. */
 static uint32_t next_night(struct world *w)
 {
     bool anew = w->last_night == 0 || world_below(w, 12) == 0;

@@ -230,7 +230,8 @@ bool duplicate_process_refuses(struct cluster_op *op)
         return false;
     }
     /* TCP may deliver the last report of a process long after its end, when a partition has healed.
-     * So that is no sign of two processes. One that still runs shows when it asks to rejoin. */
+     * So we refuse that report without a warning. If the old process does still run, it then asks
+     * to rejoin, and that raises the warning. */
     bool late = raft_id == l->raft_id && reported.mark == l->former;
     int rv = late ? TSR_ECORRUPT : assess(c, l, raft_id, &reported, false);
     if (rv == 0) {

@@ -71,8 +71,8 @@ void pipeline_release(void *pipeline)
     }
 }
 
-/* A closed comparison may still have work in a pool, and holds no buffer that would show it. So it
- * counts as an upload until then, for which a stopping worker keeps its connections. */
+/* A comparison that was closed may still have work in a pool. A stopping worker waits for active
+ * uploads, so the comparison counts as one until that work has ended. */
 static void comparer_closed(void *arg)
 {
     pipeline_release(arg);

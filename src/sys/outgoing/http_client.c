@@ -510,6 +510,10 @@ static void explain(struct call *call, CURLcode result, char error[CURL_ERROR_SI
     } else if (result == CURLE_OPERATION_TIMEDOUT && strstr(error, "too slow") != NULL) {
         (void)snprintf(error, CURL_ERROR_SIZE, "no data arrived for %ld seconds",
                        stall_seconds(call->request));
+    } else if (result == CURLE_COULDNT_CONNECT && call->request->unix_socket != NULL) {
+        /* libcurl would name the host and the port of the URL, which it has not tried. */
+        (void)snprintf(error, CURL_ERROR_SIZE, "Failed to connect to %s",
+                       call->request->unix_socket);
     } else if (result == CURLE_PARTIAL_FILE) {
         (void)curl_easy_getinfo(call->curl, CURLINFO_SIZE_DOWNLOAD_T, &came);
         (void)curl_easy_getinfo(call->curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &total);

@@ -49,7 +49,10 @@ def short_options(results, shell, commands):
         return done.returncode, done.stdout, done.stderr
 
     for short, long in (("-q", "--quiet"), ("-y", "--yes")):
-        results.equal(f"{short} means {long} to every command", [c["name"] for c in commands if answer(c, short) != answer(c, long)], [])
+        answers = {c["name"]: answer(c, long) for c in commands}
+        results.equal(f"{short} means {long} to every command", [c["name"] for c in commands if answer(c, short) != answers[c["name"]]], [])
+    results.equal("an error names the socket, and no port that was never tried",
+                  [name for name, (_, _, said) in answers.items() if "localhost" in said or "port 80" in said], [])
     made = json.loads(shell("tessera project create --description -y --json -- -q"))
     results.equal("but not as a value, or after --", (made["name"], made["description"]), ("-q", "-y"))
     results.equal("they can be joined", shell("tessera project delete -qy -- -q"), "")

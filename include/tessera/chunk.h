@@ -132,6 +132,8 @@ struct chunk_have {
     const struct chunk_id *ids;
     size_t id_count;
     uint8_t *present; /* the caller's array of id_count bytes, which are set to 0 or 1 */
+    int64_t
+        from_trash; /* out: the room of those that came out of the trash, which counted as free */
 };
 void chunk_have(struct chunks *c, struct chunk_have *req);
 
@@ -254,6 +256,9 @@ void chunk_manifest_has(struct chunks *c, struct chunk_manifest_has *req);
 /* The same from the index alone, without waiting; the replica may be about to be dropped. False
  * also if the index cannot be read. Any thread that may read stores. */
 bool chunk_manifest_here(struct chunks *c, const struct chunk_id *id);
+/* Whether a replica here needs the chunk, also from the index alone. With @known the answer
+ * includes chunks that are known to be lost. */
+bool chunk_is_needed(struct chunks *c, const struct chunk_id *id, bool known);
 /* A download reads the replica of manifest id, which need not be here. Until the release it is
  * neither marked nor dropped. Any thread. */
 void chunk_manifest_hold(struct chunks *c, const struct chunk_id *id);

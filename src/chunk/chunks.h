@@ -220,6 +220,8 @@ void packing_follow_disks(struct chunks *c);
 int disk_take(struct chunks *c, size_t size);
 /* The write for which disk_take has succeeded is over, so the file system knows of it. */
 void disk_settle(struct chunks *c, size_t size);
+/* A file of @size bytes has come back from the trash, so its room is no longer free. */
+void disk_take_back(struct chunks *c, int64_t size);
 bool disk_is_fine(const struct chunks *c);
 /* Blocking: whether the disk answers now. Only then a read error is the fault of one file. */
 bool disk_reads(struct chunks *c);
@@ -266,9 +268,6 @@ int chunk_count_copy(struct chunks *c, const struct chunk_id *id, bool *lost_out
 bool chunk_is_verified(struct chunks *c, const struct chunk_id *id);
 /* Disk pool: moves a bad copy to quarantine/ and counts it. */
 int chunk_quarantine(struct chunks *c, const struct chunk_id *id);
-/* Whether a replica here needs the chunk. With @known the answer includes chunks that are known to
- * be lost. */
-bool chunk_is_needed(struct chunks *c, const struct chunk_id *id, bool known);
 /* Disk pool: quarantines a damaged copy. Returns TSR_ENOENT once it is gone, or the error. */
 int chunk_reject_copy(struct chunks *c, const struct chunk_id *id);
 /* Disk pool: ends a read that failed with @rv. Quarantines a bad copy, and notes a lost chunk. */

@@ -89,6 +89,18 @@ void disk_settle(struct chunks *c, size_t size)
     atomic_fetch_add(&c->settled, size);
 }
 
+void disk_take_back(struct chunks *c, int64_t size)
+{
+    pthread_mutex_lock(&count_lock);
+    long long own = atomic_load(&c->available);
+    if (own > 0) {
+        atomic_store(&c->available, own > size ? own - size : 0);
+    }
+    atomic_fetch_add(&c->taken, (size_t)size);
+    pthread_mutex_unlock(&count_lock);
+    disk_settle(c, (size_t)size);
+}
+
 /* Asks the file system at most once a second. */
 int disk_take(struct chunks *c, size_t size)
 {
@@ -106,8 +118,8 @@ int disk_take(struct chunks *c, size_t size)
         }
         bool hangs = st.disk == CHUNK_DISK_FINE && atomic_load(&c->disk_hangs);
         note_disk(c, hangs ? CHUNK_DISK_READONLY : st.disk, now);
-        atomic_store(&c->total, st.total_bytes);
         note_available(c, st.available_bytes, settled);
+        atomic_store(&c->total, st.total_bytes);
     }
     if (!disk_is_fine(c)) {
         return TSR_EIO;

@@ -240,6 +240,7 @@ static void have_run(struct work *work)
     int status = 0;
     for (size_t i = 0; status == 0 && i < have->id_count; i++) {
         if (have->present[i]) {
+            have->from_trash += recall_chunk(req->chunks, &have->ids[i]);
             int rv = chunk_count_copy(req->chunks, &have->ids[i], &lost);
             have->present[i] = rv == 0;
             if (rv == 0) {
@@ -266,6 +267,7 @@ static void have_then(struct chunk_req *req)
 
 void chunk_have(struct chunks *c, struct chunk_have *req)
 {
+    req->from_trash = 0;
     if (have_begin(c, req)) {
         index_step(&req->base, have_step, have_then);
     }

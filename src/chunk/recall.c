@@ -53,6 +53,7 @@ int recall_open(struct chunks *c, enum chunk_kind kind, const struct chunk_id *i
     int rv = c->store->ops->find(c->store, kind, id, is_needed, c, out);
     if (rv == 0 && !out->doubtful) {
         c->recall.wanted = true;
+        disk_take_back(c, out->from_trash);
         if (out->was_withheld) {
             acquit(c);
         }
@@ -66,7 +67,8 @@ int recall_open(struct chunks *c, enum chunk_kind kind, const struct chunk_id *i
     return c->store->ops->open(c->store, kind, id, out); /* another thread may have moved it back */
 }
 
-int recall_has(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id)
+static int put_back(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id,
+                    int64_t *from_trash)
 {
     struct chunk_place place;
     bool recallable = recall_may_find(c, kind, id);
@@ -79,8 +81,24 @@ int recall_has(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id
         return rv;
     }
     bool counts = !place.doubtful;
+    *from_trash = place.from_trash;
     c->store->ops->close(c->store, &place);
     return counts ? 0 : TSR_ENOENT;
+}
+
+int recall_has(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id)
+{
+    int64_t from_trash = 0;
+    return put_back(c, kind, id, &from_trash);
+}
+
+int64_t recall_chunk(struct chunks *c, const struct chunk_id *id)
+{
+    int64_t from_trash = 0;
+    if (recall_may_find(c, CHUNK_DATA, id)) {
+        (void)put_back(c, CHUNK_DATA, id, &from_trash);
+    }
+    return from_trash;
 }
 
 /* --- the pass ------------------------------------------------------------------------------- */

@@ -15,7 +15,7 @@ struct recall {
     uint64_t due_ms, pause_ms, losses_seen;
 };
 
-/* recall.c. Only recall_open and recall_has block. */
+/* recall.c. Only recall_open, recall_has and recall_chunk block. */
 /* Ask this before you look under the final name, because the file may be on its way there. */
 bool recall_may_find(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id);
 /* Opens an object that was not under its final name, and puts it back there if this host needs it.
@@ -24,6 +24,8 @@ int recall_open(struct chunks *c, enum chunk_kind kind, const struct chunk_id *i
                 struct chunk_place *out);
 /* The store's `has`, after an attempt to put the object back. */
 int recall_has(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id);
+/* Tries to put a chunk back. Returns the room that it had in the trash, or 0. */
+int64_t recall_chunk(struct chunks *c, const struct chunk_id *id);
 /* Begins a pass over what is lost, if there is a reason. */
 void recall_if_due(struct chunks *c);
 

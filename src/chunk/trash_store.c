@@ -39,9 +39,12 @@ struct file_list *trash_store_files(struct chunk_store *s)
     return &of(s)->trash.dirs[FILE_LIST_TRASH].files;
 }
 
+/* Callers add this to the free space, which may already include a file that is being deleted. */
 int64_t trash_store_bytes(struct chunk_store *s)
 {
-    return trash_store_files(s)->bytes;
+    int64_t leaving = of(s)->trash.leaving;
+    int64_t listed = trash_store_files(s)->bytes;
+    return listed > leaving ? listed - leaving : 0;
 }
 
 void trash_store_serve(struct chunk_store *s, int64_t reserve, chunk_store_need_cb lacks, void *arg)
@@ -162,11 +165,13 @@ static int delete_item(struct file_store *fs, const struct file_list_item *item)
 {
     char path[PATH_MAX_BYTES];
     item_path(fs, FILE_LIST_TRASH, item, path);
+    fs->trash.leaving = item->bytes;
     int rv = fs_unlink(fs->fs, path);
     rv = rv == TSR_ENOENT ? file_store_absent(fs) : rv;
     if (rv == 0 || rv == TSR_ENOENT) {
         file_list_remove(trash_store_files(&fs->base), item);
     }
+    fs->trash.leaving = 0;
     return rv;
 }
 
@@ -545,6 +550,7 @@ int trash_store_find(struct chunk_store *s, enum chunk_kind kind, const struct c
     if (!out->doubtful) { /* after a failure the seal's own sync writes the file again */
         (void)s->ops->sync(s, kind, id, 1);
         out->was_withheld = type == FILE_LIST_WITHHELD;
+        out->from_trash = type == FILE_LIST_TRASH ? item.bytes : 0;
     }
     return 0;
 }

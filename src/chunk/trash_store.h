@@ -30,6 +30,7 @@ struct trash_store {
     struct file_list withheld;
     int64_t serial;       /* with `moving`: of the next file in the quarantine */
     atomic_llong reserve; /* the trash leaves this much free */
+    atomic_llong leaving; /* the bytes of the file that is being deleted */
     _Atomic(chunk_store_need_cb) lacks;
     _Atomic(void *) lacks_arg;
 };

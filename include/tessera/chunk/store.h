@@ -23,7 +23,8 @@ struct chunk_place { /* where a stored object's bytes are, for sendfile; fd < 0 
     struct chunk_store *store; /* of the disk that has it */
     /* The copy may be read, but does not count: that disk has failed, or it is set aside. */
     bool doubtful;
-    bool was_withheld; /* `find` has taken back a file that could not be read earlier */
+    bool was_withheld;  /* `find` has taken back a file that could not be read earlier */
+    int64_t from_trash; /* the room of a file that `find` has taken out of the trash */
 };
 /* Tells whether an object is needed here. No discard of it runs meanwhile. */
 typedef bool (*chunk_store_need_cb)(void *arg, enum chunk_kind kind, const struct chunk_id *id);

@@ -183,6 +183,7 @@ int disks_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_i
         rv = trash_store_find(disk->store, kind, id, disk->health == DISK_OK ? need : NULL, arg,
                               out);
         if (rv == 0) {
+            disk->available -= out->from_trash;
             out->doubtful = out->doubtful || note_return(set, disk, kind, id) != 0;
             disk_sign(disk, out);
         }

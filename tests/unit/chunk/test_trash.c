@@ -478,6 +478,28 @@ static void have_and_put_take_back_only_the_right_bytes(void **state)
     }
 }
 
+static void what_leaves_the_trash_is_no_longer_free_space(void **state)
+{
+    (void)state;
+    EACH_LAYOUT
+    {
+        uint8_t present;
+        struct chunk_id id = content_id(1);
+        struct chunk_have have = {.ids = &id, .id_count = 1, .present = &present};
+        throw_away(1, 100);
+        throw_away(2, 100);
+        limit(10);
+        int64_t room = chunks_room(e.chunks);
+        check_ok(wait_call(&e, chunk_have, &have));
+        check_int(have.from_trash, TEST_CHUNK);
+        check_int(chunks_room(e.chunks), room - TEST_CHUNK);
+        check_ok(env_put(&e, 1, 2));
+        check_int(chunks_room(e.chunks), room - 2 * TEST_CHUNK);
+        settle();
+        check_int(chunks_room(e.chunks), room - 2 * TEST_CHUNK);
+    }
+}
+
 static void lost_chunks_and_manifests_come_back_without_a_reader(void **state)
 {
     (void)state;
@@ -732,6 +754,7 @@ int main(void)
         cmocka_unit_test(a_drain_takes_the_trash_along),
         cmocka_unit_test(what_nobody_needs_is_served_from_the_trash_and_a_seal_takes_it_back),
         cmocka_unit_test(have_and_put_take_back_only_the_right_bytes),
+        cmocka_unit_test(what_leaves_the_trash_is_no_longer_free_space),
         cmocka_unit_test(lost_chunks_and_manifests_come_back_without_a_reader),
         cmocka_unit_test(a_burst_of_read_errors_moves_no_file_and_passes),
         cmocka_unit_test(a_bad_sector_is_replaced_by_good_data),

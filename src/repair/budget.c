@@ -5,8 +5,7 @@
 
 enum {
     COLLECTED_MS = 5000,
-    MORE_PART = 20,   /* after a failed trial, the room must grow by this part */
-    UNSEEN_PART = 8,  /* the same if the data seemed to fit */
+    UNSEEN_PART = 8,  /* instead of BUDGET_MORE_PART, if nothing explains the failure */
     SAMPLE_ERROR = 2, /* see rest_cost */
 };
 
@@ -88,14 +87,22 @@ int budget_spend(struct budget *b, struct plain_bytes size, struct stored_bytes 
     return rest_cost(b).low.n > left ? TSR_ENOSPC : 0;
 }
 
+/* The data would have fitted, but an upload or another program has taken the room meanwhile. That
+ * is no reason to doubt the cost. */
+static bool was_crowded_out(const struct budget *b)
+{
+    return b->state == BUDGET_FITS && b->used.n > b->kept.n && b->used.n <= b->cost.high.n &&
+           budget_room(b->chunks, false).n < b->used.n - b->kept.n;
+}
+
 struct space_cost budget_needs(const struct budget *b, bool chunks_stay)
 {
     int64_t low = b->cost.low.n, high = b->cost.high.n;
-    if (b->state == BUDGET_TRIAL) {
+    if (b->state == BUDGET_TRIAL || was_crowded_out(b)) {
         struct space_cost rest = rest_cost(b);
-        low = most(low, b->used.n + most(rest.low.n, b->used.n / MORE_PART));
+        low = most(low, b->used.n + most(rest.low.n, b->used.n / BUDGET_MORE_PART));
         high = least(high, b->used.n + rest.high.n);
-    } else if (b->state == BUDGET_FITS) { /* something else takes room, or the record is wrong */
+    } else if (b->state == BUDGET_FITS) { /* the disk's figures or the record are wrong */
         double part = b->fetched.n > 0 ? (double)b->missing.n / (double)b->fetched.n : 0;
         high = most(high, (int64_t)((double)b->used.n * part));
         low = high = high + high / UNSEEN_PART;

@@ -15,6 +15,8 @@
 #include "tessera/chunk.h"
 #include "tessera/model/space.h"
 
+enum { BUDGET_MORE_PART = 20 }; /* after a failed trial, the room must grow by this part */
+
 /* What all repairs of a host share. */
 struct budget_pool {
     struct stored_bytes claimed; /* how much they will still store */

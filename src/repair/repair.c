@@ -27,7 +27,6 @@
 #include "tessera/base/scoped.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/packing.h"
-#include "tessera/chunk/trash.h"
 
 enum { SEAL_ROUNDS = 3, BUDGET_AGAIN_MS = 200 };
 
@@ -60,13 +59,14 @@ void repair_note_partial(struct repair *r, uint64_t bytes)
     r->partial = bytes;
 }
 
-/* What came out of the trash returns there, and counts as room again. */
+/* Unless the replica is here, what came out of the trash returns there, and counts as room again.
+ */
 static struct space_cost needs(const struct repair *r)
 {
     struct space_cost cost = budget_needs(&r->budget, r->here);
-    int64_t taken = r->trash_bytes - chunks_trash_bytes(r->o.ctx->chunks);
-    cost.low.n += taken > 0 ? taken + taken / 8 : 0;
-    cost.high.n += taken > 0 ? taken + taken / 8 : 0;
+    int64_t returns = r->here ? 0 : r->from_trash + r->from_trash / BUDGET_MORE_PART;
+    cost.low.n += returns;
+    cost.high.n += returns;
     return cost;
 }
 
@@ -262,6 +262,7 @@ static void have_cb(struct chunk_have *req, int status)
     if (stops(r, status)) {
         return;
     }
+    r->from_trash += req->from_trash;
     for (size_t i = 0; i < req->id_count; i++) {
         if (!r->present[i]) {
             r->missing[r->missing_count++] = r->at[i];
@@ -404,7 +405,6 @@ int repair_start(const struct repair_options *options, struct repair **out)
         return TSR_ENOMEM;
     }
     r->o = *options;
-    r->trash_bytes = chunks_trash_bytes(r->o.ctx->chunks);
     r->budget = (struct budget){
         .chunks = r->o.ctx->chunks, .pool = r->o.budgets, .stops_at_line = r->o.stops_at_line};
     timer_init(&r->budget_timer, r->o.ctx->loop, budget_again);

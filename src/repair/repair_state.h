@@ -55,7 +55,7 @@ struct repair {
     struct timer budget_timer; /* runs while the budget waits for those of other repairs */
     uint64_t partial;          /* this repair's part of stats->partial_bytes */
     bool fetched_any;
-    int64_t trash_bytes;  /* of this host, when the repair began */
+    int64_t from_trash;   /* the room of the chunks that it has taken out of the trash */
     int gap;              /* why the first chunk failed that the repair has skipped */
     unsigned unreachable; /* how many chunks in a row waited for a host that does not answer */
 };

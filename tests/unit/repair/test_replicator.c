@@ -787,6 +787,39 @@ static void a_trial_gives_up_early_and_says_how_much_room_is_missing(void **stat
     check_int(refusals.count, 0);
 }
 
+/* Each failed trial leaves its chunks in the trash, from where the next one takes them. The first
+ * one finds other data there, and evicts it. */
+static void the_trash_does_not_add_to_the_room_that_a_repair_asks_for(void **state)
+{
+    (void)state;
+    enum { NEEDED = 30, TRASH = 20 }; /* chunks */
+    struct replicator_refusals refusals;
+    struct host_env *e = &c.envs[3];
+    char hex[65];
+    int64_t empty = (int64_t)sim_fs_used(e->fs);
+    for (unsigned n = 1; n <= TRASH; n++) {
+        check_ok(env_put(e, 1, n));
+    }
+    check_ok(env_session_end(e, 1));
+    check_int(env_collect(e), TRASH);
+    room_for(3, 2 * TEST_CHUNK);
+    virtual_sleep(&c.v, 5000);
+    struct chunk_id id = wanted_by_three(1, NEEDED * 4 / 3 * TEST_CHUNK);
+    hex_encode(id.bytes, sizeof(id.bytes), hex);
+    command("{'op':'image.stored','manifest':'%s','bytes':%d}", hex, 10 * TEST_CHUNK);
+    start(3);
+    for (int64_t room = TRASH + 2; room < NEEDED; room++) {
+        sim_fs_limit(e->fs, empty + room * TEST_CHUNK);
+        virtual_sleep(&c.v, 60000);
+        replicator_refusals(replicators[3], &refusals);
+        check_int(refusals.count, 1);
+        assert_in_range(refusals.list[0].needs.low.n, 1, (NEEDED + NEEDED / 15) * TEST_CHUNK);
+    }
+    sim_fs_limit(e->fs, empty + (NEEDED + NEEDED / 10) * TEST_CHUNK);
+    virtual_sleep(&c.v, 60000);
+    check_str(replica_state(1, 3), "present");
+}
+
 static void a_chunk_that_an_image_has_often_needs_room_once(void **state)
 {
     (void)state;
@@ -925,6 +958,7 @@ TEST_MAIN(CASE(a_host_that_missed_an_upload_is_filled),
           CASE(many_images_are_filled_a_few_at_a_time),
           CASE(what_there_is_no_room_for_is_not_begun_again_and_again),
           CASE(a_trial_gives_up_early_and_says_how_much_room_is_missing),
+          CASE(the_trash_does_not_add_to_the_room_that_a_repair_asks_for),
           CASE(a_chunk_that_an_image_has_often_needs_room_once),
           CASE(a_disk_that_fills_up_all_the_same_is_not_filled_again_and_again),
           CASE(two_images_with_room_for_one_do_not_take_it_from_each_other),

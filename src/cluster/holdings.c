@@ -236,7 +236,8 @@ static void manifest_listed(struct chunk_manifest_get *req, int status)
     }
     json_t *ids = json_array();
     uint32_t at = b->from;
-    for (size_t named = 0; at < m->count && named < HOLDINGS_CHUNKS_MAX; at++) {
+    size_t most = json_bool(b->op->args, "many", false) ? HOLDINGS_MAX : HOLDINGS_CHUNKS_MAX;
+    for (size_t named = 0; at < m->count && named < most; at++) {
         char hex[2 * sizeof(struct chunk_id) + 1];
         if (!chunk_id_is_zero(&m->chunks[at])) {
             hex_encode(m->chunks[at].bytes, sizeof(m->chunks[at].bytes), hex);
@@ -291,6 +292,16 @@ static void answer_from_index(struct batch *b)
         b->states[i] = (char)(here ? HOLDING_WHOLE : HOLDING_ABSENT);
     }
     finish(b, 0, json_pack("{s:s}", "indexed", b->states));
+}
+
+static void count_used(struct batch *b)
+{
+    struct chunks *chunks = b->op->c->o.chunks;
+    json_int_t used = 0;
+    for (size_t i = 0; i < b->count; i++) {
+        used += chunk_is_needed(chunks, &b->ids[i], false);
+    }
+    finish(b, 0, json_pack("{s:I}", "used_bytes", used * (json_int_t)chunks_chunk_bytes(chunks)));
 }
 
 /* *@out: the upload's record, or NULL if the upload is over. */
@@ -392,10 +403,10 @@ static bool add_ids(struct batch *b, const json_t *list, size_t max)
 bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint32_t from)
 {
     const json_t *more = json_arr(op->args, "more"), *ids = json_arr(op->args, "ids");
-    const json_t *indexed = json_arr(op->args, "indexed"),
-                 *manifests = more != NULL ? more : indexed;
+    const json_t *indexed = json_arr(op->args, "indexed"), *used = json_arr(op->args, "used");
+    const json_t *long_list = more != NULL ? more : indexed != NULL ? indexed : used;
     const char *upload = json_str(op->args, "upload");
-    if (manifests == NULL && ids == NULL && upload == NULL && !json_bool(op->args, "list", false)) {
+    if (long_list == NULL && ids == NULL && upload == NULL && !json_bool(op->args, "list", false)) {
         return false;
     }
     struct batch *b = tsr_need(calloc(1, sizeof(*b)));
@@ -403,7 +414,7 @@ bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint
     b->from = from;
     b->ids[0] = *manifest;
     b->count = more != NULL ? 1 : 0;
-    if (manifests != NULL ? !add_ids(b, manifests, HOLDINGS_MAX)
+    if (long_list != NULL ? !add_ids(b, long_list, HOLDINGS_MAX)
                           : !add_ids(b, ids, HOLDINGS_CHUNKS_MAX)) {
         free(b);
         op_fail(op, TSR_EINVAL, "the list of replicas or chunks is invalid or too long");
@@ -411,6 +422,8 @@ bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint
         check_replicas(b);
     } else if (indexed != NULL) {
         answer_from_index(b);
+    } else if (used != NULL) {
+        count_used(b);
     } else if (upload != NULL) {
         list_pieces(b, upload);
     } else if (ids != NULL) {

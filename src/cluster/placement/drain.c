@@ -93,7 +93,49 @@ struct question {
     struct cluster_op *op;
     struct subject subject;
     json_t *shown; /* the answer so far, while the other hosts are asked */
+    void (*done)(struct ask *ask, int status);
 };
+
+/* About how much room is missing for the images that fit nowhere. Each needs it on a single host.
+ */
+static int64_t shortfall(const struct ask *ask)
+{
+    const struct plan *plan = &ask->walk.plan;
+    int64_t sum = 0, most = 0;
+    for (size_t i = 0; i < plan->count; i++) {
+        int64_t left = plan->hosts[i].room - plan_on_disk(plan, plan->loads[i].coming_low);
+        if (left > 0 && overlap_has_taker(&ask->largest, i)) {
+            sum += left;
+            most = left > most ? left : most;
+        }
+    }
+    return ask->stuck_bytes - (ask->without_room == 1 ? most : sum);
+}
+
+static void overlap_known(void *arg, bool found)
+{
+    struct question *q = arg;
+    if (!found) {
+        q->done(&q->ask, 0);
+        return;
+    }
+    q->ask = (struct ask){
+        .c = q->op->c, .kind = ASK_DRAIN, .host = q->subject.id, .overlaps = true, .done = q->done};
+    ask_start(&q->ask);
+}
+
+/* By the records, some images may fit nowhere. That stands only if the other hosts do not have
+ * enough of their chunks already. */
+static void records_read(struct ask *ask, int status)
+{
+    struct question *q = container_of(ask, struct question, ask);
+    if (status == 0 && ask->without_room > 0) {
+        overlap_find(ask->c, &ask->largest, &ask->walk.plan, (struct plain_bytes){shortfall(ask)},
+                     overlap_known, q);
+    } else {
+        q->done(ask, status);
+    }
+}
 
 static void question_start(struct cluster_op *op, const struct subject *s,
                            void (*done)(struct ask *ask, int status))
@@ -104,7 +146,8 @@ static void question_start(struct cluster_op *op, const struct subject *s,
     q->ask.c = op->c;
     q->ask.kind = ASK_DRAIN;
     q->ask.host = s->id;
-    q->ask.done = done;
+    q->ask.done = records_read;
+    q->done = done;
     ask_start(&q->ask);
 }
 

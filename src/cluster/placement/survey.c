@@ -190,6 +190,10 @@ static bool each(void *arg, const struct plan_record *record, const struct plan_
         ask->without_room += change->roomless;
         ask->stuck_bytes += change->roomless ? size : 0;
     }
+    if (ask->walk.plan.cautious && (change->copies > 0 || change->roomless) &&
+        has_host(ask, &record->image)) {
+        overlap_add(&ask->largest, &ask->walk.plan, record);
+    }
     return true;
 }
 
@@ -232,7 +236,7 @@ static bool begin(struct ask *ask)
     bool cautious = false; /* the question is whether a drain can begin, and no host has tried */
     for (size_t i = 0; i < count && ask->kind == ASK_DRAIN; i++) {
         if (hosts[i].id == ask->host) {
-            cautious = !hosts[i].leaving;
+            cautious = !hosts[i].leaving && !ask->overlaps;
             hosts[i].leaving = hosts[i].closed = true;
         }
     }
@@ -257,7 +261,8 @@ static void invite(struct ask *first)
     list_each(link, &first->c->placement->surveys->questions)
     {
         struct ask *ask = container_of(link, struct ask, link);
-        ask->invited = ask->kind == first->kind && ask->host == first->host;
+        ask->invited = ask->kind == first->kind && ask->host == first->host &&
+                       ask->overlaps == first->overlaps;
     }
 }
 
@@ -271,6 +276,7 @@ static void copy_answer(struct ask *to, const struct ask *from)
     to->stuck_bytes = from->stuck_bytes;
     to->incomplete = from->incomplete;
     to->unseen = from->unseen;
+    to->largest = from->largest;
     memcpy(to->left, from->left, sizeof(to->left));
     memcpy(to->lacking, from->lacking, sizeof(to->lacking));
     memcpy(to->moving, from->moving, sizeof(to->moving));

@@ -6,6 +6,7 @@
 #define CLUSTER_PLACEMENT_SURVEY_H
 
 #include "cluster/placement/image_list.h"
+#include "cluster/placement/overlap.h"
 #include "cluster/placement/planner.h"
 
 enum ask_kind {
@@ -18,17 +19,19 @@ struct ask {
     struct cluster *c;
     enum ask_kind kind;
     uint64_t host; /* 0: none */
+    bool overlaps; /* ASK_DRAIN: other hosts have so many of the chunks that it may fit */
     void (*done)(struct ask *ask, int status);
     void *arg;
     /* the answer */
     /* how many images move or are concerned; how many replicas must be made */
     uint64_t images, copies;
-    int64_t bytes;                /* to be copied */
-    uint64_t stuck;               /* images of the host that no other host can take */
-    uint64_t without_room;        /* those of them for which only more room would help */
-    int64_t stuck_bytes;          /* of the latter */
-    struct image_list incomplete; /* ASK_DRAIN: images of the host that are whole nowhere */
-    struct image_list unseen;     /* or only on its failed disk, as far as anybody knows */
+    int64_t bytes;                 /* to be copied */
+    uint64_t stuck;                /* images of the host that no other host can take */
+    uint64_t without_room;         /* those of them for which only more room would help */
+    int64_t stuck_bytes;           /* of the latter */
+    struct image_list incomplete;  /* ASK_DRAIN: images of the host that are whole nowhere */
+    struct image_list unseen;      /* or only on its failed disk, as far as anybody knows */
+    struct overlap_images largest; /* of those that would move, if the drain has not begun */
     /* ASK_JOBS, by the index of the host that fetches: replicas that are lacking, and those that
      * only move */
     struct ask_part {

@@ -288,6 +288,21 @@ uint64_t chunks_disk_changes(struct chunks *chunks)
     return 0;
 }
 
+uint32_t chunks_chunk_bytes(const struct chunks *chunks)
+{
+    (void)chunks;
+    return CHUNK_BYTES_MAX;
+}
+
+/* This host's images have no chunks in common with others. */
+bool chunk_is_needed(struct chunks *chunks, const struct chunk_id *id, bool known)
+{
+    (void)chunks;
+    (void)id;
+    (void)known;
+    return false;
+}
+
 /* This host has no pieces of uploads. */
 int chunk_piece_next(struct chunks *chunks, uint8_t upload[SESSION_ID_SIZE])
 {
@@ -549,14 +564,15 @@ static bool played_inventory(struct answer *a)
 {
     json_t *head = json_parse(a->call->head.data, a->call->head.size);
     const json_t *args = json_obj(head, "args"), *indexed = json_arr(args, "indexed");
-    bool is =
-        indexed != NULL || json_str(args, "upload") != NULL || json_bool(args, "unrecorded", false);
+    bool is = indexed != NULL || json_arr(args, "used") != NULL ||
+              json_str(args, "upload") != NULL || json_bool(args, "unrecorded", false);
     char states[1024] = "";
     if (is) {
         const struct played_host *h = &w.hosts[a->call->host_id];
         memset(states, h->unindexed ? 'a' : 'w', json_array_size(indexed));
-        a->text = quoted("{'indexed':'%s','manifests':[%s],'pieces':null}", states,
-                         h->unrecorded != NULL ? h->unrecorded : "");
+        a->text =
+            quoted("{'indexed':'%s','manifests':[%s],'pieces':null,'used_bytes':%lld}", states,
+                   h->unrecorded != NULL ? h->unrecorded : "", (long long)h->used_bytes);
         sim_after(w.sim, SELF, 500, call_return, NULL, a);
     }
     json_decref(head);

@@ -53,6 +53,7 @@ struct played_host {
     bool wiped;               /* no manifest */
     uint64_t gone;            /* chunks without a file, a bit for each */
     uint64_t rotten;          /* chunks that turn out to be bad when they are read */
+    int64_t used_bytes;       /* what it has of any chunks that it is asked about */
     bool unindexed;           /* its index does not know the manifest */
     const char *unrecorded;   /* the items of its list of orphans, as JSON; NULL: none */
     bool failed_disk;         /* its answers say so, whatever its reports say */

@@ -123,6 +123,31 @@ static void a_drain_is_refused_for_images_that_fit_nowhere(void **state)
     service_close();
 }
 
+/* Host 2 lacks 100 GiB for the image, whose chunks come in three pages. */
+static void a_drain_begins_if_another_host_has_enough_of_the_chunks(void **state)
+{
+    (void)state;
+    static const struct {
+        int64_t gib_of_a_page;
+        int source_code, result;
+    } rows[] = {
+        {0, 0, TSR_ECONFLICT}, {30, 0, TSR_ECONFLICT}, {40, TSR_EIO, TSR_ECONFLICT}, {40, 0, 0}};
+    open_with_two_replicas(3);
+    w.hosts[2].told = json_pack("{s:[]}", "refusals");
+    image_on(1, 600 * 1024, "[1,3]");
+    passes(3000);
+    for (size_t i = 0; i < array_len(rows); i++) {
+        w.hosts[2].used_bytes = rows[i].gib_of_a_page * GIB;
+        w.hosts[3].check_code = rows[i].source_code;
+        ask("host.drain.show", "{'host':'host3'}");
+        check_ok(answered(9000));
+        check_int(json_int(last.result, "images_without_room", -1), rows[i].result != 0);
+        ask("host.drain", "{'host':'host3'}");
+        check_code(answered(9000), rows[i].result);
+    }
+    service_close();
+}
+
 static void a_drain_may_cost_a_replica_of_each_image(void **state)
 {
     (void)state;
@@ -325,6 +350,7 @@ static void a_question_ends_with_the_leadership(void **state)
 
 TEST_MAIN(cmocka_unit_test(an_order_is_written_once), cmocka_unit_test(an_order_says_who_gave_it),
           cmocka_unit_test(a_drain_is_refused_for_images_that_fit_nowhere),
+          cmocka_unit_test(a_drain_begins_if_another_host_has_enough_of_the_chunks),
           cmocka_unit_test(a_drain_may_cost_a_replica_of_each_image),
           cmocka_unit_test(hosts_that_are_gone_take_over_nothing),
           cmocka_unit_test(what_a_host_alone_has_is_counted),

@@ -123,7 +123,10 @@ class World:
         return self.cost(host, data) if host in self.new else CHUNK * len(data.room)
 
     def leave(self, rooms):
-        """Gives hosts so much room, and waits until all know it."""
+        """Gives hosts so much room, and waits until all know it. A host that an upload has left behind may still be writing, and would do that
+        into its reserve if its disk shrank meanwhile. So the hosts come to rest first, unless one of them is off."""
+        if all(host.process.poll() is None for host in self.hosts):
+            self.first.settle()
         sizes = {}
         for host, wanted in rooms.items():
             sizes[host.name] = (shutil.disk_usage(blobs(host)).total - room(host) + int(wanted)) // BLOCK * BLOCK + BLOCK
@@ -168,12 +171,15 @@ def usage(host):
 
 
 def room(host):
-    """The trash counts as free."""
-    trash = 0
-    for path in (blobs(host) / "trash").glob("*"):
-        with contextlib.suppress(FileNotFoundError):
-            trash += path.stat().st_blocks * 512
-    return shutil.disk_usage(blobs(host)).free + trash - RESERVE
+    """The trash counts as free. If the host empties it meanwhile, a file would count twice or not at all, so the count is repeated."""
+    for _ in range(100):
+        free, trash = shutil.disk_usage(blobs(host)).free, 0
+        for path in (blobs(host) / "trash").glob("*"):
+            with contextlib.suppress(FileNotFoundError):
+                trash += path.stat().st_blocks * 512
+        if free == shutil.disk_usage(blobs(host)).free:
+            break
+    return free + trash - RESERVE
 
 
 # --- the ways in; each returns "" or what the refusal said ---
@@ -249,7 +255,7 @@ def upload(world, way, fits, base):
         good = not said and receiver.serves((image, data.bytes)) and len(world.holders(image)) >= world.copies
         world.check(f"{way.__name__}: what fits on enough hosts is stored", good, f"{said} roomy={[host.name for host in roomy]}")
         return data if good else None
-    if said:  # otherwise a host has found more room, as the data of the step before was collected
+    if said:  # otherwise the data has shrunk more than Data promises, and the watch over the reserves judges that
         world.check(f"{way.__name__}: a refusal names the cause", re.search("room|space", said), said)
         world.check(f"{way.__name__}: and leaves no data",
                     lib.wait_until(lambda: all(host.files() <= had for host, had in zip(world.hosts, before)), 90, 0.2))
@@ -269,7 +275,6 @@ def prepare(world, twin=False):
         data = Data(dice, data)
     image, = world.store_on(holders, data)
     world.draw_setting()
-    world.first.settle()
     target = dice.choice(others)
     world.leave({host: world.too_little(world.cost(host, data)) for host in others})
     return image, data, source, target
@@ -289,12 +294,17 @@ def repair(world):
     source.start()
 
 
-def drain(world):
-    image, data, source, target = prepare(world)
+def drain(world, twin=False):
+    image, data, source, target = prepare(world, twin)
     world.leave({target: world.enough(world.demand(target, data))})
     code, said = world.first.command("drain", source.name, "--yes")
     world.check("a drain that fits ends", code == 0 and target in world.holders(image), said)
     world.first.command("drain", source.name, "--cancel")
+
+
+def drain_beside_a_twin(world):
+    """The other hosts have most of the chunks already, which no record says."""
+    drain(world, twin=True)
 
 
 def mend(world):
@@ -331,7 +341,7 @@ def story_of(seed):
             steps = [(way, True) for way in WAYS] + [(way, False) for way in dice.sample(WAYS, len(WAYS) if lib.LONG else 1)]
             for way, fits in dice.sample(steps, len(steps)):
                 base = upload(world, way, fits, base if dice.random() < 0.3 else None)
-            jobs = [drain, rebalance] + [repair, mend] * (world.copies > 1)
+            jobs = [drain, drain_beside_a_twin, rebalance] + [repair, mend] * (world.copies > 1)
             for job in dice.sample(jobs, len(jobs)) if lib.LONG else [repair]:
                 world.clear()
                 job(world)

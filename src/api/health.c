@@ -37,6 +37,13 @@ static unsigned objections(const struct api_req *r, enum duty duty)
     return fitness_objections(duty, health.flaws, (health.outranked >> duty & 1) != 0);
 }
 
+/* A superseded host works, but it is no longer the cluster that clients have been using. A load
+ * balancer that has both hosts would give them its old images, and lose their uploads. */
+static bool is_superseded(const struct api_req *r)
+{
+    return health_of(r).superseded;
+}
+
 /* @able: the route's own condition. @otherwise: the reason if no flaw has a text for it. */
 static void answer_for(struct api_req *r, enum duty duty, bool able, const char *otherwise)
 {
@@ -53,6 +60,10 @@ static void answer_for(struct api_req *r, enum duty duty, bool able, const char 
         {FLAW_ISOLATED, "image data reaches no other host\n"},
         {FLAW_DEAF, "consensus port blocked\n"},
     };
+    if (duty != DUTY_STAY && is_superseded(r)) {
+        answer(r, false, "another host has taken over\n");
+        return;
+    }
     unsigned flaws = objections(r, duty);
     for (size_t i = 0; i < array_len(reasons); i++) {
         if ((flaws & reasons[i].flaws) != 0) {
@@ -77,7 +88,7 @@ static void ready(struct api_req *r)
 
 static void healthcheck(struct api_req *r)
 {
-    bool good = objections(r, DUTY_READY) == 0;
+    bool good = objections(r, DUTY_READY) == 0 && !is_superseded(r);
     api_text(r, good ? 200 : 503, "text/plain", good ? "OK" : "UNAVAILABLE");
 }
 

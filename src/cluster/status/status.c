@@ -132,7 +132,7 @@ void status_op(struct cluster_op *op)
             json_set_str(out, "cluster_id", json_str_or(record, "cluster_id", ""));
             json_set_str(out, "name", json_str_or(record, "name", ""));
         }
-        if (meta_endpoint_get(view, &endpoint) == 0) {
+        if (!health.superseded && meta_endpoint_get(view, &endpoint) == 0) {
             uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
             json_set_int(endpoint, "host_id", (int64_t)holder);
             json_set_str(endpoint, "host", name_of(records, holder));

@@ -27,6 +27,11 @@ def holds(host):
     return host.call("GET", "/health/admin").status == 200
 
 
+def balanced(host):
+    """What the checks of a load balancer get."""
+    return {host.call("GET", path).status for path in ("/health/ready", "/health/read", "/health/write", "/healthcheck")}
+
+
 def stays_off(host, seconds=5):
     """That is longer than a leader waits before it grants the admin endpoint."""
     return host.ready() and not lib.wait_until(lambda: holds(host), seconds, 0.2)
@@ -90,6 +95,8 @@ def later_changes(site, results):
     meet(results, old.start())
     results.check("the other host is the admin endpoint, and the old one is not", lib.wait_until(lambda: holds(new), 20) and not holds(old))
     results.equal("nor does it name itself", old.call("GET", "/v1/admin-endpoint").status, 404)
+    results.check("a load balancer sends clients only to the other host", lib.wait_until(lambda: (balanced(old), balanced(new)) == ({503}, {200}), 30))
+    results.equal("the old host's status names no admin endpoint", old.status()["admin_endpoint"], None)
     code, said = old.command("cluster", "takeover", "--yes", "--accept-loss")
     results.check("it does not take over from a host that answers", code == 3 and "still answers" in said, said)
     new.kill()

@@ -4,58 +4,21 @@
  * Each of its next lives takes an upload while it checks, and ends at a random call that LMDB makes
  * to the disk (disk.h). The simulated disk with the image data stops in the same moment. When a
  * check ends at last, it must have kept and counted exactly what an undisturbed one would have. */
-#include <sys/stat.h>
-
-#include "../unit/chunk/fixture.h"
-#include "disk.h"
-#include "tessera/base/log.h"
+#include "host.h"
 
 enum { SEEDS = 30, CUTS = 3, IMAGES = 3 + CUTS, LOST = 2 };
 
 static struct virtual v;
 static struct host_env e;
-static const char *base;
-static char folder[240];
 static struct chunk_id ids[IMAGES];
 static bool acknowledged[IMAGES];
-static unsigned folders, cuts_in_a_check;
-
-static unsigned draw(unsigned below)
-{
-    return (unsigned)(virtual_random(&v) % below);
-}
-
-static void name_next_folder(char out[sizeof(folder)])
-{
-    (void)snprintf(out, sizeof(folder), "%.200s/%u", base, ++folders);
-}
-
-static void make_new_folder(void)
-{
-    name_next_folder(folder);
-    check_int(mkdir(folder, 0700), 0);
-}
-
-static void open_index(void)
-{
-    disk_observe(folder);
-    check_ok(kv_lmdb_open(folder, 8 << 20, chunk_index_databases, chunk_index_database_count,
-                          KV_SYNC_EACH, &e.kv));
-}
-
-static void close_host(void)
-{
-    chunks_close(e.chunks);
-    e.chunks = NULL;
-    while (virtual_ready_step(&v)) {
-    }
-}
+static unsigned cuts_in_a_check;
 
 /* Image @n shares one chunk with all others, and has one of its own. */
 static void upload(unsigned n)
 {
     const unsigned contents[] = {100, n, n};
-    chunks_set_packing(e.chunks, draw(2) == 0);
+    chunks_set_packing(e.chunks, host_draw(2) == 0);
     acknowledged[n] = env_put(&e, n, 100) == 0 && env_put(&e, n, n) == 0 &&
                       env_seal(&e, n, contents, 3, &ids[n]) == 0 && !disk_ended();
 }
@@ -63,24 +26,16 @@ static void upload(unsigned n)
 static void on_cut(void)
 {
     cuts_in_a_check += e.chunks != NULL && chunks_checking(e.chunks);
-    sim_fs_stop(e.fs, 0);
 }
 
 static void live_until_a_cut(unsigned image)
 {
-    char next[sizeof(folder)];
-    name_next_folder(next);
-    open_index();
-    disk_end_at(1 + draw(draw(2) == 0 ? 30 : 70), DISK_CUT, virtual_random(&v), next, on_cut);
+    host_open_index();
+    host_cut_at(1 + host_draw(host_draw(2) == 0 ? 30 : 70), on_cut);
     check_ok(env_try_open(&e, NULL));
     upload(image);
     (void)env_collect(&e);
-    if (!disk_ended()) {
-        disk_end_at(0, DISK_CUT, virtual_random(&v), next, on_cut);
-    }
-    close_host();
-    sim_fs_crash(e.fs, virtual_random(&v), SIM_FS_RANDOM);
-    memcpy(folder, next, sizeof(folder));
+    host_end_life();
 }
 
 static void lose_manifest(void)
@@ -88,7 +43,7 @@ static void lose_manifest(void)
     char hex[65], path[128];
     hex_encode(ids[LOST].bytes, sizeof(ids[LOST].bytes), hex);
     (void)snprintf(path, sizeof(path), "/images/manifests/%.2s/%s", hex, hex);
-    check(sim_fs_tamper(e.fs, path, draw(2) == 0 ? SIM_FS_REMOVE : SIM_FS_CUT, 9));
+    check(sim_fs_tamper(e.fs, path, host_draw(2) == 0 ? SIM_FS_REMOVE : SIM_FS_CUT, 9));
     acknowledged[LOST] = false;
 }
 
@@ -116,41 +71,32 @@ static void run_seed(unsigned seed)
 {
     virtual_init(&v, seed);
     e = (struct host_env){.v = &v, .id = 1, .fs = sim_fs_new(seed), .reservation_ms = UINT32_MAX};
-    make_new_folder();
-    open_index();
+    host_begin(&e);
+    host_open_index();
     env_open(&e);
     for (unsigned n = 0; n <= LOST; n++) {
         upload(n);
         check(acknowledged[n]);
     }
-    close_host();
+    host_close();
     lose_manifest();
     if (seed % 2 == 0) {
-        make_new_folder();
+        host_lose_index();
     }
     for (unsigned n = LOST + 1; n < IMAGES; n++) {
         live_until_a_cut(n);
     }
-    open_index();
+    host_open_index();
     env_open(&e);
     check_result();
-    close_host();
+    host_close();
     sim_fs_free(e.fs);
     timer_heap_free(&v.timers);
-}
-
-static void quiet(void *arg, enum log_level level, const char *line)
-{
-    (void)arg;
-    (void)level;
-    (void)line;
 }
 
 static void power_cuts_during_a_check_lose_nothing(void **state)
 {
     (void)state;
-    base = test_dir();
-    log_set_sink(quiet, NULL);
     for (unsigned seed = 1; seed <= SEEDS; seed++) {
         run_seed(seed);
     }

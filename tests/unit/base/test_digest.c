@@ -70,12 +70,15 @@ static void both_implementations_of_crc32c_agree(void **state)
     if (!crc32c_has_sse42()) {
         skip();
     }
-    uint8_t data[300];
+    static uint8_t data[40000];
     for (size_t i = 0; i < sizeof(data); i++) {
-        data[i] = (uint8_t)(i * 167 + 13);
+        data[i] = (uint8_t)(i * 167 + 13 + i / 251);
     }
     for (size_t start = 0; start < 9; start++) {
         for (size_t size = 0; start + size <= sizeof(data); size++) {
+            if (size > 300 && (size + 9) % 4096 > 18) {
+                continue; /* long data is tried only around the ends of its stripes */
+            }
             check_int(crc32c_table(77, data + start, size), crc32c_sse42(77, data + start, size));
         }
     }

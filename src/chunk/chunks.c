@@ -90,6 +90,7 @@ static void free_service(struct chunks *c)
     name_set_free(&c->check.undecided);
     stamps_free(&c->verified);
     stamps_free(&c->warm);
+    name_locks_free(&c->puts);
     free(c);
 }
 
@@ -231,6 +232,7 @@ int chunks_open(const struct chunks_options *options, struct chunks **out, struc
     c->disks = disks_of(options->store);
     c->index = options->index;
     c->loop = options->loop;
+    name_locks_init(&c->puts);
     map_init(&c->sessions);
     map_init(&c->ended);
     map_init(&c->marks);

@@ -11,6 +11,7 @@
 #include <stdatomic.h>
 
 #include "chunk/index.h"
+#include "chunk/name_lock.h"
 #include "chunk/recall.h"
 #include "chunk/stamps.h"
 #include "tessera/base/assert.h"
@@ -98,6 +99,7 @@ struct chunks {
 
     atomic_int disk;           /* enum chunk_disk */
     atomic_ullong disk_bad_ms; /* since when; 0: it is fine */
+    struct name_locks puts;    /* of the chunks that are being stored */
     atomic_llong total, available;
     atomic_ullong taken, settled; /* the sums of disk_take and disk_settle */
     atomic_ullong space_at_ms;    /* when the numbers were asked for; 0 = never */

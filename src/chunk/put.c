@@ -107,6 +107,9 @@ static void put_run(struct work *work)
     struct chunk_req *req = req_of(work);
     struct chunk_put *put = put_of(req);
     struct chunks *c = req->chunks;
+    /* An image may repeat a chunk. Two threads would both write it, and both need the room. */
+    struct name_lock lock;
+    name_lock_take(&c->puts, &lock, &put->id);
     int rv = chunk_look(c, &put->id, put->verify);
     bool was_bad = rv == TSR_ECORRUPT;
     if (was_bad) { /* we have the good bytes */
@@ -120,6 +123,7 @@ static void put_run(struct work *work)
     if (rv == TSR_ENOENT) {
         rv = write_chunk(c, put);
     }
+    name_lock_release(&c->puts, &lock);
     /* A copy that replaces a bad one belongs to a replica that is sealed already. It counts at
      * once, so another host may drop its own, and no later seal would make its name durable. */
     if (rv == 0 && (put->verify || was_bad)) {

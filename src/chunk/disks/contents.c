@@ -4,46 +4,6 @@
  * so the host serves first. Until a directory was scanned, lookups ask the disk for the file. */
 #include "chunk/disks/set.h"
 
-/* --- locks of names ------------------------------------------------------------------------- */
-
-static bool is_locked(struct disks *set, const struct chunk_id *id)
-{
-    list_each(node, &set->name_locks)
-    {
-        if (chunk_id_equal(&container_of(node, struct name_lock, node)->id, id)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool disks_name_is_locked(struct disks *set, const struct chunk_id *id)
-{
-    pthread_mutex_lock(&set->lock);
-    bool locked = is_locked(set, id);
-    pthread_mutex_unlock(&set->lock);
-    return locked;
-}
-
-void disks_lock_name(struct disks *set, struct name_lock *lock, const struct chunk_id *id)
-{
-    *lock = (struct name_lock){.id = *id};
-    pthread_mutex_lock(&set->lock);
-    while (is_locked(set, id)) {
-        pthread_cond_wait(&set->released, &set->lock);
-    }
-    list_push(&set->name_locks, &lock->node);
-    pthread_mutex_unlock(&set->lock);
-}
-
-void disks_unlock_name(struct disks *set, struct name_lock *lock)
-{
-    pthread_mutex_lock(&set->lock);
-    list_remove(&lock->node);
-    pthread_cond_broadcast(&set->released);
-    pthread_mutex_unlock(&set->lock);
-}
-
 /* --- lookups -------------------------------------------------------------------------------- */
 
 void disks_members(struct disks *set, struct disk_group *out)
@@ -318,12 +278,12 @@ static void recheck(struct disks *set, struct disk *disk)
         enum chunk_kind kind = i / SHARDS;
         (void)disks_names(set, kind, i % SHARDS, &names);
         while (name_set_pop(&names, &id) && disk->health == DISK_OK) {
-            disks_lock_name(set, &lock, &id);
+            name_lock_take(&set->names, &lock, &id);
             if (disk_has(set, disk, kind, &id) &&
                 disk->store->ops->has(disk->store, kind, &id) == TSR_ENOENT) {
                 disk_forget(set, disk, kind, &id);
             }
-            disks_unlock_name(set, &lock);
+            name_lock_release(&set->names, &lock);
         }
     }
     name_set_free(&names);

@@ -595,8 +595,7 @@ int disks_open(const struct disks_options *options, struct chunk_store **out, st
     (void)disk_join(set->scratch, options->data_dir, "spill");
     (void)pthread_mutex_init(&set->changing, NULL);
     (void)pthread_mutex_init(&set->lock, NULL);
-    (void)pthread_cond_init(&set->released, NULL);
-    list_init(&set->name_locks);
+    name_locks_init(&set->names);
     loop_random(options->loop, set->random, sizeof(set->base.uuid));
     set->starting = true;
     int rv = open_set(set, err);
@@ -619,7 +618,7 @@ void disks_free(struct chunk_store *store)
     }
     map_free(&set->settings);
     name_set_free(&set->tidy.names);
-    pthread_cond_destroy(&set->released);
+    name_locks_free(&set->names);
     pthread_mutex_destroy(&set->lock);
     pthread_mutex_destroy(&set->changing);
     free(set);

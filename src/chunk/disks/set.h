@@ -18,6 +18,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "chunk/name_lock.h"
 #include "chunk/trash_store.h"
 #include "chunk/disks/list.h"
 #include "chunk/file_store.h"
@@ -100,9 +101,9 @@ struct disks {
     bool blobs_unread; /* its first scan failed */
 
     pthread_mutex_t lock;
-    pthread_cond_t released;
     struct disk_group members;
-    struct list name_locks;
+
+    struct name_locks names;
 };
 
 static inline uint64_t disks_now(const struct disks *set)
@@ -115,14 +116,7 @@ static inline bool disk_may_have_chunks(const struct disk *disk)
     return disk->unscanned > 0 || disk->counts[CHUNK_DATA] > 0;
 }
 
-/* contents.c. Scans and disks_lock_name wait, and so do lookups in a shard that is unscanned. */
-struct name_lock {
-    struct list node;
-    struct chunk_id id;
-};
-void disks_lock_name(struct disks *set, struct name_lock *lock, const struct chunk_id *id);
-bool disks_name_is_locked(struct disks *set, const struct chunk_id *id);
-void disks_unlock_name(struct disks *set, struct name_lock *lock);
+/* contents.c. Scans wait, and so do lookups in a shard that is unscanned. */
 void disks_members(struct disks *set, struct disk_group *out);
 bool disk_group_has(const struct disk_group *group, const struct disk *disk);
 /* The disks from which the object can be read, the best first. A disk that had to be asked and

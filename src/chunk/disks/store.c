@@ -124,7 +124,7 @@ static int set_quarantine(struct chunk_store *s, enum chunk_kind kind, const str
     struct disk_copy copy = {0};
     size_t good = 0;
     int rv = 0;
-    disks_lock_name(of(s), &lock, id);
+    name_lock_take(&of(s)->names, &lock, id);
     disks_holders(of(s), kind, id, &holders);
     for (size_t i = 0; rv == 0 && i < holders.count; i++) {
         rv = read_copy(holders.at[i], kind, id, &copy);
@@ -135,7 +135,7 @@ static int set_quarantine(struct chunk_store *s, enum chunk_kind kind, const str
             rv = quarantine_copy(of(s), holders.at[i], kind, id);
         }
     }
-    disks_unlock_name(of(s), &lock);
+    name_lock_release(&of(s)->names, &lock);
     buf_free(&copy.bytes);
     return good > 0 && good == holders.count ? TSR_EEXIST : rv;
 }
@@ -264,7 +264,7 @@ static int put_file(struct chunk_store *s, enum chunk_kind kind, const struct ch
     struct name_lock lock;
     struct disk_copy old = {0};
     struct disk *disk = NULL;
-    disks_lock_name(set, &lock, id);
+    name_lock_take(&set->names, &lock, id);
     int rv = disks_have(set, kind, id) ? disks_read_good(set, kind, id, &old, &disk) : TSR_ENOENT;
     if (rv == TSR_ENOENT || (rv == 0 && (kind == CHUNK_MANIFEST || disk->health != DISK_OK))) {
         rv = disks_write(set, kind, id, file, &disk);
@@ -272,7 +272,7 @@ static int put_file(struct chunk_store *s, enum chunk_kind kind, const struct ch
     if (rv == 0) {
         disks_give_up(set, kind, id);
     }
-    disks_unlock_name(set, &lock);
+    name_lock_release(&set->names, &lock);
     buf_free(&old.bytes);
     return rv;
 }
@@ -318,12 +318,12 @@ static int open_carefully(struct disks *set, enum chunk_kind kind, const struct 
     struct name_lock lock;
     struct disk_copy copy = {0};
     struct disk *disk = NULL;
-    disks_lock_name(set, &lock, id);
+    name_lock_take(&set->names, &lock, id);
     int rv = disks_read_good(set, kind, id, &copy, &disk);
     if (rv == 0) {
         rv = open_copy(disk, kind, id, out);
     }
-    disks_unlock_name(set, &lock);
+    name_lock_release(&set->names, &lock);
     buf_free(&copy.bytes);
     return rv;
 }
@@ -388,7 +388,8 @@ static int set_has(struct chunk_store *s, enum chunk_kind kind, const struct chu
 int disk_remove(struct disks *set, struct disk *disk, enum chunk_kind kind,
                 const struct chunk_id *id)
 {
-    tsr_assert(disks_name_is_locked(set, id)); /* or a put could count on this copy meanwhile */
+    tsr_assert(
+        name_lock_is_held(&set->names, id)); /* or a put could count on this copy meanwhile */
     int rv = disk->health == DISK_OK ? disk->store->ops->remove(disk->store, kind, id) : 0;
     if (rv == 0 || rv == TSR_ENOENT || disk_is_to_blame(set, disk, rv)) {
         disk_forget(set, disk, kind, id);
@@ -405,13 +406,13 @@ static int set_remove(struct chunk_store *s, enum chunk_kind kind, const struct 
     }
     struct disk_group holders;
     struct name_lock lock;
-    disks_lock_name(of(s), &lock, id);
+    name_lock_take(&of(s)->names, &lock, id);
     disks_holders(of(s), kind, id, &holders);
     int rv = disks_unless_all_failed(of(s), holders.count > 0 ? 0 : TSR_ENOENT);
     for (size_t i = 0; rv == 0 && i < holders.count; i++) {
         rv = disk_remove(of(s), holders.at[i], kind, id);
     }
-    disks_unlock_name(of(s), &lock);
+    name_lock_release(&of(s)->names, &lock);
     return rv;
 }
 

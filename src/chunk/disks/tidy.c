@@ -123,9 +123,9 @@ static int tidy_object(struct disks *set, enum phase phase, const struct chunk_i
                        const struct disk_group *holders)
 {
     struct name_lock lock;
-    disks_lock_name(set, &lock, id);
+    name_lock_take(&set->names, &lock, id);
     int rv = tidy_locked(set, phase, id, holders);
-    disks_unlock_name(set, &lock);
+    name_lock_release(&set->names, &lock);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 

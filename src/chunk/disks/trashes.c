@@ -69,7 +69,7 @@ int disks_discard(struct disks *set, enum chunk_kind kind, const struct chunk_id
 {
     struct disk_group holders, all;
     struct name_lock lock;
-    disks_lock_name(set, &lock, id);
+    name_lock_take(&set->names, &lock, id);
     disks_holders(set, kind, id, &holders);
     disks_members(set, &all);
     for (size_t i = 0; i < all.count; i++) {
@@ -87,7 +87,7 @@ int disks_discard(struct disks *set, enum chunk_kind kind, const struct chunk_id
             rv = 0;
         }
     }
-    disks_unlock_name(set, &lock);
+    name_lock_release(&set->names, &lock);
     return rv;
 }
 
@@ -152,7 +152,8 @@ bool disks_may_find(struct chunk_store *s, enum chunk_kind kind, const struct ch
             return true;
         }
     }
-    return disks_name_is_locked(set, id); /* it may have been moved back, and is not noted yet */
+    return name_lock_is_held(&set->names,
+                             id); /* it may have been moved back, and is not noted yet */
 }
 
 /* A pass of tidy.c then spreads a manifest, or moves a chunk off a disk that is being drained. */
@@ -173,7 +174,7 @@ int disks_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_i
     struct disk_group all;
     struct name_lock lock;
     int rv = TSR_ENOENT;
-    disks_lock_name(set, &lock, id);
+    name_lock_take(&set->names, &lock, id);
     disks_members(set, &all);
     for (size_t i = 0; rv == TSR_ENOENT && i < all.count; i++) {
         struct disk *disk = all.at[i];
@@ -188,6 +189,6 @@ int disks_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_i
             disk_sign(disk, out);
         }
     }
-    disks_unlock_name(set, &lock);
+    name_lock_release(&set->names, &lock);
     return rv;
 }

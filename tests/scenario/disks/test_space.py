@@ -30,7 +30,8 @@ SETTINGS = {"chunk_bytes": CHUNK, "election_ms": "2s", "suspect_ms": "4s", "down
 class Data:
     """Chunks of several kinds, with the most that each one takes of a disk."""
 
-    def __init__(self, dice, base=None, length=0):
+    def __init__(self, dice, base=None, length=0, times=1):
+        """In `bytes`, each chunk with data comes so many @times in a row, so that several threads of a host get it at once."""
         self.chunks, self.room = [], {}  # room: by name, {packs: bytes}
         if base:
             self.chunks, self.room = list(base.chunks), dict(base.room)
@@ -40,7 +41,7 @@ class Data:
             self.chunks.append(kind(dice))
         self.chunks += [bytes(CHUNK)] * (length // CHUNK - len(self.chunks))
         dice.shuffle(self.chunks)
-        self.bytes = b"".join(self.chunks)
+        self.bytes = b"".join(chunk * (1 if chunk == bytes(CHUNK) else times) for chunk in self.chunks)
 
     def counted(self, chunk, plain, packed):
         self.room[hashlib.sha256(chunk).hexdigest()] = {False: plain, True: packed}
@@ -108,10 +109,13 @@ class World:
         self.last_check = what
         return self.results.check(f"seed {self.seed}: {what}", good, f"{detail} packs={self.packs} room={[room(host) for host in self.hosts]}")
 
-    def draw_setting(self):
+    def begin_step(self):
+        """Draws the setting, and lets the hosts come to rest. One that the last upload has left behind may still be writing, which would go into
+        its reserve if its disk shrank meanwhile. It also has chunks that are about to be collected, and must not lower the next cost."""
         if self.release != "0.6.0" and self.dice.random() < 0.6:  # it cannot be turned on again beside that release
             self.packs = not self.packs
             self.first.must("config", "set", "compress_images", "yes" if self.packs else "no")
+        self.first.settle()
 
     def cost(self, host, data):
         packs, has = self.packs and (host in self.new or self.release != "0.6.0"), host.files()
@@ -123,10 +127,7 @@ class World:
         return self.cost(host, data) if host in self.new else CHUNK * len(data.room)
 
     def leave(self, rooms):
-        """Gives hosts so much room, and waits until all know it. A host that an upload has left behind may still be writing, and would do that
-        into its reserve if its disk shrank meanwhile. So the hosts come to rest first, unless one of them is off."""
-        if all(host.process.poll() is None for host in self.hosts):
-            self.first.settle()
+        """Gives hosts so much room, and waits until all know it."""
         sizes = {}
         for host, wanted in rooms.items():
             sizes[host.name] = (shutil.disk_usage(blobs(host)).total - room(host) + int(wanted)) // BLOCK * BLOCK + BLOCK
@@ -149,6 +150,7 @@ class World:
         return [host for host in self.hosts if host.name in names and host.process.poll() is None]
 
     def store_on(self, hosts, *datas):
+        self.first.settle()
         self.leave({host: 40 * MIB if host in hosts else 0 for host in self.hosts})
         images = [self.first.create("stored") for _ in datas]
         self.check("images are stored", all(put(self, self.first, image, data) == "" for image, data in zip(images, datas)))
@@ -243,8 +245,8 @@ WAYS = put, put_without_length, pieces, staged, from_the_web
 def upload(world, way, fits, base):
     """Returns the data if it was stored."""
     dice = world.dice
-    world.draw_setting()
-    data = Data(dice, base, PIECE + 8 * MIB if way is pieces else 0)
+    world.begin_step()
+    data = Data(dice, base, PIECE + 8 * MIB if way is pieces else 0, 4 if way is put else 1)
     roomy = dice.sample(world.hosts, world.copies - (not fits))
     world.leave({host: (world.enough if host in roomy else world.too_little)(world.cost(host, data)) for host in world.hosts})
     before, receiver = [host.files() for host in world.hosts], dice.choice(world.new)
@@ -274,7 +276,7 @@ def prepare(world, twin=False):
         world.store_on(others[:world.copies], data)
         data = Data(dice, data)
     image, = world.store_on(holders, data)
-    world.draw_setting()
+    world.begin_step()
     target = dice.choice(others)
     world.leave({host: world.too_little(world.cost(host, data)) for host in others})
     return image, data, source, target
@@ -311,7 +313,7 @@ def mend(world):
     """The host has room only for what it has lost, and no other host has any."""
     data, holders = Data(world.dice), world.dice.sample(world.new, world.copies)
     world.store_on(holders, data)
-    world.draw_setting()
+    world.begin_step()
     host, lost = holders[0], world.dice.sample(sorted(data.room), max(len(data.room) // 3, 1))
     for path in list(pathlib.Path(blobs(host), "chunks").glob("*/*")):
         if digest_in(path) in lost:
@@ -324,7 +326,7 @@ def mend(world):
 def rebalance(world):
     datas, holders = [Data(world.dice) for _ in range(4)], world.dice.sample(world.hosts, world.copies)
     images = world.store_on(holders, *datas)
-    world.draw_setting()
+    world.begin_step()
     world.leave({host: world.dice.uniform(0.5, 3) * world.cost(host, datas[0]) for host in world.hosts if host not in holders})
     code, said = world.first.command("rebalance", "--yes")
     world.first.settle()
@@ -338,7 +340,9 @@ def story_of(seed):
             world = World(site, results, seed, stack)
             dice, base = world.dice, None
             results.note(f"seed {seed}: {world.copies} replicas, and {world.release or 'no earlier release'}")
-            steps = [(way, True) for way in WAYS] + [(way, False) for way in dice.sample(WAYS, len(WAYS) if lib.LONG else 1)]
+            # Any host may be chosen to check the pieces, and an earlier release then places the image by its own rules.
+            fitting = [way for way in WAYS if way is not pieces or not world.release]
+            steps = [(way, True) for way in fitting] + [(way, False) for way in dice.sample(WAYS, len(WAYS) if lib.LONG else 1)]
             for way, fits in dice.sample(steps, len(steps)):
                 base = upload(world, way, fits, base if dice.random() < 0.3 else None)
             jobs = [drain, drain_beside_a_twin, rebalance] + [repair, mend] * (world.copies > 1)

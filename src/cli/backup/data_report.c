@@ -18,9 +18,12 @@ void data_report_print(const struct cli *cli, const struct backup_data *r)
                       json_string_value(json_array_get(r->only_in_ceph, i)));
     }
     if (partial || file->stale) {
-        (void)fprintf(stderr, "tessera: warning: the backup in %s %s. Nothing was deleted for it\n",
-                      file->to.path,
-                      partial ? "is partial" : "may be stale, because this host has no quorum");
+        (void)fprintf(
+            stderr, "tessera: warning: the backup in %s %s. Nothing was deleted for it\n",
+            file->to.path,
+            partial
+                ? "is partial"
+                : "may be stale, because this host has no quorum, or another host has taken over");
     }
     if (cli->json) {
         json_auto_t *out = json_pack(
@@ -51,7 +54,7 @@ static const char *cause_of(const struct backup_data *r, int code)
         return "the backup is partial, because the data of some images cannot be read";
     }
     if (r->file->stale) {
-        return "the backup may be stale, because the host had no quorum";
+        return "the backup may be stale, because the host had no quorum or was superseded";
     }
     return code != 0 ? "the directory could not be synced or pruned" : NULL;
 }

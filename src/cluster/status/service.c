@@ -143,6 +143,9 @@ static struct service_answer explain_address(const struct service_facts *f)
     if (f->hosts == 0) {
         return no(no_image_host);
     }
+    if (f->superseded) {
+        return partly("this host answers, but clients must use the one that has taken over");
+    }
     if (f->hosts_unreachable > 0) {
         return partly("the API of a running host cannot be reached");
     }

@@ -40,6 +40,7 @@ struct service_facts {
     enum address_state address;
     enum service_room room;
     bool metadata_full;
+    bool superseded;
     bool keystone; /* users log in elsewhere */
     /* the image hosts that are up, and those of them that clients cannot reach */
     unsigned hosts, hosts_unreachable;

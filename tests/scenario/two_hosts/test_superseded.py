@@ -97,6 +97,7 @@ def later_changes(site, results):
     results.equal("nor does it name itself", old.call("GET", "/v1/admin-endpoint").status, 404)
     results.check("a load balancer sends clients only to the other host", lib.wait_until(lambda: (balanced(old), balanced(new)) == ({503}, {200}), 30))
     results.equal("the old host's status names no admin endpoint", old.status()["admin_endpoint"], None)
+    results.check("and sends clients to the other one", "clients must use the one that has taken over" in old.command("status")[1])
     code, said = old.command("cluster", "takeover", "--yes", "--accept-loss")
     results.check("it does not take over from a host that answers", code == 3 and "still answers" in said, said)
     new.kill()

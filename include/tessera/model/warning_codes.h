@@ -209,7 +209,7 @@
     X(GENERATION_SPLIT, ERROR,                                                                     \
       "After a restore, a recovery, a takeover or a rollback, hosts run as two separate "          \
       "clusters. Neither follows the other, and clients get different answers from them.",         \
-      "Both sides may have the virtual IP, and each may have images that the other lacks. "        \
+      "Clients may reach both sides, and each may have images that the other lacks. "              \
       "Decide which cluster to keep: see docs/restore.md. On each host of the other one, run "     \
       "`tessera host reset`, which keeps its images, and then `tessera cluster join TOKEN`.",      \
       "Decide which of the two clusters to keep", "tessera doctor")                                \
@@ -253,8 +253,8 @@
       "Downloads of the image fail. The text names the image, or some of them if there are many.", \
       "If you have a backup with data, run `tessera backup fill DIRECTORY`. Otherwise get the"     \
       " same data from a mirror, from the Ceph pool (docs/ceph.md) or from its source, and "       \
-      "upload it as a new image, which heals the damaged one. Delete and purge the image only"     \
-      " if no copy is left.",                                                                      \
+      "upload it as a new image, which heals the damaged one. For a snapshot that shares "         \
+      "blocks, see docs/snapshots.md. Delete and purge the image only if no copy is left.",        \
       "Bring the data back from a backup or another copy", "tessera image verify --all --quick")   \
     X(FEW_IMAGE_HOSTS, WARNING,                                                                    \
       "There are fewer image hosts than `replicas` asks for. Drained hosts do not count. "         \

@@ -2,9 +2,10 @@
 import hashlib
 import os
 import pathlib
+import re
 
 import lib
-from lib import data_files, machines, nights
+from lib import data_files, machines, nights, remedy
 from lib.nights import MIB
 
 
@@ -48,6 +49,13 @@ def every_way_in(host, server, results):
     return series
 
 
+def heal(host, image, path):
+    typed, = re.findall(r"^ +(curl .*)$", pathlib.Path(lib.ROOT, "docs", "snapshots.md").read_text(encoding="utf-8"), re.MULTILINE)
+    ours = {"/var/lib/tessera/admin.sock": host.socket, "FILE": path}
+    done = remedy.run(*(ours.get(word, word.replace("/ID/", f"/{image}/")) for word in typed.split()))
+    return done.returncode, done.stdout
+
+
 def series_of_nights(site, results):
     host, = site.cluster(1, chunk_bytes="256KiB")
     server = nights.Server(site.dir, 8)
@@ -81,7 +89,7 @@ def series_of_nights(site, results):
         text = " ".join(w["text"] for w in host.status()["warnings"] if w["code"] == "DATA_LOST")
         return all(one_image in text for one_image, _ in series)
     results.check("a damaged chunk names all nights that use it", lib.wait_until(named, 60, 0.2))
-    results.equal("the original file heals a night", host.call("PUT", f"/v1/images/{image}/data", night.data).status, 204)
+    results.equal("the original file heals a night, as the manual says", heal(host, image, server.file), (0, ""))
     results.check("which is plain then", not nights.is_mapped(host.call, image) and nights.serves(host.call, image, night))
     host.must("backup", "fill", folder)
     results.check("a backup heals the others, which stay mapped", all(nights.is_mapped(host.call, i) and nights.serves(host.call, i, n) for i, n in series[:-1]))

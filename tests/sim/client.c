@@ -91,7 +91,7 @@ void client_record(struct client *c, struct sim_event *e, int outcome)
     e->outcome = outcome;
     e->returned = outcome == OUTCOME_MAYBE ? UINT64_MAX : c->w->order++;
     history_record(c->w, c->image, e);
-    owed_told(c->w, c->run != NULL ? c->run->h : NULL, c->image, e);
+    owed_told(c->w, c->run != NULL ? c->run->h : NULL, c->image, e, c->began_ms);
 }
 
 static bool stores(enum sim_op op)

@@ -50,7 +50,9 @@ void owed_refused(struct world *w, unsigned image, enum sim_op op)
     count_request(&w->images[image], op, -1);
 }
 
-static void owe(struct world *w, unsigned image, uint32_t content, bool staged)
+static void note_early_damage(struct world *w, struct debt *debt, uint64_t began_ms);
+
+static void owe(struct world *w, unsigned image, uint32_t content, bool staged, uint64_t began_ms)
 {
     each_debt(debt, w)
     {
@@ -63,28 +65,30 @@ static void owe(struct world *w, unsigned image, uint32_t content, bool staged)
     *debt =
         (struct debt){.image = image, .content = content, .staged = staged, .told_ms = world_ms(w)};
     list_push(&w->debts, &debt->node);
+    note_early_damage(w, debt, began_ms);
 }
 
 /* Only its record says whether a snapshot is mapped. Without one, it has been deleted. */
-static void owe_active(struct sim_host *by, unsigned image, uint32_t plain)
+static void owe_active(struct sim_host *by, unsigned image, uint32_t plain, uint64_t began_ms)
 {
     struct world *w = by->w;
     uint32_t content =
         clients_is_night(w, image) ? records_form(by, w->images[image].id, plain) : plain;
     if (content != 0) {
         w->images[image].mapped = content != plain ? content : 0;
-        owe(w, image, content, false);
+        owe(w, image, content, false, began_ms);
     }
 }
 
-void owed_told(struct world *w, struct sim_host *by, unsigned image, const struct sim_event *e)
+void owed_told(struct world *w, struct sim_host *by, unsigned image, const struct sim_event *e,
+               uint64_t began_ms)
 {
     if (e->outcome == OUTCOME_ABSENT) {
         owed_refused(w, image, e->op);
     } else if (e->outcome == OUTCOME_OK && e->op == OP_stage) {
-        owe(w, image, e->value, true);
+        owe(w, image, e->value, true, began_ms);
     } else if (e->outcome == OUTCOME_OK && (e->op == OP_upload || e->content != 0)) {
-        owe_active(by, image, e->op == OP_upload ? e->value : e->content);
+        owe_active(by, image, e->op == OP_upload ? e->value : e->content, began_ms);
     }
 }
 
@@ -213,6 +217,27 @@ static void note_damage(struct world *w, struct debt *debt)
     }
     debt->stray |= lost & ~held;
     debt->believed_ms = lost != 0 ? world_ms(w) : debt->believed_ms;
+}
+
+/* A replica may be damaged after the activation, but before the client has the answer. There was no
+ * debt yet in which note_damage could have noted that. */
+static void note_early_damage(struct world *w, struct debt *debt, uint64_t began_ms)
+{
+    json_auto_t *image = record_of(w, debt);
+    unsigned lost = 0, held = 0;
+    for (unsigned n = 1; image != NULL && n <= w->host_count; n++) {
+        if (w->hosts[n].spoiled_ms >= began_ms && record_present(image, n)) {
+            lost |= ~good_on(&w->hosts[n], debt->content);
+        }
+    }
+    for (unsigned n = 1; lost != 0 && n <= w->host_count; n++) {
+        unsigned now = good_on(&w->hosts[n], debt->content);
+        held |= (now & 1) != 0 ? now : 0;
+    }
+    for (unsigned at = 0; content_blobs(debt->content)[at] != NULL; at++) {
+        debt->stray |= lost & ~held & (1u << at);
+    }
+    debt->believed_ms = debt->stray != 0 ? world_ms(w) : 0;
 }
 
 void owed_damage_end(struct world *w)

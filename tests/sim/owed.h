@@ -10,8 +10,9 @@
 
 void owed_asked(struct world *w, unsigned image, enum sim_op op);   /* it may happen from now on */
 void owed_refused(struct world *w, unsigned image, enum sim_op op); /* it has not happened */
-/* @by: the host that has answered, or NULL if none has. */
-void owed_told(struct world *w, struct sim_host *by, unsigned image, const struct sim_event *e);
+/* @by: the host that has answered, or NULL if none has. @began_ms: of the operation. */
+void owed_told(struct world *w, struct sim_host *by, unsigned image, const struct sim_event *e,
+               uint64_t began_ms);
 /* An operator removes the orphan with this manifest, whose listing began at @listed_ms. */
 void owed_release(struct world *w, const char *manifest_hex, uint64_t listed_ms);
 void owed_release_loose(struct sim_host *h); /* and the chunks that @h has without a manifest */

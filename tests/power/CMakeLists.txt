@@ -13,13 +13,15 @@ set_tests_properties(power/short PROPERTIES TIMEOUT 600 LABELS "unit;unsanitized
 add_dependencies(unsanitized_tests power)
 
 # The check of a chunk index (index.c), and snapshots that share blocks (nights.c), through power cuts.
+add_executable(power_index index.c host.c disk.c)
+add_executable(power_nights nights.c host.c disk.c)
+add_test(NAME power/index COMMAND power_index)
+add_test(NAME power/nights COMMAND power_nights)
 foreach(name index nights)
-    add_executable(power_${name} ${name}.c host.c disk.c)
     target_include_directories(power_${name} PRIVATE ${CMAKE_SOURCE_DIR}/src)
     target_link_libraries(power_${name} PRIVATE tsr_test tessera_flags tsr_image)
     link_fixtures(power_${name} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.c)
     set_target_properties(power_${name} PROPERTIES ENABLE_EXPORTS ON)
-    add_test(NAME power/${name} COMMAND power_${name})
     set_tests_properties(power/${name} PROPERTIES TIMEOUT 600 LABELS "unit;unsanitized")
     add_dependencies(unsanitized_tests power_${name})
 endforeach()

@@ -127,15 +127,17 @@ class World:
         return self.cost(host, data) if host in self.new else CHUNK * len(data.room)
 
     def leave(self, rooms):
-        """Gives hosts so much room, and waits until all know it."""
-        sizes = {}
-        for host, wanted in rooms.items():
-            sizes[host.name] = (shutil.disk_usage(blobs(host)).total - room(host) + int(wanted)) // BLOCK * BLOCK + BLOCK
-            subprocess.run(["mount", "-o", f"remount,size={sizes[host.name]}", blobs(host)], check=True)
+        """Gives hosts so much room. They must be at rest."""
+        self.resize({host: size_for(host, wanted) for host, wanted in rooms.items()})
+
+    def resize(self, sizes):
+        """Gives the hosts' file systems these sizes, and waits until all know it."""
+        for host, size in sizes.items():
+            subprocess.run(["mount", "-o", f"remount,size={size}", blobs(host)], check=True)
 
         def knows(host):
             shown = host.hosts()
-            return all(shown.get(name, {}).get("report", {}).get("total_bytes") == size for name, size in sizes.items())
+            return all(shown.get(one.name, {}).get("report", {}).get("total_bytes") == size for one, size in sizes.items())
         lib.wait_for(lambda: all(knows(host) for host in self.new if host.process.poll() is None), 30, 0.2)
 
     def enough(self, cost):
@@ -182,6 +184,11 @@ def room(host):
         if free == shutil.disk_usage(blobs(host)).free:
             break
     return free + trash - RESERVE
+
+
+def size_for(host, wanted):
+    """The size of the file system with which the host has so much room."""
+    return (shutil.disk_usage(blobs(host)).total - room(host) + int(wanted)) // BLOCK * BLOCK + BLOCK
 
 
 # --- the ways in; each returns "" or what the refusal said ---
@@ -284,6 +291,7 @@ def prepare(world, twin=False):
 
 def repair(world):
     image, data, source, target = prepare(world, twin=world.dice.random() < 0.5)
+    size = size_for(target, world.enough(world.demand(target, data)))  # later, the chunks of its trials come and go
     source.kill()
 
     def waits():
@@ -291,7 +299,7 @@ def repair(world):
         return [job for job in (reply.json()["jobs"] if reply.status == 200 else [])
                 if job["state"] == "waiting" and re.search(r"Host host\d lacks up to \d+ MiB", job["message"])]
     world.check("a repair that fits nowhere waits, and names the missing room", lib.wait_until(waits, 60, 0.3), world.first.must("job", "list"))
-    world.leave({target: world.enough(world.demand(target, data))})
+    world.resize({target: size})
     world.check("it ends when a host has that room", lib.wait_until(lambda: target in world.holders(image), 90, 0.3), str(waits()))
     source.start()
 

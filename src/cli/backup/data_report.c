@@ -54,7 +54,7 @@ static const char *cause_of(const struct backup_data *r, int code)
         return "the backup is partial, because the data of some images cannot be read";
     }
     if (r->file->stale) {
-        return "the backup may be stale, because the host had no quorum or was superseded";
+        return "the backup may be stale, because the host had no quorum";
     }
     return code != 0 ? "the directory could not be synced or pruned" : NULL;
 }

@@ -497,9 +497,8 @@ static int restore(struct restore *r, json_t **result_out, struct err *err)
     }
     if (json_bool(r->backup.header, "stale", false)) {
         (void)json_array_append_new(
-            r->notes,
-            json_string("This backup may be stale: the host that wrote it had no quorum "
-                        "or was superseded, so it can lack changes from before that time."));
+            r->notes, json_string("This backup may be stale: the host that wrote it had no quorum, "
+                                  "so it can lack changes from before that time."));
     }
     if (!r->drill && json_str(r->backup.header, "cluster_key") == NULL) {
         note_lost_secrets(r);

@@ -59,8 +59,7 @@ void repair_note_partial(struct repair *r, uint64_t bytes)
     r->partial = bytes;
 }
 
-/* Unless the replica is here, what came out of the trash returns there, and counts as room again.
- */
+/* Unless the replica is here, what came out of the trash returns there, and is room again. */
 static struct space_cost needs(const struct repair *r)
 {
     struct space_cost cost = budget_needs(&r->budget, r->here);

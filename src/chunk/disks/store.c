@@ -388,8 +388,8 @@ static int set_has(struct chunk_store *s, enum chunk_kind kind, const struct chu
 int disk_remove(struct disks *set, struct disk *disk, enum chunk_kind kind,
                 const struct chunk_id *id)
 {
-    tsr_assert(
-        name_lock_is_held(&set->names, id)); /* or a put could count on this copy meanwhile */
+    /* Without the lock, a put could count on this copy meanwhile. */
+    tsr_assert(name_lock_is_held(&set->names, id));
     int rv = disk->health == DISK_OK ? disk->store->ops->remove(disk->store, kind, id) : 0;
     if (rv == 0 || rv == TSR_ENOENT || disk_is_to_blame(set, disk, rv)) {
         disk_forget(set, disk, kind, id);

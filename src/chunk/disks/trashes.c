@@ -152,8 +152,8 @@ bool disks_may_find(struct chunk_store *s, enum chunk_kind kind, const struct ch
             return true;
         }
     }
-    return name_lock_is_held(&set->names,
-                             id); /* it may have been moved back, and is not noted yet */
+    /* It may have been moved back, and is not noted yet. */
+    return name_lock_is_held(&set->names, id);
 }
 
 /* A pass of tidy.c then spreads a manifest, or moves a chunk off a disk that is being drained. */

@@ -96,8 +96,7 @@ struct question {
     void (*done)(struct ask *ask, int status);
 };
 
-/* About how much room is missing for the images that fit nowhere. Each needs it on a single host.
- */
+/* About how much room is missing for the images that fit nowhere. Each needs it on one host. */
 static int64_t shortfall(const struct ask *ask)
 {
     const struct plan *plan = &ask->walk.plan;

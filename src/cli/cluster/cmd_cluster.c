@@ -15,6 +15,7 @@
 #include "tessera/model/reason.h"
 
 enum { READY_WAIT_MS = 60000, GONE_MS = 15000, ADDRESS_WAIT_MS = 15000, POLL_MS = 100 };
+enum { CATCH_UP_READS = 30 }; /* the host holds each for up to a second */
 
 static void pause_ms(unsigned ms)
 {
@@ -178,6 +179,20 @@ static void advise_on_room(const json_t *status, int64_t replicas)
     }
 }
 
+/* A new host is ready while it still applies the log, and until then its status shows the hosts of
+ * an earlier time. A read that is not stale proves that it has all earlier changes. */
+static bool await_caught_up(struct cli *cli)
+{
+    for (unsigned reads = 0; reads < CATCH_UP_READS; reads++) {
+        int http = connection_try(&cli->conn, "GET", "/v1/settings", NULL, NULL);
+        if (http != 503 && !cli->conn.stale) {
+            return http == 200;
+        }
+        pause_ms(POLL_MS);
+    }
+    return false;
+}
+
 /* Only the join shows the cluster's settings. A cache has no checklist, and gets no advice. */
 static void advise_joined(struct cli *cli)
 {
@@ -287,7 +302,7 @@ int cmd_cluster_join(struct cli *cli)
     token[size] = '\0';
     json_auto_t *body = json_pack("{s:s}", "token", token), *answer = NULL;
     int rv = form(cli, "/v1/join-cluster", body, false, &answer);
-    if (rv == CLI_OK && !cli->quiet) {
+    if (rv == CLI_OK && await_caught_up(cli) && !cli->quiet) {
         advise_joined(cli);
     }
     if (answer != NULL && cli->json) {

@@ -1,10 +1,11 @@
 """A host whose log lags in a healthy cluster gives the same answer as the others, or 503. It refuses nothing wrongly."""
 import concurrent.futures
+import contextlib
 import json
 import os
 
 import lib
-from lib import bent
+from lib import bent, machines
 
 PATCH = {"Content-Type": "application/openstack-images-v2.1-json-patch"}
 DATA = {"Content-Type": "application/octet-stream"}
@@ -74,5 +75,19 @@ def body(cluster, results):
         results.check(f"{what} gets {right}, or must ask again", answers[what] in (right, 502, 503), answers[what])
 
 
+def slow_newcomer(site, results):
+    """It has the whole log long before it has applied it."""
+    one, _ = site.cluster(2)
+    for number in range(800):
+        one.create(f"image{number}")
+    three = site.machine()
+    (three.dir / "bent-apply").write_text("200", encoding="utf-8")
+    with contextlib.chdir(three.dir):
+        three.start(LD_PRELOAD=bent.preloaded(site.dir))
+    said = three.join(one)
+    results.equal("after its join, a host's status has all hosts", sorted(three.hosts()), ["host1", "host2", "host3"])
+    results.check("and the command's advice has counted them", "adds safety, but no room" in said, said)
+
+
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("lagging_host", body, hosts=3))
+    raise SystemExit(lib.run_test("lagging_host", body, hosts=3) | machines.run("lagging_host, joining", slow_newcomer))

@@ -2,6 +2,7 @@
  * in its working directory say at each call:
  *   bent-sync    milliseconds that fsync and fdatasync take longer
  *   bent-index   the same, but only for the thread that writes the chunk index
+ *   bent-apply   milliseconds that each write takes longer in the thread that applies the log
  *   bent-list    milliseconds that the listing of a directory of chunks takes longer
  *   bent-clock   seconds that CLOCK_REALTIME is ahead (or, below zero, behind)
  *   bent-asleep  milliseconds that the machine has slept: CLOCK_MONOTONIC stood still meanwhile
@@ -37,11 +38,24 @@ static void sleep_ms(long ms)
     }
 }
 
-static void linger(void)
+static long number_for_thread(const char *name, const char *path)
 {
     char thread[16] = "";
     (void)prctl(PR_GET_NAME, thread);
-    sleep_ms(number_in("bent-sync") + (strcmp(thread, "index") == 0 ? number_in("bent-index") : 0));
+    return strcmp(thread, name) == 0 ? number_in(path) : 0;
+}
+
+static void linger(void)
+{
+    sleep_ms(number_in("bent-sync") + number_for_thread("index", "bent-index"));
+}
+
+ssize_t pwrite(int fd, const void *data, size_t size, off_t offset)
+{
+    ssize_t (*real)(int, const void *, size_t, off_t) =
+        (ssize_t(*)(int, const void *, size_t, off_t))dlsym(RTLD_NEXT, "pwrite");
+    sleep_ms(number_for_thread("apply", "bent-apply"));
+    return real(fd, data, size, offset);
 }
 
 DIR *opendir(const char *path)

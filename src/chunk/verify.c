@@ -47,6 +47,7 @@ static int check_size(struct chunk_req *req)
     }
     long size = chunk_file_plain_size(store, &place);
     bool other = size < 0 || (check->size != 0 && (size_t)size != check->size);
+    check->file_size_out = place.size;
     store->ops->close(store, &place);
     return other || place.doubtful ? chunk_look(req->chunks, &check->id, true) : 0;
 }
@@ -123,7 +124,7 @@ void chunk_check(struct chunks *c, struct chunk_check *req)
     struct chunk_check *begun = NULL;
     while (req != NULL) { /* the service may begin to close between two of them */
         struct chunk_check *next = req->with;
-        req->size_out = 0;
+        req->size_out = req->file_size_out = 0;
         if (check_begin(c, req)) {
             req->with = begun;
             begun = req;

@@ -43,6 +43,7 @@ struct batch {
     uint64_t until_ms;
     uint32_t from;
     size_t count, done;
+    struct stored_bytes used;
     struct chunk_id ids[HOLDINGS_MAX];
     char states[HOLDINGS_MAX + 1];
 };
@@ -283,6 +284,31 @@ static void check_chunks(struct batch *b)
     chunk_check(c->o.chunks, &b->check_chunk);
 }
 
+static void count_used(struct batch *b);
+
+static void used_checked(struct chunk_check *req, int status)
+{
+    struct batch *b = req->arg;
+    b->used.n += status == 0 ? (int64_t)req->file_size_out : 0;
+    b->done++;
+    count_used(b);
+}
+
+static void count_used(struct batch *b)
+{
+    struct cluster *c = b->op->c;
+    while (b->done < b->count && !chunk_is_needed(c->o.chunks, &b->ids[b->done], false)) {
+        b->done++;
+    }
+    if (b->done == b->count) {
+        finish(b, 0, json_pack("{s:I}", "used_bytes", (json_int_t)b->used.n));
+        return;
+    }
+    b->check_chunk = (struct chunk_check){
+        .loop = c->o.loop, .cb = used_checked, .arg = b, .id = b->ids[b->done]};
+    chunk_check(c->o.chunks, &b->check_chunk);
+}
+
 /* --- the index ------------------------------------------------------------------------------ */
 
 static void answer_from_index(struct batch *b)
@@ -292,16 +318,6 @@ static void answer_from_index(struct batch *b)
         b->states[i] = (char)(here ? HOLDING_WHOLE : HOLDING_ABSENT);
     }
     finish(b, 0, json_pack("{s:s}", "indexed", b->states));
-}
-
-static void count_used(struct batch *b)
-{
-    struct chunks *chunks = b->op->c->o.chunks;
-    json_int_t used = 0;
-    for (size_t i = 0; i < b->count; i++) {
-        used += chunk_is_needed(chunks, &b->ids[i], false);
-    }
-    finish(b, 0, json_pack("{s:I}", "used_bytes", used * (json_int_t)chunks_chunk_bytes(chunks)));
 }
 
 /* *@out: the upload's record, or NULL if the upload is over. */

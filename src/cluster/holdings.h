@@ -7,8 +7,8 @@
  *       -> states: a letter for each one that is finished; next: the chunk at which to continue
  *   list: true             names some chunks of `manifest`, beginning at `from`; more with `many`
  *       -> ids, or null without the manifest; next, or 0 after the last one
- *   used: [chunk, ...]     looks these up in the index
- *       -> used_bytes: the most that those of them take which belong to replicas here
+ *   used: [chunk, ...]     looks for those of them that belong to replicas here
+ *       -> used_bytes: the size of their files
  *   ids: [chunk, ...]      reads and hashes these chunks, whether or not a replica uses them
  *       -> states: a letter for each one
  *   indexed: [manifest, ...]  looks these up in the index, which also knows those on failed disks

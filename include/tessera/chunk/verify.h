@@ -20,8 +20,9 @@ struct chunk_check {
      * pages for each. It points to NULL at first, and goes to chunk_check_release in the end. */
     void **batch_memory;
     /* out */
-    size_t size_out;     /* the plain bytes that were verified */
-    unsigned passed_out; /* chunk_check_next: how many chunks before `id` it has found good, too */
+    size_t size_out;      /* the plain bytes that were verified */
+    size_t file_size_out; /* without `verify`: the size of its file, compressed or not */
+    unsigned passed_out;  /* chunk_check_next: how many chunks before `id` it has found good, too */
 };
 void chunk_check(struct chunks *c, struct chunk_check *req);
 /* Frees *@batch_memory, which may be NULL. Thread: any. */

@@ -129,7 +129,7 @@ static void records_read(struct ask *ask, int status)
 {
     struct question *q = container_of(ask, struct question, ask);
     if (status == 0 && ask->without_room > 0) {
-        overlap_find(ask->c, &ask->largest, &ask->walk.plan, (struct plain_bytes){shortfall(ask)},
+        overlap_find(ask->c, &ask->largest, &ask->walk.plan, (struct stored_bytes){shortfall(ask)},
                      overlap_known, q);
     } else {
         q->done(ask, status);

@@ -3,15 +3,18 @@
  * version do. So before the leader refuses, it asks the hosts.
  *
  * A host with the image names a page of its chunks, and each host that could take the image says
- * how many of these it has. The best answer counts. All this comes from the indexes, and reads no
- * image data. A host that does not answer counts as one that has nothing, and is not asked again.
+ * how much room these take on its disks. The best answer counts. A chunk that the image repeats
+ * counts once, as it does in the record. A host that does not answer counts as one that has
+ * nothing, and is not asked again.
  *
  * Invariant: exactly one call is open until the callback runs. */
 #include "cluster/placement/overlap.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "cluster/holdings.h"
+#include "tessera/base/id_set.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
@@ -78,6 +81,7 @@ struct overlap_search {
     uint64_t until_ms, silent;
     overlap_cb cb;
     void *arg;
+    struct id_set named; /* the chunks of the present image so far */
     /* the present page */
     json_t *ids;
     int64_t from, next, most_used;
@@ -86,12 +90,26 @@ struct overlap_search {
 
 static void ask_takers(struct cluster *c, struct overlap_search *s);
 
+static json_t *without_repeats(struct overlap_search *s, const json_t *ids)
+{
+    json_t *out = tsr_need(json_array());
+    for (size_t i = 0; i < json_array_size(ids); i++) {
+        const char *hex = json_string_value(json_array_get(ids, i));
+        struct chunk_id id;
+        if (hex != NULL && hex_decode(hex, strlen(hex), id.bytes, sizeof(id.bytes)) == 0 &&
+            !id_set_has(&s->named, &id) && id_set_add(&s->named, &id) == 0) {
+            (void)json_array_append(out, json_array_get(ids, i));
+        }
+    }
+    return out;
+}
+
 static void listed(struct cluster *c, void *arg, int status, json_t *result)
 {
     struct overlap_search *s = arg;
     const json_t *page = status == 0 ? result : NULL;
-    s->ids = json_incref(json_arr(page, "ids"));
-    s->next = s->ids != NULL ? json_int(page, "next", 0) : 0;
+    s->ids = without_repeats(s, json_arr(page, "ids"));
+    s->next = json_arr(page, "ids") != NULL ? json_int(page, "next", 0) : 0;
     s->unasked = json_array_size(s->ids) > 0 ? s->image->takers & ~s->silent : 0;
     s->most_used = 0;
     ask_takers(c, s);
@@ -107,6 +125,7 @@ static void ask_source(struct cluster *c, struct overlap_search *s)
 {
     if (s->missing <= 0 || s->image == s->end || is_late(c, s)) {
         s->cb(s->arg, s->missing <= 0);
+        id_set_clear(&s->named);
         free(s);
         return;
     }
@@ -134,7 +153,10 @@ static void end_page(struct cluster *c, struct overlap_search *s)
     json_decref(s->ids);
     s->missing -= s->most_used;
     s->from = was_last ? 0 : s->next;
-    s->image += was_last;
+    if (was_last) {
+        s->image++;
+        id_set_clear(&s->named);
+    }
     ask_source(c, s);
 }
 
@@ -154,7 +176,7 @@ static void ask_takers(struct cluster *c, struct overlap_search *s)
 }
 
 void overlap_find(struct cluster *c, const struct overlap_images *images, const struct plan *plan,
-                  struct plain_bytes bytes, overlap_cb cb, void *arg)
+                  struct stored_bytes bytes, overlap_cb cb, void *arg)
 {
     struct overlap_search *s = tsr_need(calloc(1, sizeof(*s)));
     *s = (struct overlap_search){.plan = plan,

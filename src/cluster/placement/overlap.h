@@ -28,6 +28,6 @@ typedef void (*overlap_cb)(void *arg, bool found);
 /* Asks the hosts until it has found @bytes of such chunks, but for at most a few seconds. @images
  * and @plan must stay until @cb runs, which may be at once. */
 void overlap_find(struct cluster *c, const struct overlap_images *images, const struct plan *plan,
-                  struct plain_bytes bytes, overlap_cb cb, void *arg);
+                  struct stored_bytes bytes, overlap_cb cb, void *arg);
 
 #endif

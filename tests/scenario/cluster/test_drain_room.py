@@ -2,8 +2,11 @@
 import hashlib
 import os
 import random
+import subprocess
 
 import lib
+from lib import machines, privileges
+from lib.compressible import store
 from lib.data_files import files, flip, is_whole
 from lib.replicas import holders, tessera, whole
 from lib.small_disks import SmallDisks
@@ -45,6 +48,32 @@ def no_room(cluster, results):
         cluster.expected_down.update(cluster.names())
 
 
+def shared_chunks(site, results):
+    """The small host has 16 MiB of compressed chunks, and room for 14 more."""
+    privileges.require("mounts")
+    big, small = (site.machine(replicas=1, write_replicas=1) for _ in range(2))
+    blobs = small.data / "blobs"
+    blobs.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=94m", "none", blobs], check=True)
+    try:
+        small.start().must("cluster", "init")
+        common = HalfText(1, 16 * lib.MIB)
+        store(small, common)
+        big.start().join(small)
+        machines.await_voters(big, small)
+        for what, repeats, own_mib, expected in (("compressed chunks count with the room that they take", 1, 24, 3),
+                                                 ("repeated chunks count once", 3, 24, 3),
+                                                 ("an image moves that fits only because of those chunks", 1, 8, 0)):
+            image, _ = store(big, common * repeats + bytes(lib.Noise(2, own_mib * lib.MIB)))
+            big.settle()
+            code, said = big.command("drain", big.name, "--yes")
+            results.check(f"{what}: the drain exits with {expected}", code == expected, f"{code} {said}")
+            big.must("image", "delete", image, "--yes")
+    finally:
+        small.kill()
+        subprocess.run(["umount", blobs], check=True)
+
+
 def only_replica(cluster, results):
     with lib.Client(cluster, "host2") as client:
         image, data, _ = upload(client, 1, 5 * lib.MIB)
@@ -81,4 +110,5 @@ def only_good(cluster, results):
 if __name__ == "__main__":
     raise SystemExit(lib.run_test("drain, only replica", only_replica, hosts=3, settings={"replicas": 1, "write_replicas": 1}) |
                      lib.run_test("drain, only good replica", only_good, hosts=3, settings={"write_replicas": 1}) |
-                     lib.run_test("drain, no room", no_room, settings={"replicas": 2}))
+                     lib.run_test("drain, no room", no_room, settings={"replicas": 2}) |
+                     machines.run("drain, shared chunks", shared_chunks))

@@ -288,12 +288,6 @@ uint64_t chunks_disk_changes(struct chunks *chunks)
     return 0;
 }
 
-uint32_t chunks_chunk_bytes(const struct chunks *chunks)
-{
-    (void)chunks;
-    return CHUNK_BYTES_MAX;
-}
-
 /* This host's images have no chunks in common with others. */
 bool chunk_is_needed(struct chunks *chunks, const struct chunk_id *id, bool known)
 {
@@ -535,7 +529,7 @@ static json_t *played_chunks(const struct played_host *h, const json_t *args)
     json_t *list = json_array();
     int at = (int)json_int(args, "from", 0);
     while (at < PLAYED_CHUNKS && json_array_size(list) < 16) {
-        json_array_append_new(list, json_sprintf("%064d", at++));
+        json_array_append_new(list, json_sprintf("%02da%061d", at++, 0));
     }
     json_t *out =
         json_pack("{s:O?,s:i}", "ids", h->wiped ? NULL : list, "next", at % PLAYED_CHUNKS);

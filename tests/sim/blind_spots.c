@@ -1,8 +1,11 @@
 /* Runs with blind spots: the faults go beyond what the cluster promises to survive. Logs are rolled
  * back and last copies are destroyed, so images may be forgotten or lost. But no host may delete
  * what is left of them (owed.c). */
+#include <string.h>
+
 #include "fault.h"
 #include "owed.h"
+#include "tessera/model/warning_codes.h"
 
 enum { HEAL_MS = 150000, REST_MS = 4000 };
 
@@ -44,13 +47,29 @@ static bool has_formed(struct world *w)
     return !operator_decides(w) && check_formed(w);
 }
 
-/* Hosts stop when they meet another history of what they have committed, and may then need an
- * operator (docs/recovery.md). The invariant holds all the same. */
+static bool status_shows_divergence(struct world *w)
+{
+    struct sim_host *leader = host_leader(w);
+    json_auto_t *status = leader != NULL ? operator_ask(leader, "status", NULL) : NULL;
+    const json_t *warnings = json_arr(status, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const char *code = json_str_or(json_array_get(warnings, i), "code", "");
+        if (strcmp(code, WARNING_STATE_DIVERGED) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Hosts stop when they meet another history of what they have committed. If two leaders of one term
+ * wrote the histories, the logs look alike, and only the stores differ. Either may need an operator
+ * (docs/recovery.md). The invariant holds all the same. */
 static void await_cluster(struct world *w)
 {
     char why[200] = "";
     if (!world_wait(w, has_formed, 200, HEAL_MS) &&
-        !world_excuse(w, EXCUSE_two_histories, w->histories_met)) {
+        !world_excuse(w, EXCUSE_two_histories,
+                      w->histories_met || (w->voted_twice && status_shows_divergence(w)))) {
         check_settled_why(w, why, sizeof(why));
         world_fail(w, "the cluster does not form within %d s of healing: %s", HEAL_MS / 1000, why);
     }

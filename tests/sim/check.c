@@ -124,8 +124,16 @@ void check_step(struct world *w)
 
 void check_leader(struct sim_host *h, uint64_t term)
 {
-    if (!h->w->rolled_back && !h->outlived) {
-        note_leader(h->w, term, h->raft_id);
+    struct world *w = h->w;
+    if (h->outlived) {
+        return;
+    }
+    if (!w->rolled_back) {
+        note_leader(w, term, h->raft_id);
+    } else if (term < SIM_TERM_MAX) {
+        w->voted_twice =
+            w->voted_twice || (w->leader_of[term] != 0 && w->leader_of[term] != h->raft_id);
+        w->leader_of[term] = h->raft_id;
     }
 }
 

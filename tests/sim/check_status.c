@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "copies.h"
+#include "owed.h"
 #include "tessera/base/str.h"
 #include "visits.h"
 
@@ -67,6 +68,18 @@ static bool agrees(const struct sample *s, const char *action, const char *failu
     return false;
 }
 
+/* The status counts only replicas, but a download also finds a dropped one in its host's trash. */
+static bool came_from_trash(const struct visit *v)
+{
+    const struct blob *manifest = content_blobs(v->content)[0];
+    bool somewhere = false;
+    each_disk(d, v->h)
+    {
+        somewhere = somewhere || owed_disk_has(d, manifest);
+    }
+    return somewhere && !copy_exists(v->h, manifest);
+}
+
 /* *served: all requests have worked. */
 static bool sample_end(struct sample *s, bool *served, char *why)
 {
@@ -75,7 +88,10 @@ static bool sample_end(struct sample *s, bool *served, char *why)
     for (size_t i = 0; i < s->count; i++) {
         const struct visit *v = s->visits[i];
         bool worked = visit_await(s->h->w, s->visits[i]);
-        all = agrees(s, actions[v->kind], worked ? NULL : v->why, why) && all;
+        bool right = agrees(s, actions[v->kind], worked ? NULL : v->why, why) ||
+                     world_excuse(s->h->w, EXCUSE_from_trash,
+                                  worked && v->kind == VISIT_DOWNLOAD && came_from_trash(v));
+        all = all && right;
         *served = *served && worked;
     }
     json_decref(s->service);

@@ -243,6 +243,7 @@ extern const char *const sim_pair_names[PAIR_COUNT];
     X(rollback_stop) /* a host stopped over a log that a rollback had changed */        \
     X(slow_return)   /* an upload waited only briefly for a host that had been down */  \
     X(two_histories) /* the cluster did not form again */                               \
+    X(from_trash)    /* the status said no, but a trash still had the image */          \
     X(kept_orphans)  /* files went only when the operator removed them */
 enum sim_excuse {
 #define X(name) EXCUSE_##name,
@@ -527,6 +528,7 @@ struct world {
     bool written_off;       /* some data was lost, and the faults explain it */
     unsigned log_rollbacks; /* of all hosts together */
     bool two_histories;     /* a host has returned to a log that all had left by such a rollback */
+    bool voted_twice;       /* after a rollback, a term has had two leaders */
     bool histories_met;     /* and since then a host has stopped, because its log disagreed */
     uint64_t last_check_ms;
     unsigned holder;

@@ -7,7 +7,8 @@
 #   threads      those that run in several threads                      threaded_tests
 #   unsanitized  those that check more in a build without a sanitizer   unsanitized_tests
 find_library(CMOCKA_LIBRARY cmocka REQUIRED)
-add_link_options(${TSR_TEST_LINKER})
+# With the sanitizers, most of a link would go into the relocations of a position-independent program.
+add_link_options(${TSR_TEST_LINKER} -no-pie)
 
 file(GLOB lib_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/lib/*.c)
 if(lib_sources)

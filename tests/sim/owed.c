@@ -219,27 +219,6 @@ static void note_damage(struct world *w, struct debt *debt)
     debt->believed_ms = lost != 0 ? world_ms(w) : debt->believed_ms;
 }
 
-/* A replica may be damaged after the activation, but before the client has the answer. There was no
- * debt yet in which note_damage could have noted that. */
-static void note_early_damage(struct world *w, struct debt *debt, uint64_t began_ms)
-{
-    json_auto_t *image = record_of(w, debt);
-    unsigned lost = 0, held = 0;
-    for (unsigned n = 1; image != NULL && n <= w->host_count; n++) {
-        if (w->hosts[n].spoiled_ms >= began_ms && record_present(image, n)) {
-            lost |= ~good_on(&w->hosts[n], debt->content);
-        }
-    }
-    for (unsigned n = 1; lost != 0 && n <= w->host_count; n++) {
-        unsigned now = good_on(&w->hosts[n], debt->content);
-        held |= (now & 1) != 0 ? now : 0;
-    }
-    for (unsigned at = 0; content_blobs(debt->content)[at] != NULL; at++) {
-        debt->stray |= lost & ~held & (1u << at);
-    }
-    debt->believed_ms = debt->stray != 0 ? world_ms(w) : 0;
-}
-
 void owed_damage_end(struct world *w)
 {
     each_debt(debt, w)
@@ -263,8 +242,38 @@ static void forget(struct world *w, struct debt *debt, unsigned hosts)
     debt->stray |= older & ~held;
 }
 
+/* A replica may be damaged after the activation, but before the client has the answer. There was no
+ * debt yet in which note_damage and forget could have noted that. */
+static void note_early_damage(struct world *w, struct debt *debt, uint64_t began_ms)
+{
+    json_auto_t *image = record_of(w, debt);
+    unsigned lost = 0, held = 0, went_back = 0;
+    for (unsigned n = 1; image != NULL && n <= w->host_count; n++) {
+        if (w->hosts[n].spoiled_ms >= began_ms && record_present(image, n)) {
+            unsigned now = good_on(&w->hosts[n], debt->content);
+            lost |= ~now;
+            debt->nameless |= (now & 1) == 0 ? now : 0;
+            went_back |= (unsigned)((now & 1) == 0 && w->hosts[n].forgot_ms >= began_ms) << n;
+        }
+    }
+    for (unsigned n = 1; lost != 0 && n <= w->host_count; n++) {
+        unsigned now = good_on(&w->hosts[n], debt->content);
+        held |= (now & 1) != 0 ? now : 0;
+    }
+    for (unsigned at = 0; content_blobs(debt->content)[at] != NULL; at++) {
+        debt->stray |= lost & ~held & (1u << at);
+    }
+    if (went_back != 0) {
+        forget(w, debt, went_back);
+    }
+    debt->believed_ms = debt->stray != 0 ? world_ms(w) : 0;
+}
+
 void owed_hosts_forget(struct world *w, unsigned hosts, uint64_t at_ms)
 {
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        w->hosts[n].forgot_ms = (hosts >> n & 1) != 0 ? world_ms(w) : w->hosts[n].forgot_ms;
+    }
     each_debt(debt, w)
     {
         if (hosts != 0 && debt->told_ms > at_ms && is_open(w, debt)) {

@@ -332,6 +332,7 @@ struct sim_host {
     uint64_t led_term;
     bool blob_full;
     uint64_t spoiled_ms; /* when any of its copies may last have been destroyed */
+    uint64_t forgot_ms;  /* when it last went back with its log and all its disks */
 
     /* reach.c */
     uint64_t absent_ms;  /* when it last did not run, or could not store data */

@@ -59,20 +59,11 @@ static int plain_call(struct sim_fs *s, unsigned kind)
     return call(s, kind, &effect);
 }
 
-uint64_t sim_used(const struct sim_fs *s)
-{
-    uint64_t sum = 0;
-    for (const struct sim_node *n = s->nodes; n; n = n->next)
-        if (n->live_names > 0 || n->handles > 0)
-            sum += n->live.size;
-    return sum;
-}
-
 static int room_for(struct sim_fs *s, const struct sim_node *n, size_t size)
 {
     if (s->limit == 0 || size <= n->live.size)
         return 0;
-    return sim_used(s) + (size - n->live.size) > (uint64_t)s->limit ? TSR_ENOSPC : 0;
+    return s->used + (size - n->live.size) > (uint64_t)s->limit ? TSR_ENOSPC : 0;
 }
 
 /* --- paths ------------------------------------------------------------------------------------ */
@@ -98,7 +89,7 @@ int sim_walk(struct sim_fs *s, const char *path, struct sim_node **dir_out,
         if (size >= SIM_NAME_SIZE)
             return TSR_EINVAL;
         if (last[0]) {
-            struct sim_name *n = *sim_list_find(&dir->live_list, last);
+            struct sim_name *n = sim_list_find(s, &dir->live_list, last);
             if (!n)
                 return TSR_ENOENT;
             if (!n->node->is_dir)
@@ -120,7 +111,7 @@ int sim_find(struct sim_fs *s, const char *path, struct sim_node **out)
     int rv = sim_walk(s, path, &dir, last);
     if (rv != 0)
         return rv;
-    struct sim_name *n = last[0] ? *sim_list_find(&dir->live_list, last) : NULL;
+    struct sim_name *n = last[0] ? sim_list_find(s, &dir->live_list, last) : NULL;
     if (last[0] && !n)
         return TSR_ENOENT;
     *out = n ? n->node : dir;
@@ -143,7 +134,7 @@ static int open_node(struct sim_fs *s, const char *path, int flags, struct sim_n
     int rv = sim_walk(s, path, &dir, last);
     if (rv != 0)
         return rv;
-    struct sim_name *n = last[0] ? *sim_list_find(&dir->live_list, last) : NULL;
+    struct sim_name *n = last[0] ? sim_list_find(s, &dir->live_list, last) : NULL;
     if (!last[0] || (n && n->node->is_dir))
         return err_from_errno(EISDIR);
     if (n && (flags & FS_CREATE) && (flags & FS_EXCL))
@@ -182,6 +173,7 @@ static int op_open(struct fs *fs, const char *path, int flags, struct fs_file **
     memcpy(f->path, path + skip, size - skip + 1);
     n->refs++;
     n->handles++;
+    sim_recount(s, n);
     s->open_files++;
     *file_out = f;
     return 0;
@@ -191,6 +183,7 @@ static void op_close(struct fs *fs, struct fs_file *f)
 {
     struct sim_fs *s = sim_of(fs);
     f->node->handles--;
+    sim_recount(s, f->node);
     sim_node_unref(s, f->node);
     s->open_files--;
     free(f);
@@ -226,6 +219,7 @@ static void write_data(struct sim_fs *s, struct fs_file *f, const void *data, si
     if (offset < n->live.size)
         notify(s, SIM_FS_WILL_CHANGE, f->path);
     sim_bytes_write(&n->live, offset, data, size);
+    sim_recount(s, n);
     sim_touch(s, n);
     if (!s->bad_set || !strstr(f->path, s->bad_part)) {
         sim_data_op_add(n, DATA_WRITE, offset, data, size, false);
@@ -265,7 +259,7 @@ static int op_pwrite(struct fs *fs, struct fs_file *f, const void *data, size_t 
         return rv;
     }
     rv = room_for(s, f->node, (size_t)offset + size);
-    if (rv == 0 && s->copy_on_write && s->limit > 0 && sim_used(s) + size > (uint64_t)s->limit)
+    if (rv == 0 && s->copy_on_write && s->limit > 0 && s->used + size > (uint64_t)s->limit)
         rv = TSR_ENOSPC;
     if (rv == 0)
         write_data(s, f, data, size, (size_t)offset);
@@ -302,6 +296,7 @@ static int resize(struct sim_fs *s, struct fs_file *f, int64_t size, bool grow_o
     if ((size_t)size < n->live.size)
         notify(s, SIM_FS_WILL_CHANGE, f->path);
     sim_bytes_resize(&n->live, (size_t)size);
+    sim_recount(s, n);
     sim_data_op_add(n, DATA_RESIZE, 0, NULL, (size_t)size, grow_only);
     sim_touch(s, n);
     return 0;
@@ -371,8 +366,8 @@ static int rename_checked(struct sim_fs *s, const char *from, const char *to)
         rv = sim_walk(s, to, &to_dir, to_name);
     if (rv != 0)
         return rv;
-    struct sim_name *n = from_name[0] ? *sim_list_find(&from_dir->live_list, from_name) : NULL;
-    struct sim_name *old = to_name[0] ? *sim_list_find(&to_dir->live_list, to_name) : NULL;
+    struct sim_name *n = from_name[0] ? sim_list_find(s, &from_dir->live_list, from_name) : NULL;
+    struct sim_name *old = to_name[0] ? sim_list_find(s, &to_dir->live_list, to_name) : NULL;
     if (!n)
         return TSR_ENOENT;
     if (!to_name[0])
@@ -407,7 +402,7 @@ static int op_unlink(struct fs *fs, const char *path)
         rv = sim_walk(s, path, &dir, last);
     if (rv != 0)
         return rv;
-    struct sim_name *n = last[0] ? *sim_list_find(&dir->live_list, last) : NULL;
+    struct sim_name *n = last[0] ? sim_list_find(s, &dir->live_list, last) : NULL;
     if (!n)
         return TSR_ENOENT;
     if (n->node->live_list)
@@ -427,7 +422,7 @@ static int op_mkdir(struct fs *fs, const char *path)
         rv = sim_walk(s, path, &dir, last);
     if (rv != 0)
         return rv;
-    struct sim_name *n = last[0] ? *sim_list_find(&dir->live_list, last) : NULL;
+    struct sim_name *n = last[0] ? sim_list_find(s, &dir->live_list, last) : NULL;
     if (n || !last[0])
         return !n || n->node->is_dir ? 0 : TSR_EEXIST;
     sim_name_op_add(s, NULL, NULL, dir, last, sim_node_new(s, true));
@@ -561,7 +556,9 @@ void sim_fs_crash(struct fs *fs, uint64_t seed, enum sim_fs_crash_mode mode)
 
 void sim_fs_drop_caches(struct fs *fs)
 {
-    for (struct sim_node *n = sim_of(fs)->nodes; n; n = n->next)
+    for (struct sim_node *n = sim_of(fs)->nodes; n; n = n->next) {
         if (!n->is_dir && !n->ops)
             sim_bytes_copy(&n->live, &n->disk);
+        sim_recount(sim_of(fs), n);
+    }
 }

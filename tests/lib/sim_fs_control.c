@@ -140,7 +140,7 @@ static struct sim_node *file_at(struct fs *fs, const char *path, struct sim_node
     s->away = false;
     int rv = sim_walk(s, path, dir_out, name);
     s->away = away;
-    struct sim_name *n = rv == 0 ? *sim_list_find(&(*dir_out)->live_list, name) : NULL;
+    struct sim_name *n = rv == 0 ? sim_list_find(s, &(*dir_out)->live_list, name) : NULL;
     return n && !n->node->is_dir ? n->node : NULL;
 }
 
@@ -161,6 +161,7 @@ bool sim_fs_tamper(struct fs *fs, const char *path, enum sim_fs_tamper how, size
         sim_bytes_resize(&n->live, at);
     else
         n->live.data[at]++;
+    sim_recount(s, n);
     sim_ops_settle(s, n, SIM_FS_DROP);
     sim_bytes_copy(&n->disk, &n->live);
     sim_touch(s, n);
@@ -188,7 +189,7 @@ bool sim_fs_holds(struct fs *fs, const char *path, const void *data, size_t size
         return false;
     if (!durably)
         return true;
-    const struct sim_name *stored = *sim_list_find(&dir->disk_list, name);
+    const struct sim_name *stored = sim_list_find(sim_of(fs), &dir->disk_list, name);
     return stored && stored->node == n && bytes_are(&n->disk, data, size);
 }
 
@@ -230,14 +231,14 @@ void sim_fs_watch(struct fs *fs, sim_fs_watch_cb cb, void *arg)
 
 uint64_t sim_fs_used(const struct fs *fs)
 {
-    return sim_used(sim_of(fs));
+    return sim_of(fs)->used;
 }
 
 struct fs_space sim_fs_space(const struct fs *fs)
 {
     const struct sim_fs *s = sim_of(fs);
     int64_t own = s->limit > 0 ? s->limit : s->size > 0 ? s->size : INT64_C(1) << 40;
-    int64_t used = (int64_t)sim_used(s);
+    int64_t used = (int64_t)s->used;
     return (struct fs_space){.total = own + s->others, .available = used < own ? own - used : 0};
 }
 

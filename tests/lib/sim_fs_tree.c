@@ -72,6 +72,9 @@ struct sim_node *sim_node_new(struct sim_fs *s, bool is_dir)
     n->ops_tail = &n->ops;
     sim_touch(s, n);
     n->next = s->nodes;
+    n->link = &s->nodes;
+    if (n->next)
+        n->next->link = &n->next;
     s->nodes = n;
     return n;
 }
@@ -81,6 +84,13 @@ void sim_touch(struct sim_fs *s, struct sim_node *n)
     uint64_t now = s->clock_ns != NULL ? s->clock_ns(s->clock_arg) : 0;
     s->tick = now > s->tick ? now : s->tick + 1;
     n->mtime_ns = n->ctime_ns = (int64_t)s->tick;
+}
+
+void sim_recount(struct sim_fs *s, struct sim_node *n)
+{
+    s->used -= n->counted;
+    n->counted = n->live_names > 0 || n->handles > 0 ? n->live.size : 0;
+    s->used += n->counted;
 }
 
 static void ops_clear(struct sim_node *n)
@@ -102,40 +112,46 @@ void sim_node_unref(struct sim_fs *s, struct sim_node *n)
         return;
     list_clear(s, &n->live_list, true);
     list_clear(s, &n->disk_list, false);
-    struct sim_node **p = &s->nodes;
-    while (*p != n)
-        p = &(*p)->next;
-    *p = n->next;
+    tsr_assert(n->counted == 0);
+    *n->link = n->next;
+    if (n->next)
+        n->next->link = n->link;
     ops_clear(n);
     free(n->live.data);
     free(n->disk.data);
     free(n);
 }
 
-static uint32_t name_hash(const char *text)
+/* Returns the pointer to the name in its bucket, or the NULL at the end of that bucket. Addresses
+ * differ from run to run, so nothing may depend on the order of the hash table. */
+static struct sim_name **bucket_find(struct sim_fs *s, struct sim_name **list, const char *text)
 {
-    uint32_t h = 2166136261u;
-    for (; *text; text++)
-        h = (h ^ (uint8_t)*text) * 16777619u;
-    return h;
+    uint32_t hash = (uint32_t)(uintptr_t)list;
+    for (const char *c = text; *c; c++)
+        hash = (hash ^ (uint8_t)*c) * 16777619u;
+    struct sim_name **p = &s->buckets[(hash ^ hash >> 16) % SIM_BUCKETS];
+    while (*p && ((*p)->list != list || strcmp((*p)->text, text) != 0))
+        p = &(*p)->next_in_bucket;
+    return p;
 }
 
-struct sim_name **sim_list_find(struct sim_name **list, const char *text)
+struct sim_name *sim_list_find(struct sim_fs *s, struct sim_name **list, const char *text)
 {
-    uint32_t hash = name_hash(text);
-    while (*list && ((*list)->hash != hash || strcmp((*list)->text, text) != 0))
-        list = &(*list)->next;
-    return list;
+    return *bucket_find(s, list, text);
 }
 
 static void list_remove(struct sim_fs *s, struct sim_name **list, const char *text, bool live)
 {
-    struct sim_name **p = sim_list_find(list, text), *gone = *p;
+    struct sim_name **p = bucket_find(s, list, text), *gone = *p;
     if (!gone)
         return;
-    *p = gone->next;
+    *p = gone->next_in_bucket;
+    *gone->link = gone->next;
+    if (gone->next)
+        gone->next->link = gone->link;
     if (live)
         gone->node->live_names--;
+    sim_recount(s, gone->node);
     sim_node_unref(s, gone->node);
     free(gone);
 }
@@ -153,12 +169,16 @@ static void list_set(struct sim_fs *s, struct sim_name **list, const char *text,
     list_remove(s, list, text, live);
     struct sim_name *name = sim_xalloc(sizeof(*name));
     memcpy(name->text, text, strlen(text) + 1);
-    name->hash = name_hash(text);
     name->node = n;
+    name->list = name->link = list;
     name->next = *list;
+    if (name->next)
+        name->next->link = &name->next;
     *list = name;
+    *bucket_find(s, list, text) = name;
     if (live)
         n->live_names++;
+    sim_recount(s, n);
 }
 
 /* --- name operations -------------------------------------------------------------------------- */
@@ -290,6 +310,7 @@ void sim_show_disk(struct sim_fs *s, struct sim_node *n)
 {
     if (!n->is_dir) {
         sim_bytes_copy(&n->live, &n->disk);
+        sim_recount(s, n);
         return;
     }
     n->refs++; /* it may lose its last name meanwhile */

@@ -14,6 +14,7 @@
 #include "sim_fs.h"
 
 enum { SIM_SECTOR = 512, SIM_NAME_SIZE = 128, SIM_PART_SIZE = 64, SIM_KINDS = 8 };
+enum { SIM_BUCKETS = 2048 };
 
 struct sim_bytes {
     uint8_t *data;
@@ -29,16 +30,19 @@ struct sim_data_op {
     uint8_t data[];
 };
 
+/* A name is in the list of its directory, the newest first, and in the file system's hash table. */
 struct sim_name {
-    struct sim_name *next;
+    struct sim_name *next, **link; /* *link points to this name */
+    struct sim_name *next_in_bucket;
+    struct sim_name **list;
     struct sim_node *node;
-    uint32_t hash; /* of text: most comparisons end there */
     char text[SIM_NAME_SIZE];
 };
 
 struct sim_node {
-    struct sim_node *next; /* all nodes */
+    struct sim_node *next, **link; /* all nodes; *link points to this one */
     uint64_t inode;
+    size_t counted; /* its part of sim_fs.used */
     unsigned refs, handles, live_names;
     bool is_dir, bad_sector;
     int64_t mtime_ns, ctime_ns;
@@ -69,6 +73,8 @@ struct sim_fs {
     uint64_t (*clock_ns)(void *arg);
     void *clock_arg;
     struct sim_node *nodes, *root;
+    struct sim_name *buckets[SIM_BUCKETS];
+    uint64_t used; /* bytes of the files that have a live name or are open */
     struct sim_name_op *name_ops, **name_ops_tail;
     unsigned open_files;
     /* requested failures */
@@ -98,7 +104,6 @@ static inline struct sim_fs *sim_of(const struct fs *fs)
 int sim_walk(struct sim_fs *s, const char *path, struct sim_node **dir_out,
              char last[SIM_NAME_SIZE]);
 int sim_find(struct sim_fs *s, const char *path, struct sim_node **out);
-uint64_t sim_used(const struct sim_fs *s);
 
 uint64_t sim_draw(struct sim_fs *s);
 void *sim_xalloc(size_t size); /* zeroed; never NULL */
@@ -110,7 +115,9 @@ void sim_bytes_copy(struct sim_bytes *to, const struct sim_bytes *from);
 struct sim_node *sim_node_new(struct sim_fs *s, bool is_dir);
 void sim_node_unref(struct sim_fs *s, struct sim_node *n);
 void sim_touch(struct sim_fs *s, struct sim_node *n);
-struct sim_name **sim_list_find(struct sim_name **list, const char *text);
+/* Updates `used`. Call it after a change of the node's live size, live names or handles. */
+void sim_recount(struct sim_fs *s, struct sim_node *n);
+struct sim_name *sim_list_find(struct sim_fs *s, struct sim_name **list, const char *text);
 
 /* Does it in `live`, and remembers it for `disk`. */
 void sim_name_op_add(struct sim_fs *s, struct sim_node *from_dir, const char *from,

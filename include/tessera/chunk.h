@@ -42,6 +42,7 @@ struct chunks_options {
     struct loop *loop; /* for timers of its own (collection), e.g. the control loop */
     uint32_t chunk_bytes;
     bool verify_always;
+    size_t verified_max; /* how many chunks are remembered as verified; 0: about a million */
     /* 24 h after its last use in this process a session expires; after a restart the time starts
      * over */
     uint64_t reservation_ms;
@@ -132,8 +133,8 @@ struct chunk_have {
     const struct chunk_id *ids;
     size_t id_count;
     uint8_t *present; /* the caller's array of id_count bytes, which are set to 0 or 1 */
-    int64_t
-        from_trash; /* out: the room of those that came out of the trash, which counted as free */
+    /* out: the room of those that came out of the trash, which counted as free */
+    int64_t from_trash;
 };
 void chunk_have(struct chunks *c, struct chunk_have *req);
 

@@ -201,7 +201,8 @@ int chunks_await_index(struct chunks *c)
 static int prepare_service(struct chunks *c, struct err *err)
 {
     uint64_t key = loop_random_u64(c->loop);
-    if (stamps_init(&c->verified, VERIFIED_ENTRIES, key) != 0 ||
+    size_t verified = c->options.verified_max != 0 ? c->options.verified_max : VERIFIED_ENTRIES;
+    if (stamps_init(&c->verified, verified, key) != 0 ||
         stamps_init(&c->warm, WARM_ENTRIES, key) != 0) {
         return err_set(err, TSR_ENOMEM, "out of memory");
     }

@@ -39,6 +39,7 @@ int env_try_open(struct host_env *e, struct err *err)
         .cpu_pool = &e->v->pools[2].base,
         .loop = &e->v->loop,
         .chunk_bytes = TEST_CHUNK,
+        .verified_max = TEST_VERIFIED_MAX,
         .reservation_ms = e->reservation_ms,
         .reserve_bytes = e->reserve_bytes,
     };

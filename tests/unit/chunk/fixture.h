@@ -15,6 +15,8 @@
 #include "virtual.h"
 
 enum { TEST_CHUNK = 4096 };
+/* Some tests open the service thousands of times, and each would clear a table of 8 MiB. */
+enum { TEST_VERIFIED_MAX = 32 * 1024 };
 
 struct host_env {
     struct virtual *v;

@@ -45,6 +45,7 @@ static void start(void)
                                .index_pool = &v.pools[1].base,
                                .loop = &v.loop,
                                .chunk_bytes = TEST_CHUNK,
+                               .verified_max = TEST_VERIFIED_MAX,
                                .reserve_bytes = e.reserve_bytes,
                                .trash_keep_ms = KEEP_MS,
                                .reservation_ms = e.reservation_ms};
@@ -724,6 +725,30 @@ static void random_life(uint64_t seed)
     end();
 }
 
+static void note_trash_bytes(void *arg, enum sim_fs_event event, const char *path)
+{
+    if (event == SIM_FS_WILL_UNLINK && strstr(path, "/trash/") != NULL) {
+        *(int64_t *)arg = chunks_trash_bytes(e.chunks);
+    }
+}
+
+/* Other threads add the trash to the free space, which grows at some moment during the unlink. */
+static void a_file_that_is_being_deleted_no_longer_counts_as_trash(void **state)
+{
+    (void)state;
+    int64_t during = -1;
+    begin(1, 7);
+    throw_away(1, 100);
+    int64_t of_one_file = chunks_trash_bytes(e.chunks);
+    throw_away(2, -1);
+    check(chunks_trash_bytes(e.chunks) > of_one_file);
+    sim_fs_watch(disks[0], note_trash_bytes, &during);
+    check_int(purge(2), 1);
+    check_int(during, of_one_file);
+    check_int(chunks_trash_bytes(e.chunks), of_one_file);
+    end();
+}
+
 static void only_a_purge_ends_a_chunk(void **state)
 {
     (void)state;
@@ -744,6 +769,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_goes_by_time_alone_and_the_time_survives_a_restart),
         cmocka_unit_test(what_a_wrong_clock_has_dated_goes_when_it_was_kept_for_the_whole_time),
+        cmocka_unit_test(a_file_that_is_being_deleted_no_longer_counts_as_trash),
         cmocka_unit_test(a_full_disk_takes_what_fits_without_its_trash),
         cmocka_unit_test(room_takes_what_is_due_soonest_and_what_others_need_last),
         cmocka_unit_test(room_spares_what_this_host_lacks),

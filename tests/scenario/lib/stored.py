@@ -137,10 +137,7 @@ class Stored(lib.Cluster):
     def __enter__(self):
         self.dir = tempfile.mkdtemp(prefix="tessera-stored-", dir=os.environ.get("TESSERA_SCENARIO_DIR"))
         with tarfile.open(self.archive) as archive:
-            members = [m for m in archive.getmembers() if m.name.startswith(self.situation + "/")]
-            for member in members:
-                member.name = member.name.removeprefix(self.situation + "/")
-            archive.extractall(self.dir, members, **({"filter": "tar"} if hasattr(tarfile, "tar_filter") else {}))
+            archive.extractall(self.dir, members_below(archive, self.situation + "/"), **({"filter": "tar"} if hasattr(tarfile, "tar_filter") else {}))
         for path in files_with_paths(self.dir):
             rewrite(path, PLACE, self.dir)
         return self
@@ -166,6 +163,14 @@ class Stored(lib.Cluster):
         super().close()
         for process in self.started:
             process.wait()
+
+
+def members_below(archive, folder):
+    """Yields them while it reads. To list them first would decompress the archive twice."""
+    for member in archive:
+        if member.name.startswith(folder):
+            member.name = member.name.removeprefix(folder)
+            yield member
 
 
 def files_with_paths(folder):

@@ -34,9 +34,12 @@ struct model {
 static void fill(uint8_t *out, const struct plain_entry *e, uint64_t index)
 {
     uint64_t x = (e->salt ^ index) * 0x9e3779b97f4a7c15u + e->term;
-    for (size_t i = 0; i < e->size; i++) {
-        x = x * 6364136223846793005u + 1442695040888963407u;
-        out[i] = (uint8_t)(x >> 56);
+    for (size_t i = 0; i < e->size; i += sizeof x) {
+        x = (x ^ x >> 32) * 6364136223846793005u + 1442695040888963407u;
+        if (e->size - i >= sizeof x)
+            memcpy(out + i, &x, sizeof x); /* a constant size needs no call */
+        else
+            memcpy(out + i, &x, e->size - i);
     }
 }
 

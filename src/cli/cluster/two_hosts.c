@@ -198,12 +198,13 @@ static const char *fence_remedy(const struct doctor *d)
            "cannot take over automatically.";
 }
 
-void two_hosts_check_fence(struct doctor *d)
+enum hook_trial two_hosts_check_fence(struct doctor *d)
 {
     const char *remedy = fence_remedy(d);
     json_auto_t *answer = NULL;
     int http = connection_try(&d->cli->conn, "POST", "/v1/fence/status", NULL, &answer);
     const char *host = json_str_or(answer, "host", "?"), *power = json_str_or(answer, "power", "");
+    bool wrong_machine = strcmp(power, "off") == 0 && json_bool(answer, "host_answers", false);
     if (http == 200 && strcmp(power, "unknown") == 0) {
         doctor_find(d, "FENCE_HOOK_FAILS", remedy,
                     "fence_hook cannot tell whether host %s is on: %s", host,
@@ -211,7 +212,7 @@ void two_hosts_check_fence(struct doctor *d)
     } else if (http == 200 && json_str(answer, "error") != NULL) {
         doctor_find(d, "FENCE_HOOK_FAILS", remedy, "fence_hook cannot switch host %s off: %s", host,
                     json_str(answer, "error"));
-    } else if (strcmp(power, "off") == 0 && json_bool(answer, "host_answers", false)) {
+    } else if (wrong_machine) {
         doctor_find(d, "FENCE_HOOK_FAILS", remedy,
                     "fence_hook says that host %s is off, but that host answers: the hook probably "
                     "controls another machine",
@@ -236,4 +237,8 @@ void two_hosts_check_fence(struct doctor *d)
                     "host %s off",
                     host);
     }
+    if (power[0] == '\0') {
+        return HOOK_NOT_TRIED;
+    }
+    return wrong_machine || json_str(answer, "error") != NULL ? HOOK_FAILS : HOOK_WORKS;
 }

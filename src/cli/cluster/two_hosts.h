@@ -4,7 +4,8 @@
 
 #include "cli/health/doctor.h"
 
+enum hook_trial { HOOK_NOT_TRIED, HOOK_WORKS, HOOK_FAILS };
 /* Tries the status call of the host's fence_hook, if it has one. */
-void two_hosts_check_fence(struct doctor *d);
+enum hook_trial two_hosts_check_fence(struct doctor *d);
 
 #endif

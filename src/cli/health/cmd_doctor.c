@@ -273,6 +273,26 @@ static bool examine_settings(struct doctor *d)
     return true;
 }
 
+/* The outcome of the trial is part of the status, but a follower shows it only once its report has
+ * been to the leader and back. */
+static void read_status_after(struct doctor *d, enum hook_trial trial, json_t **status)
+{
+    enum { REPORT_WAIT_MS = 3000, POLL_MS = 100 };
+    for (unsigned waited = 0; waited < REPORT_WAIT_MS; waited += POLL_MS) {
+        json_auto_t *later = NULL;
+        if (connection_try(&d->cli->conn, "GET", "/v1/status", NULL, &later) != 200) {
+            return;
+        }
+        json_decref(*status);
+        *status = json_incref(later);
+        bool shows_failure = json_str(json_obj(self_of(later), "report"), "fence_error") != NULL;
+        if (trial == HOOK_NOT_TRIED || shows_failure == (trial == HOOK_FAILS)) {
+            return;
+        }
+        (void)usleep(POLL_MS * 1000);
+    }
+}
+
 static int examine(struct doctor *d)
 {
     json_auto_t *status = NULL;
@@ -289,11 +309,7 @@ static int examine(struct doctor *d)
     if (cmd_status_is_cache(status)) {
         check_cluster(d, status);
     } else if (http == 200) {
-        json_t *later = NULL;
-        two_hosts_check_fence(d); /* its outcome is part of the status */
-        bool fresh = connection_try(&d->cli->conn, "GET", "/v1/status", NULL, &later) == 200;
-        json_decref(fresh ? status : later);
-        status = fresh ? later : status;
+        read_status_after(d, two_hosts_check_fence(d), &status);
         check_cluster(d, status);
         if (json_obj(status, "ceph") != NULL && d->cli->url == NULL) {
             ceph_check_for_doctor(d);

@@ -217,6 +217,19 @@ def changed_hooks(site, results, agent, *hosts):
     results.check("new options are tried", hooks_show(hosts, None), str(one.warnings()))
 
 
+def doctor_on_the_follower(results, agent, hosts):
+    """A follower's status has the outcome of a trial only after its report has been to the leader and back."""
+    follower = next(host for host in hosts if host.status()["leader"] != host.name)
+    outdated = []
+    for _ in range(10):
+        mark(agent, "fails")
+        follower.command("doctor")
+        mark(agent, "works")
+        said = follower.command("doctor")[1]
+        outdated += re.findall(f"host {follower.name} cannot take over.*", said)
+    results.equal("doctor never repeats the failure of a hook that has just worked", outdated, [])
+
+
 def fencing(site, results):
     agent, one, two = with_agents(site)
     results.check("the hosts try their hooks when they meet", hooks_show((one, two), None) and os.path.exists(agent + ".log"))
@@ -227,6 +240,7 @@ def fencing(site, results):
         results.check("the status of both hosts agrees", lib.wait_until(lambda: all(
             (host.status()["tolerance"]["any_host"], "fence_hook" in host.warnings().get("EVEN_VOTERS", "")) == (not finding, bool(finding))
             for host in (one, two)), 10), str(two.warnings()))
+    doctor_on_the_follower(results, agent, (one, two))
     changed_hooks(site, results, agent, one, two)
     two.kill()
     results.check("the survivor takes over by itself", lib.wait_until(lambda: one.generation().get("id") and one.ready(), 40, 0.1))

@@ -27,6 +27,21 @@ static const char *cell_at(const json_t *cells, size_t at)
     return text != NULL ? text : "";
 }
 
+/* A table may have one row for all faults of the first table that it does not list itself. */
+static void spell_out_other_faults(json_t *table, json_t *faults)
+{
+    static const char others[] = "has any other fault of the first table";
+    json_t *shared = json_object_get(table, others), *cells;
+    const char *fault;
+    json_object_foreach(faults, fault, cells)
+    {
+        if (shared != NULL && json_object_get(table, fault) == NULL) {
+            json_object_set(table, fault, shared);
+        }
+    }
+    json_object_del(table, others);
+}
+
 static json_t *read_tables(struct world *w)
 {
     json_t *tables = json_object(), *table = NULL;
@@ -53,6 +68,11 @@ static json_t *read_tables(struct world *w)
         }
     }
     free(text);
+    const char *corner;
+    json_object_foreach(tables, corner, table)
+    {
+        spell_out_other_faults(table, json_object_get(tables, "uploads wait, if a host"));
+    }
     return tables;
 }
 

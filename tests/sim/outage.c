@@ -90,7 +90,7 @@ static const char *promise_for_transfers(const struct watch *watch)
         return s->outage->kind == OUTAGE_EVENT ? "both finish" : "both may fail";
     }
     if (s->victim == 1) {
-        return guarantees_cell(watch->w, "if the holder", s->outage->row,
+        return guarantees_cell(watch->w, "if that host", s->outage->row,
                                "its running downloads and uploads");
     }
     return guarantees_cell(watch->w, "if another host", s->outage->row, layouts[s->layout].column);

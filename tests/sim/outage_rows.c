@@ -373,27 +373,26 @@ const struct outage outages[] = {
     FAULT("client_vlan_lost", client_vlan_lost, "loses the clients' VLAN, and keeps its link"),
     FAULT("api_port_dropped", strike_close_api, "has its API port dropped by a firewall"),
     {"links_keep_blinking", OUTAGE_REPEATED, TRIPLES, OUTAGE_HOLDER, links_keep_blinking,
-     "has links that keep blinking", NULL},
+     "has links that keep flapping", NULL},
     SECOND(paused_survivor, "crashes, and then the other one is paused"),
     SECOND(restarted_survivor, "crashes, and then the other one's service restarts"),
     SECOND(rebooted_survivor, "crashes, and then the other one reboots"),
 
     {"leader_crashes", OUTAGE_EVENT, TRIPLES, OUTAGE_OTHER, strike_unplug,
-     "The leader, which is not the holder, crashes.", NULL},
-    EVENT(links_blink, OUTAGE_ALL, OUTAGE_EITHER, "A host's links blink for three seconds."),
+     "The leader, which does not have the virtual IP, crashes.", NULL},
+    EVENT(links_blink, OUTAGE_ALL, OUTAGE_EITHER, "A host's links go down for three seconds."),
     EVENT(links_blink_again, OUTAGE_TWO, OUTAGE_EITHER,
-          "The links of one of two hosts blink three times in a row."),
+          "The links of one of two hosts flap three times in a row."),
     EVENT(blink_while_apart, OUTAGE_TWO, OUTAGE_HOLDER,
-          "Two hosts have lost each other, and the holder's link to the clients blinks."),
+          "Two hosts have lost each other, and the link with the virtual IP flaps."),
     EVENT(live_migration, OUTAGE_ALL, OUTAGE_EITHER,
-          "A host stands still for three seconds, as in a live migration."),
+          "A host stalls for three seconds, as in a live migration."),
     EVENT(backup_on_san, OUTAGE_ALL, OUTAGE_EITHER,
           "A backup freezes a host's disk for six seconds."),
-    EVENT(paused_san, OUTAGE_ALL, OUTAGE_HOLDER,
-          "The disks of all hosts stand still for 30 seconds."),
+    EVENT(paused_san, OUTAGE_ALL, OUTAGE_HOLDER, "The disks of all hosts stall for 30 seconds."),
     EVENT(slow_san, OUTAGE_ALL, OUTAGE_HOLDER, "The disks of all hosts are slow."),
     EVENT(holder_on_busy_san, OUTAGE_ALL, OUTAGE_HOLDER,
-          "Another program makes the holder's syncs take one to three seconds."),
+          "Another program makes syncs take one to three seconds on the host with the virtual IP."),
     EVENT(hosts_switch_reboots, OUTAGE_TWO | TRIPLES, OUTAGE_HOLDER,
           "The switch between the hosts reboots for 40 seconds."),
     EVENT(clients_switch_reboots, OUTAGE_ALL, OUTAGE_HOLDER,
@@ -401,9 +400,8 @@ const struct outage outages[] = {
     EVENT(only_switch_reboots, OUTAGE_TWO | TRIPLES, OUTAGE_HOLDER,
           "One switch has all links, and reboots for 15 seconds."),
     {"one_corrected_clock", OUTAGE_EVENT, PAIRS, OUTAGE_HOLDER, one_corrected_clock,
-     "Two hosts have booted two hours ahead. The holder's clock is corrected, and the other host "
-     "is "
-     "stopped.",
+     "Two hosts have booted two hours ahead. The one with the virtual IP gets its clock corrected, "
+     "and the other is stopped.",
      boot_two_hours_ahead},
     {"suspended_clock", OUTAGE_EVENT, PAIRS, OUTAGE_HOLDER, suspended_clock,
      "The only voter wakes from a suspension, and its clock jumps by ten hours.", stop_other_host},
@@ -422,7 +420,7 @@ const size_t outage_count = array_len(outages);
 /* Only test_outages.py has these. */
 static const char *const not_simulated[] = {
     /* A host tells a busy disk from a hung one by the real time of its calls (sys/fs_guard.h). */
-    "Forty first downloads keep the holder's disk busy for about 40 seconds.",
+    "Forty first downloads keep the serving host's disk busy for about 40 seconds.",
     /* This is about the MTU, and the simulated network has no packets. */
     "loses large packets to and from the other hosts",
     /* Simulated hosts resolve no names. */

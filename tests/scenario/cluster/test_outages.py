@@ -147,13 +147,13 @@ HIDDEN_FAULTS = {data_port_dropped: "has its data port dropped by a firewall", l
 
 def promised(layout, fault):
     """{column: the longest wait in seconds, or None if it does not work}, as the manual says."""
-    row = {**FAULTS, **HIDDEN_FAULTS, **SECOND_FAULTS, links_keep_blinking: "has links that keep blinking"}[fault]
+    row = {**FAULTS, **HIDDEN_FAULTS, **SECOND_FAULTS, links_keep_blinking: "has links that keep flapping"}[fault]
     reading, changing = (promised_wait(requests, row, LAYOUTS[layout]) for requests in ("downloads", "uploads"))
     return {login: reading, download: reading, put: changing, snapshot: changing}
 
 
 def strike(lab, fault):
-    corner, column = ("if the holder", "its running downloads and uploads") if lab.victim == "host1" else ("if another host", LAYOUTS[lab.layout])
+    corner, column = ("if that host", "its running downloads and uploads") if lab.victim == "host1" else ("if another host", LAYOUTS[lab.layout])
     cell = table_of(corner)[{**FAULTS, **HIDDEN_FAULTS}[fault]][column]
     start_transfers(lab, {"both may fail": "none", "downloads finish": "download", "both finish": "both"}[cell])
     fault(lab)

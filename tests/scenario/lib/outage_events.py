@@ -187,18 +187,18 @@ def suspended_clock(lab):
 PREPARATIONS = {busy_image_disk: store_storm_images, one_corrected_clock: boot_two_hours_ahead, suspended_clock: stop_other_host}
 HOLD_NOTHING_UP = (first_name_server_down, one_corrected_clock)  # the manual's wait holds for all columns
 EVENTS = {  # the row in the manual, and for how many seconds it lasts
-    leader_crashes: ("The leader, which is not the holder, crashes.", 0), links_blink: ("A host's links blink for three seconds.", 3),
-    links_blink_again: ("The links of one of two hosts blink three times in a row.", 14),
-    blink_while_apart: ("Two hosts have lost each other, and the holder's link to the clients blinks.", 16),
-    live_migration: ("A host stands still for three seconds, as in a live migration.", 3),
-    backup_on_san: ("A backup freezes a host's disk for six seconds.", 6), paused_san: ("The disks of all hosts stand still for 30 seconds.", 30),
+    leader_crashes: ("The leader, which does not have the virtual IP, crashes.", 0), links_blink: ("A host's links go down for three seconds.", 3),
+    links_blink_again: ("The links of one of two hosts flap three times in a row.", 14),
+    blink_while_apart: ("Two hosts have lost each other, and the link with the virtual IP flaps.", 16),
+    live_migration: ("A host stalls for three seconds, as in a live migration.", 3),
+    backup_on_san: ("A backup freezes a host's disk for six seconds.", 6), paused_san: ("The disks of all hosts stall for 30 seconds.", 30),
     slow_san: ("The disks of all hosts are slow.", 30), hosts_switch_reboots: ("The switch between the hosts reboots for 40 seconds.", 40),
-    holder_on_busy_san: ("Another program makes the holder's syncs take one to three seconds.", 48),
+    holder_on_busy_san: ("Another program makes syncs take one to three seconds on the host with the virtual IP.", 48),
     clients_switch_reboots: ("The clients' switch reboots for 15 seconds.", 15),
     only_switch_reboots: ("One switch has all links, and reboots for 15 seconds.", 15),
-    busy_image_disk: ("Forty first downloads keep the holder's disk busy for about 40 seconds.", STORM_SECONDS),
+    busy_image_disk: ("Forty first downloads keep the serving host's disk busy for about 40 seconds.", STORM_SECONDS),
     first_name_server_down: ("The hosts are advertised by name, and the first of two name servers is down.", 30),
-    one_corrected_clock: ("Two hosts have booted two hours ahead. The holder's clock is corrected, and the other host is stopped.", 6),
+    one_corrected_clock: ("Two hosts have booted two hours ahead. The one with the virtual IP gets its clock corrected, and the other is stopped.", 6),
     suspended_clock: ("The only voter wakes from a suspension, and its clock jumps by ten hours.", 3)}
 
 

@@ -200,7 +200,9 @@ def table_of(corner):
     """{row: {column: cell}} of the table in the manual whose first cell is that."""
     text = pathlib.Path(lib.ROOT, "docs", "guarantees.md").read_text(encoding="utf-8")
     head, _, *rows = (line.strip("| ").split(" | ") for line in text[text.index(f"\n| {corner} |") + 1:].split("\n\n")[0].splitlines())
-    return {cells[0]: dict(zip(head, cells)) for cells in rows}
+    table = {cells[0]: dict(zip(head, cells)) for cells in rows}
+    others = table.pop("has any other fault of the first table", None)
+    return {**dict.fromkeys(table_of("uploads wait, if a host"), others), **table} if others else table
 
 
 def promised_wait(requests, fault, layout):

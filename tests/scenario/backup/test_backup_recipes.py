@@ -76,7 +76,7 @@ def unit_command(name):
 def backups(site, results):
     operator = Operator(site, results)
     examples = [*manual.examples("backup.md", "Retention"), *manual.examples("backup.md", "Verifying"), *manual.examples("restore.md", "From a backup")]
-    lines = [*code("backup.md", "With cron"), *(step.command for step in examples), *code("reference/backups.md", "What is in a backup"),
+    lines = [*code("backup.md", "With cron"), *(step.command for step in examples), *code("backup.md", "What is in a backup"),
              unit_command("tessera-backup"), unit_command("tessera-backup-verify")]
     operator.succeeds(*lines)
     results.equal("the status knows both schedules", {run["kind"]: run["every_seconds"] for run in operator.host.status()["runs"]}, {"backup": 86400, "verify": 7 * 86400})

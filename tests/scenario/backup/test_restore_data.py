@@ -155,7 +155,7 @@ def hosts_first(site, results):
     folder, backup = back_up(old[0], site)
     destroy(*old)
     one, two = site.machine().start(), site.machine().start()
-    done = remedy.follow_page(site, results, "If one host has no room for all images", one.name, only="tessera restore", DIRECTORY=folder)
+    done = remedy.follow_page(site, results, "If one host has no space for all images", one.name, only="tessera restore", DIRECTORY=folder)
     results.equal("no data was sent, and a deleted image makes no backup partial", (one.files(), done.stderr), (set(), ""))
     facts = json.loads(one.must("backup", "show", backup, "-o", "json"))
     results.check("the restore counts the images as the backup does", facts["images"] == 3 and ": 3 images" in done.stdout, done.stdout)
@@ -164,7 +164,7 @@ def hosts_first(site, results):
     results.check("the status has the restored backup as the last one", subject == str(folder) and age <= since + 1, f"{subject} {age} {since}")
     two.join(one)
     machines.await_voters(one, two)
-    done = remedy.follow_page(site, results, "If one host has no room for all images", two.name, only="tessera backup", DIRECTORY=folder)
+    done = remedy.follow_page(site, results, "If one host has no space for all images", two.name, only="tessera backup", DIRECTORY=folder)
     results.check("the fill says why it counts one more", "4 of 4" in done.stdout and "1 deleted image," in done.stdout, done.stdout)
     results.equal("both hosts have all data, also that of the deleted image", [len(host.files()) for host in (one, two)] + wrong(one, images), [8, 8])
 

@@ -223,11 +223,9 @@ def lose_quorum(reader, room):
     one = room["host1"]
     one.must("tessera backup schedule --off")
     settle(room)
-    # The last holder would borrow the address, and give other advice than the page shows.
-    lib.wait_for(lambda: "holds the admin endpoint already" in str(one.type("tessera admin-endpoint move host2")), 60, 1)
     room["host2"].crash()
     room["host3"].crash()
-    reader.follows("recovery.md", "Most voters are lost for good", 3)
+    reader.follows("recovery.md", "Most voters are lost for good", 2)
     await_down(one, "host2")
     await_down(one, "host3")
     reader.follows("recovery.md", "Most voters are lost for good")

@@ -131,31 +131,37 @@ static json_t *sorted_rows(const struct usage *u)
     return sorted;
 }
 
-/* The last two sizes get columns only if a project has such data. */
+static const char *size_of(const json_t *row, const char *key, char out[32])
+{
+    format_bytes(json_int(row, key, -1), out);
+    return out;
+}
+
+/* Scripts find a column by its place. So the two that appear only while a project has such data
+ * come last. */
 static void print_rows(const json_t *rows)
 {
-    static const char *const keys[] = {"size_bytes",    "snapshot_bytes", "backup_bytes",
-                                       "deleted_bytes", "staged_bytes",   "unfinished_bytes"};
-    enum { BEFORE = 2 }; /* the columns before the sizes */
-    const char *titles[] = {"PROJECT",      "IMAGES",     "SIZE",
-                            "IN SNAPSHOTS", "IN BACKUPS", "DELETED",
-                            "STAGED",       "UNFINISHED", NULL};
-    size_t shown = array_len(keys) - 2;
+    static const char *const titles[] = {"PROJECT",      "IMAGES",     "SIZE",
+                                         "IN SNAPSHOTS", "IN BACKUPS", "DELETED",
+                                         "ID?",          "STAGED",     "UNFINISHED"};
+    size_t shown = array_len(titles) - 2;
     for (size_t n = 0; n < json_array_size(rows); n++) {
-        shown = under_way(json_array_get(rows, n)) > 0 ? array_len(keys) : shown;
+        shown = under_way(json_array_get(rows, n)) > 0 ? array_len(titles) : shown;
     }
-    titles[BEFORE + shown] = "ID?";
-    struct table *t = table_new(titles, BEFORE + shown + 1);
+    struct table *t = table_new(titles, shown);
     for (size_t n = 0; n < json_array_size(rows); n++) {
         const json_t *row = json_array_get(rows, n);
-        char count[32], sizes[array_len(keys)][32];
-        const char *cells[array_len(titles)] = {label_of(row), count};
+        char count[32], sizes[6][32];
         (void)snprintf(count, sizeof(count), "%lld", (long long)json_int(row, "images", 0));
-        for (size_t k = 0; k < shown; k++) {
-            format_bytes(json_int(row, keys[k], 0), sizes[k]);
-            cells[BEFORE + k] = sizes[k];
-        }
-        cells[BEFORE + shown] = json_str(row, "project_id");
+        const char *cells[] = {label_of(row),
+                               count,
+                               size_of(row, "size_bytes", sizes[0]),
+                               size_of(row, "snapshot_bytes", sizes[1]),
+                               size_of(row, "backup_bytes", sizes[2]),
+                               size_of(row, "deleted_bytes", sizes[3]),
+                               json_str(row, "project_id"),
+                               size_of(row, "staged_bytes", sizes[4]),
+                               size_of(row, "unfinished_bytes", sizes[5])};
         table_row(t, cells);
     }
     table_print(t);

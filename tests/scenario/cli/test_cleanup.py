@@ -82,7 +82,8 @@ def leaving_out(results, admin, user, client):
 
 
 def unfinished(results, admin, user, client):
-    results.check("a table without unfinished data has no columns for it", "STAGED" not in admin("tessera usage"))
+    titles = admin("tessera usage").splitlines()[0].split()
+    results.check("a table without unfinished data has no columns for it", "STAGED" not in titles)
     staged, begun = (client.create(name).json()["id"] for name in ("staged", "begun"))
     assert client.call("PUT", f"/v2/images/{staged}/stage", os.urandom(5120), {"Content-Type": "application/octet-stream"}).status == 204
     assert client.call("POST", "/v1/uploads", {"image": begun, "size": 7168}).status == 201
@@ -90,6 +91,7 @@ def unfinished(results, admin, user, client):
         rows = [(row["staged_bytes"], row["unfinished_bytes"]) for row in json.loads(shell("tessera usage --json")) if row["name"] == "demo"]
         results.equal("the usage has staged data and unfinished uploads", rows, [(5120, 7168)])
     results.check("and so has its table", all(word in admin("tessera usage") for word in ("STAGED", "5.0 KiB", "UNFINISHED", "7.0 KiB")))
+    results.equal("whose other columns keep their places", admin("tessera usage").split()[:len(titles)], titles)
 
 
 def purging(results, admin):

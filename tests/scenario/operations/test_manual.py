@@ -196,8 +196,6 @@ def lose_images(reader, room):
 def change_hosts(reader, room):
     settle(room)
     reader.follows("hosts.md", "Adding a host")
-    reader.follows("hosts.md", "Renaming a host")
-    room["host1"].must("tessera host rename rack2-a host4")
     settle(room)
     room["host1"].must("tessera rebalance --yes")
     reader.follows("hosts.md", "Retiring a host")

@@ -3,7 +3,7 @@
 # thread, on a virtual clock.
 #
 #   label        tests                                                  the target that builds just these
-#   unit         all of them
+#   unit         all of them                                            <folder>_tests, for each folder
 #   threads      those that run in several threads                      threaded_tests
 #   unsanitized  those that check more in a build without a sanitizer   unsanitized_tests
 find_library(CMOCKA_LIBRARY cmocka REQUIRED)
@@ -77,10 +77,12 @@ add_custom_target(unsanitized_tests)
 
 foreach(layer IN LISTS TSR_LAYERS ITEMS client agents cli daemon)
     file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${layer}/test_*.c)
+    add_custom_target(${layer}_tests)
     foreach(source IN LISTS tests)
         get_filename_component(stem ${source} NAME_WE)
         set(name unit_${layer}_${stem})
         add_executable(${name} ${source})
+        add_dependencies(${layer}_tests ${name})
         target_include_directories(${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/lib ${CMAKE_SOURCE_DIR}/src)
         if(TARGET tsr_test) # before the layers, which it may use
             target_link_libraries(${name} PRIVATE tsr_test)
@@ -133,6 +135,21 @@ foreach(extra sim fuzz bench power)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${extra}/CMakeLists.txt)
         add_subdirectory(${extra})
     endif()
+endforeach()
+
+add_custom_target(sim_tests DEPENDS sim storm)
+add_custom_target(power_tests DEPENDS power power_index power_nights)
+add_custom_target(fuzz_tests)
+add_dependencies(fuzz_tests fuzz_targets)
+
+# A seed that has failed once stays in the gate.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS sim/failed_seeds.txt)
+file(STRINGS sim/failed_seeds.txt failed_runs REGEX "^--")
+foreach(run IN LISTS failed_runs)
+    string(REGEX REPLACE "[^a-z0-9]+" "_" name "failed ${run}")
+    separate_arguments(run)
+    add_test(NAME sim/${name} COMMAND sim ${run})
+    set_tests_properties(sim/${name} PROPERTIES LABELS "sim;release-only")
 endforeach()
 
 # The checks that guard the tree are tested too.

@@ -16,8 +16,8 @@ jobs:
       parts: ${{ steps.list.outputs.parts }}
     steps:
       - uses: actions/checkout@v4
-      - id: list
-        run: echo "parts=$(tools/test --long --list | jq --raw-input . | jq --slurp --compact-output .)" >>"$GITHUB_OUTPUT"
+      - id: list # the last entry stands for all fresh seeds
+        run: echo "parts=$({ tools/test --long --list; echo "--only '*..*'"; } | jq --raw-input . | jq --slurp --compact-output .)" >>"$GITHUB_OUTPUT"
 
   test:
     name: ${{ matrix.part }}
@@ -48,5 +48,6 @@ jobs:
           name: logs-${{ strategy.job-index }}
           path: |
             build/test.log
+            build/long
             build/scenario-logs
           if-no-files-found: ignore

@@ -49,7 +49,7 @@ unsigned test_stride(void)
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
     return getenv("LONG") == NULL ? 3 : 1;
 #else
-    return 1;
+    return getenv("SHORT") != NULL ? 3 : 1;
 #endif
 }
 

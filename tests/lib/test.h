@@ -44,7 +44,8 @@ void test_check_str(const char *a, const char *b, const char *text, const char *
 void test_check(bool ok, const char *text, const char *file, int line);
 
 /* How far a loop goes on that tries each of many cases, such as each call that may fail: 1.
- * Sanitizers need ten times as long, so there it is 3, and 1 with LONG=1. */
+ * Sanitizers need ten times as long, so there it is 3, and 1 with LONG=1. It is also 3 with
+ * SHORT=1, which plain tools/test sets. */
 unsigned test_stride(void);
 
 /* A new empty directory, which is deleted with its content when the program ends. The text stays

@@ -1,4 +1,4 @@
-"""Uploads in pieces (docs/reference/uploads.md) on real hosts: hosts killed in the middle and during the check, all hosts started
+"""Uploads in pieces (docs/reference/api.md) on real hosts: hosts killed in the middle and during the check, all hosts started
 again, wrong pieces, two clients on one image, giving up, expiry, and the page's own examples."""
 import os
 import re
@@ -95,8 +95,8 @@ def both(call, *names):
 
 
 def examples(cluster, results, data):
-    """The commands of docs/reference/uploads.md, as they stand there; the second part twice, as after an interruption."""
-    with open(os.path.join(lib.ROOT, "docs", "reference", "uploads.md"), encoding="utf-8") as f:
+    """The commands of docs/reference/api.md, as they stand there; the second part twice, as after an interruption."""
+    with open(os.path.join(lib.ROOT, "docs", "reference", "api.md"), encoding="utf-8") as f:
         parts = re.findall(r"```sh\n(.*?)```", f.read(), re.DOTALL)
     path = os.path.join(cluster.dir, "data")
     with open(path, "wb") as f:
@@ -105,7 +105,7 @@ def examples(cluster, results, data):
                    "CURL_CA_BUNDLE": os.path.join(cluster.dir, "ca.pem")}
     done = subprocess.run(["bash", "-euc", "\n".join(parts)], env=environment, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=120, check=False)
-    results.check("the examples of docs/reference/uploads.md end with a complete image", '"state": "complete"' in done.stdout,
+    results.check("the examples of docs/reference/api.md end with a complete image", '"state": "complete"' in done.stdout,
                   (done.stdout + done.stderr)[-600:])
 
 

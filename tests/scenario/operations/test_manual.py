@@ -151,7 +151,6 @@ def back_up(reader, room):
 
 def maintain(reader, room):
     settle(room)
-    reader.follows("operations.md", "Checking the cluster")
     reader.follows("upgrades.md", "Upgrading a cluster")
     reader.follows("hosts.md", "Stopping a host", 4)
 

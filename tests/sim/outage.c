@@ -211,6 +211,13 @@ static bool is_whole(struct world *w)
            (!w->pair || (pair_in_step(w->hosts[1].cluster) && pair_in_step(w->hosts[2].cluster)));
 }
 
+void outage_await_whole(struct world *w)
+{
+    story_order(&w->hosts[1], "setting.put",
+                json_pack("{s:s,s:s}", "name", SURVIVOR_SETTING, "value", "yes"));
+    story_expect(w, world_wait(w, is_whole, LOOK_MS, STEP_MS));
+}
+
 static void upload_image(struct world *w, struct visit *v, char id[UUID_TEXT + 1])
 {
     story_expect(w, visit_await(w, v));
@@ -264,9 +271,7 @@ static void tell(struct world *w)
     char large[UUID_TEXT + 1];
     watch = (struct watch){.w = w, .s = s};
     outage_rows_are_complete(w);
-    story_order(&w->hosts[1], "setting.put",
-                json_pack("{s:s,s:s}", "name", SURVIVOR_SETTING, "value", "yes"));
-    story_expect(w, world_wait(w, is_whole, LOOK_MS, STEP_MS));
+    outage_await_whole(w);
     upload_image(w, visit_start(w, NULL, VISIT_UPLOAD, NULL), watch.image);
     upload_image(w, visit_start_slowly(w, VISIT_UPLOAD, NULL), large);
     story_settle(w);
@@ -291,7 +296,6 @@ static void tell(struct world *w)
 /* The manual's times hold with default settings. Fence devices leave their victims off. */
 static void prepare(struct world *w)
 {
-    const struct outage_story *s = container_of(w->story, struct outage_story, story);
     struct config defaults;
     tsr_assert(config_init_defaults(&defaults) == 0);
     w->replicas = (int)defaults.replicas;
@@ -302,21 +306,35 @@ static void prepare(struct world *w)
     w->reserve_bytes = HOST_SIZES.disk_reserve_bytes;
     w->two_networks = w->one_disk = w->promising = true;
     w->slow_blobs = false;
-    w->hosts[3].witness = 1u << s->layout == OUTAGE_WITNESS;
+}
+
+static void prepare_with_witness(struct world *w)
+{
+    prepare(w);
+    w->hosts[3].witness = true;
+}
+
+struct story outage_in_layout(unsigned layout, const char *name, void (*teller)(struct world *w))
+{
+    return (struct story){.name = name,
+                          .hosts = layout == OUTAGE_TWO || layout == OUTAGE_HOOK ? 2 : 3,
+                          .virtual_ip = true,
+                          .fencing = layout == OUTAGE_HOOK,
+                          .upgraded = true,
+                          .survivor = layout == OUTAGE_TWO,
+                          .prepare = layout == OUTAGE_WITNESS ? prepare_with_witness : prepare,
+                          .tell = teller};
+}
+
+const char *outage_layout_name(unsigned layout)
+{
+    return layouts[__builtin_ctz(layout)].name;
 }
 
 static void describe(struct outage_story *s, const struct outage *o, unsigned layout,
                      unsigned victim)
 {
-    bool two = 1u << layout == OUTAGE_TWO, hook = 1u << layout == OUTAGE_HOOK;
-    *s = (struct outage_story){.story = {.name = s->name,
-                                         .hosts = two || hook ? 2 : 3,
-                                         .virtual_ip = true,
-                                         .fencing = hook,
-                                         .upgraded = true,
-                                         .survivor = two,
-                                         .prepare = prepare,
-                                         .tell = tell},
+    *s = (struct outage_story){.story = outage_in_layout(1u << layout, s->name, tell),
                                .outage = o,
                                .layout = layout,
                                .victim = victim};

@@ -41,5 +41,9 @@ void outage_rows_are_complete(struct world *w);
 
 /* outage.c: story number @at, or NULL behind the last one. */
 const struct story *outage_story(size_t at);
+/* For other stories in one of these layouts, such as OUTAGE_HOOK. They have default settings. */
+struct story outage_in_layout(unsigned layout, const char *name, void (*teller)(struct world *w));
+const char *outage_layout_name(unsigned layout);
+void outage_await_whole(struct world *w); /* host 1 has the address, and two hosts are in step */
 
 #endif

@@ -423,6 +423,8 @@ static const char *const not_simulated[] = {
     "Forty first downloads keep the serving host's disk busy for about 40 seconds.",
     /* This is about the MTU, and the simulated network has no packets. */
     "loses large packets to and from the other hosts",
+    /* Only the daemon talks to Keystone. */
+    "cannot use Keystone",
     /* Simulated hosts resolve no names. */
     "The hosts are advertised by name, and the first of two name servers is down.",
 };

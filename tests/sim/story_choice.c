@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "outage.h"
+#include "promise.h"
 
 static bool is_meant(const struct story *story, const char *wish)
 {
@@ -20,7 +21,7 @@ static bool is_meant(const struct story *story, const char *wish)
 static size_t walk(const char *wish, size_t wanted, const struct story **out)
 {
     static const struct story *(*const lists[])(size_t at) = {outage_story, story_of_move,
-                                                              story_of_start};
+                                                              story_of_start, story_of_promise};
     const struct story *story;
     size_t count = 0;
     for (size_t i = 0; story_find(wish, 0) == NULL && i < array_len(lists); i++) {

@@ -1,5 +1,7 @@
 #include "strikes.h"
 
+#include <stdio.h>
+
 #include "fault.h"
 
 enum { FOREVER_MS = 3600 * 1000 };
@@ -41,6 +43,31 @@ void strike_close_api(struct sim_host *h)
 {
     h->api_closed = true;
     net_firewall(h->w, SIM_PORT_API, h->n, BLOCK_IN);
+}
+
+unsigned firewall_directions(unsigned rules, enum sim_port port)
+{
+    return rules >> 2 * port & BLOCK_BOTH;
+}
+
+const char *firewall_describe(unsigned rules, char text[FIREWALL_TEXT])
+{
+    static const char *const ways[] = {"open", "in", "out", "both"};
+    (void)snprintf(text, FIREWALL_TEXT, "api-%s/data-%s/consensus-%s",
+                   ways[firewall_directions(rules, SIM_PORT_API)],
+                   ways[firewall_directions(rules, SIM_PORT_DATA)],
+                   ways[firewall_directions(rules, SIM_PORT_CONSENSUS)]);
+    return text;
+}
+
+void strike_firewall(struct sim_host *h, unsigned rules)
+{
+    char text[FIREWALL_TEXT];
+    world_note(h->w, "host %u gets a firewall: %s", h->n, firewall_describe(rules, text));
+    h->api_closed = (firewall_directions(rules, SIM_PORT_API) & BLOCK_IN) != 0;
+    for (enum sim_port port = 0; port < SIM_PORTS; port++) {
+        net_firewall(h->w, port, h->n, firewall_directions(rules, port));
+    }
 }
 
 bool strike_is_off(const struct sim_host *h)

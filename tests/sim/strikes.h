@@ -11,6 +11,14 @@ void strike_power_off(struct sim_host *h); /* as in random runs, the others noti
 void strike_hang(struct sim_host *h);
 void strike_cut_off(struct sim_host *h); /* from the other hosts */
 void strike_close_api(struct sim_host *h);
+
+/* The rules of a firewall are a number from 1, with the bits BLOCK_IN and BLOCK_OUT for each port.
+ * One that drops connections to the API also drops those of clients. */
+enum { FIREWALL_RULES_MAX = (1 << 2 * SIM_PORTS) - 1, FIREWALL_TEXT = 40 };
+unsigned firewall_directions(unsigned rules, enum sim_port port);
+const char *firewall_describe(unsigned rules, char text[FIREWALL_TEXT]);
+void strike_firewall(struct sim_host *h, unsigned rules);
+
 void strike_fill_system_disk(struct sim_host *h);
 void strike_fill_image_disks(struct sim_host *h);
 void strike_unmount_image_disks(struct sim_host *h);

@@ -1,0 +1,60 @@
+#include "promise.h"
+
+#include "tessera/base/str.h"
+#include "visits.h"
+
+enum { ROUND_EVERY_MS = 3000, STEADY_MS = 15000, PREPARE_MS = 30000 };
+
+void promise_prepare(struct world *w, struct promise *p)
+{
+    uint64_t end_ms = world_ms(w) + PREPARE_MS;
+    struct visit *v;
+    while (!visit_await(w, v = visit_start(w, NULL, VISIT_UPLOAD, NULL))) {
+        if (world_ms(w) >= end_ms) {
+            world_fail(w, "a whole cluster takes no upload at the virtual IP: %s", v->why);
+        }
+        world_for(w, ROUND_EVERY_MS);
+    }
+    (void)str_copy(p->image, sizeof(p->image), v->image);
+    story_expect(w, world_wait(w, check_settled, 200, PREPARE_MS));
+    p->struck_ms = world_ms(w);
+}
+
+/* Clients log in, download the old image, upload a new one and download that. Returns a request
+ * that has failed, or NULL. */
+static const struct visit *try_round(struct world *w, const struct promise *p)
+{
+    struct visit *visits[VISIT_UPLOAD + 1];
+    for (enum visit_kind kind = 0; kind <= VISIT_UPLOAD; kind++) {
+        visits[kind] = visit_start(w, NULL, kind, p->image);
+    }
+    for (size_t i = 0; i < array_len(visits); i++) {
+        if (!visit_await(w, visits[i])) {
+            return visits[i];
+        }
+    }
+    struct visit *again = visit_start(w, NULL, VISIT_DOWNLOAD, visits[VISIT_UPLOAD]->image);
+    return visit_await(w, again) ? NULL : again;
+}
+
+void promise_check(struct world *w, const struct promise *p)
+{
+    static const char *const requests[] = {"a login", "a download", "an upload"};
+    uint64_t due_ms = p->struck_ms + p->limit_ms;
+    if (p->idle && world_ms(w) < due_ms) {
+        world_for(w, due_ms - world_ms(w));
+    }
+    uint64_t served_since_ms = world_ms(w);
+    while (world_ms(w) < served_since_ms + STEADY_MS ||
+           (p->outlasts_limit && world_ms(w) < due_ms + STEADY_MS)) {
+        uint64_t began_ms = world_ms(w);
+        const struct visit *failed = try_round(w, p);
+        if (failed != NULL && began_ms >= due_ms) {
+            world_fail(w, "a half-broken host is worse than a dead one: after %llu s, %s fails: %s",
+                       (unsigned long long)(began_ms - p->struck_ms) / 1000, requests[failed->kind],
+                       failed->why);
+        }
+        served_since_ms = failed != NULL ? world_ms(w) : served_since_ms;
+        world_for(w, ROUND_EVERY_MS);
+    }
+}

@@ -1,0 +1,85 @@
+/* The promise of promise.h under every firewall of one host: each of its three ports is open, or
+ * dropped for connections to it, from it, or both. A story's name has the layout, the victim and
+ * the rules, as in "promise/witness/other/api-in/data-both/consensus-open". The seed chooses who
+ * leads, and whether clients come before the limit. */
+#include <stdio.h>
+
+#include "lasting.h"
+#include "outage.h"
+#include "promise.h"
+#include "strikes.h"
+
+enum { LOOK_MS = 500, MENDED_MS = 120000 };
+
+static const struct target {
+    unsigned layout, victim;
+} targets[] = {
+    {OUTAGE_TWO, 1},     {OUTAGE_TWO, 2},     {OUTAGE_HOOK, 1},
+    {OUTAGE_HOOK, 2},    {OUTAGE_WITNESS, 1}, {OUTAGE_WITNESS, 2},
+    {OUTAGE_WITNESS, 3}, {OUTAGE_THREE, 1},   {OUTAGE_THREE, 2},
+};
+
+struct promise_story {
+    struct story story;
+    char name[80];
+    unsigned victim, rules;
+};
+
+static void choose_leader(struct world *w)
+{
+    struct sim_host *h = &w->hosts[1 + world_below(w, hosts_storing(w))];
+    if (host_leader(w) != h) {
+        story_order(h, "leader.transfer", json_pack("{s:s}", "host", h->name));
+    }
+}
+
+static void tell(struct world *w)
+{
+    const struct promise_story *s = container_of(w->story, struct promise_story, story);
+    struct promise promise = {
+        .limit_ms = PROMISE_FIREWALL_MS, .outlasts_limit = true, .idle = world_below(w, 3) == 0};
+    outage_await_whole(w);
+    choose_leader(w);
+    promise_prepare(w, &promise);
+    strike_firewall(&w->hosts[s->victim], s->rules);
+
+    /* Two voters lose their quorum with the consensus port. Only a takeover brings it back. */
+    bool has_quorum = !w->pair || firewall_directions(s->rules, SIM_PORT_CONSENSUS) == 0;
+    if (!has_quorum) {
+        world_for(w, promise.limit_ms);
+        has_quorum = check_accepts_changes(w);
+    }
+    if (has_quorum) {
+        promise_check(w, &promise);
+    }
+    (void)check_status_agrees(w);
+    if (has_quorum) {
+        check_approved_stop(w);
+    }
+
+    /* The images that were stored without the victim must get their replicas. */
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        mend_ports(&w->hosts[n]);
+        mend_process(&w->hosts[n]);
+    }
+    w->promising = false;
+    story_expect(w, world_wait(w, check_settled, LOOK_MS, MENDED_MS));
+}
+
+const struct story *story_of_promise(size_t at)
+{
+    static const char *const victims[] = {"", "holder", "other", "third"};
+    static struct promise_story all[array_len(targets) * FIREWALL_RULES_MAX];
+    char rules[FIREWALL_TEXT];
+    if (at >= array_len(all)) {
+        return NULL;
+    }
+    const struct target *target = &targets[at / FIREWALL_RULES_MAX];
+    struct promise_story *s = &all[at];
+    *s = (struct promise_story){.story = outage_in_layout(target->layout, s->name, tell),
+                                .victim = target->victim,
+                                .rules = 1 + (unsigned)(at % FIREWALL_RULES_MAX)};
+    (void)snprintf(s->name, sizeof(s->name), "promise/%s/%s/%s", outage_layout_name(target->layout),
+                   victims[s->victim], firewall_describe(s->rules, rules));
+    return &s->story;
+}

@@ -1,4 +1,4 @@
-# Programs that measure; `ninja bench` builds them, the scripts beside them drive them (docs/internals/benchmarks.md).
+# Programs that measure; `ninja bench` builds them, the scripts beside them drive them (docs/internals/testing.md).
 add_custom_target(bench)
 
 function(bench_program name)

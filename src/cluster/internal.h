@@ -2,7 +2,7 @@
  * requests that it answers. Everything runs on the control loop.
  *
  * Each part keeps its own state in a struct that only its own files can see, and offers functions
- * in a header of its own. docs/internals/architecture.md lists the parts. */
+ * in a header of its own. */
 #ifndef CLUSTER_INTERNAL_H
 #define CLUSTER_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* The table of tessera/model/warning_causes.h. After a change, run `tools/warning-codes`.
+/* The table of tessera/model/warning_causes.h.
  *
  * A row needs a cause that is known to be present. The disks of a host that is down are only known
  * from its last report, so no row lets them drop advice that would bring the host back. */

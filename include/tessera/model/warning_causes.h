@@ -1,6 +1,6 @@
 /* Which warnings explain which others. One fault often raises several warnings, and the usual
  * advice of a consequence may then be wrong: a host that runs behind a closed port needs no start.
- * The status and the doctor use this table, and `tools/warning-codes` copies it into the docs.
+ * The status and the doctor use this table.
  * Thread: any; no state. */
 #ifndef TESSERA_MODEL_WARNING_CAUSES_H
 #define TESSERA_MODEL_WARNING_CAUSES_H

@@ -1,4 +1,4 @@
-"""docs/clocks.md: a host whose clock is decades off erases nothing and is named, and what wrong clocks have dated does not last."""
+"""ADR 0022: a host whose clock is decades off erases nothing and is named, and what wrong clocks have dated does not last."""
 import calendar
 import contextlib
 import http.client

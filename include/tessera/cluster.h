@@ -42,6 +42,11 @@ static inline bool placement_is_open(const struct placement_host *h)
 {
     return h->weight > 0 && fitness_allows(DUTY_STORE, h->flaws);
 }
+/* Whether an upload that begins now counts on it, if it has room. */
+static inline bool placement_receives(const struct placement_host *h)
+{
+    return h->weight > 0 && fitness_allows(DUTY_RECEIVE, fitness_flaws(h));
+}
 /* Whether it gets data at most if there are too few others, as when it will be switched off. */
 static inline bool placement_is_last_choice(const struct placement_host *h)
 {

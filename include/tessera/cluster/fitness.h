@@ -39,6 +39,13 @@ enum flaw {
     FLAW_SLOW_PEER = 1 << 23,   /* it has been slow to take this host's pieces */
     FLAW_DEAF = 1 << 24, /* it reports, but it and the leader do not hear each other's consensus */
     FLAW_MAYBE_DEAF = 1 << 25, /* this host leads, and has just had no answer there */
+    /* Nobody has reached its API lately, but the fault may be with those that have tried. */
+    FLAW_UNCONFIRMED = 1 << 26,
+    FLAW_CLOSED = 1 << 27,  /* no other host can send to its data port */
+    FLAW_SKIPPED = 1 << 28, /* the log says that the uploads of other hosts may do without it */
+    /* its access to Keystone */
+    FLAW_KEYSTONE_FAILS = 1 << 29, /* at the last try; all other hosts may fail too */
+    FLAW_NO_KEYSTONE = 1 << 30,    /* again and again, while another host succeeds */
 
     FLAWS_DISK_HANGS = FLAW_SYSTEM_DISK_HANGS | FLAW_IMAGE_DISK_HANGS,
     FLAWS_GOING_AWAY = FLAW_MAINTENANCE | FLAW_DRAINED,
@@ -47,7 +54,7 @@ enum flaw {
 enum duty {
     DUTY_HOLD_ADDRESS,
     DUTY_LEAD,
-    DUTY_COMMIT, /* be counted on for the majority that a move needs */
+    DUTY_COMMIT, /* be counted on for a majority */
     DUTY_READY,  /* these four are the health routes */
     DUTY_READ,
     DUTY_WRITE,
@@ -57,7 +64,10 @@ enum duty {
     DUTY_CACHE_UPLOADS,
     DUTY_RUN_WORK, /* that ends with a change: an import, or the check of an upload's pieces */
     DUTY_TAKE_PIECES,
-    DUTY_STORE, /* new replicas, now or when it is back */
+    DUTY_STORE,   /* new replicas, now or when it is back */
+    DUTY_RECEIVE, /* the data of an upload, now */
+    DUTY_SOURCE,  /* have its replicas read */
+    DUTY_SERVE,   /* be the host at which clients arrive */
     DUTY_COUNT,
 };
 
@@ -71,6 +81,9 @@ static inline bool fitness_allows(enum duty duty, unsigned flaws)
 /* Those of @flaws for which a host should leave @duty to others. Flaws that only demote it count
  * if it is @outranked. */
 unsigned fitness_objections(enum duty duty, unsigned flaws, bool outranked);
+
+/* What the worst of these flaws means for clients, as "cannot use Keystone". NULL: nothing. */
+const char *fitness_describe(unsigned flaws);
 
 struct placement_host;
 /* Its `flaws`, and those that its other fields stand for. */

@@ -32,6 +32,7 @@ struct host {
     bool paused;          /* its drain is paused, so its replicas stay, but it takes no new ones */
     bool in_maintenance;  /* it is off, or soon will be, for a short while */
     bool left_behind;     /* it has not come back since a restore, recovery or takeover */
+    bool skipped;         /* uploads may do without it: skipping.c */
     json_t *certificates; /* NULL: it has never said which it uses */
 
     /* only in a status */

@@ -6,12 +6,14 @@
  * proofs, and these are preferences. */
 #include "tessera/cluster/fitness.h"
 
+#include "tessera/base/assert.h"
 #include "tessera/cluster.h"
 
 enum {
     NO_SERVER = FLAW_DOWN | FLAW_WITNESS,
     NO_CHANGES = FLAW_STOPPING | FLAW_NO_QUORUM | FLAW_NO_COMMIT | FLAW_BEHIND | FLAW_UNREACHABLE |
                  FLAW_DEAF,
+    NO_STORAGE = FLAW_NO_IMAGE_DISK | FLAW_SYSTEM_DISK_HANGS, /* that disk has the chunk index */
 };
 
 static const struct {
@@ -21,23 +23,25 @@ static const struct {
     /* A failed image disk is no flaw here, because its host passes on the data of others. A deaf
      * host might never learn of its grant. */
     [DUTY_HOLD_ADDRESS] = {NO_SERVER | FLAW_UNHEARD | FLAW_DEAF,
-                           {FLAWS_GOING_AWAY, FLAW_ISOLATED, FLAWS_DISK_HANGS,
-                            FLAW_NO_COMMIT | FLAW_HALTED | FLAW_MAYBE_DEAF,
+                           {FLAWS_GOING_AWAY, FLAW_ISOLATED | FLAW_UNCONFIRMED, FLAWS_DISK_HANGS,
+                            FLAW_NO_COMMIT | FLAW_HALTED | FLAW_MAYBE_DEAF | FLAW_NO_KEYSTONE,
                             FLAW_UNREACHABLE | FLAW_NO_ADDRESS}},
-    /* Clients do not talk to the leader, so their network does not matter. */
+    /* Clients do not talk to the leader, so their network does not matter. But the holder renews
+     * its lease at the leader's data port. */
     [DUTY_LEAD] = {FLAW_UNHEARD | FLAW_WITNESS | FLAW_REMOVED | FLAW_STOPPING | FLAW_NO_COMMIT |
                        FLAW_SYSTEM_DISK_HANGS | FLAW_CUT_OFF | FLAW_DEAF,
-                   {FLAW_SLOW_LOG | FLAW_MAYBE_DEAF, FLAW_DAMAGED}},
+                   {FLAW_SLOW_LOG | FLAW_MAYBE_DEAF, FLAW_CLOSED, FLAW_DAMAGED}},
     [DUTY_COMMIT] = {FLAW_UNHEARD | FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF, {0}},
-    [DUTY_READY] = {NO_CHANGES | FLAW_MAINTENANCE | FLAW_DAMAGED, {FLAWS_DISK_HANGS}},
+    [DUTY_READY] = {NO_CHANGES | FLAW_MAINTENANCE | FLAW_DAMAGED,
+                    {FLAWS_DISK_HANGS, FLAW_NO_KEYSTONE}},
     /* Only writes are known to hang, and a frozen disk still reads. */
-    [DUTY_READ] = {FLAW_STOPPING | FLAW_DAMAGED | FLAW_BEHIND, {0}},
-    [DUTY_WRITE] = {NO_CHANGES, {FLAW_ISOLATED, FLAWS_DISK_HANGS}},
+    [DUTY_READ] = {FLAW_STOPPING | FLAW_DAMAGED | FLAW_BEHIND, {FLAW_NO_KEYSTONE}},
+    [DUTY_WRITE] = {NO_CHANGES, {FLAW_ISOLATED, FLAWS_DISK_HANGS, FLAW_NO_KEYSTONE}},
     [DUTY_STAY] = {FLAW_STOPPING | FLAW_MAINTENANCE, {0}},
     /* The host that redirects can serve the download itself, so it takes no risk. */
     [DUTY_TAKE_REDIRECTS] = {NO_SERVER | FLAW_STOPPING | FLAWS_GOING_AWAY | FLAW_NO_IMAGE_DISK |
                                  FLAWS_DISK_HANGS | FLAW_UNREACHABLE | FLAW_API_MISSED |
-                                 FLAW_ISOLATED | FLAW_DEAF,
+                                 FLAW_ISOLATED | FLAW_DEAF | FLAW_KEYSTONE_FAILS,
                              {0}},
     /* A cache finds out by itself which hosts it reaches. */
     [DUTY_CACHE_DOWNLOADS] = {FLAW_NO_REPLICAS | FLAWS_DISK_HANGS, {0}},
@@ -45,9 +49,14 @@ static const struct {
     [DUTY_RUN_WORK] = {NO_SERVER | FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_DEAF,
                        {FLAW_SYSTEM_DISK_HANGS}},
     [DUTY_TAKE_PIECES] = {0, {FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF}},
-    /* The chunk index is on the system disk. */
-    [DUTY_STORE] = {FLAW_NO_IMAGE_DISK | FLAW_SYSTEM_DISK_HANGS,
-                    {FLAWS_GOING_AWAY | FLAW_SLOW_PEER}},
+    [DUTY_STORE] = {NO_STORAGE, {FLAWS_GOING_AWAY | FLAW_SLOW_PEER}},
+    /* A skipped host may still be able to fetch its replicas, so it stays in the placement. */
+    [DUTY_RECEIVE] = {NO_SERVER | NO_STORAGE | FLAW_SKIPPED, {0}},
+    [DUTY_SOURCE] = {NO_SERVER | FLAW_NO_REPLICAS, {FLAW_CLOSED | FLAW_SKIPPED}},
+    /* Nothing moves by this row, so one failure with Keystone is enough here. */
+    [DUTY_SERVE] = {NO_SERVER,
+                    {FLAWS_DISK_HANGS, FLAW_UNCONFIRMED, FLAW_NO_COMMIT | FLAW_DEAF,
+                     FLAW_KEYSTONE_FAILS, FLAW_UNREACHABLE}},
 };
 
 unsigned fitness_rank(enum duty duty, unsigned flaws)
@@ -69,6 +78,27 @@ unsigned fitness_objections(enum duty duty, unsigned flaws, bool outranked)
         counted |= duties[duty].demoted[i];
     }
     return flaws & counted;
+}
+
+const char *fitness_describe(unsigned flaws)
+{
+    static const struct {
+        unsigned flaws;
+        const char *text;
+    } rows[] = {
+        {FLAW_UNREACHABLE, "cannot be reached at its API"},
+        {FLAW_KEYSTONE_FAILS, "cannot use Keystone"},
+        {FLAW_DEAF, "has a blocked consensus port"},
+        {FLAW_NO_COMMIT, "has a full or failed system disk"},
+        {FLAW_UNCONFIRMED, "has not been reached at its API lately"},
+        {FLAWS_DISK_HANGS, "has a disk that hangs"},
+    };
+    for (size_t i = 0; i < array_len(rows); i++) {
+        if ((flaws & rows[i].flaws) != 0) {
+            return rows[i].text;
+        }
+    }
+    return NULL;
 }
 
 unsigned fitness_flaws(const struct placement_host *h)

@@ -62,6 +62,7 @@ struct host host_decode(const json_t *json)
         .leaving = json_bool(json, "drain", false),
         .paused = json_bool(json, "drain_paused", false),
         .in_maintenance = json_bool(json, "maintenance", false),
+        .skipped = json_bool(json, "skipped", false),
         .certificates = json_obj(json, "certificates"),
         .leader = json_bool(json, "leader", false),
         .voter = strcmp(json_str_or(json, "raft_role", ""), "voter") == 0,

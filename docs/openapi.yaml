@@ -4057,9 +4057,9 @@ components:
         missing_room_bytes: {type: integer, description: How much more room those replicas need at most.}
         has_packed: {type: boolean, description: The host has stored compressed chunks.}
         has_plain: {type: boolean, description: "Compression was turned on since the host started, and it had chunks from before."}
-        refusals:
+        refused_replicas:
           type: array
-          description: Some of the replicas that the host has no room for. Each needs between `low` and `high` bytes.
+          description: Some of the replicas that the host has no room for, which 0.8.0 calls `refusals`. Each needs between `low` and `high` bytes.
           items:
             type: object
             properties:

@@ -41,6 +41,7 @@ enum ability {
     ABILITY_SURVIVOR_RECORD, /* its takeover allows for one: members/survivor_record.c */
     ABILITY_PACKS,           /* it follows compress_images: chunk/packing.h */
     ABILITY_MAPS,            /* it reads mapped images: model/image_map.h */
+    ABILITY_SKIPS,           /* its uploads follow `skipped` of a host's record: skipping.c */
     ABILITY_COUNT,
 };
 
@@ -52,6 +53,10 @@ enum verdict {
     VERDICT_DIVERGED,
     VERDICT_ISOLATED, /* FLAW_ISOLATED; it is in the report only after it was true */
     VERDICT_DEAF,     /* FLAW_DEAF; it is in the report only while it is true */
+    /* These three stand for the flaws of their names, and are reported as VERDICT_ISOLATED is. */
+    VERDICT_UNCONFIRMED,
+    VERDICT_CLOSED,
+    VERDICT_NO_KEYSTONE,
     VERDICT_COUNT,
 };
 
@@ -99,6 +104,7 @@ struct host_report {
     bool replicas_dropping; /* surplus ones, and that makes progress */
     bool bad_chunks_old, scrub_orders;
     json_t *disks, *volume_warnings, *scrub, *data_lost_names, *incomplete_names;
+    json_t *refused_replicas; /* those that it has no room for: placement/refusals.c */
 
     /* the probes of its disks, as in enum flaw */
     bool system_disk_hangs, image_disk_hangs, disk_in_doubt;
@@ -106,6 +112,7 @@ struct host_report {
     /* the network */
     bool endpoint_unfit; /* also if it does not say, because it lacks the setting or is older */
     bool serving;        /* transfers at the virtual IP are making progress */
+    bool keystone_fails; /* it could not check the last token */
     json_t *endpoint, *unreached, *unreached_ports;
 
     /* two voters */
@@ -125,6 +132,8 @@ void host_report_keep(struct host_report *r, json_t *json);
 void host_report_judge(struct host_report *r, enum verdict verdict, bool value);
 /* Whether it says that its host cannot connect to the "data" or the "consensus" @port of @host. */
 bool host_report_misses_port(const struct host_report *r, uint64_t host, const char *port);
+/* Whether a list of @warnings says that the host @name (NULL: any) cannot check tokens. */
+bool host_report_warns_of_keystone(const json_t *warnings, const char *name);
 /* Adds all abilities of this release to the report that this host sends. */
 void host_report_put_abilities(json_t *json);
 /* Adds the member `can` to @json. */

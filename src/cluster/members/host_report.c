@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/model/warning_codes.h"
 
 static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_ADDRESS_RANKS] = "address_ranks",
@@ -33,6 +34,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_REQUEUE] = "requeue",
     [ABILITY_SETTINGS] = "stored_settings",
     [ABILITY_SHARES] = "shares",
+    [ABILITY_SKIPS] = "skips",
     [ABILITY_SOFT_DELETE] = "soft_delete",
     [ABILITY_STAGED_ARCHIVES] = "staged_archives",
     [ABILITY_STREAMS] = "streams",
@@ -42,9 +44,15 @@ static const char *const ability_keys[ABILITY_COUNT] = {
 };
 
 static const char *const verdict_keys[VERDICT_COUNT] = {
-    [VERDICT_BEHIND] = "behind",     [VERDICT_UNREACHABLE] = "unreachable",
-    [VERDICT_TWICE] = "twice",       [VERDICT_DIVERGED] = "diverged",
-    [VERDICT_ISOLATED] = "isolated", [VERDICT_DEAF] = "deaf",
+    [VERDICT_BEHIND] = "behind",
+    [VERDICT_UNREACHABLE] = "unreachable",
+    [VERDICT_TWICE] = "twice",
+    [VERDICT_DIVERGED] = "diverged",
+    [VERDICT_ISOLATED] = "isolated",
+    [VERDICT_DEAF] = "deaf",
+    [VERDICT_UNCONFIRMED] = "unconfirmed",
+    [VERDICT_CLOSED] = "closed",
+    [VERDICT_NO_KEYSTONE] = "no_keystone",
 };
 
 const struct host_report host_report_none = {.total_bytes = -1,
@@ -130,6 +138,14 @@ static void decode_images(struct host_report *r, const json_t *json)
     r->incomplete_names = json_arr(json, "incomplete_names");
 }
 
+/* Version 0.8.0 writes its list in the place of the ability `refusals`, which it has too. */
+static void decode_refusals(struct host_report *r, const json_t *json)
+{
+    json_t *older = json_arr(json, ability_keys[ABILITY_REFUSALS]);
+    r->refused_replicas = older != NULL ? older : json_arr(json, "refused_replicas");
+    r->able[ABILITY_REFUSALS] = r->able[ABILITY_REFUSALS] || older != NULL;
+}
+
 static bool any_has(const json_t *list, const char *key, const char *value)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -150,11 +166,26 @@ static void decode_probes(struct host_report *r, const json_t *json)
     r->disk_in_doubt = json_bool(json, "disk_in_doubt", false) || (hung && r->disks_failed);
 }
 
+/* A warning with a `reason` is about something that clients do not wait for. */
+bool host_report_warns_of_keystone(const json_t *warnings, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const json_t *warning = json_array_get(warnings, i);
+        if (strcmp(json_str_or(warning, "code", ""), WARNING_KEYSTONE_UNREACHABLE) == 0 &&
+            (name == NULL || strcmp(json_str_or(warning, "host", name), name) == 0) &&
+            json_str(warning, "reason") == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void decode_network(struct host_report *r, const json_t *json)
 {
     r->endpoint = json_obj(json, "endpoint");
     r->endpoint_unfit = json_bool(r->endpoint, "unfit", true);
     r->serving = json_bool(json, "serving", false);
+    r->keystone_fails = host_report_warns_of_keystone(r->notices, NULL);
     r->unreached = json_arr(json, "unreached");
     r->unreached_ports = json_arr(json, "unreached_ports");
     r->fences = json_bool(json, "fences", false);
@@ -198,6 +229,7 @@ struct host_report host_report_decode(json_t *json)
     decode_process(&r, json);
     decode_metadata(&r, json);
     decode_images(&r, json);
+    decode_refusals(&r, json);
     decode_probes(&r, json);
     decode_network(&r, json);
     decode_work(&r, json_obj(json, "can"));

@@ -55,7 +55,7 @@ static void read_space(struct cluster *c, const struct host_report *report, stru
                                 report->able[ABILITY_PACKS] && settings_packing_chosen(c));
     out->has_plain = json_bool(report->json, "has_plain", false);
     out->full = report->replicas_no_room > 0;
-    out->tells = json_arr(report->json, "refusals") != NULL;
+    out->tells = report->refused_replicas != NULL;
     out->fetching = report->replicas_missing > 0;
     out->stored = out->blind ? 0 : planner_stored(c, report);
     out->overdrawn =

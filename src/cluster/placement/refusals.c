@@ -107,7 +107,7 @@ static bool holds(const struct plan_refusal *refusal, const struct plan_host *ho
 
 static bool take_reported(struct cluster *c, const struct plan_host *host)
 {
-    const json_t *entries = json_arr(health_report(c, host->id)->json, "refusals");
+    const json_t *entries = health_report(c, host->id)->refused_replicas;
     bool news = false;
     for (size_t i = 0; i < json_array_size(entries) && i < REPLICATOR_REFUSALS_MAX; i++) {
         const json_t *entry = json_array_get(entries, i);
@@ -212,7 +212,7 @@ void refusals_report(struct cluster *c, json_t *report)
                                               (json_int_t)refusal->needs.high.n, "at_line",
                                               refusal->at_line, "plain", refusal->plain));
     }
-    (void)json_object_set_new(report, "refusals", entries);
+    (void)json_object_set_new(report, "refused_replicas", entries);
     json_set_bool(report, "has_packed", own.has_packed);
     json_set_bool(report, "has_plain", settings_has_plain(c));
     if (own.missing.n > 0) {

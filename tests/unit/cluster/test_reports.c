@@ -522,7 +522,45 @@ static void a_host_whose_reports_do_not_arrive_is_asked_for_them(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(a_report_is_answered_with_what_is_known_of_all),
+static void hosts_of_one_release_see_all_abilities_of_each_other(void **state)
+{
+    (void)state;
+    service_open(2, 2);
+    leads(false);
+    passes(1000);
+    assert_non_null(host_report_decode(w.report).refused_replicas);
+    w.hosts[2].told = json_deep_copy(w.report);
+    json_object_del(w.hosts[2].told, "raft_id");
+    json_auto_t *abilities = json_object();
+    host_report_put_abilities(abilities);
+    check_int(json_object_size(abilities), ABILITY_COUNT);
+    const char *key;
+    json_t *value;
+    json_object_foreach(abilities, key, value)
+    {
+        check(json_equal(json_object_get(w.report, key), value));
+    }
+    leads(true);
+    passes(1000);
+    for (enum ability ability = 0; ability < ABILITY_COUNT; ability++) {
+        check(cluster_all_know(w.load, ability));
+    }
+    service_close();
+}
+
+static void the_refusals_of_0_8_0_are_both_the_list_and_the_ability(void **state)
+{
+    (void)state;
+    json_auto_t *json = json_pack("{s:[{}]}", "refusals");
+    check(host_report_decode(json).able[ABILITY_REFUSALS]);
+    check_int(json_array_size(host_report_decode(json).refused_replicas), 1);
+    json_set_bool(json, "refusals", true);
+    assert_null(host_report_decode(json).refused_replicas);
+}
+
+TEST_MAIN(cmocka_unit_test(hosts_of_one_release_see_all_abilities_of_each_other),
+          cmocka_unit_test(the_refusals_of_0_8_0_are_both_the_list_and_the_ability),
+          cmocka_unit_test(a_report_is_answered_with_what_is_known_of_all),
           cmocka_unit_test(a_host_goes_by_what_the_leader_answers),
           cmocka_unit_test(a_host_knows_that_it_is_up_itself),
           cmocka_unit_test(what_a_host_tells_of_itself),

@@ -21,6 +21,7 @@
 #include "tessera/host/fork.h"
 #include "tessera/host/meet.h"
 #include "tessera/host/settings.h"
+#include "tessera/image/compare_limits.h"
 #include "tessera/repair.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/replica/manifests.h"
@@ -87,9 +88,7 @@ static int open_memory(struct local_host *h, struct err *err)
     unsigned buffers = (unsigned)(h->upload_budget.limit / h->files.me.chunk_bytes);
     h->upload_shares =
         tsr_need(shares_new((struct share_limits){.units = buffers, .spare = SHARE_NO_LIMIT}));
-    /* Each comparison has two chunks, so they take little more than half of the buffers. */
-    h->compare_shares =
-        tsr_need(shares_new((struct share_limits){.units = (buffers + 3) / 4, .spare = 2}));
+    h->compare_shares = tsr_need(shares_new(compare_limits(buffers)));
     open_budget(h, &h->relay_budget, h->cfg->buffers_relay_bytes);
     size_t relayed = h->relay_budget.limit / h->files.me.chunk_bytes;
     h->shared_chunks = tsr_need(shared_chunks_new(h->files.me.chunk_bytes, relayed));

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/sys/fs.h"
 
@@ -29,6 +30,13 @@ static void start(struct spill *s, struct replica_ctx *ctx, void (*run)(struct w
     pool_submit(ctx->spill.pool, &s->work);
 }
 
+/* On a disk that is nearly full, the free space belongs to the log and the metadata. */
+bool spill_is_possible(const struct replica_ctx *ctx)
+{
+    return ctx->spill.fs != NULL &&
+           (ctx->chunks == NULL || chunks_room(ctx->chunks) >= ctx->chunk_bytes);
+}
+
 const char *spill_dir(const struct replica_ctx *ctx)
 {
     const char *dir = ctx->chunks != NULL ? chunks_scratch_dir(ctx->chunks) : NULL;
@@ -50,13 +58,24 @@ int spill_make_file(struct fs *fs, const char *dir, const char *name, struct fs_
     return rv;
 }
 
+int spill_read_file(struct fs *fs, struct fs_file *file, void *buffer, size_t size, uint32_t crc)
+{
+    long n = fs_pread(fs, file, buffer, size, 0);
+    if (n < 0) {
+        return (int)n;
+    }
+    return (size_t)n == size && crc32c(0, buffer, size) == crc ? 0 : TSR_EIO;
+}
+
 static void add_run(struct work *work)
 {
     struct spill *s = container_of(work, struct spill, work);
     s->status = s->file == NULL ? spill_make_file(s->place->fs, s->dir, s->name, &s->file) : 0;
     if (s->status == 0) {
         s->status = fs_pwrite(s->place->fs, s->file, s->data, s->data_size, (int64_t)s->size);
-        if (s->status != 0 && s->size == 0) {
+        if (s->status == 0) {
+            s->crc = crc32c(s->size > 0 ? s->crc : 0, s->data, s->data_size);
+        } else if (s->size == 0) {
             fs_close(s->place->fs, s->file);
             s->file = NULL;
         }
@@ -87,8 +106,7 @@ static void take_run(struct work *work)
     struct spill *s = container_of(work, struct spill, work);
     s->status = 0;
     if (s->data != NULL) {
-        long n = fs_pread(s->place->fs, s->file, s->data, s->size, 0);
-        s->status = n < 0 ? (int)n : (size_t)n == s->size ? 0 : TSR_EIO;
+        s->status = spill_read_file(s->place->fs, s->file, s->data, s->size, s->crc);
     }
     fs_close(s->place->fs, s->file);
     s->file = NULL;

@@ -73,11 +73,9 @@ static void slot_unuse(struct writer_slot *slot)
         writer_feed_chunk_left(w, slot->began_ms); /* zeros say nothing about the hosts' pace */
     }
     list_remove(&slot->node);
-    w->held--;
-    writer_share_shrink(w);
     frames_free(w->ctx->upload_buffers, &slot->frame);
     free(slot);
-    bufpool_put(w->ctx->upload_buffers, data); /* may wake our own waiter */
+    writer_feed_return(w, data);
 }
 
 static void offer(struct writer_slot *slot);

@@ -9,6 +9,7 @@
 #include "replica/spill.h"
 #include "replica/sealing.h"
 #include "replica/wire.h"
+#include "replica/writer_lent.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
 #include "tessera/replica.h"
@@ -19,8 +20,6 @@ enum {
     WRITER_CALL_MS = 60 * 1000,  /* how long it waits for a silent host that it cannot do without */
     WRITER_STALL_MS = 15 * 1000, /* how long the others wait for a host that makes no progress */
     WRITER_LAG_MS = 2000,        /* how long they wait for one that write_replicas does not need */
-    WRITER_SILENT_MS =
-        30 * 1000, /* how long other uploads wait for the buffers of a silent source */
 };
 
 /* How fast a peer finishes calls of one type. */
@@ -165,6 +164,12 @@ struct replica_writer {
     struct chunk_id next;
     struct chunk_frame next_frame;
 
+    struct {                                        /* writer_lent.c */
+        void (*on_return)(void *arg, void *buffer); /* NULL: the buffers are the writer's own */
+        void *arg;
+        bool waits;
+    } lender;
+
     struct writer_share *share; /* writer_share.c; NULL: it has no limit */
 
     /* writer_spares.c */
@@ -301,6 +306,8 @@ bool writer_feed_in_runs(const struct replica_writer *w);
 bool writer_feed_run_goes_on(const struct replica_writer *w);
 /* A chunk that was complete at @began_ms has left the memory. */
 void writer_feed_chunk_left(struct replica_writer *w, uint64_t began_ms);
+/* The buffer of a chunk is free again. */
+void writer_feed_return(struct replica_writer *w, void *buffer);
 /* Whether the cutter's buffer has all the data that is left. */
 bool writer_feed_empty(const struct replica_writer *w);
 /* Called once a second while data arrives. Slow sources give their buffers to others. */

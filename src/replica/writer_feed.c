@@ -47,17 +47,10 @@ static size_t gather_bytes(const struct replica_writer *w)
     return w->cutter.chunk_bytes / GATHER_PART;
 }
 
-/* On a disk that is nearly full, the free space belongs to the log and the metadata. */
-static bool has_room(const struct replica_writer *w)
-{
-    struct chunks *chunks = w->ctx->chunks;
-    return chunks == NULL || chunks_room(chunks) >= w->cutter.chunk_bytes;
-}
-
 static bool can_spill(const struct replica_writer *w)
 {
-    return w->ctx->spill.fs != NULL && !w->spill_failed && w->phase == WRITER_OPEN &&
-           bufpool_crowded(w->ctx->upload_buffers, CROWDED_PART) && has_room(w);
+    return !w->spill_failed && w->phase == WRITER_OPEN &&
+           bufpool_crowded(w->ctx->upload_buffers, CROWDED_PART) && spill_is_possible(w->ctx);
 }
 
 /* --- buffers -------------------------------------------------------------------------------- */
@@ -96,12 +89,24 @@ bool writer_feed_run_goes_on(const struct replica_writer *w)
 {
     bool came_fast = loop_now_ms(w->ctx->loop) - w->chunk_ms < RUN_CHUNK_MS;
     return writer_feed_in_runs(w) && w->manifest.count % DIGEST_BATCH != 0 &&
-           w->phase == WRITER_OPEN && came_fast && !window_is_full(w);
+           w->phase == WRITER_OPEN && came_fast && !window_is_full(w) &&
+           w->lender.on_return == NULL;
 }
 
 void writer_feed_chunk_left(struct replica_writer *w, uint64_t began_ms)
 {
     w->drains_fast = loop_now_ms(w->ctx->loop) - began_ms < DRAIN_FAST_MS;
+}
+
+void writer_feed_return(struct replica_writer *w, void *buffer)
+{
+    if (w->lender.on_return != NULL) {
+        w->lender.on_return(w->lender.arg, buffer);
+        return;
+    }
+    w->held--;
+    writer_share_shrink(w);
+    bufpool_put(w->ctx->upload_buffers, buffer); /* may wake our own waiter */
 }
 
 bool writer_feed_ask_pool(struct replica_writer *w)
@@ -198,8 +203,7 @@ static void loaded_cb(void *arg, int status)
     struct replica_writer *w = arg;
     if (status != 0) {
         w->cutter.fill = 0;
-        writer_fail(w, TSR_EIO,
-                    "The upload was aborted: this host cannot read the part that it had stored.");
+        writer_fail(w, TSR_EIO, SPILL_LOST_TEXT);
     }
     w->slow = false;
     spill_done(w);
@@ -346,7 +350,9 @@ void replica_writer_next_is(struct replica_writer *w, const struct chunk_id *chu
 void replica_writer_next_frame(struct replica_writer *w, const void *frame, size_t size)
 {
     tsr_assert(w->next_frame.data == NULL);
-    if (w->known && frame != NULL) {
+    /* A writer that waited for a buffer with a frame could use up the room for that buffer. */
+    if (w->known && frame != NULL && w->status == 0 &&
+        (w->lender.on_return != NULL || take_buffer(w))) {
         w->next_frame = frames_copy(w->ctx->upload_buffers, frame, size);
     }
 }
@@ -428,9 +434,7 @@ void writer_feed_tick(struct replica_writer *w)
         spill_add(&w->spill, w->ctx, w->cutter.buffer, w->cutter.fill, moved_cb, w);
     } else if (now - w->fed_ms >= WRITER_SILENT_MS &&
                (bufpool_wanted(w->ctx->upload_buffers) || writer_share_wanted(w))) {
-        writer_fail(w, TSR_EUNAVAILABLE,
-                    "The upload was aborted: it sent no data for 30 seconds while other uploads "
-                    "waited for its memory.");
+        writer_fail(w, TSR_EUNAVAILABLE, WRITER_SILENT_TEXT);
     }
 }
 

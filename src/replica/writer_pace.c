@@ -41,7 +41,8 @@ static bool has_quorum(const struct replica_writer *w, uint32_t without)
 static uint32_t blocking_hosts(struct replica_writer *w)
 {
     uint32_t hosts = 0;
-    if (w->status != 0 || w->aborted || (w->phase == WRITER_OPEN && !w->paused)) {
+    bool source_waits = w->phase != WRITER_OPEN || w->paused || w->lender.waits;
+    if (w->status != 0 || w->aborted || !source_waits) {
         return 0;
     }
     list_each(node, &w->slots)

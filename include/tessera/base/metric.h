@@ -51,15 +51,19 @@ struct buf;
 
 /* X(name, label, value, help): a counter METRIC_<name>_<value>, which is shown as
  * tessera_<name>_total{<label>="<value>"}. The first row of a name has the help. */
-#define TSR_LABELED_METRICS(X)                                                        \
-    X(grants, result, granted, "Requests of caches for a grant")                      \
-    X(grants, result, refused, NULL)                                                  \
-    X(grants, result, failed, NULL)                                                   \
-    X(cache_read_bytes, from, disk, "Bytes of image data that this cache read")       \
-    X(cache_read_bytes, from, cache, NULL)                                            \
-    X(cache_read_bytes, from, host, NULL)                                             \
-    X(cache_evicted_bytes, why, limit, "Bytes of image data that this cache dropped") \
-    X(cache_evicted_bytes, why, free, NULL)                                           \
+#define TSR_LABELED_METRICS(X)                                                             \
+    X(uploads_uncompared, cause, stalled, "Snapshots that went on without being compared") \
+    X(uploads_uncompared, cause, no_file, NULL)                                            \
+    X(uploads_uncompared, cause, base_lost, NULL)                                          \
+    X(uploads_uncompared, cause, base_too_large, NULL)                                     \
+    X(grants, result, granted, "Requests of caches for a grant")                           \
+    X(grants, result, refused, NULL)                                                       \
+    X(grants, result, failed, NULL)                                                        \
+    X(cache_read_bytes, from, disk, "Bytes of image data that this cache read")            \
+    X(cache_read_bytes, from, cache, NULL)                                                 \
+    X(cache_read_bytes, from, host, NULL)                                                  \
+    X(cache_evicted_bytes, why, limit, "Bytes of image data that this cache dropped")      \
+    X(cache_evicted_bytes, why, free, NULL)                                                \
     X(cache_evicted_bytes, why, gone, NULL)
 
 enum metric {

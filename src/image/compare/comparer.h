@@ -28,7 +28,8 @@ struct comparer_options {
     struct pool *pool;
     void (*on_drain)(void *arg); /* a write has returned false, and the source may continue */
     /* After comparer_finish, when the writer has everything. An error may also come before that:
-     * TSR_EUNAVAILABLE if the map has failed its check, or TSR_ENOMEM. */
+     * TSR_EUNAVAILABLE if the map has failed its check or a silent source has blocked other
+     * uploads, TSR_EIO if a temporary file cannot be read, or TSR_ENOMEM. */
     void (*on_end)(void *arg, int status, const struct comparer_result *result,
                    const struct err *err);
     void *arg;
@@ -42,7 +43,8 @@ void comparer_hash_on(struct comparer *s, struct pool *pool);
 /* The owner passes the writer's on_drain on. */
 void comparer_writer_drained(struct comparer *s);
 void comparer_finish(struct comparer *s);
-/* From now on it uses neither the writer nor the callbacks. @cb runs when it is freed. */
+/* From now on it uses neither the writer nor the callbacks. @cb runs when it is freed, which
+ * is after the writer has stored or dropped its chunks. */
 void comparer_close(struct comparer *s, void (*cb)(void *arg));
 
 #endif

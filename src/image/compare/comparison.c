@@ -290,6 +290,8 @@ static int fill(struct comparison *c, struct named_chunk *out)
     int rv = 0;
     if (c->matched == 0 && map_builder_takes_whole(&c->builder)) {
         rv = map_builder_add_whole(&c->builder, out);
+    } else if (c->stopped) {
+        rv = map_builder_add_padded(&c->builder, out);
     } else if (!c->whole) {
         rv = map_builder_add_rest(&c->builder, out);
     }
@@ -312,6 +314,18 @@ void comparison_add(struct comparison *c, const void *data, size_t size, const s
     c->chunk = (struct named_chunk){data, size, id != NULL ? *id : (struct chunk_id){.bytes = {0}}};
     c->named = id != NULL;
     c->phase = COMPARISON_NAMING;
+}
+
+bool comparison_needs_chunk(const struct comparison *c)
+{
+    return c->phase >= COMPARISON_NAMING && c->phase <= COMPARISON_FILLING;
+}
+
+void comparison_stop(struct comparison *c)
+{
+    tsr_assert(c->phase == COMPARISON_IDLE && !has_base(c));
+    c->stopped = true;
+    c->phase = COMPARISON_STOPPING;
 }
 
 void comparison_finish(struct comparison *c, const uint8_t md5[16], const uint8_t sha512[64])
@@ -337,6 +351,9 @@ static int advance(struct comparison *c, struct comparison_step *step)
         return fill(c, &step->store);
     case COMPARISON_FLUSHING:
         rv = map_builder_flush(&c->builder, &step->store);
+        break;
+    case COMPARISON_STOPPING:
+        rv = map_builder_end_fresh(&c->builder, &step->store);
         break;
     case COMPARISON_FINISHING:
         rv = map_builder_finish(&c->builder, c->md5, c->sha512, &step->store);

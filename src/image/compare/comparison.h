@@ -16,6 +16,7 @@ enum comparison_phase {
     COMPARISON_MATCHING,
     COMPARISON_FILLING,
     COMPARISON_FLUSHING,
+    COMPARISON_STOPPING,
     COMPARISON_FINISHING,
 };
 
@@ -26,6 +27,7 @@ struct comparison {
     enum comparison_phase phase;
     uint8_t md5[16], sha512[64];
     unsigned poor; /* for so many chunks in a row, little has matched */
+    bool stopped;
 
     /* of the present plain chunk */
     struct named_chunk chunk;
@@ -60,6 +62,12 @@ bool comparison_chunk_failed(struct comparison *c);
 /* Begins the next plain chunk, which must stay until it is done. Only the last may be short. @id is
  * its name, or NULL. */
 void comparison_add(struct comparison *c, const void *data, size_t size, const struct chunk_id *id);
+/* Whether that chunk is still needed, other than as the last run's `store`. */
+bool comparison_needs_chunk(const struct comparison *c);
+/* After comparison_drop_base: begins to store the unfinished chunk of new bytes. All further plain
+ * chunks are stored as they are, so builder.fresh is not needed any more. A short one must then be
+ * followed by zeros, up to the size of a chunk. */
+void comparison_stop(struct comparison *c);
 /* Begins the end, with the digests of the whole image. */
 void comparison_finish(struct comparison *c, const uint8_t md5[16], const uint8_t sha512[64]);
 /* @lent: the chunk that the last step needed, or NULL. It must stay until `store` was stored. */

@@ -13,7 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tessera/base/bufpool.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/err.h"
@@ -46,9 +45,6 @@ void map_builder_free(struct map_builder *b)
         free(index);
     }
     map_free(&b->indexes);
-    if (b->fresh != NULL) {
-        buf_budget_unmap(NULL, b->fresh, b->chunk_bytes);
-    }
 }
 
 /* --- the stored chunks ---------------------------------------------------------------------- */
@@ -179,7 +175,8 @@ bool map_builder_takes_whole(const struct map_builder *b)
     return b->is_plain || b->chunk.size == b->chunk_bytes;
 }
 
-int map_builder_add_whole(struct map_builder *b, struct named_chunk *out)
+/* @source begins with the plain chunk. */
+static int add_all(struct map_builder *b, const struct named_chunk *source, struct named_chunk *out)
 {
     const struct map_extent all = {.length = (uint32_t)b->chunk.size};
     uint32_t index = 0;
@@ -187,12 +184,23 @@ int map_builder_add_whole(struct map_builder *b, struct named_chunk *out)
         *out = b->is_plain ? b->chunk : *out;
         return b->is_plain ? list_chunk(b, out, true) : 0;
     }
-    int rv = find_source(b, &b->chunk, &index);
+    int rv = find_source(b, source, &index);
     if (rv == 0 && (b->is_plain || source_at(b, index)->chunk == UNPLACED)) {
-        *out = b->chunk;
+        *out = *source;
         rv = place_source(b, index, out, true);
     }
-    return rv != 0 ? rv : add_group(b, index, b->chunk.data, b->chunk.size, &all, 1);
+    return rv != 0 ? rv : add_group(b, index, source->data, source->size, &all, 1);
+}
+
+int map_builder_add_whole(struct map_builder *b, struct named_chunk *out)
+{
+    return add_all(b, &b->chunk, out);
+}
+
+int map_builder_add_padded(struct map_builder *b, struct named_chunk *out)
+{
+    struct named_chunk padded = name_chunk(b->chunk.data, b->chunk_bytes);
+    return add_all(b, &padded, out);
 }
 
 int map_builder_add_old(struct map_builder *b, const struct named_chunk *old,
@@ -245,15 +253,15 @@ static int find_gaps(const struct map_builder *b, struct buf *gaps)
 static int begin_fresh(struct map_builder *b)
 {
     static const struct chunk_id unknown;
-    if (b->fresh == NULL && (b->fresh = buf_budget_map(NULL, b->chunk_bytes)) == NULL) {
-        return TSR_ENOMEM;
-    }
     b->fresh_crc = 0;
     return add_source(b, &unknown, 0, &b->fresh_source);
 }
 
-static int end_fresh(struct map_builder *b, struct named_chunk *out)
+int map_builder_end_fresh(struct map_builder *b, struct named_chunk *out)
 {
+    if (b->fresh_size == 0) {
+        return 0;
+    }
     memset(b->fresh + b->fresh_size, 0, b->chunk_bytes - b->fresh_size);
     *out = name_chunk(b->fresh, b->chunk_bytes);
     if (crc32c(0, b->fresh, b->fresh_size) != b->fresh_crc) {
@@ -313,7 +321,7 @@ int map_builder_add_rest(struct map_builder *b, struct named_chunk *out)
     if (rv != 0 || fill < b->chunk_bytes) {
         return rv;
     }
-    rv = end_fresh(b, out);
+    rv = map_builder_end_fresh(b, out);
     return rv != 0 ? rv : TSR_EAGAIN;
 }
 
@@ -479,7 +487,7 @@ int map_builder_finish(struct map_builder *b, const uint8_t md5[16], const uint8
         return 0;
     }
     if (b->fresh_size > 0) {
-        rv = end_fresh(b, out);
+        rv = map_builder_end_fresh(b, out);
         return rv != 0 ? rv : TSR_EAGAIN;
     }
     if (b->pages.size > b->chunk_bytes) {

@@ -39,7 +39,9 @@ struct map_builder {
     struct buf pages;    /* those that are in no stored chunk yet */
     uint32_t first_page; /* the plain chunk at which these begin */
 
-    uint8_t *fresh; /* the chunk that new bytes fill */
+    /* The chunk that new bytes fill. The owner provides its memory for map_builder_add_rest, and
+     * while `fresh_size` is not 0. It may move it between two calls. */
+    uint8_t *fresh;
     uint32_t fresh_size, fresh_source, fresh_crc;
 
     struct buf tail; /* the base's short chunk, which can only come last */
@@ -71,6 +73,8 @@ int map_builder_begin(struct map_builder *b, const struct named_chunk *chunk);
 /* Whether the plain chunk can be stored as it is. A short one can only if the image stays plain. */
 bool map_builder_takes_whole(const struct map_builder *b);
 int map_builder_add_whole(struct map_builder *b, struct named_chunk *out);
+/* The same for a short one that zeros follow in its memory, and that is stored with those. */
+int map_builder_add_padded(struct map_builder *b, struct named_chunk *out);
 /* Whether the stored form has this chunk already. */
 bool map_builder_has(const struct map_builder *b, const struct chunk_id *id);
 /* Whether a manifest will have room for another old chunk. */
@@ -81,6 +85,8 @@ int map_builder_add_old(struct map_builder *b, const struct named_chunk *old,
 int map_builder_add_rest(struct map_builder *b, struct named_chunk *out);
 int map_builder_end(struct map_builder *b);
 int map_builder_flush(struct map_builder *b, struct named_chunk *out);
+/* Between two plain chunks: gives the chunk of new bytes, if one has begun. */
+int map_builder_end_fresh(struct map_builder *b, struct named_chunk *out);
 
 int map_builder_finish(struct map_builder *b, const uint8_t md5[16], const uint8_t sha512[64],
                        struct named_chunk *out);

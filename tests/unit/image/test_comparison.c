@@ -143,8 +143,18 @@ static struct kept compare(struct kept *base, const struct buf *file, struct tro
     char *encoded = NULL;
     size_t size = 0;
     comparison_init(&c, &base->stored, base->mapped ? &base->map : NULL);
+    uint8_t *window = malloc(chunk_bytes);
+    c.builder.fresh = malloc(chunk_bytes);
     for (size_t at = 0; at < file->size; at += chunk_bytes) {
-        comparison_add(&c, file->data + at, chunk_at(file, at, chunk_bytes), NULL);
+        if (c.base.stored == NULL && !c.stopped) {
+            comparison_stop(&c);
+            check_ok(run(&c, base, &out, NULL));
+            free(c.builder.fresh);
+            c.builder.fresh = NULL;
+        }
+        memset(window, c.stopped ? 0 : 0xee, chunk_bytes);
+        memcpy(window, file->data + at, chunk_at(file, at, chunk_bytes));
+        comparison_add(&c, window, chunk_at(file, at, chunk_bytes), NULL);
         check_ok(run(&c, base, &out, trouble));
     }
     check_ok(finish(&c, file, base, &out));
@@ -154,6 +164,8 @@ static struct kept compare(struct kept *base, const struct buf *file, struct tro
     out.mapped = !c.builder.is_plain;
     out.new_bytes = c.builder.new_bytes;
     free(encoded);
+    free(window);
+    free(c.builder.fresh);
     comparison_free(&c);
     check_kept(&out, file);
     return out;
@@ -314,7 +326,9 @@ static void a_flaw_in_the_map_fails_its_check(void **state)
     for (enum flaw flaw = 0; flaw < FLAWS; flaw++) {
         struct kept out = {.stored.chunk_bytes = SMALL};
         struct comparison c;
+        uint8_t fresh[SMALL];
         comparison_init(&c, &base.stored, NULL);
+        c.builder.fresh = fresh;
         for (size_t at = 0; at < file.size; at += SMALL) {
             comparison_add(&c, file.data + at, chunk_at(&file, at, SMALL), NULL);
             check_ok(run(&c, &base, &out, NULL));

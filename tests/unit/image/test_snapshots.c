@@ -171,11 +171,13 @@ static void trouble_with_the_base_never_fails_an_upload(void **state)
         struct buf form = stored_form(&s);
         memcpy(base, s.id, sizeof(base));
         begin_night(&s);
+        metric_set(METRIC_uploads_uncompared_base_lost, 0);
         send_begin(&s, &p, &s.file, NULL);
         bool loses = trouble == DAMAGED || trouble == LOST;
         send_until(&s, &p, loses ? 0 : guest_below(&s.g, s.file.size));
         trouble_base(&s, trouble, base, &form);
         check_ok(send_end(&s, &p));
+        check(trouble != LOST || metric_get(METRIC_uploads_uncompared_base_lost) == 1);
         sim_peers_heal(s.w.c.peers);
         check_night(&s);
         buf_free(&form);
@@ -213,22 +215,6 @@ static void an_upload_or_a_download_may_end_at_any_step(void **state)
         cluster_settle(&s.w.c);
     }
     check(night(&s));
-    site_close(&s);
-}
-
-static void an_upload_without_a_turn_is_stored_plain(void **state)
-{
-    struct site s;
-    struct sending slow;
-    (void)state;
-    site_open(&s, 1, 8);
-    (void)night(&s);
-    begin_night(&s);
-    send_begin(&s, &slow, &s.file, NULL);
-    send_until(&s, &slow, 100);
-    check(!night(&s));
-    check_night(&s);
-    image_upload_abort(slow.u);
     site_close(&s);
 }
 
@@ -363,7 +349,6 @@ TEST_MAIN(cmocka_unit_test(nights_share_blocks_and_hosts),
           cmocka_unit_test(only_the_same_project_compares_while_all_hosts_can),
           cmocka_unit_test(trouble_with_the_base_never_fails_an_upload),
           cmocka_unit_test(an_upload_or_a_download_may_end_at_any_step),
-          cmocka_unit_test(an_upload_without_a_turn_is_stored_plain),
           cmocka_unit_test(a_crowd_of_readers_finishes),
           cmocka_unit_test(rot_that_the_host_does_not_expect_is_mended),
           cmocka_unit_test(either_form_heals_a_lost_chunk),

@@ -373,6 +373,7 @@ void api_handle(void *arg, struct http_req *http)
     }
     hear_out(r);
     if ((m.route->flags & API_LOCAL) != 0 && !r->local) {
+        r->certain = true;
         api_errorf(r, TSR_ENOENT, "The resource could not be found.");
         return;
     }

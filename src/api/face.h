@@ -117,6 +117,7 @@ struct api_req {
     json_t *body;   /* API_JSON */
     bool stale;     /* a read that was served from old local state */
     bool confirmed; /* a majority has answered this host since the request arrived */
+    bool certain;   /* its refusal follows from the request alone, whatever the log has */
     bool local;     /* over the local socket */
     bool dead;      /* the client is gone, so a late service callback must only call api_release */
     unsigned refs;  /* service calls in flight + 1 for the open request */

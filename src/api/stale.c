@@ -13,15 +13,17 @@
  *
  * A host that lags behind a leader learns from it what was revoked, or else refuses every user
  * (cluster/members/missed.c). It does not learn what was created or allowed, so it sends a client
- * on with 503 where it would refuse a request for good.
+ * on with 503 where it would refuse a request for good, unless no change could alter that refusal.
  *
  * Users of the local socket are root on this host, and keep all rights. */
 #include "api/stale.h"
 
 #include <string.h>
 
+#include "api/impossible.h"
 #include "api/request.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/id.h"
 #include "tessera/base/str.h"
 #include "tessera/meta.h"
 #include "tessera/meta/pending.h"
@@ -106,7 +108,7 @@ bool api_stale_knows_image(const struct api_options *o, struct meta_view *view, 
 bool api_stale_doubts_image(const struct api_req *r, const char *id)
 {
     meta_view_auto_t *view = NULL;
-    return r->stale &&
+    return r->stale && uuid_valid(id) &&
            (meta_view_open(r->o->meta, &view) != 0 || !api_stale_knows_image(r->o, view, id));
 }
 
@@ -114,8 +116,9 @@ bool api_stale_doubts_image(const struct api_req *r, const char *id)
 bool api_stale_doubts_link(const struct api_req *r, const char *link_id)
 {
     meta_view_auto_t *view = NULL;
-    return r->stale && (!api_stale_survives(r->o) || meta_view_open(r->o->meta, &view) != 0 ||
-                        pending_puts_name(view, DIR_LINK, link_id));
+    return r->stale && !impossible_path(r) &&
+           (!api_stale_survives(r->o) || meta_view_open(r->o->meta, &view) != 0 ||
+            pending_puts_name(view, DIR_LINK, link_id));
 }
 
 static bool may_lack_credentials(const struct api_req *r)
@@ -130,15 +133,41 @@ static bool may_lack_credentials(const struct api_req *r)
             !identity_token_ended(r->o->identity, view, token, loop_wall_us(r->o->loop)));
 }
 
-bool api_stale_doubts_refusal(const struct api_req *r, int status)
+/* Whether the route looks in what the program itself has, and not in the store. */
+static bool is_built_in(const struct api_route *route)
+{
+    static const char *const beginnings[] = {"/v2/schemas/",
+                                             "/ui/{}/",
+                                             "/identity/v3/services/",
+                                             "/identity/v3/endpoints/",
+                                             "/identity/v3/groups/",
+                                             "/identity/v3/credentials/",
+                                             "/identity/v3/OS-INHERIT/"};
+    for (size_t i = 0; i < array_len(beginnings); i++) {
+        if (str_starts(route->pattern, beginnings[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool depends_on_log(const struct api_req *r, int status, const char *message)
+{
+    if (status == 400) { /* Glance's words for a page behind an unknown image or task */
+        const char *marker = api_param(r, "marker");
+        return marker != NULL && uuid_valid(marker) && str_starts(message, "Invalid marker.");
+    }
+    if (status == 404) {
+        return !impossible_path(r) && !is_built_in(r->route);
+    }
+    return status == 401 || status == 403 || status == 409;
+}
+
+bool api_stale_doubts_refusal(const struct api_req *r, int status, const char *message)
 {
     struct cluster_health health;
-    if (r->confirmed || r->route == NULL || r->o->cluster == NULL) {
-        return false;
-    }
-    bool depends_on_state = status == 401 || status == 403 || status == 404 || status == 409 ||
-                            (status == 400 && api_param(r, "marker") != NULL);
-    if (!depends_on_state) {
+    if (r->confirmed || r->certain || r->route == NULL || r->o->cluster == NULL ||
+        !depends_on_log(r, status, message)) {
         return false;
     }
     cluster_health(r->o->cluster, &health);

@@ -1,6 +1,7 @@
 /* What precedes each change of an image: a read barrier, then the token and the Idempotency-Key
  * once more. */
 #include "api/image/face.h"
+#include "api/impossible.h"
 
 static void change_barrier_cb(struct meta_barrier *barrier, int status)
 {
@@ -8,7 +9,7 @@ static void change_barrier_cb(struct meta_barrier *barrier, int status)
     if (api_release(r)) {
         return;
     }
-    if (status != 0) {
+    if (status != 0 && !impossible_path(r)) { /* otherwise the step refuses it for good */
         bool slow = status == TSR_ETIMEOUT || status == TSR_EBUSY;
         api_errorf(r, slow ? TSR_EBUSY : TSR_ENOQUORUM, "%s Nothing was changed.",
                    slow ? "The hosts are overloaded." : "The service has no quorum at present.");
@@ -24,8 +25,9 @@ static void change_barrier_cb(struct meta_barrier *barrier, int status)
 void image_change(struct api_req *r, const struct image_step *step)
 {
     r->state = (void *)(uintptr_t)step;
+    uint64_t timeout_ms = impossible_path(r) ? 1000 : 10000;
     r->barrier = (struct meta_barrier){
-        .loop = r->o->loop, .timeout_ms = 10000, .cb = change_barrier_cb, .arg = r};
+        .loop = r->o->loop, .timeout_ms = timeout_ms, .cb = change_barrier_cb, .arg = r};
     api_hold(r);
     meta_barrier(r->o->meta, &r->barrier);
 }

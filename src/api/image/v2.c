@@ -124,6 +124,16 @@ void api_route_unknown(struct api_req *r)
 
 static void post_image(struct api_req *r);
 
+/* As for a read-only attribute. */
+static bool nobody_may_create(const struct api_req *r)
+{
+    const struct caller root = {.local_admin = true,
+                                .scope = SCOPE_SYSTEM,
+                                .roles = ROLE_ADMIN | ROLE_MEMBER | ROLE_READER};
+    struct err err = {0};
+    return image_create_check(r->o->image->limits, &root, r->body, &err) == TSR_EFORBIDDEN;
+}
+
 /* A role that was given through another host a moment ago must count. So if a create is refused, it
  * is judged once more after a barrier. */
 static bool create_again(struct api_req *r, int status)
@@ -144,7 +154,8 @@ static void created_cb(void *arg, int status, json_t *result, const struct err *
         return;
     }
     if (status != 0) {
-        if (!create_again(r, status)) {
+        r->certain = status == TSR_EFORBIDDEN && nobody_may_create(r);
+        if (r->certain || !create_again(r, status)) {
             api_error(r, status, err);
         }
         return;
@@ -267,6 +278,7 @@ static void patch_body(struct api_req *r, const char *data, size_t size)
     }
     int rv = image_patch_parse(body, is_v20(r), &operations, &err);
     if (rv != 0) {
+        r->certain = true;
         api_error(r, rv, &err);
         return;
     }

@@ -8,6 +8,7 @@
 
 #include "api/image/face.h"
 #include "api/url_fit.h"
+#include "api/impossible.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/image/forecast.h"
@@ -20,7 +21,7 @@
 /* Old state does not prove that there is no such upload. */
 static void refuse(struct api_req *r, int status, const struct err *err)
 {
-    if (status == TSR_ENOENT && r->stale) {
+    if (status == TSR_ENOENT && r->stale && !impossible_path(r)) {
         api_errorf(r, TSR_ENOQUORUM,
                    "This host cannot tell at present whether there is such an upload.");
         return;

@@ -54,6 +54,18 @@ def changes(cluster, admin, demo):
             "an upload to a new image": ("PUT", f"{empty}/file", b"data", DATA, token)}
 
 
+def hopeless(token):
+    """Requests whose refusal no change can alter. Clients try a name as an id first, and need the 404."""
+    reads = [*(f"/v2/images/debian{rest}" for rest in ("", "/file", "/members", "/members/x", "/tasks")), "/v2/tasks/x", "/v2/schemas/x",
+             "/v2/images?marker=debian", "/v2/tasks?marker=x", "/v2/images?limit=x&marker=00000000-0000-4000-8000-000000000000",
+             "/v1/images/debian/about", "/v1/images/debian/links", "/v1/uploads/x", "/v1/links/x/y", "/ui/x/y",
+             *(f"/identity/v3/{kind}/demo" for kind in ("users", "projects", "domains", "roles", "groups", "services", "endpoints"))]
+    return [*(("GET", path, None, None, token) for path in reads),
+            ("DELETE", "/v2/images/debian", None, None, token), ("PUT", "/v2/images/debian/file", b"data", DATA, token),
+            ("PATCH", "/v2/images/debian", json.dumps([{"op": "replace", "path": "/status", "value": "active"}]), PATCH, token),
+            ("POST", "/v2/images", {"status": "active"}, None, token), ("POST", "/v1/restore", None, None, token)]
+
+
 def body(cluster, results):
     cluster.stop("host3")
     os.environ["LD_PRELOAD"] = bent.preloaded(cluster.dir)
@@ -64,12 +76,16 @@ def body(cluster, results):
     def status(host, request):
         with lib.Client(cluster, host) as client:
             return client.call(*request, timeout=60).status
+    refused = hopeless(cluster.authenticate("host1", "admin")[0])
     with lib.Client(cluster, "host1", "admin") as admin, lib.Client(cluster, "host1", "demo") as demo:
         requests = changes(cluster, admin, demo)
-    with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
+    with concurrent.futures.ThreadPoolExecutor(len(requests) + len(refused)) as pool:
+        refusals = pool.map(lambda request: status("host3", request), refused)
         answers = dict(zip(requests, pool.map(lambda request: status("host3", request), requests.values())))
     bent.bend(cluster, "host3", "sync", 0)
     results.check("the host lags", 503 in answers.values(), answers)
+    for request, refusal in zip(refused, refusals):
+        results.equal(f"{request[0]} {request[1]} is refused as by any host", refusal, status("host1", request))
     for what, request in requests.items():
         right = 204 if request[3] is DATA else status("host1", request)
         results.check(f"{what} gets {right}, or must ask again", answers[what] in (right, 502, 503), answers[what])

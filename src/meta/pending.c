@@ -7,12 +7,9 @@
 #include "meta/apply/apply.h"
 #include "meta/view.h"
 #include "tessera/base/assert.h"
-#include "tessera/chunk/packing.h"
-#include "tessera/model/image_map.h"
 #include "tessera/model/config.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
-#include "tessera/meta/soft_delete.h"
 
 enum { OUTCOMES_MAX = 64 };
 
@@ -48,15 +45,9 @@ static void file_under(json_t *pending, const char *subject, const char *id, jso
 
 static bool cannot_revoke(const json_t *setting)
 {
-    const struct config_setting *s = config_find(json_str_or(setting, "name", ""));
-    if (s != NULL) {
-        return config_is_storable(s) && s->scope != CONFIG_ACCESS && s->scope != CONFIG_TRUST;
-    }
-    return has_text(setting, "name", "scrub_days") ||
-           has_text(setting, "name", "repair_mib_per_second") ||
-           has_text(setting, "name", PACKING_SETTING) ||
-           has_text(setting, "name", SHARING_SETTING) ||
-           has_text(setting, "name", SOFT_DELETE_SETTING);
+    const struct config_setting *s = config_find_any(json_str_or(setting, "name", ""));
+    return s != NULL && config_is_storable(s) && s->scope != CONFIG_ACCESS &&
+           s->scope != CONFIG_TRUST;
 }
 
 static bool add_one(json_t *pending, json_t *command)

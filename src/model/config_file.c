@@ -86,6 +86,17 @@ static size_t name_size(const char *line)
     return line[mark] == '=' || line[mark] == ':' ? size : 0;
 }
 
+static int refuse_name(const char *name, struct err *why)
+{
+    if (config_find_any(name) == NULL) {
+        return err_set(why, TSR_EINVAL, "%.80s: no such setting", name);
+    }
+    return err_set(why, TSR_EINVAL,
+                   "%s: only the cluster stores this setting. Remove the line, and run `tessera "
+                   "config set %s VALUE`",
+                   name, name);
+}
+
 /* "name = value". An indented line without a name goes on with the list above it. */
 static int read_line(struct load *l, char *line, bool indented, struct err *why)
 {
@@ -102,7 +113,8 @@ static int read_line(struct load *l, char *line, bool indented, struct err *why)
         return err_set(why, TSR_EINVAL, "not of the form name = value");
     }
     if (place < 0) {
-        return err_set(why, TSR_EINVAL, "%.*s: no such setting", size < 80 ? (int)size : 80, line);
+        line[size] = 0;
+        return refuse_name(line, why);
     }
     char *value = line + size + strspn(line + size, " \t") + 1;
     return read_value(l, place, value + strspn(value, " \t"), why);
@@ -276,16 +288,24 @@ static int print_setting(struct buf *out, const struct config_setting *s)
     return rv;
 }
 
+/* It has no line to uncomment, because files may not have it. */
+static int print_stored_setting(struct buf *out, const struct config_setting *s)
+{
+    int rv = print_comment(out, s->help);
+    if (rv != 0) {
+        return rv;
+    }
+    return buf_printf(out, "# Only the cluster stores it: tessera config set %s %s\n\n", s->name,
+                      s->fallback);
+}
+
 int config_print_sample(struct buf *out)
 {
     size_t count;
-    const struct config_setting *table = config_settings(&count);
-    int rv =
-        buf_append_str(out, "# Settings of tesserad: all of them, with their defaults. This file "
-                            "is generated from the\n# table in include/tessera/model/config.h; a "
-                            "unit test keeps it up to date.\n\n");
-    for (size_t i = 0; rv == 0 && i < count; i++) {
-        rv = print_setting(out, &table[i]);
+    const struct config_setting *table = config_all_settings(&count);
+    int rv = buf_append_str(out, "# Settings of tesserad: all of them, with their defaults.\n\n");
+    for (const struct config_setting *s = table; rv == 0 && s < table + count; s++) {
+        rv = config_find(s->name) != NULL ? print_setting(out, s) : print_stored_setting(out, s);
     }
     return rv;
 }

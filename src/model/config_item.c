@@ -127,7 +127,7 @@ static bool name_ok(const char *item)
 static bool setting_ok(const char *item)
 {
     const struct config_setting *s = config_find(item);
-    return s != NULL && config_is_storable(s) && strcmp(item, "replicas") != 0;
+    return s != NULL && config_is_storable(s) && !config_has_own_record(s);
 }
 
 static const struct {

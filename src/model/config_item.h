@@ -7,6 +7,8 @@
 
 struct config_list;
 
+enum { CONFIG_SHOWN_SIZE = 81 }; /* of a value in a message */
+
 /* NULL: @item can mean something in a list of @unit; else what it should be, for a message. An item
  * that could never match anything is refused, as it would silently allow or deny nothing. */
 const char *config_item_wanted(const char *unit, const char *item);

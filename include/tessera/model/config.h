@@ -1,5 +1,5 @@
 /* The one table of settings: from it come the fields of `struct config`, the parser, the checks and
- * the sample file conf/tesserad.conf.
+ * the sample that `tesserad --sample-config` prints.
  *
  * A file has lines `name = value`; `#` or `;` starts a comment line. Values: bool yes/no, whole
  * numbers, sizes "4MiB", durations "300s" (ms, s, min, h, d; a bare number is milliseconds),
@@ -30,9 +30,14 @@ struct err;
 
 /* X(name, type, default, min, max, unit, scope, reload, help)
  * min and max bound numbers, the length of strings, and the number of items of lists.
- * unit: what is counted; for CHOICE the words allowed, separated by '|'. */
+ * unit: what is counted; for CHOICE the words allowed, separated by '|'.
+ *
+ * STORED(name, type, default, min, max, unit, scope, ability, lacking, help)
+ * Only the cluster stores these last rows, so they are neither in files nor in `struct config`.
+ * Some turn on a feature that older releases do not have. Any value but 0 then needs
+ * ABILITY_<ability> on all hosts, and `lacking` is what the refusal says of a host without it. */
 /* clang-format off */
-#define TSR_SETTINGS(X) \
+#define TSR_SETTINGS(X, STORED) \
     X(data_dir, STRING, "/var/lib/tessera", 1, 1024, "", HOST, RESTART, \
       "Directory for everything that this host keeps: log, metadata, chunks, certificates.") \
     X(role, CHOICE, "host", 0, 16, "host|cache", HOST, RESTART, \
@@ -324,8 +329,21 @@ struct err;
     X(buffers_relay_bytes, SIZE, "128MiB", CONFIG_MIB, CONFIG_TIB, "bytes", HOST, RESTART, \
       "Memory for the chunks that downloads, imports and checks are loading. Downloads take as much again for those that they are sending.") \
     X(buffers_repair_bytes, SIZE, "64MiB", CONFIG_MIB, CONFIG_TIB, "bytes", HOST, RESTART, \
-      "Memory for repair and scrubbing.")
+      "Memory for repair and scrubbing.") \
+    STORED(repair_mib_per_second, INT, "0", 0, 1 << 20, "MiB", CLUSTER, COUNT, NULL, \
+      "How fast a host fetches data to make replicas. 0: no limit.") \
+    STORED(scrub_days, INT, "14", 1, 365, "days", CLUSTER, COUNT, NULL, \
+      "Within how many days each host reads and verifies all its data, from 1 to 365.") \
+    STORED(delete_delay, DURATION, "0", 0, 365 * CONFIG_DAY / CONFIG_SECOND, "seconds", CLUSTER, SOFT_DELETE, "cannot undelete images", \
+      "How long a deleted image can be undeleted, in seconds or like 7d, up to 365 days (docs/undelete.md). 0: not at all.") \
+    STORED(survivor_serves, BOOL, "no", 0, 1, "", ACCESS, SURVIVES, "does not serve as the survivor of two hosts", \
+      "Whether one of two hosts keeps serving after the other has crashed (docs/two-hosts.md). New clusters turn it on, but upgraded ones do not.") \
+    STORED(compress_images, BOOL, "no", 0, 1, "", CLUSTER, PACKS, "cannot store image data compressed", \
+      "Whether hosts store new image data compressed, which versions before 0.7.0 cannot read (docs/disks.md). New clusters turn it on, but upgraded ones do not.") \
+    STORED(share_snapshot_blocks, BOOL, "no", 0, 1, "", CLUSTER, MAPS, "cannot read snapshots that share blocks", \
+      "Whether a snapshot shares its unchanged blocks with the same server's last one (docs/snapshots.md). Versions before 0.8.0 can then neither run as hosts nor make or restore backups.")
 /* clang-format on */
+#define CONFIG_SKIP(...) /* for the kind of row that a user of the table does not need */
 
 struct config_list {
     char **items;
@@ -343,12 +361,12 @@ struct config_list {
 
 struct config {
 #define X(name, type, fallback, min, max, unit, scope, reload, help) CONFIG_TYPE_##type name;
-    TSR_SETTINGS(X)
+    TSR_SETTINGS(X, CONFIG_SKIP)
 #undef X
     /* Which settings config_set has set, even if to their default. */
     struct {
 #define X(name, ...) bool name;
-        TSR_SETTINGS(X)
+        TSR_SETTINGS(X, CONFIG_SKIP)
 #undef X
     } given;
 };
@@ -389,7 +407,12 @@ struct config_setting {
     size_t offset; /* of the field in struct config */
 };
 
-/* The table. */
+/* The whole table. */
+const struct config_setting *config_all_settings(size_t *count_out);
+const struct config_setting *config_find_any(const char *name); /* NULL: there is none */
+/* Whether the cluster stores the setting as a number, in a record of its own. */
+bool config_has_own_record(const struct config_setting *s);
+/* The settings that files and `struct config` have. */
 const struct config_setting *config_settings(size_t *count_out);
 const struct config_setting *config_find(const char *name); /* NULL: there is none */
 bool config_is_storable(const struct config_setting *s);
@@ -426,7 +449,7 @@ int config_check(const struct config *cfg, struct err *err);
  */
 const char *config_restart_needed(const struct config *before, const struct config *after);
 
-/* The sample file conf/tesserad.conf. Returns 0 or TSR_ENOMEM. */
+/* A file with all settings as comments. Returns 0 or TSR_ENOMEM. */
 int config_print_sample(struct buf *out);
 
 /* "host:port", "[v6]:port" or ":port" into host (without brackets, "" = every address) and port.

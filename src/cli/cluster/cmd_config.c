@@ -101,12 +101,14 @@ int cmd_config_list(struct cli *cli)
     return rv;
 }
 
-/* @answer: the list of the settings. It prints nothing if @typed is one of them. */
+/* @answer: the list of the settings. It prints nothing if @typed is a known name. */
 static void print_nearest(const json_t *answer, const char *typed)
 {
     char nearest[SUGGESTION];
     if (suggest_name(json_arr(answer, "settings"), typed, nearest)) {
         (void)fprintf(stderr, "tessera: did you mean %s?\n", nearest);
+    } else if (config_find_any(typed) == NULL) {
+        (void)fputs("tessera: `tessera config list` shows the settings of the cluster\n", stderr);
     }
 }
 
@@ -213,7 +215,7 @@ int cmd_config_set(struct cli *cli)
         return CLI_USAGE;
     }
     const struct config_setting *s = config_find(cli->argv[0]);
-    if (cli->argc == 1 && s != NULL && config_is_storable(s) && strcmp(s->name, "replicas") != 0) {
+    if (cli->argc == 1 && s != NULL && config_is_storable(s) && !config_has_own_record(s)) {
         (void)fprintf(stderr,
                       "tessera: the value is missing. To clear the setting, run `tessera config "
                       "unset %s`\n",

@@ -99,10 +99,11 @@ static void drop_columns(const struct table *t, size_t *width, size_t screen)
     }
 }
 
-/* Ids are copied from the screen, so they stay whole. */
+/* Ids and the names of settings and limits are copied from the screen, so they stay whole. */
 static bool may_be_cut(const struct table *t, size_t column)
 {
-    return strcmp(t->cells[column], "ID") != 0;
+    const char *title = t->cells[column];
+    return strcmp(title, "ID") != 0 && strcmp(title, "SETTING") != 0 && strcmp(title, "LIMIT") != 0;
 }
 
 /* Cuts the widest texts until a row has one line. */

@@ -140,7 +140,7 @@ static void list(struct cluster_op *op, json_t *answers)
     size_t count;
     const struct config_setting *table = config_settings(&count);
     for (const struct config_setting *s = table; s < table + count; s++) {
-        if (s->scope != CONFIG_HOST && !settings_is_number(s->name)) {
+        if (s->scope != CONFIG_HOST && !config_has_own_record(s)) {
             json_array_append_new(rows, describe(s, record, own, local));
         }
     }

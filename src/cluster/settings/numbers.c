@@ -14,18 +14,13 @@
 #include "tessera/base/assert.h"
 #include "tessera/chunk/packing.h"
 #include "tessera/model/duration.h"
-#include "tessera/model/image_map.h"
+#include "tessera/model/config.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/cluster/pair.h"
 #include "tessera/meta.h"
-#include "tessera/meta/soft_delete.h"
 #include "tessera/model/warning.h"
-#include "tessera/repair/scrubber.h"
 #include "tessera/repair.h"
-
-enum setting_type { SETTING_NUMBER, SETTING_SECONDS, SETTING_SWITCH };
 
 struct settings_in_use {
     uint64_t repair_rate;     /* bytes a second; 0: no limit */
@@ -41,70 +36,26 @@ struct settings_in_use *settings_in_use_new(void)
     return in_use;
 }
 
-static const struct cluster_setting {
-    const char *name, *help;
-    enum setting_type type;
-    int64_t min, max, fallback;
-    /* Some settings turn on a feature that older releases do not have. Any value but 0 then needs
-     * `ability` on all hosts, and `lacking` is what the refusal says about a host without it. For
-     * the other settings, `lacking` is NULL. */
+static const struct {
+    const char *name;
     enum ability ability;
-    const char *lacking;
-} settings[] = {
-    {.name = "replicas",
-     .help = "Number of hosts that hold each image.",
-     .min = 1,
-     .max = REPLICA_HOSTS_MAX,
-     .fallback = 3},
-    {.name = "repair_mib_per_second",
-     .help = "How fast a host fetches data to make replicas. 0: no limit.",
-     .max = 1 << 20},
-    {.name = "scrub_days",
-     .help = "Within how many days each host reads and verifies all its data.",
-     .min = 1,
-     .max = 365,
-     .fallback = SCRUB_DAYS},
-    {.name = SOFT_DELETE_SETTING,
-     .help = "How long a deleted image can be undeleted, in seconds or like 7d. 0: not at all.",
-     .type = SETTING_SECONDS,
-     .max = SOFT_DELETE_DELAY_MAX_S,
-     .ability = ABILITY_SOFT_DELETE,
-     .lacking = "cannot undelete images"},
-    {.name = SURVIVOR_SETTING,
-     .help = "Whether one of two hosts keeps serving after the other has crashed.",
-     .type = SETTING_SWITCH,
-     .max = 1,
-     .ability = ABILITY_SURVIVES,
-     .lacking = "does not serve as the survivor of two hosts"},
-    {.name = PACKING_SETTING,
-     .help =
-         "Whether hosts store new image data compressed, which versions before 0.7.0 cannot read.",
-     .type = SETTING_SWITCH,
-     .max = 1,
-     .ability = ABILITY_PACKS,
-     .lacking = "cannot store image data compressed"},
-    {.name = SHARING_SETTING,
-     .help = "Whether a snapshot shares its unchanged blocks with the same server's last one. "
-             "Versions before 0.8.0 can then neither run as hosts nor make or restore backups.",
-     .type = SETTING_SWITCH,
-     .max = 1,
-     .ability = ABILITY_MAPS,
-     .lacking = "cannot read snapshots that share blocks"},
+    const char *lacking; /* NULL: all releases have the setting */
+} gates[] = {
+#define GATE(name, type, fallback, min, max, unit, scope, ability, lacking, help) \
+    {#name, ABILITY_##ability, lacking},
+    TSR_SETTINGS(CONFIG_SKIP, GATE)
+#undef GATE
 };
 
-static const struct cluster_setting *find(const char *name)
+static int64_t default_of(const struct config_setting *setting)
 {
-    for (size_t i = 0; i < array_len(settings); i++) {
-        if (strcmp(settings[i].name, name) == 0) {
-            return &settings[i];
-        }
-    }
-    return NULL;
+    return setting->type == CONFIG_BOOL ? strcmp(setting->fallback, "yes") == 0
+                                        : strtoll(setting->fallback, NULL, 10);
 }
 
-static json_t *stored_form(const struct cluster_setting *setting, int64_t number)
+static json_t *stored_form(const struct config_setting *setting, int64_t number)
 {
-    return setting->type == SETTING_SWITCH ? json_boolean(number) : json_integer(number);
+    return setting->type == CONFIG_BOOL ? json_boolean(number) : json_integer(number);
 }
 
 static json_t *shown_form(json_t *stored)
@@ -116,10 +67,10 @@ static json_t *shown_form(json_t *stored)
 }
 
 /* What applies if the setting is not set. Only `replicas` is also in the hosts' files. */
-static json_t *value_if_unset(struct cluster *c, const struct cluster_setting *setting)
+static json_t *value_if_unset(struct cluster *c, const struct config_setting *setting)
 {
-    bool in_file = strcmp(setting->name, "replicas") == 0;
-    return stored_form(setting, in_file ? c->o.replicas : setting->fallback);
+    bool in_file = config_find(setting->name) != NULL;
+    return stored_form(setting, in_file ? c->o.replicas : default_of(setting));
 }
 
 /* The value that the cluster stores, as a new reference. NULL: there is none, or it cannot be
@@ -135,7 +86,8 @@ static json_t *stored_value(struct cluster *c, const char *name)
 
 bool settings_is_number(const char *name)
 {
-    return find(name) != NULL;
+    const struct config_setting *setting = config_find_any(name);
+    return setting != NULL && config_has_own_record(setting);
 }
 
 void settings_use_rate(struct cluster *c)
@@ -200,12 +152,12 @@ void settings_note_packing(struct cluster *c, struct meta_view *view, json_t *no
     }
 }
 
-static json_t *describe(struct cluster *c, const struct cluster_setting *setting)
+static json_t *describe(struct cluster *c, const struct config_setting *setting)
 {
     static const char *const types[] = {
-        [SETTING_NUMBER] = "int", [SETTING_SECONDS] = "duration", [SETTING_SWITCH] = "bool"};
+        [CONFIG_INT] = "int", [CONFIG_DURATION] = "duration", [CONFIG_BOOL] = "bool"};
     json_auto_t *own = value_if_unset(c, setting), *set = stored_value(c, setting->name);
-    json_auto_t *fallback = stored_form(setting, setting->fallback);
+    json_auto_t *fallback = stored_form(setting, default_of(setting));
     json_t *row = json_object();
     json_set_str(row, "name", setting->name);
     json_object_set_new(row, "value", shown_form(set != NULL ? set : own));
@@ -223,8 +175,12 @@ static json_t *describe(struct cluster *c, const struct cluster_setting *setting
 json_t *settings_list_numbers(struct cluster *c)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < array_len(settings); i++) {
-        json_array_append_new(list, describe(c, &settings[i]));
+    size_t count;
+    const struct config_setting *table = config_all_settings(&count);
+    for (const struct config_setting *s = table; s < table + count; s++) {
+        if (config_has_own_record(s)) {
+            json_array_append_new(list, describe(c, s));
+        }
     }
     return list;
 }
@@ -246,29 +202,29 @@ static int64_t switch_of(const char *text)
     return str_ieq(text, "no") || str_ieq(text, "false") || str_ieq(text, "off") ? 0 : -1;
 }
 
-static int64_t number_of(const struct cluster_setting *setting, const json_t *value)
+static int64_t number_of(const struct config_setting *setting, const json_t *value)
 {
-    if (setting->type == SETTING_SECONDS && json_is_string(value)) {
+    if (setting->type == CONFIG_DURATION && json_is_string(value)) {
         return seconds_of(json_string_value(value));
     }
-    if (setting->type == SETTING_SWITCH && json_is_string(value)) {
+    if (setting->type == CONFIG_BOOL && json_is_string(value)) {
         return switch_of(json_string_value(value));
     }
     return json_is_integer(value) ? json_integer_value(value) : -1;
 }
 
-static void refuse_value(struct cluster_op *op, const struct cluster_setting *setting)
+static void refuse_value(struct cluster_op *op, const struct config_setting *setting)
 {
     const char *name = setting->name;
     switch (setting->type) {
-    case SETTING_NUMBER:
+    case CONFIG_INT:
         op_fail(op, TSR_EINVAL, "%s must be a whole number from %lld to %lld", name,
                 (long long)setting->min, (long long)setting->max);
         break;
-    case SETTING_SECONDS:
+    case CONFIG_DURATION:
         op_fail(op, TSR_EINVAL, "%s must be a time of at most 365 days, such as 12h or 7d", name);
         break;
-    case SETTING_SWITCH:
+    default:
         op_fail(op, TSR_EINVAL, "%s must be yes or no", name);
         break;
     }
@@ -286,7 +242,7 @@ static bool too_few_replicas(struct cluster *c, const struct hosts *hosts, const
 /* Whether @number is in the setting's range, and the cluster can work with it. If not, this fails
  * @op. */
 static bool check_value(struct cluster_op *op, const struct hosts *hosts,
-                        const struct cluster_setting *setting, int64_t number)
+                        const struct config_setting *setting, int64_t number)
 {
     if (number < setting->min || number > setting->max) {
         refuse_value(op, setting);
@@ -297,13 +253,17 @@ static bool check_value(struct cluster_op *op, const struct hosts *hosts,
                 planner_least(op->c));
         return false;
     }
-    return setting->lacking == NULL || number == 0 ||
-           abilities_check(op, setting->ability, setting->lacking);
+    for (size_t i = 0; number != 0 && i < array_len(gates); i++) {
+        if (gates[i].lacking != NULL && strcmp(gates[i].name, setting->name) == 0) {
+            return abilities_check(op, gates[i].ability, gates[i].lacking);
+        }
+    }
+    return true;
 }
 
 json_t *settings_number_command(struct cluster_op *op, const char *name, const json_t *value)
 {
-    const struct cluster_setting *setting = find(name);
+    const struct config_setting *setting = config_find_any(name);
     tsr_assert(setting != NULL);
     hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {

@@ -6,15 +6,6 @@
 #include "tessera/model/config.h"
 #include "tessera/base/str.h"
 
-/* The repository's sample, found from this source file. */
-static const char *sample_path(void)
-{
-    static char path[1024];
-    const char *top = getenv("TSR_SOURCE_DIR"); /* ctest sets it */
-    snprintf(path, sizeof(path), "%s/conf/tesserad.conf", top != NULL ? top : ".");
-    return path;
-}
-
 static struct config cfg;
 static struct err why;
 
@@ -302,28 +293,31 @@ static void addresses_are_split(void **state)
     check_code(config_address("h:1", host, 1, &port), TSR_EINVAL);
 }
 
-/* Run with TSR_WRITE_SAMPLE=1 to bring the file up to date. */
-static void the_sample_file_is_up_to_date(void **state)
+static void the_sample_is_a_valid_file_that_names_every_setting(void **state)
 {
     (void)state;
-    struct buf want = {0};
-    check_ok(config_print_sample(&want));
-    check_ok(load(want.data)); /* it is a valid file itself */
-    if (getenv("TSR_WRITE_SAMPLE") != NULL) {
-        FILE *f = fopen(sample_path(), "w");
-        check(f != NULL);
-        fwrite(want.data, 1, want.size, f);
-        fclose(f);
+    struct buf sample = {0};
+    check_ok(config_print_sample(&sample));
+    check_ok(load(sample.data));
+    size_t count;
+    const struct config_setting *table = config_all_settings(&count);
+    for (const struct config_setting *s = table; s < table + count; s++) {
+        char line[100];
+        snprintf(line, sizeof(line), config_find(s->name) != NULL ? "\n#%s =" : "config set %s ",
+                 s->name);
+        check(strstr(sample.data, line) != NULL);
     }
-    FILE *f = fopen(sample_path(), "r");
-    check(f != NULL);
-    char *have = calloc(1, want.size + 2);
-    size_t n = fread(have, 1, want.size + 1, f);
-    fclose(f);
-    check_int(n, want.size);
-    check_str(have, want.data);
-    free(have);
-    buf_free(&want);
+    buf_free(&sample);
+}
+
+static void a_setting_that_only_the_cluster_stores_is_refused_with_its_command(void **state)
+{
+    (void)state;
+#define STORED(name, type, fallback, ...)                                               \
+    check(config_find(#name) == NULL && config_has_own_record(config_find_any(#name))); \
+    check_refused(#name " = " fallback "\n", "`tessera config set " #name " VALUE`");
+    TSR_SETTINGS(CONFIG_SKIP, STORED)
+#undef STORED
 }
 
 static void an_external_keystone_needs_an_address_and_a_user(void **state)
@@ -352,4 +346,5 @@ TEST_MAIN(CASE(defaults_are_typed), CASE(a_virtual_ip_is_the_address_of_one_mach
           CASE(a_file_says_what_its_writer_meant), CASE(what_cannot_be_read_is_refused_by_name),
           CASE(each_item_of_a_list_is_checked), CASE(changes_that_need_a_restart_are_told),
           CASE(every_value_is_printed_as_it_can_be_read), CASE(addresses_are_split),
-          CASE(the_sample_file_is_up_to_date))
+          CASE(the_sample_is_a_valid_file_that_names_every_setting),
+          CASE(a_setting_that_only_the_cluster_stores_is_refused_with_its_command))

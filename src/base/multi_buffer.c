@@ -169,13 +169,41 @@ static void set_problem(const char *what)
                    MAJOR, MINOR, what);
 }
 
+static bool runs_where_built(void)
+{
+    char line[256];
+    bool same = false;
+    FILE *file = fopen("/etc/os-release", "re");
+    if (file == NULL) {
+        return false;
+    }
+    while (!same && fgets(line, sizeof(line), file) != NULL) {
+        same = strcmp(line, "PRETTY_NAME=\"" TSR_BUILT_ON "\"\n") == 0;
+    }
+    (void)fclose(file);
+    return same;
+}
+
+/* Only the system on which the program was built is known to offer the version that it needs. */
+static void explain_absence(void)
+{
+    if (runs_where_built()) {
+        set_problem("is not installed");
+    } else {
+        (void)snprintf(
+            library.problem, sizeof(library.problem),
+            "this program was built on %.40s, and can use only the libipsec-mb of that system",
+            TSR_BUILT_ON);
+    }
+}
+
 static void load(void)
 {
     char name[32];
     (void)snprintf(name, sizeof(name), "libIPSec_MB.so.%d", MAJOR);
     void *handle = dlopen(name, RTLD_NOW | RTLD_LOCAL);
     if (handle == NULL || !find_all(handle)) {
-        set_problem("is not installed");
+        explain_absence();
     } else if (!has_all(IMB_CPUFLAGS_AVX2)) {
         set_problem("needs instructions that this processor lacks, such as AES-NI or PCLMULQDQ");
     } else if (!try_width(DIGEST_BATCH)) {

@@ -9,7 +9,7 @@ set_property(SOURCE src/model/installed.c PROPERTY COMPILE_DEFINITIONS TSR_SYSCO
 
 # Man pages and completion say what the programs say of themselves.
 set(TSR_MANUAL ${CMAKE_BINARY_DIR}/manual)
-set(manual_files tessera.1 tesserad.8 tesserad.conf.5 tessera.bash _tessera)
+set(manual_files tessera.1 tesserad.8 tesserad.conf.5 tesserad.conf tessera.bash _tessera)
 list(TRANSFORM manual_files PREPEND ${TSR_MANUAL}/)
 add_custom_command(OUTPUT ${manual_files}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/manual $<TARGET_FILE:tessera> $<TARGET_FILE:tesserad> ${TSR_MANUAL}
@@ -36,6 +36,8 @@ install(TARGETS tessera DESTINATION ${CMAKE_INSTALL_BINDIR})
 if(TSR_PORTABLE) # the server's package depends on this one
     install(FILES ${TSR_NOTICES} DESTINATION ${CMAKE_INSTALL_DATADIR}/tessera)
 endif()
+# `tessera help` prints these pages. Minimal systems discard what a package puts into their folder for documentation.
+install(DIRECTORY docs DESTINATION share/tessera FILES_MATCHING PATTERN *.md PATTERN images EXCLUDE)
 install(FILES ${TSR_MANUAL}/tessera.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${TSR_MANUAL}/tessera.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME tessera)
 install(FILES ${TSR_MANUAL}/_tessera DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions)
@@ -79,9 +81,13 @@ install_daemon(tesserad tesserad.conf tessera-generator tessera-volumes.service 
     tessera-mirror.service tessera-mirror.timer tessera-ceph.service)
 install(FILES deploy/systemd/tessera-ceph.sysusers DESTINATION lib/sysusers.d RENAME tessera-ceph.conf)
 install(PROGRAMS deploy/os-brick-connector DESTINATION libexec/tessera)
-install(FILES conf/volumes.conf conf/backup.conf deploy/prometheus/tessera.rules.yml DESTINATION ${CMAKE_INSTALL_DATADIR}/tessera)
+install(FILES ${TSR_MANUAL}/tesserad.conf conf/volumes.conf conf/backup.conf deploy/prometheus/tessera.rules.yml
+    DESTINATION ${CMAKE_INSTALL_DATADIR}/tessera)
 install(FILES deploy/grafana/tessera.json DESTINATION ${CMAKE_INSTALL_DATADIR}/tessera/grafana)
 install(CODE "file(INSTALL \"${CMAKE_SOURCE_DIR}/deploy/logrotate/tesserad\" DESTINATION \"\${CMAKE_INSTALL_FULL_SYSCONFDIR}/logrotate.d\")")
+install(CODE "file(INSTALL \"${CMAKE_SOURCE_DIR}/deploy/needrestart/tessera.conf\" DESTINATION \"\${CMAKE_INSTALL_FULL_SYSCONFDIR}/needrestart/conf.d\")")
+install(FILES deploy/firewalld/tessera.xml DESTINATION lib/firewalld/services)
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME hypervisor)
 install_daemon(tessera-cache cache.conf tessera-cache-generator tessera-cache.socket)
+install(FILES deploy/firewalld/tessera-cache.xml DESTINATION lib/firewalld/services)

@@ -79,8 +79,8 @@ static int run_cli(int argc, char **argv)
     if (cli.help) {
         if (cli.json) {
             help_json();
-        } else if (!help_about(stdout, cli.argc, cli.argv)) {
-            help_overview(stdout);
+        } else {
+            help_nearest(cli.argc, cli.argv);
         }
         return CLI_OK;
     }

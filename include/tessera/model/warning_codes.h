@@ -319,15 +319,17 @@
       "nothing there, and serves the data of other hosts. After `disk_refetch_ms` it fetches the " \
       "data to its other disks. If it has none, other hosts replace its replicas after "           \
       "`repair_after_ms`.",                                                                        \
-      "Mount the right disk. The host then continues automatically. If the disk is lost, see "     \
-      "docs/disks.md.",                                                                            \
+      "Mount the right disk. The host then continues automatically. To replace one of "            \
+      "several disks, run `tessera disk remove DIR` on that host, mount the new disk, and run "    \
+      "`tessera disk add DIR`. For a host's only disk, see `tessera help docs/disks.md`.",         \
       "Mount the image disk of %s", "findmnt --verify")                                            \
     X(DISK_ERRORS, WARNING,                                                                        \
       "A disk with image data, or all of `data_dir`, is read-only, fails or hangs. The host "      \
       "stores nothing there, and its data is replaced as for DISK_GONE. Or the host may not use "  \
       "some files, or has too many open ones; then the warning has a remedy of its own.",          \
-      "Read that host's kernel log, check the disk, and mount it writable. To replace it, see"     \
-      " docs/disks.md.",                                                                           \
+      "Read that host's kernel log, check the disk, and mount it writable. To replace one of "     \
+      "several disks, run `tessera disk remove DIR` on that host, mount the new disk, and run "    \
+      "`tessera disk add DIR`. For a host's only disk, see `tessera help docs/disks.md`.",         \
       "Check the disk of %s", "journalctl -k --since -1h")                                         \
     X(VOLUME_API_DOWN, WARNING,                                                                    \
       "A host cannot use the Block Storage API. Its attached volumes still work, but none is "     \

@@ -214,6 +214,16 @@ static void quota_show_own(struct api_req *r)
 
 /* --- changing ------------------------------------------------------------------------------- */
 
+static void refuse_limit(struct api_req *r, const char *name)
+{
+    buf_auto_t known = {0};
+    for (int i = 0; i < LIMIT_NUMBER; i++) {
+        (void)buf_printf(&known, "%s%s", i == 0 ? " The limits are " : ", ", meta_limit_names[i]);
+    }
+    (void)buf_append_str(&known, ".");
+    api_errorf(r, TSR_EINVAL, "There is no limit %.64s.%s", name, known.failed ? "" : known.data);
+}
+
 /* Applies the body's limits to those of @entry. null removes a limit. */
 static bool change_limits(struct api_req *r, json_t *entry)
 {
@@ -227,7 +237,7 @@ static bool change_limits(struct api_req *r, json_t *entry)
     json_object_foreach((json_t *)(uintptr_t)given, name, value)
     {
         if (meta_limit_find(name) < 0) {
-            api_errorf(r, TSR_EINVAL, "There is no limit %.64s.", name);
+            refuse_limit(r, name);
             return false;
         }
         if (json_is_null(value)) {

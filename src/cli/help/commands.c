@@ -3,10 +3,11 @@
 const struct cli_command cli_help_commands[] = {
     {
         .name = "help",
-        .operands = "[COMMAND]",
+        .operands = "[COMMAND|PAGE]",
         .group = CLI_GROUP_HELP,
-        .help = "Show a command's options and examples",
-        .examples = CLI_EXAMPLES("tessera help image", "tessera help image upload"),
+        .help = "Explain a command, or show a page of the manual",
+        .examples = CLI_EXAMPLES("tessera help image", "tessera help image upload",
+                                 "tessera help docs/disks.md | less"),
         .run = help_command,
     },
     {

@@ -3,11 +3,13 @@
 #include <string.h>
 
 #include "cli/help/commands.h"
+#include "cli/help/pages.h"
 #include "cli/help/suggest.h"
 #include "cli/help/usage.h"
 #include "cli/options.h"
 #include "cli/synonyms.h"
 #include "cli/terminal/table.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/version.h"
@@ -25,6 +27,11 @@ static const char *const groups[CLI_GROUPS] = {
     [CLI_GROUP_BACKUP] = "Back up, restore and migrate",
     [CLI_GROUP_HELP] = "Get help",
 };
+
+/* The overview begins with these commands, and leaves them out of their groups. */
+static const char *const everyday[] = {
+    "status",       "doctor", "image list", "image upload", "image download",
+    "image delete", "usage",  "event list", "ok-to-stop",   "backup create"};
 
 static const char where[] =
     "On a host, the command uses the local socket and needs no login, unless you have loaded an RC "
@@ -167,14 +174,41 @@ static bool begins_alike(const char *name, int count, char *const *words)
     return true;
 }
 
+static bool is_everyday(const struct cli_command *c)
+{
+    for (size_t i = 0; i < array_len(everyday); i++) {
+        if (strcmp(c->name, everyday[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void print_everyday(FILE *out)
+{
+    (void)fputs("\nEveryday commands:\n", out);
+    for (size_t i = 0; i < array_len(everyday); i++) {
+        const struct cli_command *c;
+        for (size_t n = 0; (c = cli_command_at(n)) != NULL; n++) {
+            if (strcmp(c->name, everyday[i]) == 0) {
+                print_entry(out, c->name, c->help);
+            }
+        }
+    }
+}
+
 static void print_list(FILE *out, int count, char *const *words)
 {
     (void)fputs("usage: tessera COMMAND [OPTION]...\n", out);
+    if (count == 0) {
+        print_everyday(out);
+    }
     for (enum cli_group group = CLI_GROUP_IMAGES; group < CLI_GROUPS; group++) {
         bool begun = false;
         const struct cli_command *c;
         for (size_t n = 0; (c = cli_command_at(n)) != NULL; n++) {
-            if (c->group != group || !begins_alike(c->name, count, words)) {
+            if (c->group != group || !begins_alike(c->name, count, words) ||
+                (count == 0 && is_everyday(c))) {
                 continue;
             }
             if (!begun) {
@@ -204,6 +238,7 @@ void help_overview(FILE *out)
     print_paragraph(out, where);
     print_paragraph(out, codes);
     print_hint(out);
+    print_wrapped(out, "`tessera help docs/index.md` lists the pages of the manual.", 0, 0);
 }
 
 bool help_about(FILE *out, int count, char *const *words)
@@ -245,6 +280,21 @@ void help_unknown(int count, char *const *words)
                       subject);
     } else {
         (void)fputs("; `tessera help` lists all commands\n", stderr);
+    }
+}
+
+void help_nearest(int count, char *const *words)
+{
+    int known = count;
+    while (known > 0 && !help_about(stdout, known, words)) {
+        known--;
+    }
+    if (known == 0) {
+        help_overview(stdout);
+    }
+    if (known < count && words[known][0] != '-') {
+        (void)fflush(stdout);
+        help_unknown(count, words);
     }
 }
 
@@ -297,6 +347,8 @@ int help_command(struct cli *cli)
         help_json();
     } else if (cli->argc == 0) {
         help_overview(stdout);
+    } else if (cli->argc == 1 && pages_is_name(cli->argv[0])) {
+        return pages_print(cli->argv[0]);
     } else if (!help_about(stdout, cli->argc, cli->argv)) {
         help_unknown(cli->argc, cli->argv);
         return CLI_USAGE;

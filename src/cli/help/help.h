@@ -14,6 +14,8 @@ void help_json(void);
 /* These two print to standard error: the usage line, and what to type instead of @words. */
 void help_usage(const struct cli_command *command);
 void help_unknown(int count, char *const *words);
+/* For --help: the help of the command, or of the group that a mistyped one begins like. */
+void help_nearest(int count, char *const *words);
 
 /* Prints one line about @m to standard error, or nothing for SYNTAX_GOOD. */
 void help_mistake(const struct cli_command *command, const struct syntax_mistake *m, bool warning);

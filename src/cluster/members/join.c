@@ -243,7 +243,7 @@ void token_op_create(struct cluster_op *op)
 {
     const char *role = json_str_or(op->args, "role", "image");
     if (host_role_parse(role) == HOST_NO_ROLE) {
-        op_fail(op, TSR_EINVAL, "a host's role is image or witness");
+        op_fail(op, TSR_EINVAL, "the role must be image, witness or cache");
         return;
     }
     token_store(

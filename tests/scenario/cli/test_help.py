@@ -16,6 +16,13 @@ ANSWERS = (
     ("--help", 0, "Exit codes", "no command"),
     ("", 2, "Work with images:", "no command"),
     ("image --help", 0, "image set-format", "event list"),
+    ("help", 0, "[OPTION]...\n\nEveryday commands:\n  status ", "no command"),
+    ("disk replace --help", 0, "disk add", "image list"),
+    ("cluster token make --help", 0, "cluster token create", "cluster init"),
+    ("help docs/disks.md", 0, "## Replacing a failed disk", "usage: tessera"),
+    ("help disks.md#compression", 0, "## Compression", "usage: tessera"),
+    ("help discs.md", 2, "no page discs.md", "no command"),
+    ("help ../README.md", 2, "no command", "# Tessera"),
     ("event list -h", 0, "--follow", "image list"),
     ("drain host1 --help", 0, "Examples:", "image list"),
     ("event", 2, "event list", "image list"),
@@ -93,6 +100,7 @@ def main():
     overview = remedy.tessera("help").stdout
     results.equal("the overview fits 80 columns", too_wide(overview), [])
     results.equal("it lists each command once", [c["name"] for c in commands if len(re.findall(rf"^  {c['name']}(  |$)", overview, re.M)) != 1], [])
+    results.equal("it begins with ten commands", len(overview.split("\n\n")[1].splitlines()[1:]), 10)
     found = [f"\n     {c['name']}: {flaw}" for c in commands for flaw in flaws(c)]
     results.check(f"all {len(commands)} commands are fully described", not found, "".join(found))
     for typed, code, has, lacks in ANSWERS:

@@ -330,7 +330,8 @@ static int read_unfinished(struct cluster *c, const char *id, json_t **out)
         meta_view_close(view);
     }
     const char *state = json_str_or(*out, "state", "");
-    state += str_starts(state, "stage_") ? strlen("stage_") : 0; /* see image/pieces/record.c */
+    const char *prefix_end = strchr(state, '_'); /* see image/pieces/record.c */
+    state = prefix_end != NULL ? prefix_end + 1 : state;
     if (strcmp(state, "uploading") != 0 && strcmp(state, "checking") != 0) {
         json_decref(*out);
         *out = NULL;

@@ -1,8 +1,7 @@
 /* The outside world, part 4: stream connections (TCP or Unix socket, plain or TLS) on a libuv loop.
  *
  * Used by http/ and peer/ only; the simulator replaces peer/'s interface, not this one.
- * TLS runs over the non-blocking socket itself (SSL_set_fd), so that kernel TLS can come later and
- * no data is copied through memory BIOs. Life: open/accept -> read and write -> conn_close.
+ * Life: open/accept -> read and write -> conn_close.
  *
  * Rules: callbacks run on the loop's thread, never inside the call that starts them. After
  * conn_close no callback but the close callback runs; pending writes get TSR_ECANCELED first.

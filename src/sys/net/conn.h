@@ -13,6 +13,7 @@
 
 #include "sys/virtual_ip/moving.h"
 #include "sys/net/tls.h"
+#include "sys/net/tls_socket.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/list.h"
 #include "tessera/sys/net.h"
@@ -85,6 +86,7 @@ struct conn {
 
     struct conn_queue queue, done;
     size_t pending;
+    size_t unsent_max; /* conn_limit_unsent; 0: no limit */
     bool shutdown_wanted, shutdown_done;
 
     conn_connect_cb connect_cb;
@@ -125,6 +127,8 @@ void conn_set_open(struct conn *c);
 /* net/io.c: one attempt; a size, or TSR_EAGAIN, TSR_EEOF (read) or another code. */
 long conn_io_read(struct conn *c, void *data, size_t size);
 long conn_io_write(struct conn *c, const struct conn_write *req);
+/* 0: the kernel has all that conn_io_write has taken. */
+int conn_io_flush(struct conn *c);
 int conn_io_shutdown(struct conn *c);
 int conn_io_handshake(struct conn *c);
 /* Describes the failed handshake of an accepted connection. False: the client did nothing wrong. */

@@ -14,7 +14,7 @@
 
 #include <openssl/err.h>
 
-enum { TLS_RECORD_BYTES = 16 << 10, IO_PIECE_BYTES = 64 << 10 };
+enum { IO_PIECE_BYTES = 64 << 10 };
 
 static int io_error(int errnum)
 {
@@ -122,9 +122,9 @@ size_t conn_unacknowledged(const struct conn *c)
 {
     int held = 0;
     if (c->poll == NULL || ioctl(c->poll->fd, SIOCOUTQ, &held) != 0) {
-        return c->pending;
+        return conn_pending(c);
     }
-    return c->pending + (size_t)held;
+    return conn_pending(c) + (size_t)held;
 }
 
 static long plain_write(struct conn *c, const struct conn_write *req)
@@ -212,7 +212,8 @@ static long tls_read(struct conn *c, void *data, size_t size)
         if (result == 1) {
             c->read_wants_write = false;
             total += n;
-            if (n < TLS_RECORD_BYTES && !SSL_has_pending(c->ssl)) {
+            if (n < TLS_RECORD_BYTES && !SSL_has_pending(c->ssl) &&
+                tls_socket_unread(c->ssl) == 0) {
                 c->drained = true; /* a read for a whole record returned less */
                 return (long)total;
             }
@@ -276,10 +277,11 @@ static long file_piece(const struct conn_write *req, char *data, size_t size)
     }
 }
 
-static long tls_write_file(struct conn *c, const struct conn_write *req)
+static long tls_write_file(struct conn *c, const struct conn_write *req, size_t limit)
 {
     char piece[IO_PIECE_BYTES];
     size_t left = req->size - req->done;
+    left = left < limit ? left : limit;
     long got = file_piece(req, piece, left < sizeof piece ? left : sizeof piece);
     if (got < 0) {
         return got;
@@ -298,12 +300,53 @@ static long tls_write_file(struct conn *c, const struct conn_write *req)
     return (long)done;
 }
 
+/* Writes one record, or of a file several with up to @limit bytes. */
+static long tls_write_next(struct conn *c, const struct conn_write *req, size_t limit)
+{
+    return req->iov_count > 0 ? tls_write_iov(c, req) : tls_write_file(c, req, limit);
+}
+
+static int tls_flush(struct conn *c)
+{
+    int error = tls_socket_flush(c->ssl);
+    int status = error != 0 ? io_error(error) : 0;
+    if (status == TSR_EAGAIN) {
+        c->write_wants_read = false;
+    } else if (status != 0) {
+        c->ssl_status = status;
+    }
+    return status;
+}
+
+/* Encrypts up to @room bytes, and sends their records with one system call. */
+static long tls_write_gathered(struct conn *c, const struct conn_write *req, size_t room)
+{
+    char records[TLS_WIRE_BYTES];
+    struct conn_write rest = *req;
+    size_t size = conn_write_size(req), end = req->done + room;
+    long n = 0;
+    tls_socket_gather(c->ssl, records);
+    while (n >= 0 && rest.done < size && rest.done + TLS_RECORD_BYTES <= end) {
+        n = tls_write_next(c, &rest, end - rest.done);
+        rest.done += n > 0 ? (size_t)n : 0;
+    }
+    int status = tls_flush(c);
+    if (status != 0 && status != TSR_EAGAIN) {
+        return status;
+    }
+    return rest.done > req->done ? (long)(rest.done - req->done) : n;
+}
+
 static long tls_write(struct conn *c, const struct conn_write *req)
 {
-    if (c->ssl_status != 0) {
-        return c->ssl_status;
+    int status = c->ssl_status != 0 ? c->ssl_status : tls_flush(c);
+    if (status != 0) {
+        return status;
     }
-    return req->iov_count > 0 ? tls_write_iov(c, req) : tls_write_file(c, req);
+    bool large = conn_write_size(req) - req->done > TLS_RECORD_BYTES;
+    size_t room = large ? tls_socket_room(c->ssl, c->unsent_max) : 0;
+    return room > TLS_RECORD_BYTES ? tls_write_gathered(c, req, room)
+                                   : tls_write_next(c, req, IO_PIECE_BYTES);
 }
 
 /* --- either --------------------------------------------------------------------------------- */
@@ -316,6 +359,11 @@ long conn_io_read(struct conn *c, void *data, size_t size)
 long conn_io_write(struct conn *c, const struct conn_write *req)
 {
     return c->ssl != NULL ? tls_write(c, req) : plain_write(c, req);
+}
+
+int conn_io_flush(struct conn *c)
+{
+    return c->ssl != NULL ? tls_flush(c) : 0;
 }
 
 /* Sends close_notify, and then FIN. TSR_EAGAIN: try again when the socket accepts data. */

@@ -282,22 +282,23 @@ static void write_queue(struct conn *c)
 {
     size_t turn = 0;
     struct conn_write *req;
-    while ((req = c->queue.head) != NULL && turn < NET_WRITE_TURN_BYTES) {
-        size_t size = conn_write_size(req);
-        if (req->done < size) {
-            long n = conn_io_write(c, req);
-            if (n == TSR_EAGAIN) {
-                return;
-            }
-            if (n < 0) {
-                write_failed(c, (int)n);
-                break;
-            }
-            req->done += (size_t)n;
-            c->pending -= (size_t)n;
-            turn += (size_t)n;
+    while ((req = c->queue.head) != NULL) {
+        bool taken = req->done == conn_write_size(req);
+        if (!taken && turn >= NET_WRITE_TURN_BYTES) {
+            return;
         }
-        if (req->done == size) {
+        long n = taken ? conn_io_flush(c) : conn_io_write(c, req);
+        if (n == TSR_EAGAIN) {
+            return;
+        }
+        if (n < 0) {
+            write_failed(c, (int)n);
+            return;
+        }
+        req->done += (size_t)n;
+        c->pending -= (size_t)n;
+        turn += (size_t)n;
+        if (taken) {
             queue_push(&c->done, queue_pop(&c->queue));
         }
     }
@@ -308,7 +309,7 @@ static void set_cork(struct conn *c, int on)
     (void)setsockopt(c->poll->fd, IPPROTO_TCP, TCP_CORK, &on, sizeof on);
 }
 
-/* OpenSSL writes each record by itself. The cork lets TCP send several in one segment. */
+/* Records do not end where segments do. The cork keeps TCP from sending short ones in between. */
 static void write_some(struct conn *c)
 {
     bool cork = c->ssl != NULL && !c->is_unix && c->pending >= NET_CORK_BYTES;
@@ -452,6 +453,9 @@ void conn_read_start(struct conn *c, conn_read_cb cb, void *arg)
 void conn_read_stop(struct conn *c)
 {
     c->reading = false;
+    if (c->ssl != NULL) {
+        tls_socket_pause(c->ssl);
+    }
     if (c->state == CONN_OPEN) {
         conn_update(c);
     }
@@ -485,7 +489,8 @@ void conn_write(struct conn *c, struct conn_write *req)
 
 size_t conn_pending(const struct conn *c)
 {
-    return c->pending;
+    bool has_records = c->ssl != NULL && c->write_status == 0;
+    return c->pending + (has_records ? tls_socket_unsent(c->ssl) : 0);
 }
 
 void conn_shutdown(struct conn *c)

@@ -141,6 +141,7 @@ int net_socket(int family, int *fd_out)
 
 void conn_limit_unsent(struct conn *c, int bytes)
 {
+    c->unsent_max = (size_t)bytes;
     (void)setsockopt(c->poll->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
 }
 

@@ -13,6 +13,7 @@
 
 #include "sys/keys/pem.h"
 #include "sys/keys/trust.h"
+#include "sys/net/tls_socket.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -174,6 +175,32 @@ static int verification_set(struct tls *tls, const struct tls_options *o, struct
     return o->ca_pem != NULL ? authorities_set(ctx, o->ca_pem, server, err) : 0;
 }
 
+/* Whether the suites of TLS 1.3 are OpenSSL's own, in its order. They come first in the list. */
+static bool has_default_suites(const SSL_CTX *ctx)
+{
+    static const uint32_t defaults[] = {TLS1_3_CK_AES_256_GCM_SHA384,
+                                        TLS1_3_CK_CHACHA20_POLY1305_SHA256,
+                                        TLS1_3_CK_AES_128_GCM_SHA256};
+    const STACK_OF(SSL_CIPHER) *ciphers = SSL_CTX_get_ciphers(ctx);
+    for (size_t i = 0; i < array_len(defaults); i++) {
+        const SSL_CIPHER *cipher = sk_SSL_CIPHER_value(ciphers, (int)i);
+        if (cipher == NULL || SSL_CIPHER_get_id(cipher) != defaults[i]) {
+            return false;
+        }
+    }
+    const SSL_CIPHER *next = sk_SSL_CIPHER_value(ciphers, (int)array_len(defaults));
+    return next == NULL || SSL_CIPHER_get_kx_nid(next) != NID_kx_any;
+}
+
+/* AES-128 takes a third less time than AES-256, and is as strong as the usual key exchange. A
+ * system that has chosen its suites or their order keeps them. False: out of memory. */
+static bool prefer_aes_128(SSL_CTX *ctx)
+{
+    static const char suites[] =
+        "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
+    return !has_default_suites(ctx) || SSL_CTX_set_ciphersuites(ctx, suites) == 1;
+}
+
 static int context_set(struct tls *tls, const struct tls_options *o, struct err *err)
 {
     static const unsigned char session_context[] = "tessera";
@@ -191,7 +218,7 @@ static int context_set(struct tls *tls, const struct tls_options *o, struct err 
         SSL_CTX_set_session_id_context(ctx, session_context, sizeof session_context - 1);
         SSL_CTX_set_num_tickets(ctx, 1);
     }
-    int status = verification_set(tls, o, err);
+    int status = prefer_aes_128(ctx) ? verification_set(tls, o, err) : TSR_ENOMEM;
     if (status == 0 && o->cert_pem != NULL && o->key_pem != NULL) {
         status = identity_set(ctx, o->cert_pem, o->key_pem, err);
     } else if (status == 0 && (o->role == TLS_SERVER || o->cert_pem != o->key_pem)) {
@@ -303,7 +330,7 @@ static bool expect_name(SSL *ssl, const char *name)
 SSL *tls_session_new(struct tls *tls, int fd, const char *server_name)
 {
     SSL *ssl = SSL_new(tls->ctx);
-    bool ok = ssl != NULL && SSL_set_fd(ssl, fd) == 1;
+    bool ok = ssl != NULL && tls_socket_attach(ssl, fd);
     if (ok && tls->role == TLS_CLIENT && server_name != NULL) {
         ok = expect_name(ssl, server_name);
     }

@@ -23,6 +23,7 @@
 #include "tessera/base/id.h"
 #include "tessera/model/manifest.h"
 #include "tessera/chunk/store.h"
+#include "tessera/sys/frame_memory.h"
 #include "tessera/sys/fs.h"
 #include "tessera/sys/kv.h"
 #include "tessera/sys/loop.h"
@@ -137,11 +138,6 @@ struct chunk_have {
     int64_t from_trash;
 };
 void chunk_have(struct chunks *c, struct chunk_have *req);
-
-struct chunk_frame { /* sys/chunk_codec.h */
-    void *data;      /* malloc'ed; NULL: there is none */
-    size_t size;
-};
 
 /* Reads one chunk into @buffer and verifies it. It is hashed unless its stamp says that it was
  * hashed after it was written. TSR_ENOENT; TSR_ECORRUPT: this copy was bad and is in the quarantine

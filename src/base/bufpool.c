@@ -77,7 +77,9 @@ static void cache_join(struct buf_cache *c, const struct bufpool_options *pool)
 {
     pthread_mutex_lock(&c->lock);
     tsr_assert(c->pools == 0 || c->buffer_bytes == pool->buffer_bytes);
-    c->buffer_bytes = pool->buffer_bytes;
+    if (c->pools == 0) { /* the threads of other pools read it without the lock */
+        c->buffer_bytes = pool->buffer_bytes;
+    }
     c->count_max += pool->cached_max;
     c->pools++;
     pthread_mutex_unlock(&c->lock);
@@ -248,6 +250,19 @@ static void *map_for_io(size_t bytes)
     return memory;
 }
 
+void *buf_cache_get(struct buf_cache *c)
+{
+    void *buffer = cache_take(c);
+    return buffer != NULL ? buffer : map_for_io(c->buffer_bytes);
+}
+
+void buf_cache_put(struct buf_cache *c, void *buffer)
+{
+    if (!cache_keep(c, buffer)) {
+        tsr_assert(munmap(buffer, c->buffer_bytes) == 0);
+    }
+}
+
 void *buf_budget_map(struct buf_budget *budget, size_t bytes)
 {
     if ((budget != NULL && atomic_load(&budget->starved) > 0) || !budget_take(budget, bytes)) {
@@ -274,14 +289,11 @@ static void *take(struct bufpool *p, bool *no_memory)
         !budget_take(p->options.budget, p->options.buffer_bytes)) {
         return NULL;
     }
-    void *buffer = cache_take(p->options.cache);
+    void *buffer = buf_cache_get(p->options.cache);
     if (buffer == NULL) {
-        buffer = map_for_io(p->options.buffer_bytes);
-        if (buffer == NULL) {
-            budget_return(p->options.budget, p, p->options.buffer_bytes);
-            *no_memory = true;
-            return NULL;
-        }
+        budget_return(p->options.budget, p, p->options.buffer_bytes);
+        *no_memory = true;
+        return NULL;
     }
     p->in_use++;
     return buffer;
@@ -291,9 +303,7 @@ static void give_back(struct bufpool *p, void *buffer)
 {
     tsr_assert(p->in_use > 0);
     p->in_use--;
-    if (!cache_keep(p->options.cache, buffer)) {
-        tsr_assert(munmap(buffer, p->options.buffer_bytes) == 0);
-    }
+    buf_cache_put(p->options.cache, buffer);
     budget_return(p->options.budget, p, p->options.buffer_bytes);
 }
 
@@ -370,15 +380,19 @@ void bufpool_unwait(struct bufpool *p, struct bufpool_waiter *waiter)
     }
 }
 
-void bufpool_shrink(struct bufpool *p)
+void buf_cache_shrink(struct buf_cache *c)
 {
-    struct buf_cache *c = p->options.cache;
     pthread_mutex_lock(&c->lock);
     if (++c->shrinks >= c->pools) { /* a round has one call for each pool */
         c->shrinks = 0;
         cache_trim(c, c->count - c->idle);
     }
     pthread_mutex_unlock(&c->lock);
+}
+
+void bufpool_shrink(struct bufpool *p)
+{
+    buf_cache_shrink(p->options.cache);
 }
 
 void bufpool_poll(struct bufpool *p)

@@ -5,10 +5,8 @@
 #include <string.h>
 
 #include "tessera/base/digest.h"
-#include "tessera/base/scoped.h"
 #include "tessera/model/manifest.h"
 #include "tessera/sys/chunk_codec.h"
-#include "tessera/sys/file_cache.h"
 
 /* To zstd the trailer is a skippable frame (RFC 8878), so its own command can unpack the file. */
 enum { SKIPPABLE_MAGIC = 0x184D2A50, SKIPPED_BYTES = 12 };
@@ -17,11 +15,6 @@ struct trailer {
     uint32_t crc; /* of all bytes of the file before it */
 };
 _Static_assert(sizeof(struct trailer) == CHUNK_FILE_TRAILER, "it has no padding");
-
-void *chunk_file_memory(size_t size)
-{
-    return aligned_alloc(FILE_CACHE_ALIGN, (size / FILE_CACHE_ALIGN + 1) * FILE_CACHE_ALIGN);
-}
 
 static uint32_t crc_of(const void *file, size_t frame_size)
 {
@@ -34,7 +27,7 @@ void *chunk_file_make(const void *frame, size_t frame_size, size_t size)
                         .skipped = htole32(SKIPPED_BYTES),
                         .size = htole32((uint32_t)size),
                         .frame_size = htole32((uint32_t)frame_size)};
-    char *file = chunk_file_memory(frame_size + sizeof(t));
+    char *file = frame_memory_get(frame_size + sizeof(t)).data;
     if (file == NULL) {
         return NULL;
     }
@@ -107,10 +100,10 @@ int chunk_file_verify(struct chunk_file file, const struct chunk_id *id)
     if (size <= 0) {
         return TSR_ECORRUPT;
     }
-    char_auto_t *plain = malloc((size_t)size);
-    if (plain == NULL) {
+    frame_auto_t plain = frame_memory_get((size_t)size);
+    if (plain.data == NULL) {
         return TSR_ENOMEM;
     }
-    int rv = chunk_codec_unpack(file.data, file.size - CHUNK_FILE_TRAILER, plain, (size_t)size);
-    return rv == 0 ? check_digest(plain, (size_t)size, id) : rv;
+    int rv = chunk_codec_unpack(file.data, file.size - CHUNK_FILE_TRAILER, plain.data, plain.size);
+    return rv == 0 ? check_digest(plain.data, plain.size, id) : rv;
 }

@@ -19,9 +19,8 @@ struct chunk_file {
     bool packed;
 };
 
-/* Memory that suits direct I/O, to be released with free(); or NULL. */
-void *chunk_file_memory(size_t size);
-/* The packed file of a chunk of @size bytes, in such memory. */
+/* The packed file of a chunk of @size bytes, or NULL. It has CHUNK_FILE_TRAILER more bytes than
+ * the frame, in the memory of sys/frame_memory.h. */
 void *chunk_file_make(const void *frame, size_t frame_size, size_t size);
 
 /* These return the size of the chunk, or TSR_ECORRUPT. */

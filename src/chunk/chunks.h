@@ -211,9 +211,10 @@ void sealed_note(struct chunks *c, const struct chunk_id *id);
 
 void pins_free(struct chunks *c);
 
-/* packing.c. Blocking: returns the packed file for @put, which the caller frees, and changes *@room
- * from what a plain file would take to its size. NULL: the chunk is to be stored plain. */
-void *packing_make_file(struct chunks *c, const struct chunk_put *put, size_t *room);
+/* packing.c. Blocking: makes the packed file for @put, whose plain file would take @plain_room.
+ * False: the chunk is to be stored plain. The caller returns the memory in either case. */
+bool packing_make_file(struct chunks *c, const struct chunk_put *put, size_t plain_room,
+                       struct chunk_frame *file_out);
 /* Blocking: marks data_dir if a disk has brought packed files, as after an adoption or a reset. */
 void packing_follow_disks(struct chunks *c);
 

@@ -3,12 +3,9 @@
  * that in the identity of the disk, which may be moved to another host (file_store.c). */
 #include "tessera/chunk/packing.h"
 
-#include <stdlib.h>
-
 #include "chunk/chunks.h"
 #include "chunk/file_store.h"
 #include "tessera/base/log.h"
-#include "tessera/base/scoped.h"
 #include "tessera/base/sparse.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/sys/chunk_codec.h"
@@ -56,9 +53,12 @@ void packing_follow_disks(struct chunks *c)
     }
 }
 
-static bool frame_is_good(const struct chunk_put *put, const void *frame, size_t frame_size)
+static bool file_is_good(const struct chunk_put *put, const void *file, size_t frame_size)
 {
-    int rv = compress_check(frame, frame_size, put->data, put->size);
+    int rv = 0;
+    if (put->frame == NULL || put->check == FRAME_CHECK_HERE) {
+        rv = compress_check(file, frame_size, put->data, put->size);
+    }
     if (rv == TSR_ECORRUPT) {
         log_error("chunk", "compressing a chunk changed its bytes, so it is stored uncompressed: "
                            "check this host's memory");
@@ -66,25 +66,26 @@ static bool frame_is_good(const struct chunk_put *put, const void *frame, size_t
     return rv == 0;
 }
 
-void *packing_make_file(struct chunks *c, const struct chunk_put *put, size_t *room)
+bool packing_make_file(struct chunks *c, const struct chunk_put *put, size_t plain_room,
+                       struct chunk_frame *file_out)
 {
     if (!c->packing) {
-        return NULL;
+        return false;
     }
+    frame_auto_t own = {0};
+    const void *frame = put->frame;
     size_t frame_size = put->frame_size;
-    char_auto_t *own =
-        put->frame == NULL ? chunk_codec_pack_new(put->data, put->size, &frame_size) : NULL;
-    const void *frame = put->frame != NULL ? put->frame : own;
+    if (frame == NULL) {
+        own = chunk_codec_pack_frame(put->data, put->size);
+        frame = own.data;
+        frame_size = own.size;
+    }
     /* A chunk of random bytes and zeros shrinks, but no more than a plain file with holes does. */
-    if (frame == NULL || frame_size + CHUNK_FILE_TRAILER >= *room || !mark_data_dir(c)) {
-        return NULL;
+    if (frame == NULL || frame_size + CHUNK_FILE_TRAILER >= plain_room || !mark_data_dir(c)) {
+        return false;
     }
     void *file = chunk_file_make(frame, frame_size, put->size);
-    bool checks = own != NULL || put->check == FRAME_CHECK_HERE;
-    if (file == NULL || (checks && !frame_is_good(put, file, frame_size))) {
-        free(file);
-        return NULL;
-    }
-    *room = frame_size + CHUNK_FILE_TRAILER;
-    return file;
+    *file_out = (struct chunk_frame){file, frame_size + CHUNK_FILE_TRAILER};
+    frame_memory_put(&own); /* the check needs as much again */
+    return file != NULL && file_is_good(put, file, frame_size);
 }

@@ -5,7 +5,6 @@
 
 #include "chunk/chunk_file.h"
 #include "tessera/base/metric.h"
-#include "tessera/base/scoped.h"
 #include "tessera/base/sparse.h"
 #include "tessera/chunk/packing.h"
 
@@ -73,15 +72,16 @@ static void not_healed_then(struct chunk_req *req)
 static int write_chunk(struct chunks *c, struct chunk_put *put)
 {
     const struct chunk_store_ops *ops = c->store->ops;
-    size_t plain = sparse_bytes(put->data, put->size), room = plain;
-    char_auto_t *packed = packing_make_file(c, put, &room);
-    put->room = chunk_room(plain, packed != NULL ? room - CHUNK_FILE_TRAILER : 0);
+    size_t plain = sparse_bytes(put->data, put->size);
+    frame_auto_t file = {0};
+    bool packed = packing_make_file(c, put, plain, &file);
+    put->room = chunk_room(plain, packed ? file.size - CHUNK_FILE_TRAILER : 0);
     int rv = disk_take(c, put->room);
     if (rv != 0) {
         return rv;
     }
-    rv = packed != NULL ? ops->put_packed(c->store, &put->id, packed, room)
-                        : ops->put(c->store, CHUNK_DATA, &put->id, put->data, put->size);
+    rv = packed ? ops->put_packed(c->store, &put->id, file.data, file.size)
+                : ops->put(c->store, CHUNK_DATA, &put->id, put->data, put->size);
     disk_settle(c, put->room);
     if (rv != 0) {
         return rv;
@@ -90,8 +90,8 @@ static int write_chunk(struct chunks *c, struct chunk_put *put)
     if (ops->open(c->store, CHUNK_DATA, &put->id, &place) == 0) {
         metric_add(METRIC_chunks_written_total, 1);
         atomic_fetch_add(&c->written_bytes, put->size);
-        put->unconfirmed = !place.doubtful && packed != NULL && put->frame != NULL &&
-                           put->check == FRAME_CHECK_THERE;
+        put->unconfirmed =
+            !place.doubtful && packed && put->frame != NULL && put->check == FRAME_CHECK_THERE;
         if (put->unconfirmed) {
             memcpy(put->stamp, place.stamp, sizeof(put->stamp));
         } else if (!place.doubtful) {

@@ -23,7 +23,6 @@
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
-#include "tessera/base/scoped.h"
 #include "tessera/sys/file_cache.h"
 
 enum {
@@ -247,14 +246,14 @@ static bool is_cached(const struct chunk_place *place)
     return place->fd >= 0 && file_cache_has(place->fd, place->offset, place->size);
 }
 
-/* The caller frees *@out, also after a failure. */
-static int read_packed(struct chunks *c, const struct chunk_place *place, char **out)
+/* The caller returns *@out, also after a failure. */
+static int read_packed(struct chunks *c, const struct chunk_place *place, struct chunk_frame *out)
 {
     if (place->size > c->options.chunk_bytes) {
         return TSR_ECORRUPT;
     }
-    *out = chunk_file_memory(place->size);
-    return *out != NULL ? read_whole(c, place, *out, place->size) : TSR_ENOMEM;
+    *out = frame_memory_get(place->size);
+    return out->data != NULL ? read_whole(c, place, out->data, place->size) : TSR_ENOMEM;
 }
 
 REQ_TYPE(get)
@@ -279,14 +278,14 @@ static int get_plain(struct chunks *c, struct chunk_get *req, const struct chunk
 static int get_packed(struct chunks *c, struct chunk_get *req, const struct chunk_place *place,
                       bool hash)
 {
-    char_auto_t *file = NULL;
+    frame_auto_t file = {0};
     int rv = read_packed(c, place, &file);
     if (rv != 0) {
         return rv;
     }
-    long size = req->takes_frame && !hash
-                    ? chunk_file_check(file, place->size)
-                    : chunk_file_unpack(file, place->size, req->buffer, c->options.chunk_bytes);
+    long size = req->takes_frame && !hash ? chunk_file_check(file.data, place->size)
+                                          : chunk_file_unpack(file.data, place->size, req->buffer,
+                                                              c->options.chunk_bytes);
     if (size < 0) {
         return (int)size;
     }
@@ -294,10 +293,9 @@ static int get_packed(struct chunks *c, struct chunk_get *req, const struct chun
     rv = hash ? hash_buffer(c, req, place) : 0;
     if (rv == 0 && req->takes_frame) {
         req->frame_size_out = place->size - CHUNK_FILE_TRAILER;
-        memcpy(req->buffer, file, req->frame_size_out);
+        memcpy(req->buffer, file.data, req->frame_size_out);
     } else if (rv == 0 && req->frame_out != NULL) {
-        *req->frame_out = (struct chunk_frame){file, place->size - CHUNK_FILE_TRAILER};
-        file = NULL;
+        *req->frame_out = frame_memory_copy(file.data, place->size - CHUNK_FILE_TRAILER);
     }
     return rv;
 }
@@ -404,11 +402,11 @@ static int hash_file(struct chunks *c, const struct chunk_id *id, struct chunk_p
         bool direct = place->size >= DIRECT_SCRATCH && !is_cached(place);
         return direct ? hash_directly(c, id, place) : pass_over(c, id, place, true);
     }
-    char_auto_t *file = NULL;
+    frame_auto_t file = {0};
     place->uncached = !is_cached(place);
     int rv = read_packed(c, place, &file);
     if (rv == 0) {
-        rv = chunk_file_verify((struct chunk_file){file, place->size, place->packed}, id);
+        rv = chunk_file_verify((struct chunk_file){file.data, place->size, place->packed}, id);
     }
     return verified_or_not(c, id, place, rv);
 }

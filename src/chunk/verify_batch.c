@@ -7,7 +7,6 @@
 
 #include "chunk/chunk_file.h"
 #include "tessera/base/bufpool.h"
-#include "tessera/base/scoped.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/sys/file_cache.h"
 
@@ -31,11 +30,11 @@ static void member_read(struct chunks *c, const struct chunk_id *id, struct memb
     }
     m->place.uncached = true;
     size_t size = m->place.size;
-    char_auto_t *packed = m->place.packed ? chunk_file_memory(size) : NULL;
-    void *file = m->place.packed ? packed : buffer;
+    frame_auto_t packed = m->place.packed ? frame_memory_get(size) : (struct chunk_frame){0};
+    void *file = m->place.packed ? packed.data : buffer;
     if (file != NULL && ops->read(c->store, &m->place, file, size, 0) == (long)size) {
-        m->size = packed != NULL ? chunk_file_unpack(packed, size, buffer, c->options.chunk_bytes)
-                                 : (long)size;
+        m->size = m->place.packed ? chunk_file_unpack(file, size, buffer, c->options.chunk_bytes)
+                                  : (long)size;
     }
 }
 

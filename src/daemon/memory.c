@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "tessera/model/manifest.h"
+#include "tessera/sys/frame_memory.h"
 #include "tessera/sys/loop.h"
 
 /* Keeping less than this is worth it, because getting new pages costs more than a request. */
@@ -21,6 +22,7 @@ void memory_limit_arenas(void)
 
 static void shrink_run(struct work *work)
 {
+    frame_memory_shrink();
     if (mallinfo2().fordblks > FREE_MAX) {
         (void)malloc_trim(0);
     }

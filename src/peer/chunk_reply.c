@@ -1,19 +1,13 @@
 #include "tessera/peer/chunk_reply.h"
 
-#include <string.h>
-
 #include "tessera/base/assert.h"
-#include "tessera/base/scoped.h"
 #include "tessera/sys/chunk_codec.h"
 
 /* The frame goes back into the chunk's buffer, so a slow receiver holds no further memory. */
 static void pack(struct work *work)
 {
     struct chunk_reply *r = container_of(work, struct chunk_reply, work);
-    char_auto_t *frame = chunk_codec_pack_new(r->data, r->size, &r->frame_size);
-    if (frame != NULL) {
-        memcpy(r->data, frame, r->frame_size);
-    }
+    r->frame_size = chunk_codec_pack_in_place(r->data, r->size);
 }
 
 static void packed(struct work *work)

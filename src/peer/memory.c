@@ -5,6 +5,7 @@
 #include "tessera/base/bufpool.h"
 #include "tessera/base/digest_batch.h"
 #include "tessera/peer.h"
+#include "tessera/sys/frame_memory.h"
 
 enum { POOLED_FROM = 1024 * 1024, CACHED_MAX = 8, COUNT_MAX = 1 << 16 };
 
@@ -44,5 +45,19 @@ void payload_put(struct payload_memory *m, void *data, size_t size)
         free(data);
     } else if (data) {
         bufpool_put(m->pool, data);
+    }
+}
+
+void *payload_get_body(struct payload_memory *m, const struct peer_request *req)
+{
+    return req->is_zstd ? frame_memory_get(req->body.size).data : payload_get(m, req->body.size);
+}
+
+void payload_put_body(struct payload_memory *m, const struct peer_request *req, void *data)
+{
+    if (req->is_zstd) {
+        frame_memory_put(&(struct chunk_frame){data, req->body.size});
+    } else {
+        payload_put(m, data, req->body.size);
     }
 }

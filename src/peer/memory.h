@@ -6,6 +6,7 @@
 #include <stddef.h>
 
 struct bufpool;
+struct peer_request;
 
 struct payload_memory {
     struct bufpool *pool;
@@ -21,5 +22,9 @@ void payload_shrink(struct payload_memory *m);
 void *payload_get(struct payload_memory *m, size_t size);
 /* @size as given to payload_get; NULL is fine. */
 void payload_put(struct payload_memory *m, void *data, size_t size);
+
+/* The same for the body of a request. A chunk's frame gets the memory of sys/frame_memory.h. */
+void *payload_get_body(struct payload_memory *m, const struct peer_request *req);
+void payload_put_body(struct payload_memory *m, const struct peer_request *req, void *data);
 
 #endif

@@ -35,6 +35,7 @@
 #include "tessera/base/metric.h"
 #include "tessera/base/list.h"
 #include "tessera/model/manifest.h"
+#include "tessera/sys/frame_memory.h"
 #include "tessera/sys/net.h"
 
 enum {
@@ -151,7 +152,7 @@ static void resume_soon(struct peer_server *server)
 static void drop_request_memory(struct served *s)
 {
     payload_put(&s->server->memory, s->head, s->req.head.size);
-    payload_put(&s->server->memory, s->body, s->req.body.size);
+    payload_put_body(&s->server->memory, &s->req, s->body);
     s->head = s->body = NULL;
 }
 
@@ -358,7 +359,7 @@ static size_t cost_of(const struct link *l)
     const struct frame *f = &l->stream.frame;
     size_t cost = f->head_size + f->body_size;
     if (f->zstd && f->type == PEER_CHUNK_PUT && !peer_is_cache(l->host_id)) {
-        return cost + CHUNK_BYTES_MAX; /* its handler unpacks it */
+        return f->head_size + frame_memory_cost(f->body_size) + CHUNK_BYTES_MAX; /* to unpack it */
     }
     bool fetches = f->type == PEER_CHUNK_GET || f->type == PEER_MANIFEST_GET;
     return fetches && !peer_is_cache(l->host_id) ? cost + PEER_BODY_MAX : cost;
@@ -409,22 +410,14 @@ static bool request_begin(struct link *l)
         return false;
     }
     s->server = l->server;
-    s->head = payload_get(&s->server->memory, f->head_size);
-    s->body = payload_get(&s->server->memory, f->body_size);
-    if (!s->head || !s->body) {
-        payload_put(&s->server->memory, s->head, f->head_size);
-        payload_put(&s->server->memory, s->body, f->body_size);
-        free(s);
-        return false;
-    }
     s->link = l;
     s->number = f->call;
     s->cost = cost_of(l);
     s->req = (struct peer_request){
         .from_host = l->host_id,
         .type = f->type,
-        .head = {s->head, f->head_size},
-        .body = {s->body, f->body_size},
+        .head.size = f->head_size,
+        .body.size = f->body_size,
         .is_zstd = f->zstd && f->body_size > 0,
         .takes_zstd = f->zstd && f->body_size == 0,
         .loop = l->server->loop,
@@ -432,6 +425,13 @@ static bool request_begin(struct link *l)
         .reply_owned = served_reply_owned,
         .reply_memory = served_reply_memory,
     };
+    s->req.head.data = s->head = payload_get(&s->server->memory, f->head_size);
+    s->req.body.data = s->body = payload_get_body(&s->server->memory, &s->req);
+    if (!s->head || !s->body) {
+        drop_request_memory(s);
+        free(s);
+        return false;
+    }
     list_push(&l->requests, &s->node);
     l->inflight++;
     l->server->served++;

@@ -46,7 +46,7 @@ static bool lane_rests(const struct repair *r)
 static void put_cb(struct chunk_put *req, int status)
 {
     struct lane *lane = req->arg;
-    free(lane->frame.data);
+    frame_memory_put(&lane->frame);
     lane->r->lanes_storing--;
     if (status == 0) {
         lane->r->fetched_any = true;

@@ -98,8 +98,7 @@ int search_end(const struct search *s, const struct replica_ctx *ctx, struct sou
 
 static void drop_frame(struct fetch *f)
 {
-    free(f->frame.data);
-    f->frame = (struct chunk_frame){0};
+    frame_memory_put(&f->frame);
 }
 
 /* True: the fetch was canceled and is freed. */
@@ -119,7 +118,7 @@ static void encode(struct work *work)
 {
     struct fetch *f = container_of(work, struct fetch, encoding);
     if (f->frame.data == NULL) {
-        f->frame.data = chunk_codec_pack_new(f->o.buffer, f->o.size, &f->frame.size);
+        f->frame = chunk_codec_pack_frame(f->o.buffer, f->o.size);
     }
     f->encoded_size = f->frame.data != NULL ? f->frame.size : f->o.size;
     if (f->frame.data != NULL) {
@@ -208,11 +207,10 @@ static void set_coming(struct fetch *f, bool coming)
 
 static int unpack_reply(struct fetch *f)
 {
-    f->frame = (struct chunk_frame){malloc(f->frame_size + 1), f->frame_size};
+    f->frame = frame_memory_copy(f->o.buffer, f->frame_size);
     if (f->frame.data == NULL) {
         return TSR_ENOMEM;
     }
-    memcpy(f->frame.data, f->o.buffer, f->frame.size);
     return chunk_codec_unpack(f->frame.data, f->frame.size, f->o.buffer, f->o.size);
 }
 

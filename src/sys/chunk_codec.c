@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "tessera/base/err.h"
-#include "tessera/base/scoped.h"
 #include "tessera/sys/compress.h"
 
 enum {
@@ -43,6 +42,33 @@ size_t chunk_codec_pack(const void *data, size_t size, void *out)
     return looks_compressible(data, size) ? shrink(data, size, out) : 0;
 }
 
+/* The frame's size is not known beforehand, so @scratch gets as much memory as the chunk has. */
+static size_t pack_into_scratch(const void *data, size_t size, struct chunk_frame *scratch)
+{
+    if (!looks_compressible(data, size)) {
+        return 0;
+    }
+    *scratch = frame_memory_get(size);
+    return scratch->data != NULL ? shrink(data, size, scratch->data) : 0;
+}
+
+struct chunk_frame chunk_codec_pack_frame(const void *data, size_t size)
+{
+    frame_auto_t scratch = {0};
+    size_t frame_size = pack_into_scratch(data, size, &scratch);
+    return frame_size > 0 ? frame_memory_copy(scratch.data, frame_size) : (struct chunk_frame){0};
+}
+
+size_t chunk_codec_pack_in_place(void *buffer, size_t size)
+{
+    frame_auto_t scratch = {0};
+    size_t frame_size = pack_into_scratch(buffer, size, &scratch);
+    if (frame_size > 0) {
+        memcpy(buffer, scratch.data, frame_size);
+    }
+    return frame_size;
+}
+
 void *chunk_codec_pack_new(const void *data, size_t size, size_t *frame_size_out)
 {
     void *frame = looks_compressible(data, size) ? malloc(size) : NULL;
@@ -68,10 +94,9 @@ int chunk_codec_unpack_in_place(void *buffer, size_t frame_size, size_t size)
     if (frame_size == 0 || frame_size >= size) {
         return TSR_ECORRUPT;
     }
-    char_auto_t *frame = malloc(frame_size);
-    if (frame == NULL) {
+    frame_auto_t frame = frame_memory_copy(buffer, frame_size);
+    if (frame.data == NULL) {
         return TSR_ENOMEM;
     }
-    memcpy(frame, buffer, frame_size);
-    return chunk_codec_unpack(frame, frame_size, buffer, size);
+    return chunk_codec_unpack(frame.data, frame_size, buffer, size);
 }

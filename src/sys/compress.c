@@ -7,7 +7,7 @@
 #include <zstd_errors.h>
 
 #include "tessera/base/err.h"
-#include "tessera/base/scoped.h"
+#include "tessera/sys/frame_memory.h"
 
 enum { LEVEL = 3, QUICK_LEVEL = 1 };
 
@@ -52,12 +52,12 @@ int compress_unpack(const void *frame, size_t frame_size, void *out, size_t size
 
 int compress_check(const void *frame, size_t frame_size, const void *data, size_t size)
 {
-    char_auto_t *unpacked = malloc(size + 1);
-    if (unpacked == NULL) {
+    frame_auto_t unpacked = frame_memory_get(size);
+    if (unpacked.data == NULL) {
         return TSR_ENOMEM;
     }
-    int rv = compress_unpack(frame, frame_size, unpacked, size);
-    return rv == 0 && memcmp(unpacked, data, size) != 0 ? TSR_ECORRUPT : rv;
+    int rv = compress_unpack(frame, frame_size, unpacked.data, size);
+    return rv == 0 && memcmp(unpacked.data, data, size) != 0 ? TSR_ECORRUPT : rv;
 }
 
 bool compress_is_one_frame(const void *frame, size_t frame_size)

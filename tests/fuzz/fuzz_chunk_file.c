@@ -10,7 +10,7 @@ static long unpack_as_file(const void *frame, size_t frame_size, size_t size, ui
     void *file = chunk_file_make(frame, frame_size, size);
     fuzz_check(file != NULL);
     long result = chunk_file_unpack(file, frame_size + CHUNK_FILE_TRAILER, out, CHUNK);
-    free(file);
+    frame_memory_put(&(struct chunk_frame){file, frame_size + CHUNK_FILE_TRAILER});
     return result;
 }
 

@@ -34,6 +34,12 @@ struct buf_cache {
     unsigned pools, shrinks;
 };
 
+/* For a cache without pools, whose owner has set `buffer_bytes` and `count_max`. These work like
+ * bufpool_get, bufpool_put and bufpool_shrink, but set no limit. */
+void *buf_cache_get(struct buf_cache *cache);
+void buf_cache_put(struct buf_cache *cache, void *buffer);
+void buf_cache_shrink(struct buf_cache *cache);
+
 /* Bytes that several pools share. Thread: any, except init and bufpool_new. */
 struct buf_budget {
     size_t limit;

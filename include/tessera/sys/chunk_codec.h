@@ -10,10 +10,16 @@
 
 #include <stddef.h>
 
+#include "tessera/sys/frame_memory.h"
+
 /* Writes the frame to @out, which has @size bytes, and returns its size. 0: the chunk stays plain,
  * because it would hardly shrink or there is no memory. A small sample decides that, so compressed
  * and encrypted data costs almost nothing. */
 size_t chunk_codec_pack(const void *data, size_t size, void *out);
+/* The same into a frame of its own, which is empty if the chunk stays plain. */
+struct chunk_frame chunk_codec_pack_frame(const void *data, size_t size);
+/* The same, and the frame replaces the beginning of the chunk. */
+size_t chunk_codec_pack_in_place(void *buffer, size_t size);
 /* The same into new memory, which the caller frees. NULL: the chunk stays plain. */
 void *chunk_codec_pack_new(const void *data, size_t size, size_t *frame_size_out);
 

@@ -235,7 +235,7 @@ static void the_frame_that_came_is_stored_and_given_out(void **state)
     check_mem(got, data, sizeof(data));
     check_int(kept.size, sizeof(frame));
     check_mem(kept.data, frame, sizeof(frame));
-    free(kept.data);
+    frame_memory_put(&kept);
 }
 
 static void quiet(void *arg, enum log_level level, const char *line)

@@ -156,6 +156,9 @@ struct chunk_get {
     /* out */
     size_t size_out;       /* of the plain chunk */
     size_t frame_size_out; /* not 0: the buffer has a frame */
+    /* private */
+    struct chunk_place place; /* of the file that was read, which is closed again */
+    bool hashes;
 };
 void chunk_get(struct chunks *c, struct chunk_get *req);
 

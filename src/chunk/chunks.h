@@ -164,6 +164,7 @@ void chunks_note_bad(struct chunks *c);
 /* Thread: any. */
 void index_step(struct chunk_req *req, int (*step)(struct chunk_req *req, void *txn),
                 void (*then)(struct chunk_req *req));
+void pool_step(struct chunk_req *req, struct pool *pool, void (*run)(struct work *work));
 void disk_step(struct chunk_req *req, void (*run)(struct work *work));
 void req_finish(struct chunk_req *req, int status);
 void req_finish_then(struct chunk_req *req); /* the last step: ends with the request's status */

@@ -2,8 +2,12 @@
  * ago.
  *
  * We open the file and look up its stamp {inode, size, mtime, ctime}. If the stamp is among the
- * verified ones, we read the file or hand it out. Otherwise we read and hash it on the same disk
- * thread, and then note the stamp.
+ * verified ones, we read the file or hand it out. Otherwise we read and hash it, and then note
+ * the stamp.
+ *
+ * A host has few disk threads, however many cores it has. So for a get they only bring the file
+ * into the caller's buffer, and the cpu pool unpacks and hashes it. The file waits for that pool
+ * in memory that the caller has counted.
  *
  * If the digest differs or a frame does not unpack, the copy goes to the quarantine, the index
  * notes the chunk as lost, and the result is TSR_ECORRUPT. If the file is gone although a manifest
@@ -23,6 +27,8 @@
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
+#include "tessera/sys/chunk_codec.h"
+#include "tessera/sys/digest_pool.h"
 #include "tessera/sys/file_cache.h"
 
 enum {
@@ -258,71 +264,111 @@ static int read_packed(struct chunks *c, const struct chunk_place *place, struct
 
 REQ_TYPE(get)
 
-static int hash_buffer(struct chunks *c, const struct chunk_get *req,
-                       const struct chunk_place *place)
+static void get_failed_run(struct work *work)
+{
+    struct chunk_req *req = req_of(work);
+    chunk_read_failed(req, &get_of(req)->id, req->status);
+}
+
+/* Thread: any pool's. */
+static void get_finish(struct chunk_get *get, int rv)
+{
+    struct chunk_req *req = &get->base;
+    if (rv == 0) {
+        warm_note(req->chunks, &get->id, &get->place);
+        req_finish(req, 0);
+        return;
+    }
+    if (get->frame_out != NULL) {
+        frame_memory_put(get->frame_out);
+    }
+    req->status = verified_or_not(req->chunks, &get->id, &get->place, rv);
+    disk_step(req, get_failed_run);
+}
+
+static int hash_plain(const struct chunk_get *get, const void *plain)
 {
     struct chunk_id is;
-    digest_batch_of_few(req->buffer, req->size_out, is.bytes);
-    return verified_or_not(c, &req->id, place, chunk_id_equal(&is, &req->id) ? 0 : TSR_ECORRUPT);
-}
-
-static int get_plain(struct chunks *c, struct chunk_get *req, const struct chunk_place *place,
-                     bool hash)
-{
-    req->size_out = place->size;
-    int rv = read_whole(c, place, req->buffer, c->options.chunk_bytes);
-    return rv == 0 && hash ? hash_buffer(c, req, place) : rv;
-}
-
-/* A frame that was verified before and is only sent on need not be unpacked. */
-static int get_packed(struct chunks *c, struct chunk_get *req, const struct chunk_place *place,
-                      bool hash)
-{
-    frame_auto_t file = {0};
-    int rv = read_packed(c, place, &file);
-    if (rv != 0) {
-        return rv;
+    digest_batch_of_few(plain, get->size_out, is.bytes);
+    if (!chunk_id_equal(&is, &get->id)) {
+        return TSR_ECORRUPT;
     }
-    long size = req->takes_frame && !hash ? chunk_file_check(file.data, place->size)
-                                          : chunk_file_unpack(file.data, place->size, req->buffer,
-                                                              c->options.chunk_bytes);
-    if (size < 0) {
-        return (int)size;
-    }
-    req->size_out = (size_t)size;
-    rv = hash ? hash_buffer(c, req, place) : 0;
-    if (rv == 0 && req->takes_frame) {
-        req->frame_size_out = place->size - CHUNK_FILE_TRAILER;
-        memcpy(req->buffer, file.data, req->frame_size_out);
-    } else if (rv == 0 && req->frame_out != NULL) {
-        *req->frame_out = frame_memory_copy(file.data, place->size - CHUNK_FILE_TRAILER);
-    }
-    return rv;
-}
-
-static int get_from(struct chunks *c, struct chunk_get *req, struct chunk_place *place)
-{
-    /* Repairs and checks of uploads read a chunk once, so only a second read caches it. */
-    place->uncached = !warm_is(c, &req->id, place) && !is_cached(place);
-    bool hash = !req->caller_hashes && (req->verify || !verified_is(c, &req->id, place));
-    int rv = place->packed ? get_packed(c, req, place, hash) : get_plain(c, req, place, hash);
-    if (rv != 0) {
-        return verified_or_not(c, &req->id, place, rv);
-    }
-    warm_note(c, &req->id, place);
+    verified_note(get->base.chunks, &get->id, &get->place);
     return 0;
 }
 
-static int get_chunk(struct chunks *c, struct chunk_get *req)
+static void hash_run(struct work *work)
 {
-    struct chunk_place place;
-    req->frame_size_out = 0;
-    int rv = open_object(c, CHUNK_DATA, &req->id, &place);
-    if (rv != 0) {
-        return rv;
+    struct chunk_get *get = get_of(req_of(work));
+    get_finish(get, hash_plain(get, get->buffer));
+}
+
+/* The buffer has the plain bytes, unless @rv is an error. */
+static void hash_if_due(struct chunk_get *get, int rv)
+{
+    if (rv == 0 && get->hashes) {
+        pool_step(&get->base, pool_for_chunk_digests(get->base.chunks->options.cpu_pool), hash_run);
+    } else {
+        get_finish(get, rv);
     }
-    rv = get_from(c, req, &place);
-    c->store->ops->close(c->store, &place);
+}
+
+/* Checks the trailer of the packed file in the buffer, and takes the sizes from it. */
+static int check_packed(struct chunk_get *get)
+{
+    long size = chunk_file_check(get->buffer, get->place.size);
+    if (size < 0 || (size_t)size > get->base.chunks->options.chunk_bytes) {
+        return TSR_ECORRUPT;
+    }
+    get->size_out = (size_t)size;
+    get->frame_size_out = get->takes_frame ? get->place.size - CHUNK_FILE_TRAILER : 0;
+    return 0;
+}
+
+/* The frame stays in the buffer. */
+static int hash_frame(const struct chunk_get *get)
+{
+    frame_auto_t plain = frame_memory_get(get->size_out);
+    if (plain.data == NULL) {
+        return TSR_ENOMEM;
+    }
+    int rv = chunk_codec_unpack(get->buffer, get->frame_size_out, plain.data, plain.size);
+    return rv == 0 ? hash_plain(get, plain.data) : rv;
+}
+
+static int unpack_frame(const struct chunk_get *get)
+{
+    frame_auto_t own = {0};
+    struct chunk_frame *frame = get->frame_out != NULL ? get->frame_out : &own;
+    *frame = frame_memory_copy(get->buffer, get->place.size - CHUNK_FILE_TRAILER);
+    if (frame->data == NULL) {
+        return TSR_ENOMEM;
+    }
+    return chunk_codec_unpack(frame->data, frame->size, get->buffer, get->size_out);
+}
+
+static void unpack_run(struct work *work)
+{
+    struct chunk_get *get = get_of(req_of(work));
+    int rv = check_packed(get);
+    if (rv != 0) {
+        get_finish(get, rv);
+    } else if (get->takes_frame) {
+        get_finish(get, hash_frame(get));
+    } else {
+        hash_if_due(get, unpack_frame(get));
+    }
+}
+
+static int read_into_buffer(struct chunks *c, struct chunk_get *get, struct chunk_place *place)
+{
+    /* Repairs and checks of uploads read a chunk once, so only a second read caches it. */
+    place->uncached = !warm_is(c, &get->id, place) && !is_cached(place);
+    get->place = *place;
+    get->size_out = place->size;
+    get->frame_size_out = 0;
+    int rv = read_whole(c, place, get->buffer, c->options.chunk_bytes);
+    get->hashes = !get->caller_hashes && (get->verify || !verified_is(c, &get->id, place));
     return rv;
 }
 
@@ -330,12 +376,22 @@ static void get_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
     struct chunk_get *get = get_of(req);
-    int rv = get_chunk(req->chunks, get);
+    struct chunks *c = req->chunks;
+    struct chunk_place place;
+    int rv = open_object(c, CHUNK_DATA, &get->id, &place);
     if (rv != 0) {
         chunk_read_failed(req, &get->id, rv);
         return;
     }
-    req_finish(req, 0);
+    rv = read_into_buffer(c, get, &place);
+    c->store->ops->close(c->store, &place);
+    if (rv != 0 || !get->place.packed) {
+        hash_if_due(get, rv);
+    } else if (get->takes_frame && !get->hashes) { /* it is only sent on */
+        get_finish(get, check_packed(get));
+    } else {
+        pool_step(req, c->options.cpu_pool, unpack_run);
+    }
 }
 
 void chunk_get(struct chunks *c, struct chunk_get *req)

@@ -26,17 +26,17 @@ void index_step(struct chunk_req *req, int (*step)(struct chunk_req *, void *),
     }
 }
 
-static void disk_run_begin(struct work *work, void (*run)(struct work *))
+void pool_step(struct chunk_req *req, struct pool *pool, void (*run)(struct work *))
 {
-    work->loop = NULL; /* the run itself passes the request on as its last act */
-    work->run = run;
-    work->done = NULL;
+    req->work.loop = NULL; /* the run itself passes the request on as its last act */
+    req->work.run = run;
+    req->work.done = NULL;
+    pool_submit(pool, &req->work);
 }
 
 void disk_step(struct chunk_req *req, void (*run)(struct work *))
 {
-    disk_run_begin(&req->work, run);
-    pool_submit(req->chunks->options.disk_pool, &req->work);
+    pool_step(req, req->chunks->options.disk_pool, run);
 }
 
 static void finish_task(struct task *task)

@@ -37,6 +37,7 @@ static void start(void)
     struct chunks_options o = {.index = e.kv,
                                .disk_pool = &v.pools[0].base,
                                .index_pool = &v.pools[1].base,
+                               .cpu_pool = &v.pools[2].base,
                                .loop = &v.loop,
                                .chunk_bytes = TEST_CHUNK,
                                .reservation_ms = e.reservation_ms};

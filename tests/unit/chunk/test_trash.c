@@ -43,6 +43,7 @@ static void start(void)
     struct chunks_options o = {.index = e.kv,
                                .disk_pool = &v.pools[0].base,
                                .index_pool = &v.pools[1].base,
+                               .cpu_pool = &v.pools[2].base,
                                .loop = &v.loop,
                                .chunk_bytes = TEST_CHUNK,
                                .verified_max = TEST_VERIFIED_MAX,

@@ -140,8 +140,8 @@ struct chunk_have {
 void chunk_have(struct chunks *c, struct chunk_have *req);
 
 /* Reads one chunk into @buffer and verifies it. It is hashed unless its stamp says that it was
- * hashed after it was written. TSR_ENOENT; TSR_ECORRUPT: this copy was bad and is in the quarantine
- * now. */
+ * hashed after it was written, and its CRC32C is the same. TSR_ENOENT; TSR_ECORRUPT: this copy was
+ * bad and is in the quarantine now. */
 struct chunk_get {
     CHUNK_REQ_FIELDS(chunk_get);
     struct chunk_id id;

@@ -277,7 +277,7 @@ int chunk_reject_copy(struct chunks *c, const struct chunk_id *id);
 /* Disk pool: ends a read that failed with @rv. Quarantines a bad copy, and notes a lost chunk. */
 void chunk_read_failed(struct chunk_req *req, const struct chunk_id *id, int rv);
 /* Disk pool: whether a chunk was hashed since it was written, and whether others have read it
- * lately. */
+ * lately. The note includes the `crc` of a plain file's @place. */
 void verified_note(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place);
 bool verified_is(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place);
 bool warm_is(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place);

@@ -95,6 +95,7 @@ static int write_chunk(struct chunks *c, struct chunk_put *put)
         if (put->unconfirmed) {
             memcpy(put->stamp, place.stamp, sizeof(put->stamp));
         } else if (!place.doubtful) {
+            place.crc = place.packed ? 0 : crc32c(0, put->data, put->size);
             verified_note(c, &put->id, &place);
         }
         ops->close(c->store, &place);
@@ -172,7 +173,7 @@ void chunk_put(struct chunks *c, struct chunk_put *req)
 void chunk_put_confirm(struct chunks *c, const struct chunk_put *req)
 {
     if (req->unconfirmed) {
-        struct chunk_place place = {0};
+        struct chunk_place place = {.packed = true};
         memcpy(place.stamp, req->stamp, sizeof(place.stamp));
         verified_note(c, &req->id, &place);
     }

@@ -5,6 +5,9 @@
  * verified ones, we read the file or hand it out. Otherwise we read and hash it, and then note
  * the stamp.
  *
+ * Rot below the file system leaves the stamp as it was. A packed file has a CRC32C that shows it.
+ * That of a plain file is noted with its stamp, and a read that finds another one hashes the file.
+ *
  * A host has few disk threads, however many cores it has. So for a get they only bring the file
  * into the caller's buffer, and the cpu pool unpacks and hashes it. The file waits for that pool
  * in memory that the caller has counted.
@@ -94,7 +97,17 @@ static uint64_t read_mib(struct chunks *c)
 
 void verified_note(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place)
 {
-    stamps_put(&c->verified, id, place->stamp, minutes(c));
+    if (place->packed) {
+        stamps_put(&c->verified, id, place->stamp, minutes(c));
+    } else {
+        stamps_put_crc(&c->verified, id, place->stamp, minutes(c), place->crc);
+    }
+}
+
+static bool crc_is_unchanged(struct chunks *c, const struct chunk_id *id,
+                             const struct chunk_place *place)
+{
+    return stamps_has_crc(&c->verified, id, place->stamp, place->crc);
 }
 
 bool verified_is(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place)
@@ -369,6 +382,10 @@ static int read_into_buffer(struct chunks *c, struct chunk_get *get, struct chun
     get->frame_size_out = 0;
     int rv = read_whole(c, place, get->buffer, c->options.chunk_bytes);
     get->hashes = !get->caller_hashes && (get->verify || !verified_is(c, &get->id, place));
+    if (rv == 0 && !place->packed && !get->caller_hashes) {
+        get->place.crc = crc32c(0, get->buffer, place->size);
+        get->hashes = get->hashes || !crc_is_unchanged(c, &get->id, &get->place);
+    }
     return rv;
 }
 
@@ -403,9 +420,8 @@ void chunk_get(struct chunks *c, struct chunk_get *req)
 
 /* --- open: for sendfile --------------------------------------------------------------------- */
 
-static int read_through(struct chunks *c, const struct chunk_id *id,
-                        const struct chunk_place *place, bool hash, uint8_t *scratch,
-                        size_t scratch_size)
+static int read_through(struct chunks *c, const struct chunk_id *id, struct chunk_place *place,
+                        bool hash, uint8_t *scratch, size_t scratch_size)
 {
     struct digest *d = hash ? digest_new(DIGEST_SHA256) : NULL;
     if (hash && d == NULL) {
@@ -413,6 +429,7 @@ static int read_through(struct chunks *c, const struct chunk_id *id,
     }
     int rv = 0;
     size_t at = 0;
+    place->crc = 0;
     while (rv == 0 && at < place->size) {
         size_t want = place->size - at < scratch_size ? place->size - at : scratch_size;
         long n = read_range(c, place, scratch, want, at);
@@ -420,7 +437,10 @@ static int read_through(struct chunks *c, const struct chunk_id *id,
             rv = (int)n;
         } else if ((size_t)n != want) {
             rv = TSR_ECORRUPT;
-        } else if (hash) {
+        } else {
+            place->crc = crc32c(place->crc, scratch, want);
+        }
+        if (rv == 0 && hash) {
             digest_update(d, scratch, want);
         }
         at += want;
@@ -435,12 +455,16 @@ static int read_through(struct chunks *c, const struct chunk_id *id,
 }
 
 /* Reads the whole file, so that its pages are in memory when a loop sends them, and hashes it on
- * the way. */
-static int pass_over(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place,
+ * the way. Without @hash it does that only if the CRC has changed. */
+static int pass_over(struct chunks *c, const struct chunk_id *id, struct chunk_place *place,
                      bool hash)
 {
     uint8_t scratch[SCRATCH];
-    return read_through(c, id, place, hash, scratch, sizeof(scratch));
+    int rv = read_through(c, id, place, hash, scratch, sizeof(scratch));
+    if (rv != 0 || hash || crc_is_unchanged(c, id, place)) {
+        return rv;
+    }
+    return read_through(c, id, place, true, scratch, sizeof(scratch));
 }
 
 /* Hashes a file that nobody is about to send. The page cache would nearly double the cost. */

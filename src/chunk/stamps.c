@@ -15,15 +15,22 @@ int stamps_init(struct stamps *s, size_t entries, uint64_t key)
         sets *= 2;
     }
     s->words = calloc(sets * WAYS, sizeof *s->words);
+    s->crcs = calloc(sets * WAYS, sizeof *s->crcs);
     s->sets = sets;
     s->key = key;
-    return s->words != NULL ? 0 : TSR_ENOMEM;
+    if (s->words == NULL || s->crcs == NULL) {
+        stamps_free(s);
+        return TSR_ENOMEM;
+    }
+    return 0;
 }
 
 void stamps_free(struct stamps *s)
 {
     free(s->words);
+    free(s->crcs);
     s->words = NULL;
+    s->crcs = NULL;
 }
 
 static uint64_t mix(uint64_t h, uint64_t v)
@@ -60,7 +67,9 @@ static uint64_t age_of(uint64_t word, uint64_t now)
     return (now - word) & time_mask;
 }
 
-void stamps_put(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4], uint64_t now)
+/* Returns the index of the word. */
+static size_t put_word(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4],
+                       uint64_t now)
 {
     _Atomic uint64_t *set = set_of(s, id);
     uint64_t print = print_of(s, id, stamp);
@@ -78,6 +87,32 @@ void stamps_put(struct stamps *s, const struct chunk_id *id, const uint64_t stam
         }
     }
     atomic_store_explicit(&set[victim], print | (now & time_mask), memory_order_relaxed);
+    return (size_t)(set - s->words) + victim;
+}
+
+void stamps_put(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4], uint64_t now)
+{
+    (void)put_word(s, id, stamp, now);
+}
+
+void stamps_put_crc(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4],
+                    uint64_t now, uint32_t crc)
+{
+    size_t at = put_word(s, id, stamp, now);
+    atomic_store_explicit(&s->crcs[at], crc, memory_order_relaxed);
+}
+
+bool stamps_has_crc(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4],
+                    uint32_t crc)
+{
+    size_t first = (size_t)(set_of(s, id) - s->words);
+    uint64_t print = print_of(s, id, stamp);
+    for (size_t at = first; at < first + WAYS; at++) {
+        if ((atomic_load_explicit(&s->words[at], memory_order_relaxed) & ~time_mask) == print) {
+            return atomic_load_explicit(&s->crcs[at], memory_order_relaxed) == crc;
+        }
+    }
+    return false;
 }
 
 void stamps_forget(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4])

@@ -18,7 +18,8 @@
 
 struct stamps {
     _Atomic uint64_t *words;
-    size_t sets; /* power of two */
+    _Atomic uint32_t *crcs; /* one for each word */
+    size_t sets;            /* power of two */
     uint64_t key;
 };
 
@@ -31,5 +32,13 @@ void stamps_forget(struct stamps *s, const struct chunk_id *id, const uint64_t s
 /* Whether it was noted at most @age_max (< 2^23) ago. */
 bool stamps_has(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4], uint64_t now,
                 uint64_t age_max);
+
+/* Like stamps_put, and remembers the file's CRC as well. */
+void stamps_put_crc(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4],
+                    uint64_t now, uint32_t crc);
+/* Whether it was noted with this CRC. A word and its CRC are written one after the other, so false
+ * is no evidence of damage. */
+bool stamps_has_crc(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4],
+                    uint32_t crc);
 
 #endif

@@ -35,6 +35,7 @@ static void member_read(struct chunks *c, const struct chunk_id *id, struct memb
     if (file != NULL && ops->read(c->store, &m->place, file, size, 0) == (long)size) {
         m->size = m->place.packed ? chunk_file_unpack(file, size, buffer, c->options.chunk_bytes)
                                   : (long)size;
+        m->place.crc = m->place.packed ? 0 : crc32c(0, file, size);
     }
 }
 

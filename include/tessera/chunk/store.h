@@ -19,7 +19,8 @@ struct chunk_place { /* where a stored object's bytes are, for sendfile; fd < 0 
     bool packed; /* it has the chunk's frame, and not its bytes (chunk/chunk_file.h) */
     struct fs_file *file;
     uint64_t stamp[4]; /* inode, size, mtime, ctime: changes when somebody changes the file */
-    bool uncached;     /* set by the caller: `read` should bypass the page cache */
+    uint32_t crc;  /* set by the caller: the CRC32C of a plain file that it has read or written */
+    bool uncached; /* set by the caller: `read` should bypass the page cache */
     struct chunk_store *store; /* of the disk that has it */
     /* The copy may be read, but does not count: that disk has failed, or it is set aside. */
     bool doubtful;

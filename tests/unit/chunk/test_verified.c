@@ -13,7 +13,7 @@ static int get(unsigned n, bool verify)
     return wait_call(&e, chunk_get, &req);
 }
 
-/* The damage leaves no trace in the file's times, so only a hash shows it. */
+/* The damage leaves no trace in the file's times, so only its bytes show it. */
 static void damage(unsigned n)
 {
     char path[128];
@@ -21,18 +21,61 @@ static void damage(unsigned n)
     check(sim_fs_flip(e.fs, path, 9, 1));
 }
 
+/* Adding the CRC's polynomial to the bytes leaves their CRC as it was. */
+static void damage_with_same_crc(unsigned n)
+{
+    static const uint8_t polynomial[] = {0xf1, 0x76, 0xec, 0x05, 0x01};
+    char path[128];
+    chunk_path(n, path);
+    for (unsigned i = 0; i < sizeof(polynomial); i++) {
+        check(sim_fs_flip(e.fs, path, 9 + i, polynomial[i]));
+    }
+}
+
 static void a_chunk_is_hashed_again_after_a_day(void **state)
 {
     (void)state;
     check_ok(env_put(&e, 1, 1));
     check_ok(env_put(&e, 1, 2));
-    damage(1);
-    damage(2);
+    damage_with_same_crc(1);
+    damage_with_same_crc(2);
     v.now_ns += (uint64_t)DAY_MINUTES * MINUTE_MS * 1000000;
     check_ok(get(1, false));
     check_code(get(2, true), TSR_ECORRUPT); /* or when somebody asks for it */
     v.now_ns += (uint64_t)MINUTE_MS * 1000000;
     check_code(get(1, false), TSR_ECORRUPT);
+}
+
+/* A read that misses the first damage has not hashed the chunk, so the CRC was remembered. */
+static void each_kind_of_check_leaves_a_crc_that_shows_rot(void **state)
+{
+    (void)state;
+    check_ok(env_put(&e, 1, 1));
+    check_ok(env_put(&e, 1, 2));
+    env_close(&e);
+    env_open(&e);
+    struct chunk_check scrub = {.id = content_id(1), .size = TEST_CHUNK, .verify = true};
+    check_ok(wait_call(&e, chunk_check, &scrub));
+    check_ok(get(2, false));
+    check_ok(env_put(&e, 1, 3));
+    for (unsigned n = 1; n <= 3; n++) {
+        damage_with_same_crc(n);
+        check_ok(get(n, false));
+        damage(n);
+        check_code(get(n, false), TSR_ECORRUPT);
+        check(!env_has_file(&e, n));
+    }
+}
+
+static void a_wrong_crc_in_memory_costs_no_copy(void **state)
+{
+    (void)state;
+    check_ok(env_put(&e, 1, 1));
+    for (size_t i = 0; i < TEST_VERIFIED_MAX; i++) {
+        e.chunks->verified.crcs[i] ^= 1;
+    }
+    check_ok(get(1, false));
+    check(env_has_file(&e, 1));
 }
 
 static void of_a_full_set_the_oldest_is_forgotten(void **state)
@@ -144,7 +187,8 @@ static void ended_sessions_are_forgotten_after_a_quarter_of_an_hour(void **state
     check_ok(env_put(&e, 1, 1));
 }
 
-TEST_MAIN(CASE(a_chunk_is_hashed_again_after_a_day),
+TEST_MAIN(CASE(each_kind_of_check_leaves_a_crc_that_shows_rot),
+          CASE(a_wrong_crc_in_memory_costs_no_copy), CASE(a_chunk_is_hashed_again_after_a_day),
           cmocka_unit_test(of_a_full_set_the_oldest_is_forgotten),
           CASE(ended_sessions_are_forgotten_after_a_quarter_of_an_hour),
           CASE(what_a_put_may_hold_has_bounds), CASE(traffic_is_what_was_read_and_written),

@@ -94,13 +94,16 @@ struct chunk_req {
 
 /* A compressor can be wrong, so a frame counts as a copy only when somebody has unpacked it. */
 enum frame_check {
-    FRAME_CHECKED,     /* `data` was unpacked from it */
+    FRAME_CHECKED,     /* `data` was unpacked from it, here or by a peer */
     FRAME_CHECK_HERE,  /* it is new, and the store unpacks it before writing it */
     FRAME_CHECK_THERE, /* it is new, and on its way to a peer: see chunk_put_confirm */
 };
 
 /* Stores one chunk under @session. The caller has computed id = SHA-256 of the data, also for data
- * from peers. 0: the chunk is complete here, and the seal makes it durable. TSR_ENOSPC, TSR_EIO. */
+ * from peers. 0: the chunk is complete here, and the seal makes it durable. TSR_ENOSPC, TSR_EIO.
+ *
+ * A frame that a peer has proven needs no `data`, but its CRC. If the chunk would then have to be
+ * stored plain, the result is TSR_EBUSY. */
 struct chunk_put {
     CHUNK_REQ_FIELDS(chunk_put);
     uint8_t session[SESSION_ID_SIZE];
@@ -110,6 +113,10 @@ struct chunk_put {
     const void *frame; /* of `data`, if the caller has one; else the store packs it if need be */
     size_t frame_size;
     enum frame_check check;
+    /* The frame's CRC32C from before it was checked. A frame that has changed since is not stored.
+     */
+    bool has_frame_crc;
+    uint32_t frame_crc;
     bool verify; /* hash a copy that is here already, even if it was verified before */
     /* out */
     bool existed;

@@ -38,6 +38,13 @@ void *chunk_file_make(const void *frame, size_t frame_size, size_t size)
     return file;
 }
 
+bool chunk_file_continues(const void *file, size_t frame_size, uint32_t frame_crc)
+{
+    struct trailer t;
+    memcpy(&t, (const char *)file + frame_size, sizeof(t));
+    return le32toh(t.crc) == crc32c(frame_crc, &t, offsetof(struct trailer, crc));
+}
+
 static long size_in(const struct trailer *t, size_t file_size)
 {
     size_t size = le32toh(t->size);

@@ -22,6 +22,9 @@ struct chunk_file {
 /* The packed file of a chunk of @size bytes, or NULL. It has CHUNK_FILE_TRAILER more bytes than
  * the frame, in the memory of sys/frame_memory.h. */
 void *chunk_file_make(const void *frame, size_t frame_size, size_t size);
+/* Whether the checksum in the trailer of that new file continues @frame_crc. If it does not, the
+ * frame has changed in memory, and the trailer would approve the damage. */
+bool chunk_file_continues(const void *file, size_t frame_size, uint32_t frame_crc);
 
 /* These return the size of the chunk, or TSR_ECORRUPT. */
 /* Checks the trailer of a packed file, and its checksum of the frame. */

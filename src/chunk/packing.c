@@ -33,6 +33,11 @@ size_t chunk_room(size_t plain_room, size_t frame_size)
                                                                 : plain_room;
 }
 
+bool chunk_packing_saves(size_t plain_room, size_t frame_size)
+{
+    return frame_size + CHUNK_FILE_TRAILER < plain_room;
+}
+
 static bool mark_data_dir(struct chunks *c)
 {
     const struct chunks_options *o = &c->options;
@@ -58,10 +63,12 @@ static bool file_is_good(const struct chunk_put *put, const void *file, size_t f
     int rv = 0;
     if (put->frame == NULL || put->check == FRAME_CHECK_HERE) {
         rv = compress_check(file, frame_size, put->data, put->size);
+    } else if (put->has_frame_crc && !chunk_file_continues(file, frame_size, put->frame_crc)) {
+        rv = TSR_ECORRUPT;
     }
     if (rv == TSR_ECORRUPT) {
-        log_error("chunk", "compressing a chunk changed its bytes, so it is stored uncompressed: "
-                           "check this host's memory");
+        log_error("chunk", "compressing a chunk changed its bytes, so %s: check this host's memory",
+                  put->data != NULL ? "it is stored uncompressed" : "it must be sent again");
     }
     return rv == 0;
 }
@@ -80,8 +87,7 @@ bool packing_make_file(struct chunks *c, const struct chunk_put *put, size_t pla
         frame = own.data;
         frame_size = own.size;
     }
-    /* A chunk of random bytes and zeros shrinks, but no more than a plain file with holes does. */
-    if (frame == NULL || frame_size + CHUNK_FILE_TRAILER >= plain_room || !mark_data_dir(c)) {
+    if (frame == NULL || !chunk_packing_saves(plain_room, frame_size) || !mark_data_dir(c)) {
         return false;
     }
     void *file = chunk_file_make(frame, frame_size, put->size);

@@ -72,9 +72,12 @@ static void not_healed_then(struct chunk_req *req)
 static int write_chunk(struct chunks *c, struct chunk_put *put)
 {
     const struct chunk_store_ops *ops = c->store->ops;
-    size_t plain = sparse_bytes(put->data, put->size);
+    size_t plain = put->data != NULL ? sparse_bytes(put->data, put->size) : put->size;
     frame_auto_t file = {0};
     bool packed = packing_make_file(c, put, plain, &file);
+    if (!packed && put->data == NULL) {
+        return TSR_EBUSY;
+    }
     put->room = chunk_room(plain, packed ? file.size - CHUNK_FILE_TRAILER : 0);
     int rv = disk_take(c, put->room);
     if (rv != 0) {
@@ -95,7 +98,7 @@ static int write_chunk(struct chunks *c, struct chunk_put *put)
         if (put->unconfirmed) {
             memcpy(put->stamp, place.stamp, sizeof(put->stamp));
         } else if (!place.doubtful) {
-            place.crc = place.packed ? 0 : crc32c(0, put->data, put->size);
+            place.crc = packed ? 0 : crc32c(0, put->data, put->size);
             verified_note(c, &put->id, &place);
         }
         ops->close(c->store, &place);
@@ -163,7 +166,9 @@ void chunk_put(struct chunks *c, struct chunk_put *req)
     }
     req->existed = req->unconfirmed = false;
     req->room = 0;
-    if (req->size == 0 || req->size > c->options.chunk_bytes || chunk_id_is_zero(&req->id)) {
+    bool proven = req->frame != NULL && req->has_frame_crc && req->check == FRAME_CHECKED;
+    if ((req->data == NULL && !proven) || req->size == 0 || req->size > c->options.chunk_bytes ||
+        chunk_id_is_zero(&req->id)) {
         req_finish(&req->base, TSR_EINVAL);
         return;
     }

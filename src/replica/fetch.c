@@ -30,7 +30,7 @@ struct fetch {
     struct chunk_frame frame; /* from which the bytes in the buffer were unpacked */
     int unpack_status;
     struct work encoding;
-    size_t encoded_size;    /* not 0: the buffer has what FETCH_ENCODED asks for */
+    size_t encoded_size;    /* not 0: the buffer has what FETCH_ENCODED or the proof asks for */
     struct chunk_id actual; /* the digest of the bytes in the buffer */
     struct timer timer;
     uint8_t session[SESSION_ID_SIZE]; /* of a repair */
@@ -276,6 +276,30 @@ static void peer_hashed(struct digest_work *work)
     }
 }
 
+static void compare_with_proof(struct work *work)
+{
+    struct fetch *f = container_of(work, struct fetch, encoding);
+    if (crc32c(0, f->o.buffer, f->frame_size) == f->o.proof.crc) {
+        f->encoded_size = f->frame_size;
+    }
+}
+
+static void compared(struct work *work)
+{
+    struct fetch *f = container_of(work, struct fetch, encoding);
+    if (gone(f)) {
+        return;
+    }
+    if (f->encoded_size == 0) {
+        hash(f, peer_hashed);
+        return;
+    }
+    if (f->o.sources->coming == 0) { /* a run of other chunks may have waited for this one */
+        digest_work_end_run(f->o.ctx->loop, (uintptr_t)f->o.sources);
+    }
+    finish(f, 0);
+}
+
 static void call_cb(struct peer_call *call, int status, struct peer_bytes head,
                     struct peer_bytes body)
 {
@@ -299,6 +323,12 @@ static void call_cb(struct peer_call *call, int status, struct peer_bytes head,
         memcpy(f->o.buffer, body.data, body.size);
     }
     f->frame_size = body.size;
+    if (call->reply_is_zstd && body.size == f->o.proof.size) {
+        f->encoding =
+            (struct work){.loop = f->o.ctx->loop, .run = compare_with_proof, .done = compared};
+        pool_submit(f->o.ctx->cpu_pool, &f->encoding);
+        return;
+    }
     hash(f, peer_hashed);
 }
 

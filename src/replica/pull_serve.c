@@ -2,6 +2,9 @@
  * host that has it. The chunk is fetched and verified as for a repair, and stored under the
  * upload's session. So a success means the same as that of CHUNK_PUT.
  *
+ * If a peer has already unpacked the chunk's frame and checked its name, the call has the size and
+ * the CRC32C of that frame. One that matches them is stored without being unpacked again.
+ *
  * The caller still has the chunk, and sends it itself after any failure. So a pull never waits for
  * memory, and leaves half of the buffers to downloads. */
 #include <stdlib.h>
@@ -11,6 +14,7 @@
 #include "replica/wire.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/replica/relay.h"
 
 /* A loop's pulls from one host share a set of sources, so that they are hashed in batches. */
@@ -81,12 +85,29 @@ static void fetched_cb(void *arg, int status, size_t size)
         pull_finish(p, status);
         return;
     }
-    p->put.data = p->buffer;
-    p->put.size = size;
-    p->frame = frames_adopt(p->ctx->relay_buffers, p->frame);
-    p->put.frame = p->frame.data;
-    p->put.frame_size = frames_bytes(&p->frame).size;
+    if (size < p->put.size) { /* it is the proven frame */
+        p->put.frame = p->buffer;
+        p->put.frame_size = size;
+        p->put.has_frame_crc = true;
+    } else {
+        p->put.data = p->buffer;
+        p->frame = frames_adopt(p->ctx->relay_buffers, p->frame);
+        p->put.frame = p->frame.data;
+        p->put.frame_size = frames_bytes(&p->frame).size;
+    }
     chunk_put(p->ctx->chunks, &p->put);
+}
+
+/* A host that stores chunks plain must unpack them anyway. */
+static struct frame_proof proof_of(const struct pull *p)
+{
+    struct frame_proof proof = {0};
+    if (p->req->body.size == WIRE_PROOF && chunks_packing(p->ctx->chunks)) {
+        struct reader r = reader_of(p->req->body.data, WIRE_PROOF);
+        proof.size = read_u32(&r);
+        proof.crc = read_u32(&r);
+    }
+    return proof;
 }
 
 static int pull_start(struct pull *p)
@@ -129,9 +150,12 @@ static int pull_start(struct pull *p)
         .flags = FETCH_ONCE | (batch != WIRE_BATCH_NO ? FETCH_MANY : 0),
         .buffer = p->buffer,
         .frame_out = &p->frame,
+        .proof = proof_of(p),
         .cb = fetched_cb,
         .arg = p,
     };
+    p->put.size = size;
+    p->put.frame_crc = o.proof.crc;
     return fetch_start(&o) != NULL ? 0 : TSR_ENOMEM;
 }
 

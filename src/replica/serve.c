@@ -170,6 +170,8 @@ static void put_cb(struct chunk_put *req, int status)
 static void put_unpack(struct digest_work *work)
 {
     struct served *s = container_of(work, struct served, digest);
+    s->put.frame_crc = crc32c(0, s->put.frame, s->put.frame_size);
+    s->put.has_frame_crc = true;
     s->unpack_status =
         chunk_codec_unpack(s->req->body.data, s->req->body.size, s->unpacked, s->put.size);
 }

@@ -4,6 +4,7 @@
  *   CHUNK_HAVE    session 16, count u32, ids         -> head: one byte for each id (enum wire_have)
  *   CHUNK_PUT     session 16, id 32; body: data      -> head: existed u8
  *   CHUNK_PULL    session 16, id 32, source u64, size u32, batch u8 -> head: existed u8
+ *                 body, if a peer has proven the frame: its size u32, its CRC32C u32
  *   CHUNK_GET     id 32                              -> body: data
  *   MANIFEST_GET  id 32                              -> body: encoded manifest
  *   SEAL          session 16, id 32; body: manifest  -> 0, or TSR_ENOENT with body: missing ids
@@ -25,6 +26,7 @@ enum {
     WIRE_SESSION_ID = SESSION_ID_SIZE + 32, /* head of CHUNK_PUT and SEAL */
     WIRE_HAVE_ONE = SESSION_ID_SIZE + 4 + 32,
     WIRE_PULL = WIRE_SESSION_ID + 8 + 4 + 1,
+    WIRE_PROOF = 4 + 4,
     WIRE_HAVE_MAX = 16 * 1024, /* ids in one question */
     WIRE_NEED_ENTRY = 1 + 32,
     WIRE_NEED_MAX = 1024, /* entries in one question */
@@ -66,6 +68,13 @@ static inline void wire_pull(uint8_t *out, const uint8_t *session, const struct 
     memcpy(out + WIRE_SESSION_ID, &(uint64_t){htole64(source)}, 8);
     memcpy(out + WIRE_SESSION_ID + 8, &(uint32_t){htole32(size)}, 4);
     out[WIRE_PULL - 1] = (uint8_t)batch;
+}
+
+/* Hosts before 0.9.0 refuse a longer head, but they ignore a body. */
+static inline void wire_proof(uint8_t out[WIRE_PROOF], uint32_t frame_size, uint32_t crc)
+{
+    const uint32_t fields[] = {htole32(frame_size), htole32(crc)};
+    memcpy(out, fields, WIRE_PROOF);
 }
 
 #endif

@@ -20,5 +20,8 @@ bool chunks_have_packed(const struct chunks *c);
 /* The room that a chunk takes while that is on. @plain_room: its bytes without the zeros.
  * @frame_size: 0 if it has no frame. */
 size_t chunk_room(size_t plain_room, size_t frame_size);
+/* Whether such a chunk is then stored as its frame. One of random bytes and zeros shrinks, but no
+ * more than a plain file with holes does. */
+bool chunk_packing_saves(size_t plain_room, size_t frame_size);
 
 #endif

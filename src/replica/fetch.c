@@ -214,13 +214,13 @@ static int unpack_reply(struct fetch *f)
     return chunk_codec_unpack(f->frame.data, f->frame.size, f->o.buffer, f->o.size);
 }
 
-/* One of only a few chunks is hashed here, which leaves the work no input. A frame that is not
- * needed any more goes at once, so that there are no more of them than threads. */
+/* A frame that is not needed any more goes at once, so that there are no more of them than threads.
+ * To return to the buffer it must be verified first, which leaves the work no input. */
 static void prepare_hash(struct digest_work *work)
 {
     struct fetch *f = container_of(work, struct fetch, digest);
     f->unpack_status = f->call.reply_is_zstd ? unpack_reply(f) : 0;
-    if ((f->o.flags & FETCH_MANY) == 0) {
+    if (work->few && (f->o.flags & FETCH_ENCODED) != 0) {
         digest_batch_of_few(work->input.data, work->input.size, work->input.out);
         work->input.size = 0;
     }
@@ -242,6 +242,7 @@ static void hash(struct fetch *f, void (*done)(struct digest_work *work))
                                      .input = {f->o.buffer, f->o.size, f->actual.bytes},
                                      .source = (uintptr_t)f->o.sources,
                                      .more = many && f->o.sources->coming > 0,
+                                     .few = !many,
                                      .prepare = prepare_hash,
                                      .done = done};
     digest_work_submit(f->o.ctx->cpu_pool, &f->digest);

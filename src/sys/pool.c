@@ -215,6 +215,18 @@ struct pool *pool_for_chunk_digests(struct pool *pool)
     return &self(self(pool)->digests)->lanes[lane].base;
 }
 
+unsigned pool_thread_count(struct pool *pool)
+{
+    if (pool->ops != &thread_pool_ops) {
+        return 1;
+    }
+    struct thread_pool *p = self(pool);
+    pthread_mutex_lock(&p->lock);
+    unsigned count = p->count;
+    pthread_mutex_unlock(&p->lock);
+    return count;
+}
+
 static void stop_and_free(struct thread_pool *p)
 {
     pthread_mutex_lock(&p->lock);

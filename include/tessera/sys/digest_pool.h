@@ -13,5 +13,7 @@
 int thread_pool_add_digest_threads(struct pool *pool);
 /* The pool of those threads, or @pool itself if it has none. Thread: any. */
 struct pool *pool_for_chunk_digests(struct pool *pool);
+/* How many works @pool itself runs at once; 1 unless it is a real one. Thread: any. */
+unsigned pool_thread_count(struct pool *pool);
 
 #endif

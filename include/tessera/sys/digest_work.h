@@ -5,6 +5,9 @@
  * caller often knows that the next chunk is already under way. It then marks its work with `more`,
  * and such works form a run, which goes to the queue as a whole when its last chunk has come.
  *
+ * Only the digest waits for the run. What comes before it, such as packing or unpacking, begins at
+ * once and on a thread of its own.
+ *
  * While batches are off there are no runs, and each work is an ordinary one of the pool. */
 #ifndef TESSERA_SYS_DIGEST_WORK_H
 #define TESSERA_SYS_DIGEST_WORK_H
@@ -25,13 +28,17 @@ struct digest_work {
     /* Another chunk of that source is under way. From the first `done` of the run on, it says
      * instead that the `done` of the run's next chunk follows at once. */
     bool more;
+    bool few; /* it is alone in its run, and hashed as by digest_batch_of_few */
     void (*prepare)(struct digest_work *work); /* runs first, on the pool; may be NULL */
     void (*done)(struct digest_work *work);
 
-    /* private; all but `next` are used only in the first work of a run */
-    struct digest_work *next;
-    struct pool *pool;
+    /* private */
+    struct digest_work *first, *next;
     struct work work;
+    bool prepared;
+    /* private, and used only in the first work of a run */
+    struct pool *pool;
+    unsigned awaited; /* one for each `prepare` under way, and one while the run is open */
     struct timer gap;
     struct digest_work *next_open;
 };

@@ -25,11 +25,14 @@ static int verify(struct disk_read *r, const struct chunk_place *place)
 {
     struct verified *v = &r->blob.verified;
     struct chunk_id actual;
-    if (r->begun_ms < v->until_ms && memcmp(v->stamp, place->stamp, sizeof v->stamp) == 0) {
+    uint32_t crc = crc32c(0, r->buffer, r->blob.size);
+    if (r->begun_ms < v->until_ms && crc == v->crc &&
+        memcmp(v->stamp, place->stamp, sizeof v->stamp) == 0) {
         return 0;
     }
     digest_batch_of_few(r->buffer, r->blob.size, actual.bytes);
     memcpy(v->stamp, place->stamp, sizeof v->stamp);
+    v->crc = crc;
     v->until_ms = r->begun_ms + HASHED_TRUST_MS;
     return chunk_id_equal(&actual, &r->blob.id) ? 0 : TSR_ECORRUPT;
 }

@@ -78,6 +78,7 @@ static int put(struct turn *t, struct chunk_store *s)
     int rv = s->ops->put(s, CHUNK_DATA, &w->blob->id, w->chunk->data, w->chunk->size);
     if (rv == 0 && s->ops->open(s, CHUNK_DATA, &w->blob->id, &place) == 0) {
         memcpy(t->verified.stamp, place.stamp, sizeof place.stamp);
+        t->verified.crc = crc32c(0, w->chunk->data, w->chunk->size);
         t->verified.until_ms = t->begun_ms + WRITTEN_TRUST_MS;
         t->stats.available_bytes -= size_of(w);
         s->ops->close(s, &place);

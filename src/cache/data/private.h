@@ -27,6 +27,7 @@ enum { DISK_HANGS_MS = 5000, IMAGE_TOKENS = 16 };
 struct verified {
     uint64_t stamp[4];
     uint64_t until_ms;
+    uint32_t crc; /* shows rot below the file system, which leaves the stamp as it was */
 };
 
 enum blob_state { BLOB_ABSENT, BLOB_WRITING, BLOB_HERE };

@@ -47,7 +47,7 @@ struct sim_peers {
     struct host *hosts[HOSTS_MAX];
     unsigned host_count;
     uint64_t delay_min_ms, delay_max_ms;
-    unsigned loss_per_mille;
+    unsigned loss_per_mille, damage_per_mille;
     bool zstd;
     uint64_t bytes_per_second; /* 0: no limit */
     bool cut[HOSTS_MAX][HOSTS_MAX];
@@ -378,6 +378,11 @@ static void reply_send(const struct sim_request *r, int code, struct peer_bytes 
     m->item.body = copy_of(body);
     m->head_size = head.size;
     m->body_size = body.size;
+    unsigned damage = m->is_zstd && m->type == PEER_CHUNK_GET ? from->peers->damage_per_mille : 0;
+    if (damage > 0 && loop_random_u64(from->net.loop) % 1000 < damage) {
+        ((uint8_t *)m->item.body)[loop_random_u64(from->net.loop) % body.size] ^= 0xff;
+        count(from->peers, &from->peers->stats.damaged);
+    }
     count(from->peers, &from->peers->stats.replied);
     message_send(m, delay_ms);
 }
@@ -665,6 +670,11 @@ void sim_peers_bandwidth(struct sim_peers *peers, uint64_t bytes_per_second)
 void sim_peers_zstd(struct sim_peers *peers, bool known)
 {
     peers->zstd = known;
+}
+
+void sim_peers_damage_frames(struct sim_peers *peers, unsigned per_mille)
+{
+    peers->damage_per_mille = per_mille;
 }
 
 void sim_peers_lose_large(struct sim_peers *peers, uint64_t from, uint64_t to, size_t size_max)

@@ -37,6 +37,8 @@ void sim_peers_bandwidth(struct sim_peers *peers, uint64_t bytes_per_second);
 void sim_peers_lose_large(struct sim_peers *peers, uint64_t from, uint64_t to, size_t size_max);
 /* Whether the hosts know zstd frames of chunks. By default they do not, so that sizes are known. */
 void sim_peers_zstd(struct sim_peers *peers, bool known);
+/* How many of 1000 frames that answer a CHUNK_GET arrive with a wrong byte. */
+void sim_peers_damage_frames(struct sim_peers *peers, unsigned per_mille);
 /* The host answers nobody, but keeps running. */
 void sim_peers_down(struct sim_peers *peers, uint64_t host_id, bool down);
 /* Calls to this host end with TSR_ECONNECT unless it @listens and the caller has the same
@@ -54,7 +56,7 @@ void sim_peers_heal(struct sim_peers *peers);
 void sim_peers_crash(struct sim_peers *peers, uint64_t host_id);
 
 struct sim_peers_stats {
-    uint64_t calls, delivered, replied, lost, refused;
+    uint64_t calls, delivered, replied, lost, refused, damaged;
     uint64_t limited_bytes; /* that have passed a link with a bandwidth */
 };
 void sim_peers_stats(struct sim_peers *peers, struct sim_peers_stats *out);

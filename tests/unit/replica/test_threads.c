@@ -1,13 +1,18 @@
 /* The whole path on real threads, files and LMDB: uploads to one host, downloads, collection, all
  * at once. With BENCH_MIB set it tells what one writer and one reader cost. */
+#include <pthread.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <unistd.h>
+#include <zstd.h>
 
 #include "sim_peer.h"
 #include "test.h"
+#include "tessera/base/digest_batch.h"
 #include "tessera/base/str.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/replica.h"
+#include "tessera/sys/digest_pool.h"
 
 enum { CHUNK = 64 * 1024, UPLOADS = 6 };
 
@@ -42,7 +47,8 @@ static void host_open(void)
     check_ok(uv_loop_create("test", &h.loop));
     check_ok(thread_pool_new("disk", 4, &h.disk));
     check_ok(thread_pool_new("index", 1, &h.index));
-    check_ok(thread_pool_new("cpu", 2, &h.cpu));
+    check_ok(thread_pool_new("cpu", 8, &h.cpu));
+    check_ok(thread_pool_add_digest_threads(h.cpu));
     check_ok(kv_lmdb_open(test_path(dir, "index"), 256 << 20, chunk_index_databases,
                           chunk_index_database_count, KV_SYNC_EACH, &kv));
     check_ok(file_store_open(fs_real(), test_path(dir, "images"), "c", 1, uuid, &store, &err));
@@ -64,7 +70,7 @@ static void host_open(void)
         .peers = sim_peers_add(h.peers, 1, h.loop, NULL),
         .cpu_pool = h.cpu,
         .self = 1,
-        .upload_buffers = pool_of(64),
+        .upload_buffers = pool_of(128),
         .relay_buffers = pool_of(64),
         .repair_buffers = pool_of(8),
         .chunk_bytes = chunk_bytes,
@@ -108,10 +114,10 @@ static uint64_t mix(uint64_t x)
     return x ^ x >> 29;
 }
 
-/* Eight bytes at @at (a multiple of 8) of image @n. */
+/* Eight bytes at @at (a multiple of 8) of image @n. They shrink to a half. */
 static uint64_t word(unsigned n, uint64_t at)
 {
-    return mix(at + ((uint64_t)n << 48) + 1);
+    return mix(at + ((uint64_t)n << 48) + 1) & 0x0f0f0f0f0f0f0f0fULL;
 }
 
 static void feed(struct transfer *t);
@@ -316,6 +322,109 @@ static void only_readers_that_take_files_read_without_buffers(void **state)
     host_close();
 }
 
+/* --- which threads work ---------------------------------------------------------------------- */
+
+enum { AT_ONCE = 4, GATE_SECONDS = 20 };
+
+/* The compression of the chunks from number `from` on waits here until enough have begun. So the
+ * count depends neither on the machine's cores nor on its load. */
+static struct {
+    pthread_mutex_t lock;
+    pthread_cond_t opened;
+    bool closed;
+    unsigned from, waiting;
+} gate = {.lock = PTHREAD_MUTEX_INITIALIZER, .opened = PTHREAD_COND_INITIALIZER};
+static atomic_uint unpacked_on_cpu, unpacked_elsewhere;
+
+static bool is_before_gate(const void *chunk)
+{
+    for (uint64_t n = 0; n < gate.from; n++) {
+        if (memcmp(chunk, &(uint64_t){word(0, n * CHUNK)}, 8) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void pass_gate(const void *chunk)
+{
+    const struct timespec limit = {.tv_sec = time(NULL) + GATE_SECONDS};
+    pthread_mutex_lock(&gate.lock);
+    if (gate.closed && !is_before_gate(chunk)) {
+        gate.waiting++;
+        while (gate.closed && gate.waiting < AT_ONCE &&
+               pthread_cond_timedwait(&gate.opened, &gate.lock, &limit) == 0) {
+        }
+        gate.closed = false;
+        pthread_cond_broadcast(&gate.opened);
+    }
+    pthread_mutex_unlock(&gate.lock);
+}
+
+/* These two take the place of the library's functions. */
+size_t ZSTD_compress(void *dst, size_t dstCapacity, const void *src, size_t srcSize,
+                     int compressionLevel)
+{
+    pass_gate(src);
+    ZSTD_CCtx *context = ZSTD_createCCtx();
+    size_t result = ZSTD_compressCCtx(context, dst, dstCapacity, src, srcSize, compressionLevel);
+    ZSTD_freeCCtx(context);
+    return result;
+}
+
+size_t ZSTD_decompress(void *dst, size_t dstCapacity, const void *src, size_t compressedSize)
+{
+    char thread[16] = "";
+    (void)pthread_getname_np(pthread_self(), thread, sizeof thread);
+    atomic_fetch_add(strcmp(thread, "cpu") == 0 ? &unpacked_on_cpu : &unpacked_elsewhere, 1);
+    ZSTD_DCtx *context = ZSTD_createDCtx();
+    size_t result = ZSTD_decompressDCtx(context, dst, dstCapacity, src, compressedSize);
+    ZSTD_freeDCtx(context);
+    return result;
+}
+
+/* With batches, an image is read in runs by then, and only its last run is left. */
+static void one_upload_compresses_four_chunks_at_once(void **state)
+{
+    (void)state;
+    for (unsigned way = 0; way < 2; way++) {
+        (void)digest_batch_force(way == 1);
+        host_open();
+        chunks_set_packing(h.chunks, true);
+        gate.from = 5 * DIGEST_BATCH;
+        gate.waiting = 0;
+        gate.closed = true;
+        struct transfer *t = transfer_new(0, (uint64_t)6 * DIGEST_BATCH * CHUNK, false);
+        test_run_while(h.loop, busy, NULL, 60000);
+        free(t);
+        host_close();
+        check_int(gate.waiting, AT_ONCE);
+    }
+    (void)digest_batch_force(false);
+}
+
+static void disk_threads_unpack_no_download(void **state)
+{
+    (void)state;
+    enum { CHUNKS = 20 };
+    host_open();
+    chunks_set_packing(h.chunks, true);
+    struct transfer *t = transfer_new(1, (uint64_t)CHUNKS * CHUNK, true);
+    test_run_while(h.loop, busy, NULL, 60000);
+    for (unsigned hashed = 0; hashed < 2; hashed++) {
+        unpacked_on_cpu = unpacked_elsewhere = 0;
+        t->in_memory = hashed == 1;
+        running++;
+        start_reading(t);
+        test_run_while(h.loop, busy, NULL, 60000);
+        check(unpacked_on_cpu >= CHUNKS);
+        check_int(unpacked_elsewhere, 0);
+    }
+    free(t->check);
+    free(t);
+    host_close();
+}
+
 /* --- what it costs --------------------------------------------------------------------------- */
 
 static double cpu_seconds(void)
@@ -365,4 +474,6 @@ static void one_writer_at_full_speed(void **state)
 
 TEST_MAIN(cmocka_unit_test(uploads_downloads_and_collections_run_side_by_side),
           cmocka_unit_test(only_readers_that_take_files_read_without_buffers),
+          cmocka_unit_test(one_upload_compresses_four_chunks_at_once),
+          cmocka_unit_test(disk_threads_unpack_no_download),
           cmocka_unit_test(one_writer_at_full_speed))

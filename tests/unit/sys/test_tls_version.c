@@ -1,4 +1,5 @@
-/* The system's settings for OpenSSL may allow protocols that are too old. This service does not. */
+/* The system's settings for OpenSSL may allow protocols that are too old. This service does not.
+ * But it keeps their order of cipher suites. */
 #include "test.h"
 
 #include <stdlib.h>
@@ -14,7 +15,8 @@ static void settings_of_the_system_bring_back_no_old_protocol(void **state)
     (void)state;
     static const char settings[] = "openssl_conf = all\n[all]\nssl_conf = tls\n[tls]\n"
                                    "system_default = old\n[old]\nMinProtocol = TLSv1\n"
-                                   "CipherString = DEFAULT@SECLEVEL=0\n";
+                                   "CipherString = DEFAULT@SECLEVEL=0\n"
+                                   "Ciphersuites = TLS_AES_256_GCM_SHA384:TLS_AES_128_GCM_SHA256\n";
     const char *path = test_path(test_dir(), "openssl.cnf");
     check_ok(fs_write_file(fs_real(), path, settings, sizeof(settings) - 1));
     check_int(setenv("OPENSSL_CONF", path, 1), 0); /* read at the first call of OpenSSL */
@@ -34,6 +36,7 @@ static void settings_of_the_system_bring_back_no_old_protocol(void **state)
         SSL *session = tls_session_new(tls, fds[0], NULL);
         check(session != NULL);
         check_int(SSL_get_min_proto_version(session), TLS1_2_VERSION);
+        assert_string_equal(SSL_get_cipher_list(session, 0), "TLS_AES_256_GCM_SHA384");
         SSL_free(session);
         tls_unref(tls);
         close(fds[0]);

@@ -70,6 +70,15 @@ def cpu_seconds(pids):
     return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)  # the clock of clock_getcpuclockid(3), which is finer than /proc
 
 
+def page_faults(pids):
+    """The minor faults of the processes so far."""
+    total = 0
+    for pid in pids:
+        with open(f"/proc/{pid}/stat", encoding="utf-8") as f:
+            total += int(f.read().rpartition(")")[2].split()[7])
+    return total
+
+
 def memory_mib(pid):
     """Anonymous and shared memory; not the page cache, nor the map of the metadata store."""
     total = 0

@@ -3,7 +3,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 from xml.sax.saxutils import escape
 
-MARGIN, PANEL_WIDTH, NAME_WIDTH, BAR_WIDTH, ROW_HEIGHT, TITLE_HEIGHT = 20, 390, 66, 260, 24, 44
+MARGIN, PANEL_WIDTH, NAME_WIDTH, BAR_WIDTH, ROW_HEIGHT, TITLE_HEIGHT = 20, 420, 164, 200, 24, 44
 OURS, OTHERS, TEXT, FAINT = "#2c4b9a", "#aab4b8", "#1b2225", "#566368"
 
 

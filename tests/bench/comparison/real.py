@@ -6,11 +6,38 @@ from collections.abc import Sequence
 import lib
 from measure import MIB, Failure
 
+from .images import Images
 from .network import OneLinkCluster, Site, place
-from .stores import Nginx, Peer, Store, Tessera, enter_own_network
-from .system import curl, disk_bytes, evict
+from .stores import Glance, Nginx, Peer, Previous, Store, Tessera, enter_own_network
+from .system import curl, evict
 from .tables import Figures, keep
 from .timing import timed
+
+
+def put(path: str, image: list[str], client: Sequence[str] = ()) -> int:
+    curl("-T", path, *image, through=client)
+    return os.path.getsize(path)
+
+
+def get(store: Store, size: int, image: list[str], client: Sequence[str] = ()) -> int:
+    received = int(curl("-w", "%{size_download}", *image, through=client))
+    if received != size:
+        raise Failure(f"{store.name} sent {received} of {size} bytes")
+    return received
+
+
+def beside_previous(figures: Figures, disk: Images, previous_first: bool) -> None:
+    """This build and the previous release take turns in each case."""
+    def transfers(case: str, store: Store, path: str) -> None:
+        image = store.new_image("qcow2")
+        timed(figures, f"{case} upload", store, lambda: put(path, image), store.settle)
+        evict(store.dir)
+        timed(figures, f"{case} download", store, lambda: get(store, os.path.getsize(path), image))
+
+    for case, hosts, path in (("qcow2", 3, disk.qcow2), ("compressed", 3, disk.compressed), ("two hosts", 2, disk.qcow2)):
+        for build in (Previous, Tessera) if previous_first else (Tessera, Previous):
+            with contextlib.ExitStack() as stack:
+                transfers(case, build(stack, lib.Cluster(hosts=hosts)), path)
 
 
 class Real:
@@ -22,25 +49,16 @@ class Real:
         self.versions: dict[str, str] = {}
 
     def transfers(self, way: str, store: Store, client: Sequence[str] = ()) -> None:
-        def put() -> int:
-            curl("-T", self.qcow2, *image, through=client)
-            return self.size
-
-        def get() -> int:
-            received = int(curl("-w", "%{size_download}", *image, through=client))
-            if received != self.size:
-                raise Failure(f"{store.name} sent {received} of {self.size} bytes")
-            return received
         self.versions[store.name] = store.version()
         profile = self.profile if isinstance(store, Tessera) else None
         if isinstance(store, Nginx):
             image = store.serve(self.qcow2)
         else:
             image = store.new_image("qcow2")
-            timed(self.figures, f"{way} upload", store, put, store.settle, profile)
-            keep(self.figures, f"space {store.name}", mib=sum(disk_bytes(store.data_dir(host)) for host in range(3)) / MIB)
+            timed(self.figures, f"{way} upload", store, lambda: put(self.qcow2, image, client), store.settle, profile)
+            keep(self.figures, f"space {store.name}", mib=store.space() / MIB)
         evict(store.dir)
-        timed(self.figures, f"{way} download", store, get, profile=profile)
+        timed(self.figures, f"{way} download", store, lambda: get(store, self.size, image, client), profile=profile)
 
     def over_loopback(self) -> None:
         if self.peers:
@@ -50,6 +68,9 @@ class Real:
         for peer in self.peers:
             with contextlib.ExitStack() as stack:
                 self.transfers("loopback", peer(stack))
+        if self.peers:
+            with contextlib.ExitStack() as stack:
+                self.transfers("loopback", Glance(stack))
 
     def over_links(self, mbit: float) -> None:
         with contextlib.ExitStack() as outer:

@@ -26,8 +26,8 @@ class Report:
         return [chart.Bar(name, *values) for name, values in found.items() if values]
 
     def conditions(self) -> list[str]:
-        return [f"The image is a {self.image}, and downloads read it from disk. Each store has three hosts, and nginx one.",
-                "Clients use TLS, except with Garage, which offers none.",
+        return [f"The image is a {self.image}, and downloads read it from disk. Glance and nginx have one host, and the others three.",
+                "Clients use TLS, except with Garage and Glance. Glance has its file store, and runs only over loopback.",
                 f"The figures are medians of {self.rounds} round{'s' * (self.rounds > 1)}, with the lowest and the highest result.",
                 f"All hosts and the client share {measure.machine()}."]
 
@@ -51,11 +51,11 @@ class Report:
         (download, *_), (upload, *others), (space, *spaces) = (self.bars(*figure) for figure in (
             ("link download", "rate"), ("link upload", "rate"), ("space", "mib")))
         best = max(others, key=lambda bar: bar.median)
-        return (f"![Downloads and uploads of a real image, beside Garage, MinIO and nginx]({CHART})\n\n"
+        return (f"![Downloads and uploads of a real image, beside Garage, MinIO, Glance and nginx]({CHART})\n\n"
                 f"* **Transfers:** {self.ways['link']}, a real image is downloaded at {download.median:,.0f} MB/s and uploaded at {upload.median:,.0f} MB/s. "
                 f"{best.name} uploads it at {best.median:,.0f} MB/s.\n"
                 f"* **Disk space:** three replicas of that {self.image} take {space.median:,.0f} MiB. "
-                + " and ".join(f"{bar.name} needs {bar.median:,.0f} MiB" for bar in spaces) + ".\n")
+                + "The others need: " + ", ".join(f"{bar.name} {bar.median:,.0f} MiB" for bar in spaces) + ".\n")
 
     def publish(self, root: str = lib.ROOT) -> None:
         pages = {pathlib.Path(root, "README.md"): self.readme(),

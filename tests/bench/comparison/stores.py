@@ -1,4 +1,4 @@
-"""Tessera, Garage, MinIO and nginx behind one interface."""
+"""Tessera, Garage, MinIO, Glance and nginx behind one interface."""
 import abc
 import contextlib
 import glob
@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 from unittest import mock
 
+import glance_service
 import lib
 import measure
 from lib import netlab, privileges, releases
@@ -22,6 +23,7 @@ from .system import START_SECONDS, curl, disk_bytes, once_started, run, temporar
 PACKAGES = {"garage": "garage", "minio": "minio-server", "nginx": "nginx"}  # by program
 LOCAL_ADDRESS = "192.0.2.1"  # MinIO refuses loopback addresses for its hosts; this one exists only in our namespace
 BASELINE = "0.6.0"  # the last release that neither compressed nor relayed chunks
+PREVIOUS = "0.8.0"  # the last one in which each host unpacked and hashed each chunk
 
 
 class Place(NamedTuple):
@@ -53,6 +55,10 @@ class Store(abc.ABC):
     @abc.abstractmethod
     def empty_last_host(self) -> None:
         """Deletes the host's data, and does what an operator must do to have it refilled."""
+
+    def space(self) -> int:
+        """The bytes on the disks of all hosts."""
+        return sum(disk_bytes(self.data_dir(host)) for host in range(3))
 
     def held(self, host: int) -> float:
         """For how many bytes of images the host has its share."""
@@ -131,8 +137,9 @@ class Tessera(Store):
         return [{replica["host"]: replica["state"] for replica in row["replicas"]} for row in rows]
 
     def settle(self, without: str = "") -> None:
-        """Waits until each image has three replicas, no surplus one, and none on the host `without`."""
-        wait("three replicas of each image", lambda: all(list(states.values()) == ["present"] * 3 and without not in states
+        """Waits until each image has all its replicas, no surplus one, and none on the host `without`."""
+        count = min(3, len(self.cluster.hosts()))
+        wait("every replica of every image", lambda: all(list(states.values()) == ["present"] * count and without not in states
                                                          for states in self.replicas()))
 
     def add_host(self) -> None:
@@ -157,20 +164,55 @@ class Tessera(Store):
 
 
 class Baseline(Tessera):
-    name = f"Tessera {BASELINE}"
+    name, release = f"Tessera {BASELINE}", BASELINE
     settings = "It has its default settings."
 
-    def __init__(self, stack: contextlib.ExitStack) -> None:
-        self.programs = {"TESSERA_BIN": releases.release(BASELINE)}
+    def __init__(self, stack: contextlib.ExitStack, cluster: lib.Cluster | None = None) -> None:
+        self.programs = {"TESSERA_BIN": releases.release(self.release)}
         with mock.patch.dict(os.environ, self.programs):
-            super().__init__(stack)
+            super().__init__(stack, cluster)
 
     def version(self) -> str:
-        return f"at commit {releases.RELEASES[BASELINE]}"
+        return f"at commit {releases.RELEASES[self.release]}"
 
     def empty_last_host(self) -> None:
         with mock.patch.dict(os.environ, self.programs):
             super().empty_last_host()
+
+
+class Previous(Baseline):
+    name, release = f"Tessera {PREVIOUS}", PREVIOUS
+
+
+class Glance(Store):
+    """One host with the file store. It listens only on loopback."""
+    name = "Glance"
+    settings = "It stores one plain copy without syncing it, and has neither TLS nor token checks."
+
+    def __init__(self, stack: contextlib.ExitStack) -> None:
+        self.service = stack.enter_context(glance_service.Glance())
+        self.dir = self.service.dir
+
+    def version(self) -> str:
+        return run("dpkg-query", "--show", "--showformat", "${source:Upstream-Version}", "glance-api")
+
+    def pids(self) -> list[int]:
+        return list(self.service.pids())
+
+    def data_dir(self, host: int) -> str:
+        return os.path.join(self.dir, "images")
+
+    def space(self) -> int:
+        return disk_bytes(self.data_dir(0))
+
+    def new_image(self, disk_format: str = "raw") -> list[str]:
+        status, text = self.service.call("POST", "/v2/images", {"name": "bench", "disk_format": disk_format, "container_format": "bare"})
+        if status != 201:
+            raise Failure(f"Glance makes no image: {status} {text[:200]}")
+        return ["-H", "Content-Type: application/octet-stream", f"http://{self.service.address}/v2/images/{json.loads(text)['id']}/file"]
+
+    def empty_last_host(self) -> None:
+        raise Failure("Glance has no other host to refill from")
 
 
 class Peer(Store):
@@ -292,10 +334,11 @@ class MinIO(Peer):
                 "a refill writes half as many, and only one host may be lost. It computes MD5 and HighwayHash, but no SHA-512. "
                 "Its hosts use no TLS.")
     share = 0.5
+    tuning: dict[str, str] = {}
 
     def start_host(self, host: int) -> None:
         drives = [f"{self.scheme}://{self.address(n)}{self.data_dir(n)}" for n in range(3)]
-        self.start(host, "server", "--certs-dir", self.certs, "--address", self.address(host), *drives,
+        self.start(host, "server", "--certs-dir", self.certs, "--address", self.address(host), *drives, **self.tuning,
                    MINIO_ROOT_USER=self.key, MINIO_ROOT_PASSWORD=self.secret, MINIO_UPDATE="off", MINIO_CALLHOME_ENABLE="off",
                    MINIO_BROWSER="off", MINIO_CI_CD="1")  # the last one allows drives on the root file system
 
@@ -316,6 +359,12 @@ class SecureMinIO(MinIO):
     """With TLS for its clients and between its hosts, as Tessera has it."""
     scheme = "https"
     settings = MinIO.settings.replace("no TLS", "TLS")
+
+
+class CompressingMinIO(SecureMinIO):
+    name = "MinIO with compression"
+    settings = SecureMinIO.settings + " It compresses all objects."
+    tuning = {"MINIO_COMPRESSION_ENABLE": "on", "MINIO_COMPRESSION_MIME_TYPES": "*"}
 
 
 class Nginx(Peer):

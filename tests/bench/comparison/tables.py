@@ -2,7 +2,7 @@
 import measure
 from measure import say
 
-from .stores import Baseline
+from .stores import Baseline, Previous
 
 Figures = dict[str, list[dict[str, float]]]
 
@@ -22,9 +22,18 @@ LINK_ROWS: tuple[tuple[str, str, str, float | str], ...] = (
 ROWS = {"download": "download from disk", "upload": "upload", "refill": "refill of an emptied host", "drain": "drain", "rebalance": "rebalance",
         "scrub": "scrub", "put over TLS": "upload over TLS", "pieces": "`tessera image upload`", "small": "uploads of 2 to 12 MiB"}
 
-# what, the figure, the one that it is divided by, the key in both, and the limit
+# what, the figure, the one that it is divided by (if any), the key in both, and the limit
 RATIOS = (
     ("a real image's download rate, compared with Garage's", "loopback download Tessera", "loopback download Garage", "rate", "at least", 1),
+    ("a real image's download CPU time, compared with nginx's", "loopback download Tessera", "loopback download nginx", "cpu", "at most", 1.7),
+    ("a real image's upload CPU time, compared with Garage's", "loopback upload Tessera", "loopback upload Garage", "cpu", "at most", 1),
+    ("a real image's upload rate, compared with Garage's", "loopback upload Tessera", "loopback upload Garage", "rate", "", 0),
+    ("the CPU time of both peers in that upload, compared with the receiver's", "loopback upload Tessera", "", "others", "at most", 0.667),
+    ("page faults for each GiB of that upload", "loopback upload Tessera", "", "faults", "at most", 30_000),
+    *((f"the CPU time of {what}, compared with {Previous.name}", f"{figure} Tessera", f"{figure} {Previous.name}", "cpu", "at most", limit)
+      for what, figure, limit in (("a real image's upload", "qcow2 upload", 0.9), ("its download", "qcow2 download", 0.9),
+                                  ("a compressed image's upload", "compressed upload", 1), ("its download", "compressed download", 1),
+                                  ("an upload to two hosts", "two hosts upload", 1), ("its download", "two hosts download", 1))),
     (f"an upload's CPU time, compared with {Baseline.name}", "upload Tessera", f"upload {Baseline.name}", "cpu", "at most", 1.05),
     (f"a refill's CPU time, compared with {Baseline.name}", "refill Tessera", f"refill {Baseline.name}", "cpu", "at most", 1.05),
     (f"a download's CPU time, compared with {Baseline.name}", "download Tessera", f"download {Baseline.name}", "cpu", "at most", 1.05),
@@ -92,7 +101,10 @@ def report_ratios(figures: Figures) -> bool:
     row("Tessera", "ratio", "limit", "met")
     row(*["---"] * 4)
     for what, ours, other, key, bound, limit in RATIOS:
-        ratio = measure.middle([{key: a[key] / b[key]} for a, b in zip(figures.get(ours, []), figures.get(other, []))], key)
+        rounds = figures.get(ours, [])
+        if other:
+            rounds = [{key: a[key] / b[key]} for a, b in zip(rounds, figures.get(other, []))]
+        ratio = measure.middle(rounds, key)
         if not ratio:
             continue
         if not bound:

@@ -5,7 +5,7 @@ from collections.abc import Callable
 import measure
 from measure import GIB
 
-from .stores import Store
+from .stores import Store, Tessera
 from .system import share_priority
 from .tables import Figures, keep
 
@@ -18,10 +18,13 @@ def timed(figures: Figures, phase: str, store: Store, operation: Callable[[], fl
     pids = store.pids()
     share_priority(pids)
     with measure.Profile(profile, phase.replace(" ", "-"), pids):
+        first, faults = measure.cpu_seconds(pids[:1]), measure.page_faults(pids)
         cpu, began = measure.cpu_seconds(pids), time.monotonic()
         moved = operation()
         seconds = time.monotonic() - began
         aftermath()
         time.sleep(AFTERMATH_SECONDS)
         cpu = measure.cpu_seconds(pids) - cpu
-    keep(figures, f"{phase} {store.name}", rate=moved / 1e6 / seconds, cpu=cpu * GIB / moved, seconds=seconds)
+        first, faults = measure.cpu_seconds(pids[:1]) - first, measure.page_faults(pids) - faults
+    keep(figures, f"{phase} {store.name}", rate=moved / 1e6 / seconds, cpu=cpu * GIB / moved, seconds=seconds, faults=faults * GIB / moved,
+         **({"others": (cpu - first) / first} if isinstance(store, Tessera) else {}))

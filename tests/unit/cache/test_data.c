@@ -156,6 +156,9 @@ static void a_damaged_chunk_is_fetched_again(void **state)
     check(sim_fs_tamper(w.o.fs, chunk_path(0, 2), SIM_FS_REMOVE, 0));
     check(GET(0) == 0 && GET(0) == 0);
     check_int(w.sent, 7);
+    check(sim_fs_flip(w.o.fs, chunk_path(0, 3), 9, 1)); /* the file's times stay as they were */
+    check(GET(0) == 0 && GET(0) == 0);
+    check_int(w.sent, 8);
     world_end();
 }
 

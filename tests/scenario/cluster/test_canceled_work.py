@@ -1,4 +1,5 @@
 """A seeded mix of transfers that finish, break off or lose their image, and of odd requests, while an operator reloads, stops and kills hosts.
+Five projects send them, among them snapshots that share blocks, and some downloads are read slowly.
 No host may crash, no download may have wrong bytes, and when all images are deleted, nothing may be left of them.
 
 HOSTS_BIN names a folder whose tesserad was built with a sanitizer, and each of its reports fails the test. SEED repeats the choices of a run,
@@ -15,29 +16,36 @@ import pathlib
 import random
 import re
 import signal
+import socket
+import threading
 import time
 
 import lib
-from lib import file_server, machines, odd_requests
+from lib import file_server, machines, nights, odd_requests, tenants
 
 LONG_ONLY = True  # tools/test --ci runs it by name, with the address sanitizer
 
 HOSTS_BIN = os.environ.get("HOSTS_BIN", lib.BIN)
-SECONDS = int(os.environ.get("MIX_SECONDS", 240 if lib.LONG else 15))
+SECONDS = int(os.environ.get("MIX_SECONDS", 240 if lib.LONG else 60))
 SEED = lib.seed_from_environment()
 CHUNK = 64 * 1024  # small, so that the time goes into the beginnings and ends of transfers
 BYTES = {"Content-Type": "application/octet-stream"}
-IMAGES_KEPT = 8
+IMAGES_KEPT = 16
+PROJECTS = 5
 
 
 class Refused(Exception):
     """A host that is starting or stopping has not done the first step of an action."""
 
 
+def text(source, size):
+    return source.randbytes(size).translate(b"acgt" * 64)
+
+
 def content(source):
-    """New, shared and empty chunks, and often a short last one."""
-    kinds = [lambda: source.randbytes(CHUNK), lambda: random.Random(source.randrange(4)).randbytes(CHUNK), lambda: bytes(CHUNK)]
-    chunks = [source.choices(kinds, (4, 2, 1))[0]() for _ in range(source.choice([1, 2, 8, 9, 20]))]
+    """Compressible, random, shared and empty chunks, and often a short last one."""
+    kinds = [lambda: text(source, CHUNK), lambda: source.randbytes(CHUNK), lambda: random.Random(source.randrange(4)).randbytes(CHUNK), lambda: bytes(CHUNK)]
+    chunks = [source.choices(kinds, (4, 3, 2, 1))[0]() for _ in range(source.choice([1, 2, 8, 9, 20]))]
     return b"".join(chunks) + source.randbytes(source.choice([0, 1, 512]))
 
 
@@ -64,23 +72,40 @@ def start(host):
                       TSAN_OPTIONS=f"second_deadlock_stack=1:{reports}", **batches)
 
 
+def spill_files(host):
+    """The files in which the data of slow readers waits."""
+    count = 0
+    with contextlib.suppress(OSError):  # the host may be down
+        for path in list(pathlib.Path(f"/proc/{host.process.pid}/fd").iterdir()):
+            with contextlib.suppress(OSError):
+                count += "/spill-" in os.readlink(path)
+    return count
+
+
 class Mix:
     """Each action takes its thread's random source, and returns how it has ended."""
 
-    def __init__(self, hosts, password, files_port):
+    def __init__(self, hosts, files_port):
         self.hosts, self.files_port = hosts, files_port
         self.tls = lib.trusting(hosts[0].data / "certs" / "ca.pem")
         self.operations = odd_requests.operations()
         self.images, self.wrong = {}, []  # the data of acknowledged images; what must not happen
-        admin = {"name": "admin", "domain": {"id": "default"}}
-        login = {"identity": {"methods": ["password"], "password": {"user": {**admin, "password": password}}}, "scope": {"project": admin}}
-        self.token = hosts[0].call("POST", "/identity/v3/auth/tokens", {"auth": login}).headers["X-Subject-Token"]
+        self.awaited = {"snapshot shared", "slow_download beside files"}  # outcomes without which the mix would prove less
+        self.tokens = [tenants.token_in_new_project(hosts[0].call, f"project{n}", "admin") for n in range(PROJECTS)]
+        self.own = threading.local()  # the project of a thread, and the disk of its server
+        self.own.token = self.tokens[0]
 
     @contextlib.contextmanager
-    def request(self, source, method, path, body=None, headers=None):
-        port = source.choice(self.hosts).ports[0]
+    def request(self, source, method, path, body=None, headers=None, thin=False):
+        port = (self.hosts[0] if thin else source.choice(self.hosts)).ports[0]  # only a crowd of slow readers needs files
         with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", port, timeout=120, context=self.tls)) as connection:
-            connection.request(method, path, body, {"X-Auth-Token": self.token, **(headers or {})})
+            if thin:  # otherwise the kernel's buffers would take a whole image
+                connection.sock = self.tls.wrap_socket(socket.socket(), server_hostname="127.0.0.1")
+                connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
+                connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
+                connection.sock.settimeout(120)
+                connection.sock.connect(("127.0.0.1", port))
+            connection.request(method, path, body, {"X-Auth-Token": self.own.token, **(headers or {})})
             yield connection
 
     def call(self, source, method, path, body=None, headers=None):
@@ -99,8 +124,8 @@ class Mix:
             raise Refused
         return reply.json()
 
-    def create(self, source):
-        return self.post(source, "/v2/images", {"name": "mix", "disk_format": "raw", "container_format": "bare"})["id"]
+    def create(self, source, **fields):
+        return self.post(source, "/v2/images", {"name": "mix", "disk_format": "raw", "container_format": "bare", **fields})["id"]
 
     def delete(self, source, image):
         self.images.pop(image, None)
@@ -123,6 +148,18 @@ class Mix:
         if self.put(source, f"/v2/images/{image}/file", data, end, f"/v2/images/{image}") == 204 and end == "whole":
             self.images[image] = data
         return end
+
+    def snapshot(self, source):
+        for _ in range(3):
+            at = source.randrange(0, len(self.own.disk), 4096)
+            self.own.disk[at:at + 4096] = text(source, 4096)
+        image, data = self.create(source, instance_uuid=self.own.server), bytes(self.own.disk)
+        end = source.choice(["whole", "whole", "whole", "cut", "deleted"])
+        if self.put(source, f"/v2/images/{image}/file", data, end, f"/v2/images/{image}") != 204 or end != "whole":
+            return end
+        mapped = nights.is_mapped(lambda *words: self.call(source, *words), image)
+        self.images[image] = data
+        return "shared" if mapped else end
 
     def pieces(self, source):
         image, data, end = self.create(source), content(source), source.choice(["whole", "cut", "deleted"])
@@ -165,6 +202,23 @@ class Mix:
             self.wrong.append(f"a download of {image} has wrong bytes")
         return end
 
+    def slow_download(self, source):
+        large = [image for image in list(self.images.items()) if len(image[1]) >= 20 * CHUNK]
+        if not large:
+            raise Refused
+        (image, data), got, spilled = source.choice(large), b"", False
+        at = source.randrange(14 * CHUNK)
+        with self.request(source, "GET", f"/v2/images/{image}/file", None, {"Range": f"bytes={at}-"}, thin=True) as connection, connection.getresponse() as reply:
+            for _ in range(source.randrange(2, 6)):
+                got += reply.read(source.randrange(2 * CHUNK))
+                time.sleep(source.uniform(0.2, 1))
+                spilled = spilled or spill_files(self.hosts[0])
+            if source.random() < 0.6:
+                got += reply.read()
+        if reply.status == 206 and not data.startswith(got, at):
+            self.wrong.append(f"a slow download of {image} has wrong bytes")
+        return "beside files" if spilled else "from memory"
+
     def odd(self, source):
         image = self.create(source)
         if source.random() < 0.5:
@@ -195,12 +249,14 @@ class Mix:
     def repeat(self, number, actions):
         """Until the time is over, and each action has got through once. Returns how often each one has ended in which way."""
         source, counts, began = random.Random(f"{SEED}/{number}"), collections.Counter(), time.monotonic()
+        self.own.token, self.own.server, self.own.disk = self.tokens[number % PROJECTS], lib.new_id(), bytearray(text(source, 24 * CHUNK))
         untried = set(actions)
-        while time.monotonic() - began < SECONDS + (120 if untried else 0):
+        while time.monotonic() - began < SECONDS + (120 if untried or self.awaited else 0):
             action = source.choice(actions)
             try:
                 counts[f"{action.__name__} {action(source)}"] += 1
                 untried.discard(action)
+                self.awaited.difference_update(counts)
             except TimeoutError:
                 self.wrong.append(f"{action.__name__} got no answer")
             except (Refused, *lib.NETWORK_ERRORS):
@@ -221,11 +277,13 @@ def run_mix(mix, results):
     source = random.Random(SEED)
     for operation in mix.operations:
         mix.call(source, *odd_requests.make(source, operation))
-    work = [[mix.upload, mix.upload, mix.pieces, mix.imports, mix.download]] * 4 + [[mix.odd], [mix.operate]]
+    work = [[mix.upload, mix.upload, mix.snapshot, mix.snapshot, mix.pieces, mix.imports, mix.download]] * PROJECTS
+    work += [[mix.slow_download]] * 24 + [[mix.odd], [mix.operate]]
     with concurrent.futures.ThreadPoolExecutor(len(work)) as pool:
         counts = sum(pool.map(mix.repeat, range(len(work)), work), collections.Counter())
     results.note(", ".join(f"{name}: {count}" for name, count in sorted(counts.items())))
     results.equal("each request got a proper answer", sorted(set(mix.wrong))[:10], [])
+    results.equal("snapshots have shared blocks, and slow readers have used files", mix.awaited, set())
     results.equal("the acknowledged images are whole", [image[0] for image in mix.images.items() if not mix.hosts[0].serves(image)], [])
 
 
@@ -249,14 +307,15 @@ def canceled_work(site, results):
     results.note(f"SEED={SEED}")
     port = file_server.serve(Files)
     settings = {"chunk_bytes": CHUNK, "workers": 2, "replicas": 2, "drain_timeout_ms": "1s", "heartbeat_ms": "200ms", "election_ms": "1s",
-                "import_ports": port, "import_addresses_allowed": "127.0.0.1/32"}
+                "buffers_relay_bytes": "1MiB", "import_ports": port, "import_addresses_allowed": "127.0.0.1/32"}
     try:
         first, *others = hosts = [start(site.machine(**settings)) for _ in range(3)]
-        password = re.search(r"admin: (\S+)", first.must("cluster", "init"))[1]
+        first.must("cluster", "init")
         for host in others:
             host.join(first)
         machines.await_voters(*hosts)
-        run_mix(Mix(hosts, password, port), results)
+        nights.turn_on(first.command)
+        run_mix(Mix(hosts, port), results)
         delete_all(hosts, results)
         for host in hosts:
             host.stop()

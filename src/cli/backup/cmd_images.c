@@ -27,6 +27,9 @@ static void note_image(struct contents *c, const json_t *record)
         json_t *value = json_object_get(record, copied[i]);
         json_object_set(image, copied[i], value != NULL ? value : json_null());
     }
+    char created[TIME_TEXT];
+    time_format_seconds(json_int(record, "created_at", 0), created);
+    json_set_str(image, "created_at", created);
     if (json_obj(record, "deleted") != NULL) {
         json_set_str(image, "status", "deleted");
     }
@@ -112,7 +115,7 @@ static json_t *list_with_owners(const struct contents *c)
 static void print_images(const json_t *list)
 {
     static const char *const titles[] = {"ID",     "NAME", "OWNER", "VISIBILITY",
-                                         "STATUS", "SIZE", "DATA"};
+                                         "STATUS", "SIZE", "DATA",  "CREATED!"};
     struct table *t = table_new(titles, array_len(titles));
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *image = json_array_get(list, i);
@@ -126,7 +129,8 @@ static void print_images(const json_t *list)
                                json_str_or(image, "visibility", "-"),
                                json_str_or(image, "status", "-"),
                                size,
-                               json_str(image, "data")};
+                               json_str(image, "data"),
+                               json_str(image, "created_at")};
         table_row(t, cells);
     }
     table_print(t);

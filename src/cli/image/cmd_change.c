@@ -1,12 +1,14 @@
 /* tessera image set | unset | delete | undelete | purge | deactivate | reactivate */
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/image/commands.h"
 #include "cli/image/deleted.h"
 #include "cli/image/fields.h"
 #include "cli/image/image_patch.h"
 #include "cli/image/images.h"
+#include "cli/image/impact.h"
 #include "cli/image/kind.h"
 #include "cli/image/nova_values.h"
 #include "cli/image/selection.h"
@@ -214,22 +216,23 @@ static const char *consequence(struct cli *cli, const struct verb *verb, json_t 
                 : "This deletes, and cannot be undone:";
 }
 
-static int confirm_named(struct cli *cli, const struct verb *verb, json_t *images)
+static void print_named(struct cli *cli, const struct verb *verb, json_t *images)
 {
-    buf_auto_t text = {0};
+    FILE *stream = cli_confirm_stream();
     const char *id;
     json_t *image;
-    (void)buf_append_str(&text, consequence(cli, verb, images));
+    (void)fprintf(stream, "%s\n", consequence(cli, verb, images));
     json_object_foreach(images, id, image)
     {
         char_auto_t *name = print_safe_json(json_object_get(image, "name"), 0);
-        (void)buf_printf(&text, "\n  %s  %s", id, name);
+        (void)fprintf(stream, "  %s  %s  created %s\n", id, name,
+                      json_str_or(image, "created_at", "-"));
         if (kind_is_shelved(image)) {
-            (void)buf_append_str(&text, "\n    Warning: this is probably the only disk of a "
-                                        "shelved server, which cannot be unshelved without it.");
+            (void)fputs("    Warning: this is probably the only disk of a shelved server, which "
+                        "cannot be unshelved without it.\n",
+                        stream);
         }
     }
-    return cli_confirm_loss(false, tsr_need(text.data));
 }
 
 static int read_filtered(struct cli *cli, const struct filter *f, json_t *images)
@@ -274,7 +277,7 @@ static int end_dry_run(const struct cli *cli, json_t *images)
 {
     (void)fputs("Nothing was changed, because of --dry-run.\n", cli_confirm_stream());
     if (cli->json) {
-        json_auto_t *records = selection_images(images);
+        json_auto_t *records = images_values(images);
         print_json(records);
     }
     return CLI_OK;
@@ -283,9 +286,10 @@ static int end_dry_run(const struct cli *cli, json_t *images)
 static int run_removal(struct cli *cli, const struct verb *verb)
 {
     json_auto_t *fields = json_object(), *images = json_object();
+    in_use_auto_t use = {0};
     struct filter f;
     int words = cli->argc;
-    if (!filter_take(cli, fields, &f)) {
+    if (!filter_take(cli, fields, &use, &f)) {
         return CLI_USAGE;
     }
     bool filtered = cli->argc < words;
@@ -295,14 +299,24 @@ static int run_removal(struct cli *cli, const struct verb *verb)
     if (rv != CLI_OK) {
         return rv;
     }
-    if (filtered || dry_run) {
+    bool any = json_object_size(images) > 0, previews = filtered || dry_run;
+    bool asks = !yes && !dry_run && isatty(STDIN_FILENO) == 1;
+    if (previews) {
         preview(cli, verb, images);
+    } else if (asks) {
+        print_named(cli, verb, images);
+    }
+    if (any && (previews || asks)) {
+        impact_tell_space(cli, images, verb == &purge);
+    }
+    if (any && (dry_run || asks)) {
+        impact_tell_servers(cli, &use, images, asks ? cli_confirm_stream() : stderr);
     }
     if (dry_run) {
         return end_dry_run(cli, images);
     }
-    if (!yes && json_object_size(images) > 0) {
-        rv = filtered ? cli_confirm(false) : confirm_named(cli, verb, images);
+    if (any && (filtered || asks)) { /* a script needs no --yes for images that it names */
+        rv = cli_confirm(yes);
     }
     return rv == CLI_OK ? apply_to_each(cli, verb, images) : rv;
 }

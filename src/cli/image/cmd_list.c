@@ -77,7 +77,20 @@ static size_t id_length(const json_t *images)
     return fits ? UUID_TEXT : short_id_length(images);
 }
 
-/* A terminal gets the day alone, and at most a few columns of the owner. */
+/* Nova gives all backups of a server one name, and may make several on one day. */
+static bool days_tell_apart(const json_t *images)
+{
+    json_auto_t *seen = json_object();
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        const json_t *image = json_array_get(images, i);
+        json_auto_t *key = json_sprintf("%.10s %s", json_str_or(image, "created_at", ""),
+                                        json_str_or(image, "name", ""));
+        (void)json_set_bool(seen, json_string_value(key), true);
+    }
+    return json_object_size(seen) == json_array_size(images);
+}
+
+/* A terminal gets the day alone if that is enough, and at most a few columns of the owner. */
 static void print_images(const json_t *images, const json_t *names)
 {
     enum { DAY = 10, OWNER_WIDTH = 15 };
@@ -85,14 +98,14 @@ static void print_images(const json_t *images, const json_t *names)
                                          "FORMAT?\?", "VISIBILITY?\?", "CREATED?", "OWNER?"};
     struct table *t = table_new(titles, array_len(titles));
     size_t length = id_length(images);
-    bool brief = table_screen_width() > 0;
+    bool brief = table_screen_width() > 0, by_day = brief && days_tell_apart(images);
     for (size_t i = 0; i < json_array_size(images); i++) {
         const json_t *image = json_array_get(images, i);
         const char *owner_id = json_str_or(image, "owner", "-");
         char size[32], created[TIME_TEXT];
         char_auto_t *owner = tsr_need(strdup(json_str_or(names, owner_id, owner_id)));
         format_bytes(json_int(image, "size", -1), size);
-        (void)str_copy(created, brief ? DAY + 1 : sizeof(created),
+        (void)str_copy(created, by_day ? DAY + 1 : sizeof(created),
                        json_str_or(image, "created_at", "-"));
         text_cut(owner, brief ? OWNER_WIDTH : SIZE_MAX);
         const char *cells[] = {id_end(image, length),
@@ -103,6 +116,43 @@ static void print_images(const json_t *images, const json_t *names)
                                json_str(image, "visibility"),
                                created,
                                owner};
+        table_row(t, cells);
+    }
+    table_print(t);
+}
+
+static void print_deleted(struct cli *cli, const json_t *entries)
+{
+    static const char *const titles[] = {"ID",         "NAME",   "SIZE",   "DELETED?\?",
+                                         "KEPT UNTIL", "OWNER?", "CREATED"};
+    if (json_array_size(entries) == 0 && deleted_delay(cli) == 0) {
+        (void)fputs("tessera: this cluster keeps no deleted images, because the setting "
+                    "delete_delay is off\n",
+                    stderr);
+    }
+    if (cli->json) {
+        print_json(entries);
+        return;
+    }
+    json_auto_t *images = json_array();
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        (void)json_array_append(images, json_obj(json_array_get(entries, i), "image"));
+    }
+    json_auto_t *names = project_names(cli, images);
+    size_t length = id_length(images);
+    struct table *t = table_new(titles, array_len(titles));
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const json_t *entry = json_array_get(entries, i), *image = json_obj(entry, "image");
+        const char *owner = json_str_or(image, "owner", "-");
+        char size[32];
+        format_bytes(json_int(image, "size", -1), size);
+        const char *cells[] = {id_end(image, length),
+                               json_str(image, "name"),
+                               size,
+                               json_str(entry, "deleted_at"),
+                               json_str(entry, "purge_at"),
+                               json_str_or(names, owner, owner),
+                               json_str(image, "created_at")};
         table_row(t, cells);
     }
     table_print(t);
@@ -146,7 +196,7 @@ static int list_deleted(struct cli *cli, const struct filter *f)
     json_auto_t *entries = json_array();
     int rv = filter_choose_deleted(cli, f, entries);
     if (rv == CLI_OK) {
-        deleted_print(cli, entries);
+        print_deleted(cli, entries);
     }
     return rv;
 }
@@ -170,8 +220,9 @@ int cmd_image_list(struct cli *cli)
 {
     json_auto_t *fields = json_object();
     json_auto_t *images = json_array();
+    in_use_auto_t use = {0};
     struct filter f;
-    if (!filter_take(cli, fields, &f) || cli->argc != 0) {
+    if (!filter_take(cli, fields, &use, &f) || cli->argc != 0) {
         return CLI_USAGE;
     }
     int rv = cli_connect_image(cli);

@@ -87,6 +87,22 @@ static int add_quotas(struct cli *cli, struct usage *u)
     return rv;
 }
 
+/* The figure is null while the host cannot tell, as with an older release. */
+static void add_taken(struct cli *cli, struct usage *u)
+{
+    json_auto_t *answer = NULL;
+    (void)connection_try(&cli->conn, "GET", "/v1/space", NULL, &answer);
+    const char *project;
+    json_t *row;
+    json_object_foreach(u->rows, project, row)
+    {
+        bool empty = json_int(row, "size_bytes", 0) + json_int(row, "deleted_bytes", 0) == 0;
+        int64_t bytes = empty ? 0 : json_int(json_obj(answer, "taken_by_project"), project, -1);
+        (void)json_object_set_new(row, "taken_bytes",
+                                  bytes >= 0 ? json_integer(bytes) : json_null());
+    }
+}
+
 /* --- printing ------------------------------------------------------------------------------- */
 
 static const char *label_of(const json_t *row)
@@ -131,37 +147,46 @@ static json_t *sorted_rows(const struct usage *u)
     return sorted;
 }
 
-static const char *size_of(const json_t *row, const char *key, char out[32])
-{
-    format_bytes(json_int(row, key, -1), out);
-    return out;
-}
-
 /* Scripts find a column by its place. So the two that appear only while a project has such data
  * come last. */
-static void print_rows(const json_t *rows)
+static void print_rows(const json_t *rows, bool with_taken)
 {
-    static const char *const titles[] = {"PROJECT",      "IMAGES",     "SIZE",
-                                         "IN SNAPSHOTS", "IN BACKUPS", "DELETED",
-                                         "ID?",          "STAGED",     "UNFINISHED"};
-    size_t shown = array_len(titles) - 2;
+    bool unfinished = false;
     for (size_t n = 0; n < json_array_size(rows); n++) {
-        shown = under_way(json_array_get(rows, n)) > 0 ? array_len(titles) : shown;
+        unfinished |= under_way(json_array_get(rows, n)) > 0;
+    }
+    const struct {
+        const char *title, *key;
+        bool shown;
+    } columns[] = {
+        {"SIZE", "size_bytes", true},
+        {"IN SNAPSHOTS", "snapshot_bytes", true},
+        {"IN BACKUPS", "backup_bytes", true},
+        {"DELETED", "deleted_bytes", true},
+        {"ID?", "project_id", true},
+        {"TAKEN", "taken_bytes", with_taken},
+        {"STAGED", "staged_bytes", unfinished},
+        {"UNFINISHED", "unfinished_bytes", unfinished},
+    };
+    enum { BEFORE = 2, MOST = BEFORE + array_len(columns) };
+    const char *titles[MOST] = {"PROJECT", "IMAGES"}, *keys[MOST] = {0};
+    size_t shown = BEFORE;
+    for (size_t k = 0; k < array_len(columns); k++) {
+        if (columns[k].shown) {
+            titles[shown] = columns[k].title;
+            keys[shown++] = columns[k].key;
+        }
     }
     struct table *t = table_new(titles, shown);
     for (size_t n = 0; n < json_array_size(rows); n++) {
         const json_t *row = json_array_get(rows, n);
-        char count[32], sizes[6][32];
+        char count[32], sizes[MOST][32];
+        const char *cells[MOST] = {label_of(row), count};
         (void)snprintf(count, sizeof(count), "%lld", (long long)json_int(row, "images", 0));
-        const char *cells[] = {label_of(row),
-                               count,
-                               size_of(row, "size_bytes", sizes[0]),
-                               size_of(row, "snapshot_bytes", sizes[1]),
-                               size_of(row, "backup_bytes", sizes[2]),
-                               size_of(row, "deleted_bytes", sizes[3]),
-                               json_str(row, "project_id"),
-                               size_of(row, "staged_bytes", sizes[4]),
-                               size_of(row, "unfinished_bytes", sizes[5])};
+        for (size_t k = BEFORE; k < shown; k++) {
+            format_bytes(json_int(row, keys[k], -1), sizes[k]);
+            cells[k] = json_str_or(row, keys[k], sizes[k]); /* only the id is a text */
+        }
         table_row(t, cells);
     }
     table_print(t);
@@ -189,11 +214,15 @@ int cmd_usage(struct cli *cli)
     {
         (void)row_of(&u, project); /* also those without images */
     }
+    bool is_admin = u.only[0] == 0;
+    if (is_admin) {
+        add_taken(cli, &u);
+    }
     json_auto_t *sorted = sorted_rows(&u);
     if (cli->json) {
         print_json(sorted);
     } else {
-        print_rows(sorted);
+        print_rows(sorted, is_admin);
     }
     return CLI_OK;
 }

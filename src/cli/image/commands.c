@@ -13,6 +13,7 @@
                   "Match a kind: Nova's snapshot or backup, or image for all others"),       \
         CLI_VALUE("--older-than", "AGE",                                                     \
                   "Match an age such as 90d; of deleted images, since the deletion"),        \
+        CLI_FLAG("--unused", "Match images that no server uses; fail if Nova cannot tell"),  \
         CLI_FLAG("--public", "Match only public images"),                                    \
         CLI_FLAG("--community", "Match only community images"),                              \
         CLI_FLAG("--shared", "Match only shared images"),                                    \
@@ -52,6 +53,16 @@ const struct cli_command cli_image_commands[] = {
                    "The command also shows the progress of an import, or why it failed.",
         .examples = CLI_EXAMPLES("tessera image show debian-13"),
         .run = cmd_image_show,
+    },
+    {
+        .name = "image servers",
+        .operands = "IMAGE",
+        .group = CLI_GROUP_IMAGES,
+        .help = "List the servers that use an image",
+        .details = "The command asks Nova in every region, and needs an administrator's login. It "
+                   "fails if Nova cannot show all servers. For a deleted image, give the ID.",
+        .examples = CLI_EXAMPLES("tessera image servers debian-12"),
+        .run = cmd_image_servers,
     },
     {
         .name = "image upload",
@@ -163,8 +174,9 @@ const struct cli_command cli_image_commands[] = {
                         CLI_FLAG("--wrong-format", "Match images that no guest can boot"),
                         CLI_VALUE("--sort", "KEYS", "Sort by these keys before the limit applies"),
                         REMOVAL_OPTIONS),
-        .examples = CLI_EXAMPLES("tessera image delete debian-11 debian-12",
-                                 "tessera image delete --kind snapshot --older-than 90d --dry-run"),
+        .examples = CLI_EXAMPLES(
+            "tessera image delete debian-11 debian-12",
+            "tessera image delete --kind snapshot --older-than 90d --unused --dry-run"),
         .run = cmd_image_delete,
     },
     {
@@ -345,7 +357,8 @@ const struct cli_command cli_image_commands[] = {
         .help = "List projects by the size of their images",
         .details = "Administrators see all projects, and other users see their own. The sizes are "
                    "those of the images, before replicas and deduplication. Deleted images that "
-                   "are still kept are not a part of SIZE.",
+                   "are still kept are not a part of SIZE. Administrators also see TAKEN, the disk "
+                   "space of one replica with shared data counted once.",
         .examples = CLI_EXAMPLES("tessera usage"),
         .run = cmd_usage,
     },

@@ -8,6 +8,7 @@ extern const struct cli_command cli_image_commands[];
 
 int cmd_image_list(struct cli *cli);
 int cmd_image_show(struct cli *cli);
+int cmd_image_servers(struct cli *cli);
 int cmd_image_upload(struct cli *cli);
 int cmd_image_download(struct cli *cli);
 int cmd_image_set(struct cli *cli);

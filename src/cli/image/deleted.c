@@ -5,9 +5,6 @@
 #include <string.h>
 
 #include "cli/image/images.h"
-#include "cli/image/project.h"
-#include "cli/terminal/table.h"
-#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -115,9 +112,9 @@ static void explain_mismatch(const char *word, const json_t *found)
     }
     (void)fprintf(stderr, "tessera: several deleted images match \"%s\". Use an ID:\n", word);
     for (size_t i = 0; i < json_array_size(found); i++) {
-        const json_t *entry = json_array_get(found, i);
-        (void)fprintf(stderr, "  %s  deleted %s\n", json_str_or(json_obj(entry, "image"), "id", ""),
-                      json_str_or(entry, "deleted_at", ""));
+        const json_t *entry = json_array_get(found, i), *image = json_obj(entry, "image");
+        (void)fprintf(stderr, "  %s  deleted %s  created %s\n", json_str_or(image, "id", ""),
+                      json_str_or(entry, "deleted_at", ""), json_str_or(image, "created_at", ""));
     }
 }
 
@@ -144,40 +141,4 @@ int deleted_read(struct cli *cli, const char *word, json_t **image_out)
     }
     *image_out = json_incref(json_obj(json_array_get(found, 0), "image"));
     return CLI_OK;
-}
-
-/* --- printing ------------------------------------------------------------------------------- */
-
-void deleted_print(struct cli *cli, const json_t *entries)
-{
-    static const char *const titles[] = {"ID", "NAME", "SIZE", "DELETED?", "KEPT UNTIL", "OWNER?"};
-    if (json_array_size(entries) == 0 && deleted_delay(cli) == 0) {
-        (void)fputs("tessera: this cluster keeps no deleted images, because the setting "
-                    "delete_delay is off\n",
-                    stderr);
-    }
-    if (cli->json) {
-        print_json(entries);
-        return;
-    }
-    json_auto_t *images = json_array();
-    for (size_t i = 0; i < json_array_size(entries); i++) {
-        (void)json_array_append(images, json_obj(json_array_get(entries, i), "image"));
-    }
-    json_auto_t *names = project_names(cli, images);
-    struct table *t = table_new(titles, array_len(titles));
-    for (size_t i = 0; i < json_array_size(entries); i++) {
-        const json_t *entry = json_array_get(entries, i), *image = json_obj(entry, "image");
-        const char *owner = json_str_or(image, "owner", "-");
-        char size[32];
-        format_bytes(json_int(image, "size", -1), size);
-        const char *cells[] = {json_str(image, "id"),
-                               json_str(image, "name"),
-                               size,
-                               json_str(entry, "deleted_at"),
-                               json_str(entry, "purge_at"),
-                               json_str_or(names, owner, owner)};
-        table_row(t, cells);
-    }
-    table_print(t);
 }

@@ -15,7 +15,6 @@ int deleted_each(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image
 int deleted_read(struct cli *cli, const char *word, json_t **image_out);
 /* Whether the user sees one with this id. Prints nothing. */
 bool deleted_is_kept(struct cli *cli, const char *id);
-void deleted_print(struct cli *cli, const json_t *entries);
 /* For how many seconds a deletion can be undone. 0: not at all, or nobody can say. */
 int64_t deleted_delay(struct cli *cli);
 /* Whether other snapshots may use the blocks of a deleted one. */

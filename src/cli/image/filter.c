@@ -107,8 +107,25 @@ static int read_list(struct cli *cli, struct choice *c, bool hidden)
     {
         add_parameter(&path, "tag", json_string_value(tag));
     }
-    c->wanted = f->order.count == 0 ? f->limit : INT64_MAX; /* the API sends the newest first */
+    /* The API sends the newest first. */
+    c->wanted = f->order.count == 0 && !f->unused ? f->limit : INT64_MAX;
     return images_walk(cli, tsr_need(path.failed ? NULL : path.data), "images", consider, c);
+}
+
+static bool is_needed(const struct filter *f, const json_t *image)
+{
+    return f->unused && in_use_has(f->use, image);
+}
+
+static int drop_needed(struct cli *cli, const struct filter *f, json_t *images)
+{
+    int rv = in_use_require(cli, f->use);
+    for (size_t n = json_array_size(images); n-- > 0;) {
+        if (rv != CLI_OK || is_needed(f, json_array_get(images, n))) {
+            (void)json_array_remove(images, n);
+        }
+    }
+    return rv;
 }
 
 int filter_choose(struct cli *cli, const struct filter *f, json_t *images)
@@ -122,7 +139,10 @@ int filter_choose(struct cli *cli, const struct filter *f, json_t *images)
     if (rv == CLI_OK && !hidden) {
         rv = read_list(cli, &c, false);
     }
-    return rv == CLI_OK && (hidden || f->all) ? read_list(cli, &c, true) : rv;
+    if (rv == CLI_OK && (hidden || f->all)) {
+        rv = read_list(cli, &c, true);
+    }
+    return rv == CLI_OK && f->unused ? drop_needed(cli, f, images) : rv;
 }
 
 /* A list has the community images of the caller's own project, and those of others only on request.
@@ -130,7 +150,7 @@ int filter_choose(struct cli *cli, const struct filter *f, json_t *images)
 static bool is_skipped(const struct filter *f, const json_t *chosen_ids, const json_t *image)
 {
     bool whole = (int64_t)json_object_size(chosen_ids) < f->limit;
-    if (json_object_get(chosen_ids, json_str_or(image, "id", "")) != NULL) {
+    if (json_object_get(chosen_ids, json_str_or(image, "id", "")) != NULL || is_needed(f, image)) {
         return false;
     }
     if (json_bool(image, "os_hidden", false) && !json_bool(f->fields, "os_hidden", false)) {
@@ -190,7 +210,7 @@ static bool matches_deleted(const struct filter *f, const json_t *image)
             return false;
         }
     }
-    return matches(f, image) &&
+    return matches(f, image) && !is_needed(f, image) &&
            (json_bool(image, "os_hidden", false) || !json_bool(f->fields, "os_hidden", false)) &&
            (f->status == NULL || strcmp(f->status, json_str_or(image, "status", "")) == 0) &&
            (f->format == NULL || strcmp(f->format, json_str_or(image, "disk_format", "")) == 0);
@@ -201,6 +221,9 @@ int filter_choose_deleted(struct cli *cli, const struct filter *f, json_t *chose
     json_auto_t *entries = json_array();
     int rv = fields_resolve(cli, f->fields);
     if (rv != CLI_OK || (rv = deleted_read_all(cli, entries)) != CLI_OK) {
+        return rv;
+    }
+    if (f->unused && (rv = in_use_require(cli, f->use)) != CLI_OK) {
         return rv;
     }
     for (size_t i = 0; i < json_array_size(entries); i++) {
@@ -249,9 +272,9 @@ static bool parse_age(struct filter *f)
     return true;
 }
 
-bool filter_take(struct cli *cli, json_t *fields, struct filter *f)
+bool filter_take(struct cli *cli, json_t *fields, struct in_use *use, struct filter *f)
 {
-    *f = (struct filter){.fields = fields, .limit = INT64_MAX};
+    *f = (struct filter){.fields = fields, .use = use, .limit = INT64_MAX};
     f->text = cli_option(cli, "--search");
     f->status = cli_option(cli, "--status");
     f->format = cli_option(cli, "--disk-format");
@@ -272,6 +295,7 @@ bool filter_take(struct cli *cli, json_t *fields, struct filter *f)
     }
     f->failed = f->status != NULL && strcmp(f->status, "failed") == 0;
     f->deleted = cli_flag(cli, "--deleted");
+    f->unused = cli_flag(cli, "--unused");
     f->pending = cli_flag(cli, "--pending");
     f->wrong = cli_flag(cli, "--wrong-format");
     f->all = cli_flag(cli, "--all") || f->wrong; /* guests are still started from hidden images */
@@ -312,7 +336,7 @@ bool filter_check_narrow(const struct filter *f)
         return false;
     }
     if (f->text == NULL && f->status == NULL && f->format == NULL && f->kind == NULL &&
-        f->age == NULL && !f->wrong && json_object_size(f->fields) == 0) {
+        f->age == NULL && !f->wrong && !f->unused && json_object_size(f->fields) == 0) {
         (void)fputs("tessera: --all, --sort and --limit alone select nothing: add a filter such as "
                     "--owner or --older-than\n",
                     stderr);

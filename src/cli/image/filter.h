@@ -4,12 +4,14 @@
 #define CLI_IMAGE_FILTER_H
 
 #include "cli/cli.h"
+#include "cli/image/in_use.h"
 #include "cli/image/order.h"
 
 struct filter {
     const char *text, *status, *format, *kind, *age; /* NULL: any */
     json_t *fields;                                  /* as of fields_take */
-    bool all, pending, wrong, deleted;
+    bool all, pending, wrong, deleted, unused;
+    struct in_use *use;
     bool impossible;   /* a property must have two values */
     bool failed;       /* of the queued images, only those whose import has failed */
     int64_t newest_ms; /* with an age: the latest time of day that matches */
@@ -17,8 +19,8 @@ struct filter {
     int64_t limit;
 };
 
-/* Takes the options out of the words. @fields: an empty object, which must outlast @f. */
-bool filter_take(struct cli *cli, json_t *fields, struct filter *f);
+/* Takes the options out of the words. @fields and @use are empty, and must outlast @f. */
+bool filter_take(struct cli *cli, json_t *fields, struct in_use *use, struct filter *f);
 /* Whether images may be deleted by @f. It must have a condition, and no empty value, as a script's
  * unset variable gives. */
 bool filter_check_narrow(const struct filter *f);

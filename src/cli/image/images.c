@@ -60,6 +60,22 @@ static int walk_both(struct cli *cli, const char *parameters, images_visit *visi
     return images_walk(cli, path, "images", visit, arg);
 }
 
+int images_walk_all(struct cli *cli, images_visit *visit, void *arg)
+{
+    return walk_both(cli, "visibility=all", visit, arg);
+}
+
+json_t *images_values(json_t *by_id)
+{
+    json_t *records = tsr_need(json_array()), *record;
+    const char *id;
+    json_object_foreach(by_id, id, record)
+    {
+        (void)json_array_append(records, record);
+    }
+    return records;
+}
+
 struct each {
     int (*fn)(struct cli *cli, const json_t *image, void *arg);
     void *arg;
@@ -74,7 +90,7 @@ static int visit_with_data(struct cli *cli, json_t *image, void *arg)
 int cli_each_image(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image, void *arg),
                    void *arg)
 {
-    return walk_both(cli, "visibility=all", visit_with_data, &(struct each){fn, arg});
+    return images_walk_all(cli, visit_with_data, &(struct each){fn, arg});
 }
 
 bool images_import_failed(const json_t *image)

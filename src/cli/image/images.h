@@ -14,6 +14,10 @@ int images_walk(struct cli *cli, const char *first, const char *key, images_visi
                 void *arg);
 /* Appends all those items to @all. */
 int images_read_pages(struct cli *cli, const char *first, const char *key, json_t *all);
+/* Visits every image that the user sees, in any status, and hidden ones too. */
+int images_walk_all(struct cli *cli, images_visit *visit, void *arg);
+/* A new array of the records in an object that has them by their ids. @by_id may be NULL. */
+json_t *images_values(json_t *by_id);
 /* The status, or "failed" for an image that is queued because its import has failed. */
 const char *images_condition(const json_t *image);
 bool images_import_failed(const json_t *image);

@@ -1,8 +1,10 @@
 #include "cli/image/selection.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/identity/directory.h"
+#include "cli/image/images.h"
 #include "cli/image/kind.h"
 #include "cli/image/project.h"
 #include "cli/terminal/confirm.h"
@@ -81,6 +83,17 @@ static void say_left_out(const json_t *image, const char *why)
                   json_str_or(image, "id", ""), why);
 }
 
+static void spare_shelved(struct cli *cli, const struct filter *f, json_t *selection)
+{
+    json_auto_t *images = images_values(selection);
+    json_auto_t *disks = in_use_shelved_disks(cli, f->use, images);
+    for (void *at = json_object_iter(disks); at != NULL; at = json_object_iter_next(disks, at)) {
+        say_left_out(json_obj(selection, json_object_iter_key(at)),
+                     "its server is shelved, and it may be that server's only disk");
+        (void)json_object_del(selection, json_object_iter_key(at));
+    }
+}
+
 int selection_make(struct cli *cli, const struct filter *f, json_t *selection)
 {
     json_auto_t *images = tsr_need(json_array()), *skipped = tsr_need(json_array());
@@ -94,6 +107,7 @@ int selection_make(struct cli *cli, const struct filter *f, json_t *selection)
             say_left_out(image, why);
         }
     }
+    spare_shelved(cli, f, selection);
     for (size_t n = 0; rv == CLI_OK && n < json_array_size(skipped); n++) {
         const json_t *image = json_array_get(skipped, n);
         if (!is_foreign(cli, f, image)) {
@@ -105,22 +119,25 @@ int selection_make(struct cli *cli, const struct filter *f, json_t *selection)
     return rv;
 }
 
-json_t *selection_images(json_t *selection)
+static void print_times(const json_t *images)
 {
-    json_t *images = tsr_need(json_array()), *image;
-    const char *id;
-    json_object_foreach(selection, id, image)
-    {
-        (void)json_array_append(images, image);
+    (void)fflush(stdout);
+    for (size_t n = 0; n < json_array_size(images); n++) {
+        const json_t *image = json_array_get(images, n);
+        (void)fprintf(stderr, "  %s  created %s\n", json_str_or(image, "id", ""),
+                      json_str_or(image, "created_at", "-"));
     }
-    return images;
 }
 
+/* A script takes the rest of a line for the name. So only a terminal gets the time of creation in
+ * that line, and otherwise it goes to standard error. */
 void selection_print(const struct cli *cli, json_t *selection)
 {
-    json_auto_t *images = selection_images(selection), *names = project_names(cli, images);
+    json_auto_t *images = images_values(selection), *names = project_names(cli, images);
     char size[32], count[COUNT_TEXT];
     int64_t bytes = 0;
+    FILE *stream = cli_confirm_stream();
+    bool terminal = isatty(fileno(stream)) == 1;
     for (size_t n = 0; n < json_array_size(images); n++) {
         const json_t *image = json_array_get(images, n);
         const char *owner_id = json_str_or(image, "owner", "-");
@@ -128,10 +145,16 @@ void selection_print(const struct cli *cli, json_t *selection)
         char_auto_t *name = print_safe(json_str(image, "name"));
         bytes += json_int(image, "size", 0);
         format_bytes(json_int(image, "size", -1), size);
-        (void)fprintf(cli_confirm_stream(), "  %s  %10s  %-12s  %s\n", json_str_or(image, "id", ""),
-                      size, owner, name);
+        (void)fprintf(stream, "  %s  %10s  %-12s  ", json_str_or(image, "id", ""), size, owner);
+        if (terminal) {
+            (void)fprintf(stream, "%s  ", json_str_or(image, "created_at", "-"));
+        }
+        (void)fprintf(stream, "%s\n", name);
     }
     format_bytes(bytes, size);
-    (void)fprintf(cli_confirm_stream(), "In all: %s with %s.\n",
+    (void)fprintf(stream, "In all: %s with %s.\n",
                   str_count(count, (int64_t)json_array_size(images), "image"), size);
+    if (!terminal && !cli->quiet) {
+        print_times(images);
+    }
 }

@@ -8,9 +8,7 @@
 /* Adds what `image list` shows for @f, except for images that must not or cannot go in bulk, which
  * it names. Returns an exit code, and prints why it failed. */
 int selection_make(struct cli *cli, const struct filter *f, json_t *selection);
-/* Prints each image with its size and owner, and their sum, to where questions go. */
+/* Prints each image with its size, time and owner, and their sum, to where questions go. */
 void selection_print(const struct cli *cli, json_t *selection);
-/* A new array of the records. */
-json_t *selection_images(json_t *selection);
 
 #endif

@@ -1,0 +1,187 @@
+#include "cli/image/in_use.h"
+
+#include <ctype.h>
+
+#include "cli/image/images.h"
+#include "cli/image/kind.h"
+#include "cli/image/nova.h"
+#include "cli/terminal/table.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/id.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/model/image_form.h"
+
+void in_use_free(struct in_use *use)
+{
+    json_decref(use->servers);
+    json_decref(use->shelved);
+    json_decref(use->images);
+}
+
+/* An id may have been typed in capitals. */
+static const char *key_of(const char *id, char out[CLI_IMAGE_ID])
+{
+    (void)str_copy(out, CLI_IMAGE_ID, id != NULL ? id : "");
+    for (char *at = out; *at != '\0'; at++) {
+        *at = (char)tolower((unsigned char)*at);
+    }
+    return out;
+}
+
+/* The server whose disk the image would be if that were shelved, or "". Nova does not tell which of
+ * a server's snapshots that is, and owners can rename it. */
+static const char *server_of_snapshot(const json_t *image, char out[CLI_IMAGE_ID])
+{
+    return key_of(kind_of_image(image) == KIND_SNAPSHOT ? json_str(image, IMAGE_FORM_SERVER) : NULL,
+                  out);
+}
+
+/* --- asking --------------------------------------------------------------------------------- */
+
+/* @user: a server or an image. */
+static void note(json_t *table, const char *id, const json_t *user, const char *uses_as)
+{
+    char key[CLI_IMAGE_ID];
+    if (key_of(id, key)[0] == '\0') {
+        return;
+    }
+    if (json_obj(table, key) == NULL) {
+        (void)json_object_set_new(table, key, json_object());
+    }
+    const char *user_id = json_str_or(user, "id", "");
+    json_t *entry = json_pack("{s:s,s:s?,s:s?,s:s?,s:s}", "id", user_id, "name",
+                              json_str(user, "name"), "status", json_str(user, "status"),
+                              "project_id", json_str(user, "tenant_id"), "uses_as", uses_as);
+    /* A lost note would make the image seem unused. Only a key that is no id can be refused. */
+    if (json_object_set_new(json_obj(table, key), user_id, entry) != 0 && uuid_valid(key)) {
+        tsr_out_of_memory();
+    }
+}
+
+static void note_server(void *arg, const json_t *server)
+{
+    struct in_use *use = arg;
+    note(use->servers, json_str(server, "OS-EXT-SRV-ATTR:ramdisk_id"), server, "ramdisk");
+    note(use->servers, json_str(server, "OS-EXT-SRV-ATTR:kernel_id"), server, "kernel");
+    note(use->servers, json_str(json_obj(server, "image"), "id"), server, "image");
+    if (nova_is_shelved(server)) {
+        note(use->shelved, json_str(server, "id"), server, "shelved disk");
+    }
+}
+
+static int note_image(struct cli *cli, json_t *image, void *arg)
+{
+    static const char *const parts[][2] = {{"ramdisk_id", "ramdisk"}, {"kernel_id", "kernel"}};
+    struct in_use *use = arg;
+    (void)cli;
+    for (size_t i = 0; i < array_len(parts); i++) {
+        const char *id = json_str_or(image, parts[i][0], "");
+        if (!str_ieq(id, json_str_or(image, "id", ""))) {
+            note(use->images, id, image, parts[i][1]);
+        }
+    }
+    return CLI_OK;
+}
+
+bool in_use_ask(struct cli *cli, struct in_use *use, uint64_t limit_ms)
+{
+    if (use->known || use->why.code != 0) {
+        return use->known;
+    }
+    use->servers = tsr_need(json_object());
+    use->shelved = tsr_need(json_object());
+    use->images = tsr_need(json_object());
+    if (nova_each_server(cli, limit_ms, note_server, use, &use->why) != 0) {
+        return false;
+    }
+    use->known = images_walk_all(cli, note_image, use) == CLI_OK;
+    if (!use->known) {
+        (void)err_set(&use->why, TSR_EUNAVAILABLE, "the list of all images cannot be read");
+    }
+    return use->known;
+}
+
+void in_use_say_unknown(const struct in_use *use, FILE *stream)
+{
+    char_auto_t *why = print_safe(use->why.msg);
+    (void)fprintf(stream, "tessera: it is unknown which images are in use: %s\n", why);
+}
+
+int in_use_require(struct cli *cli, struct in_use *use)
+{
+    if (in_use_ask(cli, use, 0)) {
+        return CLI_OK;
+    }
+    in_use_say_unknown(use, stderr);
+    return use->why.code == TSR_EFORBIDDEN || use->why.code == TSR_ENOENT ? CLI_REFUSED
+                                                                          : CLI_UNAVAILABLE;
+}
+
+json_t *in_use_shelved_disks(struct cli *cli, struct in_use *use, const json_t *images)
+{
+    json_auto_t *servers = tsr_need(json_object());
+    json_t *disks = tsr_need(json_object());
+    char server[CLI_IMAGE_ID];
+    struct err err = {0};
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        if (uuid_valid(server_of_snapshot(json_array_get(images, i), server))) {
+            (void)json_set_bool(servers, server, json_obj(use->shelved, server) != NULL);
+        }
+    }
+    int rv =
+        json_object_size(servers) > 0 && !use->known ? nova_find_shelved(cli, servers, &err) : 0;
+    if (rv != 0 && rv != TSR_ENOENT) {
+        char_auto_t *why = print_safe(err.msg);
+        (void)fprintf(
+            stderr, "tessera: the disk of a shelved server may be selected if it was renamed: %s\n",
+            why);
+    }
+    if (rv == TSR_ETIMEOUT) { /* nobody should wait a second time */
+        use->why = err;
+    }
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        const json_t *image = json_array_get(images, i);
+        if (json_bool(servers, server_of_snapshot(image, server), false)) {
+            (void)json_set_bool(disks, json_str_or(image, "id", ""), true);
+        }
+    }
+    return disks;
+}
+
+/* --- answers -------------------------------------------------------------------------------- */
+
+static json_t *users_in(const json_t *table, const json_t *image)
+{
+    char key[CLI_IMAGE_ID];
+    return json_obj(table, key_of(json_str(image, "id"), key));
+}
+
+static json_t *shelved_owner(const struct in_use *use, const json_t *image)
+{
+    char server[CLI_IMAGE_ID];
+    return json_obj(use->shelved, server_of_snapshot(image, server));
+}
+
+json_t *in_use_servers(const struct in_use *use, const json_t *image)
+{
+    json_auto_t *all = tsr_need(json_object());
+    tsr_assert(use->known);
+    (void)json_object_update(all, shelved_owner(use, image));
+    (void)json_object_update_missing(all, users_in(use->servers, image));
+    return images_values(all);
+}
+
+json_t *in_use_images(const struct in_use *use, const json_t *image)
+{
+    tsr_assert(use->known);
+    return images_values(users_in(use->images, image));
+}
+
+bool in_use_has(const struct in_use *use, const json_t *image)
+{
+    tsr_assert(use->known);
+    return users_in(use->servers, image) != NULL || shelved_owner(use, image) != NULL ||
+           users_in(use->images, image) != NULL;
+}

@@ -1,0 +1,405 @@
+#include "cli/image/nova.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/client/login.h"
+#include "tessera/sys/clock.h"
+
+enum {
+    SERVICES_MS = 20000,
+    PAGE_MS = 120000,
+    PAGE_BYTES_MAX = 256 * 1024 * 1024, /* a thousand servers, each with its user data */
+    PROGRESS_SERVERS = 2000,            /* between two lines of progress in a log */
+    LOOKUPS = 8,                        /* at a time, in each region */
+};
+
+/* --- regions -------------------------------------------------------------------------------- */
+
+/* The URL for the login's interface in the region of @endpoint, or else the public one, or any. */
+static const char *url_in_region(const json_t *cloud, json_t *service, const json_t *endpoint)
+{
+    json_auto_t *same = json_array(), *settings = json_deep_copy(cloud);
+    json_t *other;
+    size_t i;
+    json_array_foreach(json_arr(service, "endpoints"), i, other)
+    {
+        if (strcmp(login_region(other), login_region(endpoint)) == 0) {
+            (void)json_array_append(same, other);
+        }
+    }
+    json_auto_t *token =
+        json_pack("{s:[{s:s,s:O}]}", "catalog", "type", "compute", "endpoints", same);
+    (void)json_set_str(settings, "compute_region_name", login_region(endpoint));
+    const json_t *unused, *found = login_endpoint(settings, token, "compute", &unused);
+    if (found == NULL) {
+        found = login_endpoint(NULL, token, "compute", &unused);
+    }
+    return json_str_or(found != NULL ? found : json_array_get(same, 0), "url", "");
+}
+
+static void add_region(json_t *regions, const char *address, const char *name)
+{
+    char url[LOGIN_URL];
+    (void)login_full_url(address, url, sizeof(url));
+    for (size_t n = strlen(url); n > 0 && url[n - 1] == '/'; n--) {
+        url[n - 1] = '\0';
+    }
+    (void)json_object_set_new(regions, url,
+                              json_sprintf("Nova%s%s", name[0] != '\0' ? " in " : "", name));
+}
+
+/* Fills @regions with {URL: its name in messages}. Several regions may boot from one library, so
+ * the login's region only says which of them compute_endpoint_override replaces. */
+static int find_regions(const struct connection *conn, json_t *regions, struct err *err)
+{
+    if (conn->token == NULL) {
+        return err_set(err, TSR_EFORBIDDEN,
+                       "Nova was not asked, because that needs an administrator's login instead of "
+                       "the local socket");
+    }
+    const char *override = login_override(conn->cloud, "compute");
+    const json_t *unused, *own = login_endpoint(conn->cloud, conn->login, "compute", &unused);
+    json_t *catalog = json_arr(conn->login, "catalog"), *service, *endpoint;
+    size_t i, k;
+    if (override != NULL) {
+        add_region(regions, override, login_region(own));
+    }
+    json_array_foreach(catalog, i, service)
+    {
+        bool is_nova = strcmp(json_str_or(service, "type", ""), "compute") == 0;
+        json_array_foreach(is_nova ? json_arr(service, "endpoints") : NULL, k, endpoint)
+        {
+            if (override == NULL || strcmp(login_region(endpoint), login_region(own)) != 0) {
+                add_region(regions, url_in_region(conn->cloud, service, endpoint),
+                           login_region(endpoint));
+            }
+        }
+    }
+    if (json_object_size(regions) > 0) {
+        return 0;
+    }
+    return json_array_size(catalog) > 0
+               ? err_set(err, TSR_ENOENT,
+                         "Nova was not asked, because the catalog has no compute service")
+               : err_set(err, TSR_EFORBIDDEN,
+                         "Nova was not asked, because this login has no catalog");
+}
+
+/* --- calls ---------------------------------------------------------------------------------- */
+
+/* One thread's way to the Nova of one region. */
+struct caller {
+    const struct connection *conn;
+    struct http_client_session *session;
+    const char *url, *name;
+    uint64_t until_ms; /* 0: no limit */
+    int status;        /* of the last reply, or 0 */
+};
+
+static int refused(const struct caller *c, json_t *answer, struct err *err)
+{
+    if (c->status == 403) {
+        return err_set(
+            err, TSR_EFORBIDDEN,
+            "%s has refused (HTTP 403): only an administrator may see the servers of all projects",
+            c->name);
+    }
+    /* The only member is named after the kind of the error. */
+    const json_t *fault = json_object_iter_value(json_object_iter(answer));
+    return err_set(err, c->status == 401 ? TSR_EFORBIDDEN : TSR_EUNAVAILABLE,
+                   "%s has answered with HTTP %d: %s", c->name, c->status,
+                   json_str_or(fault, "message", "no reason given"));
+}
+
+static int get(struct caller *c, const char *path, uint64_t limit_ms, json_t **out, struct err *err)
+{
+    /* From this version on, Nova shows that a cell is down. */
+    static const char *const headers[] = {"OpenStack-API-Version: compute 2.69"};
+    uint64_t now = clock_now_ms();
+    c->status = 0;
+    if (c->until_ms != 0 && now >= c->until_ms) {
+        return err_set(err, TSR_ETIMEOUT, "%s has not answered in time", c->name);
+    }
+    buf_auto_t url = {0};
+    (void)buf_printf(&url, "%s%s", c->url, path);
+    const struct http_client_request request = {.session = c->session,
+                                                .method = "GET",
+                                                .url = tsr_need(url.data),
+                                                .headers = headers,
+                                                .header_count = array_len(headers),
+                                                .timeout_ms =
+                                                    c->until_ms != 0 ? c->until_ms - now : limit_ms,
+                                                .reply_max = PAGE_BYTES_MAX};
+    struct http_client_reply reply = {0};
+    struct err why = {0};
+    int rv = connection_transfer(c->conn, &request, &reply, &why);
+    if (rv != 0) {
+        return err_set(err, rv == TSR_ETIMEOUT ? rv : TSR_EUNAVAILABLE, "%s does not answer: %s",
+                       c->name, why.msg);
+    }
+    c->status = reply.status;
+    *out = reply.body.size > 0 ? json_parse(reply.body.data, reply.body.size) : NULL;
+    http_client_reply_free(&reply);
+    return c->status == 200 ? 0 : refused(c, *out, err);
+}
+
+static int unreadable(const struct caller *c, struct err *err)
+{
+    return err_set(err, TSR_EUNAVAILABLE, "the answer of %s cannot be understood", c->name);
+}
+
+static int cell_is_down(const struct caller *c, struct err *err)
+{
+    return err_set(err, TSR_EUNAVAILABLE, "a cell of %s is down, so its servers cannot be seen",
+                   c->name);
+}
+
+static bool has_unknown_status(const json_t *item)
+{
+    return strcmp(json_str_or(item, "status", ""), "UNKNOWN") == 0;
+}
+
+/* --- all servers ---------------------------------------------------------------------------- */
+
+struct listing {
+    struct caller caller;
+    nova_visit *visit;
+    void *arg;
+    bool quiet, terminal;
+    size_t count, logged;
+};
+
+static void show_progress(struct listing *l)
+{
+    if (!l->quiet && (l->terminal || l->count >= l->logged + PROGRESS_SERVERS)) {
+        (void)fprintf(stderr, "%stessera: asking Nova: %zu servers so far%s",
+                      l->terminal ? "\r\033[K" : "", l->count, l->terminal ? "" : "\n");
+        l->logged = l->count;
+    }
+}
+
+/* A list of several pages silently lacks the servers of a dead cell. Only its services show it. */
+static int check_cells(struct caller *c, struct err *err)
+{
+    json_auto_t *answer = NULL;
+    int rv = get(c, "/os-services?binary=nova-compute", SERVICES_MS, &answer, err);
+    if (rv != 0) {
+        return rv;
+    }
+    const json_t *services = json_arr(answer, "services");
+    for (size_t i = 0; i < json_array_size(services); i++) {
+        if (has_unknown_status(json_array_get(services, i))) {
+            return cell_is_down(c, err);
+        }
+    }
+    return services != NULL ? 0 : unreadable(c, err);
+}
+
+static int visit_page(struct listing *l, const json_t *servers, struct err *err)
+{
+    for (size_t i = 0; i < json_array_size(servers); i++) {
+        const json_t *server = json_array_get(servers, i);
+        bool on_volume = strcmp(json_str_or(server, "image", "?"), "") == 0;
+        if (json_str(server, "id") == NULL ||
+            (!on_volume && json_str(json_obj(server, "image"), "id") == NULL)) {
+            return err_set(err, TSR_EUNAVAILABLE,
+                           "%s does not tell the image of server %s, whose cell may be down",
+                           l->caller.name, json_str_or(server, "id", "?"));
+        }
+        l->visit(l->arg, server);
+        l->count++;
+    }
+    return servers != NULL ? 0 : unreadable(&l->caller, err);
+}
+
+/* Where the marker begins in the link to the next page; "" if it has none. NULL: this is the last
+ * page. The rest of the link is of no use, because its host can be wrong behind a proxy. */
+static const char *next_marker(const json_t *page)
+{
+    const json_t *links = json_arr(page, "servers_links");
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        const json_t *link = json_array_get(links, i);
+        if (strcmp(json_str_or(link, "rel", ""), "next") == 0) {
+            const char *at = strstr(json_str_or(link, "href", ""), "marker=");
+            return at != NULL ? at + strlen("marker=") : "";
+        }
+    }
+    return NULL;
+}
+
+static int read_list(struct listing *l, const char *first, struct err *err)
+{
+    json_auto_t *asked = json_object();
+    char path[512];
+    (void)str_copy(path, sizeof(path), first);
+    for (;;) {
+        json_auto_t *page = NULL;
+        int rv = get(&l->caller, path, PAGE_MS, &page, err);
+        if (rv != 0 || (rv = visit_page(l, json_arr(page, "servers"), err)) != 0) {
+            return rv;
+        }
+        show_progress(l);
+        const char *marker = next_marker(page);
+        if (marker == NULL) {
+            return 0;
+        }
+        int length = (int)strcspn(marker, "&#");
+        int size = snprintf(path, sizeof(path), "%s&marker=%.*s", first, length, marker);
+        if (length == 0 || (size_t)size >= sizeof(path) || json_bool(asked, path, false)) {
+            return unreadable(&l->caller, err);
+        }
+        (void)json_set_bool(asked, path, true);
+    }
+}
+
+static int read_region(struct listing *l, struct err *err)
+{
+    /* A soft-deleted server can be restored, and the usual list lacks it. */
+    static const char *const lists[] = {
+        "/servers/detail?all_tenants=1",
+        "/servers/detail?all_tenants=1&deleted=true&status=SOFT_DELETED"};
+    show_progress(l);
+    int rv = check_cells(&l->caller, err);
+    for (size_t i = 0; i < array_len(lists) && rv == 0; i++) {
+        rv = read_list(l, lists[i], err);
+    }
+    if (rv == 0) {
+        rv = check_cells(&l->caller, err);
+    }
+    if (l->terminal && !l->quiet) {
+        (void)fputs("\r\033[K", stderr);
+    }
+    return rv;
+}
+
+int nova_each_server(const struct cli *cli, uint64_t limit_ms, nova_visit *visit, void *arg,
+                     struct err *err)
+{
+    json_auto_t *regions = tsr_need(json_object());
+    int rv = find_regions(&cli->conn, regions, err);
+    struct listing l = {
+        .visit = visit, .arg = arg, .quiet = cli->quiet, .terminal = isatty(STDERR_FILENO) == 1};
+    l.caller = (struct caller){.conn = &cli->conn,
+                               .session = http_client_session_new(),
+                               .until_ms = limit_ms != 0 ? clock_now_ms() + limit_ms : 0};
+    json_t *name;
+    json_object_foreach(regions, l.caller.url, name)
+    {
+        l.caller.name = json_string_value(name);
+        if ((rv = read_region(&l, err)) != 0) {
+            break;
+        }
+    }
+    http_client_session_free(l.caller.session);
+    return rv;
+}
+
+/* --- single servers ------------------------------------------------------------------------- */
+
+bool nova_is_shelved(const json_t *server)
+{
+    return str_starts(json_str_or(server, "status", ""), "SHELVED") ||
+           str_starts(json_str_or(server, "OS-EXT-STS:vm_state", ""), "shelved") ||
+           strstr(json_str_or(server, "OS-EXT-STS:task_state", ""), "shelving") != NULL;
+}
+
+struct wanted_server {
+    const char *id;
+    atomic_bool shelved;
+};
+
+/* Nova needs some tenths of a second for a server, so several threads share the work. Each region
+ * has its own, so that one which hangs does not use up the time of the others. */
+struct lookup {
+    struct caller caller;
+    struct wanted_server *servers;
+    size_t count;
+    atomic_size_t *next, next_in_region; /* the first thread of a region has the counter */
+    pthread_t thread;
+    bool started;
+    struct err err; /* the last failure */
+};
+
+static void *look_up(void *arg)
+{
+    struct lookup *l = arg;
+    l->caller.session = http_client_session_new();
+    for (size_t i = (*l->next)++; i < l->count; i = (*l->next)++) {
+        char path[64];
+        struct err err = {0};
+        json_auto_t *answer = NULL;
+        (void)snprintf(path, sizeof(path), "/servers/%s", l->servers[i].id);
+        int rv = get(&l->caller, path, NOVA_BRIEF_MS, &answer, &err);
+        const json_t *server = json_obj(answer, "server");
+        if (rv != 0) {
+            l->err = l->caller.status == 404 ? l->err : err;
+        } else if (nova_is_shelved(server)) {
+            l->servers[i].shelved = true;
+        } else if (server == NULL) {
+            (void)unreadable(&l->caller, &l->err);
+        } else if (has_unknown_status(server)) {
+            (void)cell_is_down(&l->caller, &l->err);
+        }
+    }
+    http_client_session_free(l->caller.session);
+    return NULL;
+}
+
+static int look_up_everywhere(const struct cli *cli, json_t *regions, struct wanted_server *servers,
+                              size_t count, struct err *err)
+{
+    struct lookup *all = tsr_need(calloc(json_object_size(regions) * LOOKUPS, sizeof(*all))),
+                  *end = all;
+    struct caller caller = {.conn = &cli->conn, .until_ms = clock_now_ms() + NOVA_BRIEF_MS};
+    json_t *name;
+    json_object_foreach(regions, caller.url, name)
+    {
+        atomic_size_t *next = &end->next_in_region;
+        caller.name = json_string_value(name);
+        for (size_t i = 0; i < LOOKUPS && i < count; i++, end++) {
+            *end =
+                (struct lookup){.caller = caller, .servers = servers, .count = count, .next = next};
+            end->started = pthread_create(&end->thread, NULL, look_up, end) == 0;
+        }
+    }
+    int rv = 0;
+    for (struct lookup *l = all; l < end; l++) {
+        if (l->started) {
+            (void)pthread_join(l->thread, NULL);
+        } else {
+            (void)look_up(l);
+        }
+        if (l->err.code != 0) {
+            *err = l->err;
+            rv = err->code;
+        }
+    }
+    free(all);
+    return rv;
+}
+
+int nova_find_shelved(const struct cli *cli, json_t *servers, struct err *err)
+{
+    json_auto_t *regions = tsr_need(json_object());
+    int rv = find_regions(&cli->conn, regions, err);
+    if (rv != 0) {
+        return rv;
+    }
+    struct wanted_server *wanted = tsr_need(calloc(json_object_size(servers) + 1, sizeof(*wanted)));
+    size_t count = 0;
+    for (void *at = json_object_iter(servers); at != NULL;
+         at = json_object_iter_next(servers, at)) {
+        wanted[count++].id = json_object_iter_key(at);
+    }
+    rv = look_up_everywhere(cli, regions, wanted, count, err);
+    for (size_t i = 0; i < count; i++) {
+        (void)json_set_bool(servers, wanted[i].id, wanted[i].shelved);
+    }
+    free(wanted);
+    return rv;
+}

@@ -1,0 +1,23 @@
+/* Asks Nova about its servers with the user's login, in every region of the catalog. */
+#ifndef CLI_IMAGE_NOVA_H
+#define CLI_IMAGE_NOVA_H
+
+#include "cli/cli.h"
+
+enum { NOVA_BRIEF_MS = 10000 }; /* for how long a script waits, unless it needs the answer */
+
+/* Both calls return 0, or a code with a clause in @err that says why the answer is incomplete.
+ * TSR_ENOENT: the catalog has no Nova. TSR_EFORBIDDEN: there is no login, or Nova refuses it. */
+
+/* Visits the servers of all projects, also the soft-deleted ones, and shows its progress.
+ * @limit_ms: for all calls together; 0: only each call has one. */
+typedef void nova_visit(void *arg, const json_t *server);
+int nova_each_server(const struct cli *cli, uint64_t limit_ms, nova_visit *visit, void *arg,
+                     struct err *err);
+/* The keys of @servers are ids. Sets the values of the shelved ones to true, as far as Nova tells
+ * that within NOVA_BRIEF_MS. */
+int nova_find_shelved(const struct cli *cli, json_t *servers, struct err *err);
+/* Also true while it is being shelved. */
+bool nova_is_shelved(const json_t *server);
+
+#endif

@@ -1,0 +1,116 @@
+"""Cleaning up asks a stand-in for Nova what is in use, and never takes unknown for unused. clients/test_in_use_nova.py has the real one."""
+import itertools
+import json
+import os
+import pty
+
+import lib
+from lib.fake_nova import FakeNova
+from lib.tenant_shell import Shell
+
+UNUSED = ["idle", "nightly", "odd", "old", "with-kernel"]
+DEAD_CELL = 200, {"services": [{"status": "enabled"}, {"status": "UNKNOWN"}]}
+
+
+def stock(client, nova):
+    def add(name, **fields):
+        image = client.create(name, **fields).json()["id"]
+        assert client.upload(image, os.urandom(4096)).status == 204
+        return image
+
+    add("idle")
+    web = nova.add("web\x1b[2J", add("running", image_type="snapshot"))
+    shelved = nova.add("erp", "", "SHELVED_OFFLOADED", "west")
+    add("old", image_type="snapshot", instance_uuid=web)
+    add("odd", image_type="snapshot", instance_uuid="not an ID")
+    add("nightly", image_type="backup", instance_uuid=shelved)
+    add("with-kernel", kernel_id=add("kernel"))
+    add("renamed", image_type="snapshot", instance_uuid=shelved)
+    add("halfway", image_type="snapshot", instance_uuid=nova.add("crm", "", **{"OS-EXT-STS:task_state": "shelving_image_uploading"}))
+    nova.add("gone", add("restorable"), "SOFT_DELETED")
+    nova.add("far", add("elsewhere").upper(), "ERROR", "west")
+    nova.add("last", "", **{"OS-EXT-SRV-ATTR:ramdisk_id": add("ramdisk")})
+
+
+def declined(shell, line):
+    """The question that a terminal gets."""
+    keyboard, terminal = pty.openpty()
+    os.write(keyboard, b"n\n")
+    done = shell.run(line, stdin=terminal)
+    os.close(keyboard)
+    os.close(terminal)
+    return done.stdout
+
+
+def known(results, admin):
+    results.equal("--unused lists what nothing uses", admin.names("--unused"), UNUSED)
+    results.equal("a limit counts only those", admin.names("--unused --limit 1"), ["with-kernel"])
+    servers = json.loads(admin("tessera image servers renamed --json"))
+    results.equal("a shelved server uses its snapshots", [(s["name"], s["uses_as"]) for s in servers], [("erp", "shelved disk")])
+    results.check("a kernel names its image", "with-kernel" in admin.run("tessera image servers kernel").stderr)
+    for words in ("servers running", "delete running", "delete --kind snapshot", "delete running --dry-run 2>&1"):
+        said = declined(admin, f"tessera image {words}")
+        results.check(f"`{words}` names the server, as text", "web" in said and "\x1b" not in said)
+
+
+def unknown(results, admin, nova):
+    before, looks = admin.names(), itertools.count()
+    endless = {"servers": [], "servers_links": [{"rel": "next", "href": "?marker=1"}]}
+    for code, reason, fault in (
+            (3, "administrator", lambda path: (403, {})),
+            (4, "cell of Nova in west", lambda path: "west/public/os-services" in path and DEAD_CELL),
+            (4, "cell of Nova in east", lambda path: "os-services" in path and next(looks) % 2 and DEAD_CELL),
+            (4, "not found", lambda path: "marker" in path and (400, {"badRequest": {"message": "marker not found"}})),
+            (4, "does not tell", lambda path: "detail" in path and (200, {"servers": [{"id": "x", "status": "UNKNOWN"}]})),
+            (4, "understood", lambda path: "SOFT" in path and (200, "a proxy's page")),
+            (4, "understood", lambda path: "detail" in path and (200, endless))):
+        nova.fault = fault
+        for words in ("list --unused", "delete --unused --yes", "purge --unused --yes", "servers idle"):
+            admin.refused(f"tessera image {words}", code, reason)
+    results.check("a question says that it does not know", "unknown which" in declined(admin, "tessera image delete idle"))
+    results.equal("nothing was deleted", admin.names(), before)
+    nova.fault = lambda path: None
+
+
+def scripts(results, admin, nova):
+    nova.asked.clear()
+    nova.fault = lambda path: "east" in path and nova.closed.wait()
+    done = admin.run("tessera image delete --kind snapshot --yes")
+    results.equal("a script goes on while a region hangs", done.returncode, 0)
+    results.check("with a warning", "if it was renamed" in done.stderr)
+    results.equal("and spares the renamed disk in the other one", admin.names("--kind snapshot"), ["renamed"])
+    results.equal("it asks each region about three servers, and nothing else", [path.split("/")[3] for path in nova.asked], ["servers"] * 6)
+    nova.fault = lambda path: None
+    for options, purged in (("--unused", ["odd", "old"]), ("--kind snapshot", ["running"])):
+        results.equal(f"a purge with {options}", sorted(i["name"] for i in json.loads(admin(f"tessera image purge {options} --yes --json"))), purged)
+
+
+def many(results, admin, nova):
+    nova.page = 1000
+    for n in range(10_000):
+        nova.add(f"server{n}", "")
+    nova.asked.clear()
+    done = admin.run("tessera image delete --unused --dry-run")
+    results.equal("ten thousand servers cost one pass", sum("east/public/servers" in path for path in nova.asked), 11 + 1)
+    results.check("with progress", "10000 servers so far" in done.stderr)
+
+
+def body(cluster, results):
+    login, host = cluster.environment("host1", "admin"), cluster.host("host1")
+    with lib.Client(cluster, "host1") as client, FakeNova(cluster.token("host1")) as nova:
+        plain = Shell(cluster, results, login)
+        admin = Shell(cluster, results, {**login, "OS_AUTH_URL": f"{nova.url}/v3", "OS_REGION_NAME": "east", "OS_IMAGE_ENDPOINT_OVERRIDE": host["api_url"]})
+        plain("tessera config set delete_delay 1d")
+        stock(client, nova)
+        plain.refused("tessera image delete --unused --yes", 3, "no compute service")
+        results.check("without a Nova, questions do not mention it", "Nova" not in declined(plain, "tessera image delete idle 2>&1"))
+        local = f"tessera --socket {host['admin_socket']} image delete"
+        plain.refused(f"{local} --unused --yes", 3, "login")
+        results.check("at the socket they say that it was not asked", "Nova was not asked" in declined(plain, f"{local} idle"))
+        known(results, admin)
+        for step in (unknown, scripts, many):
+            step(results, admin, nova)
+
+
+if __name__ == "__main__":
+    raise SystemExit(lib.run_test("in_use", body, hosts=1))

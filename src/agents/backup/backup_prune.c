@@ -15,6 +15,7 @@
 #include "tessera/base/str.h"
 #include "tessera/client/observer.h"
 #include "tessera/model/backup_file.h"
+#include "tessera/model/image_form.h"
 
 /* --- the backups of this history ------------------------------------------------------------ */
 
@@ -106,36 +107,88 @@ static void keep_ends_of_branches(struct history *h)
 
 /* --- the last backup of most of the library ------------------------------------------------- */
 
-static bool add_image_id(void *arg, const struct backup_record *record)
+/* Nova's rotation deletes a server's oldest snapshot whenever it has made a new one. Where most
+ * images are such snapshots, a few nights look like a mass deletion. So each new image excuses one
+ * vanished image of its series, which consists of those with the same owner and server. */
+
+/* Returns a text that names the series, or JSON's null. */
+static json_t *series_of(const json_t *image)
 {
-    static const char *const members[] = {"id", "manifest", NULL};
+    const char *server = json_str_or(json_obj(image, "props"), IMAGE_FORM_SERVER, "");
+    const char *owner = json_str_or(image, "owner", "");
+    return server[0] != '\0' ? json_sprintf("%zu %s %s", strlen(owner), owner, server)
+                             : json_null();
+}
+
+static bool add_image(void *arg, const struct backup_record *record)
+{
+    static const char *const members[] = {"id", "manifest", "owner", "props", NULL};
     if (record->db != STREAM_DB_IMAGE) {
         return true;
     }
     json_auto_t *image = json_parse_members(record->text, record->size, members);
     if (json_str(image, "manifest") != NULL &&
-        json_set_bool(arg, json_str_or(image, "id", ""), true) != 0) {
+        json_object_set_new(arg, json_str_or(image, "id", ""), series_of(image)) != 0) {
         tsr_out_of_memory();
     }
     return true;
 }
 
-/* Adds the images that the backup can bring back to the keys of @ids. */
-static int read_image_ids(const struct history *h, const struct backup *b, json_t *ids,
-                          struct err *err)
+/* Adds the series of each image that the backup can bring back to @images, under the image's id.
+ * @listed, which may be NULL, also gets those whose data the backup lacks. */
+static int read_images(const struct history *h, const struct backup *b, json_t *images,
+                       json_t *listed, struct err *err)
 {
     char path[USER_FILE_ROOM];
     json_auto_t *lacking = NULL;
     int rv =
-        backup_facts_each_record(backup_folder_path(h->dir, b->name, path), add_image_id, ids, err);
+        backup_facts_each_record(backup_folder_path(h->dir, b->name, path), add_image, images, err);
+    if (listed != NULL && json_object_update(listed, images) != 0) {
+        tsr_out_of_memory();
+    }
     if (rv != 0 || h->survey == NULL) {
         return rv;
     }
     rv = backup_survey_lacking(h->survey, b->name, &lacking, err);
     for (size_t i = 0; i < json_array_size(lacking); i++) {
-        json_object_del(ids, json_str_or(json_array_get(lacking, i), "id", ""));
+        json_object_del(images, json_str_or(json_array_get(lacking, i), "id", ""));
     }
     return rv;
+}
+
+/* Counts in @successors, by series, the @images that are not yet in @seen, and adds them to it. */
+static void count_successors(json_t *images, json_t *seen, json_t *successors)
+{
+    const char *id;
+    json_t *value;
+    json_object_foreach(images, id, value)
+    {
+        const char *series = json_string_value(value);
+        if (series != NULL && json_object_get(seen, id) == NULL &&
+            (json_object_set(seen, id, value) != 0 ||
+             json_set_int(successors, series, json_int(successors, series, 0) + 1) != 0)) {
+            tsr_out_of_memory();
+        }
+    }
+}
+
+static size_t count_unexcused(json_t *vanished, json_t *successors)
+{
+    json_auto_t *unused = tsr_need(json_copy(successors));
+    size_t count = 0;
+    const char *id;
+    json_t *value;
+    json_object_foreach(vanished, id, value)
+    {
+        const char *series = json_string_value(value);
+        int64_t left = series != NULL ? json_int(unused, series, 0) : 0;
+        if (left == 0) {
+            count++;
+        } else if (json_set_int(unused, series, left - 1) != 0) {
+            tsr_out_of_memory();
+        }
+    }
+    return count;
 }
 
 /* To delete one image is routine, even in a library of one. */
@@ -144,29 +197,39 @@ static bool is_most(size_t some, size_t all)
     return some > 1 && some > all / 2;
 }
 
-/* *count_out: the images of @old that no kept backup has, if they are most of them, or else 0. */
+/* *count_out: the images of @old that no kept backup has, if those without a successor are most of
+ * its images, or else 0. */
 static int count_last_copies(const struct history *h, const struct backup *old, size_t *count_out,
                              struct err *err)
 {
-    json_auto_t *only_here = tsr_need(json_object());
-    int rv = read_image_ids(h, old, only_here, err);
+    json_auto_t *only_here = tsr_need(json_object()), *seen = tsr_need(json_object());
+    json_auto_t *successors = tsr_need(json_object());
+    int rv = read_images(h, old, only_here, seen, err);
     if (rv != 0) {
         return rv;
     }
-    size_t all = json_object_size(only_here);
-    for (size_t i = 0; i < h->count && is_most(json_object_size(only_here), all); i++) {
+    size_t all = json_object_size(only_here), unexcused = all;
+    for (const struct backup *b = h->backups; b < h->backups + h->count && is_most(unexcused, all);
+         b++) {
+        if (!b->state.kept) {
+            continue;
+        }
         json_auto_t *there = tsr_need(json_object());
         const char *id;
         json_t *unused;
-        if (h->backups[i].state.kept && (rv = read_image_ids(h, &h->backups[i], there, err)) != 0) {
+        if ((rv = read_images(h, b, there, NULL, err)) != 0) {
             return rv;
         }
         json_object_foreach(there, id, unused)
         {
             json_object_del(only_here, id);
         }
+        if (b < old) { /* it is newer; an older backup has predecessors, which replace nothing */
+            count_successors(there, seen, successors);
+        }
+        unexcused = count_unexcused(only_here, successors);
     }
-    *count_out = is_most(json_object_size(only_here), all) ? json_object_size(only_here) : 0;
+    *count_out = is_most(unexcused, all) ? json_object_size(only_here) : 0;
     return 0;
 }
 

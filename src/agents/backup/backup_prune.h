@@ -19,7 +19,8 @@ struct backup_prune {
 /* Applies the rules to @newest, a durable backup in @dir, and to those before it. Only what the
  * files contain decides: a backup can be deleted only if it is whole, of the same cluster and
  * history, and followed by a complete one (backup_order.h). It stays, with a warning, if no kept
- * backup has most of its images. A stale @newest deletes nothing.
+ * backup has most of its images, or their successors in Nova's rotation. A stale @newest deletes
+ * nothing.
  *
  * @survey is NULL unless the directory has image data. False: something could not be read or
  * deleted, and the observer was told why. */

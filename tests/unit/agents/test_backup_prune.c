@@ -62,7 +62,25 @@ struct made {
     int index, restores;
     int64_t at_us;
     bool by_older_release; /* it names no other backup */
+    const char
+        *images; /* NULL, or words of three letters: the id, the owner, and the server or - */
 };
+
+static size_t put_images(struct buf *out, const char *words)
+{
+    size_t count = words != NULL ? (strlen(words) + 1) / 4 : 0;
+    for (size_t i = 0; i < count; i++) {
+        const char *word = words + 4 * i;
+        char text[300], key[] = {'c', word[0]};
+        snprintf(text, sizeof(text),
+                 "{\"id\":\"00000000-0000-4000-8000-0000000001%02x\",\"manifest\":\"%064d\","
+                 "\"owner\":\"%c\",\"props\":{\"%s\":\"%c\"}}",
+                 (unsigned)word[0], 1, word[1], word[2] != '-' ? "instance_uuid" : "other",
+                 word[2]);
+        put_record(out, STREAM_DB_IMAGE, kv_val_of(key, sizeof(key)), text);
+    }
+    return count;
+}
 
 static void write_file(const char *path, struct made m, json_t *follows)
 {
@@ -79,13 +97,14 @@ static void write_file(const char *path, struct made m, json_t *follows)
                "{\"id\":\"00000000-0000-4000-8000-00000000000a\",\"size\":5}");
     put_record(&s, STREAM_DB_IMAGE, kv_val_of("b", 1),
                "{\"id\":\"00000000-0000-4000-8000-00000000000b\",\"size\":null}");
+    size_t more = put_images(&s, m.images);
     put_record(&s, STREAM_DB_HOST, kv_val_of("1", 1), "{\"state\":\"left\"}");
     put_record(&s, STREAM_DB_HOST, kv_val_of("2", 1), "{\"state\":\"down\"}");
     put_record(&s, STREAM_DB_DIRECTORY, kv_val_of("generation\0current", 18), lineage_of(m.kind));
     put_record(&s, STREAM_DB_DIRECTORY, kv_val_of("restored\0x", 10), restored);
     put_record(&s, STREAM_DB_DIRECTORY, kv_val_of("user\0u", 6), "{}");
     buf_put_u8(&s, STREAM_END);
-    buf_put_u64(&s, 7);
+    buf_put_u64(&s, 7 + more);
     digest_of(DIGEST_SHA256, s.data, s.size, sum);
     buf_append(&s, sum, 32);
     json_auto_t *head = json_pack("{s:s,s:i,s:I,s:b,s:s,s:O*}", "cluster_id",
@@ -162,6 +181,52 @@ static void a_takeover_continues_the_rotation_up_to_its_fork(void **state)
     check(exists(path_of(dir, 4)));
     check(!exists(path_of(dir, 5)));
     check(exists(path_of(dir, 6)));
+}
+
+static void each_new_snapshot_excuses_one_of_its_series(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *images[3]; /* the oldest backup, and the two that are kept */
+        bool spared;
+    } rows[] = {
+        {{"1pa 2pb 3pc", "4pa 5pb 6pc", "7pa 8pb 9pc"}, false}, /* a rotation */
+        {{"1pa 2pa 3pa", "4pa", "5pa"}, false},
+        {{"1pa 2pa 3pa", "4pa", "4pa"}, true},      /* one successor counts once */
+        {{"1pa 2pa 3pa", "3pa", "3pa"}, true},      /* a survivor is no successor */
+        {{"1pa 2pb 3pc", "", "4pa 5pa 6pa"}, true}, /* only one server goes on */
+        {{"1pa 2pb 3pc", "", "4qa 5qb 6qc"}, true}, /* another owner */
+        {{"1p- 2p- 3p-", "", "4p- 5p- 6p-"}, true}, /* no snapshots */
+        {{"1p- 2p- 3pa", "4pa", "5pa 6pa"}, true},
+    };
+    for (size_t row = 0; row < array_len(rows); row++) {
+        const char *dir = test_dir();
+        for (int i = 0; i < 3; i++) {
+            write_into(
+                dir, path_of(dir, i),
+                (struct made){.index = i + 1, .at_us = i + 1, .images = rows[row].images[i]});
+        }
+        check(prune(dir, path_of(dir, 2), 2));
+        check_int(exists(path_of(dir, 0)), rows[row].spared);
+    }
+}
+
+static void the_snapshots_of_an_older_backup_excuse_nothing(void **state)
+{
+    (void)state;
+    static const char *const images[] = {"1pa 2pb", "3pa 4pb", ""};
+    const char *dir = test_dir();
+    for (int i = 0; i < 3; i++) {
+        int64_t day = i > 0;
+        write_into(dir, path_of(dir, i),
+                   (struct made){.index = i + 1,
+                                 .at_us = day * 86400 * 1000000 + i + 1,
+                                 .images = images[i]});
+    }
+    struct backup_prune rules = {.retention.keep[KEEP_DAILY] = 2};
+    check(backup_prune_run(&rules, dir, path_of(dir, 2), NULL));
+    check(exists(path_of(dir, 1)));
+    check_int(rules.spared_images, 2);
 }
 
 /* Directories of all kinds of files, whose names and times are in the wrong order. */
@@ -467,7 +532,9 @@ static void the_facts_count_the_records_and_hide_the_key(void **state)
     json_decref(facts);
 }
 
-TEST_MAIN(cmocka_unit_test(a_takeover_continues_the_rotation_up_to_its_fork),
+TEST_MAIN(cmocka_unit_test(each_new_snapshot_excuses_one_of_its_series),
+          cmocka_unit_test(the_snapshots_of_an_older_backup_excuse_nothing),
+          cmocka_unit_test(a_takeover_continues_the_rotation_up_to_its_fork),
           cmocka_unit_test(only_older_backups_of_this_history_are_deleted),
           cmocka_unit_test(two_commands_do_not_delete_each_others_backup),
           cmocka_unit_test(backups_of_an_older_release_branch_where_log_and_clock_disagree),

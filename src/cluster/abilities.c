@@ -110,9 +110,10 @@ void abilities_publish(struct cluster *c)
         enum hosts_know know = known_by(c, read ? hosts : NULL, ability);
         /* An export must go on when a host dies, also under a leader that has never heard it. And
          * the room of packed data can only be recorded while it is stored, as during a restore.
-         * Likewise, a snapshot can only be compared while it arrives. */
+         * Likewise, a snapshot can only be compared while it arrives, and Nova does not repeat a
+         * backup. */
         bool by_version = ability == ABILITY_STAGED_ARCHIVES || ability == ABILITY_LEDGER ||
-                          ability == ABILITY_MAPS;
+                          ability == ABILITY_MAPS || ability == ABILITY_PROVISIONAL_FORMATS;
         if (by_version && know == HOSTS_UNHEARD && read && hosts->record_count > 0 &&
             find_unknown(c, hosts) == NULL) {
             know = HOSTS_KNOW;

@@ -6,6 +6,7 @@
 #include "image/fields.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/cluster.h"
 #include "tessera/identity/asker.h"
@@ -274,15 +275,31 @@ static void create_within(const struct image_limits *limits, struct image_ctx *c
     change_submit(ctx, command, command_id, RESULT_IMAGE, cb, arg);
 }
 
+static bool is_unlisted_and_provisional(const struct image_ctx *ctx, const json_t *body)
+{
+    const char *format = json_str(body, "disk_format");
+    return format != NULL && !disk_formats_offer(ctx->limits, format) &&
+           disk_formats_begins_provisional(body);
+}
+
 void image_create(struct image_ctx *ctx, const struct caller *caller, const json_t *body,
                   const uint8_t *command_id, image_cb cb, void *arg)
 {
-    create_within(ctx->limits, ctx, caller, body, command_id, cb, arg);
+    /* A host of an older release would accept the data without judging the format. */
+    bool judged_later = is_unlisted_and_provisional(ctx, body) &&
+                        cluster_all_know(ctx->load, ABILITY_PROVISIONAL_FORMATS);
+    struct image_limits lifted = disk_formats_lifted(ctx->limits);
+    create_within(judged_later ? &lifted : ctx->limits, ctx, caller, body, command_id, cb, arg);
 }
 
 void image_create_again(struct image_ctx *ctx, const struct caller *caller, const json_t *body,
                         const uint8_t *command_id, image_cb cb, void *arg)
 {
     struct image_limits lifted = disk_formats_lifted(ctx->limits);
-    create_within(&lifted, ctx, caller, body, command_id, cb, arg);
+    json_auto_t *marked = NULL;
+    if (is_unlisted_and_provisional(ctx, body)) { /* without the mark, its data would be refused */
+        marked = tsr_need(json_deep_copy(body));
+        (void)json_set_str(marked, DISK_FORMATS_STORED_BEFORE, "true");
+    }
+    create_within(&lifted, ctx, caller, marked != NULL ? marked : body, command_id, cb, arg);
 }

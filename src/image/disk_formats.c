@@ -5,6 +5,8 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/model/config.h"
+#include "tessera/model/image_form.h"
+#include "tessera/model/image_status.h"
 
 bool disk_formats_offer(const struct image_limits *limits, const char *format)
 {
@@ -52,6 +54,30 @@ int disk_formats_check_change(const struct image_limits *limits, const struct ca
     bool same = format != NULL && strcmp(format, json_str_or(record, "disk_format", "")) == 0;
     struct image_limits lifted = disk_formats_lifted(limits);
     return disk_formats_check(follows_source || same ? &lifted : limits, format, err);
+}
+
+bool disk_formats_begins_provisional(const json_t *properties)
+{
+    bool backup = strcmp(json_str_or(properties, "image_type", ""), "backup") == 0 &&
+                  json_str(properties, IMAGE_FORM_SERVER) != NULL;
+    bool of_volumes = json_str(properties, "block_device_mapping") != NULL;
+    return (backup || of_volumes) &&
+           json_object_get(properties, DISK_FORMATS_STORED_BEFORE) == NULL;
+}
+
+bool disk_formats_is_provisional(const json_t *record)
+{
+    bool copied = json_str(record, "origin") != NULL || json_obj(record, "mirror") != NULL;
+    return !copied && !image_status_in(record, IMAGE_COMPLETE) &&
+           disk_formats_begins_provisional(json_obj(record, "props"));
+}
+
+int disk_formats_check_properties(const struct image_limits *limits, const json_t *record,
+                                  const json_t *properties, struct err *err)
+{
+    bool becomes_final =
+        disk_formats_is_provisional(record) && !disk_formats_begins_provisional(properties);
+    return becomes_final ? disk_formats_check(limits, json_str(record, "disk_format"), err) : 0;
 }
 
 struct image_limits disk_formats_lifted(const struct image_limits *limits)

@@ -410,7 +410,8 @@ static int run_all(struct patch *p, const json_t *operations, json_t **command_o
     if (rv != 0) {
         return rv;
     }
-    return command_of(p, command_out);
+    rv = disk_formats_check_properties(p->limits, p->fields, p->props, p->err);
+    return rv != 0 ? rv : command_of(p, command_out);
 }
 
 int patch_evaluate(const json_t *record, const struct caller *caller, const json_t *operations,

@@ -127,7 +127,9 @@ static int evaluate(const struct patch_run *p, json_t **record_out, json_t **com
     const json_t *posted = ceph_posted_location(&limits->shown, p->operations);
     if (posted != NULL) {
         /* Data in Ceph is raw, whatever the image was declared as. */
-        rv = disk_formats_check_change(limits, &p->caller, *record_out, "raw", err);
+        rv = disk_formats_is_provisional(*record_out)
+                 ? disk_formats_check(limits, "raw", err)
+                 : disk_formats_check_change(limits, &p->caller, *record_out, "raw", err);
         return rv != 0 ? rv
                        : ceph_post_command(&limits->shown, view, &p->caller, *record_out, posted,
                                            command_out, err);

@@ -24,13 +24,14 @@ enum ability {
     ABILITY_LINKS,
     ABILITY_LISTS_TRANSFERS,
     ABILITY_METADEF_ENTRIES,
-    ABILITY_MIRRORS,  /* mirrored images are read-only: origins.c */
-    ABILITY_ORIGINS,  /* of images: origins.c */
-    ABILITY_REASONS,  /* it deletes no data without one */
-    ABILITY_REFUSALS, /* of image.abort */
-    ABILITY_REQUEUE,  /* of empty images: origins.c */
-    ABILITY_SETTINGS, /* it follows all stored settings: settings/change.c */
-    ABILITY_SHARES,   /* it reads the rings of busy projects' events, and `once` of quota.check */
+    ABILITY_MIRRORS,             /* mirrored images are read-only: origins.c */
+    ABILITY_ORIGINS,             /* of images: origins.c */
+    ABILITY_PROVISIONAL_FORMATS, /* it judges them when data arrives: image/disk_formats.h */
+    ABILITY_REASONS,             /* it deletes no data without one */
+    ABILITY_REFUSALS,            /* of image.abort */
+    ABILITY_REQUEUE,             /* of empty images: origins.c */
+    ABILITY_SETTINGS,            /* it follows all stored settings: settings/change.c */
+    ABILITY_SHARES, /* it reads the rings of busy projects' events, and `once` of quota.check */
     ABILITY_SOFT_DELETE,
     ABILITY_STAGED_ARCHIVES, /* staging in pieces, and imports from another image's staged data */
     ABILITY_STREAMS,

@@ -280,6 +280,9 @@ static int renew(struct cli *cli, const json_t *image, const json_t *body)
         (void)json_object_del(have, "owner");
         (void)json_object_del(want, "owner");
     }
+    if (json_object_get(want, STORED_BEFORE) == NULL) { /* a host may have set it */
+        (void)json_object_del(have, STORED_BEFORE);
+    }
     int rv = image_patch_send(cli, id, metadata_patch(have, want),
                               "the image of an earlier attempt cannot be changed");
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members", id);

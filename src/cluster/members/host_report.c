@@ -29,6 +29,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_ORIGINS] = "origins",
     [ABILITY_PACKS] = "packs",
     [ABILITY_MAPS] = "maps",
+    [ABILITY_PROVISIONAL_FORMATS] = "provisional_formats",
     [ABILITY_REASONS] = "reasons",
     [ABILITY_REFUSALS] = "refusals",
     [ABILITY_REQUEUE] = "requeue",

@@ -9,9 +9,6 @@
 #include "tessera/image/disk_formats.h"
 #include "tessera/image/examine.h"
 
-/* `tessera image import` sets this property, which lasts until the image has its data. */
-static const char stored_before_mark[] = "tessera_stored_before";
-
 void inspection_declared_of(const json_t *record, struct declared *out)
 {
     const json_t *props = json_obj(record, "props");
@@ -23,8 +20,9 @@ void inspection_declared_of(const json_t *record, struct declared *out)
      * Their properties name the snapshots of the volumes. */
     out->may_be_empty = json_object_get(props, "block_device_mapping") != NULL ||
                         strcmp(json_str_or(props, "image_type", ""), "snapshot") == 0;
+    out->provisional = disk_formats_is_provisional(record);
     out->copied = json_str(record, "origin") != NULL || json_obj(record, "mirror") != NULL;
-    bool says_so = json_object_get(props, stored_before_mark) != NULL;
+    bool says_so = json_object_get(props, DISK_FORMATS_STORED_BEFORE) != NULL;
     out->stored_before = says_so || out->copied;
     out->marked = says_so || json_object_get(props, IMAGE_DATA_IS) != NULL ||
                   json_object_get(props, IMAGE_MISSING_BYTES) != NULL ||
@@ -68,9 +66,22 @@ int inspection_begin(struct inspection *s, const struct image_ctx *ctx,
     return 0;
 }
 
+/* For data that has arrived. A guess is judged when it has been corrected. */
+static int judge_provisional(const struct inspection *s, struct err *err)
+{
+    const struct declared *d = &s->declared;
+    bool due = s->inspect != NULL && d->provisional && !d->guessed && d->disk_format[0] != '\0';
+    struct err why = {0};
+    if (!due || disk_formats_check(s->limits, d->disk_format, &why) == 0) {
+        return 0;
+    }
+    return err_blame(err, why.setting, err_set(err, TSR_EMEDIA, "%s", why.msg));
+}
+
 int inspection_write(struct inspection *s, const void *data, size_t size, struct err *err)
 {
-    return s->inspect != NULL ? inspect_write(s->inspect, data, size, err) : 0;
+    int rv = size > 0 ? judge_provisional(s, err) : 0;
+    return rv == 0 && s->inspect != NULL ? inspect_write(s->inspect, data, size, err) : rv;
 }
 
 /* The format that the data has is judged as if it had been declared, also before a conversion. */
@@ -78,8 +89,8 @@ static int correct_guess(struct inspection *s, struct err *err)
 {
     const char *found = inspect_disk_format(s->inspect);
     struct err why = {0};
-    if (strcmp(found, s->declared.disk_format) != 0 &&
-        disk_formats_check(s->limits, found, &why) != 0) {
+    bool judged = !s->declared.provisional && strcmp(found, s->declared.disk_format) == 0;
+    if (!judged && disk_formats_check(s->limits, found, &why) != 0) {
         return err_blame(err, why.setting,
                          err_set(err, TSR_EMEDIA, "The data is %s. %s", found, why.msg));
     }
@@ -89,7 +100,10 @@ static int correct_guess(struct inspection *s, struct err *err)
 
 int inspection_finish(struct inspection *s, uint64_t size, struct err *err)
 {
-    int rv = s->inspect != NULL ? inspect_finish(s->inspect, size, &s->virtual_size, err) : 0;
+    int rv = size > 0 || !s->declared.may_be_empty ? judge_provisional(s, err) : 0;
+    if (rv == 0 && s->inspect != NULL) {
+        rv = inspect_finish(s->inspect, size, &s->virtual_size, err);
+    }
     return rv == 0 && s->declared.guessed ? correct_guess(s, err) : rv;
 }
 
@@ -122,7 +136,7 @@ static json_t *mark_command(const char *id, const struct inspect *i, json_t *pro
     if (v->missing_bytes > 0) {
         (void)snprintf(missing, sizeof(missing), "%llu", (unsigned long long)v->missing_bytes);
     }
-    mark(update, stored_before_mark, NULL);
+    mark(update, DISK_FORMATS_STORED_BEFORE, NULL);
     mark(update, IMAGE_DATA_IS, v->data_is.name);
     mark(update, IMAGE_MISSING_BYTES, missing);
     mark(update, IMAGE_UNBOOTABLE, inspect_nova(i));

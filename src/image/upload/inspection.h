@@ -16,6 +16,7 @@ struct declared {
     char disk_format[64], container_format[64]; /* "": any */
     bool guessed; /* the data decides on disk_format, which inspection_finish then corrects */
     bool may_be_empty;
+    bool provisional;   /* the setting disk_formats has yet to judge disk_format */
     bool copied;        /* by a migration or a mirror, which keep what is odd but safe */
     bool stored_before; /* the data comes back from an export, or from another service */
     bool marked; /* the record has a mark already, because it was copied from another image */

@@ -76,6 +76,34 @@ def declared_formats(site, demo, folder, results):
     results.check("the command names the setting and its formats", code != 0 and "disk_formats" in said and "QCOW2, raw" in said, said)
 
 
+def novas_records(site, demo, folder, results):
+    def refuses_data(image, data):
+        reply = demo.upload(image, data)
+        return reply.status == 415 and b"is not enabled here" in reply.data and lib.wait_until(lambda: demo.show(image).json()["status"] == "queued", 20)
+
+    vmdk, volumes = (folder / "disk.vmdk").read_bytes(), {"block_device_mapping": "[]", "bdm_v2": "True"}
+    backup = {"disk_format": "vmdk", "image_type": "backup", "instance_uuid": "5e3a1c70-41aa-4c1e-9a77-0c2f6e8a4410"}
+    old = upload(demo, "old backup", vmdk, **backup)
+    restrict(site, "qcow2")
+    image = upload(demo, "backup", None, **backup)
+    results.check("a backup that keeps the format of its base image takes no data", refuses_data(image, vmdk))
+    for change in ({"op": "remove", "path": "/image_type"}, {"op": "add", "path": "/tessera_stored_before", "value": "true"}):
+        results.check(f"a change of {change['path']} does not get around that", refused(demo.patch(image, [change])))
+    results.check("nor does a new record's mark", refused(demo.create("x", tessera_stored_before="true", **backup)))
+    results.equal("Nova corrects the format", demo.patch(image, format_to("qcow2")).status, 200)
+    results.equal("and sends the data", demo.upload(image, (folder / "disk.qcow2").read_bytes()).status, 204)
+    for options in ({}, {"detect_format": True}):
+        image = upload(demo, "imported", None, **backup)
+        importing.stage(demo, image, vmdk)
+        importing.start(demo, image, {**importing.DIRECT, **options})
+        results.check(f"an import with {options} is judged too", "vmdk is not enabled here" in importing.await_task(demo, image)["message"])
+    results.equal("the snapshot of a volume is raw and empty", demo.upload(upload(demo, "volume", None, **volumes), b"").status, 204)
+    results.check("it takes no data, not even zeros", refuses_data(upload(demo, "volume", None, **volumes), bytes(4096)))
+    tessera(site, "image", "export", old, str(folder / "old"))
+    code, said = tessera(site, "image", "import", str(folder / "old"), "--new-id")
+    results.check("an administrator brings an old backup back from an export", code == 0 and "tessera_stored_before" not in said, said)
+
+
 def detected_formats(site, demo, folder, url, results):
     def outcome(file, **method):
         image = upload(demo, file, None)
@@ -152,6 +180,7 @@ def body(cluster, results):
     with Site(cluster) as site, lib.Client(cluster, "host1", "demo") as demo:
         default = site.call("GET", "/v2/schemas/image").data
         stored, queued = upload(demo, "stored", vmdk, disk_format="vmdk"), upload(demo, "queued", None, disk_format="vmdk")
+        novas_records(site, demo, folder, results)
         the_setting(site, results)
         declared_formats(site, demo, folder, results)
         detected_formats(site, demo, folder, f"http://127.0.0.1:{port}", results)

@@ -113,7 +113,8 @@ void abilities_publish(struct cluster *c)
          * Likewise, a snapshot can only be compared while it arrives, and Nova does not repeat a
          * backup. */
         bool by_version = ability == ABILITY_STAGED_ARCHIVES || ability == ABILITY_LEDGER ||
-                          ability == ABILITY_MAPS || ability == ABILITY_PROVISIONAL_FORMATS;
+                          ability == ABILITY_MAPS || ability == ABILITY_MISSING_CHUNKS ||
+                          ability == ABILITY_PROVISIONAL_FORMATS;
         if (by_version && know == HOSTS_UNHEARD && read && hosts->record_count > 0 &&
             find_unknown(c, hosts) == NULL) {
             know = HOSTS_KNOW;

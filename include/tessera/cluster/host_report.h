@@ -43,6 +43,7 @@ enum ability {
     ABILITY_PACKS,           /* it follows compress_images: chunk/packing.h */
     ABILITY_MAPS,            /* it reads mapped images: model/image_map.h */
     ABILITY_SKIPS,           /* its uploads follow `skipped` of a host's record: skipping.c */
+    ABILITY_MISSING_CHUNKS,  /* uploads by manifest: image/missing_chunks.h */
     ABILITY_COUNT,
 };
 

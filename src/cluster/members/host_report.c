@@ -26,6 +26,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_LISTS_TRANSFERS] = "lists_transfers",
     [ABILITY_METADEF_ENTRIES] = "metadef_entries",
     [ABILITY_MIRRORS] = "mirrors",
+    [ABILITY_MISSING_CHUNKS] = "missing_chunks",
     [ABILITY_ORIGINS] = "origins",
     [ABILITY_PACKS] = "packs",
     [ABILITY_MAPS] = "maps",

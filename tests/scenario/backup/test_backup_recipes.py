@@ -256,7 +256,7 @@ def after_a_fire(site, results):
     follow_section(site, results, "Bringing back lost image data", [one], DIRECTORY=folder)
     one.upload(3)  # it becomes an orphan
     # The table only quotes the restore. No host is missing, so none is removed.
-    follow_section(site, results, "Onto hosts that still have their images", [one, one, one, three.start(), None], FILE=newest)
+    follow_section(site, results, "Onto hosts that still have their images", [one, one, one, three.start()], FILE=newest)
     follow_section(site, results, "After a restore", [None, one, one], USER="admin")
     follow_section(site, results, "Orphans after a restore", [one, one, one])
     only_there = two.upload(4)

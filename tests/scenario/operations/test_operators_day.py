@@ -143,7 +143,7 @@ def regret(site):
     thread = threading.Thread(target=drain.run, args=command)
     thread.start()
     job = lib.wait_until(lambda: [j["id"] for j in site.tessera("host5", "job", "list") if j["kind"] == "drain"], 20)
-    site.follow(manual.section("operations.md", "Jobs"), "host5", {"ID": job[0], "N": "1"}, leave=("image verify",))
+    site.follow(manual.section("operations.md", "Jobs"), "host5", {"ID": job[0], "N": "1"})
     thread.join()
     site.type("host3", slow, {"N": "0"})
 

@@ -21,13 +21,15 @@ struct loan {
     struct stored_image *image; /* not used after the callback */
     uint32_t n;
     unsigned flags;
-    loan_cb cb; /* NULL: the loan has ended, and waits for `other` */
+    loan_cb cb; /* NULL: the loan has ended, and waits for `other` or `read` */
     void *arg;
     struct timer timer;
 
     struct shared_use use;
     struct shared_waiter other; /* the load of another borrower */
     bool awaits_other, alone;
+    struct work read; /* of a shared chunk's file */
+    bool in_file, reading;
 
     struct bufpool *pool; /* of `buffer`, or the one for which it queues */
     struct bufpool_waiter waiter;
@@ -108,6 +110,33 @@ static void fetch(struct loan *l)
     }
 }
 
+static void read_run(struct work *work)
+{
+    struct loan *l = container_of(work, struct loan, read);
+    l->status = shared_chunks_read_file(l->ctx->shared_chunks, &l->use, l->buffer);
+}
+
+static void read_done(struct work *work)
+{
+    struct loan *l = container_of(work, struct loan, read);
+    l->reading = false;
+    end_use(l, false);
+    if (l->cb == NULL) {
+        loan_end(l);
+    } else if (l->status != 0) {
+        fetch(l);
+    } else {
+        l->cb(l->arg, 0, l->buffer);
+    }
+}
+
+static void read_file(struct loan *l)
+{
+    l->reading = true;
+    l->read = (struct work){.loop = l->ctx->loop, .run = read_run, .done = read_done};
+    pool_submit(l->ctx->spill.pool, &l->read);
+}
+
 static void other_load_ended(struct task *task)
 {
     struct loan *l = container_of(task, struct loan, other.task);
@@ -121,24 +150,29 @@ static void other_load_ended(struct task *task)
     }
 }
 
-/* Whether another loan has brought the chunk, or is loading it. If not, others wait for this one as
- * soon as it has its buffer. */
+/* Whether another loan has brought the chunk into memory, or is loading it. If it is not in a file
+ * either, others wait for this loan as soon as it has its buffer. */
 static bool find_shared(struct loan *l)
 {
     const struct stored_image *image = l->image;
-    if (image->entered == 0 || l->alone) {
+    if (image->entered == 0 || l->alone || l->in_file) {
         return false;
     }
     struct shared_key key = {.image = image->audience,
                              .id = image->manifest->chunks[l->n],
-                             .stamp = {l->flags & LOAN_HASHED}};
+                             .stamp = {l->flags & LOAN_HASHED},
+                             .ranged = image->ranged};
+    l->use = (struct shared_use){.takes_file = true,
+                                 .purpose = (l->flags & LOAN_MINOR) != 0 ? SHARED_MINOR_SOURCE
+                                                                         : SHARED_MAIN_SOURCE};
     l->other = (struct shared_waiter){.task.run = other_load_ended, .loop = l->ctx->loop};
     enum shared_answer answer =
         shared_chunks_find(l->ctx->shared_chunks, &key, l->buffer != NULL, &l->use, &l->other);
     l->awaits_other = answer == SHARED_COMING;
-    l->loaded = answer == SHARED_FOUND;
+    l->in_file = answer == SHARED_FOUND && l->use.data == NULL;
+    l->loaded = answer == SHARED_FOUND && !l->in_file;
     l->data = l->use.data;
-    return answer != SHARED_MISSING;
+    return l->awaits_other || l->loaded;
 }
 
 static void buffer_came(struct bufpool_waiter *waiter, void *buffer)
@@ -179,6 +213,10 @@ static void step(struct timer *timer)
                 return;
             }
             shared = find_shared(l);
+        }
+        if (l->in_file) {
+            read_file(l);
+            return;
         }
         if (!shared) {
             fetch(l);
@@ -224,6 +262,10 @@ void loan_end(struct loan *l)
     if (l == NULL) {
         return;
     }
+    l->cb = NULL;
+    if (l->reading) {
+        return;
+    }
     timer_stop(&l->timer);
     leave_queue(l);
     if (l->fetch != NULL) { /* its buffer returns when the fetch has ended */
@@ -237,7 +279,6 @@ void loan_end(struct loan *l)
     end_use(l, false);
     frames_free(l->ctx->relay_buffers, &l->frame);
     put_buffer(l);
-    l->cb = NULL;
     if (!l->awaits_other || shared_chunks_unwait(l->ctx->shared_chunks, &l->other)) {
         free(l);
     }

@@ -11,7 +11,14 @@
 enum loan_flags {
     LOAN_HASHED = 1,     /* hash the copy here even if it was verified before */
     LOAN_WITH_FRAME = 2, /* keep the frame, if the chunk is unpacked from one now */
+    LOAN_MINOR = 4,      /* little of it is needed now, and more will be soon */
 };
+
+/* LOAN_MINOR or 0, for a loan of which so many @bytes are needed. */
+static inline unsigned loan_flags_for(const struct stored_image *image, size_t bytes)
+{
+    return bytes < image->ctx->chunk_bytes / 4 ? LOAN_MINOR : 0;
+}
 
 struct loan;
 /* Runs once, from the loop. The errors are those of replica_reader_next. */

@@ -163,10 +163,10 @@ static uint32_t group_now(const struct map_chunk *c)
     return c->o.n % 2 == 0 ? c->done : c->page.group_count - 1 - c->done;
 }
 
-static void borrow(struct map_chunk *c, uint32_t n, loan_cb cb)
+static void borrow(struct map_chunk *c, uint32_t n, unsigned flags, loan_cb cb)
 {
     end_loan(c);
-    c->loan = loan_start(c->o.image, n, c->loan_flags, cb, c);
+    c->loan = loan_start(c->o.image, n, c->loan_flags | flags, cb, c);
     if (c->loan == NULL) {
         finish(c, TSR_ENOMEM);
     }
@@ -176,7 +176,13 @@ static void source_lent(void *arg, int status, const void *data);
 
 static void borrow_source(struct map_chunk *c)
 {
-    borrow(c, c->o.image->map->sources[c->page.groups[group_now(c)].source].chunk, source_lent);
+    const struct map_group *group = &c->page.groups[group_now(c)];
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < group->count; i++) {
+        bytes += c->page.extents[group->first + i].length;
+    }
+    borrow(c, c->o.image->map->sources[group->source].chunk, loan_flags_for(c->o.image, bytes),
+           source_lent);
 }
 
 static void copy(struct work *work)
@@ -235,7 +241,7 @@ static void borrow_page(struct map_chunk *c)
     image_map_page_free(&c->page);
     c->done = 0;
     set_assembling(c, true);
-    borrow(c, c->o.image->map->places[c->o.n].chunk, page_lent);
+    borrow(c, c->o.image->map->places[c->o.n].chunk, LOAN_MINOR, page_lent);
 }
 
 /* --- life ----------------------------------------------------------------------------------- */
@@ -253,7 +259,7 @@ struct map_chunk *map_chunk_start(const struct map_chunk_options *options)
                             .id = map->plain.chunks[options->n],
                             .size = size,
                             .result_size = size};
-    c->loan = loan_start(options->image, map->places[options->n].chunk, 0, page_lent, c);
+    c->loan = loan_start(options->image, map->places[options->n].chunk, LOAN_MINOR, page_lent, c);
     if (c->loan == NULL) {
         free(c);
         return NULL;

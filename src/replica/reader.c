@@ -309,6 +309,7 @@ static void begin(struct replica_reader *r)
         r->next_n = (uint32_t)(r->offset / m->chunk_bytes);
         r->end_n = (uint32_t)((r->end - 1) / m->chunk_bytes) + 1;
     }
+    r->stored.ranged = r->end - r->offset < m->size && !r->in_memory;
     r->have_manifest = true;
     r->given_ms = loop_now_ms(r->ctx->loop);
     reader_memory_begin(r);
@@ -429,7 +430,7 @@ void replica_reader_no_files(struct replica_reader *r)
 
 void replica_reader_in_memory(struct replica_reader *r)
 {
-    r->no_files = r->in_memory = true;
+    r->no_files = r->in_memory = r->stored.checked = true;
 }
 
 void replica_reader_with_frames(struct replica_reader *r)

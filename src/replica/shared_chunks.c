@@ -14,6 +14,7 @@
 
 #include "replica/spill.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
 #include "tessera/base/log.h"
 #include "tessera/base/map.h"
 #include "tessera/base/str.h"
@@ -28,6 +29,8 @@ struct shared_chunk {
     size_t size;
     unsigned users, pins; /* the pins are among the users */
     bool writing;
+    enum shared_purpose purpose; /* a source is a minor one only if it was that in all its uses */
+    uint32_t crc;                /* of a source's file */
     uint64_t used_ms;
 };
 
@@ -287,7 +290,9 @@ static void write_next(struct shared_chunks *all)
     c->users++;
     c->writing = true;
     pin(all, c);
+    bool is_source = c->purpose != SHARED_TO_SEND;
     pthread_mutex_unlock(&all->lock);
+    c->crc = is_source ? crc32c(0, c->data, c->size) : 0;
     int rv = write_file(all->disk.fs, dir, name, others, c, &file);
     pthread_mutex_lock(&all->lock);
     if (rv == 0) {
@@ -413,12 +418,20 @@ void shared_chunks_use_file(struct shared_chunks *all, struct shared_use *use)
     pthread_mutex_unlock(&all->lock);
 }
 
+int shared_chunks_read_file(struct shared_chunks *all, const struct shared_use *use, void *buffer)
+{
+    return spill_read_file(all->disk.fs, use->chunk->file, buffer, use->size, use->chunk->crc);
+}
+
 /* --- uses ----------------------------------------------------------------------------------- */
 
 static void begin_use(struct shared_chunks *all, struct shared_chunk *c, struct shared_use *use)
 {
     stop_idling(all, c);
     c->users++;
+    if (c->purpose != SHARED_MAIN_SOURCE) {
+        c->purpose = use->purpose;
+    }
     use->chunk = c;
     use->size = c->size;
     use->data = c->file != NULL && use->takes_file && use->prefers_file ? NULL : c->data;
@@ -508,12 +521,31 @@ bool shared_chunks_fill(struct shared_chunks *all, struct shared_use *use, void 
     return empty != NULL;
 }
 
+static bool runs_short(const struct shared_chunks *all)
+{
+    return all->spare == NULL && all->usage.held * 4 > all->usage.count * 3;
+}
+
 /* Readers of ranges come back to their chunks, but hold none in between. So these chunks go to
  * files when memory runs short, and any number of such readers can find them. */
 static bool is_in_the_way(const struct shared_chunks *all, const struct shared_chunk *c)
 {
-    return c->key.ranged && c->users == 0 && all->spare == NULL &&
-           all->usage.held * 4 > all->usage.count * 3;
+    return c->key.ranged && c->purpose == SHARED_TO_SEND && c->users == 0 && runs_short(all);
+}
+
+/* Each plain chunk of a snapshot takes a few blocks from the same handful of sources. With several
+ * snapshots at once these do not fit into memory, and each would be dropped just before its next
+ * use. So those that are about to be dropped go to files, from which they need no unpacking. */
+static void save_minor_sources(struct shared_chunks *all, struct replica_ctx *ctx)
+{
+    size_t left = runs_short(all) ? (all->usage.count + 2) / 3 : 0;
+    for (struct list *node = all->idle_memory.next; left > 0 && node != &all->idle_memory;
+         node = node->next, left--) {
+        struct shared_chunk *c = container_of(node, struct shared_chunk, idle);
+        if (c->purpose == SHARED_MINOR_SOURCE) {
+            (void)want_file(all, ctx, c);
+        }
+    }
 }
 
 void shared_chunks_release(struct replica_ctx *ctx, struct shared_use *use, bool failed)
@@ -534,6 +566,7 @@ void shared_chunks_release(struct replica_ctx *ctx, struct shared_use *use, bool
             (void)want_file(all, ctx, c);
         }
         settle(all, c);
+        save_minor_sources(all, ctx);
     }
     pthread_mutex_unlock(&all->lock);
     use->chunk = NULL;

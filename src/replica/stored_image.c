@@ -5,13 +5,17 @@
 
 /* The shared chunks keep a chunk after its use only for an image with several readers. A source is
  * needed again by the same reader, which therefore counts as two. The sources get an audience of
- * their own, so that this does not keep the chunks that were put together from them. */
+ * their own, so that this does not keep the chunks that were put together from them.
+ *
+ * A server's snapshots have most sources in common, so on a host all images have the same audience
+ * for them. A cache's supplier must hear of each chunk that its image needs. */
 enum { SEATS = 2 };
 
 static void enter(struct stored_image *image)
 {
     struct shared_chunks *all = image->ctx->shared_chunks;
-    image->audience = image->id;
+    bool apart = image->supplier != NULL || image->checked;
+    image->audience = apart ? image->id : (struct chunk_id){.bytes = {0}};
     image->audience.bytes[0] ^= 0xff;
     while (all != NULL && image->entered < SEATS && shared_chunks_enter(all, &image->audience)) {
         image->entered++;

@@ -13,6 +13,10 @@ struct stored_image {
     struct chunk_id id; /* of the stored manifest */
     bool mapped; /* without a supplier, this may still be set right after stored_image_open */
     bool lends;  /* chunks are borrowed even if it is not mapped */
+    /* The image is being checked, so it takes no source that was loaded for another one. This too
+     * may be set right after stored_image_open. */
+    bool checked;
+    bool ranged; /* only a part is read, so its sources stay for the next range; set at any time */
     struct source_set *sources;        /* it stays the owner's */
     struct replica_supplier *supplier; /* or else this, together with `manifest` */
     /* Runs once, later. TSR_ECORRUPT: the data has no valid map. Otherwise as for a reader. */

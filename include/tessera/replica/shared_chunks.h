@@ -57,9 +57,16 @@ struct shared_waiter {
 /* False: it is too late, and the task will run. */
 bool shared_chunks_unwait(struct shared_chunks *all, struct shared_waiter *waiter);
 
-/* One reader's use of one chunk. The reader sets the first two members. */
+enum shared_purpose {
+    SHARED_TO_SEND,
+    SHARED_MAIN_SOURCE,  /* of a mapped image: much of it goes into one plain chunk */
+    SHARED_MINOR_SOURCE, /* little does, so the next plain chunks will need it, too */
+};
+
+/* One reader's use of one chunk. The reader sets the first three members. */
 struct shared_use {
     bool takes_file, prefers_file;
+    enum shared_purpose purpose;
     struct shared_chunk *chunk; /* NULL: it uses none */
     const void *data;           /* NULL: the chunk is being loaded, or is the beginning of `fd` */
     int fd;
@@ -85,6 +92,9 @@ bool shared_chunks_have_files(struct replica_ctx *ctx);
 int shared_chunks_make_file(struct replica_ctx *ctx, const struct shared_use *use);
 /* Makes the use one of that file instead of the memory. */
 void shared_chunks_use_file(struct shared_chunks *all, struct shared_use *use);
+/* Blocking; thread: a pool's. Copies a source that was found in its file. TSR_EIO: the file has
+ * changed. */
+int shared_chunks_read_file(struct shared_chunks *all, const struct shared_use *use, void *buffer);
 
 /* Readers that are in no hurry take turns to load, so that they occupy only a quarter of the
  * buffers. False: the caller has its turn when @waiter runs. */

@@ -42,8 +42,9 @@ static void borrow(struct comparer *s)
     if (s->loan != NULL || (s->out == NULL && (s->out = comparer_take_buffer(s)) == NULL)) {
         return;
     }
+    unsigned flags = LOAN_HASHED | LOAN_WITH_FRAME | loan_flags_for(&s->base, s->run.compares);
     s->asked_ms = loop_now_ms(s->ctx->loop);
-    s->loan = loan_start(&s->base, s->run.number, LOAN_HASHED | LOAN_WITH_FRAME, lent, s);
+    s->loan = loan_start(&s->base, s->run.number, flags, lent, s);
     if (s->loan == NULL) {
         comparer_give_up(s, METRIC_uploads_uncompared_base_lost, err_text(TSR_ENOMEM));
     }

@@ -138,10 +138,10 @@ static int by_chunk(const void *a, const void *b)
     return order != 0 ? order : (x->extent.at > y->extent.at) - (x->extent.at < y->extent.at);
 }
 
-/* Keeps `chosen` in the order of @weights, the heaviest first. */
-static void offer(struct comparison *c, size_t weights[MAP_OLD_SOURCES_MAX], uint32_t chunk,
-                  size_t weight)
+/* Keeps `chosen` in order, the heaviest first. */
+static void offer(struct comparison *c, uint32_t chunk, size_t weight)
 {
+    size_t *weights = c->weights;
     unsigned at = c->chosen_count;
     c->chosen_count += at < MAP_OLD_SOURCES_MAX;
     for (; at > 0 && weights[at - 1] < weight; at--) {
@@ -158,7 +158,7 @@ static void offer(struct comparison *c, size_t weights[MAP_OLD_SOURCES_MAX], uin
 
 static void choose(struct comparison *c)
 {
-    size_t count, weight = 0, weights[MAP_OLD_SOURCES_MAX] = {0};
+    size_t count, weight = 0;
     struct candidate *all = candidates(c, &count);
     if (count > 0) {
         qsort(all, count, sizeof(*all), by_chunk);
@@ -166,7 +166,7 @@ static void choose(struct comparison *c)
     for (size_t i = 0; i < count; i++) {
         weight += all[i].extent.length;
         if (i + 1 == count || all[i + 1].chunk != all[i].chunk) {
-            offer(c, weights, all[i].chunk, weight);
+            offer(c, all[i].chunk, weight);
             weight = 0;
         }
     }
@@ -267,6 +267,7 @@ static int match(struct comparison *c, struct comparison_step *step)
     uint32_t n = c->chosen[c->chosen_done];
     int rv = base_view_chunk(&c->base, n, &data);
     step->needs = rv == TSR_EAGAIN;
+    step->compares = c->weights[c->chosen_done];
     c->chosen_done += !step->needs;
     if (rv != 0) {
         return 0;

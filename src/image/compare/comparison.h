@@ -37,6 +37,7 @@ struct comparison {
     uint32_t hint_done; /* bytes */
     unsigned lookups;
     uint32_t chosen[MAP_OLD_SOURCES_MAX]; /* stored chunks of the base */
+    size_t weights[MAP_OLD_SOURCES_MAX];  /* how many bytes of each are compared */
     unsigned chosen_count, chosen_done;
     size_t compared, matched; /* bytes */
     bool whole;
@@ -48,6 +49,7 @@ struct comparison_step {
     struct named_chunk store; /* to be stored first, if there is one; valid until the next run */
     bool needs;               /* the next run needs the base's stored chunk `number` */
     uint32_t number;
+    size_t compares; /* so many bytes of that; 0: it only looks something up */
 };
 
 /* Borrows the base's manifest, and its map if it has one, until comparison_drop_base. */

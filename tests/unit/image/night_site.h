@@ -5,6 +5,8 @@
 
 #include "one_upload.h"
 
+#include <unistd.h>
+
 #include "nights.h"
 #include "tessera/base/share.h"
 #include "tessera/model/image_form.h"
@@ -103,7 +105,11 @@ static inline void got_piece(void *arg, int status, const struct replica_piece *
     r->status = status;
     r->done = status != 0 || piece->size == 0;
     if (!r->done) {
-        check_ok(buf_append(&r->bytes, piece->data, piece->size));
+        char copy[TEST_CHUNK];
+        if (piece->file) {
+            check_int(pread(piece->fd, copy, piece->size, piece->offset), piece->size);
+        }
+        check_ok(buf_append(&r->bytes, piece->file ? copy : piece->data, piece->size));
         image_download_next(r->d, got_piece, r);
     }
 }

@@ -94,6 +94,7 @@ static void warn(struct local_host *h, json_t *warnings)
 static void add_to_report(struct local_host *h, json_t *report)
 {
     backup_timer_report(daemon_of(h), report);
+    keystone_report(daemon_of(h), report);
 }
 
 /* --- the table ------------------------------------------------------------------------------ */

@@ -15,6 +15,9 @@ int daemon_know_self(struct local_host *h, struct err *err);
 int daemon_open_services(struct local_host *h, struct err *err);
 int daemon_open_workers(struct local_host *h, struct err *err);
 
+/* keystone.c; it also probes Keystone if that is due */
+void keystone_report(struct daemon *d, json_t *report);
+
 /* links.c */
 int links_listen(struct local_host *h, struct err *err);
 void links_note_address(struct local_host *h, uint64_t raft_id, const char *address);

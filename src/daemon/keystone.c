@@ -2,11 +2,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "daemon/daemon.h"
+#include "daemon/env.h"
 #include "tessera/base/scoped.h"
 #include "tessera/cluster/superseded.h"
 #include "tessera/host/meet.h"
 #include "tessera/model/warning.h"
+#include "tessera/sys/transfers.h"
 
 bool daemon_leads(void *arg)
 {
@@ -96,15 +97,41 @@ void keystone_reconfigure(struct daemon *d, const struct config *cfg, const char
 void keystone_look(struct daemon *d)
 {
     if (d->keystone != NULL && d->host.chunks != NULL) { /* no client comes to a witness */
-        keystone_probe(d->keystone);
         keystone_watch(d->keystone, d->host.meta);
     }
+}
+
+/* If another host fails, the leader waits for this one's next success. If this one fails, the time
+ * that its transfers get counts from its last success. */
+static bool needs_recent_success(struct daemon *d)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t count = cluster_load_get(d->host.load, hosts);
+    for (size_t i = 0; i < count; i++) {
+        if (hosts[i].up && (hosts[i].flaws & FLAW_KEYSTONE_FAILS) != 0) {
+            return true;
+        }
+    }
+    return count > 1 && transfers_list(true, NULL, 0) > 0;
+}
+
+void keystone_report(struct daemon *d, json_t *report)
+{
+    if (d->keystone == NULL || d->host.chunks == NULL) {
+        return;
+    }
+    if (needs_recent_success(d)) {
+        keystone_probe_often(d->keystone);
+    } else {
+        keystone_probe(d->keystone);
+    }
+    keystone_probe_report(d->keystone, report);
 }
 
 void keystone_warn(void *daemon, json_t *warnings)
 {
     struct daemon *d = daemon;
-    char text[ERR_MSG_SIZE];
+    char text[3 * ERR_MSG_SIZE];
     struct warning w = {.code = WARNING_KEYSTONE_UNREACHABLE, .detail = text};
     if (d->keystone != NULL && !keystone_works(d->keystone, text, sizeof(text))) {
         warning_add_detail(

@@ -78,6 +78,11 @@ bool keystone_works(struct keystone *k, char *text, size_t size);
  * after keystone_stop. It asks Keystone only if nothing else has lately, and never repeats a login
  * that Keystone has refused. */
 void keystone_probe(struct keystone *k);
+/* The same, if the last success should be seconds old instead of a minute. */
+void keystone_probe_often(struct keystone *k);
+/* Adds what the leader needs to tell this host's fault from Keystone's
+ * (cluster/fitness/verdicts.c). */
+void keystone_probe_report(struct keystone *k, json_t *report);
 /* An operator wants the next keystone_probe or check to ask, even after a refusal. */
 void keystone_probe_again(struct keystone *k);
 

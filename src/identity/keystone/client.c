@@ -35,6 +35,9 @@ void keystone_note(struct keystone *k, bool works, const char *text)
     k->works = works;
     k->refused = k->refused && !works;
     k->noted_ms = now;
+    k->forbidden = k->forbidden && !works;
+    k->worked_ms = works || k->worked_ms == 0 ? now : k->worked_ms;
+    k->failed_probes = works ? 0 : k->failed_probes;
     (void)str_copy(k->trouble, sizeof(k->trouble), works ? "" : text);
     k->reported_ms = tell ? now : k->reported_ms;
     pthread_mutex_unlock(&k->lock);
@@ -57,6 +60,9 @@ int keystone_note_failed_check(struct keystone *k, int status)
 {
     char text[ERR_MSG_SIZE];
     if (status == 403) {
+        pthread_mutex_lock(&k->lock);
+        k->forbidden = true;
+        pthread_mutex_unlock(&k->lock);
         keystone_note_refusal(k, "Keystone lets the service user check no tokens (HTTP 403): it "
                                  "needs the role service or admin");
     } else {
@@ -72,7 +78,11 @@ bool keystone_works(struct keystone *k, char *text, size_t size)
 {
     pthread_mutex_lock(&k->lock);
     bool works = k->works;
-    (void)str_copy(text, size, k->trouble);
+    if (k->refused && k->login.reason[0] != '\0') {
+        (void)snprintf(text, size, "%s. Keystone says: \"%s\"", k->trouble, k->login.reason);
+    } else {
+        (void)str_copy(text, size, k->trouble);
+    }
     pthread_mutex_unlock(&k->lock);
     return works;
 }
@@ -252,6 +262,9 @@ int keystone_check_own_token(struct keystone *k, bool for_client, uint64_t deadl
     }
     int status = reply.status;
     http_client_reply_free(&reply);
+    pthread_mutex_lock(&k->lock);
+    k->own_check_fails = status == 403;
+    pthread_mutex_unlock(&k->lock);
     return status == 200 || status == 404 ? 0 : keystone_note_failed_check(k, status);
 }
 

@@ -69,9 +69,10 @@ struct keystone_login {
     char project[IDENTITY_ID_MAX + 1]; /* its scope */
     int64_t renew_us;                  /* after this time it is renewed */
     uint64_t attempts;
-    uint8_t digest[32]; /* of the secret of the last attempt */
-    struct err failure; /* of the last attempt */
-    uint64_t reloads;   /* how often an operator has asked for another try */
+    uint8_t digest[32];        /* of the secret of the last attempt */
+    struct err failure;        /* of the last attempt */
+    char reason[ERR_MSG_SIZE]; /* what Keystone has said about that failure, or "" */
+    uint64_t reloads;          /* how often an operator has asked for another try */
     /* While a password is held back: */
     uint64_t pause_ms; /* 0: none is */
     uint64_t pause_end_ms, pause_reloads;
@@ -113,8 +114,13 @@ struct keystone {
     bool works;
     char trouble[ERR_MSG_SIZE];
     uint64_t reported_ms;
-    uint64_t noted_ms; /* when a call last showed whether Keystone works; 0: a probe is due */
-    bool refused;      /* it has refused the service user since it last worked */
+    uint64_t noted_ms;      /* when a call last showed whether Keystone works; 0: a probe is due */
+    bool refused;           /* it has refused the service user since it last worked */
+    bool forbidden;         /* the last failure was a 403 for the check of a token */
+    bool own_check_fails;   /* so was the last check of the service user's own token */
+    uint64_t worked_ms;     /* of the last success, or else of the first failure */
+    uint64_t probed_ms;     /* when the last probe began */
+    unsigned failed_probes; /* in a row, with those that a refusal has made needless */
     struct keystone_login login;
 
     pthread_mutex_t

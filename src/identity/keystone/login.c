@@ -20,6 +20,7 @@
 #include "identity/keystone/internal.h"
 #include "tessera/base/backoff.h"
 #include "tessera/base/digest.h"
+#include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
@@ -117,7 +118,23 @@ struct answer {
     int status; /* 0: there was none */
     char token[TOKEN_TEXT_MAX + 1];
     struct caller caller;
+    char reason[ERR_MSG_SIZE];
 };
+
+/* Only this text tells an expired password from a wrong one. A proxy may repeat the request in it.
+ */
+static void read_reason(const struct http_client_reply *reply, const char *secret,
+                        char out[ERR_MSG_SIZE])
+{
+    json_auto_t *body =
+        reply->body.size > 0 ? json_parse(reply->body.data, reply->body.size) : NULL;
+    const char *message = json_str_or(json_obj(body, "error"), "message", "");
+    (void)str_copy(out, ERR_MSG_SIZE, strstr(message, secret) == NULL ? message : "");
+    for (size_t size = strlen(out); !utf8_valid(out, size); size--) {
+        out[size - 1] = '\0';
+    }
+    (void)text_replace_controls(out, ' ');
+}
 
 /* 0: @out has a token. Otherwise TSR_EUNAVAILABLE. */
 static int post(struct keystone *k, const char *secret, bool of_system, uint64_t deadline_ms,
@@ -141,6 +158,7 @@ static int post(struct keystone *k, const char *secret, bool of_system, uint64_t
         http_client_header(&reply, "X-Subject-Token", out->token, sizeof(out->token)) &&
         keystone_token_text_ok(out->token) &&
         keystone_token_parse(reply.body.data, reply.body.size, &out->caller, NULL, NULL, NULL) == 0;
+    read_reason(&reply, secret, out->reason);
     http_client_reply_free(&reply);
     if (good) {
         return 0;
@@ -249,6 +267,7 @@ static int log_in(struct keystone *k, bool for_client, uint64_t deadline_ms,
         l->refusal = *err;
     }
     l->attempts++;
+    (void)str_copy(l->reason, sizeof(l->reason), answer.reason);
     l->failure = rv != 0 ? *err : (struct err){0};
     pthread_mutex_unlock(&k->lock);
     explicit_bzero(answer.token, sizeof(answer.token));

@@ -9,36 +9,80 @@
  * Invariant: at most one probe is under way. */
 #include "identity/keystone/internal.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 
-enum { WORKING_EVERY_MS = 60000, FAILING_EVERY_MS = 10000 };
+enum { IDLE_MS = 60000, OFTEN_MS = 5000, CLIENT_COUNTS_MS = 10000 };
 
-static bool is_still_refused(struct keystone *k)
-{
-    pthread_mutex_lock(&k->lock);
-    bool refused = k->refused;
-    pthread_mutex_unlock(&k->lock);
-    return refused && !keystone_secret_is_new(k);
-}
-
+/* The checks of clients may fail while probes succeed, as when a directory of users hangs. That is
+ * no fault of this host, but the warning stays while clients meet it. */
 static void run_probe(struct work *work)
 {
     struct keystone *k = container_of(work, struct keystone, probe);
-    if (!is_still_refused(k) && keystone_check_own_token(k, false, keystone_deadline(k)) == 0) {
+    pthread_mutex_lock(&k->lock);
+    bool refused = k->refused;
+    pthread_mutex_unlock(&k->lock);
+    bool good = (!refused || keystone_secret_is_new(k)) &&
+                keystone_check_own_token(k, false, keystone_deadline(k)) == 0;
+    pthread_mutex_lock(&k->lock);
+    bool clients_fail = !k->works && !refused && k->failed_probes == 0 && k->noted_ms != 0 &&
+                        loop_now_ms(k->o.loop) < k->noted_ms + CLIENT_COUNTS_MS;
+    k->failed_probes = good ? 0 : k->failed_probes + 1;
+    pthread_mutex_unlock(&k->lock);
+    if (good && !clients_fail) {
         keystone_note(k, true, "");
     }
     atomic_store(&k->probing, false);
 }
 
-void keystone_probe(struct keystone *k)
+static void probe_if_due(struct keystone *k, uint64_t idle_ms)
 {
     uint64_t now = loop_now_ms(k->o.loop);
     pthread_mutex_lock(&k->lock);
-    uint64_t pause_ms = k->works ? WORKING_EVERY_MS : FAILING_EVERY_MS;
-    bool due = k->noted_ms == 0 || k->refused || now >= k->noted_ms + pause_ms;
+    bool due =
+        k->noted_ms == 0 || now >= (k->works ? k->noted_ms + idle_ms : k->probed_ms + OFTEN_MS);
+    bool begins = due && !atomic_load(&k->stopping) && !atomic_exchange(&k->probing, true);
+    k->probed_ms = begins ? now : k->probed_ms;
     pthread_mutex_unlock(&k->lock);
-    if (due && !atomic_load(&k->stopping) && !atomic_exchange(&k->probing, true)) {
+    if (begins) {
         k->probe = (struct work){.run = run_probe};
         pool_submit(k->o.pool, &k->probe);
+    }
+}
+
+void keystone_probe(struct keystone *k)
+{
+    probe_if_due(k, IDLE_MS);
+}
+
+void keystone_probe_often(struct keystone *k)
+{
+    probe_if_due(k, OFTEN_MS);
+}
+
+/* A number that is the same on hosts with the same service user. */
+static uint32_t account_of(const struct keystone_options *o)
+{
+    buf_auto_t text = {0};
+    uint8_t digest[DIGEST_MAX];
+    (void)buf_printf(&text, "%s\n%s\n%s", o->appcred_id, o->username, o->project);
+    digest_of(DIGEST_SHA256, tsr_need(text.data), text.size, digest);
+    struct reader reader = reader_of(digest, sizeof(uint32_t));
+    return read_u32(&reader);
+}
+
+void keystone_probe_report(struct keystone *k, json_t *report)
+{
+    pthread_mutex_lock(&k->lock);
+    uint64_t worked_ms = k->worked_ms, failed_probes = k->failed_probes;
+    bool forbidden = k->forbidden && !k->own_check_fails;
+    pthread_mutex_unlock(&k->lock);
+    if (worked_ms != 0) {
+        json_object_set_new(report, "keystone",
+                            json_pack("{s:I,s:I,s:b,s:I}", "worked_ms", (json_int_t)worked_ms,
+                                      "failed_probes", (json_int_t)failed_probes, "forbidden",
+                                      forbidden, "account", (json_int_t)account_of(&k->o)));
     }
 }
 

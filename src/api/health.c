@@ -59,6 +59,7 @@ static void answer_for(struct api_req *r, enum duty duty, bool able, const char 
         {FLAW_BEHIND, "catching up\n"},
         {FLAW_ISOLATED, "image data reaches no other host\n"},
         {FLAW_DEAF, "consensus port blocked\n"},
+        {FLAW_NO_KEYSTONE, "cannot use Keystone\n"},
     };
     if (duty != DUTY_STAY && is_superseded(r)) {
         answer(r, false, "another host has taken over\n");

@@ -50,8 +50,10 @@
 #include "cluster/purger.h"
 #include "cluster/report.h"
 #include "cluster/settings/settings.h"
+#include "cluster/skipping.h"
 #include "cluster/state.h"
 #include "cluster/fitness/census.h"
+#include "cluster/fitness/verdicts.h"
 #include "cluster/probes/data_path.h"
 #include "cluster/status/history.h"
 #include "cluster/status/image_room.h"
@@ -87,6 +89,8 @@ static void open_parts(struct cluster *c)
     c->leading = leading_new();
     c->lease = lease_new();
     c->moves = moves_new();
+    c->verdicts = verdicts_new();
+    c->skipping = skipping_new();
     c->events = events_new();
     c->imports = imports_new();
     c->upload_sessions = upload_sessions_new();
@@ -116,6 +120,8 @@ static void free_parts(struct cluster *c)
     free(c->leading);
     free(c->lease);
     free(c->moves);
+    free(c->verdicts);
+    free(c->skipping);
     free(c->events);
     free(c->imports);
     free(c->upload_sessions);
@@ -206,7 +212,8 @@ static void on_duty_timer(struct timer *t)
         clock_tick(c);
         symptoms_duty(c);
         reach_duty(c);
-        data_path_duty(c);
+        verdicts_duty(c);
+        skipping_duty(c);
     }
     moves_duty(c);
     lease_duty(c);

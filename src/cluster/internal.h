@@ -26,6 +26,8 @@ struct cluster {
     struct leading *leading;
     struct lease *lease;
     struct moves *moves;
+    struct verdicts *verdicts; /* fitness/verdicts.c */
+    struct skipping *skipping;
     struct events *events;
     struct imports *imports;
     struct upload_sessions *upload_sessions;

@@ -36,6 +36,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/endpoint/move_cause.h"
 #include "cluster/fitness/judge.h"
+#include "cluster/health.h"
 #include "cluster/lease.h"
 #include "cluster/lease_private.h"
 #include "cluster/members/duplicate_process.h"
@@ -308,6 +309,41 @@ void lease_on_release(struct cluster_op *op)
     lease_give_back(op->c, (uint64_t)json_int(op->args, "epoch", 0), given_back, op);
 }
 
+struct following {
+    struct cluster *c;
+    int64_t request;
+};
+
+static void followed(void *arg)
+{
+    struct following *f = arg;
+    f->c->lease->followed = f->request;
+    cluster_unpend(f->c);
+    free(f);
+}
+
+void lease_answered(struct cluster *c, const json_t *answer)
+{
+    const json_t *release = json_obj(answer, "release");
+    if (release == NULL || c->closing) {
+        return;
+    }
+    struct following *f = tsr_need(malloc(sizeof(*f)));
+    *f = (struct following){c, json_int(release, "request", 0)};
+    cluster_pend(c);
+    lease_give_back(c, (uint64_t)json_int(release, "epoch", 0), followed, f);
+}
+
+void lease_report(struct cluster *c, json_t *report)
+{
+    if (lease_held(c)) {
+        json_set_bool(report, "has_lease", true);
+    }
+    if (c->lease->followed != 0) {
+        json_set_int(report, "released_for", c->lease->followed);
+    }
+}
+
 /* --- the leader ----------------------------------------------------------------------------- */
 
 void lease_on_leader(struct cluster *c)
@@ -457,6 +493,13 @@ void lease_grant(struct cluster *c, uint64_t host, uint64_t epoch, const char *r
     grant_submit(c, g);
 }
 
+/* One of two voters goes on serving while it cannot call the leader. The leader may be the one
+ * behind a firewall, so move_choice.c decides whether a move would help. */
+static bool extends_by_itself(struct cluster *c, uint64_t holder)
+{
+    return health_fresh(c, holder) && json_bool(health_report(c, holder)->json, "has_lease", false);
+}
+
 void lease_duty(struct cluster *c)
 {
     struct lease *lease = c->lease;
@@ -481,7 +524,9 @@ void lease_duty(struct cluster *c)
         next = judge_pick_holder(c, 0);
     }
     if (next != 0 && next != host && host != 0 && pair_holder_may_stay(c, host)) {
-        lease_move_asking(c, NULL, MOVE_NO_RENEWAL);
+        if (!extends_by_itself(c, host)) {
+            lease_move_asking(c, NULL, MOVE_NO_RENEWAL);
+        }
     } else if (next != 0 && !(next == c->o.self && superseded_now(c))) {
         lease->granting = true;
         lease_grant(c, next, epoch + 1, "holder lost its lease", NULL);

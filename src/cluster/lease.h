@@ -33,8 +33,12 @@ void lease_renew(struct cluster *c);          /* every LEASE_RENEW_MS */
 void lease_on_release(struct cluster_op *op); /* the leader asks for the role back */
 bool lease_awaits_answer(struct cluster *c);  /* a recent renewal is open, or has failed */
 bool lease_has_new_leader(struct cluster *c); /* that renewal did not go to the present leader */
+void lease_report(struct cluster *c, json_t *report);
+void lease_answered(struct cluster *c, const json_t *answer); /* to a report; see lease_answer */
 
 /* The leader. */
+/* Asks for the role back in the @answer to a report of @host, if that holder cannot be called. */
+void lease_answer(struct cluster *c, uint64_t host, json_t *answer);
 void lease_on_leader(struct cluster *c); /* this host has just become the leader */
 /* It has not run for a while, and that time does not count against the holder. */
 void lease_discount_pause(struct cluster *c);

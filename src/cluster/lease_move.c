@@ -3,6 +3,9 @@
  * leader asks the holder to give the role back, and then grants it at once, and the gap is only one
  * commit. It waits for the end of the lease only if the holder does not answer.
  *
+ * One of two voters extends its lease by itself, so there is no end to wait for. If a firewall
+ * keeps the request from it, the leader repeats it in the answers to that host's reports.
+ *
  * Invariant: no renewal is answered from the request to the holder until the grant has an
  * outcome. */
 #include <stdlib.h>
@@ -18,13 +21,15 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 
-enum { AWAY_PAUSE_MS = 3000 };
+enum { AWAY_PAUSE_MS = 3000, REPORTS_MS = 3000, LOOK_MS = 50 };
 
 struct move {
     struct cluster_op *op;
     uint64_t from, to, epoch, term;
     enum move_cause cause;
     bool had_address; /* the previous holder, which has removed it */
+    int64_t request;  /* a random number that the holder repeats, so that no old report counts */
+    uint64_t asked_ms;
     struct timer timer;
 };
 
@@ -59,6 +64,49 @@ static void on_move_timer(struct timer *t)
     move_grant(container_of(t, struct move, timer));
 }
 
+void lease_answer(struct cluster *c, uint64_t host, json_t *answer)
+{
+    const struct move *m = c->lease->asking;
+    if (m != NULL && m->from == host && m->term == c->leader_term) {
+        json_object_set_new(answer, "release",
+                            json_pack("{s:I,s:I}", "epoch", (json_int_t)m->epoch, "request",
+                                      (json_int_t)m->request));
+    }
+}
+
+static void await_report(struct timer *timer)
+{
+    struct move *m = container_of(timer, struct move, timer);
+    struct cluster *c = m->op->c;
+    struct lease *lease = c->lease;
+    const struct host_report *report = health_report(c, m->from);
+    bool done = json_int(report->json, "released_for", 0) == m->request;
+    if (!done && c->leader && health_fresh(c, m->from) && report->able[ABILITY_SKIPS] &&
+        cluster_now(c) - m->asked_ms < REPORTS_MS) {
+        timer_start(timer, LOOK_MS);
+        return;
+    }
+    lease->asking = lease->asking != m ? lease->asking : NULL;
+    if (done) {
+        move_grant(m);
+        return;
+    }
+    lease->granting = lease->granting && c->leader_term != m->term;
+    op_fail(m->op, TSR_EUNAVAILABLE,
+            "the holder does not answer, and as one of two voters it may keep the admin endpoint");
+    free(m);
+    cluster_unpend(c);
+}
+
+static void ask_with_reports(struct cluster *c, struct move *m)
+{
+    m->request = (int64_t)(loop_random_u64(c->o.loop) >> 12) + 1;
+    m->asked_ms = cluster_now(c);
+    c->lease->asking = m;
+    timer_init(&m->timer, c->o.loop, await_report);
+    await_report(&m->timer);
+}
+
 /* The holder has answered the request to give the role back, or has failed to. */
 static void released(struct cluster *c, void *arg, int status, json_t *result)
 {
@@ -70,12 +118,7 @@ static void released(struct cluster *c, void *arg, int status, json_t *result)
         return;
     }
     if (m->from != 0 && pair_holder_may_stay(c, m->from)) {
-        lease->granting = lease->granting && c->leader_term != m->term;
-        op_fail(
-            m->op, TSR_EUNAVAILABLE,
-            "the holder does not answer, and as one of two voters it may keep the admin endpoint");
-        free(m);
-        cluster_unpend(c);
+        ask_with_reports(c, m);
         return;
     }
     /* The holder cannot be asked, so its lease must end, and no renewal is answered meanwhile. */
@@ -179,7 +222,7 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
         op_fail(op, TSR_EUNAVAILABLE, "that host is about to stop");
         return 0;
     }
-    if (health_report(c, to)->verdicts[VERDICT_DEAF]) {
+    if ((judge_flaws(c, to) & FLAW_DEAF) != 0) {
         op_fail(op, TSR_EUNAVAILABLE, "that host does not answer at the consensus port");
         return 0;
     }

@@ -11,10 +11,12 @@ struct lease {
     uint64_t sent_ms, epoch;  /* of the last renewal that extended the lease; 0: there was none */
     uint64_t granted_ms;      /* as sent_ms, without renewals that one of two voters gave itself */
     uint64_t released_epoch;  /* this host has given that epoch back, and never uses it again */
+    int64_t followed; /* the last request from lease_answer that it has carried out; 0: none */
 
     /* On the leader. */
-    uint64_t answered_ms;  /* when it last answered a renewal */
-    uint64_t renewed_ms;   /* the same, but neither pauses, elections nor grants move it */
+    const struct move *asking; /* this move asks for the role through lease_answer; or NULL */
+    uint64_t answered_ms;      /* when it last answered a renewal */
+    uint64_t renewed_ms;       /* the same, but neither pauses, elections nor grants move it */
     uint64_t prompt_ms;    /* until then, the previous holder cannot have borrowed the address */
     bool grant_failed;     /* the last grant of this term, which may be committed nevertheless */
     bool granting;         /* the role is being moved, so no renewal is answered */

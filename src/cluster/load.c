@@ -189,7 +189,7 @@ static int read_rank(const struct placement_host *hosts, size_t count, uint64_t 
         /* cluster_load_get filled them word by word. NOLINTNEXTLINE(clang-analyzer-core.*) */
         if (hosts[i].id == id) {
             int by_zone = strcmp(hosts[i].zone, zone) == 0 ? 1 : 2;
-            return hosts[i].up && !hosts[i].cannot.serve ? by_zone : 3;
+            return fitness_rank(DUTY_SOURCE, fitness_flaws(&hosts[i])) == 0 ? by_zone : 3;
         }
     }
     return 4;

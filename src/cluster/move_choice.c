@@ -16,10 +16,11 @@ enum {
     MOMENT_MS = 1000, /* each host reports twice in this time */
     /* By then a host on the same SAN reports the hang too, even if it is too old to tell doubts. */
     HANG_LASTS_MS = 7000,
-    SHORT_WAIT_MS = 5000, /* for a fault that is found at once, and may cost clients 10 s */
-    LONG_WAIT_MS = 12000, /* for one that is found within 15 s, and may cost them 30 s */
-    DEAF_WAIT_MS = 3000,  /* for one that is found within 5 s, and may cost them 10 s */
-    FROZEN_MS = 12000,    /* a log write that takes so long is more than a few slow syncs */
+    SHORT_WAIT_MS = 5000,     /* for a fault that is found at once, and may cost clients 10 s */
+    LONG_WAIT_MS = 12000,     /* for one that is found within 15 s, and may cost them 30 s */
+    DEAF_WAIT_MS = 3000,      /* for one that is found within 5 s, and may cost them 10 s */
+    FROZEN_MS = 12000,        /* a log write that takes so long is more than a few slow syncs */
+    KEYSTONE_WAIT_MS = 80000, /* from the last success; the fault may cost clients 90 s */
     STUCK_MS = 60000,
     SLOWER_TIMES = 4,
     LOG_WAITS = FLAW_SLOW_LOG | FLAW_SYSTEM_DISK_HANGS,
@@ -55,6 +56,8 @@ static const struct rule {
                              .why = "this host was removed"},
     [RULE_LEADER_DAMAGED] = {DUTY_LEAD, FLAW_DAMAGED, 0, 0, BY_NOTHING,
                              .why = "the store of this host is damaged"},
+    [RULE_LEADER_CLOSED] = {DUTY_LEAD, FLAW_CLOSED, SHORT_WAIT_MS, 0, BY_TRIAL,
+                            .why = "no other host can send to this one's data port"},
     [RULE_BORROWER] = {DUTY_HOLD_ADDRESS, .proof = BY_NOTHING, .cause = MOVE_BORROWED},
     [RULE_HOLDER_NO_ADDRESS] = {DUTY_HOLD_ADDRESS, FLAW_NO_ADDRESS, 0, SHORT_WAIT_MS, BY_TRIAL,
                                 .cause = MOVE_NO_ADDRESS},
@@ -70,6 +73,8 @@ static const struct rule {
                            BY_TRIAL, .cause = MOVE_HUNG_DISK},
     [RULE_HOLDER_ISOLATED] = {DUTY_HOLD_ADDRESS, FLAW_ISOLATED, 0, LONG_WAIT_MS, BY_TRIAL,
                               .cause = MOVE_ISOLATED},
+    [RULE_HOLDER_NO_KEYSTONE] = {DUTY_HOLD_ADDRESS, FLAW_NO_KEYSTONE, 0, 0, BY_TRIAL,
+                                 .cause = MOVE_NO_KEYSTONE},
     [RULE_HOLDER_IN_MAINTENANCE] = {DUTY_HOLD_ADDRESS, FLAW_MAINTENANCE, 0, 0, BY_NOTHING,
                                     .cause = MOVE_MAINTENANCE},
     [RULE_HOLDER_DRAINED] = {DUTY_HOLD_ADDRESS, FLAW_DRAINED, 0, 0, BY_NOTHING,
@@ -124,6 +129,9 @@ static bool would_help(const struct move_view *v, const struct rule *r,
     if (is(r, RULE_LEADER_GIVES_VOTE)) {
         return to->succeeds &&
                ((to->flaws & FLAW_UNHEARD) == 0 || (from->flaws & FLAW_NO_COMMIT) != 0);
+    }
+    if (is(r, RULE_HOLDER_NO_KEYSTONE) && (to->flaws & FLAW_KEYSTONE_FAILS) != 0) {
+        return false;
     }
     bool about_disks = (r->flaw & (FLAWS_DISK_HANGS | FLAW_SLOW_LOG)) != 0;
     if (rank_of(r, to) >= rank_to_beat(r) ||
@@ -206,10 +214,13 @@ static bool costs_clients(const struct move_view *v, const struct rule *r,
 
 /* Clients of the virtual IP wait for the holder's disk whoever leads, and the election could fail
  * their uploads. So a holder whose log is only slow keeps the lead until its transfers have ended.
- */
+ * Running transfers need no Keystone, so they get all the time that new clients can spare. */
 static bool spares_transfers(const struct move_view *v, const struct rule *r,
                              const struct move_host *from)
 {
+    if (is(r, RULE_HOLDER_NO_KEYSTONE)) {
+        return (from->transfers || from->serving) && from->keystone_age_ms < KEYSTONE_WAIT_MS;
+    }
     return is(r, RULE_LEADER_SLOW) && v->virtual_ip && from->id == v->holder && from->transfers &&
            from->sync_ms < FROZEN_MS;
 }

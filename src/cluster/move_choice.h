@@ -17,6 +17,7 @@ enum move_rule {
     RULE_LEADER_SLOW,
     RULE_LEADER_REMOVED,
     RULE_LEADER_DAMAGED,
+    RULE_LEADER_CLOSED,
     RULE_BORROWER,
     RULE_HOLDER_NO_ADDRESS,
     RULE_HOLDER_UNREACHABLE,
@@ -25,6 +26,7 @@ enum move_rule {
     RULE_HOLDER_DEAF,
     RULE_HOLDER_HANGS,
     RULE_HOLDER_ISOLATED,
+    RULE_HOLDER_NO_KEYSTONE,
     RULE_HOLDER_IN_MAINTENANCE,
     RULE_HOLDER_DRAINED,
     RULE_LEADER_GIVES_VOTE,
@@ -43,6 +45,7 @@ struct move_host {
     bool succeeds;   /* of two hosts, it is to become the only voter (members/pair.c) */
     bool only_votes; /* it answers heartbeats, but nothing larger gets through */
     uint64_t log_index, sync_ms;
+    uint64_t keystone_age_ms; /* since Keystone last worked for it */
 };
 
 /* What the leader knows. Times are on one monotonic clock, which does not show 0. */

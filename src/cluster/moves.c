@@ -16,6 +16,7 @@
 #include "cluster/abilities.h"
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/endpoint/finish.h"
+#include "cluster/fitness/verdicts.h"
 #include "cluster/health.h"
 #include "cluster/leading.h"
 #include "cluster/lease.h"
@@ -135,6 +136,7 @@ static size_t describe(struct cluster *c, const struct consensus_status *st,
                                     .transfers = has_transfers(health_report(c, id)),
                                     .borrows = endpoint_borrowed_by(c, id),
                                     .succeeds = id == successor,
+                                    .keystone_age_ms = verdicts_keystone_age_ms(c, id),
                                     .sync_ms = (uint64_t)health_report(c, id)->sync_ms};
     }
     for (unsigned m = 0; m < st->member_count; m++) {

@@ -43,7 +43,8 @@ struct copies_wait {
 /* The other hosts that run, stay, and can store replicas. */
 static uint64_t find_receivers(struct cluster *c, const struct tolerance *t)
 {
-    uint64_t receivers = t->image_hosts & t->up & ~t->deaf & ~t->full & ~t->leaving;
+    uint64_t receivers =
+        t->image_hosts & tolerance_fit(t, DUTY_COMMIT, FLAWS_DISK_HANGS) & ~t->full & ~t->leaving;
     for (size_t i = 0; i < t->count; i++) {
         const struct host_report *report = health_report(c, t->hosts[i].id);
         if (t->hosts[i].id == c->o.self || report->stops_soon || report->stopping ||

@@ -23,6 +23,7 @@
 #include "cluster/health.h"
 #include "cluster/host_notes.h"
 #include "cluster/internal.h"
+#include "cluster/lease.h"
 #include "cluster/members/addresses.h"
 #include "cluster/members/duplicate_process.h"
 #include "cluster/members/hosts.h"
@@ -31,6 +32,7 @@
 #include "cluster/jobs/jobs.h"
 #include "cluster/members/rejoin.h"
 #include "cluster/orphans/orphans.h"
+#include "cluster/probes/api_reached.h"
 #include "cluster/probes/belonging.h"
 #include "cluster/probes/hearing.h"
 #include "cluster/probes/reach.h"
@@ -41,7 +43,6 @@
 #include "cluster/send.h"
 #include "cluster/state.h"
 #include "cluster/probes/data_path.h"
-#include "cluster/status/evidence.h"
 #include "cluster/status/lost_data.h"
 #include "cluster/status/metadata_space.h"
 #include "cluster/status/notices.h"
@@ -123,7 +124,8 @@ static json_t *make_report(struct cluster *c)
     addresses_report(c, r);
     notices_report(c, r);
     data_path_report(c, r);
-    evidence_report(r);
+    api_reached_report(c, r);
+    lease_report(c, r);
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
     consensus_status(c->o.consensus, st);
     metadata_space_report(c, st, r);
@@ -289,10 +291,10 @@ static void take_answer(struct cluster *c, json_t *answer, uint64_t waited_ms)
 
 static void report_done(struct cluster *c, void *arg, int status, json_t *result)
 {
-    (void)arg;
+    bool leads = status == 0 && json_arr(result, "addresses") == NULL;
     tsr_assert(c->reports->sending);
     c->reports->sending = false;
-    belonging_answered(c, status);
+    belonging_answered(c, status, leads ? (uint64_t)(uintptr_t)arg : 0);
     cluster_life_refused(c, status);
     if (status == 0 && json_arr(result, "addresses") != NULL) {
         directions_take(c, result); /* of a host that does not lead */
@@ -301,6 +303,7 @@ static void report_done(struct cluster *c, void *arg, int status, json_t *result
         take_answer(c, result, cluster_now(c) - c->reports->sent_ms);
         rejoin_answered(c, result);
         missed_answered(c, result);
+        lease_answered(c, result);
     }
 }
 
@@ -374,7 +377,7 @@ void report_send(struct cluster *c)
     c->reports->sent_ms = cluster_now(c);
     json_t *request = tsr_need(json_copy(report));
     (void)json_object_set_new(request, "has_table", report_table_known(&c->reports->received));
-    cluster_peer(c, leader, PEER_REPORT, request, 1000, report_done, NULL);
+    cluster_peer(c, leader, PEER_REPORT, request, 1000, report_done, (void *)(uintptr_t)leader);
 }
 
 /* --- when reports do not arrive ------------------------------------------------------------- */
@@ -487,6 +490,7 @@ void report_received(struct cluster_op *op)
         rejoin_answer(c, s, table);
     }
     missed_answer(c, op->args, table);
+    lease_answer(c, op->from, table);
     shorten_table(c, known, table);
     op_done(op, 0, table, NULL);
 }

@@ -70,7 +70,7 @@ void state_publish_flaws(struct cluster *c)
     size_t count = cluster_load_get(c->o.load, hosts);
     unsigned flaws = judge_flaws(c, c->o.self), outranked = 0;
     if (cluster_leader_host(c) == 0) { /* nobody would take these verdicts back */
-        flaws &= ~(unsigned)(FLAW_UNREACHABLE | FLAW_ISOLATED | FLAW_DEAF);
+        flaws &= ~(unsigned)(FLAW_UNREACHABLE | FLAW_ISOLATED | FLAW_DEAF | FLAW_NO_KEYSTONE);
     }
     for (size_t i = 0; i < count; i++) {
         hosts[i].up = hosts[i].up && hosts[i].id != c->o.self;

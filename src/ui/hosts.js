@@ -113,7 +113,7 @@ const plan = (p) => html`<p>To drain it, ${count(p.copies, 'replica')} (${bytes(
 const left = (p, most) => html`<p role="status">${count(p.images_left, 'image')} left, ${bytes(p.bytes_left)}. This continues when the page is closed.</p>
   <progress class="wide" max=${most || 1} .value=${most - p.bytes_left} aria-label="drained"></progress>${held(p)}`;
 
-const needed = (p) => html`<p>No image needs it any more, but without it ${p.majority ? 'no host would hold the virtual IP' : 'the cluster would lose its quorum'}.
+const needed = (p) => html`<p>No image needs it any more, but without it ${p.majority ? p.unfit ?? 'no host would hold the virtual IP' : 'the cluster would lose its quorum'}.
   ${!p.majority && p.may_remove ? 'Remove it while it runs.' : 'First fix what the health page shows.'}</p>`;
 
 const looseChunks = (p) => (p?.orphan_chunks > 0 ? html`<div class="note"><p>The host keeps ${count(p.orphan_chunks, 'chunk')} of no known image, so its disk may still be needed. <code>tessera orphans</code> shows them.</p></div>` : nothing);
@@ -164,6 +164,7 @@ function missed(check) {
     check.separate_hosts?.length > 0 && 'the separate cluster in which it runs may lose images',
     !check.majority && 'images cannot be changed',
     check.address === false && 'no host holds the virtual IP',
+    check.unfit,
     check.images_unavailable > 0 && `${count(check.images_unavailable, 'image')} cannot be downloaded`,
     check.orphans > 0 && `the orphaned data of ${count(check.orphans, 'image')} is on no host`,
     check.images_at_risk > 0 && `${count(check.images_at_risk, 'image')} ${check.images_at_risk === 1 ? 'is' : 'are'} on one host only`,

@@ -38,15 +38,14 @@ struct tolerance {
     struct tolerance_host {
         uint64_t id;
         char name[64], zone[64];
+        unsigned flaws;
         uint64_t apart; /* the other followers with which it cannot connect for consensus */
     } hosts[CLUSTER_HOSTS_MAX];
     size_t count;
     /* sets of hosts */
     uint64_t image_hosts, voters;
     uint64_t up;                      /* it answers, and is not stopping */
-    uint64_t deaf;                    /* it is up, but it and the leader do not hear each other */
     uint64_t writable;                /* it has room for its log and metadata */
-    uint64_t hung;                    /* the disk of its log hangs, so it could not store a vote */
     uint64_t serving;                 /* clients get the data of its replicas, as far as is known */
     uint64_t hiding;                  /* it runs, but cannot read one of its disks or some files */
     uint64_t denied;                  /* of those: the service's user may not open some files */
@@ -69,6 +68,10 @@ struct tolerance {
 void tolerance_read(struct tolerance *t, const json_t *hosts, unsigned replicas, int64_t now_us);
 /* Returns the set with only that host, or the empty set. */
 uint64_t tolerance_host(const struct tolerance *t, uint64_t id);
+/* Returns the hosts that are up and have one of these @flaws. */
+uint64_t tolerance_flawed(const struct tolerance *t, unsigned flaws);
+/* Returns the hosts that are up and that the table allows @duty, apart from the flaws @ignored. */
+uint64_t tolerance_fit(const struct tolerance *t, enum duty duty, unsigned ignored);
 /* Returns the set of the hosts in @zone. */
 uint64_t tolerance_zone(const struct tolerance *t, const char *zone);
 /* Returns {manifest: {host id: true}} of the replicas that hosts have failed to complete. */
@@ -113,14 +116,21 @@ struct loss_cost {
     uint64_t at_risk;     /* images that would be down to one host */
     uint64_t excused;     /* other hosts that run, but were not counted on: they may stop */
     uint64_t deaf;        /* other hosts that run, but that a blocked port keeps from voting */
+    uint64_t unfit;       /* clients would be left with these hosts, which serve them worse */
 };
 /* A host in maintenance, or one that a drain has emptied, may be switched off at any moment. So no
  * stop or crash counts on it. */
 struct loss_cost tolerance_cost(const struct tolerance *t, uint64_t lost, enum loss loss);
 
+/* Whether clients would be served as before, apart from the images of the lost hosts. */
+static inline bool loss_keeps_service(const struct loss_cost *cost)
+{
+    return cost->majority && cost->address && cost->unfit == 0;
+}
+
 static inline bool loss_is_harmless(const struct loss_cost *cost)
 {
-    return cost->majority && cost->address && cost->unavailable == 0;
+    return loss_keeps_service(cost) && cost->unavailable == 0;
 }
 
 #endif

@@ -115,8 +115,9 @@ static bool is_empty(const json_t *answer)
 static void print_still_needed(const json_t *last, const char *name)
 {
     (void)printf("Host %s is drained, but it must keep running: without it, %s.\n", name,
-                 json_bool(last, "majority", true) ? "no host would hold the virtual IP"
-                                                   : "the cluster would lose its quorum");
+                 json_bool(last, "majority", true)
+                     ? json_str_or(last, "unfit", "no host would hold the virtual IP")
+                     : "the cluster would lose its quorum");
     if (!json_bool(last, "majority", true) && json_bool(last, "may_remove", false)) {
         (void)printf("Remove it while it runs: tessera host remove %s --force\n", name);
     } else {

@@ -129,32 +129,22 @@ static void print_transfers(const json_t *answer)
     }
 }
 
-static void print_stop(const json_t *answer)
+static void print_service(const json_t *answer)
 {
-    char images[COUNT_TEXT];
-    const char *first = json_str(answer, "unavailable_image");
-    int64_t gone = json_int(answer, "images_unavailable", 0),
-            risk = json_int(answer, "images_at_risk", 0);
+    const char *unfit = json_str(answer, "unfit");
     bool majority = json_bool(answer, "majority", true),
          address = json_bool(answer, "address", true);
-    print_verdict(answer);
-    if (json_array_size(json_arr(answer, "separate_hosts")) > 0) {
-        (void)puts(
-            "  These hosts run as a separate cluster (GENERATION_SPLIT), and may have images "
-            "that this one lacks:");
-        hosts_print_names(json_arr(answer, "separate_hosts"), 0);
-    }
-    if (json_array_size(json_arr(answer, "stopping_hosts")) > 0) {
-        (void)puts("  These hosts are stopping already, and count as stopped:");
-        hosts_print_names(json_arr(answer, "stopping_hosts"), 0);
-    }
     if (!majority) {
         (void)puts("  The cluster would lose its quorum, and refuse changes until it is restored.");
     }
     if (!address) {
         (void)puts("  No host would hold the virtual IP.");
     }
-    if ((!majority || !address) && json_array_size(json_arr(answer, "not_counted_on")) > 0) {
+    if (unfit != NULL) {
+        (void)printf("  After the stop, %s.\n", unfit);
+    }
+    if ((!majority || !address || unfit != NULL) &&
+        json_array_size(json_arr(answer, "not_counted_on")) > 0) {
         (void)puts("  These hosts are in maintenance or drained, so they may stop at any moment:");
         hosts_print_names(json_arr(answer, "not_counted_on"), 0);
     }
@@ -166,6 +156,26 @@ static void print_stop(const json_t *answer)
         (void)puts("  These hosts run, but cannot vote while their system disks hang:");
         hosts_print_names(json_arr(answer, "hung_hosts"), 0);
     }
+}
+
+static void print_stop(const json_t *answer)
+{
+    char images[COUNT_TEXT];
+    const char *first = json_str(answer, "unavailable_image");
+    int64_t gone = json_int(answer, "images_unavailable", 0),
+            risk = json_int(answer, "images_at_risk", 0);
+    print_verdict(answer);
+    if (json_array_size(json_arr(answer, "separate_hosts")) > 0) {
+        (void)puts(
+            "  These hosts run as a separate cluster (GENERATION_SPLIT), and may have images "
+            "that this one lacks:");
+        hosts_print_names(json_arr(answer, "separate_hosts"), 0);
+    }
+    if (json_array_size(json_arr(answer, "stopping_hosts")) > 0) {
+        (void)puts("  These hosts are stopping already, and count as stopped:");
+        hosts_print_names(json_arr(answer, "stopping_hosts"), 0);
+    }
+    print_service(answer);
     if (gone > 0) {
         (void)printf("  %s could not be downloaded%s%s.\n", str_count(images, gone, "image"),
                      first != NULL ? ", say " : "", first != NULL ? first : "");

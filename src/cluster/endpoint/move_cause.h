@@ -19,6 +19,7 @@ enum move_cause {
     MOVE_HUNG_DISK,
     MOVE_ISOLATED,
     MOVE_DEAF,
+    MOVE_NO_KEYSTONE,
     MOVE_CAUSE_COUNT
 };
 

@@ -43,9 +43,10 @@ static const struct {
                                  FLAWS_DISK_HANGS | FLAW_UNREACHABLE | FLAW_API_MISSED |
                                  FLAW_ISOLATED | FLAW_DEAF | FLAW_KEYSTONE_FAILS,
                              {0}},
-    /* A cache finds out by itself which hosts it reaches. */
-    [DUTY_CACHE_DOWNLOADS] = {FLAW_NO_REPLICAS | FLAWS_DISK_HANGS, {0}},
-    [DUTY_CACHE_UPLOADS] = {FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF, {0}},
+    /* A cache finds out by itself which hosts it reaches. It still asks these, but last. */
+    [DUTY_CACHE_DOWNLOADS] = {FLAW_NO_REPLICAS | FLAWS_DISK_HANGS | FLAW_NO_KEYSTONE, {0}},
+    [DUTY_CACHE_UPLOADS] = {FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF | FLAW_NO_KEYSTONE,
+                            {0}},
     [DUTY_RUN_WORK] = {NO_SERVER | FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_DEAF,
                        {FLAW_SYSTEM_DISK_HANGS}},
     [DUTY_TAKE_PIECES] = {0, {FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF}},

@@ -1,13 +1,23 @@
-/* Records, reports and probes give facts about a host. They become its flaws here, and whoever
- * chooses a host looks these up in the table of fitness.c. Other threads get them through
- * cluster_load and cluster_health. */
+/* The flaws of a host are those of its record and report (flaws.c), and those that this host sees
+ * at first hand. Whoever chooses a host looks them up in the table of fitness.c. Other threads get
+ * them through cluster_load and cluster_health. */
 #include "cluster/fitness/judge.h"
+
+#include <limits.h>
 
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
 #include "cluster/probes/hearing.h"
 #include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
+
+/* A host always reaches its own disks. A leader of an older release would never take the mark back.
+ */
+static bool may_skip(struct cluster *c, uint64_t host)
+{
+    return host != c->o.self && !c->o.strict_write_replicas &&
+           cluster_hosts_know(c->o.load, ABILITY_SKIPS) != HOSTS_LACK;
+}
 
 void judge_host(struct cluster *c, const struct host *record, struct placement_host *h)
 {
@@ -18,25 +28,16 @@ void judge_host(struct cluster *c, const struct host *record, struct placement_h
     } facts[] = {
         {FLAW_UNHEARD, c->leader && !health_fresh(c, h->id)},
         {FLAW_STOPPING, health_stops(c, h->id)},
-        {FLAW_MAINTENANCE, record != NULL && record->in_maintenance},
-        {FLAW_DRAINED, record != NULL && host_has_drain(record)},
-        {FLAW_HALTED, report->stopped},
-        {FLAW_DAMAGED, report->damaged_records > 0},
-        {FLAW_SLOW_LOG, report->sync_ms >= SYNC_SLOW_MS},
-        {FLAW_SYSTEM_DISK_HANGS, report->system_disk_hangs},
-        {FLAW_IMAGE_DISK_HANGS, report->image_disk_hangs},
-        {FLAW_DISK_IN_DOUBT, report->disk_in_doubt},
-        {FLAW_NO_IMAGE_DISK, report->disks_failed},
-        {FLAW_UNREACHABLE, report->verdicts[VERDICT_UNREACHABLE]},
         {FLAW_API_MISSED, h->id != c->o.self && !reach_api_answered(c, h->id)},
         {FLAW_NO_ADDRESS, endpoint_unfit(c, h->id)},
-        {FLAW_ISOLATED, report->verdicts[VERDICT_ISOLATED]},
-        {FLAW_DEAF, report->verdicts[VERDICT_DEAF]},
         {FLAW_MAYBE_DEAF, hearing_in_doubt(c, h->id)},
     };
     h->cannot = health_cannot(c, h->id);
     h->space.form = cluster_host_form(c->o.load, report);
-    h->flaws = 0;
+    h->flaws = flaws_reported(record, report);
+    if (!may_skip(c, h->id)) {
+        h->flaws &= ~(unsigned)FLAW_SKIPPED;
+    }
     for (size_t i = 0; i < array_len(facts); i++) {
         h->flaws |= facts[i].found ? facts[i].flaw : 0;
     }
@@ -61,17 +62,20 @@ unsigned judge_flaws(struct cluster *c, uint64_t host)
     return 0;
 }
 
-/* Among equals the lowest id wins, so that the choice is always the same. */
+/* Among equals the one wins that would serve clients best, and then the lowest id, so that the
+ * choice is always the same. */
 uint64_t judge_pick_holder(struct cluster *c, uint64_t avoid)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = health_hosts(c, hosts);
     uint64_t best = 0;
-    unsigned best_rank = FITNESS_EXCLUDED;
+    unsigned best_rank = UINT_MAX;
     for (size_t i = 0; i < count; i++) {
-        unsigned rank = fitness_rank(DUTY_HOLD_ADDRESS, flaws_of(c, &hosts[i]));
+        unsigned flaws = flaws_of(c, &hosts[i]);
+        unsigned rank = fitness_rank(DUTY_HOLD_ADDRESS, flaws) * FITNESS_EXCLUDED +
+                        fitness_rank(DUTY_SERVE, flaws);
         bool better = rank < best_rank || (rank == best_rank && hosts[i].id < best);
-        if (better && hosts[i].id != avoid) {
+        if (better && hosts[i].id != avoid && fitness_allows(DUTY_HOLD_ADDRESS, flaws)) {
             best = hosts[i].id;
             best_rank = rank;
         }

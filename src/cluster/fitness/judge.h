@@ -2,9 +2,8 @@
 #ifndef CLUSTER_FITNESS_JUDGE_H
 #define CLUSTER_FITNESS_JUDGE_H
 
+#include "cluster/fitness/flaws.h"
 #include "cluster/internal.h"
-
-enum { SYNC_SLOW_MS = 250 }; /* a log write that takes this long is slow: half an election */
 
 /* Sets `cannot` and `flaws` of @h. @record is NULL if this host has none of it. */
 void judge_host(struct cluster *c, const struct host *record, struct placement_host *h);

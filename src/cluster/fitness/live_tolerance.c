@@ -8,6 +8,7 @@
 #include "cluster/internal.h"
 #include "cluster/members/pair.h"
 #include "cluster/fitness/census.h"
+#include "cluster/probes/api_reached.h"
 #include "cluster/probes/roll_call.h"
 #include "cluster/fitness/roster.h"
 #include "tessera/base/assert.h"
@@ -30,14 +31,17 @@ static unsigned count_votes(struct cluster *c)
 
 /* The leader has the reports at first hand, while the states in a status follow them a moment
  * later. A status goes by the states that it shows, so that it does not contradict itself. */
-static void use_reports(struct cluster *c, struct tolerance *t)
+static void use_reports(struct cluster *c, const json_t *shown, struct tolerance *t)
 {
+    hosts_auto_t *hosts = hosts_decode(shown);
     for (size_t i = 0; i < t->count; i++) {
         uint64_t id = t->hosts[i].id, host = host_set_of(i);
         bool up = health_fresh(c, id) || (health_awaited(c, id) && (t->up & host) != 0);
         t->up =
             up && !health_stops(c, id) && !roll_call_missed(c, id) ? t->up | host : t->up & ~host;
-        t->deaf |= roll_call_unheard(c, id) ? t->up & host : 0;
+        t->hosts[i].flaws &= ~(unsigned)FLAW_UNCONFIRMED;
+        t->hosts[i].flaws |= (roll_call_unheard(c, id) ? FLAW_DEAF : 0) |
+                             (api_reached_by_nobody(c, hosts, id) ? FLAW_UNCONFIRMED : 0);
     }
 }
 
@@ -49,7 +53,7 @@ static void fill(struct cluster *c, const json_t *hosts, bool by_reports,
     cluster_health(c, &health);
     tolerance_read(t, hosts, cluster_replicas(c->o.meta, c->o.replicas), loop_wall_us(c->o.loop));
     if (by_reports) {
-        use_reports(c, t);
+        use_reports(c, hosts, t);
     }
     unsigned votes = count_votes(c), known = host_set_size(t->voters);
     t->former_voters = votes > known ? votes - known : 0;
@@ -85,6 +89,20 @@ json_t *live_tolerance_names(const struct tolerance *t, uint64_t set)
     return names;
 }
 
+json_t *live_tolerance_unfit(const struct tolerance *t, const struct loss_cost *cost)
+{
+    buf_auto_t text = {0};
+    for (size_t i = 0; i < t->count; i++) {
+        const char *why = fitness_describe(t->hosts[i].flaws);
+        if ((cost->unfit & host_set_of(i)) != 0 && why != NULL) {
+            (void)buf_printf(&text, "%s %s, which %s",
+                             text.size == 0 ? "clients would be left with" : ", and",
+                             t->hosts[i].name, why);
+        }
+    }
+    return text.size > 0 ? json_string(text.data) : json_null();
+}
+
 /* --- for a status --------------------------------------------------------------------------- */
 
 static void add_clause(struct buf *text, const char *subject, const char *rest)
@@ -113,7 +131,7 @@ static void add_excused(struct buf *text, const struct tolerance *t, uint64_t lo
     all.in_maintenance = all.leaving = 0;
     struct loss_cost least = tolerance_cost(&all, lost, loss);
     if (least.majority == cost->majority && least.address == cost->address &&
-        least.unavailable == cost->unavailable) {
+        least.unavailable == cost->unavailable && least.unfit == cost->unfit) {
         return;
     }
     add_uncounted(text, t, cost->excused, "may be switched off");
@@ -133,9 +151,13 @@ static json_t *render_cost(const struct live_tolerance *o, uint64_t lost, enum l
     if (cost.deaf != 0 && (!cost.majority || !cost.address)) {
         add_uncounted(&text, &o->t, cost.deaf, "a blocked consensus port keeps from voting");
     }
-    if (!cost.majority && loss != LOSS_CRASH && (o->t.hung & o->t.voters & ~lost) != 0) {
-        add_uncounted(&text, &o->t, o->t.hung & o->t.voters & ~lost,
-                      "a hung disk keeps from voting");
+    uint64_t hung = tolerance_flawed(&o->t, FLAW_SYSTEM_DISK_HANGS) & o->t.voters & ~lost;
+    if (!cost.majority && loss != LOSS_CRASH && hung != 0) {
+        add_uncounted(&text, &o->t, hung, "a hung disk keeps from voting");
+    }
+    json_auto_t *unfit = live_tolerance_unfit(&o->t, &cost);
+    if (json_is_string(unfit)) {
+        add_clause(&text, json_string_value(unfit), "");
     }
     if (cost.unavailable > 0) {
         add_clause(&text, str_count(images, (int64_t)cost.unavailable, "image"),

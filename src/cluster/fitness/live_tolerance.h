@@ -18,6 +18,8 @@ __attribute__((warn_unused_result)) int live_tolerance_read(struct cluster *c,
                                                             struct live_tolerance *out);
 /* Returns the names of a set of hosts, as a new reference. */
 json_t *live_tolerance_names(const struct tolerance *t, uint64_t set);
+/* Returns a new string that explains cost->unfit, or null. */
+json_t *live_tolerance_unfit(const struct tolerance *t, const struct loss_cost *cost);
 /* Returns the member `tolerance` of a status, as a new reference. */
 json_t *live_tolerance_render(const struct live_tolerance *o);
 

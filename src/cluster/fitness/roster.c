@@ -60,6 +60,9 @@ static json_t *render_host(struct cluster *c, const struct consensus_status *st,
     char text[TIME_TEXT];
     (void)json_object_del(h, "certificates"); /* cert.list shows them */
     (void)json_object_del(h, "left_behind");  /* NEW_GENERATION names these hosts */
+    if (!record->skipped) {
+        (void)json_object_del(h, "skipped");
+    }
     uint64_t id = record->id, raft_id = record->raft_id;
     const char *role = "none";
     for (unsigned i = 0; i < st->member_count; i++) {

@@ -21,6 +21,20 @@ uint64_t tolerance_zone(const struct tolerance *t, const char *zone)
     return set;
 }
 
+uint64_t tolerance_flawed(const struct tolerance *t, unsigned flaws)
+{
+    uint64_t set = 0;
+    for (size_t i = 0; i < t->count; i++) {
+        set |= (t->hosts[i].flaws & flaws) != 0 ? host_set_of(i) : 0;
+    }
+    return set & t->up;
+}
+
+uint64_t tolerance_fit(const struct tolerance *t, enum duty duty, unsigned ignored)
+{
+    return t->up & ~tolerance_flawed(t, fitness_objections(duty, ~ignored, false));
+}
+
 static unsigned least(unsigned a, unsigned b)
 {
     return a < b ? a : b;
@@ -114,7 +128,7 @@ static unsigned most_votes(const struct tolerance *t, uint64_t voting)
 /* Those of the running hosts @left that a blocked port keeps from voting with the others. */
 static uint64_t deaf_among(const struct tolerance *t, uint64_t left)
 {
-    uint64_t deaf = t->deaf & left, voting = t->voters & left & ~deaf;
+    uint64_t deaf = tolerance_flawed(t, FLAW_DEAF) & left, voting = t->voters & left & ~deaf;
     if (most_votes(t, voting) == host_set_size(voting)) {
         return deaf;
     }
@@ -124,12 +138,18 @@ static uint64_t deaf_among(const struct tolerance *t, uint64_t left)
     return deaf;
 }
 
-/* @left: the hosts that still run. A disk that hangs may only be frozen for a backup. That is a
+/* A disk that hangs may only be frozen for a backup. That is a
  * reason to put off a planned step, but none to warn of a crash. */
+static unsigned passing_flaws(enum loss loss)
+{
+    return loss == LOSS_CRASH ? FLAWS_DISK_HANGS : 0;
+}
+
+/* @left: the hosts that still run. */
 static bool keeps_majority(const struct tolerance *t, uint64_t lost, uint64_t left, enum loss loss)
 {
     uint64_t voters = loss == LOSS_REMOVE ? t->voters & ~lost : t->voters;
-    uint64_t able = t->writable & ~t->deaf & (loss == LOSS_CRASH ? UINT64_MAX : ~t->hung);
+    uint64_t able = tolerance_fit(t, DUTY_COMMIT, passing_flaws(loss));
     uint64_t voting = voters & left & able;
     if (t->stalled) {
         return false;
@@ -154,10 +174,45 @@ static bool keeps_address(const struct tolerance *t, uint64_t left, bool majorit
     }
     uint64_t holders = t->addressable & left;
     if (majority) {
-        return (holders & ~t->deaf) != 0;
+        return (holders & tolerance_fit(t, DUTY_HOLD_ADDRESS, 0)) != 0;
     }
     uint64_t survivors = is_pair(t) ? holders & t->voters & t->hands_over : 0;
     return (t->borrows ? survivors : survivors & t->endpoint) != 0;
+}
+
+/* How well the best host of @set would serve clients. Two hosts that miss each other's API look
+ * alike, but clients lose nothing as long as the holder of the virtual IP stays. */
+static unsigned best_service(const struct tolerance *t, uint64_t set, unsigned ignored)
+{
+    unsigned best = FITNESS_EXCLUDED;
+    for (; set != 0; set &= set - 1) {
+        size_t i = (size_t)__builtin_ctzll(set);
+        unsigned no_news =
+            (t->endpoint & t->addressable & host_set_of(i)) != 0 ? FLAW_UNCONFIRMED : 0;
+        best = least(best, fitness_rank(DUTY_SERVE, t->hosts[i].flaws & ~ignored & ~no_news));
+    }
+    return best;
+}
+
+/* The hosts at which clients would arrive, if they all rank worse than the best one does now. So a
+ * fault that all hosts share forbids no stop. */
+static uint64_t unfit_among(const struct tolerance *t, uint64_t left, unsigned ignored)
+{
+#ifdef TSR_BREAK_STOP_UNFIT
+    return 0;
+#endif
+    uint64_t entries = t->up & ((t->addressable & t->up) != 0 ? t->addressable : t->image_hosts);
+    return best_service(t, entries & left, ignored) > best_service(t, entries, ignored)
+               ? entries & left
+               : 0;
+}
+
+/* A host that the others cannot call gives its replicas only to its own clients. That is enough if
+ * all clients must come to it. */
+static uint64_t sources_among(const struct tolerance *t, uint64_t left)
+{
+    uint64_t good = left & ~tolerance_flawed(t, fitness_objections(DUTY_SOURCE, ~0u, true));
+    return good != 0 ? good : left;
 }
 
 struct loss_cost tolerance_cost(const struct tolerance *t, uint64_t lost, enum loss loss)
@@ -167,9 +222,13 @@ struct loss_cost tolerance_cost(const struct tolerance *t, uint64_t lost, enum l
     struct loss_cost cost = {.excused = excused, .deaf = deaf_among(t, left)};
     cost.majority = keeps_majority(t, lost, left, loss);
     cost.address = keeps_address(t, left, cost.majority);
+    /* What costs the majority is not named a second time. */
+    unsigned named = cost.majority ? 0 : fitness_objections(DUTY_COMMIT, ~0u, false);
+    cost.unfit = cost.address ? unfit_among(t, left, passing_flaws(loss) | named) : 0;
+    uint64_t sources = sources_among(t, left);
     for (size_t i = 0; i < t->group_count; i++) {
         uint64_t serving = t->groups[i].whole & t->serving;
-        unsigned hosts = (serving & lost) != 0 ? host_set_size(serving & left) : 2;
+        unsigned hosts = (serving & lost) != 0 ? host_set_size(serving & sources) : 2;
         cost.unavailable += hosts == 0 ? t->groups[i].count : 0;
         cost.at_risk += hosts == 1 ? t->groups[i].count : 0;
     }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster/fitness/flaws.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/plan_walk.h"
 #include "tessera/base/assert.h"
@@ -64,6 +65,7 @@ static void read_host(struct tolerance *t, const struct host *host, bool led, in
 {
     const struct host_report *report = &host->report;
     bool image = host->role == HOST_IMAGE, up = host->state == HOST_UP;
+    unsigned flaws = flaws_shown(host) & ~(unsigned)FLAW_DOWN; /* the set `up` says that */
     /* A leader records within seconds whether a suspect host is down. */
     bool running = up || (led && host->state == HOST_SUSPECT);
     const struct {
@@ -73,17 +75,15 @@ static void read_host(struct tolerance *t, const struct host *host, bool led, in
         {&t->image_hosts, image},
         {&t->voters, host->voter},
         {&t->up, up},
-        {&t->deaf, up && report->verdicts[VERDICT_DEAF]},
-        {&t->writable, !report->cannot.commit},
-        {&t->hung, up && report->system_disk_hangs},
-        {&t->serving, image && running && !report->cannot.serve},
+        {&t->writable, (flaws & FLAW_NO_COMMIT) == 0},
+        {&t->serving, running && fitness_allows(DUTY_SOURCE, flaws)},
         {&t->hiding, image && running && has_hidden_disk(host, NULL)},
         {&t->denied, image && running && has_denied_disk(host)},
         {&t->in_maintenance, host->in_maintenance},
         {&t->leaving, host->leaving},
         {&t->full, report->replicas_no_room > 0},
         {&t->joining, is_joining(host, now_us)},
-        {&t->addressable, image && !report->endpoint_unfit},
+        {&t->addressable, image && (flaws & FLAW_NO_ADDRESS) == 0},
         {&t->hands_over, report->able[ABILITY_HANDS_OVER]},
         {&t->fences, report->fences && report->fence_error == NULL},
     };
@@ -92,6 +92,7 @@ static void read_host(struct tolerance *t, const struct host *host, bool led, in
     }
     struct tolerance_host *h = &t->hosts[t->count++];
     h->id = host->id;
+    h->flaws = flaws;
     (void)str_copy(h->name, sizeof(h->name), host->name);
     (void)str_copy(h->zone, sizeof(h->zone), host->zone);
 }

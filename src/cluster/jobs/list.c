@@ -233,9 +233,11 @@ static void name_last_need(struct cluster *c, uint64_t host, struct buf *out)
         return;
     }
     struct loss_cost cost = tolerance_cost(&o.t, tolerance_host(&o.t, host), LOSS_STOP);
-    if (!cost.majority || !cost.address) {
+    if (!loss_keeps_service(&cost)) {
         (void)buf_printf(out, "The host is drained, but %s needs it, so it must keep running.",
-                         cost.majority ? "the virtual IP" : "the quorum");
+                         !cost.majority  ? "the quorum"
+                         : !cost.address ? "the virtual IP"
+                                         : "the service to clients");
     }
 }
 

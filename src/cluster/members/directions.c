@@ -9,6 +9,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
 #include "cluster/send.h"
+#include "cluster/probes/api_reached.h"
 #include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
@@ -39,14 +40,16 @@ json_t *directions_answer(struct cluster *c, uint64_t from, const json_t *report
                                                   "raft_address", host->raft_address));
         }
     }
-    return tsr_need(json_pack("{s:o,s:b}", "addresses", list, "blocked",
-                              reach_port_missed(c, from, REACH_CONSENSUS)));
+    return tsr_need(json_pack("{s:o,s:b,s:b}", "addresses", list, "blocked",
+                              reach_port_missed(c, from, REACH_CONSENSUS), "api_missed",
+                              c->o.chunks != NULL && reach_missed(c, from)));
 }
 
 void directions_take(struct cluster *c, const json_t *answer)
 {
     const json_t *list = json_arr(answer, "addresses");
     reach_note_blocked(c, json_bool(answer, "blocked", false));
+    api_reached_note_missed(c, json_bool(answer, "api_missed", false));
     for (size_t i = 0; c->o.on_address != NULL && i < json_array_size(list); i++) {
         const json_t *host = json_array_get(list, i);
         uint64_t raft_id = (uint64_t)json_int(host, "raft_id", 0);

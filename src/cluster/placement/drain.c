@@ -332,7 +332,8 @@ static bool show_tolerance(struct question *q, bool empty)
     json_set_bool(out, "empty", empty);
     json_set_bool(out, "majority", stop.majority);
     json_set_bool(out, "address", stop.address);
-    json_set_bool(out, "may_stop", empty && stop.majority && stop.address);
+    json_set_bool(out, "may_stop", empty && loss_keeps_service(&stop));
+    json_object_set_new(out, "unfit", live_tolerance_unfit(&o.t, &stop));
     json_set_bool(out, "may_remove", empty && tolerance_cost(&o.t, lost, LOSS_REMOVE).majority);
     return true;
 }

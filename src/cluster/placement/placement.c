@@ -44,16 +44,11 @@ bool placement_may_fit(const struct placement_host *h, const struct space_data *
     return placement_has_room(h, space_cost(data, h->space).low.n);
 }
 
-static bool takes_data(const struct placement_host *h)
-{
-    return h->image_role && h->up && placement_is_open(h);
-}
-
 static size_t count_takers(const struct placement_host *hosts, size_t count)
 {
     size_t takers = 0;
     for (size_t i = 0; i < count; i++) {
-        takers += takes_data(&hosts[i]);
+        takers += placement_receives(&hosts[i]);
     }
     return takers;
 }
@@ -63,7 +58,7 @@ uint64_t placement_excused(const struct placement_host *hosts, size_t count)
     uint64_t id = 0;
     size_t full = 0;
     for (size_t i = 0; i < count; i++) {
-        if (takes_data(&hosts[i]) && hosts[i].cannot.store) {
+        if (placement_receives(&hosts[i]) && hosts[i].cannot.store) {
             id = hosts[i].id;
             full++;
         }
@@ -88,7 +83,7 @@ int64_t placement_room(const struct placement_host *hosts, size_t count, size_t 
     const struct placement_host *best[CLUSTER_HOSTS_MAX];
     size_t n = 0;
     for (size_t i = 0; i < count && n < CLUSTER_HOSTS_MAX; i++) {
-        if (!takes_data(&hosts[i])) {
+        if (!placement_receives(&hosts[i])) {
             continue;
         }
         if (usable_bytes(&hosts[i]) < 0) {
@@ -173,12 +168,13 @@ typedef bool (*fits_fn)(const struct choice *c, const struct placement_host *h);
 
 static bool can_take(const struct choice *c, const struct placement_host *h)
 {
-    return takes_data(h) && placement_fits(h, c->data);
+    return placement_receives(h) && placement_fits(h, c->data);
 }
 
 static bool is_roomy(const struct choice *c, const struct placement_host *h)
 {
-    return takes_data(h) && placement_may_fit(h, c->data) && usable_bytes(h) >= c->available_min;
+    return placement_receives(h) && placement_may_fit(h, c->data) &&
+           usable_bytes(h) >= c->available_min;
 }
 
 /* A host that has not reported its space counts as the average of those that have. The image counts

@@ -74,10 +74,12 @@ static json_t *render(struct stop_check *s, const struct guard_result *result)
     json_object_set_new(out, "separate_hosts", live_tolerance_names(&o.t, separate));
     json_set_bool(out, "majority", cost.majority);
     json_set_bool(out, "address", cost.address);
+    json_object_set_new(out, "unfit", live_tolerance_unfit(&o.t, &cost));
     json_object_set_new(out, "not_counted_on", live_tolerance_names(&o.t, cost.excused));
     json_object_set_new(out, "deaf_hosts", live_tolerance_names(&o.t, cost.deaf));
     json_object_set_new(out, "hung_hosts",
-                        live_tolerance_names(&o.t, o.t.hung & o.t.voters & ~stopped));
+                        live_tolerance_names(&o.t, tolerance_flawed(&o.t, FLAW_SYSTEM_DISK_HANGS) &
+                                                       o.t.voters & ~stopped));
     json_set_int(out, "images", (int64_t)result->images);
     json_set_int(out, "images_unavailable", (int64_t)needed->count);
     json_set_int(out, "images_at_risk", (int64_t)result->at_risk);

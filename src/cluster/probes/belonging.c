@@ -16,6 +16,7 @@ enum { LEADERLESS_ASK_MS = 3000 };
 struct belonging {
     uint64_t leader_ms; /* when this host last knew a leader */
     unsigned asked;     /* counts the hosts that were asked, so that they take turns */
+    uint64_t leads;     /* this host has answered the last report as the leader; 0: none has */
     bool removed;
 };
 
@@ -33,13 +34,17 @@ void belonging_note_leader(struct cluster *c, bool known)
 }
 
 /* The host that a host without a leader asks whether it belongs to the cluster. It is another one
- * each time. */
+ * each time, until one answers as the leader. That one must get all reports, or a host behind a
+ * firewall would seem to come and go. */
 uint64_t belonging_ask(struct cluster *c)
 {
     struct belonging *b = c->probes->belonging;
     hosts_auto_t *hosts = NULL;
     if (cluster_now(c) - b->leader_ms < LEADERLESS_ASK_MS || hosts_read(c, &hosts) != 0) {
         return 0;
+    }
+    if (b->leads != 0) {
+        return b->leads;
     }
     for (size_t i = 0; i < hosts->record_count; i++) {
         const struct host *h = &hosts->records[b->asked++ % hosts->record_count];
@@ -55,9 +60,10 @@ bool belonging_removed(const struct cluster *c)
     return c->probes->belonging->removed;
 }
 
-void belonging_answered(struct cluster *c, int status)
+void belonging_answered(struct cluster *c, int status, uint64_t leader)
 {
     struct belonging *belonging = c->probes->belonging;
+    belonging->leads = leader;
     if (status == TSR_EFORBIDDEN && !belonging->removed) {
         log_error("cluster",
                   "this host was removed from the cluster, or came back with the disk of "

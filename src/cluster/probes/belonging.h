@@ -9,7 +9,8 @@ void belonging_note_leader(struct cluster *c, bool known);
 /* Whether the others say that this host no longer belongs to the cluster. */
 bool belonging_removed(const struct cluster *c);
 uint64_t belonging_ask(struct cluster *c);
-void belonging_answered(struct cluster *c, int status);
+/* @leader: the host that has answered, if it leads; otherwise 0. */
+void belonging_answered(struct cluster *c, int status, uint64_t leader);
 /* Whether @record says that its host's incarnation @raft_id has left or was replaced. 0 stands for
  * the incarnation that the record names. */
 bool belonging_has_ended(const struct host *record, uint64_t raft_id);

@@ -12,8 +12,9 @@
  * One answer makes it working again. After a failure, the daemon measures which packets arrive.
  * That is also done for a host that is down, because lost packets may be why it seems so.
  *
- * A firewall may block only one direction. Uploads then fail on the host that reaches nobody, and
- * work on the other one. So the leader marks the first as isolated, and work goes elsewhere.
+ * A path is closed if it fails, or if no connection to the port can be made. On a crowded link such
+ * attempts time out too, so they do not count while data gets through slowly. The leader compares
+ * the paths of all hosts (fitness/verdicts.c).
  *
  * Invariant: each path has at most one ping and one measurement under way. */
 #include "cluster/probes/data_path.h"
@@ -21,14 +22,12 @@
 #include <stdlib.h>
 
 #include "cluster/health.h"
-#include "cluster/host_notes.h"
 #include "cluster/members/hosts.h"
 #include "cluster/state.h"
 #include "cluster/probes/private.h"
 #include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
-#include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/model/warning.h"
@@ -36,13 +35,13 @@
 #include "tessera/peer/delivered.h"
 
 enum {
-    BODY_BYTES = PEER_DELIVERED_BYTES,
     PROBE_EVERY_MS = 5000,
     PER_HOST_MS = 500, /* in a large cluster, a host still sends only two probes a second */
     RETRY_MS = 1000,
     TIMEOUT_MS = 5000,
     FAILURES_MIN = 2, /* a pause of this process fails one probe, however long it lasts */
     FAILING_MS = 8000,
+    SLOW_MS = 500, /* for a ping; attempts to connect may then time out without a firewall */
     MEASURE_EVERY_MS = 10000,
     /* By then a host that was only away has been probed again, and a fault of both directions has
      * been noticed at both ends. */
@@ -58,15 +57,15 @@ struct data_path {
     bool answered;             /* the last ping was */
     unsigned failures;         /* in a row, while the host was expected to answer */
     uint64_t first_failure_ms; /* when the first of them was sent */
-    bool failing;
+    bool failing, closed;
+    bool quick;          /* the last ping was answered within SLOW_MS */
+    uint64_t success_ms; /* of the last answer or delivery; 0: there was none */
     struct packet_loss loss;
 };
 
 struct data_paths {
     struct data_path by_slot[CLUSTER_HOSTS_MAX];
-    struct host_notes isolated_ms; /* leader: since when a host has looked so */
     packet_probe_fn measure;
-    uint8_t body[BODY_BYTES];
 };
 
 struct ping {
@@ -78,11 +77,6 @@ struct ping {
 struct data_paths *data_paths_new(void)
 {
     struct data_paths *paths = tsr_need(calloc(1, sizeof(*paths)));
-    uint32_t state = 1;
-    for (size_t i = 0; i < BODY_BYTES; i++) { /* noise, so that packing makes it no smaller */
-        state = state * 1103515245u + 12345u;
-        paths->body[i] = (uint8_t)(state >> 16);
-    }
     return paths;
 }
 
@@ -110,12 +104,13 @@ static struct data_path *path_to(struct cluster *c, uint64_t host)
 
 /* --- probing -------------------------------------------------------------------------------- */
 
-static void note_success(struct data_path *path, uint64_t next_ms)
+static void note_success(struct data_path *path, uint64_t at_ms, uint64_t next_ms)
 {
     path->answered = true;
     path->failing = false;
     path->failures = 0;
     path->loss = (struct packet_loss){0};
+    path->success_ms = at_ms;
     path->next_ms = next_ms;
 }
 
@@ -140,8 +135,9 @@ static void on_ping(struct peer_call *call, int status, struct peer_bytes head,
     if (path != NULL && path->serial == ping->serial) {
         tsr_assert(path->pinging);
         path->pinging = false;
+        path->quick = status == 0 && now - ping->sent_ms < SLOW_MS;
         if (status == 0) {
-            note_success(path, now + ping->pause_ms);
+            note_success(path, now, now + ping->pause_ms);
         } else {
             note_failure(path, ping->sent_ms, now);
         }
@@ -157,7 +153,7 @@ static void send_ping(struct cluster *c, struct data_path *path, uint64_t host, 
         .c = c, .serial = path->serial, .sent_ms = cluster_now(c), .pause_ms = pause_ms};
     ping->call = (struct peer_call){.host_id = host,
                                     .type = PEER_PING,
-                                    .body = {c->probes->data_paths->body, BODY_BYTES},
+                                    .body = peer_delivered_sample(),
                                     .timeout_ms = TIMEOUT_MS,
                                     .cb = on_ping,
                                     .arg = ping};
@@ -195,6 +191,19 @@ static bool should_answer(struct cluster *c, const struct host *host)
            !reach_port_missed(c, host->id, REACH_DATA);
 }
 
+/* A firewall may let open connections live, but an upload may need a new one. The path to a host
+ * that uploads skip stays closed until it has worked, also across a restart of either host. */
+static bool is_closed(struct cluster *c, const struct data_path *path, const struct host *host)
+{
+    if (host->skipped) {
+        return !path->answered || !reach_port_answered(c, host->id, REACH_DATA);
+    }
+    bool flows =
+        path->answered || (path->success_ms != 0 && cluster_now(c) < path->success_ms + FAILING_MS);
+    return data_path_fails(c, host->id) ||
+           (reach_port_missed(c, host->id, REACH_DATA) && (path->quick || !flows));
+}
+
 void data_path_probe(struct cluster *c)
 {
     hosts_auto_t *hosts = NULL;
@@ -204,14 +213,16 @@ void data_path_probe(struct cluster *c)
     uint64_t pause_ms = hosts_count(hosts) * (uint64_t)PER_HOST_MS;
     pause_ms = pause_ms > PROBE_EVERY_MS ? pause_ms : PROBE_EVERY_MS;
     hosts_each(host, hosts) {
-        struct data_path *path = path_to(c, host->id);
+        struct data_path *path = health_seen(c, host->id) != NULL ? path_to(c, host->id) : NULL;
         if (host->id == c->o.self || path == NULL) {
             continue;
         }
         uint64_t delivered_ms = peer_delivered_ms(host->id);
         if (delivered_ms != path->delivered_ms && cluster_now(c) < delivered_ms + pause_ms) {
             path->delivered_ms = delivered_ms;
-            note_success(path, delivered_ms + pause_ms);
+            /* Only a ping shows whether the port is missed because the link is slow. */
+            bool missed = reach_port_missed(c, host->id, REACH_DATA);
+            note_success(path, delivered_ms, missed ? path->next_ms : delivered_ms + pause_ms);
         }
         if (path->failures > 0) {
             measure(c, path, host);
@@ -220,6 +231,7 @@ void data_path_probe(struct cluster *c)
             path->failures = 0;
             path->failing = false;
         }
+        path->closed = is_closed(c, path, host);
         if (!path->pinging && cluster_now(c) >= path->next_ms) {
             send_ping(c, path, host->id, pause_ms);
         }
@@ -234,11 +246,29 @@ bool data_path_fails(struct cluster *c, uint64_t to)
     return path != NULL && (path->failing || path->loss.lost != 0);
 }
 
+bool data_path_is_closed(struct cluster *c, uint64_t from, uint64_t to)
+{
+    const json_t *list = json_arr(health_report(c, from)->json, "closed_paths");
+    if (from == c->o.self) {
+        const struct data_path *path = path_to(c, to);
+        return path != NULL && path->closed;
+    }
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if ((uint64_t)json_integer_value(json_array_get(list, i)) == to) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void data_path_report(struct cluster *c, json_t *report)
 {
-    json_auto_t *list = json_array();
+    json_auto_t *list = json_array(), *closed = json_array();
     for (size_t i = 0; i < health_count(c); i++) {
         uint64_t host = health_at(c, i)->id;
+        if (data_path_is_closed(c, c->o.self, host)) {
+            json_array_append_new(closed, json_integer((json_int_t)host));
+        }
         if (data_path_fails(c, host)) {
             struct packet_loss loss = path_to(c, host)->loss;
             json_array_append_new(list, json_pack("{s:I,s:i,s:i}", "host", (json_int_t)host,
@@ -247,6 +277,9 @@ void data_path_report(struct cluster *c, json_t *report)
     }
     if (json_array_size(list) > 0) {
         json_object_set(report, "failing_paths", list);
+    }
+    if (json_array_size(closed) > 0) {
+        json_object_set(report, "closed_paths", closed);
     }
 }
 
@@ -282,7 +315,7 @@ static bool takes_part(struct cluster *c, const struct host *host)
     return host->role == HOST_IMAGE && host->state == HOST_UP && health_fresh(c, host->id);
 }
 
-static bool reaches_any(struct cluster *c, const struct hosts *hosts, const struct host *host)
+bool data_path_reaches_any(struct cluster *c, const struct hosts *hosts, const struct host *host)
 {
     struct host from = *host;
     from.report = *health_report(c, host->id);
@@ -294,9 +327,10 @@ static bool reaches_any(struct cluster *c, const struct hosts *hosts, const stru
     return false;
 }
 
-/* For how long @host must have reached nobody. Failures to connect to a host that has just come
+/* Failures to connect to a host that has just come
  * back may date from its absence. */
-static uint64_t patience_ms(struct cluster *c, const struct hosts *hosts, const struct host *host)
+uint64_t data_path_patience_ms(struct cluster *c, const struct hosts *hosts,
+                               const struct host *host)
 {
     struct host from = *host;
     from.report = *health_report(c, host->id);
@@ -311,38 +345,6 @@ static uint64_t patience_ms(struct cluster *c, const struct hosts *hosts, const 
         }
     }
     return ISOLATED_BY_PORT_MS;
-}
-
-void data_path_duty(struct cluster *c)
-{
-    hosts_auto_t *hosts = NULL;
-    if (hosts_read(c, &hosts) != 0) {
-        return;
-    }
-    bool some_work = false;
-    hosts_each(host, hosts) {
-        some_work = some_work || (takes_part(c, host) && reaches_any(c, hosts, host));
-    }
-    hosts_each(host, hosts) {
-        struct host_seen *s = health_seen(c, host->id);
-        if (s == NULL || s->report.json == NULL) {
-            continue;
-        }
-        uint64_t *since_ms = host_note(&c->probes->data_paths->isolated_ms, s);
-        if (!some_work || !takes_part(c, host) || reaches_any(c, hosts, host)) {
-            *since_ms = 0;
-        } else if (*since_ms == 0) {
-            *since_ms = cluster_now(c);
-        }
-        bool isolated = *since_ms != 0 && cluster_now(c) - *since_ms >= patience_ms(c, hosts, host);
-        if (isolated != s->report.verdicts[VERDICT_ISOLATED]) {
-            log_warn("cluster", "host %s %s", host->name,
-                     isolated
-                         ? "cannot send image data to any other host, so others take its uploads"
-                         : "takes uploads again");
-            host_report_judge(&s->report, VERDICT_ISOLATED, isolated);
-        }
-    }
 }
 
 static void warn_host(struct cluster *c, json_t *list, const struct hosts *hosts,

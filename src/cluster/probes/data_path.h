@@ -12,8 +12,14 @@ void data_path_report(struct cluster *c, json_t *report);
 bool data_path_fails(struct cluster *c, uint64_t to);
 /* The same for any host of a status, by its report. A blocked port counts too. */
 bool data_path_works(struct cluster *c, const struct host *from, uint64_t to);
-/* Leader: finds the hosts that are isolated (FLAW_ISOLATED). */
-void data_path_duty(struct cluster *c);
+/* Whether @from cannot send to @to at all, and not just slowly. Releases before 0.9.0 do not say.
+ */
+bool data_path_is_closed(struct cluster *c, uint64_t from, uint64_t to);
+/* Leader: whether the data of @host gets to another image host, and for how long a no must last
+ * before it means something. */
+bool data_path_reaches_any(struct cluster *c, const struct hosts *hosts, const struct host *host);
+uint64_t data_path_patience_ms(struct cluster *c, const struct hosts *hosts,
+                               const struct host *host);
 void data_path_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
 
 #endif

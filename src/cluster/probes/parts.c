@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/probes/api_reached.h"
 #include "cluster/probes/client_network.h"
 #include "cluster/probes/data_path.h"
 #include "cluster/probes/hearing.h"
@@ -15,6 +16,7 @@ struct probes_parts *probes_parts_new(void)
 {
     struct probes_parts *parts = tsr_need(calloc(1, sizeof(*parts)));
     parts->reach = reach_new();
+    parts->api_reached = api_reached_new();
     parts->data_paths = data_paths_new();
     parts->hearing = hearing_new();
     parts->client_network = client_network_new();
@@ -26,6 +28,7 @@ struct probes_parts *probes_parts_new(void)
 void probes_parts_free(struct probes_parts *parts)
 {
     reach_free(parts->reach);
+    free(parts->api_reached);
     free(parts->data_paths);
     free(parts->hearing);
     free(parts->client_network);

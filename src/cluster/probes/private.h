@@ -7,6 +7,7 @@
 
 struct probes_parts {
     struct reach *reach;
+    struct api_reached *api_reached;
     struct data_paths *data_paths;
     struct hearing *hearing;
     struct client_network *client_network;

@@ -127,11 +127,8 @@ static void probe(struct cluster *c, uint64_t key, const char *url)
  * and then it still answers at its port for consensus. */
 static bool only_seems_down(struct cluster *c, const struct host *host)
 {
-    if (host->state != HOST_DOWN || host->id == c->o.self) {
-        return false;
-    }
-    const struct port_probe *r = probe_of(c, key_of(host->id, REACH_CONSENSUS));
-    return r != NULL && r->answered;
+    return host->state == HOST_DOWN && host->id != c->o.self &&
+           reach_port_answered(c, host->id, REACH_CONSENSUS);
 }
 
 /* That a host which is really down does not answer is no firewall's fault. Its port for consensus
@@ -208,6 +205,25 @@ bool reach_missed(struct cluster *c, uint64_t host)
 {
     struct port_probe *r = host == c->o.self ? NULL : probe_of(c, host);
     return r != NULL && r->misses >= PROBE_MISSES;
+}
+
+void reach_retry_apis(struct cluster *c)
+{
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
+        return;
+    }
+    hosts_each(h, hosts) {
+        if (reach_missed(c, h->id)) {
+            probe(c, key_of(h->id, REACH_API), h->api_url);
+        }
+    }
+}
+
+bool reach_retry_runs(struct cluster *c, uint64_t host)
+{
+    const struct port_probe *r = probe_of(c, key_of(host, REACH_API));
+    return r != NULL && r->pending && r->misses >= PROBE_MISSES;
 }
 
 bool reach_api_answered(const struct cluster *c, uint64_t host)
@@ -316,6 +332,17 @@ static const struct host_report *only_other(struct cluster *c, const struct host
     return count == 1 ? health_report(c, *id_out) : NULL;
 }
 
+static bool witness_reaches(struct cluster *c, const struct hosts *hosts, uint64_t host)
+{
+    hosts_each(h, hosts) {
+        if (h->role == HOST_WITNESS && health_fresh(c, h->id) &&
+            !has(health_report(c, h->id)->unreached, host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* For how long the word of the only other image host must be against @s; 0: it is not. That host
  * must not be at fault itself. */
 static uint64_t blame_lasts_ms(struct cluster *c, const struct hosts *hosts,
@@ -328,7 +355,7 @@ static uint64_t blame_lasts_ms(struct cluster *c, const struct hosts *hosts,
         return 0;
     }
     if (!has(own->unreached, other_id) && !json_bool(own->json, "clients_served", false)) {
-        return ONE_WAY_MS;
+        return witness_reaches(c, hosts, s->id) ? 0 : ONE_WAY_MS;
     }
     bool alone = client_network_of(own) == CLIENT_NETWORK_SILENT &&
                  client_network_of(other) == CLIENT_NETWORK_ANSWERS;
@@ -390,6 +417,12 @@ bool reach_port_missed(struct cluster *c, uint64_t host, enum reach_port port)
 {
     const struct port_probe *r = probe_of(c, key_of(host, port));
     return r != NULL && r->misses >= PROBE_MISSES;
+}
+
+bool reach_port_answered(struct cluster *c, uint64_t host, enum reach_port port)
+{
+    const struct port_probe *r = probe_of(c, key_of(host, port));
+    return r != NULL && r->answered;
 }
 
 /* This host's own knowledge is newer than its report, which

@@ -27,6 +27,12 @@ void reach_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
 /* Whether this host has tried the API of @host, and the last attempt succeeded. Unlike in
  * reach_missed, one miss is enough to say no. */
 bool reach_api_answered(const struct cluster *c, uint64_t host);
+bool reach_port_answered(struct cluster *c, uint64_t host,
+                         enum reach_port port); /* the last time */
+/* Tries the APIs that this host has missed again at once, because their hosts may just have
+ * started. */
+void reach_retry_apis(struct cluster *c);
+bool reach_retry_runs(struct cluster *c, uint64_t host);
 /* Another host says whether it fails to connect to the consensus port of this one. */
 void reach_note_blocked(struct cluster *c, bool blocked);
 void reach_forget(struct cluster *c, uint64_t host); /* it has left the cluster */

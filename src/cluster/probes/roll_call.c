@@ -7,6 +7,7 @@
 #include "cluster/send.h"
 #include "cluster/probes/hearing.h"
 #include "cluster/probes/private.h"
+#include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -86,11 +87,21 @@ static bool awaits_heartbeat(const struct host_roll_call *call)
     return false;
 }
 
+static bool awaits_api(const struct host_roll_call *call)
+{
+    for (size_t i = 0; i < CLUSTER_HOSTS_MAX; i++) {
+        if (call->pings[i].host != 0 && reach_retry_runs(call->op->c, call->pings[i].host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void listen_for_heartbeats(struct timer *timer)
 {
     struct host_roll_call *call = container_of(timer, struct host_roll_call, timer);
     struct cluster *c = call->op->c;
-    if (cluster_now(c) - call->began_ms < PING_MS && awaits_heartbeat(call)) {
+    if (cluster_now(c) - call->began_ms < PING_MS && (awaits_heartbeat(call) || awaits_api(call))) {
         timer_start(timer, LISTEN_MS);
         return;
     }
@@ -115,6 +126,7 @@ void roll_call_hosts(struct cluster_op *op, void (*then)(struct cluster_op *op))
             cluster_peer(c, host, PEER_PING, json_object(), PING_MS, pinged, &call->pings[i]);
         }
     }
+    reach_retry_apis(c);
     timer_init(&call->timer, c->o.loop, listen_for_heartbeats);
     listen_for_heartbeats(&call->timer);
 }

@@ -8,29 +8,13 @@
  * works from some. */
 #include "cluster/status/evidence.h"
 
-#include <string.h>
-
+#include "cluster/fitness/flaws.h"
 #include "cluster/lease.h"
-#include "cluster/state.h"
+#include "cluster/probes/api_reached.h"
 #include "cluster/probes/data_path.h"
 #include "cluster/probes/reach.h"
 #include "tessera/model/warning.h"
 #include "tessera/cluster/tolerance.h"
-#include "tessera/sys/transfers.h"
-
-enum { CLIENT_COUNTS_MS = 15000 }; /* for so long, a reply to a client proves the address */
-
-static bool serves_clients(void)
-{
-    return transfers_answered_within(CLIENT_COUNTS_MS) || transfers_progress();
-}
-
-void evidence_report(json_t *report)
-{
-    if (serves_clients()) {
-        json_set_bool(report, "clients_served", true);
-    }
-}
 
 /* --- the address ---------------------------------------------------------------------------- */
 
@@ -44,42 +28,12 @@ static const struct host *holder_of(struct cluster *c, const struct hosts *hosts
     return address == ADDRESS_ELSEWHERE ? hosts_by_id(hosts, lease_holder(c)) : NULL;
 }
 
-/* Whether it means something if @host fails to reach the holder. A witness need not be on the
- * clients' network, and other hosts may be known to have lost it. */
-static bool can_probe_address(const struct host *host)
-{
-    return host->role == HOST_IMAGE && !host->report.endpoint_unfit &&
-           !host->report.verdicts[VERDICT_UNREACHABLE];
-}
-
-/* Whether other hosts have tried to reach the holder on the clients' network, and neither they nor
- * a client have succeeded lately. Without a quorum their reports are old, and say nothing. */
-static bool is_unreached(struct cluster *c, const struct hosts *hosts, const struct host *holder)
-{
-    bool served = holder->id == c->o.self ? serves_clients()
-                                          : json_bool(holder->report.json, "clients_served", false);
-    if (served || !state_ready(c)) {
-        return false;
-    }
-    bool tried = false;
-    hosts_each(other, hosts) {
-        if (other == holder || other->state != HOST_UP) {
-            continue;
-        }
-        if (!reach_missed_by(c, other, holder->id, REACH_API)) {
-            return false;
-        }
-        tried = tried || can_probe_address(other);
-    }
-    return tried;
-}
-
 void evidence_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
     const struct host *holder = hosts_by_id(hosts, lease_holder(c));
     if (endpoint_seen(c->o.endpoint) == ADDRESS_NONE || holder == NULL ||
-        holder->state != HOST_UP || holder->report.endpoint_unfit ||
-        holder->report.verdicts[VERDICT_UNREACHABLE] || !is_unreached(c, hosts, holder)) {
+        (flaws_shown(holder) & (FLAW_DOWN | FLAW_NO_ADDRESS | FLAW_UNREACHABLE)) != 0 ||
+        !api_reached_by_nobody(c, hosts, holder->id)) {
         return;
     }
     json_t *warning = warning_add(
@@ -94,20 +48,6 @@ void evidence_warnings(struct cluster *c, json_t *list, const struct hosts *host
 }
 
 /* --- from one entry host -------------------------------------------------------------------- */
-
-/* A warning with a `reason` is about something that clients do not wait for. */
-static bool checks_tokens(const struct host *entry, const json_t *warnings)
-{
-    for (size_t i = 0; i < json_array_size(warnings); i++) {
-        const json_t *warning = json_array_get(warnings, i);
-        if (strcmp(json_str_or(warning, "code", ""), WARNING_KEYSTONE_UNREACHABLE) == 0 &&
-            strcmp(json_str_or(warning, "host", entry->name), entry->name) == 0 &&
-            json_str(warning, "reason") == NULL) {
-            return false;
-        }
-    }
-    return true;
-}
 
 /* The hosts with which @entry exchanges image data, as a set of @t. It is one of them. */
 static uint64_t reached_from(struct cluster *c, const struct host *entry, const struct tolerance *t)
@@ -133,17 +73,23 @@ static bool reaches_all_images(const struct tolerance *t, uint64_t reached)
     return true;
 }
 
-/* The same holds for hosts that are down or full: only those count that would take an upload. */
-static bool reaches_enough_hosts(struct cluster *c, const struct tolerance *t, uint64_t reached,
-                                 size_t needed)
+/* The same holds for hosts that are down or full: only those count that would take an upload at
+ * @entry. A skipped host counts for its own uploads, and for no others. */
+static bool reaches_enough_hosts(struct cluster *c, const struct host *entry,
+                                 const struct tolerance *t, uint64_t reached, size_t needed)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = cluster_load_get(c->o.load, hosts), able = 0, missed = 0;
+    uint64_t skipped = entry->id != c->o.self
+                           ? tolerance_flawed(t, FLAW_SKIPPED) & tolerance_host(t, c->o.self)
+                           : 0;
     for (size_t i = 0; i < count; i++) {
-        const struct placement_host *h = &hosts[i];
-        uint64_t member = tolerance_host(t, h->id);
-        if (member != 0 && h->up && h->image_role && placement_is_open(h) &&
-            placement_has_room(h, 1)) {
+        struct placement_host *h = &hosts[i];
+        uint64_t member = tolerance_host(t, h->id) & ~skipped;
+        if (h->id == entry->id) {
+            h->flaws &= ~(unsigned)FLAW_SKIPPED;
+        }
+        if (member != 0 && placement_receives(h) && placement_has_room(h, 1)) {
             able++;
             missed += (reached & member) == 0;
         }
@@ -186,12 +132,9 @@ static bool is_cut_off(struct cluster *c, const struct hosts *hosts)
 }
 
 /* The voters that are up may be a majority only with those that would never store an entry. */
-static bool majority_hangs(const struct hosts *hosts, const struct tolerance *t)
+static bool majority_hangs(const struct tolerance *t)
 {
-    uint64_t hung = 0;
-    hosts_each(host, hosts) {
-        hung |= host->report.system_disk_hangs ? tolerance_host(t, host->id) : 0;
-    }
+    uint64_t hung = tolerance_flawed(t, FLAW_SYSTEM_DISK_HANGS);
     uint64_t up = t->voters & t->up;
     return (up & hung) != 0 && host_set_size(up & ~hung) <= host_set_size(t->voters) / 2;
 }
@@ -207,16 +150,17 @@ void evidence_read(struct cluster *c, const struct hosts *hosts, const struct to
             continue;
         }
         uint64_t reached = reached_from(c, host, t);
+        unsigned flaws = flaws_shown(host);
         entries++;
-        no_logins += !checks_tokens(host, warnings);
-        no_uploads += !reaches_enough_hosts(c, t, reached, needed);
+        /* The warnings of this host are newer than its report. */
+        no_logins += host_report_warns_of_keystone(warnings, host->name);
+        no_uploads += !reaches_enough_hosts(c, host, t, reached, needed);
         all_images = all_images && reaches_all_images(t, reached);
-        deaf += host->report.verdicts[VERDICT_DEAF];
-        no_commits += host->report.system_disk_hangs;
-        facts->hung_host_in_use = facts->hung_host_in_use || host->report.system_disk_hangs ||
-                                  host->report.image_disk_hangs;
+        deaf += (flaws & FLAW_DEAF) != 0;
+        no_commits += (flaws & FLAW_SYSTEM_DISK_HANGS) != 0;
+        facts->hung_host_in_use = facts->hung_host_in_use || (flaws & FLAWS_DISK_HANGS) != 0;
     }
-    facts->commits_hang = level_of(no_commits, entries) == SERVICE_NO || majority_hangs(hosts, t);
+    facts->commits_hang = level_of(no_commits, entries) == SERVICE_NO || majority_hangs(t);
     facts->deaf_host_in_use = deaf > 0;
     facts->only_deaf_hosts = level_of(deaf, entries) == SERVICE_NO;
     facts->proven[SERVICE_LOGIN] = level_of(no_logins, entries);
@@ -226,6 +170,7 @@ void evidence_read(struct cluster *c, const struct hosts *hosts, const struct to
         facts->proven[SERVICE_UPLOAD] = SERVICE_PARTLY;
     }
     /* The hosts that have tried may be the ones that are cut off, so this is no certain no. */
-    facts->proven[SERVICE_ADDRESS] =
-        holder != NULL && is_unreached(c, hosts, holder) ? SERVICE_PARTLY : SERVICE_YES;
+    facts->proven[SERVICE_ADDRESS] = holder != NULL && api_reached_by_nobody(c, hosts, holder->id)
+                                         ? SERVICE_PARTLY
+                                         : SERVICE_YES;
 }

@@ -8,7 +8,6 @@
 
 struct tolerance;
 
-void evidence_report(json_t *report); /* every host */
 /* Fills facts->proven, and what the probes of disks have found. It reads the quorum and the address
  * from @facts. @hosts and @warnings are those of the status, and @needed hosts must store an
  * upload. */

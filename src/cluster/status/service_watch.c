@@ -61,7 +61,7 @@ struct upload_room service_watch_room(struct cluster *c)
     room.bytes = placement_room(hosts, count, room.needed, &total);
     for (size_t i = 0; i < count; i++) {
         room.with_more +=
-            hosts[i].up && hosts[i].image_role && placement_has_room(&hosts[i], room.bytes + 1);
+            placement_receives(&hosts[i]) && placement_has_room(&hosts[i], room.bytes + 1);
     }
     if (room.needed == 0 || (strict && room.needed < wanted)) {
         room.state = ROOM_FEW_HOSTS;

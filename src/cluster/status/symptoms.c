@@ -147,12 +147,16 @@ void symptoms_note(struct cluster *c, const struct host_report *before, json_t *
 {
     /* These hold until the leader's next round. */
     static const enum verdict assessed[] = {VERDICT_BEHIND, VERDICT_UNREACHABLE, VERDICT_TWICE};
+    static const enum verdict compared[] = {VERDICT_UNCONFIRMED, VERDICT_ISOLATED, VERDICT_CLOSED,
+                                            VERDICT_NO_KEYSTONE};
     struct host_report report = host_report_decode(json);
     for (size_t i = 0; i < array_len(assessed); i++) {
         host_report_judge(&report, assessed[i], before->verdicts[assessed[i]]);
     }
-    if (before->verdicts[VERDICT_ISOLATED]) {
-        host_report_judge(&report, VERDICT_ISOLATED, true);
+    for (size_t i = 0; i < array_len(compared); i++) {
+        if (before->verdicts[compared[i]]) {
+            host_report_judge(&report, compared[i], true);
+        }
     }
     int64_t skew_ms = report.wall_us > 0 ? clock_skew_ms(c, report.wall_us) : 0;
     if (skew_ms != 0) {

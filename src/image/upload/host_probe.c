@@ -1,12 +1,16 @@
 /* A dead host must not slow down every upload. So if the cluster believes that a host is down, and
  * it has just failed to answer, it is asked again but awaited only briefly. The ping outlives
- * the probe, and a late answer gives the host its full time in the next one. */
+ * the probe, and a late answer gives the host its full time in the next one.
+ *
+ * The same holds for a host that uploads skip. Either may be away only because its link loses large
+ * packets, so their pings have a body. */
 #include <stdlib.h>
 
 #include "image/upload/pipeline_private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/cluster.h"
+#include "tessera/peer/delivered.h"
 
 enum {
     ANSWER_MS = 1500, /* a broken connection is opened again within a second */
@@ -81,15 +85,17 @@ struct host_probe *host_probe_start(struct image_ctx *ctx, const struct placemen
     for (size_t i = 0; i < count; i++) {
         struct ping *ping = &p->pings[i];
         uint64_t missed_ms = cluster_unanswered_ms(ctx->load, hosts[i].id);
+        bool away = (fitness_flaws(&hosts[i]) & (FLAW_DOWN | FLAW_SKIPPED)) != 0;
         ping->probe = p;
         ping->open = true;
-        ping->brief =
-            !hosts[i].up && missed_ms != 0 && loop_now_ms(ctx->loop) < missed_ms + REMEMBERED_MS;
-        ping->call = (struct peer_call){.host_id = hosts[i].id,
-                                        .type = PEER_PING,
-                                        .timeout_ms = ANSWER_MS,
-                                        .cb = answered,
-                                        .arg = ping};
+        ping->brief = away && missed_ms != 0 && loop_now_ms(ctx->loop) < missed_ms + REMEMBERED_MS;
+        ping->call =
+            (struct peer_call){.host_id = hosts[i].id,
+                               .type = PEER_PING,
+                               .body = away ? peer_delivered_sample() : (struct peer_bytes){0},
+                               .timeout_ms = ANSWER_MS,
+                               .cb = answered,
+                               .arg = ping};
         if (hosts[i].id != ctx->self) {
             ask(ping);
             continue;

@@ -15,7 +15,7 @@ size_t upload_hosts_up(const struct placement_host *hosts, size_t count)
 {
     size_t up = 0;
     for (size_t i = 0; i < count; i++) {
-        up += hosts[i].up && hosts[i].image_role && placement_is_open(&hosts[i]);
+        up += placement_receives(&hosts[i]);
     }
     return up;
 }
@@ -69,7 +69,7 @@ static const struct placement_host *roomier_host(const struct image_ctx *ctx,
         space_of_length((struct plain_bytes){cap > 0 ? cap : INT64_MAX});
     for (size_t i = 0; i < count; i++) {
         const struct placement_host *h = &hosts[i];
-        bool takes = h->up && h->image_role && !h->cannot.store && !placement_is_last_choice(h);
+        bool takes = placement_receives(h) && !h->cannot.store && !placement_is_last_choice(h);
         if (takes && (most == NULL || h->available_bytes > most->available_bytes)) {
             most = h;
         }

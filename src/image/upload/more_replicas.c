@@ -10,6 +10,7 @@
  *
  * A host that cannot store stays up, and `apply` does not know that it cannot take the data. So
  * the command asks for fewer replicas if this upload has tried such a host, and it has said so.
+ * It does the same for a host that the leader has recorded as skipped (cluster/skipping.c).
  *
  * Staged data that is activated in place gets further replicas in the same way. */
 #include <string.h>
@@ -19,6 +20,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/host.h"
 #include "tessera/meta.h"
 #include "tessera/replica.h"
 
@@ -89,7 +91,7 @@ static void find_others(const struct pipeline *p, struct others *out)
         }
         bool fits = unable || is_worth_trying(p, h);
         out->count++;
-        out->full += h->up && !fits;
+        out->full += placement_receives(h) && !fits;
         if (fits) {
             out->targets[out->target_count++] = *h;
         }
@@ -319,13 +321,13 @@ bool more_replicas_wanted(struct pipeline *p)
     return true;
 }
 
-static bool stores_images(const json_t *host)
+static bool is_skipped(const struct pipeline *p, const struct host *record)
 {
-    const json_t *roles = json_arr(host, "roles");
-    for (size_t i = 0; i < json_array_size(roles); i++) {
-        const char *role = json_string_value(json_array_get(roles, i));
-        if (role != NULL && strcmp(role, "image") == 0) {
-            return true;
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t known = record->skipped ? cluster_load_get(p->ctx->load, hosts) : 0;
+    for (size_t i = 0; i < known; i++) {
+        if (hosts[i].id == record->id) {
+            return (hosts[i].flaws & FLAW_SKIPPED) != 0;
         }
     }
     return false;
@@ -334,22 +336,20 @@ static bool stores_images(const json_t *host)
 int more_replicas_required(const struct pipeline *p)
 {
     const struct replica_result *sealed = &p->result.sealed;
-    int wanted = p->ctx->limits->write_replicas, able = (int)sealed->sealed_count;
-    meta_view_auto_t *view = NULL;
-    json_auto_t *hosts = NULL;
-    if (p->more.diskless_count == 0 || p->ctx->limits->strict_write_replicas) {
+    int wanted = p->ctx->limits->write_replicas, able = (int)sealed->sealed_count, excused = 0;
+    hosts_auto_t *hosts = NULL;
+    if (able >= wanted || p->ctx->limits->strict_write_replicas ||
+        hosts_load(p->ctx->meta, &hosts) != 0) {
         return wanted;
     }
-    if (meta_view_open(p->ctx->meta, &view) != 0 || meta_host_list(view, &hosts) != 0) {
-        return wanted;
+    hosts_each(host, hosts) {
+        if (is_diskless(p, host->id) || is_skipped(p, host)) {
+            excused++;
+        } else if (host->state == HOST_UP && host->role == HOST_IMAGE) {
+            able += !hosts_contain(sealed->sealed, sealed->sealed_count, host->id);
+        }
     }
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
-        uint64_t id = (uint64_t)json_int(host, "id", 0);
-        able += strcmp(json_str_or(host, "state", ""), "up") == 0 && stores_images(host) &&
-                !is_diskless(p, id) && !hosts_contain(sealed->sealed, sealed->sealed_count, id);
-    }
-    return able < wanted ? able : wanted;
+    return excused > 0 && able < wanted ? able : wanted;
 }
 
 int more_replicas_explain(const struct pipeline *p, struct err *err)

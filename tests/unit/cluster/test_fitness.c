@@ -38,7 +38,7 @@ static const struct {
     {FLAW_CLOSED, ".2............1."},
     {FLAW_SKIPPED, ".............-1."},
     {FLAW_KEYSTONE_FAILS, ".......-.......4"},
-    {FLAW_NO_KEYSTONE, "4..213.........."},
+    {FLAW_NO_KEYSTONE, "4..213..--......"},
 };
 
 static unsigned rank_in(size_t row, enum duty duty)

@@ -211,7 +211,7 @@ static void two_voters_survive_what_they_can_hand_over_or_fence(void **state)
     t.fences = 1;
     check(tolerance_cost(&t, 2, LOSS_CRASH).majority &&
           !tolerance_cost(&t, 1, LOSS_CRASH).majority);
-    t.writable = 1;
+    t.hosts[1].flaws = FLAW_NO_COMMIT;
     check(!tolerance_cost(&t, 2, LOSS_STOP).majority);
 }
 
@@ -230,9 +230,9 @@ static void a_vote_that_is_full_emptied_or_replaced_is_not_counted_on(void **sta
     group.whole = 6;
     check(!tolerance_cost(&t, 4, LOSS_STOP).majority);
     t.leaving = 0;
-    t.writable = 6;
+    t.hosts[0].flaws = FLAW_NO_COMMIT;
     check(!tolerance_cost(&t, 4, LOSS_STOP).majority);
-    t.writable = 7;
+    t.hosts[0].flaws = 0;
     t.former_voters = 1;
     check(!tolerance_cost(&t, 4, LOSS_STOP).majority);
 }

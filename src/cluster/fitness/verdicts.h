@@ -1,0 +1,15 @@
+/* The flaws that show only when the leader compares the hosts (verdicts.c). Private to cluster/;
+ * control loop. */
+#ifndef CLUSTER_FITNESS_VERDICTS_H
+#define CLUSTER_FITNESS_VERDICTS_H
+
+#include "cluster/internal.h"
+
+struct verdicts *verdicts_new(void); /* release it with free() */
+void verdicts_duty(struct cluster *c);
+/* For how long no other host has been able to send to @host; 0: one can, or that is unknown. */
+uint64_t verdicts_closed_ms(struct cluster *c, uint64_t host);
+/* How long ago Keystone last worked for @host. UINT64_MAX: its report does not say. */
+uint64_t verdicts_keystone_age_ms(struct cluster *c, uint64_t host);
+
+#endif

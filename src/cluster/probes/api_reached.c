@@ -1,0 +1,94 @@
+/* reach.c names a host only if the fault is known to be its own, because the address then moves.
+ * But before anybody counts on a host, somebody must have reached it: a client, or another host.
+ *
+ * The hosts that have failed to reach it may stop, and that mends nothing. So a host remembers
+ * their word until a client arrives, or until another host can try again. */
+#include "cluster/probes/api_reached.h"
+
+#include <stdlib.h>
+
+#include "cluster/endpoint/endpoint.h"
+#include "cluster/health.h"
+#include "cluster/members/hosts.h"
+#include "cluster/probes/private.h"
+#include "cluster/probes/reach.h"
+#include "cluster/state.h"
+#include "tessera/base/need.h"
+#include "tessera/sys/transfers.h"
+
+enum { CLIENT_COUNTS_MS = 15000 }; /* for so long, a reply to a client proves the address */
+
+struct api_reached {
+    bool was_missed; /* by the last hosts that have tried to reach this one */
+};
+
+struct api_reached *api_reached_new(void)
+{
+    struct api_reached *reached = tsr_need(calloc(1, sizeof(*reached)));
+    return reached;
+}
+
+static bool serves_clients(struct cluster *c, uint64_t host)
+{
+    return host == c->o.self ? transfers_answered_within(CLIENT_COUNTS_MS) || transfers_progress()
+                             : json_bool(health_report(c, host)->json, "clients_served", false);
+}
+
+static bool was_missed(struct cluster *c, uint64_t host)
+{
+    return host == c->o.self ? c->probes->api_reached->was_missed
+                             : json_bool(health_report(c, host)->json, "api_was_missed", false);
+}
+
+/* Without a quorum the reports of the others are old, and say nothing. */
+static bool has_a_say(struct cluster *c, const struct host *host)
+{
+    return state_ready(c) && host->state == HOST_UP && (!c->leader || health_fresh(c, host->id));
+}
+
+bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_t host)
+{
+    bool tried = false, alone = true;
+    if (serves_clients(c, host)) {
+        return false;
+    }
+    hosts_each(record, hosts) {
+        if (record->id == host || !has_a_say(c, record)) {
+            continue;
+        }
+        struct host other = *record;
+        other.report = *health_report(c, other.id);
+        if (!reach_missed_by(c, &other, host, REACH_API)) {
+            return false;
+        }
+        /* A witness need not be on the clients' network, and others may be known to have lost it.
+         */
+        if (other.role == HOST_IMAGE) {
+            alone = false;
+            tried = tried || (!endpoint_unfit(c, other.id) && !reach_cut(c, other.id));
+        }
+    }
+    return alone ? was_missed(c, host) : tried;
+}
+
+/* Only clients of the virtual IP are noticed, so without one nothing would end that memory. */
+void api_reached_note_missed(struct cluster *c, bool missed)
+{
+    c->probes->api_reached->was_missed = missed && endpoint_in_use(c->o.endpoint);
+}
+
+void api_reached_report(struct cluster *c, json_t *report)
+{
+    uint64_t self = c->o.self;
+    hosts_auto_t *hosts = NULL;
+    if ((was_missed(c, self) || health_report(c, self)->verdicts[VERDICT_UNCONFIRMED]) &&
+        hosts_read(c, &hosts) == 0) {
+        api_reached_note_missed(c, api_reached_by_nobody(c, hosts, self));
+    }
+    if (was_missed(c, self)) {
+        json_set_bool(report, "api_was_missed", true);
+    }
+    if (serves_clients(c, self)) {
+        json_set_bool(report, "clients_served", true);
+    }
+}

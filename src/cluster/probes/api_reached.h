@@ -1,0 +1,16 @@
+/* Whether anybody has lately reached the API of a host (api_reached.c). Private to cluster/;
+ * control loop. */
+#ifndef CLUSTER_PROBES_API_REACHED_H
+#define CLUSTER_PROBES_API_REACHED_H
+
+#include "cluster/internal.h"
+
+struct api_reached *api_reached_new(void);                  /* release it with free() */
+void api_reached_report(struct cluster *c, json_t *report); /* every host */
+/* While there is no leader, another host says whether it fails to reach the API of this one. */
+void api_reached_note_missed(struct cluster *c, bool missed);
+/* Whether hosts on the clients' network have tried to reach @host, and neither they nor a client
+ * have succeeded lately. The fault may be at either end. */
+bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_t host);
+
+#endif

@@ -3812,6 +3812,7 @@ components:
         majority: {type: boolean}
         address: {type: boolean}
         may_stop: {type: boolean}
+        unfit: {type: [string, 'null'], description: Why the hosts that would be left serve clients worse. It forbids the stop.}
         may_remove: {type: boolean}
         waits_for_transfers: {type: boolean, description: The host keeps the virtual IP until its transfers have ended. It is not `empty` before that.}
         images_left: {type: integer}
@@ -3912,6 +3913,7 @@ components:
         leader: {type: boolean}
         drain: {type: boolean}
         drain_paused: {type: boolean}
+        skipped: {type: boolean, description: "No other host can send to it, so uploads do without it."}
         maintenance: {type: boolean}
         joined_at: {type: string, format: date-time}
         state_since: {type: string, format: date-time}
@@ -4257,6 +4259,7 @@ components:
               seconds: {type: integer}
         not_counted_on: {type: array, items: {type: string}}
         deaf_hosts: {type: array, items: {type: string}, description: "Hosts that run, but that a blocked consensus port keeps from voting."}
+        unfit: {type: [string, 'null'], description: Why the hosts that would be left serve clients worse. It forbids the stop.}
         hung_hosts: {type: array, items: {type: string}, description: "Voters whose system disks hang."}
         unanswered_hosts: {type: array, items: {type: string}}
         unavailable_images: {type: array, items: {type: string}}

@@ -196,7 +196,7 @@ static void assess(const struct round *r, const struct host *host, struct host_s
         {VERDICT_CLOSED, is_closed(r, s), NULL, NULL},
         {VERDICT_NO_KEYSTONE, lacks_keystone(r, s),
          "cannot use Keystone while another host can, so others take its clients",
-         "is no longer passed over because of Keystone"},
+         "is no longer demoted because of Keystone"},
     };
     for (size_t i = 0; i < array_len(rows); i++) {
         if (rows[i].holds == s->report.verdicts[rows[i].verdict]) {

@@ -59,6 +59,72 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/space:
+    get:
+      operationId: getSpace
+      tags: [Cluster]
+      summary: Show the disk space that images take, with each chunk counted once
+      description: Deleted images count until they are purged. In a large library the figures come from samples, and may lag by minutes.
+      x-access: admin
+      security:
+      - {token: [admin]}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [current, taken_by_project, taken_by_host]
+                properties:
+                  current: {type: boolean, description: Nothing has changed since the count.}
+                  taken_bytes: {type: integer, description: For one replica of all images. It is absent while it is unknown.}
+                  taken_by_project:
+                    type: object
+                    description: The same by the owner's ID, or null if it is unknown. A chunk that several projects use counts for each.
+                    additionalProperties: {type: [integer, 'null']}
+                  taken_by_host:
+                    type: object
+                    description: What the replicas on each host take, by its name, or null if that is unknown.
+                    additionalProperties: {type: [integer, 'null']}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/space/preview:
+    post:
+      operationId: previewSpace
+      tags: [Cluster]
+      summary: Count the disk space that only these images use
+      description: It changes nothing. Deleted images that are still kept can be named, and unknown IDs count for nothing.
+      x-access: admin
+      security:
+      - {token: [admin]}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [images]
+              properties:
+                images: {type: array, items: {type: string}}
+              additionalProperties: false
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [freed_bytes]
+                properties:
+                  freed_bytes: {type: [integer, 'null'], description: For one replica. It is null if the host cannot tell within five seconds.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/history:
     get:
       operationId: getHistory
@@ -4178,7 +4244,8 @@ components:
           properties:
             bytes: {type: integer, description: Their size.}
             stored_bytes: {type: integer, description: 'The room that one replica of each takes, compressed and without zeros.'}
-            taken_bytes: {type: integer, description: 'Only while snapshots share blocks. About the same room, with those blocks counted once.'}
+            taken_bytes: {type: integer, description: 'About the same room, with each chunk counted once. It is absent while it is unknown.'}
+            taken_by_host: {type: object, description: As in getSpace., additionalProperties: {type: [integer, 'null']}}
             sharing_images: {type: integer, description: How many images share blocks.}
         deleted_images:
           type: [object, 'null']

@@ -35,6 +35,8 @@
 #include "cluster/probes/roll_call.h"
 #include "cluster/status/history.h"
 #include "cluster/status/service_watch.h"
+#include "cluster/status/space_source.h"
+#include "cluster/status/space_taken.h"
 #include "cluster/status/status.h"
 #include "cluster/probes/belonging.h"
 #include "tessera/base/assert.h"
@@ -56,7 +58,10 @@ static const struct method {
     void (*fn)(struct cluster_op *op);
     unsigned flags;
 } methods[] = {
-    {"status", status_op, 0},
+    {"status", space_taken_op_status, 0},
+    {"space.show", space_taken_op_show, OWN},
+    {"space.preview", space_taken_op_preview, OWN},
+    {"space.measure", space_source_op_measure, 0},
     {"backlog", backlog_op_cluster, OWN},
     {"host.backlog", backlog_op_host, 0},
     {"service", service_watch_op, OWN},

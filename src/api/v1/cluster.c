@@ -14,7 +14,29 @@
 
 static void status(struct api_req *r)
 {
-    api_cluster_call_seen(r, "status", NULL, 200);
+    api_cluster_call_seen(r, "status", json_pack("{s:b}", "await_count", true), 200);
+}
+
+static void space(struct api_req *r)
+{
+    api_cluster_call(r, "space.show", NULL, 200);
+}
+
+static void space_preview(struct api_req *r)
+{
+    const json_t *ids = json_arr(r->body, "images");
+    json_auto_t *selection = json_object();
+    bool good = ids != NULL && json_object_size(r->body) == 1;
+    for (size_t i = 0; i < json_array_size(ids) && good; i++) {
+        const char *id = json_string_value(json_array_get(ids, i));
+        good = id != NULL && uuid_valid(id) && json_set_bool(selection, id, true) == 0;
+    }
+    if (!good) {
+        api_errorf(r, TSR_EINVAL,
+                   "The request body must be an object with a list of IDs as `images`.");
+        return;
+    }
+    api_cluster_call(r, "space.preview", json_pack("{s:O}", "images", selection), 200);
 }
 
 static void backlog(struct api_req *r)
@@ -318,6 +340,8 @@ static void inspect(struct api_req *r)
 
 const struct api_route api_cluster_routes[] = {
     {HTTP_METHOD_GET, "/v1/status", status, API_ADMIN | API_NO_BODY},
+    {HTTP_METHOD_GET, "/v1/space", space, API_ADMIN | API_READ | API_NO_BODY},
+    {HTTP_METHOD_POST, "/v1/space/preview", space_preview, API_ADMIN | API_READ | API_JSON},
     {HTTP_METHOD_GET, "/v1/backlog", backlog, API_ADMIN | API_NO_BODY},
     {HTTP_METHOD_GET, "/v1/hosts", hosts, API_ADMIN | API_NO_BODY},
     {HTTP_METHOD_PATCH, "/v1/hosts/{}", host_update, API_ADMIN | API_READ | API_JSON},

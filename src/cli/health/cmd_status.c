@@ -230,11 +230,18 @@ static void print_image_data(const json_t *data)
     format_bytes(json_int(data, "bytes", -1), size);
     format_bytes(json_int(data, "stored_bytes", -1), stored);
     (void)printf("Image data      %s, stored in about %s for each replica\n", size, stored);
-    if (json_int(data, "sharing_images", 0) > 0) {
-        format_bytes(json_int(data, "taken_bytes", -1), stored);
+    int64_t sharing = json_int(data, "sharing_images", 0),
+            taken = json_int(data, "taken_bytes", -1);
+    int64_t saved = json_int(data, "stored_bytes", 0) - taken;
+    format_bytes(taken, stored);
+    if (sharing > 0 && taken < 0) {
+        (void)puts("Space taken     unknown, until this host has counted it");
+    } else if (sharing > 0) {
         (void)printf("Space taken     about %s for each replica, because %s blocks\n", stored,
-                     json_int(data, "sharing_images", 0) > 1 ? "snapshots share"
-                                                             : "a snapshot shares");
+                     sharing > 1 ? "snapshots share" : "a snapshot shares");
+    } else if (taken > 0 && saved > taken / 5) {
+        (void)printf("Space taken     about %s for each replica, with equal chunks counted once\n",
+                     stored);
     }
 }
 

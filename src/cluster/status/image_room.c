@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "cluster/status/private.h"
+#include "cluster/status/space_taken.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/walk.h"
 #include "tessera/model/warning.h"
@@ -84,6 +85,7 @@ void image_room_tick(struct cluster *c)
     if (room->walking || (room->known && cluster_now(c) >= room->began_ms + UNASKED_EVERY_MS)) {
         step(c, room);
     }
+    space_taken_tick(c);
 }
 
 const struct image_sums *image_room_sums(struct cluster *c)
@@ -95,19 +97,19 @@ const struct image_sums *image_room_sums(struct cluster *c)
     return room->known ? &room->sums : NULL;
 }
 
-json_t *image_room_render(const struct image_sums *sums)
+json_t *image_room_render(struct cluster *c)
 {
+    const struct image_sums *sums = image_room_sums(c);
     if (sums == NULL) {
         return json_null();
     }
     json_t *out = json_object();
     json_set_int(out, "bytes", sums->bytes);
     json_set_int(out, "stored_bytes", sums->stored_bytes);
-    const struct snapshot_sums *shared = &sums->snapshots;
-    if (shared->count > 0) {
-        json_set_int(out, "taken_bytes", sums->stored_bytes - shared->alone_bytes + shared->bytes);
-        json_set_int(out, "sharing_images", shared->count);
+    if (sums->snapshots.count > 0) {
+        json_set_int(out, "sharing_images", sums->snapshots.count);
     }
+    space_taken_render(c, out);
     return out;
 }
 

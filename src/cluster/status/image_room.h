@@ -19,7 +19,7 @@ void image_room_tick(struct cluster *c);
 /* NULL: they are not known yet. Those of a large library may be a few minutes old. */
 const struct image_sums *image_room_sums(struct cluster *c);
 /* Returns the member `image_data` of a status, as a new reference. */
-json_t *image_room_render(const struct image_sums *sums);
+json_t *image_room_render(struct cluster *c);
 /* Suggests share_snapshot_blocks if it would help, and nobody has set it to either value. */
 void image_room_note(struct cluster *c, json_t *notes);
 

@@ -9,6 +9,7 @@ struct status_parts {
     struct symptoms *symptoms;
     struct history *history;
     struct image_room *image_room;
+    struct space_taken *space_taken;
     struct service_watch *service_watch;
     struct service_tokens *service_tokens;
     struct lost_data *lost_data;

@@ -167,7 +167,7 @@ void status_op(struct cluster_op *op)
     json_object_set_new(out, "hosts", hosts);
     json_object_set_new(out, "setup", setup_render(c, &live.t, out));
     json_object_set_new(out, "capacity", capacity_render(capacity_read(c)));
-    json_object_set_new(out, "image_data", image_room_render(image_room_sums(c)));
+    json_object_set_new(out, "image_data", image_room_render(c));
     free(st);
     op_done(op, 0, out, NULL);
 }

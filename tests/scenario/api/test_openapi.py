@@ -228,6 +228,7 @@ def administration(api):
     for name, operation in api.operations.items():
         if operation["method"] == "GET" and name not in api.succeeded:
             api(name)
+    api("previewSpace", {"images": [lib.new_id()]})
     api("deleteQuota")
     api("removeOrphans")
     api("removeCertificate")

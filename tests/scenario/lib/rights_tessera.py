@@ -61,6 +61,8 @@ GET    /v1/hosts/host1/orphans       | cluster        | 200
 DELETE /v1/hosts/host1/orphans       | cluster        | 400
 DELETE /v1/orphans                   | cluster        | -
 POST   /v1/orphans/none/recover <empty> | cluster     | 400
+GET    /v1/space                     | cluster        | 200
+POST   /v1/space/preview <empty>     | cluster        | 400
 GET    /v1/history                   | cluster        | 200
 GET    /v1/rebalance                 | cluster        | 200
 POST   /v1/rebalance <empty>         | cluster        | -

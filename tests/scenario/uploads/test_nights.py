@@ -12,7 +12,7 @@ from lib.nights import MIB
 def without_the_setting(host, server, results):
     images = [server.upload(host.call, server.night()) for _ in range(3)]
     results.check("no snapshot is mapped while the setting is off", not any(nights.is_mapped(host.call, image) for image in images))
-    results.check("the status has no new field", "taken_bytes" not in host.status()["image_data"])
+    results.check("the status counts none that shares blocks", "sharing_images" not in host.status()["image_data"])
     results.check("doctor mentions the setting", lib.wait_until(lambda: nights.SETTING in host.command("doctor")[1], 20, 0.5))
     for image in images[:-1]:
         host.call("DELETE", f"/v2/images/{image}")
@@ -65,6 +65,7 @@ def series_of_nights(site, results):
     series = every_way_in(host, server, results)
     (image, night), folder = series[-1], os.path.join(site.dir, "backups")
     host.settle()
+    lib.wait_for(lambda: host.call("GET", "/v1/space").json()["current"], 60, 0.2)
     taken, data = nights.room(host.data), host.status()["image_data"]
     results.check("four nights take little more than one", taken < 1.3 * one, f"{taken} and {one}")
     results.check("the status says about that much", abs(data["taken_bytes"] - taken) < taken / 4 < data["stored_bytes"] - taken, str(data))

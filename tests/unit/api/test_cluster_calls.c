@@ -94,7 +94,8 @@ static const struct {
     int status;
     const char *asks; /* NULL: it is refused without asking; {i}: the image */
 } rows[] = {
-    {"GET", "/v1/status", NULL, 200, "status {}"},
+    {"GET", "/v1/status", NULL, 200, "status {'await_count':true}"},
+    {"GET", "/v1/space", NULL, 200, "space.show {}"},
     {"GET", "/v1/hosts", NULL, 200, "host.list {}"},
     {"PATCH", "/v1/hosts/a", "{'role':'witness'}", 204, "host.role {'host':'a','role':'witness'}"},
     {"PATCH", "/v1/hosts/a", "{'name':'b'}", 204, "host.name {'host':'a','name':'b'}"},

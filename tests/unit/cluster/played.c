@@ -1,5 +1,7 @@
 #include "played.h"
 
+#include "tessera/chunk/measure.h"
+
 const uint8_t service_key[32] = {7, 7, 7};
 struct service w;
 
@@ -326,6 +328,26 @@ void chunk_manifest_has(struct chunks *chunks, struct chunk_manifest_has *req)
     (void)chunks;
     (void)req;
     fail();
+}
+
+static void peek_return(struct task *task)
+{
+    struct chunk_manifest_get *req = container_of(task, struct chunk_manifest_get, base.work.task);
+    req->cb(req, TSR_ENOENT);
+}
+
+/* The count of disk space finds no manifest, and so no chunk to measure. */
+void chunk_manifest_peek(struct chunks *chunks, struct chunk_manifest_get *req)
+{
+    (void)chunks;
+    req->base.work.task.run = peek_return;
+    loop_post(req->loop, &req->base.work.task);
+}
+
+void chunk_measure(struct chunks *chunks, struct chunk_measure *req)
+{
+    (void)chunks;
+    fail_msg("%zu chunks were measured", req->id_count);
 }
 
 void chunk_disk_change(struct chunks *chunks, struct chunk_disk_change *req)

@@ -1,4 +1,4 @@
-/* volumes.conf: which volumes this host wants. docs/volumes.md describes the keys. */
+/* volumes.conf: which volumes this host wants. conf/volumes.conf describes the keys. */
 #ifndef AGENTS_VOLUME_SETTINGS_H
 #define AGENTS_VOLUME_SETTINGS_H
 

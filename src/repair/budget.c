@@ -87,6 +87,12 @@ int budget_spend(struct budget *b, struct plain_bytes size, struct stored_bytes 
     return rest_cost(b).low.n > left ? TSR_ENOSPC : 0;
 }
 
+void budget_skip(struct budget *b, struct plain_bytes size)
+{
+    b->missing.n -= size.n;
+    claim(b, most(least(b->claim.n, b->missing.n - b->fetched.n), 0));
+}
+
 /* The data would have fitted, but an upload or another program has taken the room meanwhile. That
  * is no reason to doubt the cost. */
 static bool was_crowded_out(const struct budget *b)

@@ -48,6 +48,8 @@ enum budget_state budget_begin(struct budget *b, struct space_cost cost, struct 
 /* A chunk of this @size takes so much @room, and was @stored or found the disk full. Returns
  * TSR_ENOSPC if the repair must give up, and otherwise 0. */
 int budget_spend(struct budget *b, struct plain_bytes size, struct stored_bytes room, bool stored);
+/* Another repair has stored one of the missing chunks. */
+void budget_skip(struct budget *b, struct plain_bytes size);
 /* After TSR_ENOSPC: how much room the next attempt needs. @chunks_stay: those that were stored
  * belong to a replica that is here, and are not collected. */
 struct space_cost budget_needs(const struct budget *b, bool chunks_stay);

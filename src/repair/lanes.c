@@ -1,13 +1,71 @@
 /* Fetches the chunks that a repair lacks. A lane fetches and stores one chunk after the other, and
- * several lanes work at a time, within the bandwidth limit and the repair's budget. */
+ * several lanes work at a time, within the bandwidth limit and the repair's budget.
+ *
+ * Two snapshots of a server lack mostly the same chunks, so their repairs divide the work. A lane
+ * passes over a chunk that another repair is fetching. When it comes back to it, it asks the store,
+ * which also reserves the chunk for this repair. If the other one has failed, it fetches it. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "repair/repair_state.h"
 #include "tessera/base/assert.h"
 
+enum {
+    OTHERS_AGAIN_MS = 20,           /* while other repairs are fetching all that is left */
+    STORED_BY_OTHERS_MAX = 1000000, /* 4 TB, in about 32 MiB */
+};
+
 static void lane_next(struct lane *lane);
 static void add_lanes(struct repair *r);
+
+/* --- other repairs -------------------------------------------------------------------------- */
+
+static const struct chunk_id *chunk_of(const struct lane *lane)
+{
+    return &lane->r->manifest.chunks[lane->n];
+}
+
+static bool is_under_way(const struct repair *r, const struct chunk_id *id)
+{
+    list_each(node, r->o.repairs)
+    {
+        const struct lane *lanes = container_of(node, struct repair, node)->lanes;
+        for (unsigned i = 0; i < LANES_MAX; i++) {
+            if (lanes[i].has_chunk && chunk_id_equal(chunk_of(&lanes[i]), id)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Gives the lane the next missing chunk that no other lane is working on, if there is one. */
+static void choose_chunk(struct lane *lane)
+{
+    struct repair *r = lane->r;
+    lane->has_chunk = false;
+    for (uint32_t at = r->next_missing; at < r->missing_count && !lane->has_chunk; at++) {
+        if (!is_under_way(r, &r->manifest.chunks[r->missing[at]])) {
+            lane->n = r->missing[at];
+            lane->has_chunk = true;
+            r->missing[at] = r->missing[r->next_missing++];
+        }
+    }
+}
+
+/* A repair that does not hear of the chunk only fetches it again. */
+static void tell_others(const struct lane *lane)
+{
+    list_each(node, lane->r->o.repairs)
+    {
+        struct repair *other = container_of(node, struct repair, node);
+        if (other != lane->r && other->stored_by_others.count < STORED_BY_OTHERS_MAX) {
+            (void)id_set_add(&other->stored_by_others, chunk_of(lane));
+        }
+    }
+}
+
+/* --- a lane --------------------------------------------------------------------------------- */
 
 /* A lane has nothing more to fetch. After the last one, the repair goes on. */
 static void lane_idle(struct lane *lane, int status)
@@ -18,7 +76,7 @@ static void lane_idle(struct lane *lane, int status)
         lane->buffer = NULL;
         bufpool_put(r->o.ctx->repair_buffers, buffer);
     }
-    lane->busy = false;
+    lane->busy = lane->has_chunk = false;
     if (status != 0 && r->status == 0) {
         r->status = status;
     }
@@ -49,6 +107,7 @@ static void put_cb(struct chunk_put *req, int status)
     frame_memory_put(&lane->frame);
     lane->r->lanes_storing--;
     if (status == 0) {
+        tell_others(lane);
         lane->r->fetched_any = true;
         lane->r->o.stats->fetched_bytes += req->size;
         repair_note_partial(lane->r, lane->r->partial + req->size);
@@ -132,7 +191,12 @@ static void lane_fetch(struct lane *lane)
 
 static void lane_timer(struct timer *timer)
 {
-    lane_fetch(container_of(timer, struct lane, timer));
+    struct lane *lane = container_of(timer, struct lane, timer);
+    if (lane->has_chunk) {
+        lane_fetch(lane);
+    } else {
+        lane_next(lane);
+    }
 }
 
 static bool has_more_to_fetch(const struct repair *r)
@@ -140,15 +204,10 @@ static bool has_more_to_fetch(const struct repair *r)
     return !r->canceled && r->status == 0 && r->next_missing < r->missing_count;
 }
 
-/* Fetches one chunk after the other, at the pace that the limit allows. */
-static void lane_next(struct lane *lane)
+/* Fetches the lane's chunk as soon as the bandwidth limit allows. */
+static void lane_pace(struct lane *lane)
 {
     struct repair *r = lane->r;
-    if (!has_more_to_fetch(r)) {
-        lane_idle(lane, 0);
-        return;
-    }
-    lane->n = r->missing[r->next_missing++];
     uint64_t now = loop_now_ns(r->o.ctx->loop), wait_ms = 0;
     if (r->o.bytes_per_second > 0) {
         uint64_t start = *r->o.next_ns > now ? *r->o.next_ns : now;
@@ -161,6 +220,53 @@ static void lane_next(struct lane *lane)
         timer_start(&lane->timer, wait_ms);
     } else {
         lane_fetch(lane);
+    }
+}
+
+static void looked_cb(struct chunk_have *req, int status)
+{
+    struct lane *lane = req->arg;
+    struct repair *r = lane->r;
+    size_t size = manifest_chunk_size(&r->manifest, lane->n);
+    if (status != 0 || r->canceled) {
+        lane_idle(lane, status);
+    } else if (!lane->present) {
+        lane_pace(lane);
+    } else {
+        r->fetched_any = true;
+        r->from_trash += req->from_trash;
+        budget_skip(&r->budget, (struct plain_bytes){(int64_t)size});
+        repair_note_partial(r, r->partial + size);
+        lane_next(lane);
+    }
+}
+
+static void lane_look(struct lane *lane)
+{
+    struct repair *r = lane->r;
+    lane->have = (struct chunk_have){.loop = r->o.ctx->loop,
+                                     .cb = looked_cb,
+                                     .arg = lane,
+                                     .ids = chunk_of(lane),
+                                     .id_count = 1,
+                                     .present = &lane->present};
+    memcpy(lane->have.session, r->session, SESSION_ID_SIZE);
+    chunk_have(r->o.ctx->chunks, &lane->have);
+}
+
+static void lane_next(struct lane *lane)
+{
+    if (!has_more_to_fetch(lane->r)) {
+        lane_idle(lane, 0);
+        return;
+    }
+    choose_chunk(lane);
+    if (!lane->has_chunk) {
+        timer_start(&lane->timer, OTHERS_AGAIN_MS);
+    } else if (id_set_has(&lane->r->stored_by_others, chunk_of(lane))) {
+        lane_look(lane);
+    } else {
+        lane_pace(lane);
     }
 }
 

@@ -187,6 +187,7 @@ struct replicator {
 
     struct list queues[URGENCY_RANKS], running;
     unsigned running_count;
+    struct list repairs; /* of the running jobs; see repair_options */
     struct pace paces[RUNNING_MAX];
     struct map jobs;     /* manifest -> job */
     struct map backoffs; /* manifest -> backoff */

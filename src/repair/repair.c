@@ -39,6 +39,8 @@ static void finish(struct repair *r)
     repair_cb cb = r->o.cb;
     void *arg = r->o.arg;
     int status = r->status;
+    list_remove(&r->node);
+    id_set_clear(&r->stored_by_others);
     space_seen_free(&r->seen);
     manifest_free(&r->manifest);
     free(r->encoded);
@@ -404,6 +406,7 @@ int repair_start(const struct repair_options *options, struct repair **out)
         return TSR_ENOMEM;
     }
     r->o = *options;
+    list_push(r->o.repairs, &r->node);
     r->budget = (struct budget){
         .chunks = r->o.ctx->chunks, .pool = r->o.budgets, .stops_at_line = r->o.stops_at_line};
     timer_init(&r->budget_timer, r->o.ctx->loop, budget_again);

@@ -34,6 +34,7 @@ struct repair_options {
     uint64_t *next_ns; /* when the limit allows the next chunk, also after the repair before */
     uint64_t (*pause_ms)(void *arg); /* before the next chunk, if there is no limit */
     const unsigned *running;         /* how many repairs share the buffers, including this one */
+    struct list *repairs;            /* the host's; this one is in the list while it runs */
     struct replicator_stats *stats;
     struct budget_pool *budgets;
     struct space_cost *needs; /* with TSR_ENOSPC: how much room it takes; 0: unknown */

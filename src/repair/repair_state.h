@@ -4,6 +4,7 @@
 
 #include "repair/repair.h"
 #include "tessera/base/digest_batch.h"
+#include "tessera/base/id_set.h"
 
 enum {
     LANES = 4,                    /* chunks under way at a time */
@@ -16,16 +17,20 @@ struct lane {
     struct repair *r;
     struct chunk_put put;
     struct bufpool_waiter waiter;
-    struct timer timer; /* for the bandwidth limit */
+    struct timer timer;     /* for the bandwidth limit, or without a chunk for other repairs */
+    struct chunk_have have; /* for a chunk that another repair has stored */
+    uint8_t present;
     struct fetch *fetch;
     void *buffer;
     struct chunk_frame frame; /* while the chunk is being stored */
     uint32_t n;
+    bool has_chunk; /* it is working on chunk `n` */
     bool waiting, busy;
 };
 
 struct repair {
     struct repair_options o;
+    struct list node; /* in o.repairs */
     struct source_set sources;
     uint8_t session[SESSION_ID_SIZE];
     bool session_used, canceled, suspended, here;
@@ -49,6 +54,7 @@ struct repair {
     struct plain_bytes distinct, missing_bytes; /* of those too */
     uint32_t *missing;
     uint32_t missing_count, next_missing;
+    struct id_set stored_by_others; /* since this repair has begun */
     unsigned lanes_busy, lanes_storing, rounds;
     struct lane lanes[LANES_MAX];
     struct budget budget;

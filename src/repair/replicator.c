@@ -298,6 +298,7 @@ void replicator_start_jobs(struct replicator *r)
             .next_ns = &job->pace->next_ns,
             .pause_ms = pause_of_job,
             .running = &r->running_count,
+            .repairs = &r->repairs,
             .stats = &r->stats,
             .budgets = &r->budgets,
             .needs = &job->needs,
@@ -536,6 +537,7 @@ int replicator_new(struct replica_ctx *ctx, struct meta *meta, struct replicator
         list_init(&r->queues[rank]);
     }
     list_init(&r->running);
+    list_init(&r->repairs);
     timer_init(&r->timer, ctx->loop, tick);
     timer_start(&r->timer, 0);
     r->watch = (struct meta_watch){.loop = ctx->loop, .cb = changed_cb, .arg = r, .data = true};

@@ -1,4 +1,5 @@
-/* With batches on, a repair asks for its chunks together, so that they are hashed together. */
+/* With batches on, a repair asks for its chunks together, so that they are hashed together. And
+ * repairs that run side by side divide the chunks that both lack. */
 #include "replicators.h"
 #include "tessera/sys/digest_work.h"
 
@@ -90,9 +91,55 @@ static void a_repair_can_be_stopped_within_a_run(void **state)
     }
 }
 
+/* Two images that host 3 lacks. The second is a chunk longer, and otherwise the same. */
+static void want_two_nights(struct chunk_id ids[2])
+{
+    struct upload u;
+    ids[0] = wanted(1);
+    saving(2);
+    upload_open(&u, &c, 1, 102, 1, image_size + TEST_CHUNK, two, 2, 2);
+    while (upload_step(&u, 1)) {
+    }
+    check_ok(upload_finish(&u));
+    ids[1] = u.result.manifest;
+    activate(2, &ids[1], "[1,2]", "[1,2,3]");
+    sim_peers_bandwidth(c.peers, FAST / 10);
+    start(3);
+}
+
+static void simultaneous_repairs_fetch_a_chunk_once(void **state)
+{
+    struct chunk_id ids[2];
+    (void)state;
+    want_two_nights(ids);
+    virtual_sleep(&c.v, 10000);
+    check_int(stats(3).fetched_bytes,
+              (DATA_CHUNKS + 1) * TEST_CHUNK + 2 * (image_size % TEST_CHUNK));
+    check_int(stats(3).failed, 0);
+    check_str(replica_state(2, 3), "present");
+    check(whole(3, &ids[0], 1));
+}
+
+static void a_repair_fetches_what_a_canceled_one_has_left(void **state)
+{
+    struct chunk_id ids[2];
+    (void)state;
+    want_two_nights(ids);
+    while (bufpool_in_use(c.ctx[3].repair_buffers) < 8) {
+        check(virtual_step(&c.v, UINT64_MAX));
+    }
+    command("{'op':'image.delete','id':'%s'}", image_id(2));
+    virtual_sleep(&c.v, 10000);
+    check_str(replica_state(1, 3), "present");
+    check(whole(3, &ids[0], 1));
+}
+
 #define with_batches(test) cmocka_unit_test_setup_teardown(test, setup, teardown_batches)
 
-TEST_MAIN(with_batches(one_repair_hashes_in_batches),
+TEST_MAIN(cmocka_unit_test_setup_teardown(simultaneous_repairs_fetch_a_chunk_once, setup, teardown),
+          cmocka_unit_test_setup_teardown(a_repair_fetches_what_a_canceled_one_has_left, setup,
+                                          teardown),
+          with_batches(one_repair_hashes_in_batches),
           with_batches(repairs_that_share_the_buffers_hash_in_batches),
           with_batches(over_a_thin_link_each_chunk_is_fetched_once),
           with_batches(a_repair_can_be_stopped_within_a_run))

@@ -136,8 +136,8 @@ static const struct placement_host *find_host(const struct placement_host *hosts
 
 static bool takes_next(const struct placement_host *h, const struct base *base)
 {
-    return h != NULL && h->up && h->image_role && !h->cannot.store &&
-           !placement_is_last_choice(h) && placement_has_room(h, base->added);
+    return h != NULL && placement_receives(h) && !h->cannot.store && !placement_is_last_choice(h) &&
+           placement_has_room(h, base->added);
 }
 
 /* Returns the place of the chosen host that gives way to @home: the worst one of its zone, or else

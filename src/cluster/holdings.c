@@ -17,7 +17,12 @@
 
 enum { BATCH_MS = 500 }; /* no further replica is begun after this time */
 
-enum { WALKS_MAX = 4, WALK_IDLE_MS = 30000 };
+enum {
+    WALKS_MAX = 4,
+    WALK_IDLE_MS = 30000,
+    /* `image verify` comes back only when the other hosts have read their replicas of an image */
+    VERIFY_IDLE_MS = 6 * 3600 * 1000,
+};
 
 /* What this host has found for the calls of one walk. */
 struct walk {
@@ -57,6 +62,7 @@ static void walk_forget(struct timer *idle)
     timer_stop(idle);
     id_set_clear(&walk->good);
     walk->id = 0;
+    walk->used_ms = 0;
 }
 
 struct holdings *holdings_new(struct loop *loop)
@@ -111,7 +117,7 @@ static void walk_leave(struct batch *b)
 {
     if (b->walk != NULL && --b->walk->batches == 0) {
         b->walk->used_ms = cluster_now(b->op->c);
-        timer_start(&b->walk->idle, WALK_IDLE_MS);
+        timer_start(&b->walk->idle, b->check.strict ? WALK_IDLE_MS : VERIFY_IDLE_MS);
     }
 }
 
@@ -201,6 +207,18 @@ static bool answers_later(const struct cluster_op *op)
            chunks_check_progress(chunks).error == 0;
 }
 
+static void prepare_check(struct batch *b, replica_verify_cb cb)
+{
+    b->check = (struct replica_verify){.chunks = b->op->c->o.chunks,
+                                       .loop = b->op->c->o.loop,
+                                       .manifest = b->ids[0],
+                                       .next = b->from,
+                                       .quick = json_bool(b->op->args, "quick", false),
+                                       .cb = cb,
+                                       .arg = b};
+    walk_join(b);
+}
+
 static void check_replicas(struct batch *b)
 {
     struct cluster *c = b->op->c;
@@ -209,16 +227,32 @@ static void check_replicas(struct batch *b)
         return;
     }
     b->until_ms = cluster_now(c) + BATCH_MS;
-    b->check = (struct replica_verify){.chunks = c->o.chunks,
-                                       .loop = c->o.loop,
-                                       .manifest = b->ids[0],
-                                       .next = b->from,
-                                       .quick = json_bool(b->op->args, "quick", false),
-                                       .strict = true,
-                                       .cb = replica_verified,
-                                       .arg = b};
-    walk_join(b);
+    prepare_check(b, replica_verified);
+    b->check.strict = true;
     verify_replica(b);
+}
+
+static void slice_checked(struct replica_verify *check, int status)
+{
+    struct batch *b = check->arg;
+    walk_leave(b);
+    if (status == 0) {
+        op_done(b->op, 0,
+                json_pack("{s:I,s:I,s:I,s:I,s:I}", "chunks", (json_int_t)check->count, "next",
+                          (json_int_t)check->next, "bytes", (json_int_t)check->bytes, "bad",
+                          (json_int_t)check->bad, "gone", (json_int_t)check->gone),
+                NULL);
+    } else {
+        op_fail(b->op, status, "the replica cannot be read: %s", err_text(status));
+    }
+    free(b);
+}
+
+/* The plain form counts the damage in a slice of one replica. */
+static void check_slice(struct batch *b)
+{
+    prepare_check(b, slice_checked);
+    replica_verify_start(&b->check);
 }
 
 /* --- single chunks -------------------------------------------------------------------------- */
@@ -417,15 +451,12 @@ static bool add_ids(struct batch *b, const json_t *list, size_t max)
     return true;
 }
 
-bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint32_t from)
+void holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint32_t from)
 {
     const json_t *more = json_arr(op->args, "more"), *ids = json_arr(op->args, "ids");
     const json_t *indexed = json_arr(op->args, "indexed"), *used = json_arr(op->args, "used");
     const json_t *long_list = more != NULL ? more : indexed != NULL ? indexed : used;
     const char *upload = json_str(op->args, "upload");
-    if (long_list == NULL && ids == NULL && upload == NULL && !json_bool(op->args, "list", false)) {
-        return false;
-    }
     struct batch *b = tsr_need(calloc(1, sizeof(*b)));
     b->op = op;
     b->from = from;
@@ -445,12 +476,13 @@ bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint
         list_pieces(b, upload);
     } else if (ids != NULL) {
         check_chunks(b);
-    } else {
+    } else if (json_bool(op->args, "list", false)) {
         b->get_manifest = (struct chunk_manifest_get){
             .loop = op->c->o.loop, .cb = manifest_listed, .arg = b, .id = *manifest};
         chunk_manifest_get(op->c->o.chunks, &b->get_manifest);
+    } else {
+        check_slice(b);
     }
-    return true;
 }
 
 /* --- asking --------------------------------------------------------------------------------- */

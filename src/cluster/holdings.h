@@ -20,6 +20,7 @@
  *
  * Snapshots share most of their chunks. So the calls with `more` that belong to one walk over the
  * images carry the same random number `walk`, and the host looks at each chunk once for them all.
+ * The plain form may carry one, too, for a run of `tessera image verify`.
  *
  * A host that cannot tell yet, because it is checking its index, answers only `checking: true`.
  * The answers to `list` and `ids` have `failed_disk` if the host may have more than it can read. */
@@ -39,7 +40,7 @@ void holdings_free(struct holdings *holdings);
  * orphans.list. @cb runs later. */
 void holdings_ask(struct cluster *c, uint64_t host, const char *method, json_t *args,
                   uint64_t timeout_ms, cluster_peer_cb cb, void *arg);
-/* Answers a request for @manifest that has one of these forms. Returns false for the plain form. */
-bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint32_t from);
+/* Answers a request for @manifest, in the plain form or one of these. */
+void holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint32_t from);
 
 #endif

@@ -15,9 +15,7 @@
 #include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
-#include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/replica/verify.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/meta/kinds.h"
 
@@ -94,27 +92,6 @@ void scrub_op_start(struct cluster_op *op)
 
 enum { PEER_WAIT_MS = 60 * 1000 };
 
-struct check_call {
-    struct replica_verify check;
-    struct cluster_op *op;
-};
-
-static void check_ended(struct replica_verify *check, int status)
-{
-    struct check_call *call = container_of(check, struct check_call, check);
-    struct cluster_op *op = call->op;
-    json_t *out = json_pack("{s:I,s:I,s:I,s:I,s:I}", "chunks", (json_int_t)check->count, "next",
-                            (json_int_t)check->next, "bytes", (json_int_t)check->bytes, "bad",
-                            (json_int_t)check->bad, "gone", (json_int_t)check->gone);
-    free(call);
-    if (status == 0) {
-        op_done(op, 0, out, NULL);
-    } else {
-        json_decref(out);
-        op_fail(op, status, "the replica cannot be read: %s", err_text(status));
-    }
-}
-
 static void passed_back(struct cluster *c, void *arg, int status, json_t *result)
 {
     (void)c;
@@ -162,16 +139,7 @@ void scrub_op_check(struct cluster_op *op)
         refusal_answer(op, TSR_ECONFLICT, REASON_JOB_CANCELED, "the verification was canceled");
         return;
     }
-    if (scrub_ask_host(op, "replica.check") || holdings_serve(op, &id, (uint32_t)from)) {
-        return;
+    if (!scrub_ask_host(op, "replica.check")) {
+        holdings_serve(op, &id, (uint32_t)from);
     }
-    struct check_call *call = tsr_need(calloc(1, sizeof(*call)));
-    call->op = op;
-    call->check = (struct replica_verify){.chunks = c->o.chunks,
-                                          .loop = c->o.loop,
-                                          .manifest = id,
-                                          .next = (uint32_t)from,
-                                          .quick = json_bool(op->args, "quick", false),
-                                          .cb = check_ended};
-    replica_verify_start(&call->check);
 }

@@ -56,13 +56,13 @@ static void checked_cb(struct chunk_check *req, int status)
     verify_more(v);
 }
 
-/* Skips zeros and what is known to be good. Returns whether another chunk is to be checked in this
+/* Skips what needs no check. Returns whether another chunk is to be checked in this
  * slice. */
 static bool has_more(struct replica_verify *v)
 {
     const struct manifest *m = &v->image;
-    while (v->ahead < m->count &&
-           (chunk_id_is_zero(&m->chunks[v->ahead]) || id_set_has(v->good, &m->chunks[v->ahead]))) {
+    while (v->ahead < m->count && (chunk_id_is_zero(&m->chunks[v->ahead]) ||
+                                   (v->strict && id_set_has(v->good, &m->chunks[v->ahead])))) {
         v->ahead++;
     }
     return !v->stopped && v->ahead < m->count && loop_now_ms(v->loop) < v->until_ms;
@@ -76,7 +76,8 @@ static struct chunk_check *next_check(struct replica_verify *v)
                                      .cb = checked_cb,
                                      .arg = v,
                                      .id = v->image.chunks[slot->at],
-                                     .verify = !v->quick};
+                                     .verify = !v->quick &&
+                                               !id_set_has(v->good, &v->image.chunks[slot->at])};
     slot->req.size = manifest_chunk_size(&v->image, slot->at);
     return &slot->req;
 }
@@ -100,6 +101,10 @@ static void begin_batch(struct replica_verify *v)
     }
     while (has_more(v) && v->begun - v->taken < DIGEST_BATCH) {
         struct chunk_check *check = next_check(v);
+        if (!check->verify) {
+            chunk_check(v->chunks, check);
+            continue;
+        }
         check->with = batch;
         check->batch_memory = &v->batch_memory;
         batch = check;

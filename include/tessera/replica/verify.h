@@ -32,8 +32,9 @@ struct replica_verify {
     uint32_t next; /* the first chunk to check; afterwards the one that follows the last */
     bool quick;    /* only check whether the chunks are there, and have their sizes */
     bool strict;   /* end at the first chunk that is bad or missing: `next` is that chunk */
-    /* For a series of equal checks of replicas that share chunks, or NULL. These chunks are
-     * skipped, and those that are found good are added, up to REPLICA_VERIFY_GOOD_MAX. */
+    /* For a series of equal checks of replicas that share chunks, or NULL. A strict check
+     * skips these chunks, and another one only looks whether they are still there. Those that are
+     * found good are added, up to REPLICA_VERIFY_GOOD_MAX. */
     struct id_set *good;
     replica_verify_cb cb;
     void *arg;

@@ -32,7 +32,8 @@ static json_int_t host_named(struct meta_view *view, const char *name)
 }
 
 /* POST /v1/images/{id}/verify {"host": name, "from": chunk, "quick": bool, "job"?}: verifies a part
- * of a replica. `job` says to which verification that belongs: {id, kind, subject, bytes_done}. */
+ * of a replica. `job` says to which verification that belongs: {id, kind, subject, bytes_done}.
+ * Calls with the same number `run` read a chunk once on each host. */
 static void replica_verify(struct api_req *r)
 {
     const char *host = json_str(r->body, "host");
@@ -64,9 +65,10 @@ static void replica_verify(struct api_req *r)
         api_errorf(r, TSR_ECONFLICT, "The image has no data yet.");
     } else {
         api_cluster_call(r, "replica.check",
-                         json_pack("{s:s,s:I,s:I,s:b,s:O?}", "manifest", manifest, "host", id,
+                         json_pack("{s:s,s:I,s:I,s:b,s:O?,s:I}", "manifest", manifest, "host", id,
                                    "from", (json_int_t)json_int(r->body, "from", 0), "quick",
-                                   json_bool(r->body, "quick", false), "job", job),
+                                   json_bool(r->body, "quick", false), "job", job, "walk",
+                                   (json_int_t)json_int(r->body, "run", 0)),
                          200);
     }
 }

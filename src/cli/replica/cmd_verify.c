@@ -34,7 +34,8 @@ struct verify {
         size_t replicas, replica; /* of this image */
         uint64_t began_ms;
     } size;
-    json_t *job; /* what the list of jobs shows */
+    uint32_t run; /* a random number, by which hosts remember the chunks that they have read */
+    json_t *job;  /* what the list of jobs shows */
     /* [{image, host, damaged, healed | unknown}]: replicas that were not as recorded */
     json_t *found;
     json_t *missing;     /* ids of images of which no host has the data */
@@ -107,6 +108,9 @@ static int64_t verify_replica(struct cli *cli, struct verify *v, const char *id,
         json_auto_t *answer = NULL;
         json_auto_t *body = json_pack("{s:s,s:I,s:b,s:O}", "host", host, "from", (json_int_t)next,
                                       "quick", quick, "job", v->job);
+        if (!quick) {
+            json_set_int(body, "run", v->run);
+        }
         int status = connection_try(&cli->conn, "POST", path, body, &answer);
         v->listed = true;
         if (status == 200) {
@@ -491,11 +495,9 @@ static int verify_some(struct cli *cli, struct verify *v)
     return rv;
 }
 
-static json_t *new_job(bool all)
+static json_t *new_job(uint32_t number, bool all)
 {
-    uint32_t number = 0;
     char id[24];
-    tsr_assert(getrandom(&number, sizeof(number), 0) == sizeof(number));
     (void)snprintf(id, sizeof(id), "verify-%08x", (unsigned)number);
     return json_pack("{s:s,s:s,s:s*}", "id", id, "kind", "verify", "subject",
                      all ? "all images" : NULL);
@@ -527,7 +529,8 @@ int cmd_image_verify(struct cli *cli)
     v.missing = json_array();
     v.whole = json_object();
     v.unavailable = json_object();
-    v.job = new_job(all);
+    tsr_assert(getrandom(&v.run, sizeof(v.run), 0) == sizeof(v.run));
+    v.job = new_job(v.run, all);
     rv = all ? verify_all(cli, &v) : verify_some(cli, &v);
     bool canceled = is_canceled(&v), some = canceled && v.images > 0; /* tell what was found */
     if (canceled) {

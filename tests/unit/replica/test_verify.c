@@ -272,18 +272,29 @@ static void a_series_of_checks_skips_only_what_it_has_found_good(void **state)
     lose("chunks", &lost);
     good = &found;
     struct replica_verify first = checks(0, false, false), second = checks(0, false, false);
+    lost = chunk_id_of(1);
+    lose("chunks", &lost);
+    struct replica_verify third = checks(0, false, false);
     good = NULL;
+    check_int(third.bytes, 0);
+    check_int(third.gone, 2);
     check_int(first.bytes, STORED - TEST_CHUNK);
     check_int(second.bytes, 0);
     check_int(second.gone, 1);
     id_set_clear(&found);
 }
 
+static void so_does_a_series_in_batches(void **state)
+{
+    need_batches();
+    a_series_of_checks_skips_only_what_it_has_found_good(state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 TEST_MAIN(CASE(a_series_of_checks_skips_only_what_it_has_found_good),
-          CASE(batches_count_each_chunk_once), CASE(batches_find_each_bad_chunk),
-          CASE(a_slow_disk_gets_no_batch), CASE(each_chunk_is_counted_once),
-          CASE(what_is_damaged_is_counted_or_ends_the_check),
+          CASE(so_does_a_series_in_batches), CASE(batches_count_each_chunk_once),
+          CASE(batches_find_each_bad_chunk), CASE(a_slow_disk_gets_no_batch),
+          CASE(each_chunk_is_counted_once), CASE(what_is_damaged_is_counted_or_ends_the_check),
           CASE(a_strict_check_ends_at_the_first_of_two_bad_chunks),
           CASE(without_a_manifest_one_object_is_damaged),
           CASE(a_disk_that_reads_nothing_says_nothing), CASE(a_slice_ends_after_a_second))

@@ -1454,6 +1454,9 @@ paths:
                 host: {type: string}
                 from: {type: integer}
                 quick: {type: boolean}
+                run:
+                  type: integer
+                  description: A random number other than 0. Calls with the same one read a chunk once on each host, however many images have it.
                 job:
                   type: object
                   required: [id, kind]

@@ -2,8 +2,8 @@
  * for the writer's chunk, and the buffers. Its requests stand together in the pool's queue, so that
  * uploads that need a single buffer neither overtake it nor come between them.
  *
- * The turn ends with the step. The unit is kept until the writer has returned the last chunk, so
- * slow hosts keep no other upload from comparing. */
+ * The turn ends with the step, so that the next upload can compare while the hosts still store
+ * this one's last chunk. The unit is kept until the writer has returned that. */
 #include "image/compare/step_buffers.h"
 
 #include "tessera/base/assert.h"

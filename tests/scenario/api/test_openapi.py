@@ -135,7 +135,7 @@ def images(api):
     api("setFormat", {"disk_format": "raw"})
     api("setReplicas", {"replicas": 2})
     api("refillImage", b"0123456789")
-    api("verifyReplica", {"host": "host1"})
+    api("verifyReplica", {"host": "host1", "run": 7})
     api("setOrigin", {"from": "elsewhere", "created_at": "2020-01-01T00:00:00Z", "updated_at": "2020-01-01T00:00:00Z"})
     api("listOrigins", all="true")
     api("setProjectPairs", {"pairs": [{"source": "c", "source_project": "p", "project": "q", "reason": "operator"}]})

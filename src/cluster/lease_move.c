@@ -16,6 +16,7 @@
 #include "cluster/lease_private.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
+#include "cluster/probes/mute_partner.h"
 #include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -214,7 +215,7 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
         op_fail(op, TSR_ECONFLICT, "that host holds the admin endpoint already");
         return 0;
     }
-    if (!health_fresh(c, to)) {
+    if (!health_fresh(c, to) && (op->done != moved_away || mute_partner_find(c, hosts) == NULL)) {
         op_fail(op, TSR_EUNAVAILABLE, "that host does not answer");
         return 0;
     }

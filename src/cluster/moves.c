@@ -26,6 +26,7 @@
 #include "cluster/members/rejoin.h"
 #include "cluster/move_choice.h"
 #include "cluster/probes/data_path.h"
+#include "cluster/probes/mute_partner.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -158,6 +159,27 @@ static size_t describe(struct cluster *c, const struct consensus_status *st,
     return count;
 }
 
+/* Of two hosts that exchange no reports, only the leader counts as up and can renew a lease. So the
+ * leadership follows the virtual IP, and that goes to the other host if clients reach only that
+ * one. */
+static void describe_mute_pair(struct cluster *c, const struct hosts *records,
+                               struct move_host *hosts)
+{
+    const struct host *partner = mute_partner_find(c, records);
+    if (partner == NULL || !endpoint_in_use(c->o.endpoint)) {
+        return;
+    }
+    struct move_host *self = &hosts[hosts[0].id == partner->id],
+                     *other = &hosts[hosts[0].id != partner->id];
+    if (lease_holder(c) == partner->id) {
+        self->flaws |= FLAW_CUT_OFF;
+        other->only_votes = true;
+    } else if (other->voter && mute_partner_alone_is_reached(c, partner)) {
+        self->flaws |= FLAW_UNREACHABLE;
+        other->flaws &= ~(unsigned)(FLAW_DOWN | FLAW_UNHEARD);
+    }
+}
+
 /* --- what it does --------------------------------------------------------------------------- */
 
 static void trial_ended(struct cluster *c, void *arg, int status, json_t *result,
@@ -269,6 +291,7 @@ void moves_duty(struct cluster *c)
                              .keeps_lead = membership_is_changing(c) ||
                                            cluster_now(c) < moves->handover_next_ms};
     free(st);
+    describe_mute_pair(c, records, hosts);
     struct move_choice choice = move_choice_next(&view, &moves->memory);
     moves->finished = 0;
     if (choice.finish_transfers) {

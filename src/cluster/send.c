@@ -74,6 +74,15 @@ void cluster_submit_verdict(struct cluster *c, json_t *command, cluster_submit_c
 #endif
 }
 
+/* Older releases apply this command alike, and know a marked batch as routine. So a host can still
+ * go back to one of them. */
+json_t *cluster_mark_command(uint64_t host, const char *key, bool value)
+{
+    json_t *update = json_pack("{s:s,s:I,s:{s:b}}", "op", "host.update", "id", (json_int_t)host,
+                               "set", key, value);
+    return meta_mark_routine(json_pack("{s:s,s:[o]}", "op", "batch", "commands", update));
+}
+
 bool op_keyed(const struct cluster_op *op)
 {
     return json_obj(op->args, "key") != NULL;

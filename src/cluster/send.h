@@ -21,5 +21,7 @@ typedef void (*cluster_peer_cb)(struct cluster *c, void *arg, int status, json_t
 void cluster_peer(struct cluster *c, uint64_t host, enum peer_call_type type, json_t *head,
                   uint64_t timeout_ms, cluster_peer_cb cb, void *arg);
 uint64_t cluster_leader_host(struct cluster *c); /* 0 = unknown */
+/* Returns the routine command that sets the flag @key in the record of @host. */
+json_t *cluster_mark_command(uint64_t host, const char *key, bool value);
 
 #endif

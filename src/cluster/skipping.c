@@ -20,6 +20,7 @@
 #include "cluster/lease.h"
 #include "cluster/members/hosts.h"
 #include "cluster/probes/data_path.h"
+#include "cluster/send.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 
@@ -82,19 +83,13 @@ static void recorded(struct cluster *c, void *arg, int status, json_t *result,
     }
 }
 
-/* Older releases apply this command alike, and know a marked batch as routine. So a host can still
- * go back to one of them. */
 static void record(struct cluster *c, const struct host *host, bool skipped)
 {
     log_warn("cluster", "host %s %s", host->name,
              skipped ? "gets no data from any other host, so uploads do without it"
                      : "counts for uploads again");
-    json_t *update = json_pack("{s:s,s:I,s:{s:b}}", "op", "host.update", "id", (json_int_t)host->id,
-                               "set", "skipped", skipped);
     c->skipping->sending = true;
-    cluster_submit_verdict(
-        c, meta_mark_routine(json_pack("{s:s,s:[o]}", "op", "batch", "commands", update)), recorded,
-        NULL);
+    cluster_submit_verdict(c, cluster_mark_command(host->id, "skipped", skipped), recorded, NULL);
 }
 
 void skipping_duty(struct cluster *c)

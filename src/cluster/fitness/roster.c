@@ -60,6 +60,7 @@ static json_t *render_host(struct cluster *c, const struct consensus_status *st,
     char text[TIME_TEXT];
     (void)json_object_del(h, "certificates"); /* cert.list shows them */
     (void)json_object_del(h, "left_behind");  /* NEW_GENERATION names these hosts */
+    (void)json_object_del(h, "misses_api");   /* probes/mute_partner.c */
     if (!record->skipped) {
         (void)json_object_del(h, "skipped");
     }

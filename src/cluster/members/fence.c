@@ -24,6 +24,7 @@
 #include "cluster/members/pair_private.h"
 #include "cluster/report.h"
 #include "cluster/send.h"
+#include "cluster/probes/api_reached.h"
 #include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -387,6 +388,12 @@ static void probe_links_and_other(struct pair *p)
     }
 }
 
+/* Behind an inbound firewall this host would take over, and then serve nobody. */
+static bool seems_shut_in(const struct pair *p)
+{
+    return api_reached_is_denied(p->c) && reach_api_answered(p->c, raft_id_host(p->now.other));
+}
+
 /* The second host comes after the first one anyway. But the first one may wait for the link between
  * them, and then a second one that no client can reach must wait longer. */
 static bool lets_turn_pass(const struct pair *p)
@@ -394,6 +401,9 @@ static bool lets_turn_pass(const struct pair *p)
     const struct fencing *f = &p->fencing;
     if (f->back_ms != 0 && cluster_now(p->c) - f->back_ms < MARGIN_MS) {
         return true; /* the hosts are probably about to meet */
+    }
+    if (f->turn == 0 && is_first(p) && p->other.fences && seems_shut_in(p)) {
+        return true;
     }
     return f->turn == 0 && f->worst_link >= (is_first(p) ? LINK_LOST_PEER : LINK_LOST_CLIENTS);
 }
@@ -429,7 +439,9 @@ static void take_turn(struct pair *p, uint64_t silent_ms)
     if (passes) {
         log_warn("cluster",
                  "this host %s, so it waits another %llu s before it switches the other host off",
-                 f->worst_link != LINK_LOST_NONE ? "lost a network link" : "gets answers again",
+                 f->worst_link != LINK_LOST_NONE ? "lost a network link"
+                 : seems_shut_in(p)              ? "cannot be reached at its API"
+                                                 : "gets answers again",
                  (unsigned long long)((due_ms(p) > silent_ms ? due_ms(p) - silent_ms : 0) / 1000));
     } else if (!late) { /* otherwise the call could reach into the other host's turn */
         f->calling = true;

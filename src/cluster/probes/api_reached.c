@@ -17,9 +17,11 @@
 #include "tessera/sys/transfers.h"
 
 enum { CLIENT_COUNTS_MS = 15000 }; /* for so long, a reply to a client proves the address */
+enum { TOLD_COUNTS_MS = 3000 };
 
 struct api_reached {
-    bool was_missed; /* by the last hosts that have tried to reach this one */
+    bool was_missed;        /* by the last hosts that have tried to reach this one */
+    uint64_t told_until_ms; /* until then, api_reached_is_denied says yes */
 };
 
 struct api_reached *api_reached_new(void)
@@ -28,7 +30,7 @@ struct api_reached *api_reached_new(void)
     return reached;
 }
 
-static bool serves_clients(struct cluster *c, uint64_t host)
+bool api_reached_by_clients(struct cluster *c, uint64_t host)
 {
     return host == c->o.self ? transfers_answered_within(CLIENT_COUNTS_MS) || transfers_progress()
                              : json_bool(health_report(c, host)->json, "clients_served", false);
@@ -49,7 +51,7 @@ static bool has_a_say(struct cluster *c, const struct host *host)
 bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_t host)
 {
     bool tried = false, alone = true;
-    if (serves_clients(c, host)) {
+    if (api_reached_by_clients(c, host)) {
         return false;
     }
     hosts_each(record, hosts) {
@@ -72,9 +74,20 @@ bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_
 }
 
 /* Only clients of the virtual IP are noticed, so without one nothing would end that memory. */
-void api_reached_note_missed(struct cluster *c, bool missed)
+static void remember(struct cluster *c, bool missed)
 {
     c->probes->api_reached->was_missed = missed && endpoint_in_use(c->o.endpoint);
+}
+
+void api_reached_note_missed(struct cluster *c, bool missed)
+{
+    remember(c, missed);
+    c->probes->api_reached->told_until_ms = missed ? cluster_now(c) + TOLD_COUNTS_MS : 0;
+}
+
+bool api_reached_is_denied(struct cluster *c)
+{
+    return cluster_now(c) < c->probes->api_reached->told_until_ms;
 }
 
 void api_reached_report(struct cluster *c, json_t *report)
@@ -83,12 +96,12 @@ void api_reached_report(struct cluster *c, json_t *report)
     hosts_auto_t *hosts = NULL;
     if ((was_missed(c, self) || health_report(c, self)->verdicts[VERDICT_UNCONFIRMED]) &&
         hosts_read(c, &hosts) == 0) {
-        api_reached_note_missed(c, api_reached_by_nobody(c, hosts, self));
+        remember(c, api_reached_by_nobody(c, hosts, self));
     }
     if (was_missed(c, self)) {
         json_set_bool(report, "api_was_missed", true);
     }
-    if (serves_clients(c, self)) {
+    if (api_reached_by_clients(c, self)) {
         json_set_bool(report, "clients_served", true);
     }
 }

@@ -9,6 +9,8 @@ struct api_reached *api_reached_new(void);                  /* release it with f
 void api_reached_report(struct cluster *c, json_t *report); /* every host */
 /* While there is no leader, another host says whether it fails to reach the API of this one. */
 void api_reached_note_missed(struct cluster *c, bool missed);
+bool api_reached_is_denied(struct cluster *c);                 /* it has just said yes */
+bool api_reached_by_clients(struct cluster *c, uint64_t host); /* lately, at the virtual IP */
 /* Whether hosts on the clients' network have tried to reach @host, and neither they nor a client
  * have succeeded lately. The fault may be at either end. */
 bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_t host);

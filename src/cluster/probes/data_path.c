@@ -24,6 +24,7 @@
 #include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/state.h"
+#include "cluster/probes/mute_partner.h"
 #include "cluster/probes/private.h"
 #include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
@@ -210,6 +211,7 @@ void data_path_probe(struct cluster *c)
     if (c->stopping || hosts_read(c, &hosts) != 0) {
         return;
     }
+    mute_partner_tick(c);
     uint64_t pause_ms = hosts_count(hosts) * (uint64_t)PER_HOST_MS;
     pause_ms = pause_ms > PROBE_EVERY_MS ? pause_ms : PROBE_EVERY_MS;
     hosts_each(host, hosts) {

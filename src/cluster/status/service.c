@@ -120,6 +120,9 @@ static struct service_answer explain_upload(const struct service_facts *f)
     if (f->proven[SERVICE_LOGIN] != SERVICE_YES) {
         return partly(keystone_fails);
     }
+    if (f->skips_host) {
+        return yes("a host that no other one can send to may get its copies only later");
+    }
     return yes("there is a quorum, and room for images");
 }
 

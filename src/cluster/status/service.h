@@ -39,6 +39,7 @@ struct service_facts {
     struct stale_access stale; /* what this host allows; it counts only without a quorum */
     enum address_state address;
     enum service_room room;
+    bool skips_host; /* uploads do without a host that runs */
     bool metadata_full;
     bool superseded;
     bool keystone; /* users log in elsewhere */

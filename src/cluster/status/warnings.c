@@ -231,6 +231,27 @@ static void warn_uploads(struct cluster *c, json_t *list)
     }
 }
 
+/* The warning that names the cause also says what follows from it, whichever that is. */
+static void tell_of_skipping(json_t *list, const struct hosts *hosts)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *warning = json_array_get(list, i);
+        const char *code = json_str_or(warning, "code", ""),
+                   *text = json_str_or(warning, "text", "");
+        const struct host *host = hosts_by_name(hosts, json_str_or(warning, "host", ""));
+        if (host == NULL || !host->skipped || host->state != HOST_UP) {
+            continue;
+        }
+        if (strcmp(code, WARNING_LINK_FAILS) == 0 || strcmp(code, WARNING_ADDRESS_LOST) == 0 ||
+            (strcmp(code, WARNING_PORT_BLOCKED) == 0 && json_str(warning, "reason") == NULL)) {
+            json_object_set_new(
+                warning, "text",
+                json_sprintf("%s; uploads do without it, so new images may have fewer copies",
+                             text));
+        }
+    }
+}
+
 /* What this host can judge: what a removed host knows about the others is outdated. */
 static struct hosts *hosts_to_assess(const struct cluster *c, const json_t *all)
 {
@@ -331,6 +352,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
     if (c->o.warn != NULL) {
         c->o.warn(c->o.arg, list);
     }
+    tell_of_skipping(list, hosts);
     if (!joined && json_array_size(list) == 0) {
         status_warn(list, WARNING_STARTING,
                     "this host has just joined and waits for another host to connect to it");

@@ -106,6 +106,21 @@ static void rebooted_survivor(struct sim_host *h)
     host_start(survivor);
 }
 
+/* --- an inbound firewall -------------------------------------------------------------------- */
+
+static void firewall(struct sim_host *h)
+{
+    strike_firewall(h, BLOCK_IN | BLOCK_IN << 2 | BLOCK_IN << 4);
+}
+
+static void reboot_into_firewall(struct sim_host *h)
+{
+    visits_reset(h); /* or the stop would wait for them */
+    stop(h);
+    firewall(h);
+    host_start(h);
+}
+
 /* --- events that pass ----------------------------------------------------------------------- */
 
 static void cut_peers(struct sim_host *h, bool cut)
@@ -372,6 +387,8 @@ const struct outage outages[] = {
           "has its consensus port dropped by a firewall"),
     FAULT("client_vlan_lost", client_vlan_lost, "loses the clients' VLAN, and keeps its link"),
     FAULT("api_port_dropped", strike_close_api, "has its API port dropped by a firewall"),
+    FAULT("reboot_into_firewall", reboot_into_firewall, "reboots into an inbound firewall"),
+    FAULT("firewall", firewall, "gets such a firewall or another address while it runs"),
     {"links_keep_blinking", OUTAGE_REPEATED, TRIPLES, OUTAGE_HOLDER, links_keep_blinking,
      "has links that keep flapping", NULL},
     SECOND(paused_survivor, "crashes, and then the other one is paused"),

@@ -18,11 +18,12 @@ import subprocess
 import sys
 import threading
 import time
-import urllib.parse
 
 import lib
 from lib import blame, debian, loop_disk, netlab, remedy, small_disks, vip_transfers
 from lib.outage_events import EVENTS, blink, event_row, haproxy_before_survivor
+from lib.outage_half_broken import (address_changed, check_is_demoted, check_is_skipped, check_stop_is_refused, firewall, keystone_is_down, keystone_route_lost,
+                                    reboot_into_firewall)
 from lib.outage_lab import (COLUMNS, Lab, check_promised, check_status, check_transfers, crash, download, hang, login, longest_waits, put, reads, snapshot,
                             promised_wait, start_transfers, table_of, works)
 from lib.vip_watch import Watch
@@ -137,7 +138,10 @@ def failed_only_disk(lab):
 
 
 DEAFNESS = (consensus_port_in, consensus_port_out, consensus_port_both)
-HIDDEN_FAULTS = {data_port_dropped: "has its data port dropped by a firewall", large_packets_lost: "loses large packets to and from the other hosts",
+SHUT_IN = (firewall, address_changed)  # two hosts lose their quorum through these, as in the rows of DEAFNESS
+HIDDEN_FAULTS = {reboot_into_firewall: "reboots into an inbound firewall", keystone_route_lost: "cannot use Keystone",
+                 **dict.fromkeys(SHUT_IN, "gets such a firewall or another address while it runs"),
+                 data_port_dropped: "has its data port dropped by a firewall", large_packets_lost: "loses large packets to and from the other hosts",
                  client_vlan_lost: "loses the clients' VLAN, and keeps its link", failed_only_disk: "has only one disk, which fails",
                  api_port_dropped: "has its API port dropped by a firewall", hung_image_disk: "has an image disk that hangs",
                  hung_only_disk: "has only one disk, which hangs", **dict.fromkeys(DEAFNESS, "has its consensus port dropped by a firewall")}
@@ -370,6 +374,13 @@ def check_cause_is_named(lab, results, fault):
                        besides=dict.fromkeys(("HOST_DOWN", "QUORUM_AT_RISK", "REPLICAS_LOW", "HOST_SLOW", "LEADER_FLAPPING"), away))
     elif fault in (client_vlan_lost, api_port_dropped):
         results.equal("the status names that host", warning_of(lab, good, "API_UNREACHABLE").get("host"), lab.victim)
+        if lab.layout != "three":
+            check_stop_is_refused(lab, results)
+    elif fault in (reboot_into_firewall, *SHUT_IN):
+        check_is_skipped(lab, results)
+    elif fault is keystone_route_lost:
+        check_is_demoted(lab, results)
+        results.check("the log names the host", any(f"host {lab.victim} cannot use Keystone" in vip_transfers.log_of(member) for member in lab.members))
     elif fault in (hung_image_disk, hung_only_disk):
         results.equal("the good host names the disk", warning_of(lab, good, "DISK_ERRORS").get("host"), lab.victim)
     elif fault is failed_only_disk:
@@ -520,15 +531,6 @@ def idle_hung_only_disk(lab, results):
     results.check("the warning ends", lib.wait_until(lambda: "DISK_ERRORS" not in blame.codes_of(lab.status("host1")), 30, 0.5))
 
 
-def keystone_route_lost(lab, results):
-    """Each login is a new token, which the holder must check."""
-    start_transfers(lab, "download")
-    lab.member(lab.victim).inside("iptables", "-w", "-A", "OUTPUT", "-p", "tcp", "--dport", str(urllib.parse.urlparse(lab.keystone.url).port), "-j", "DROP")
-    results.equal("no new token is accepted", check_row_as_it_is(lab, results)[login], None)
-    results.equal("the status names the host", warning_of(lab, "host2", "KEYSTONE_UNREACHABLE").get("host"), lab.victim)
-    check_status(lab, results, {"address": ["yes"], "login": ["no"], "download": ["partly"], "upload": ["partly"]})
-
-
 def outdated_password(lab, results):
     start_transfers(lab, "both")
     lab.set_password(lab.victim, "former")
@@ -559,7 +561,8 @@ def disabled_trustor(lab, results):
 # ---- the table ---------------------------------------------------------------------------------------
 
 ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("holder", "other")),
-        *itertools.product(LAYOUTS, (fault.__name__ for fault in HIDDEN_FAULTS), ("holder", "other")),
+        *itertools.product(LAYOUTS, (fault.__name__ for fault in HIDDEN_FAULTS if fault not in SHUT_IN), ("holder", "other")),
+        *itertools.product(("witness", "three"), (fault.__name__ for fault in SHUT_IN), ("holder", "other")),
         *itertools.product(["two"], (fault.__name__ for fault in SECOND_FAULTS), ("holder", "other")),
         *itertools.product(LAYOUTS, ("links_blink", "live_migration", "backup_on_san"), ("holder", "other")),
         *itertools.product(LAYOUTS, ("paused_san", "slow_san", "holder_on_busy_san", "clients_switch_reboots", "busy_image_disk", "first_name_server_down"), ["holder"]),
@@ -571,7 +574,7 @@ ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("hold
         *itertools.product(["two"], ["links_blink_again"], ("holder", "other")), ("two", "blink_while_apart", "holder"),
         ("two", "crash_in_maintenance", "holder"), ("witness", "witness_dies_too", "holder"), ("witness", "only_replica", "other"),
         ("two", "crash_after_config_set", "holder"), ("three", "outdated_password", "other"), ("three", "disabled_trustor", "holder"),
-        ("witness", "data_port_both_ways", "other"), ("two", "api_ports_both_ways", "holder"), ("three", "keystone_route_lost", "holder"),
+        ("witness", "data_port_both_ways", "other"), ("two", "api_ports_both_ways", "holder"), ("three", "keystone_is_down", "holder"),
         ("three", "unheard_follower", "holder"), ("three", "unheard_older_follower", "holder"), ("witness", "deaf_witness", "other"),
         ("two", "idle_failed_only_disk", "other"), ("two", "idle_failed_image_disk", "other"), ("two", "idle_hung_only_disk", "other")]
 USUAL_ROWS = [("two", "crash", "holder"), ("witness", "cut_from_clients", "holder"), ("witness", "leader_crashes", "other")]
@@ -585,7 +588,7 @@ def run_row(lab, results):
     lab.store_large()
     results.check("host1 is the holder", Watch.has(lab.members[0])[0])
     stories = (crash_in_maintenance, witness_dies_too, only_replica, crash_after_config_set, data_port_both_ways, outdated_password, disabled_trustor,
-               api_ports_both_ways, keystone_route_lost, idle_failed_only_disk, idle_failed_image_disk, idle_hung_only_disk, haproxy_before_survivor,
+               api_ports_both_ways, keystone_is_down, idle_failed_only_disk, idle_failed_image_disk, idle_hung_only_disk, haproxy_before_survivor,
                links_keep_blinking, unheard_follower, unheard_older_follower, deaf_witness)
     case = next(case for case in (*FAULTS, *HIDDEN_FAULTS, *SECOND_FAULTS, *EVENTS, *stories) if case.__name__ == lab.fault)
     if case in FAULTS:

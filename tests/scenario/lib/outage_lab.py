@@ -38,7 +38,7 @@ class Lab(vip_transfers.LargeImage, pair_lab.Lab):
             self.mount_san()
         if self.fault == "large_packets_lost":
             self.use_jumbo_frames()
-        if self.fault in ("outdated_password", "disabled_trustor", "keystone_route_lost", "one_corrected_clock"):
+        if self.fault in ("outdated_password", "disabled_trustor", "keystone_route_lost", "keystone_is_down", "one_corrected_clock"):
             self.use_keystone()
         if self.fault.endswith("_clock"):
             self.use_own_clocks()

@@ -221,6 +221,8 @@ static void transfers_are_waited_for_but_not_for_ever(void **state)
                 {FLAW_ISOLATED, 0, 12000},
                 {FLAW_DEAF, 0, 3000},
                 {FLAW_MAYBE_DEAF, -1, -1},
+                {FLAW_UNCONFIRMED, -1, -1},
+                {FLAW_KEYSTONE_FAILS, -1, -1},
                 {FLAW_MAINTENANCE | FLAW_IMAGE_DISK_HANGS, 0, 0},
                 {FLAW_NO_IMAGE_DISK, -1, -1},
                 {FLAW_SLOW_LOG, -1, -1}};
@@ -395,7 +397,23 @@ static void the_next_leader_has_the_longest_log_and_all_that_is_committed(void *
     check_int(moves_after(), -1);
 }
 
+static void transfers_get_what_a_fault_with_keystone_leaves_of_its_limit(void **state)
+{
+    (void)state;
+    begin(3, 2);
+    hosts[0].flaws = FLAW_KEYSTONE_FAILS;
+    hosts[1].flaws = FLAW_KEYSTONE_FAILS | FLAW_NO_KEYSTONE;
+    check_int(round_after(0).to, 3);
+    hosts[1].transfers = true;
+    hosts[1].keystone_age_ms = 79000;
+    check_int(round_after(0).step, CHOICE_NOTHING);
+    hosts[1].keystone_age_ms = 80000;
+    check_int(round_after(0).step, CHOICE_ADDRESS);
+}
+
 TEST_MAIN(
+    cmocka_unit_test(transfers_get_what_a_fault_with_keystone_leaves_of_its_limit),
+
     cmocka_unit_test(each_move_helps_and_none_is_undone),
     cmocka_unit_test(a_move_needs_a_commit_and_waits_for_the_one_before),
     cmocka_unit_test(the_order_of_the_hosts_changes_nothing),

@@ -237,6 +237,55 @@ static void a_vote_that_is_full_emptied_or_replaced_is_not_counted_on(void **sta
     check(!tolerance_cost(&t, 4, LOSS_STOP).majority);
 }
 
-TEST_MAIN(cmocka_unit_test(what_the_advice_allows_keeps_its_promise),
+static bool may_stop(const struct tolerance *t, uint64_t hosts)
+{
+    struct loss_cost cost = tolerance_cost(t, hosts, LOSS_STOP);
+    return loss_is_harmless(&cost);
+}
+
+/* Two hosts and a witness, with and without a virtual IP. */
+static void no_stop_leaves_clients_with_a_worse_host(void **state)
+{
+    (void)state;
+    for (unsigned bit = 0; bit < 2 * 31; bit++) {
+        unsigned flaw = 1u << bit / 2, rank = fitness_rank(DUTY_SERVE, flaw);
+        struct tolerance t = {.count = 3,
+                              .image_hosts = 3,
+                              .voters = 7,
+                              .up = 7,
+                              .addressable = bit % 2 == 0 ? 3 : 0,
+                              .endpoint = 1};
+        if (rank == 0 || rank == FITNESS_EXCLUDED) {
+            continue;
+        }
+        assert_non_null(fitness_describe(flaw));
+        t.hosts[1].flaws = flaw;
+        check(!may_stop(&t, 1));
+        check(may_stop(&t, 2));
+        t.hosts[0].flaws = flaw; /* a shared fault forbids nothing, if it is known to be shared */
+        bool unknown = flaw == FLAW_UNCONFIRMED && t.addressable != 0;
+        check_int(may_stop(&t, 1), fitness_allows(DUTY_COMMIT, flaw) && !unknown);
+    }
+}
+
+static void the_replica_of_a_closed_host_does_not_serve_the_clients_of_others(void **state)
+{
+    (void)state;
+    struct image_group group = {.whole = 3, .count = 1};
+    struct tolerance t = {.count = 3,
+                          .image_hosts = 7,
+                          .voters = 7,
+                          .up = 7,
+                          .serving = 7,
+                          .groups = &group,
+                          .group_count = 1};
+    check(may_stop(&t, 1));
+    t.hosts[1].flaws = FLAW_CLOSED;
+    check(!may_stop(&t, 1));
+}
+
+TEST_MAIN(cmocka_unit_test(no_stop_leaves_clients_with_a_worse_host),
+          cmocka_unit_test(the_replica_of_a_closed_host_does_not_serve_the_clients_of_others),
+          cmocka_unit_test(what_the_advice_allows_keeps_its_promise),
           cmocka_unit_test(two_voters_survive_what_they_can_hand_over_or_fence),
           cmocka_unit_test(a_vote_that_is_full_emptied_or_replaced_is_not_counted_on))

@@ -23,9 +23,10 @@ static struct {
     unsigned good;    /* but so many more are still as they should be, */
     bool once;        /* and all after it */
     int login_status; /* the same of logins */
-    bool no_system;   /* the service user has no role on the system */
-    unsigned refused; /* logins with a 401 for login_status */
-    bool forgetful;   /* it knows no service token, however new */
+    const char *login_reason; /* the message of that answer, or NULL */
+    bool no_system;           /* the service user has no role on the system */
+    unsigned refused;         /* logins with a 401 for login_status */
+    bool forgetful;           /* it knows no service token, however new */
     /* Checks of this token get 403. If it is among `tokens`, it may still check itself. */
     const char *forbidden;
     const char *named; /* the X-Subject-Token of its answers about tokens; NULL: they have none */
@@ -132,7 +133,8 @@ static inline void logs_in(const json_t *body, struct http_client_reply *reply)
     snprintf(ks.secret, sizeof(ks.secret), "%s", password != NULL ? password : secret);
     if (ks.login_status != 0 || (ks.of_system && ks.no_system)) {
         ks.refused += ks.login_status == 401;
-        says(reply, ks.login_status != 0 ? ks.login_status : 401, NULL);
+        says(reply, ks.login_status != 0 ? ks.login_status : 401,
+             json_pack("{s:{s:s?}}", "error", "message", ks.login_reason));
         return;
     }
     ks.logins += !ks.of_system;

@@ -740,7 +740,23 @@ static void a_thousand_may_wait_and_no_more(void **state)
 }
 
 #define with(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-TEST_MAIN(with(a_token_is_asked_about_once), with(a_token_of_any_length_is_asked_about_whole),
+static void the_warning_quotes_keystones_reason(void **state)
+{
+    (void)state;
+    char text[3 * ERR_MSG_SIZE];
+    ks.login_status = 401;
+    ks.login_reason = "The password\nis expired.";
+    probes_for(60);
+    check(!keystone_works(k, text, sizeof(text)));
+    check(strstr(text, "Keystone says: \"The password is expired.\"") != NULL);
+    json_auto_t *report = json_object();
+    keystone_probe_report(k, report);
+    check_int(json_int(json_obj(report, "keystone"), "failed_probes", 0), 12);
+    check_int(ks.refused, 1);
+}
+
+TEST_MAIN(with(the_warning_quotes_keystones_reason), with(a_token_is_asked_about_once),
+          with(a_token_of_any_length_is_asked_about_whole),
           with(a_token_is_not_remembered_past_its_end),
           with(keystones_word_counts_if_this_clock_is_ahead),
           with(a_clock_that_is_behind_extends_no_token),

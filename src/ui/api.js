@@ -500,8 +500,6 @@ export const frozen = () => !!(lost || stale);
 
 /** Which hosts hold an image: id -> {host: state}; for administrators, up to 20,000 images. */
 export let places = new Map();
-/** The size of the images on each host by its name, and of all under ''; null unless all were read. */
-export let imageBytes = null;
 /** The images that have too few replicas, and no host to make the others. */
 export let lacking = new Set();
 /** Hosts of this version can be drained and put into maintenance; those of an earlier one lack the calls. */
@@ -516,20 +514,15 @@ export async function readPlaces() {
   placesAt = Date.now();
   const found = new Map();
   const short = new Set();
-  const sizes = new Map();
   let marker = '';
   try {
     while (isAdmin() && marker !== null && found.size < 20000) {
       const page = await call('GET', `/v1/replicas?marker=${marker}`);
       page.images.forEach((i) => found.set(i.id, Object.fromEntries(i.replicas.map((r) => [r.host, r.state]))));
       page.images.filter((i) => i.lacks?.includes('replicas')).forEach((i) => short.add(i.id));
-      for (const { size, replicas } of page.images) {
-        ['', ...replicas.filter((r) => r.state === 'present').map((r) => r.host)].forEach((host) => sizes.set(host, (sizes.get(host) ?? 0) + size));
-      }
       marker = page.next ?? null;
     }
     places = found;
-    imageBytes = marker === null ? sizes : null;
     lacking = short;
     canMove = isAdmin();
   } catch {

@@ -1,6 +1,6 @@
 // One image: the panel beside the list, and what can be done to images.
 import { Failure, call, directory, each, isAdmin, lastTask, patch, projectName, session, site } from './api.js';
-import { ask, attempt, bytes, copyButton, count, day, fail, html, labelled, menu, nothing, open, problem, say, span, update } from './ui.js';
+import { ask, attempt, bytes, copyButton, count, dayAndHour, fail, html, labelled, menu, nothing, open, problem, say, span, update } from './ui.js';
 import { actions, copiesOf, mayRetry, states, tiles, visibilityOf } from './images.js';
 import { conditionOf, filter, find, forget, isShelved, kindOf, nameOf, now, ownerOf, readAbout, refresh, totalSize } from './list.js';
 import { may, mayBe, mayNow } from './rights.js';
@@ -38,8 +38,9 @@ async function all(images, change, text) {
   }
 }
 
-const names = (images) => html`<ul>${images.slice(0, 12).map((i) => html`<li><b>${nameOf(i)}</b> <span class="mut">${[i.size && bytes(i.size), isAdmin() && ownerOf(i)].filter(Boolean).join(', ')}</span></li>`)}</ul>
-  ${images.length > 12 ? html`<p>and ${images.length - 12} more</p>` : nothing}`;
+/** On a phone, a long list would push the question out of the window. */
+const names = (images, most = innerWidth > 620 ? 12 : 4) => html`<ul>${images.slice(0, most).map((i) => html`<li><b>${nameOf(i)}</b> <span class="mut">${[dayAndHour(i.created_at), i.size && bytes(i.size), isAdmin() && ownerOf(i)].filter(Boolean).join(', ')}</span></li>`)}</ul>
+  ${images.length > most ? html`<p>and ${images.length - most} more</p>` : nothing}`;
 const what = (images) => (images.length === 1 ? nameOf(images[0]) : count(images.length, 'image'));
 
 // ---- deleting ---------------------------------------------------------------------------------
@@ -54,6 +55,25 @@ function totals(images) {
 
 const sharedWarning = (images) =>
   now.sharesBlocks && images.some((i) => i.instance_uuid) ? html`<p>Snapshots of one server share their blocks, so only those that no other snapshot uses become free.</p>` : nothing;
+
+/** Returns a view of how much space becomes free. Only administrators learn that, and the question does not wait for it. */
+function freedSpace(images, afterPurge) {
+  if (!isAdmin()) {
+    return () => sharedWarning(images);
+  }
+  let text = 'Counting the disk space that this frees…';
+  call('POST', '/v1/space/preview', { body: { images: images.map((i) => i.id) }, quiet: true, ms: 8000 })
+    .then((reply) => reply.freed_bytes, () => null)
+    .then((freed) => {
+      text = freed === null ? 'How much disk space this frees is unknown.' : `This frees about ${bytes(freed)} for each replica${afterPurge && freed ? ', but only after a purge' : ''}.`;
+      update();
+    });
+  return () => html`<p role="status">${text}</p>`;
+}
+
+const novaNotAsked = (images) =>
+  html`<p>Nova was not asked whether servers use ${images.length === 1 ? 'it' : 'them'}. ${isAdmin() ? 'Find' : 'An administrator can find'} that out with
+    <code>tessera image ${images.length === 1 ? `servers ${images[0].id}` : `list --unused${filter.list === 'deleted' ? ' --deleted' : ''}`}</code>.</p>`;
 
 const shelvedWarning = (image) =>
   isShelved(image) ? html`<div class="note er"><p>This is probably the only disk of a shelved server, which cannot be unshelved without it. Nova deletes it when the server is unshelved or deleted.</p></div>` : nothing;
@@ -88,9 +108,10 @@ function askToDelete(images, remark, then = () => {}) {
   const undoable = now.deleteDelay > 0 && images.every((i) => ['active', 'deactivated'].includes(i.status));
   const it = images.length === 1 ? 'it' : 'them';
   const fate = undoable ? `You can undelete ${it} for ${span(now.deleteDelay)}. Until then,` : 'The data is lost on all hosts, and';
+  const freed = freedSpace(images, undoable);
   ask({
     title: `Delete ${what(images)}?`,
-    text: html`${remark}<p>${fate} no new VM can start from ${it}. ${images.some(isShelved) ? '' : 'Running VMs are not affected.'}</p>${totals(images)}${sharedWarning(images)}${names(images)}`,
+    text: () => html`${remark}<p>${fate} no new VM can start from ${it}. ${images.some(isShelved) ? '' : 'VMs keep running, but cannot be rebuilt or rescued from a deleted image.'}</p>${novaNotAsked(images)}${totals(images)}${freed()}${names(images)}`,
     yes: 'Delete',
     bad: true,
     run: () => deleteAll(images, '/v2/images', 'deleted').then(then),
@@ -98,9 +119,10 @@ function askToDelete(images, remark, then = () => {}) {
 }
 
 function askToPurge(images, remark, then = () => {}) {
+  const freed = freedSpace(images, false);
   ask({
     title: `Purge ${what(images)}?`,
-    text: html`${remark}<p>The data is lost on all hosts, and can no longer be undeleted.</p>${totals(images)}${sharedWarning(images)}${names(images)}`,
+    text: () => html`${remark}<p>The data is lost on all hosts, and can no longer be undeleted.</p>${novaNotAsked(images)}${totals(images)}${freed()}${names(images)}`,
     yes: 'Purge',
     bad: true,
     run: () => deleteAll(images, '/v1/deleted-images', 'purged').then(then),
@@ -303,7 +325,7 @@ const facts = (i) => html`<dl class="facts">
   ${fact('Virtual size', i.virtual_size && bytes(i.virtual_size))}${fact('Minimum disk', i.min_disk ? `${i.min_disk} GiB` : '')}${fact('Minimum RAM', i.min_ram ? `${i.min_ram} MiB` : '')}
   ${fact('Replicas', copiesOf(i.id) && html`${tiles(i.id)} ${Object.keys(copiesOf(i.id)).join(', ')}`)} ${fact('VM', i.instance_uuid && html`<span class="mono">${i.instance_uuid}</span>`)}
   ${fact('Ceph', shown.ceph?.id === i.id && inCeph(shown.ceph))}
-  ${fact('Created', day(i.created_at))}${fact('Changed', day(i.updated_at))}${fact('Hidden', i.os_hidden && 'Lists leave it out')}${fact('Protected', i.protected && 'It cannot be deleted')} ${fact('MD5', i.checksum && code(i.checksum, 'MD5'))}
+  ${fact('Created', dayAndHour(i.created_at))}${fact('Changed', dayAndHour(i.updated_at))}${fact('Hidden', i.os_hidden && 'Lists leave it out')}${fact('Protected', i.protected && 'It cannot be deleted')} ${fact('MD5', i.checksum && code(i.checksum, 'MD5'))}
   ${fact(i.os_hash_algo?.toUpperCase() ?? '', i.os_hash_value && code(i.os_hash_value, 'hash'))}
 </dl>`;
 

@@ -1,7 +1,8 @@
 // The list of images: search, filters, marked rows, and the uploads above it.
 import { call, every, frozen, health, isAdmin, lacking, places, projectName, session } from './api.js';
-import { NO_FILTER, about, conditionOf, dateOf, filter, filtered, found, isDeleted, marked, nameOf, now, order, ownerOf, refresh, searchAll, setFilter, sums, totalSize } from './list.js';
-import { ask, bones, bytes, count, day, html, menu, nothing, number, of, options, problem, render, span, update } from './ui.js';
+import { NO_FILTER, about, conditionOf, dateOf, filter, filtered, found, isDeleted, isShelved, kindOf, marked, nameOf, now, order, ownerOf, refresh, searchAll, setFilter, sums, totalSize } from './list.js';
+import { ask, bones, bytes, count, day, dayAndHour, html, menu, nothing, number, of, options, problem, render, span, update } from './ui.js';
+import { imagesInRows, listRows, toggleGroup } from './groups.js';
 import { may, mayAny, mayNow, memberCount } from './rights.js';
 import { findBroken, jobs, onDone, uploads } from './upload.js';
 
@@ -169,7 +170,7 @@ let lastToggled = '';
 
 /** With Shift, all rows up to the one that was toggled last follow, also those that are not drawn. */
 function toggle(id, event) {
-  const ids = found().filter(markable).map((i) => i.id);
+  const ids = imagesInRows().filter(markable).map((i) => i.id);
   const other = event.shiftKey && marked.size && ids.includes(lastToggled) ? lastToggled : id;
   const ends = [ids.indexOf(id), ids.indexOf(other)];
   ids.slice(Math.min(...ends), Math.max(...ends) + 1).forEach((one) => (event.target.checked ? marked.add(one) : marked.delete(one)));
@@ -192,20 +193,65 @@ function cutInMiddle(name) {
   return html`<span class="start" .style=${`--end:${ems}em`}>${parts.slice(0, -end.length).join('')}</span><span class="end">${end.join('')}</span>`;
 }
 
-function row(image, n) {
-  const [word, shape] = stateOf(image);
+/** A box for those of the images that the user may select. */
+function boxFor(images, label) {
+  const own = images.filter(markable);
+  const selected = marked.size && own.filter((i) => marked.has(i.id)).length;
+  const markAll = (on) => (own.forEach((i) => (on ? marked.add(i.id) : marked.delete(i.id))), update());
+  return mayMark() && own.length
+    ? html`<input type="checkbox" aria-label=${label} .checked=${selected === own.length} .indeterminate=${selected > 0 && selected < own.length} @change=${(e) => markAll(e.target.checked)} />`
+    : nothing;
+}
+
+function groupRow(group, n) {
+  const { images, newest } = group;
+  const name = nameOf(newest);
+  const backups = images.filter((i) => kindOf(i) === 'backups').length;
+  const amount = [backups && count(backups, 'backup'), backups < images.length && count(images.length - backups, 'snapshot')].filter(Boolean).join(' and ');
+  const server = newest.instance_name ?? `VM ${String(newest.instance_uuid).slice(0, 8)}`;
+  const unusual = images.find((i) => stateOf(i) !== states.active) ?? newest; // a closed row must not hide a failed night
+  const [word, shape] = stateOf(unusual);
+  const alike = images.filter((i) => stateOf(i)[0] === word).length;
+  const state = alike < images.length ? `${word}: ${number(alike)}` : word;
+  return html`<tr class="group" aria-rowindex=${n + 2}>
+    <td class="ck">${boxFor(images, `Select ${amount} of ${name}`)}</td>
+    <th scope="row" title=${`${name}, VM ${newest.instance_uuid}`} @click=${() => toggleGroup(group)}><button aria-expanded=${group.open} aria-label=${`${name}, ${amount}`}><bdi>${name}</bdi> <bdi class="mut">${server}</bdi></button
+      ><small>${alike < images.length ? html`<span class=${`st phone ${shape}`}>${state}</span>` : nothing}${amount}, newest ${span((Date.now() - Date.parse(newest.created_at)) / 1000)} ago</small></th>
+    <td class="few"><span class=${`st ${shape}`}>${state}</span></td>
+    ${isAdmin() ? html`<td class="less cut" title=${projectName(newest.owner)}>${projectName(newest.owner)}</td>` : nothing}
+    <td class="less"></td>
+    <td class="less"></td>
+    <td class="num few">${bytes(totalSize(images))}</td>
+    ${isAdmin() ? html`<td class="less"></td>` : nothing}
+    <td class="num mut few">${dayAndHour(dateOf(newest))}</td>
+    <td class="act"></td>
+  </tr>`;
+}
+
+/** A narrow window has no column for the time, and that of deleted images has the deletion. So the time of creation also stands here. */
+function beneathName(image, inGroup) {
+  const created = dayAndHour(image.created_at);
+  if (isDeleted(image) || inGroup) {
+    return `${isDeleted(image) ? 'Created ' : ''}${created}${isShelved(image) ? ' · Shelved disk' : ''}`;
+  }
+  return html`${kindOf(image) === 'images' ? nothing : html`<span class="narrow">${created} · </span>`}${about(image)}`;
+}
+
+function row({ image, inGroup }, n) {
+  const [word, shape] = isDeleted(image) ? [`Kept until ${day(image.purge_at)}`, 'off kept'] : stateOf(image);
   const name = nameOf(image);
-  return html`<tr class=${image.id === panelId ? 'sel' : ''} aria-rowindex=${n + 2}>
-    <td class="ck">${mayMark() && markable(image) ? html`<input type="checkbox" aria-label=${`Select ${name}`} .checked=${marked.has(image.id)} @click=${(e) => toggle(image.id, e)} />` : nothing}</td>
-    <th scope="row"><a href=${isDeleted(image) ? nothing : `#/images/${image.id}`} title=${name} aria-label=${name} dir="auto">${cutInMiddle(name)}</a><small><span class=${`st phone ${shape}`}>${word}</span>${about(image)}</small></th>
+  const label = inGroup ? `${name} of ${dayAndHour(image.created_at)}` : name;
+  return html`<tr class=${`${image.id === panelId ? 'sel' : ''} ${inGroup ? 'member' : ''}`} aria-rowindex=${n + 2}>
+    <td class="ck">${mayMark() && markable(image) ? html`<input type="checkbox" aria-label=${`Select ${label}`} .checked=${marked.has(image.id)} @click=${(e) => toggle(image.id, e)} />` : nothing}</td>
+    <th scope="row"><a href=${isDeleted(image) ? nothing : `#/images/${image.id}`} title=${name} aria-label=${label} dir="auto">${cutInMiddle(name)}</a><small><span class=${`st phone ${shape}`}>${word}</span>${beneathName(image, inGroup)}</small></th>
     <td class="few"><span class=${`st ${shape}`}>${word}</span> ${progress(image)}</td>
     ${isAdmin() ? html`<td class="less cut" title=${projectName(image.owner)}>${projectName(image.owner)}</td>` : nothing}
     <td class="less">${visibilityOf(image)}</td>
     <td class="mono less">${image.disk_format ?? ''}</td>
     <td class="num few">${sizeOf(image)}</td>
     ${isAdmin() ? html`<td class="less">${tiles(image.id)}</td>` : nothing}
-    <td class="num mut few">${day(dateOf(image))}</td>
-    <td class="act">${actions(image).length ? menu(`Actions for ${name}`, () => actions(image)) : nothing}</td>
+    <td class="num mut few">${dayAndHour(dateOf(image))}</td>
+    <td class="act">${actions(image).length ? menu(`Actions for ${label}`, () => actions(image)) : nothing}</td>
   </tr>`;
 }
 
@@ -218,24 +264,20 @@ function heading(key, text, cls = '') {
 /** Arrows go from image to image. */
 function arrows(event) {
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-  if (step && event.target.matches('th a, .ck input')) {
+  if (step && event.target.matches('th a, .group button, .ck input')) {
     const all = [...list_.querySelectorAll('tbody tr')];
     const next = all[all.indexOf(event.target.closest('tr')) + step];
-    next?.querySelector(event.target.matches('a') ? 'th a' : '.ck input, th a')?.focus();
+    next?.querySelector(event.target.matches('input') ? '.ck input, th a, th button' : 'th a, th button')?.focus();
     event.preventDefault();
   }
 }
 
-const head = (shown) => {
-  const list = shown.filter(markable);
-  const all = marked.size >= list.length && list.length > 0 && list.every((i) => marked.has(i.id));
-  const markAll = (on) => (list.forEach((i) => (on ? marked.add(i.id) : marked.delete(i.id))), update());
-  return html`<tr>
-    <td class="ck">${mayMark() && list.length ? html`<input type="checkbox" aria-label="Select all" .checked=${all} @change=${(e) => markAll(e.target.checked)} />` : nothing}</td>
+const head = () =>
+  html`<tr>
+    <td class="ck">${boxFor(found(), 'Select all')}</td>
     ${heading('name', 'Name')}${heading('status', 'Status', 'c4 few')}${isAdmin() ? heading('owner', 'Owner', 'c3 less') : nothing}${heading('visibility', 'Visibility', 'c2 less')}${heading('disk_format', 'Format', 'c1 less')}${heading('size', 'Size', 'c2 num few')}
-    ${isAdmin() ? html`<th class="less" .style=${`width:${Math.max(80, (health.status?.hosts.length ?? 3) * 15 + 24)}px`}>Replicas</th>` : nothing}${heading('created_at', showsDeleted() ? 'Deleted' : 'Created', 'c3 num few')}<td class="act"></td>
+    ${isAdmin() ? html`<th class="less" .style=${`width:${Math.max(80, (health.status?.hosts.length ?? 3) * 15 + 24)}px`}>Replicas</th>` : nothing}${heading('created_at', showsDeleted() ? 'Deleted' : 'Created', 'c5 num few')}<td class="act"></td>
   </tr>`;
-};
 
 // The table is one element for the life of the page. It has only the rows near the window, in blocks that stay in
 // their place, so that the focus does too; gaps have the height of the others.
@@ -269,7 +311,7 @@ function rows(list, from, to) {
       after.before(blocks.get(n));
     }
     after = blocks.get(n);
-    render(now.list ? list.slice(n * BLOCK, (n + 1) * BLOCK).map((image, k) => row(image, n * BLOCK + k)) : bones(8, ['w1', 'w3', 'w2', 'w2', 'w1', 'w2', 'w2', ...(isAdmin() ? ['w2', 'w2'] : []), 'w1']), after);
+    render(now.list ? list.slice(n * BLOCK, (n + 1) * BLOCK).map((one, k) => (one.group ? groupRow(one.group, n * BLOCK + k) : row(one, n * BLOCK + k))) : bones(8, ['w1', 'w3', 'w2', 'w2', 'w1', 'w2', 'w2', ...(isAdmin() ? ['w2', 'w2'] : []), 'w1']), after);
   }
 }
 
@@ -283,7 +325,7 @@ function table(list) {
     gaps[k].rows[0].cells[0].style.height = `${left * BLOCK * rowHeight}px`;
   });
   list_.ariaRowCount = String(list.length + 1);
-  render(head(list), thead);
+  render(head(), thead);
   return list_;
 }
 
@@ -366,7 +408,7 @@ function body() {
   const list = found();
   const none = now.list?.length === 0 && !now.error;
   const instead = () => (!none ? nothingFound() : filter.list ? noneInList() : mayAdd() ? empty() : emptyForReaders());
-  return html`${listTabs()}${none ? nothing : filters()}${marked.size ? markedBar() : nothing}${now.list && !list.length ? instead() : table(list)}
+  return html`${listTabs()}${none ? nothing : filters()}${marked.size ? markedBar() : nothing}${now.list && !list.length ? instead() : table(listRows())}
     <div class="foot">
       <span role="status">${now.list && !none ? `${filtered() ? `${number(list.length)} of ` : ''}${count(now.list.length, 'image')}${now.reading ? ', and more are being read' : now.more ? ', the newest ones' : ''}` : ''}</span>
       ${now.more && filter.text.trim() ? html`<button class="link" @click=${() => searchAll(filter.text.trim())}>Look among the others for exactly this name or ID</button>` : nothing}

@@ -1,6 +1,6 @@
 // The images that this page knows: read a page at a time, then only what changed; searched and sorted here.
 import { call, isAdmin, lastTask, projectName, readDirectory, readPlaces, session } from './api.js';
-import { count, day, say, update } from './ui.js';
+import { count, say, update } from './ui.js';
 
 const FIRST = 200; // the first page, which is shown at once
 const PAGE = 1000;
@@ -249,9 +249,6 @@ const system = (i) => [i.os_distro, i.os_version].filter((x) => typeof x === 'st
 
 /** A few words on an image, beneath its name. */
 export function about(image) {
-  if (isDeleted(image)) {
-    return `${isShelved(image) ? 'Disk of a shelved server, kept' : 'Kept'} until ${day(image.purge_at)}`;
-  }
   if (kindOf(image) !== 'images') {
     const kind = isShelved(image) ? 'Shelved disk' : kindOf(image) === 'backups' ? 'Backup' : 'Snapshot';
     return image.instance_name || image.instance_uuid ? `${kind} of ${image.instance_name ?? `VM ${image.instance_uuid}`}` : kind;
@@ -260,14 +257,24 @@ export function about(image) {
   return flaw || (image.tessera_unbootable && `May not boot: ${image.tessera_unbootable}`) || image.description || system(image) || (image.disk_format === 'iso' ? 'Installer' : '');
 }
 
-const texts = new WeakMap(); // what is searched of an image
+const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
+
+const texts = new WeakMap(); // what is searched of an image: its words, and apart from them its IDs
 function textOf(image) {
   let text = texts.get(image);
   if (text === undefined) {
-    text = [image.name, ...image.tags, about(image), system(image)].filter(Boolean).join('\n').toLowerCase();
+    const server = kindOf(image) === 'images' ? [] : [image.instance_uuid];
+    const whole = [image.id, image.name, ...image.tags, ...server, about(image), system(image)].filter(Boolean).join('\n').toLowerCase();
+    text = { whole, words: whole.replace(UUID, '\n'), ids: whole.match(UUID) ?? [] };
     texts.set(image, text);
   }
   return text;
+}
+
+/** Names such as "db" or "db01" occur by chance inside IDs. So a word must be long to match there, or be an ID's start or end. */
+function hasWord(image, word) {
+  const { whole, words, ids } = textOf(image);
+  return (word.length >= 8 ? whole : words).includes(word) || (word.length >= 6 && ids.some((id) => id.startsWith(word) || id.endsWith(word)));
 }
 
 /** Keeps the last answer of f while the list and `key()` stay the same: the page is drawn often. */
@@ -308,7 +315,7 @@ export const found = cached(
         (!filter.visibility || i.visibility === filter.visibility) &&
         (!filter.status || conditionOf(i) === filter.status) &&
         (!filter.owner || i.owner === filter.owner) &&
-        words.every((w) => textOf(i).includes(w) || (w.length > 3 && i.id.includes(w))),
+        words.every((w) => hasWord(i, w)),
     );
   },
 );

@@ -15,15 +15,19 @@ const LIMITS = {
 };
 
 async function ofAll() {
+  const counting = call('GET', '/v1/space', { quiet: true, ms: 8000 }).catch(() => null); // an older host lacks it
   await readDirectory();
   const { quotas: set } = await call('GET', '/v1/quotas?owners=true');
   // Deleted projects and those of an external Keystone are known here by their images and quotas only.
   const quotas = new Map(set.map((q) => [q.project_id, q]));
-  const known = new Set([...directory.projects.keys(), ...quotas.keys(), ...(directory.embedded ? [] : sums().owners)]);
+  const space = await counting;
+  const taken = new Map(Object.entries(space?.taken_by_project ?? {}));
+  const takenBy = (id) => (taken.has(id) ? taken.get(id) : space?.current && id !== 'default' ? 0 : null);
+  const known = new Set([...directory.projects.keys(), ...quotas.keys(), ...[...taken.keys()].filter((id) => /^[\w-]{1,64}$/.test(id)), ...(directory.embedded ? [] : sums().owners)]);
   const quotaOf = async (id) => quotas.get(id) ?? (await call('GET', `/v1/quotas/${encodeURIComponent(id)}`)).quota;
-  const all = await each([...known], async (id) => ({ id, name: id === 'default' ? 'Default quota' : projectName(id), ...(await quotaOf(id)) }));
+  const all = await each([...known], async (id) => ({ id, name: id === 'default' ? 'Default quota' : projectName(id), taken: takenBy(id), ...(await quotaOf(id)) }));
   const room = ({ usage }) => (usage ? usage.size_bytes + usage.stage_bytes : -1);
-  return all.sort((a, b) => room(b) - room(a));
+  return all.sort((a, b) => (b.taken ?? room(b)) - (a.taken ?? room(a)) || room(b) - room(a));
 }
 
 async function ofOwn() {
@@ -60,8 +64,12 @@ function use(project, key) {
   if (limit < 0) {
     return html`<td data-label=${label}>${used === undefined || Number.isNaN(used) ? 'no limit' : word(used)}</td>`;
   }
-  return html`<td data-label=${label}>${used === undefined ? word(most) : html`<progress class="disk" max=${most || 1} .value=${Math.min(used, most || 1)} aria-hidden="true"></progress>${word(used)} of ${word(most)}`}</td>`;
+  return html`<td data-label=${label}>${used === undefined ? word(most) : html`<progress class="disk" max=${most || 1} .value=${Math.min(used, most || 1)} aria-hidden="true"></progress><span>${word(used)} of ${word(most)}</span>`}</td>`;
 }
+
+/** Quotas count the size of images. This is what they take of the disks, and the bar compares it with the first project. */
+const spaceTaken = ({ taken }) =>
+  html`<td data-label="Space taken">${taken === null ? '–' : html`<progress class="disk" max=${now.list[0].taken || taken || 1} .value=${taken} aria-hidden="true"></progress><span>${bytes(taken)}</span>`}</td>`;
 
 // ---- changes ----------------------------------------------------------------------------------
 
@@ -124,14 +132,14 @@ const imagesLink = (p) =>
 
 const row = (p) => html`<tr>
   <th scope="row"><b title=${p.name}>${p.name}</b><small>${p.id === 'default' ? 'For projects without their own' : html`ID <span class="mono">${p.id}</span> ${copyButton(p.id, `ID of ${p.name}`, 'link')}${imagesLink(p)}`}</small></th>
-  ${Object.keys(LIMITS).map((key) => use(p, key))}
+  ${isAdmin() ? spaceTaken(p) : nothing}${Object.keys(LIMITS).map((key) => use(p, key))}
   <td class="act">${mayChange() ? html`<span class="acts"><button class="btn sm" aria-label=${`Quota of ${p.name}`} @click=${() => edit(p)}>Quota…</button>${more(p)}</span>` : nothing}</td>
 </tr>`;
 
-export const view = () => html`<div class="hd"><h1>Projects</h1>${isAdmin() ? html`<span class="mut">Those that store the most come first</span>` : nothing}<span class="sp"></span>${mayChange() && directory.embedded ? html`<button class="btn pri" @click=${create}>New project</button>` : nothing}</div>
+export const view = () => html`<div class="hd"><h1>Projects</h1>${isAdmin() ? html`<span class="mut">Those that take the most disk space come first</span>` : nothing}<span class="sp"></span>${mayChange() && directory.embedded ? html`<button class="btn pri" @click=${create}>New project</button>` : nothing}</div>
   ${now.error?.status || !now.list ? problem(now.error, refresh) : nothing}
-  <div class="wrap"><table class="stack">
-    <thead><tr><th>Project</th>${Object.values(LIMITS).map(([word]) => html`<th>${word}</th>`)}<td></td></tr></thead>
-    <tbody>${now.list ? now.list.map(row) : bones(3, ['w3', 'w2', 'w2', 'w2', 'w2', 'w1'])}</tbody>
+  <div class="wrap"><table class="stack projects">
+    <thead><tr><th>Project</th>${isAdmin() ? html`<th title="For one replica, with deleted images, and with shared data counted once">Space taken</th>` : nothing}${Object.values(LIMITS).map(([word]) => html`<th>${word}</th>`)}<td></td></tr></thead>
+    <tbody>${now.list ? now.list.map(row) : bones(3, ['w3', 'w2', 'w2', 'w2', 'w2', ...(isAdmin() ? ['w2'] : []), 'w1'])}</tbody>
   </table></div>
   ${isAdmin() ? nothing : html`<p class="mut">Other projects need this ID to share images with you.</p>`}`;

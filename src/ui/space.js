@@ -1,10 +1,9 @@
 // What takes the space on the hosts' disks, which often have other files too: a bar, and its legend.
-import { imageBytes } from './api.js';
 import { bytes, count, html, nothing, of } from './ui.js';
 
 const within = (n, most) => Math.max(0, Math.min(Math.round(n), most));
 
-/** The parts of a disk as [class, name, bytes]. The hosts count their trash as free. @images is an estimate, or null if there is none. */
+/** The parts of a disk as [class, name, bytes]. The hosts count their trash as free. @images is the count of their chunks, or null if there is none. */
 function divide(total, free, images, trash) {
   const used = total - free;
   const [stored, thrown] = [within(images, used), within(trash, free)];
@@ -21,18 +20,10 @@ function bar(parts, total) {
   >`;
 }
 
-/** Images take less space than their size, by about the same ratio on each host. */
-function storedOn(host, data) {
-  if (!imageBytes || !data) {
-    return null;
-  }
-  return data.stored_bytes * (imageBytes.get('') ? (imageBytes.get(host.name) ?? 0) / imageBytes.get('') : 0);
-}
-
 /** @param {any} s the status of the cluster */
 export function hostSpace(host, s) {
   const { total_bytes: total, available_bytes: free } = host;
-  return html`${bar(divide(total, free, storedOn(host, s.image_data), trashOf(host)), total)}${of(total - free, total)}`;
+  return html`${bar(divide(total, free, s.image_data?.taken_by_host?.[host.name] ?? null, trashOf(host)), total)}${of(total - free, total)}`;
 }
 
 /** The capacity is what images can use, so the disks of hosts that mirror each other count once. */
@@ -42,10 +33,10 @@ export function clusterSpace(s) {
   }
   const { total_bytes: total, free_bytes: free, replicas } = s.capacity;
   const data = s.image_data;
-  const taken = data?.taken_bytes ?? data?.stored_bytes ?? null;
+  const taken = data?.taken_bytes ?? null;
   const parts = divide(total, free, taken, s.hosts.reduce((sum, host) => sum + trashOf(host), 0) / replicas);
-  const how = data?.sharing_images ? 'compression and the sharing of blocks between snapshots' : 'compression';
-  const saved = taken < 0.95 * data?.bytes ? `The images have ${bytes(data.bytes)} before ${how}. ` : '';
+  const how = data?.sharing_images ? 'compression and the sharing of blocks between snapshots' : 'compression and deduplication';
+  const saved = taken !== null && taken < 0.95 * data?.bytes ? `The images have ${bytes(data.bytes)} before ${how}. ` : '';
   return html`<section class="sec" id="space"><h2>Disk space <small>${bytes(total)}, for images with ${count(replicas, 'replica')}</small><a class="link" href="#/projects">By project</a></h2>
     <div class="card">${bar(parts, total)}
       <ul>${parts.map(([part, name, n]) => html`<li><i class=${part}></i>${name} <b>${bytes(n)}</b></li>`)}</ul>

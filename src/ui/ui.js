@@ -87,6 +87,7 @@ export const count = (n, one, many = one + 's') => `${number(n)} ${n === 1 ? one
 
 // Without Intl, whose first use takes longer than all else that the page does before it is drawn.
 const MONTHS = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
+const WEEKDAYS = 'Sun Mon Tue Wed Thu Fri Sat'.split(' ');
 const clock = (...parts) => parts.map((n) => `${n}`.padStart(2, '0')).join(':');
 const today = (t) => t.toDateString() === new Date().toDateString();
 
@@ -101,6 +102,12 @@ export function day(time) {
 export function moment(time) {
   const t = new Date(time);
   return today(t) ? clock(t.getHours(), t.getMinutes(), t.getSeconds()) : `${day(t)} ${clock(t.getHours(), t.getMinutes())}`;
+}
+
+/** "today 09:41", "Tue 12 Dec 02:17": enough to tell one night's backup from another. */
+export function dayAndHour(time) {
+  const t = new Date(time);
+  return today(t) ? day(t) : `${WEEKDAYS[t.getDay()]} ${moment(t)}`;
 }
 
 /** "40 s", "6 min", "3 h", "2 days". */

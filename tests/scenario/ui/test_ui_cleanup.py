@@ -1,4 +1,5 @@
 """An administrator finds what takes the room, and cleans up 100 old snapshots in one go. Needs Chromium."""
+import os
 import sys
 
 import lib
@@ -13,7 +14,7 @@ SPARED = ["base", "erp-shelved", "foreign", "fresh", "nightly", "refused"]
 def stock(admin, demo):
     def add(client, name, old=True, **fields):
         image = client.create(name, **fields).json()["id"]
-        assert client.upload(image, lib.Noise(1, 10240)).status == 204
+        assert client.upload(image, os.urandom(10240)).status == 204
         assert not old or admin.call("PUT", f"/v1/images/{image}/origin", OLD).status == 204
 
     for name in ("erp-shelved", *(f"snap-{n:03}" for n in range(100))):
@@ -43,7 +44,7 @@ def trash(me):
       const [box, GiB] = [document.createElement('div'), 2 ** 30];
       const host = {disks: [{trash_bytes: 50 * GiB}, {trash_bytes: -1}]};
       app.render(space.clusterSpace({capacity: {total_bytes: 900 * GiB, free_bytes: 400 * GiB, replicas: 2}, hosts: [host, host, {}],
-                                     image_data: {bytes: 800 * GiB, stored_bytes: 300 * GiB}}), box);
+                                     image_data: {bytes: 800 * GiB, stored_bytes: 700 * GiB, taken_bytes: 300 * GiB}}), box);
       return box.querySelector('.space').ariaLabel;
     })()""")
     me.results.equal("the trash is a part of the free space, and counts for one replica", legend,
@@ -53,10 +54,10 @@ def trash(me):
 def find(me):
     page = me.page
     page.js("location.hash = '#/health'")
-    me.sees("Images 1.0 MiB", 60)
+    me.sees("Images 1.2 MiB", 60)
     me.results.equal("the disk space has four parts", page.js("[...document.querySelectorAll('#space li i')].map((part) => part.className)"),
                      ["images", "other", "trash", "free"])
-    me.check("the host's bar has the same images", page.wait("document.querySelector('td .space').ariaLabel.startsWith('Images 1.0 MiB, Other files')"))
+    me.check("the host's bar has the same images", page.wait("document.querySelector('td .space').ariaLabel.startsWith('Images 1.2 MiB, Other files')"))
     page.js("scrollTo(0, 1e6)")
     me.picture("cleanup-health", narrow=True)
     page.js("location.hash = '#/projects'")

@@ -31,7 +31,7 @@ WITHOUT_SUCCESS = """keystone register; job show 1; job pause 1; job resume 1; j
     doctor --config none.conf; disk add none; disk drain none; disk remove none; disk refetch none; disk adopt none; volume sync --config none.conf;
     volume list --config none.conf; volume grow --config none.conf; volume retire none --config none.conf; volume adopt none --config none.conf;
     ceph sync; ceph list; ceph check; cache warm i --all; cache cancel none; cache remove none; backup schedule; restore b;
-    migrate glance --from none; mirror --from none; mirror promote --all; project pair a b; project unpair a"""
+    migrate glance --from none; mirror --from none; mirror promote --all; project pair a b; project unpair a; image servers i"""
 
 
 def is_json(text):

@@ -138,6 +138,14 @@ void backlog_use_buffer(struct backlog *b, uint8_t *buffer)
     }
 }
 
+struct window backlog_take_window(struct backlog *b)
+{
+    struct window full = b->filling;
+    b->filling = (struct window){0};
+    b->write_failed = false;
+    return full;
+}
+
 /* --- between two steps ---------------------------------------------------------------------- */
 
 static void window_written(void *arg, int status)

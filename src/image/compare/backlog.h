@@ -39,9 +39,9 @@ struct backlog {
 
     /* private */
     struct spill fresh_file, list_files[BACKLOG_LISTS];
-    unsigned list;  /* the one that is being moved */
-    size_t loading; /* the size of the file that is being read */
-    bool write_failed;
+    unsigned list;     /* the one that is being moved */
+    size_t loading;    /* the size of the file that is being read */
+    bool write_failed; /* for this window; the next one tries again */
 };
 
 /* Takes the client's next bytes. Returns whether so many wait that they need a buffer or a file. */
@@ -57,6 +57,8 @@ bool backlog_has_files(const struct backlog *b);
 void backlog_use_buffer(struct backlog *b, uint8_t *buffer);
 /* Moves the waiting bytes into the window's buffer, or without one perhaps @to_file. */
 void backlog_gather(struct backlog *b, bool to_file);
+/* While it is not busy: hands the window over, with its buffer, and begins the next one. */
+struct window backlog_take_window(struct backlog *b);
 
 /* Between two steps: moves everything to files, and gives the buffers back. It stops early if there
  * are no files any more. */

@@ -10,7 +10,10 @@
  * keeps the buffers, and one window fills while the other is compared.
  *
  * An upload that has given its base up goes on in steps, because its map must be completed. But
- * these need only one buffer and no turn. Everything that happens calls comparer_advance. */
+ * these need only one buffer and no turn. A stall or a full disk may be over soon, and should not
+ * cost the rest of the night. So these only suspend the comparison, each time for longer.
+ *
+ * Everything that happens calls comparer_advance. */
 #include <stdlib.h>
 
 #include "image/compare/comparer_private.h"
@@ -24,6 +27,8 @@ enum {
     SLOW_WINDOW_MS = 1000, /* how long a window may take to fill in scarce memory */
     HOLDING_TICK_MS = 100, /* how soon it notices that others want its buffers */
     TICK_MS = 1000,
+    SUSPENSION_FIRST = 8, /* windows; more than sockets hold, so that a proxy sees progress */
+    SUSPENSION_GROWTH = 4,
 };
 
 static uint64_t now_ms(const struct comparer *s)
@@ -96,12 +101,39 @@ static void go_on_without_base(struct comparer *s)
     }
 }
 
-void comparer_give_up(struct comparer *s, enum metric cause, const char *why)
+static void report_uncompared(struct comparer *s, enum metric cause, const char *why)
 {
     log_info("image", "the upload of image=%s goes on without comparing it with image=%s: %s",
              s->o.image, s->o.base->id, why);
-    metric_add(cause, 1);
+    metric_add(cause, !s->counted);
+    s->counted = true;
+}
+
+void comparer_give_up(struct comparer *s, enum metric cause, const char *why)
+{
+    report_uncompared(s, cause, why);
     go_on_without_base(s);
+}
+
+/* Not while the comparison runs. */
+static void suspend(struct comparer *s, enum metric cause, const char *why)
+{
+    report_uncompared(s, cause, why);
+    comparer_step_end_loan(s);
+    comparison_suspend(&s->comparison);
+    s->run.needs = false;
+    s->suspension = s->suspension > 0 ? s->suspension * SUSPENSION_GROWTH : SUSPENSION_FIRST;
+    s->resumes_at = s->windows + s->suspension;
+}
+
+static bool compares(const struct comparer *s)
+{
+    return s->has_base && !s->comparison.suspended;
+}
+
+static bool may_resume(const struct comparer *s)
+{
+    return s->has_base && s->comparison.suspended && s->windows >= s->resumes_at && !s->finishing;
 }
 
 /* The stored form of a larger base could leave a manifest no room for the new chunks. */
@@ -165,20 +197,20 @@ static void count_stall(struct comparer *s)
 
 static void end_long_stall(struct comparer *s)
 {
-    if (!s->has_base || s->running) {
+    if (!compares(s) || s->running) {
         return;
     }
-    bool base_hangs = s->loan != NULL && now_ms(s) - s->asked_ms >= STALL_MS;
-    if (s->stalled_ms < STALL_MS && !base_hangs) {
+    uint64_t read_ms = s->loan != NULL ? now_ms(s) - s->asked_ms : 0;
+    if (s->stalled_ms < STALL_MS && read_ms < STALL_MS) {
         return;
     }
     if (is_at_end(s) && comparer_step_is_over(s)) {
         go_on_without_base(s); /* everything was compared */
-    } else if (base_hangs || s->state == COMPARER_OPENING) {
+    } else if (read_ms >= STALL_MS / 2 || s->state == COMPARER_OPENING) {
         comparer_give_up(s, METRIC_uploads_uncompared_stalled, "that is read too slowly");
     } else {
-        comparer_give_up(s, METRIC_uploads_uncompared_stalled,
-                         "this host is so busy that the client has waited for 30 seconds");
+        suspend(s, METRIC_uploads_uncompared_stalled,
+                "this host is so busy that the upload has waited for 30 seconds");
     }
 }
 
@@ -202,7 +234,12 @@ static bool wants_buffers(const struct comparer *s)
 static bool get_buffers(struct comparer *s)
 {
     struct step_buffers *buffers = &s->buffers;
-    if (!s->has_base && (buffers->state != STEP_HELD || s->comparison.stopped)) {
+    if (buffers->state == STEP_NONE && may_resume(s)) {
+        log_info("image", "the upload of image=%s tries to compare again", s->o.image);
+        comparison_resume(&s->comparison);
+        step_buffers_need_all(buffers);
+    }
+    if (!compares(s) && (buffers->state != STEP_HELD || s->comparison.stopped)) {
         step_buffers_need_one(buffers);
     }
     if (buffers->state == STEP_NONE) {
@@ -231,9 +268,9 @@ static bool is_in_the_way(const struct comparer *s)
  */
 static void stay(struct comparer *s)
 {
-    if (s->has_base) {
-        comparer_give_up(s, METRIC_uploads_uncompared_no_file,
-                         "memory is scarce, and this host's disk cannot take a temporary file");
+    if (compares(s)) {
+        suspend(s, METRIC_uploads_uncompared_no_file,
+                "memory is scarce, and this host's disk cannot take a temporary file");
     } else if (!s->paused && !s->finishing && now_ms(s) - s->fed_ms >= WRITER_SILENT_MS) {
         s->status = TSR_EUNAVAILABLE;
     }
@@ -244,7 +281,7 @@ static bool make_way(struct comparer *s)
 {
     struct backlog *b = &s->backlog;
     bool just_came = !s->served && b->filling.data == NULL && b->rest.size > 0;
-    if (!s->leaving && (just_came || !is_in_the_way(s))) {
+    if (!s->leaving && !may_resume(s) && (just_came || !is_in_the_way(s))) {
         return false;
     }
     s->leaving = !backlog_put_away(b);
@@ -297,7 +334,7 @@ static void begin_step(struct comparer *s)
     }
     if (is_at_end(s)) {
         begin_end(s);
-    } else if (!s->has_base && !s->comparison.stopped) {
+    } else if (!compares(s) && !s->comparison.stopped) {
         comparer_step_stop(s);
     } else {
         fill_window(s);
@@ -319,7 +356,7 @@ static bool step_more(struct comparer *s)
         begin_step(s);
     }
     bool in_step = !comparer_step_is_over(s);
-    if (in_step) {
+    if (in_step && !may_resume(s)) {
         fill_window(s);
     }
     backlog_gather(&s->backlog, s->buffers.state != STEP_HELD || step_buffers_scarce(&s->buffers));

@@ -39,6 +39,10 @@ struct comparer {
     struct source_set sources;
     struct stored_image base;
     bool has_base;
+    bool counted;        /* in the metric of uncompared uploads */
+    uint64_t windows;    /* that have begun their step */
+    uint64_t suspension; /* for how many windows the comparison was last suspended */
+    uint64_t resumes_at; /* and with which one that ends */
     struct loan *loan;
     const void *lent;
     uint64_t asked_ms; /* for the loan */

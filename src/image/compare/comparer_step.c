@@ -176,8 +176,8 @@ static void begin(struct comparer *s)
 void comparer_step_window(struct comparer *s)
 {
     struct window *w = &s->working;
-    *w = s->backlog.filling;
-    s->backlog.filling = (struct window){0};
+    *w = backlog_take_window(&s->backlog);
+    s->windows++;
     if (s->comparison.stopped) {
         memset(w->data + w->size, 0, s->ctx->replica->chunk_bytes - w->size);
     }

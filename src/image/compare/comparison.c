@@ -47,6 +47,17 @@ void comparison_drop_base(struct comparison *c)
     base_view_free(&c->base);
 }
 
+void comparison_suspend(struct comparison *c)
+{
+    c->suspended = true;
+}
+
+void comparison_resume(struct comparison *c)
+{
+    tsr_assert(c->phase == COMPARISON_IDLE);
+    c->suspended = c->stopped = false;
+}
+
 bool comparison_chunk_failed(struct comparison *c)
 {
     return base_view_fail(&c->base);
@@ -63,7 +74,7 @@ void comparison_free(struct comparison *c)
 
 static bool has_base(const struct comparison *c)
 {
-    return c->base.stored != NULL;
+    return c->base.stored != NULL && !c->suspended;
 }
 
 /* Comparing the blocks of a candidate can split it, so half of the extents are left for that. */

@@ -26,8 +26,9 @@ struct comparison {
     struct qcow2_hints tables;
     enum comparison_phase phase;
     uint8_t md5[16], sha512[64];
-    unsigned poor; /* for so many chunks in a row, little has matched */
-    bool stopped;
+    unsigned poor;  /* for so many chunks in a row, little has matched */
+    bool suspended; /* it keeps the base, but does not use it */
+    bool stopped;   /* comparison_stop was called */
 
     /* of the present plain chunk */
     struct named_chunk chunk;
@@ -58,6 +59,10 @@ void comparison_init(struct comparison *c, const struct manifest *stored,
 void comparison_free(struct comparison *c);
 /* Between two runs: goes on without the base. */
 void comparison_drop_base(struct comparison *c);
+/* Between two runs: the same, until comparison_resume. */
+void comparison_suspend(struct comparison *c);
+/* Between two plain chunks. This also undoes comparison_stop. */
+void comparison_resume(struct comparison *c);
 /* Between two runs: the needed chunk cannot be read. False: give the base up. */
 bool comparison_chunk_failed(struct comparison *c);
 
@@ -66,7 +71,7 @@ bool comparison_chunk_failed(struct comparison *c);
 void comparison_add(struct comparison *c, const void *data, size_t size, const struct chunk_id *id);
 /* Whether that chunk is still needed, other than as the last run's `store`. */
 bool comparison_needs_chunk(const struct comparison *c);
-/* After comparison_drop_base: begins to store the unfinished chunk of new bytes. All further plain
+/* Without the base: begins to store the unfinished chunk of new bytes. All further plain
  * chunks are stored as they are, so builder.fresh is not needed any more. A short one must then be
  * followed by zeros, up to the size of a chunk. */
 void comparison_stop(struct comparison *c);

@@ -105,6 +105,15 @@ void step_buffers_need_one(struct step_buffers *b)
     turn_leave(b->turn);
 }
 
+void step_buffers_need_all(struct step_buffers *b)
+{
+    tsr_assert(b->state == STEP_NONE);
+    b->needed = COMPARE_STEP_BUFFERS;
+#ifdef TSR_BREAK_STEP_BUFFERS
+    b->needed--; /* a step begins without the writer's buffer, and waits for that with the others */
+#endif
+}
+
 /* --- during a step -------------------------------------------------------------------------- */
 
 static bool grow(struct step_buffers *b)
@@ -150,14 +159,8 @@ void step_buffers_trim(struct step_buffers *b, bool ahead)
 int step_buffers_init(struct step_buffers *b, struct image_ctx *ctx, const char *project,
                       void (*on_change)(void *arg), void *arg)
 {
-    *b = (struct step_buffers){.ctx = ctx,
-                               .project = project,
-                               .on_change = on_change,
-                               .arg = arg,
-                               .needed = COMPARE_STEP_BUFFERS};
-#ifdef TSR_BREAK_STEP_BUFFERS
-    b->needed--; /* a step begins without the writer's buffer, and waits for that with the others */
-#endif
+    *b = (struct step_buffers){.ctx = ctx, .project = project, .on_change = on_change, .arg = arg};
+    step_buffers_need_all(b);
     for (unsigned i = 0; i < COMPARE_STEP_BUFFERS; i++) {
         b->requests[i] = (struct step_request){.waiter.cb = buffer_came, .b = b};
         list_init(&b->requests[i].waiter.node);

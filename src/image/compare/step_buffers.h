@@ -44,6 +44,8 @@ void step_buffers_leave(struct step_buffers *b);
 /* The upload does not compare any more. From now on it needs one buffer and no turn, as any other
  * upload does. */
 void step_buffers_need_one(struct step_buffers *b);
+/* In STEP_NONE: it compares again. */
+void step_buffers_need_all(struct step_buffers *b);
 
 /* Returns a buffer of the step, or a further one while memory is plentiful. NULL: wait until one is
  * given back. */

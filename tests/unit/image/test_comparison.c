@@ -91,7 +91,9 @@ static int run(struct comparison *c, struct kept *base, struct kept *out, struct
         }
         lent = NULL;
         if (step.needs && trouble != NULL && guest_below(trouble->dice, trouble->rate) == 0) {
-            if (guest_below(trouble->dice, 4) == 0 || !comparison_chunk_failed(c)) {
+            if (guest_below(trouble->dice, 3) == 0) {
+                comparison_suspend(c);
+            } else if (guest_below(trouble->dice, 4) == 0 || !comparison_chunk_failed(c)) {
                 comparison_drop_base(c);
             }
         } else if (step.needs) {
@@ -146,11 +148,14 @@ static struct kept compare(struct kept *base, const struct buf *file, struct tro
     uint8_t *window = malloc(chunk_bytes);
     c.builder.fresh = malloc(chunk_bytes);
     for (size_t at = 0; at < file->size; at += chunk_bytes) {
-        if (c.base.stored == NULL && !c.stopped) {
+        if ((c.base.stored == NULL || c.suspended) && !c.stopped) {
             comparison_stop(&c);
             check_ok(run(&c, base, &out, NULL));
             free(c.builder.fresh);
             c.builder.fresh = NULL;
+        } else if (c.suspended && at / chunk_bytes % 3 == 0) {
+            comparison_resume(&c);
+            c.builder.fresh = malloc(chunk_bytes);
         }
         memset(window, c.stopped ? 0 : 0xee, chunk_bytes);
         memcpy(window, file->data + at, chunk_at(file, at, chunk_bytes));

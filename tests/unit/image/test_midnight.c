@@ -30,6 +30,7 @@ static struct buf_budget budget;
 static struct worker workers[WORKERS];
 static struct server servers[SERVERS_MAX];
 static unsigned count;
+static unsigned longer_by; /* clusters, for the next servers */
 
 static void poll_pool(struct timer *timer)
 {
@@ -85,7 +86,8 @@ static void take_snapshot(struct server *v)
 /* Stores a first night of each server, changes one block in each chunk, and begins the uploads. */
 static void begin(uint64_t seed, unsigned buffers, unsigned server_count, unsigned projects)
 {
-    site_open(&s, seed, 8);
+    /* The shared chunks submit work under their lock, so that work cannot end before the submit. */
+    site_open(&s, seed, world_fast ? 0 : 8);
     s.w.limits.replicas = 2;
     open_workers(buffers);
     count = server_count;
@@ -94,7 +96,8 @@ static void begin(uint64_t seed, unsigned buffers, unsigned server_count, unsign
     for (unsigned n = 0; n < count; n++) {
         struct server *v = &servers[n];
         struct err err = {0};
-        *v = (struct server){.g = guest_new(seed * 100 + n, 20 + n % 4), .owner = s.w.owner};
+        *v = (struct server){.g = guest_new(seed * 100 + n, 20 + n % 4 + longer_by),
+                             .owner = s.w.owner};
         (void)snprintf(v->owner.project_id, sizeof(v->owner.project_id), "p%u", n % projects);
         guest_write(&v->g, 0, v->g.size);
         take_snapshot(v);
@@ -114,6 +117,7 @@ static void begin(uint64_t seed, unsigned buffers, unsigned server_count, unsign
         image_upload_start(&workers[n % WORKERS].image, &options, &v->u);
         check_ok(world_wait(&s.w, &v->o.ready));
     }
+    longer_by = 0;
     sim_peers_delay(s.w.c.peers, 1, 20);
 }
 
@@ -162,14 +166,18 @@ static void check_stored(struct server *v)
     s.file = own;
 }
 
+static int64_t added_by(const struct server *v)
+{
+    json_auto_t *record = world_record(&s.w, v->id);
+    return json_int(json_obj(record, IMAGE_FORM_MAP), "added", (int64_t)v->file.size);
+}
+
 static void check_all_compared(void)
 {
     check_int(metric_get(METRIC_uploads_uncompared_stalled), 0);
     check_int(metric_get(METRIC_uploads_uncompared_no_file), 0);
     for (unsigned n = 0; n < count; n++) {
-        json_auto_t *record = world_record(&s.w, servers[n].id);
-        check(image_form_is_mapped(record));
-        check(json_int(json_obj(record, IMAGE_FORM_MAP), "added", INT64_MAX) < 3 * TEST_CHUNK);
+        check(added_by(&servers[n]) < (int64_t)3 * TEST_CHUNK);
     }
 }
 
@@ -293,6 +301,52 @@ static void an_upload_without_a_file_goes_on_uncompared(void **state)
     }
 }
 
+static void the_comparison_resumes_after_passing_trouble(void **state)
+{
+    (void)state;
+    for (unsigned seed = 0; seed < 6; seed++) {
+        bool stalls = seed % 2 == 0;
+        longer_by = 200;
+        begin(seed, LEAST_BUFFERS, 3, 3);
+        send_all(0, TEST_CHUNK, (seed + 2) * TEST_CHUNK / 2, ROUND_MS);
+        struct turn *only = turn_new(s.w.ctx.loop, ignore, NULL);
+        if (stalls) {
+            (void)turn_queue(only, s.w.ctx.compare_shares, "other", 1, SHARE_KEPT);
+        } else {
+            fill_scratch_disk(0);
+        }
+        send_all(0, TEST_CHUNK, (size_t)8 * TEST_CHUNK, ROUND_MS);
+        check(metric_get(stalls ? METRIC_uploads_uncompared_stalled
+                                : METRIC_uploads_uncompared_no_file) > 0);
+        turn_free(only);
+        sim_fs_fail(scratch_disk(), SIM_FS_WRITE, 0, 0, 0);
+        send_all(0, TEST_CHUNK, SIZE_MAX, ROUND_MS);
+        for (unsigned n = 0; n < count; n++) {
+            check(added_by(&servers[n]) < (int64_t)servers[n].file.size / 3);
+        }
+        end();
+    }
+}
+
+static void lasting_trouble_counts_once_and_ends_no_upload(void **state)
+{
+    (void)state;
+    for (unsigned stalls = 0; stalls < 2; stalls++) {
+        longer_by = 200;
+        begin(stalls, LEAST_BUFFERS, 3, 3);
+        struct turn *only = turn_new(s.w.ctx.loop, ignore, NULL);
+        if (stalls) {
+            check(turn_queue(only, s.w.ctx.compare_shares, "other", 1, SHARE_KEPT));
+        }
+        fill_scratch_disk(0);
+        send_all(0, TEST_CHUNK, SIZE_MAX, ROUND_MS);
+        check_int(metric_get(METRIC_uploads_uncompared_stalled), stalls * count);
+        check(metric_get(METRIC_uploads_uncompared_no_file) <= count);
+        turn_free(only);
+        end();
+    }
+}
+
 static void silent_clients_without_files_do_not_block_others(void **state)
 {
     (void)state;
@@ -349,6 +403,8 @@ TEST_MAIN(cmocka_unit_test(turns_always_leave_one_step_its_buffers),
           cmocka_unit_test(slow_hosts_are_no_reason_to_stop_comparing),
           cmocka_unit_test(a_stalled_upload_goes_on_uncompared),
           cmocka_unit_test(an_upload_without_a_file_goes_on_uncompared),
+          cmocka_unit_test(the_comparison_resumes_after_passing_trouble),
+          cmocka_unit_test(lasting_trouble_counts_once_and_ends_no_upload),
           cmocka_unit_test(silent_clients_without_files_do_not_block_others),
           cmocka_unit_test(a_file_that_cannot_be_read_back_fails_its_upload),
           cmocka_unit_test(clients_may_leave_at_any_moment))

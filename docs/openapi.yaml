@@ -2069,6 +2069,76 @@ paths:
         '409': {$ref: '#/components/responses/Conflict'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/images/{image}/chunks:
+    parameters:
+    - {name: image, in: path, required: true, schema: {type: string}}
+    post:
+      operationId: sendImageChunks
+      tags: [Replicas]
+      summary: Ask which chunks an image has lost, or send them
+      description: >-
+        The body has the manifest that the image's record names (formats.md), and then the plain bytes of any of its chunks, in their order. Send the manifest alone,
+        and then again with the chunks that the answer lists. When none is missing, the image has a whole replica again. The answer is 409 while a host runs a version before 0.9.0.
+      x-access: admin
+      security:
+      - {token: [admin]}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream: {}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/MissingChunks'}}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/images/{image}/chunks/upload:
+    parameters:
+    - {name: image, in: path, required: true, schema: {type: string}}
+    post:
+      operationId: startUploadByManifest
+      tags: [Uploads]
+      summary: Begin an upload that needs only the chunks that the cluster lacks
+      description: >-
+        Send its pieces with sendPieceChunks, and seal it like any other upload. The answer is 409 if the cluster has another chunk_bytes or a host before 0.9.0,
+        and for a stored form while share_snapshot_blocks is off.
+      x-access: admin
+      security:
+      - {token: [admin]}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [manifest, length, chunk_bytes]
+              properties:
+                manifest: {type: string, description: 'Its SHA-256, which becomes the fingerprint of the upload.'}
+                length: {type: integer, description: Of the data that the manifest describes.}
+                chunk_bytes: {type: integer}
+                stored_form:
+                  type: object
+                  description: The data is the stored form of a snapshot with this size and checksum. The cluster reads it through its map before the image becomes active.
+                  required: [size, sha512]
+                  properties: {size: {type: integer}, sha512: {type: string}}
+      responses:
+        '201':
+          description: Created
+          content: {application/json: {schema: {$ref: '#/components/schemas/Upload'}}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/images/{image}/requeue:
     parameters:
     - name: image
@@ -2313,6 +2383,7 @@ paths:
         in: query
         description: With `stored`, an administrator gets the stored form of a snapshot that shares blocks, or 409 while share_snapshot_blocks is off.
         schema: {type: string}
+      - {name: manifest, in: query, description: 'With the SHA-256 of the stored manifest, the stored form is given whatever that setting is.', schema: {type: string}}
       - name: Range
         in: header
         description: One range of at most 4 MiB. A smaller image needs none.
@@ -2523,6 +2594,7 @@ paths:
         in: query
         description: With `stored`, an administrator gets the stored form of a snapshot that shares blocks, or 409 while share_snapshot_blocks is off.
         schema: {type: string}
+      - {name: manifest, in: query, description: 'With the SHA-256 of the stored manifest, the stored form is given whatever that setting is.', schema: {type: string}}
       responses:
         '200': {description: OK, content: {application/octet-stream: {}}}
         '204': {description: The image has no data.}
@@ -3087,6 +3159,37 @@ paths:
         '409': {$ref: '#/components/responses/Conflict'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '415': {$ref: '#/components/responses/WrongFormat'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/uploads/{upload}/chunks:
+    parameters:
+    - {name: upload, in: path, required: true, schema: {type: string}}
+    post:
+      operationId: sendPieceChunks
+      tags: [Uploads]
+      summary: Ask which chunks of a piece the cluster lacks, or send them
+      description: >-
+        As sendImageChunks, with a manifest of this piece alone. The cluster keeps the chunks that it has or gets as long as the upload lasts. When none is missing,
+        the piece is stored, and its digest is that of its manifest.
+      parameters:
+      - {name: piece, in: query, required: true, description: 'Its number, counting from 0.', schema: {type: integer}}
+      x-access: admin
+      security:
+      - {token: [admin]}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream: {}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/MissingChunks'}}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
         default: {$ref: '#/components/responses/Failure'}
 
   /v1/uploads/{upload}/seal:
@@ -4084,6 +4187,12 @@ components:
             stage_bytes: {type: integer}
             images: {type: integer}
             uploading: {type: integer}
+    MissingChunks:
+      type: object
+      description: The numbers of the manifest's chunks that no running host has. A chunk that is listed several times needs to be sent once.
+      required: [missing]
+      properties:
+        missing: {$ref: '#/components/schemas/Ranges'}
     Ranges:
       type: array
       items: {type: array, items: {type: integer}}
@@ -4392,6 +4501,7 @@ components:
         error_reason: {type: [string, 'null']}
         fingerprint: {type: [string, 'null']}
         stage: {type: boolean}
+        by_manifest: {type: boolean, description: It was begun by startUploadByManifest.}
         digest: {type: [string, 'null']}
         digest_chunk_bytes: {type: integer, description: The digest of a piece is made of those of its chunks of this size.}
         error_status: {type: [integer, 'null']}

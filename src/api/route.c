@@ -7,6 +7,7 @@
 #include "api/v1/manifest.h"
 #include "api/v1/ceph.h"
 #include "api/v1/mirror.h"
+#include "api/v1/missing_chunks.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
@@ -18,7 +19,7 @@ static const struct api_route *const tables[] = {
     api_format_routes,   api_migrate_routes,    api_mirror_routes,  api_compressed_routes,
     api_certs_routes,    api_caches_routes,     api_job_routes,     api_rights_routes,
     api_reset_routes,    api_generation_routes, api_disk_routes,    api_link_routes,
-    api_undelete_routes, api_manifest_routes,   api_ceph_routes,
+    api_undelete_routes, api_manifest_routes,   api_ceph_routes,    api_missing_chunks_routes,
 };
 
 /* --- routing -------------------------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 #include "image/upload/ledger.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/image/missing_chunks.h"
 #include "tessera/model/image_form.h"
 
 bool form_stored_is_asked(struct api_req *r)
@@ -28,6 +29,14 @@ json_t *form_stored_record(const json_t *record)
     return stored;
 }
 
+/* A site that has the stored form already must be able to repair it, whatever the setting is now.
+ */
+static bool names_manifest(struct api_req *r, const json_t *record)
+{
+    const char *name = api_param(r, "manifest");
+    return name != NULL && strcmp(name, json_str_or(record, "manifest", "")) == 0;
+}
+
 json_t *form_asked_record(struct api_req *r, json_t *record)
 {
     if (!image_form_is_mapped(record) || !form_stored_is_asked(r)) {
@@ -37,7 +46,7 @@ json_t *form_asked_record(struct api_req *r, json_t *record)
         api_errorf(r, TSR_EFORBIDDEN, "Only administrators may read the stored form of an image.");
         return NULL;
     }
-    if (!base_sharing_is_on(r->o->image)) {
+    if (!base_sharing_is_on(r->o->image) && !names_manifest(r, record)) {
         api_errorf(r, TSR_ECONFLICT,
                    "The stored form is not given out while share_snapshot_blocks is off.");
         return NULL;
@@ -51,28 +60,24 @@ static bool number_param(const struct api_req *r, const char *name, int64_t leas
     return text != NULL && str_to_i64(text, least, INT64_MAX, out) == 0;
 }
 
+bool form_take_sha512(struct image_stored_form *form, const char *text)
+{
+    return text != NULL && str_copy(form->sha512, sizeof(form->sha512), text) &&
+           strspn(text, "0123456789abcdef") == sizeof(form->sha512) - 1;
+}
+
 static int read_form(const struct api_req *r, struct image_stored_form *out, struct err *err)
 {
-    const char *sha512 = api_param(r, "sha512");
-    uint32_t own = r->o->image->replica->chunk_bytes;
     int64_t chunk_bytes = 0;
     out->added = -1;
     if (!number_param(r, "size", 1, &out->size) ||
         !number_param(r, "chunk_bytes", 1, &chunk_bytes) ||
         (api_param(r, "added") != NULL && !number_param(r, "added", -1, &out->added)) ||
-        sha512 == NULL || !str_copy(out->sha512, sizeof(out->sha512), sha512) ||
-        strspn(sha512, "0123456789abcdef") != sizeof(out->sha512) - 1) {
+        !form_take_sha512(out, api_param(r, "sha512"))) {
         return err_set(err, TSR_EINVAL,
                        "A stored form needs the image's size, its sha512 and its chunk_bytes.");
     }
-    if (chunk_bytes != own) {
-        return err_set(err, TSR_ECONFLICT, "This cluster has chunks of %u bytes.", own);
-    }
-    if (!base_sharing_is_on(r->o->image)) {
-        return err_set(err, TSR_ECONFLICT,
-                       "No stored form is accepted while share_snapshot_blocks is off.");
-    }
-    return 0;
+    return image_chunks_check_form(r->o->image, chunk_bytes, true, err);
 }
 
 void form_put_stored(struct api_req *r)

@@ -52,24 +52,34 @@ static void on_body(struct http_req *http, int status, const char *data, size_t 
     }
 }
 
-void api_refill_put(struct api_req *r)
+json_t *api_refill_record(struct api_req *r)
 {
     struct err err = {0};
-    struct image_refill *f = NULL;
     json_auto_t *record = NULL;
-    http_body_hear_out(r->http);
-    if (form_stored_is_asked(r)) {
-        form_put_stored(r);
-        return;
-    }
     struct meta_view *view = api_view(r);
     if (view == NULL) {
-        return;
+        return NULL;
     }
     int rv = undelete_find_any(view, &r->caller, r->args[0], ACT_SHOW, &record, &err);
     meta_view_close(view);
     if (rv != 0) {
         api_error(r, rv, &err);
+        return NULL;
+    }
+    return json_incref(record);
+}
+
+void api_refill_put(struct api_req *r)
+{
+    struct err err = {0};
+    struct image_refill *f = NULL;
+    http_body_hear_out(r->http);
+    if (form_stored_is_asked(r)) {
+        form_put_stored(r);
+        return;
+    }
+    json_auto_t *record = api_refill_record(r);
+    if (record == NULL) {
         return;
     }
     const struct image_refill_options o = {.record = record,
@@ -77,7 +87,7 @@ void api_refill_put(struct api_req *r)
                                            .on_drain = on_drain,
                                            .on_end = on_end,
                                            .arg = r};
-    rv = image_refill_start(r->o->image, &o, http_content_length(r->http), &f, &err);
+    int rv = image_refill_start(r->o->image, &o, http_content_length(r->http), &f, &err);
     if (rv != 0) {
         api_error(r, rv, &err);
         return;

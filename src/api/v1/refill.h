@@ -5,5 +5,8 @@
 #include "api/face.h"
 
 void api_refill_put(struct api_req *r);
+/* Returns the record of the image that the path names, also of one that can only be undeleted, as a
+ * new reference. NULL after a refusal. */
+json_t *api_refill_record(struct api_req *r);
 
 #endif

@@ -235,7 +235,7 @@ static void finish(struct assembly *a)
     } else if (a->pass.owns_image) {
         pipeline_finish(a->pass.pipeline);
     } else {
-        upload_session_begin(a->pass.pipeline, a->upload.size, a->upload.size, false);
+        upload_session_begin(a->pass.pipeline, a->upload.image_size, a->upload.size, false);
     }
 }
 
@@ -418,7 +418,7 @@ static int read_image(struct assembly *a, struct pipeline_image *out, struct err
     int rv;
     if ((rv = change_read(a->ctx, a->upload.image, &image)) == 0 &&
         (rv = upload_check_record(image, a->upload.stages, err)) == 0 &&
-        (rv = upload_check_cap(a->ctx, (uint64_t)a->upload.size, err)) == 0) {
+        (rv = upload_check_cap(a->ctx, (uint64_t)a->upload.image_size, err)) == 0) {
         rv = pipeline_image_of(a->ctx, image, out, err);
     }
     json_decref(image);
@@ -479,15 +479,18 @@ static void begin_pass(struct assembly *a, struct piece_set *set)
 {
     struct pass *p = &a->pass;
     struct err err = {0};
-    const struct pipeline_options o = {.data = a->upload.stages ? PIPELINE_STAGED : PIPELINE_IMAGE,
-                                       .image_id = a->upload.image,
-                                       .project = a->upload.stages ? a->upload.project : NULL,
-                                       .on_drain = on_drain,
-                                       .on_full = waits_for_room,
-                                       .on_begun = on_begun,
-                                       .on_active = on_active,
-                                       .on_fail = on_fail,
-                                       .arg = a};
+    struct image_stored_form form;
+    const struct pipeline_options o = {
+        .data = a->upload.stages ? PIPELINE_STAGED : PIPELINE_IMAGE,
+        .stored_form = pieces_stored_form(&a->upload, &form),
+        .image_id = a->upload.image,
+        .project = a->upload.stages || a->upload.mapped ? a->upload.project : NULL,
+        .on_drain = on_drain,
+        .on_full = waits_for_room,
+        .on_begun = on_begun,
+        .on_active = on_active,
+        .on_fail = on_fail,
+        .arg = a};
     a->state = READING;
     a->missing_ms = 0;
     a->ready = 0;
@@ -502,7 +505,7 @@ static void begin_pass(struct assembly *a, struct piece_set *set)
     if (rv != 0) {
         pipeline_fail(p->pipeline, rv, &err);
     } else if (is_sealed(a)) {
-        upload_session_begin(p->pipeline, a->upload.size, a->upload.size, false);
+        upload_session_begin(p->pipeline, a->upload.image_size, a->upload.size, false);
     } else {
         advance(a);
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "image/change.h"
+#include "image/compare/base.h"
 #include "image/import/job.h"
 #include "image/pieces/pieces.h"
 #include "image/upload/ledger.h"
@@ -10,6 +11,7 @@
 #include "tessera/base/need.h"
 #include "tessera/model/reason.h"
 #include "tessera/base/str.h"
+#include "tessera/image/missing_chunks.h"
 #include "tessera/meta/usage.h"
 #include "tessera/meta/kinds.h"
 
@@ -269,7 +271,7 @@ static void create(void *arg, int status, struct piece_set *set)
 {
     struct call *c = arg;
     json_t *command = status == 0 ? pieces_create(&c->upload, render(c, set)) : NULL;
-    command = quota_guard(c->ctx, c->upload.image, c->upload.size, command);
+    command = quota_guard(c->ctx, c->upload.image, c->upload.image_size, command);
     if (command == NULL) {
         call_end(c, status, NULL);
         return;
@@ -340,6 +342,53 @@ void image_pieces_start(struct image_ctx *ctx, const struct caller *caller, cons
     }
     json_decref(image);
     call_continue(c, rv, create);
+}
+
+int image_chunks_check_form(struct image_ctx *ctx, int64_t chunk_bytes, bool mapped,
+                            struct err *err)
+{
+    if (chunk_bytes != ctx->replica->chunk_bytes) {
+        return err_set(err, TSR_ECONFLICT, "This cluster has chunks of %u bytes.",
+                       ctx->replica->chunk_bytes);
+    }
+    if (mapped && !base_sharing_is_on(ctx)) {
+        return err_set(err, TSR_ECONFLICT,
+                       "No stored form is accepted while share_snapshot_blocks is off.");
+    }
+    return 0;
+}
+
+/* The sender hears of an upload that it can continue before it hears of any other obstacle. */
+static int new_by_manifest(struct call *c, const struct image_chunks_upload *o)
+{
+    struct image_ctx *ctx = c->ctx;
+    const struct image_stored_form *form = o->stored_form;
+    char name[PIECES_DIGEST_TEXT];
+    json_auto_t *image = NULL;
+    int rv;
+    if ((rv = parse_digest("manifest", o->manifest, name, &c->err)) != 0 ||
+        (rv = change_find(ctx, &c->caller, o->image, ACT_UPLOAD, &image, &c->err)) != 0 ||
+        (rv = upload_check_free(ctx, NULL, o->image, &c->err)) != 0 ||
+        (rv = image_chunks_check_form(ctx, o->chunk_bytes, form != NULL, &c->err)) != 0 ||
+        (rv = check_start(c, o->image, image, form != NULL ? form->size : o->length, false)) != 0) {
+        return rv;
+    }
+    if (!cluster_all_know(ctx->load, ABILITY_MISSING_CHUNKS)) {
+        return err_set(&c->err, TSR_ECONFLICT, PIECES_MANIFESTS_NEED_UPGRADE);
+    }
+    if (o->length > manifest_size_max(ctx->replica->chunk_bytes)) {
+        return err_set(&c->err, TSR_EINVAL, "No manifest can have this length.");
+    }
+    rv = pieces_new(ctx, &c->caller, o->image, json_str_or(image, "owner", ""), o->length, true,
+                    name, &c->upload);
+    return rv != 0 ? rv : pieces_make_by_manifest(&c->upload, form);
+}
+
+void image_chunks_upload_start(struct image_ctx *ctx, const struct caller *caller,
+                               const struct image_chunks_upload *upload, image_cb cb, void *arg)
+{
+    struct call *c = call_new(ctx, caller, cb, arg);
+    call_continue(c, new_by_manifest(c, upload), create);
 }
 
 /* --- sealing --------------------------------------------------------------------------------- */

@@ -127,7 +127,9 @@ static void fanout_release(struct piece_fanout *f)
         return;
     }
     for (uint32_t i = 0; i < f->set.count; i++) {
-        if (pieces_unreadable(&f->upload, &f->set.found[i].piece)) {
+        const struct chunk_piece *piece = &f->set.found[i].piece;
+        bool partial = f->upload.by_manifest && piece_is_partial(piece);
+        if (partial ? f->form != LIST_COMMON : pieces_unreadable(&f->upload, piece)) {
             f->set.found[i] = (struct piece_found){0};
         }
     }
@@ -254,7 +256,7 @@ static struct piece_fanout *list(struct piece_fanout *f, enum list_form form, ui
     f->form = form;
     f->status = list_begin(f, first, end);
     for (size_t i = 0; f->status == 0 && i < count; i++) {
-        if (hosts[i].id != ctx->self && hosts[i].up) {
+        if (hosts[i].id != ctx->self && hosts[i].up && (hosts[i].flaws & FLAW_SKIPPED) == 0) {
             fanout_call(f, hosts[i].id, PEER_PIECE_LIST, LIST_MS);
         }
     }

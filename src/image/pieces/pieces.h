@@ -48,6 +48,9 @@ struct pieces_upload {
     bool streamed;           /* stream.c */
     bool open;               /* a stream whose size may grow */
     int64_t length;          /* the Content-Length that a stream stands for, or -1 */
+    bool by_manifest;        /* image/missing_chunks.h */
+    bool mapped;             /* the pieces are a stored form, and `size` is its length */
+    int64_t image_size;
 };
 /* Takes @record. */
 struct pieces_upload pieces_parse(json_t *record);
@@ -61,6 +64,13 @@ int pieces_new(struct image_ctx *ctx, const struct caller *caller, const char *i
 int pieces_offer_chunk_digests(const struct image_ctx *ctx, struct pieces_upload *u);
 /* Lets an upload that is not stored yet stage its data. TSR_ENOMEM. */
 int pieces_make_staging(struct pieces_upload *u);
+/* Lets an upload that is not stored yet take its pieces by their manifests. @form: NULL, or the
+ * image whose stored form they are. TSR_ENOMEM. */
+int pieces_make_by_manifest(struct pieces_upload *u, const struct image_stored_form *form);
+#define PIECES_MANIFESTS_NEED_UPGRADE "Copying by missing chunks needs version 0.9.0 on all hosts."
+/* Returns @out, or NULL if the upload is not mapped. */
+const struct image_stored_form *pieces_stored_form(const struct pieces_upload *u,
+                                                   struct image_stored_form *out);
 /* Turns an upload that is not stored yet into a stream. */
 int pieces_make_stream(struct image_ctx *ctx, struct pieces_upload *u, const char *id,
                        int64_t length, bool open);
@@ -112,6 +122,7 @@ json_t *pieces_change(struct image_ctx *ctx, const struct pieces_upload *u,
 json_t *pieces_evict(struct image_ctx *ctx, const struct pieces_upload *u);
 json_t *pieces_set_expiry(const struct pieces_upload *u, int64_t expires_at);
 json_t *pieces_grow(struct image_ctx *ctx, const struct pieces_upload *u, int64_t size);
+json_t *pieces_note_added(struct image_ctx *ctx, const struct pieces_upload *u, int64_t room);
 json_t *pieces_set_project(const struct pieces_upload *u, const char *project);
 json_t *pieces_expire(const struct pieces_upload *u);
 json_t *pieces_delete(const struct pieces_upload *u);
@@ -128,7 +139,23 @@ void pieces_seal_found(struct image_ctx *ctx, const struct pieces_upload *u, con
 /* TSR_ECONFLICT for a stream, which takes data only under its grant. */
 int pieces_refuse_stream(const struct pieces_upload *u, struct err *err);
 
+/* --- put.c: what every request with a piece does --------------------------------------------- */
+
+/* As pieces_find, and TSR_ECONFLICT if the upload takes no pieces. */
+int pieces_find_open(struct image_ctx *ctx, const struct caller *caller, const char *id,
+                     struct pieces_upload *out, struct err *err);
+/* Checks that the upload takes piece @number now, and gives *@out its number, size and time. */
+int pieces_admit(struct image_ctx *ctx, const struct pieces_upload *u, uint32_t number,
+                 struct chunk_piece *out, struct err *err);
+/* A piece was @stored, or else refused for lack of room. */
+void pieces_update_expiry(struct image_ctx *ctx, const struct pieces_upload *u, bool stored);
+
 /* --- set.c: which hosts have which pieces ---------------------------------------------------- */
+
+/* A partial piece has zeros in the place of @lacking chunks, and only serves to keep the others.
+ * Lists leave it out, except that of pieces_list_own. */
+void piece_mark_partial(struct chunk_piece *piece, uint32_t lacking);
+bool piece_is_partial(const struct chunk_piece *piece);
 
 struct piece_found {
     struct chunk_piece piece; /* the newest one; size 0: no host has it */

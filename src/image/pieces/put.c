@@ -75,12 +75,12 @@ static void answer(void *arg)
 
 /* A stored piece restarts the upload's life, which is written at most once an hour. After a refusal
  * for lack of room, the upload ends soon unless its client goes on. */
-static void update_expiry(struct image_piece *p, bool stored)
+void pieces_update_expiry(struct image_ctx *ctx, const struct pieces_upload *u, bool stored)
 {
-    int64_t end = pieces_expiry(p->ctx, stored ? 1 : PIECES_NO_ROOM_PART);
-    int64_t life = end - loop_wall_us(p->ctx->loop), gain = end - p->upload.expires_at;
+    int64_t end = pieces_expiry(ctx, stored ? 1 : PIECES_NO_ROOM_PART);
+    int64_t life = end - loop_wall_us(ctx->loop), gain = end - u->expires_at;
     if (end != 0 && (stored ? gain > life / RENEW_PART : gain < 0 || gain > life / 2)) {
-        pieces_submit(p->ctx, pieces_set_expiry(&p->upload, end));
+        pieces_submit(ctx, pieces_set_expiry(u, end));
     }
 }
 
@@ -99,7 +99,7 @@ static void put_end(struct image_piece *p, int status)
     }
     bool renews = status == 0 || (status == TSR_ENOSPC && p->upload.dropped_at == 0);
     if (renews && !p->upload.streamed) {
-        update_expiry(p, status == 0);
+        pieces_update_expiry(p->ctx, &p->upload, status == 0);
     }
     time_hosts(p, false);
     if (p->delay_ms > 0) { /* also after a failure, because clients abandon slow pieces */
@@ -129,13 +129,12 @@ static void on_fail(void *arg, int status, const struct err *err)
 
 /* --- keeping -------------------------------------------------------------------------------- */
 
-/* As pieces_find, and TSR_ECONFLICT if the upload takes no pieces. */
-static int find_open(struct image_piece *p, const struct caller *caller, const char *id,
-                     struct pieces_upload *out)
+int pieces_find_open(struct image_ctx *ctx, const struct caller *caller, const char *id,
+                     struct pieces_upload *out, struct err *err)
 {
-    int rv = pieces_find(p->ctx, caller, id, out, &p->err);
+    int rv = pieces_find(ctx, caller, id, out, err);
     if (rv == 0 && (out->state == PIECES_CHECKING || out->state == PIECES_COMPLETE)) {
-        return err_set(&p->err, TSR_ECONFLICT, "The upload is %s: it accepts no more pieces.",
+        return err_set(err, TSR_ECONFLICT, "The upload is %s: it accepts no more pieces.",
                        out->state == PIECES_CHECKING ? "being checked" : "complete");
     }
     return rv;
@@ -173,7 +172,7 @@ static void on_sealed(void *arg)
                         p->piece.number);
     } else { /* the upload may have been sealed or canceled while the body came */
         struct pieces_upload now;
-        rv = find_open(p, NULL, p->upload.id, &now);
+        rv = pieces_find_open(p->ctx, NULL, p->upload.id, &now, &p->err);
         pieces_release(&now);
     }
     if (rv != 0) {
@@ -393,32 +392,42 @@ static void on_timer(struct timer *timer)
 /* --- the start ------------------------------------------------------------------------------ */
 
 /* The upload gave its room to another one (upload/room.c). After a rest it takes pieces again. */
-static int reopen_upload(struct image_piece *p, struct err *err)
+static int reopen_upload(struct image_ctx *ctx, const struct pieces_upload *u, struct err *err)
 {
-    if (p->upload.streamed || loop_wall_us(p->ctx->loop) - p->upload.dropped_at < REOPEN_AFTER_US) {
-        return err_set(err, TSR_ENOSPC, "%s",
-                       p->upload.error != NULL ? p->upload.error : "There is no room.");
+    if (u->streamed || loop_wall_us(ctx->loop) - u->dropped_at < REOPEN_AFTER_US) {
+        return err_set(err, TSR_ENOSPC, "%s", u->error != NULL ? u->error : "There is no room.");
     }
     struct pieces_transition to = {.state = PIECES_UPLOADING};
-    pieces_submit(p->ctx, pieces_change(p->ctx, &p->upload, to));
+    pieces_submit(ctx, pieces_change(ctx, u, to));
     return err_set(err, TSR_EUNAVAILABLE, "The upload begins again. Send the piece again.");
+}
+
+int pieces_admit(struct image_ctx *ctx, const struct pieces_upload *u, uint32_t number,
+                 struct chunk_piece *out, struct err *err)
+{
+    if (u->dropped_at != 0) {
+        return reopen_upload(ctx, u, err);
+    }
+    if (number >= u->count) {
+        return err_set(err, TSR_EINVAL, "The upload has the pieces 0 to %u.", u->count - 1);
+    }
+    *out = (struct chunk_piece){
+        .number = number, .size = pieces_size(u, number), .at_us = loop_wall_us(ctx->loop)};
+    return 0;
 }
 
 static int check_request(struct image_piece *p, struct err *err)
 {
-    const struct pieces_upload *u = &p->upload;
-    if (u->dropped_at != 0) {
-        return reopen_upload(p, err);
+    if (p->upload.mapped) { /* the image's owner must not be able to write a map */
+        return err_set(err, TSR_ECONFLICT, "The pieces of a stored form come by their manifests.");
     }
-    if (p->o.number >= u->count) {
-        return err_set(err, TSR_EINVAL, "The upload has the pieces 0 to %u.", u->count - 1);
+    int rv = pieces_admit(p->ctx, &p->upload, p->o.number, &p->piece, err);
+    if (rv != 0) {
+        return rv;
     }
-    p->piece = (struct chunk_piece){.number = p->o.number,
-                                    .size = pieces_size(u, p->o.number),
-                                    .at_us = loop_wall_us(p->ctx->loop)};
     p->parts.bytes = p->piece.size;
     p->is_sparse = p->o.data != NULL;
-    int rv = p->is_sparse ? piece_parts_parse(p->o.data, p->piece.size, &p->parts) : 0;
+    rv = p->is_sparse ? piece_parts_parse(p->o.data, p->piece.size, &p->parts) : 0;
     if (rv == TSR_EINVAL) {
         return err_set(err, rv,
                        "X-Tessera-Data must have the parts of the piece that the body has, in "
@@ -436,7 +445,8 @@ static int check_request(struct image_piece *p, struct err *err)
 
 static int admit(struct image_piece *p)
 {
-    int rv = find_open(p, p->o.granted ? NULL : p->o.caller, p->o.id, &p->upload);
+    int rv =
+        pieces_find_open(p->ctx, p->o.granted ? NULL : p->o.caller, p->o.id, &p->upload, &p->err);
     if (rv != 0) {
         return rv;
     }

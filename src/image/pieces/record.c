@@ -10,6 +10,9 @@
  *   unreadable   {number: at_us} of pieces that hosts list and cannot deliver
  *   digest_chunk_bytes  the digest of a piece is made of those of its chunks, of this size
  *   stage        the pieces become staged data
+ *   by_manifest  see image/missing_chunks.h
+ *   stored_form  {length, sha512}: the pieces have that length, while `size` is the image's
+ *   added        the room of the chunks that were sent for a stored form
  *   stream       see stream.c
  *   expired      the version with which the upload expired. The mark ends with any later change,
  *                which only an older version makes. */
@@ -42,8 +45,17 @@ static const char *const staging_names[] = {[PIECES_UPLOADING] = "stage_uploadin
                                             [PIECES_COMPLETE] = "complete",
                                             [PIECES_FAILED] = "stage_failed"};
 
+/* Likewise, a release before 0.9 would take a partial piece or a stored form for the image. */
+static const char *const manifest_names[] = {[PIECES_UPLOADING] = "manifest_uploading",
+                                             [PIECES_CHECKING] = "manifest_checking",
+                                             [PIECES_COMPLETE] = "complete",
+                                             [PIECES_FAILED] = "manifest_failed"};
+
 static const char *stored_name(const struct pieces_upload *u, enum pieces_state state)
 {
+    if (u->by_manifest) {
+        return manifest_names[state];
+    }
     return u->stages ? staging_names[state] : names[state];
 }
 
@@ -71,13 +83,17 @@ static int key_of(const char *id, uint8_t out[SESSION_ID_SIZE])
 struct pieces_upload pieces_parse(json_t *record)
 {
     int64_t bytes = json_int(record, "piece_bytes", 0), version = json_int(record, "version", 0);
-    const json_t *stream = json_obj(record, "stream");
+    const json_t *stream = json_obj(record, "stream"), *form = json_obj(record, "stored_form");
+    int64_t size = json_int(record, "size", 0);
     struct pieces_upload u = {.record = record,
                               .id = json_str_or(record, "id", ""),
                               .image = json_str_or(record, "name", ""),
                               .project = json_str_or(record, "project_id", ""),
                               .version = version,
-                              .size = json_int(record, "size", 0),
+                              .size = json_int(form, "length", size),
+                              .image_size = size,
+                              .by_manifest = json_bool(record, "by_manifest", false),
+                              .mapped = form != NULL,
                               .created_at = json_int(record, "created_at", 0),
                               .expires_at = json_int(record, "expires_at", 0),
                               .dropped_at = json_int(record, "dropped_at", 0),
@@ -164,6 +180,29 @@ int pieces_make_staging(struct pieces_upload *u)
     return rv != 0 ? rv : json_set_str(u->record, "state", stored_name(u, u->state));
 }
 
+int pieces_make_by_manifest(struct pieces_upload *u, const struct image_stored_form *form)
+{
+    json_t *more = json_pack("{s:b, s:s}", "by_manifest", true, "state", manifest_names[u->state]);
+    int rv = json_object_update_new(u->record, more);
+    if (rv == 0 && form != NULL) {
+        more = json_pack("{s:I, s:{s:I, s:s}}", "size", (json_int_t)form->size, "stored_form",
+                         "length", (json_int_t)u->size, "sha512", form->sha512);
+        rv = json_object_update_new(u->record, more);
+    }
+    *u = pieces_parse(u->record);
+    return rv == 0 ? 0 : TSR_ENOMEM;
+}
+
+const struct image_stored_form *pieces_stored_form(const struct pieces_upload *u,
+                                                   struct image_stored_form *out)
+{
+    out->size = u->image_size;
+    out->added = json_int(u->record, "added", 0);
+    (void)str_copy(out->sha512, sizeof(out->sha512),
+                   json_str_or(json_obj(u->record, "stored_form"), "sha512", ""));
+    return u->mapped ? out : NULL;
+}
+
 /* Its pieces are smaller, because their sender keeps them in memory. */
 int pieces_make_stream(struct image_ctx *ctx, struct pieces_upload *u, const char *id,
                        int64_t length, bool open)
@@ -239,15 +278,16 @@ json_t *pieces_render(const struct pieces_upload *u)
         return NULL;
     }
     return json_pack(
-        "{s:s, s:s, s:I, s:I, s:I, s:s, s:s?, s:O?, s:s?, s:o, s:o, s:s?, s:s?, s:O*, s:O*}", "id",
-        u->id, "image", u->image, "size", (json_int_t)u->size, "piece_bytes",
+        "{s:s, s:s, s:I, s:I, s:I, s:s, s:s?, s:O?, s:s?, s:o, s:o, s:s?, s:s?, s:O*, s:O*, s:O*}",
+        "id", u->id, "image", u->image, "size", (json_int_t)u->size, "piece_bytes",
         (json_int_t)u->piece_bytes, "piece_count", (json_int_t)u->count, "state", names[u->state],
         "error", u->error, "error_status", json_object_get(u->record, "error_status"),
         "error_reason", json_str(u->record, "error_reason"), "created_at", time_json(u->created_at),
         "expires_at", time_json(u->expires_at), "fingerprint", u->fingerprint, "digest",
         json_str(u->record, "digest"), "digest_chunk_bytes",
         json_object_get(u->record, "digest_chunk_bytes"), "stage",
-        json_object_get(u->record, "stage"));
+        json_object_get(u->record, "stage"), "by_manifest",
+        json_object_get(u->record, "by_manifest"));
 }
 
 /* --- lookups --------------------------------------------------------------------------------- */
@@ -427,6 +467,13 @@ json_t *pieces_grow(struct image_ctx *ctx, const struct pieces_upload *u, int64_
 {
     return update(u, json_pack("{s:I, s:I}", "size", (json_int_t)size, "expires_at",
                                (json_int_t)pieces_stream_expiry(ctx)));
+}
+
+json_t *pieces_note_added(struct image_ctx *ctx, const struct pieces_upload *u, int64_t room)
+{
+    json_int_t added = json_int(u->record, "added", 0) + room;
+    return update(u, json_pack("{s:I, s:I}", "added", added, "expires_at",
+                               (json_int_t)pieces_expiry(ctx, 1)));
 }
 
 json_t *pieces_set_project(const struct pieces_upload *u, const char *project)

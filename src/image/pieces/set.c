@@ -14,6 +14,17 @@ void piece_set_free(struct piece_set *set)
     set->found = NULL;
 }
 
+/* Its time is negative, so it replaces neither a whole piece nor one that lacks fewer chunks. */
+void piece_mark_partial(struct chunk_piece *piece, uint32_t lacking)
+{
+    piece->at_us = -(int64_t)lacking;
+}
+
+bool piece_is_partial(const struct chunk_piece *piece)
+{
+    return piece->at_us < 0;
+}
+
 static bool newer(const struct chunk_piece *a, const struct chunk_piece *b)
 {
     return a->at_us != b->at_us

@@ -298,7 +298,8 @@ static bool checks_here(struct image_ctx *ctx, const struct pieces_upload *u)
     if (u->state == PIECES_CHECKING) {
         return u->host == ctx->self;
     }
-    return u->state == PIECES_UPLOADING && u->count > 1 &&
+    /* A stored form can only be checked through its map, which comes last. */
+    return u->state == PIECES_UPLOADING && u->count > 1 && !u->mapped &&
            pieces_checker(ctx, u, NULL) == ctx->self;
 }
 

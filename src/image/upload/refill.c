@@ -10,7 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "image/change.h"
 #include "image/upload/pipeline.h"
+#include "image/upload/refill.h"
 #include "tessera/model/image_form.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/log.h"
@@ -48,14 +50,26 @@ static void reported(struct meta_submit *req, int status, json_t *result, const 
     end(f, status, err);
 }
 
-static void add_replicas(json_t *commands, const struct replica_result *sealed,
-                         const char *manifest)
+/* Takes @command. The record may be from a time when the hosts did not compress. */
+static json_t *with_room(struct image_ctx *ctx, const struct replica_result *sealed,
+                         json_t *command)
 {
+    json_t *stored = cluster_stored_command(ctx->load, &sealed->manifest, &sealed->data);
+    return stored != NULL ? tsr_need(change_batch(command, SIZE_MAX, stored)) : command;
+}
+
+json_t *refill_report(struct image_ctx *ctx, const struct replica_result *sealed, bool measured)
+{
+    char manifest[65];
+    json_t *commands = json_array();
+    hex_encode(sealed->manifest.bytes, sizeof(sealed->manifest.bytes), manifest);
     for (size_t i = 0; i < sealed->sealed_count; i++) {
         json_array_append_new(
             commands, json_pack("{s:s,s:s,s:I,s:s}", "op", "image.replica", "manifest", manifest,
                                 "host", (json_int_t)sealed->sealed[i], "state", "present"));
     }
+    json_t *batch = tsr_need(json_pack("{s:s,s:o}", "op", "batch", "commands", commands));
+    return measured ? with_room(ctx, sealed, batch) : batch;
 }
 
 static json_t *unmap_command(const struct image_refill *f, const struct replica_result *sealed)
@@ -78,23 +92,11 @@ static void on_sealed(void *arg)
         end(f, err_set(&err, TSR_EINVAL, "This is not the data of image %s.", f->id), &err);
         return;
     }
-    json_t *commands = json_array();
-    if (f->unmaps) {
-        json_array_append_new(commands, unmap_command(f, sealed));
-    } else {
-        add_replicas(commands, sealed, manifest);
-    }
-    /* The record may be from a time when the hosts did not compress. */
-    json_t *stored = cluster_stored_command(f->ctx->load, &sealed->manifest, &sealed->data);
-    if (stored != NULL) {
-        json_array_append_new(commands, stored);
-    }
+    json_t *command = f->unmaps ? with_room(f->ctx, sealed, unmap_command(f, sealed))
+                                : refill_report(f->ctx, sealed, true);
     f->reporting = true;
-    f->report = (struct meta_submit){
-        .loop = f->ctx->loop,
-        .command = tsr_need(json_pack("{s:s,s:o}", "op", "batch", "commands", commands)),
-        .cb = reported,
-        .arg = f};
+    f->report =
+        (struct meta_submit){.loop = f->ctx->loop, .command = command, .cb = reported, .arg = f};
     meta_submit(f->ctx->meta, &f->report);
 }
 
@@ -116,12 +118,13 @@ static bool is_home(const json_t *record, const struct placement_host *host,
         placed = placed || json_integer_value(json_array_get(placement, i)) == (json_int_t)host->id;
     }
     bool recorded = strcmp(json_str_or(json_obj(record, "replicas"), id, ""), "present") == 0;
-    return placed && host->up && host->image_role && (recorded || placement_may_fit(host, data));
+    return placed && host->up && host->image_role && (host->flaws & FLAW_SKIPPED) == 0 &&
+           (recorded || placement_may_fit(host, data));
 }
 
 /* The hosts of the placement, or others if none of them can take it. One replica is enough, because
  * the sender still has the data, and repairs make the others. */
-static int choose_hosts(struct image_ctx *ctx, const json_t *record, struct upload_hosts *out,
+int refill_choose_hosts(struct image_ctx *ctx, const json_t *record, struct upload_hosts *out,
                         struct err *err)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
@@ -182,7 +185,7 @@ int image_refill_start(struct image_ctx *ctx, const struct image_refill_options 
     bool unmaps = length != image_form_length(options->record);
     int rv = check_image(options->record, length, err);
     if (rv != 0 || (unmaps && (rv = expect_plain(options->record, &expected, err)) != 0) ||
-        (rv = choose_hosts(ctx, options->record, &hosts, err)) != 0) {
+        (rv = refill_choose_hosts(ctx, options->record, &hosts, err)) != 0) {
         return rv;
     }
     struct image_refill *f = tsr_need(calloc(1, sizeof(*f)));

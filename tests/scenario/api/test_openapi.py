@@ -135,6 +135,13 @@ def images(api):
     api("setFormat", {"disk_format": "raw"})
     api("setReplicas", {"replicas": 2})
     api("refillImage", b"0123456789")
+    manifest = api.client.call("GET", f"/v1/images/{image}/manifest").data
+    api("sendImageChunks", manifest)
+    api.words["image"] = api.client.create("copied").json()["id"]
+    api.words["upload"] = api("startUploadByManifest", {"manifest": hashlib.sha256(manifest).hexdigest(), "length": 10, "chunk_bytes": 4 * lib.MIB})["id"]
+    api("sendPieceChunks", manifest + b"0123456789", piece=0)
+    api("cancelUpload")
+    api.words["image"] = image
     api("verifyReplica", {"host": "host1", "run": 7})
     api("setOrigin", {"from": "elsewhere", "created_at": "2020-01-01T00:00:00Z", "updated_at": "2020-01-01T00:00:00Z"})
     api("listOrigins", all="true")

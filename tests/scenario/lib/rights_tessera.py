@@ -146,6 +146,8 @@ GET    /v1/images/{{id}}/inspect           | cluster!       | -
 POST   /v1/images/{{id}}/verify <empty>    | cluster!       | 400
 PUT    /v1/images/{{id}}/origin <empty>    | cluster!       | 400
 PUT    /v1/images/{{id}}/data <empty>      | cluster!       | 409 queued; 400
+POST   /v1/images/{{id}}/chunks <empty>    | cluster!       | 409 queued; 400
+POST   /v1/images/{{id}}/chunks/upload <empty> | cluster!   | 400
 POST   /v1/images/{{id}}/requeue <empty>   | cluster!       | 400
 PUT    /v1/images/{{id}}/format <raw>      | modify_image   | 409 not data; -
 GET    /v1/images/{{id}}/compressed        | download_image | 204 not data; 403 deactivated and not admin; 200
@@ -180,6 +182,7 @@ POST   /v1/uploads/check <planned>   | add_image      | 204
 GET    {UPLOAD}                      | token          | 200 {ITS}; 404
 GET    {UPLOAD}/pieces               | token          | 200 {ITS}; 404
 PUT    {UPLOAD}/pieces <data>        | token          | - {ITS}; 404
+POST   {UPLOAD}/chunks <empty>       | cluster!       | 400
 POST   {UPLOAD}/seal                 | token          | 409 {ITS}; 404
 DELETE {UPLOAD}                      | token          | - {ITS}; 404
 

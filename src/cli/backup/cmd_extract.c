@@ -1,20 +1,18 @@
 /* tessera backup extract: writes one image of a backup as `tessera image export` would, without a
- * cluster. image.json comes last, so an export that has it is complete. */
-#include <errno.h>
+ * cluster. image.json comes last, so an export that has it is complete. After a salvage it still
+ * has the image's checksums, so that no import takes the zeros for the image. */
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "agents/backup/backup_map.h"
+#include "agents/backup/backup_objects.h"
 #include "agents/backup/backup_order.h"
 #include "cli/backup/commands.h"
+#include "cli/image/salvage_report.h"
 #include "cli/image/export_folder.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/client/meter.h"
-#include "tessera/client/sink.h"
 #include "tessera/model/backup_file.h"
 #include "tessera/model/image_fields.h"
 #include "tessera/model/image_form.h"
@@ -26,7 +24,7 @@ struct extraction {
     const char *reading; /* the backup that is being searched */
     const char *file;    /* the one that has the record; NULL until its search has ended */
     json_t *record;
-    bool has_data, by_id;
+    bool has_data, by_id, salvages;
     struct chunk_id manifest;
     size_t fitting;    /* images of that name in @file that are not deleted */
     json_t *namesakes; /* id -> {owner, deleted, backup}, as the newest backup with that id says */
@@ -207,58 +205,39 @@ static json_t *shown_of(const json_t *record)
 
 /* --- the data ------------------------------------------------------------------------------- */
 
-static int copy_chunks(struct backup_map *from, int fd, struct checksum_state *sum, const char *out,
-                       struct err *err)
+static int read_manifest(const void *arg, struct manifest *out, struct err *err)
 {
-    const struct manifest *m = from->plain;
-    char_auto_t *chunk = tsr_need(malloc(m->chunk_bytes));
-    struct sink *sink = tsr_need(sink_open(fd, 0, sum));
-    struct meter meter;
-    int rv = 0, error = 0;
-    meter_start(&meter, NULL, 0);
-    for (uint32_t n = 0; n < m->count && rv == 0 && error == 0; n++) {
-        rv = backup_map_read(from, n, chunk, err);
-        if (rv == 0) {
-            error = sink_add(sink, chunk, manifest_chunk_size(m, n));
-        }
-        meter_set(&meter, (int64_t)n * m->chunk_bytes, (int64_t)m->size);
-    }
-    error = sink_close(sink);
-    meter_end(&meter);
-    if (error == 0 && rv == 0 && ftruncate(fd, (off_t)m->size) != 0) { /* it may end with a hole */
-        error = errno;
-    }
-    if (error != 0) {
-        return err_set(err, TSR_EIO, "the export cannot be written to %.100s: %s", out,
-                       strerror(error));
-    }
-    if (rv == 0 && checksum_finish(sum) != 0) {
-        return err_set(err, TSR_ECORRUPT, "the data does not have the image's size and checksum");
-    }
-    return rv;
+    const struct extraction *x = arg;
+    return backup_objects_read_manifest(x->dir, &x->manifest, out, err);
 }
 
-static int write_data(const struct extraction *x, const json_t *image, const char *out)
+static int read_chunk(const void *arg, const struct manifest *m, uint32_t n, void *out,
+                      struct err *err)
+{
+    const struct extraction *x = arg;
+    return backup_objects_read_chunk(x->dir, m, n, out, err);
+}
+
+static int write_data(const struct extraction *x, struct extract *data, const char *out)
 {
     char path[USER_FILE_ROOM];
     struct output to;
     struct err err = {0};
-    struct backup_map from = {0};
-    struct checksum_state sum;
     (void)snprintf(path, sizeof(path), "%.4000s/data", out);
     int fd = output_find(&to, path) ? output_open(&to, 0600) : -1;
     if (fd < 0) {
         return CLI_FAILED;
     }
+    const struct extract_files files = {read_manifest, read_chunk, x,
+                                        image_form_is_mapped(x->record)};
     bool good =
-        checksum_init(&sum, image, &err) == 0 &&
-        backup_map_open(&from, x->dir, &x->manifest, image_form_is_mapped(x->record), &err) == 0 &&
-        copy_chunks(&from, fd, &sum, out, &err) == 0;
+        extract_open_files(data, &files, &err) == 0 && extract_write(data, &to, fd, &err) == 0;
     if (!good) {
         (void)complain(x->dir->path, &err);
     }
-    checksum_free(&sum);
-    backup_map_close(&from);
+    if (!x->salvages && data->lost_bytes > 0) {
+        (void)fputs("tessera: --salvage writes the parts of the image that can be read\n", stderr);
+    }
     return output_close(&to, fd, good) ? CLI_OK : CLI_FAILED;
 }
 
@@ -270,7 +249,9 @@ static int write_export(void *arg, const char *out)
     if (add_members(x, image, &err) != 0) {
         return complain(x->dir->path, &err);
     }
-    int rv = x->has_data ? write_data(x, image, out) : CLI_OK;
+    struct extract data
+        __attribute__((cleanup(extract_close))) = {.image = image, .salvages = x->salvages};
+    int rv = x->has_data ? write_data(x, &data, out) : CLI_OK;
     if (rv != CLI_OK || (rv = export_folder_write_record(out, image)) != CLI_OK) {
         return rv;
     }
@@ -278,18 +259,22 @@ static int write_export(void *arg, const char *out)
     if (x->cli->json) {
         json_auto_t *result = json_pack("{s:s,s:s,s:b,s:s?}", "id", id, "backup", x->file,
                                         "has_data", x->has_data, "owner", json_str(image, "owner"));
+        if (x->salvages) {
+            salvage_report_add(&data, result);
+        }
         print_json(result);
     } else if (!x->cli->quiet) {
         (void)printf("%s: image %s from %s%s\n", out, id, x->file,
                      x->has_data ? "" : ", where it has no data");
         print_fact("Owner", json_str(image, "owner"));
     }
-    return CLI_OK;
+    return salvage_report_print(&data);
 }
 
 int cmd_backup_extract(struct cli *cli)
 {
     const char *only = cli_option(cli, "--backup");
+    bool salvages = cli_flag(cli, "--salvage");
     struct err err = {0};
     backup_dir_auto_t dir = {.lock = -1};
     json_auto_t *backups = NULL;
@@ -305,7 +290,11 @@ int cmd_backup_extract(struct cli *cli)
         return CLI_USAGE;
     }
     json_auto_t *namesakes = tsr_need(json_object());
-    struct extraction x = {.cli = cli, .dir = &dir, .word = cli->argv[1], .namesakes = namesakes};
+    struct extraction x = {.cli = cli,
+                           .dir = &dir,
+                           .word = cli->argv[1],
+                           .salvages = salvages,
+                           .namesakes = namesakes};
     bool found = backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_READ, &err) == 0 &&
                  backup_order_list(dir.path, &backups, &err) == 0 &&
                  find_image(&x, backups, only, &err) == 0;

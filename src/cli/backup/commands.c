@@ -121,7 +121,10 @@ const struct cli_command cli_backup_commands[] = {
         .details = "This needs no cluster. It takes the image with this id or name from the newest "
                    "backup that has it, and writes the directory OUT for `image import`. A name "
                    "that several projects have used needs the id instead.",
-        .options = CLI_OPTIONS(CLI_VALUE("--backup", "FILE", "Use this backup of the directory")),
+        .options =
+            CLI_OPTIONS(CLI_VALUE("--backup", "FILE", "Use this backup of the directory"),
+                        CLI_FLAG("--salvage", "Write zeros for what cannot be read, list those "
+                                              "ranges, and exit with 1 if there are any")),
         .examples = CLI_EXAMPLES("tessera backup extract /srv/backups debian-12 debian-12.export"),
         .run = cmd_backup_extract,
     },

@@ -1,5 +1,5 @@
 /* tessera image download: chooses where the data goes, and protects what is there. The transfer
- * itself is in transfer/download.c. */
+ * itself is in transfer/download.c, and that of --salvage in transfer/extract.c. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -7,11 +7,24 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "cli/image/salvage_report.h"
 #include "cli/image/commands.h"
 #include "cli/image/images.h"
 #include "cli/terminal/confirm.h"
 #include "client/transfer/download.h"
 #include "tessera/client/user_file.h"
+
+static int say_failure(const struct err *err)
+{
+    (void)fprintf(stderr, "tessera: %s\n", err->msg);
+    return cli_exit_code(err->code);
+}
+
+static int write_salvage(struct extract *salvage, const struct output *to, int fd)
+{
+    struct err err = {0};
+    return extract_write(salvage, to, fd, &err) == 0 ? CLI_OK : say_failure(&err);
+}
 
 /* --- into a file ---------------------------------------------------------------------------- */
 
@@ -58,7 +71,27 @@ static void inherit_access(const struct output *to, const struct stat *old)
     (void)close(fd);
 }
 
-static int into_file(struct cli *cli, const json_t *image, const struct output *to)
+static int salvage_to_part(struct extract *salvage, const struct output *to)
+{
+    int fd = output_open(to, 0600);
+    if (fd < 0) {
+        return CLI_FAILED;
+    }
+    int rv = write_salvage(salvage, to, fd);
+    if (rv == CLI_OK && fsync(fd) != 0) {
+        user_file_complain(to->path, errno);
+        rv = CLI_FAILED;
+    }
+    if (rv != CLI_OK) {
+        (void)unlink(to->part);
+    }
+    (void)close(fd);
+    return rv;
+}
+
+/* @salvage is NULL for an ordinary download, here and in into_stream. */
+static int into_file(struct cli *cli, const json_t *image, struct extract *salvage,
+                     const struct output *to)
 {
     struct stat old;
     bool replaces = stat(to->path, &old) == 0;
@@ -68,7 +101,8 @@ static int into_file(struct cli *cli, const json_t *image, const struct output *
     if (replaces) {
         (void)umask(077); /* the old file may be private */
     }
-    int rv = cli_exit_code(download_to_part(&cli->conn, image, to->part));
+    int rv = salvage != NULL ? salvage_to_part(salvage, to)
+                             : cli_exit_code(download_to_part(&cli->conn, image, to->part));
     if (rv != CLI_OK) {
         return rv;
     }
@@ -112,7 +146,8 @@ static int check_disk(int fd, const struct output *to, const json_t *image, bool
     return cli_confirm_loss(yes || to->standard, text);
 }
 
-static int into_stream(struct cli *cli, const json_t *image, const struct output *to, bool yes)
+static int into_stream(struct cli *cli, const json_t *image, struct extract *salvage,
+                       const struct output *to, bool yes)
 {
     struct stat st;
     int fd = output_open(to, 0);
@@ -127,18 +162,59 @@ static int into_stream(struct cli *cli, const json_t *image, const struct output
                     stderr);
         rv = CLI_USAGE;
     }
-    if (rv == CLI_OK &&
-        (rv = cli_exit_code(download_to_stream(&cli->conn, image, fd, to->path))) != CLI_OK &&
-        disk) {
-        (void)fprintf(stderr, "tessera: %s may be partly overwritten\n", to->path);
+    if (rv == CLI_OK) {
+        rv = salvage != NULL ? write_salvage(salvage, to, fd)
+                             : cli_exit_code(download_to_stream(&cli->conn, image, fd, to->path));
+        if (rv != CLI_OK && disk) {
+            (void)fprintf(stderr, "tessera: %s may be partly overwritten\n", to->path);
+        }
     }
     return output_close(to, fd, rv == CLI_OK) || rv != CLI_OK ? rv : CLI_FAILED;
+}
+
+/* --- the command ---------------------------------------------------------------------------- */
+
+static bool holds_data(const struct output *to)
+{
+    struct stat st;
+    int rv = to->standard ? fstat(STDOUT_FILENO, &st) : stat(to->path, &st);
+    return rv == 0 && (S_ISBLK(st.st_mode) || (S_ISREG(st.st_mode) && st.st_size > 0));
+}
+
+static int salvage_image(struct cli *cli, const json_t *image, const struct output *to, bool yes)
+{
+    struct site site;
+    struct err err = {0};
+    if (connection_site(&site, &cli->conn, &err) != 0) {
+        return say_failure(&err);
+    }
+    site_link_auto_t link = site_link_new(&site);
+    struct extract x __attribute__((cleanup(extract_close))) = {.image = image, .salvages = true};
+    int rv = extract_open_cluster(&x, &link, &err);
+    if (rv == TSR_EFORBIDDEN) {
+        (void)err_wrap(&err, rv, "--salvage is for administrators");
+    }
+    if (rv != 0) {
+        return say_failure(&err);
+    }
+    if (x.all_lost && holds_data(to)) {
+        (void)fprintf(stderr, "tessera: nothing can be saved, so %s stays as it is: %s\n", to->path,
+                      x.cause.msg);
+        return CLI_FAILED;
+    }
+    rv = to->direct ? into_stream(cli, image, &x, to, yes) : into_file(cli, image, &x, to);
+    if (rv == CLI_OK && cli->json && !to->direct) {
+        json_auto_t *result = json_pack("{s:s?}", "id", json_str(image, "id"));
+        salvage_report_add(&x, result);
+        print_json(result);
+    }
+    return rv != CLI_OK ? rv : salvage_report_print(&x);
 }
 
 int cmd_image_download(struct cli *cli)
 {
     const char *file = cli_option(cli, "--file");
-    bool yes = cli_flag(cli, "--yes");
+    bool yes = cli_flag(cli, "--yes"), salvages = cli_flag(cli, "--salvage");
     json_auto_t *image = NULL;
     struct output to;
     int rv = cli->argc == 1 ? cli_connect_image(cli) : CLI_USAGE;
@@ -152,5 +228,10 @@ int cmd_image_download(struct cli *cli)
     if (!output_find(&to, file != NULL ? file : "-")) {
         return CLI_FAILED;
     }
-    return to.direct ? into_stream(cli, image, &to, yes) : into_file(cli, image, &to);
+    if (salvages) {
+        /* The part that an earlier download has left may have bytes that the cluster has lost. */
+        (void)snprintf(to.part, sizeof(to.part), "%s.partial", to.path);
+        return salvage_image(cli, image, &to, yes);
+    }
+    return to.direct ? into_stream(cli, image, NULL, &to, yes) : into_file(cli, image, NULL, &to);
 }

@@ -118,6 +118,8 @@ const struct cli_command cli_image_commands[] = {
                    "file or disk that is in use.",
         .options = CLI_OPTIONS(
             CLI_VALUE("--file", "FILE", "Write to this file or device (default: standard output)"),
+            CLI_FLAG("--salvage", "For administrators: write zeros for what cannot be read, list "
+                                  "those ranges, and exit with 1 if there are any"),
             CLI_FLAG("--yes", "Overwrite a disk without asking")),
         .examples = CLI_EXAMPLES("tessera image download debian-13 --file debian.qcow2"),
         .run = cmd_image_download,

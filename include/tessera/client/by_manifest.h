@@ -12,9 +12,10 @@ struct by_manifest {
     const char *image; /* its id */
     /* Use the routes of administrators, which include staged data and bill nobody. */
     bool for_backup;
-    /* Only for by_manifest_fetch, and for administrators: of a mapped image, get the stored
-     * manifest, as backups always do. Any other image has only one, and so has an older host. */
-    bool stored_form;
+    /* Only for by_manifest_fetch; may be NULL. With "?form=stored", administrators get the stored
+     * manifest of a mapped image, as backups always do. Any other image has only one, and so has an
+     * older host. */
+    const char *query;
 };
 
 /* Both calls fail with a sentence in @err, and with one of these codes or that of the connection:

@@ -4,8 +4,10 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/random.h>
 
 #include "agents/backup/fill_send.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
@@ -24,6 +26,7 @@ struct fill {
     const struct backup_dir *dir;
     struct site_link link;
     bool quick;
+    uint32_t run;     /* random for each round: a host hashes a shared chunk once in it */
     bool last;        /* this round only looks */
     bool sent;        /* this round has sent something, so another one must follow */
     bool busy;        /* the cluster has refused something for now */
@@ -32,7 +35,7 @@ struct fill {
     json_t *images;   /* of this round, by id: {name, size, deleted} */
     json_t *hashed;   /* its keys are manifests whose data a host has hashed during this run */
     json_t *hopeless; /* by manifest: why sending it again would not help */
-    json_t *filled;   /* by manifest: its size */
+    json_t *filled;   /* by manifest: how much of its image came from the backup */
     json_t *unserved; /* of this round */
     struct fill_refused refused;
     struct progress progress;
@@ -49,25 +52,31 @@ static void show(void *arg, int64_t done)
 
 /* --- what the hosts have -------------------------------------------------------------------- */
 
-/* 1: the replica on @host is whole. 0: it is not, or the host cannot tell. */
+/* 1: the replica on @host is whole. 0: it is not, or the host cannot tell. The check goes on after
+ * a bad chunk, because the host must know of all before it is asked which ones it lacks. */
 static int check_replica(struct fill *f, const char *id, const char *host, bool quick)
 {
     char path[128];
     (void)snprintf(path, sizeof(path), "/v1/images/%.64s/verify", id);
+    bool whole = true;
     for (int64_t next = 0, count = 1; next < count;) {
         json_auto_t *answer = NULL, *body = json_pack("{s:s,s:I,s:b}", "host", host, "from",
                                                       (json_int_t)next, "quick", quick);
+        if (!quick) {
+            json_set_int(body, "run", f->run);
+        }
         f->link.impatient = true; /* a host that has just died is not waited for */
         int status = site_call(&f->link, "POST", path, body, &answer, &f->err);
         f->link.impatient = false;
-        if (status != 200 || json_int(answer, "bad", 1) != 0 || json_int(answer, "gone", 1) != 0) {
+        if (status != 200) {
             return status < 0 ? status : 0;
         }
+        whole = whole && json_int(answer, "bad", 1) == 0 && json_int(answer, "gone", 1) == 0;
         next = json_int(answer, "next", 0);
         count = json_int(answer, "chunks", 0);
         show(f, 0);
     }
-    return 1;
+    return whole;
 }
 
 static int check_replicas(struct fill *f, const char *id, const json_t *replicas, bool quick)
@@ -117,7 +126,6 @@ static int send_image(struct fill *f, const char *id, const char *manifest, int6
                              .dir = f->dir,
                              .image = id,
                              .manifest = manifest,
-                             .whole = f->hashed,
                              .refused = &f->refused,
                              .progress = show,
                              .arg = f};
@@ -129,9 +137,12 @@ static int send_image(struct fill *f, const char *id, const char *manifest, int6
     f->sent = f->sent || outcome == FILL_STORED || outcome == FILL_NOT_NOW;
     f->busy = f->busy || outcome == FILL_NOT_NOW;
     f->lacks_data = f->lacks_data || outcome == FILL_NOT_IN_BACKUP;
+    if (outcome == FILL_STORED || send.sent_bytes > 0) {
+        int64_t sent = json_int(f->filled, manifest, 0) + send.sent_bytes;
+        json_set_int(f->filled, manifest, send.sent_all ? size : sent);
+    }
     if (outcome == FILL_STORED) {
         json_set_bool(f->hashed, manifest, true);
-        json_set_int(f->filled, manifest, size);
         return 0;
     }
     f->no_room = f->no_room || outcome == FILL_NO_ROOM;
@@ -221,6 +232,7 @@ static int run_round(struct fill *f)
     f->images = tsr_need(json_object());
     (void)json_array_clear(f->unserved);
     f->sent = f->busy = false;
+    tsr_assert(getrandom(&f->run, sizeof(f->run), 0) == sizeof(f->run));
     f->with_data = f->deleted = f->images_left = f->bytes_left = 0;
     int rv = list_deleted(f);
     if (rv == 0) {
@@ -338,7 +350,6 @@ int fill_run(struct site *cluster, const struct backup_dir *dir, bool quick,
         (void)err_set(err, rv, "%s", f.err.msg);
     }
     json_decref(f.images);
-    fill_send_forget(&f.refused);
     site_link_free(&f.link);
     return rv;
 }

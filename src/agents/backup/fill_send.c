@@ -4,42 +4,126 @@
 #include <string.h>
 
 #include "agents/backup/backup_objects.h"
-#include "client/transfer/refusal.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/client/by_manifest.h"
+#include "tessera/client/missing_chunks.h"
 #include "tessera/client/retry.h"
 
-enum { SEAL_MS = 3600 * 1000 /* the hosts sync everything before they answer */ };
 enum { RETURN_MS = 7000 /* until the hosts have removed the data of a failed request */ };
 
-struct body {
+struct sending {
     struct fill_send *s;
-    const struct manifest *m;
+    struct site_link link;
+    struct chunk_id name;
+    struct manifest manifest;
     char *chunk;
-    uint32_t next;
-    size_t size, at; /* in `chunk` */
-    int64_t done;
-    bool unreadable;
+    struct id_set damaged; /* chunks whose files are there, but could not be read */
+    struct err damage;     /* of the last of these */
+    bool found_damage;     /* in the present attempt */
+    struct fill_room room; /* of the chunks that the cluster lacks; 0: it has not named any */
+    bool sent_part;        /* the backup had only some of them */
 };
 
-static long read_body(void *arg, void *out, size_t room)
+/* Whether the cluster gives the manifest that its record names. */
+static bool fetch_manifest(struct sending *x, struct manifest *out)
 {
-    struct body *b = arg;
-    if (b->at == b->size && b->next < b->m->count) {
-        b->s->progress(b->s->arg, b->done);
-        if (backup_objects_read_chunk(b->s->dir, b->m, b->next, b->chunk, &b->s->err) != 0) {
-            b->unreadable = true;
-            return TSR_EIO;
-        }
-        b->size = manifest_chunk_size(b->m, b->next++);
-        b->at = 0;
+    const struct by_manifest from = {.link = &x->link, .image = x->s->image, .for_backup = true};
+    struct chunk_id name;
+    if (by_manifest_fetch(&from, out, &name, NULL) != 0) {
+        return false;
     }
-    size_t size = b->size - b->at < room ? b->size - b->at : room;
-    memcpy(out, b->chunk + b->at, size);
-    b->at += size;
-    b->done += (int64_t)size;
-    return (long)size;
+    if (!chunk_id_equal(&name, &x->name)) {
+        manifest_free(out);
+        return false;
+    }
+    return true;
 }
+
+/* --- the backup as the source of chunks ----------------------------------------------------- */
+
+static int read_chunk(void *arg, const struct chunk_choice *choice, uint32_t n,
+                      const void **data_out, struct err *err)
+{
+    struct sending *x = arg;
+    (void)choice;
+    x->s->progress(x->s->arg, (int64_t)n * x->manifest.chunk_bytes);
+    *data_out = x->chunk;
+    int rv = backup_objects_read_chunk(x->s->dir, &x->manifest, n, x->chunk, err);
+    if (rv != 0) {
+        x->damage = *err;
+        x->found_damage = id_set_add(&x->damaged, &x->manifest.chunks[n]) == 0;
+    }
+    return rv;
+}
+
+/* Measures the chosen chunks. Those without a good file leave the choice, and the error names one.
+ */
+static int measure(const struct sending *x, struct chunk_choice *choice, struct fill_room *out,
+                   struct err *err)
+{
+    const struct manifest *m = &x->manifest;
+    char name[BACKUP_OBJECT_NAME];
+    struct space_data data = {.length = {(int64_t)m->size}, .measured_as = SPACE_PACKED};
+    int rv = 0;
+    for (uint32_t n = 0; n < m->count; n++) {
+        const struct chunk_id *id = &m->chunks[n];
+        if (chunk_id_is_zero(id) || !missing_chunks_is_chosen(choice, n)) {
+            continue;
+        }
+        int64_t size = backup_objects_size(x->s->dir, BACKUP_CHUNK, id);
+        if (size >= 0 && !id_set_has(&x->damaged, id)) {
+            data.distinct.n += (int64_t)manifest_chunk_size(m, n);
+            data.measured.n += size;
+            continue;
+        }
+        rv = size >= 0
+                 ? err_set(err, x->damage.code, "%s", x->damage.msg)
+                 : err_set(err, (int)size, "%s %s", backup_objects_name(BACKUP_CHUNK, id, name),
+                           size == TSR_ENOENT ? "is missing" : "cannot be read");
+        if (choice->chosen != NULL) {
+            choice->chosen[n] = false;
+        }
+    }
+    out->plain = space_cost(&data, (struct space_host){.form = SPACE_PLAIN}).high;
+    out->packed = space_cost(&data, (struct space_host){.form = SPACE_PACKED}).high;
+    return rv;
+}
+
+/* A damaged replica keeps every chunk that it gets, and another backup may have the rest. A host
+ * without the manifest would throw them away. */
+static bool part_would_help(struct sending *x)
+{
+    struct manifest theirs = {0};
+    if (x->sent_part || !fetch_manifest(x, &theirs)) {
+        return false;
+    }
+    manifest_free(&theirs);
+    return true;
+}
+
+static int approve(void *arg, struct chunk_choice *choice, struct err *err)
+{
+    struct sending *x = arg;
+    const struct fill_refused *refused = x->s->refused;
+    struct fill_room room;
+    int rv = measure(x, choice, &room, err);
+    if (choice->chosen == NULL) {
+        return rv; /* an older cluster may have most of them, so their room says nothing */
+    }
+    if (rv != 0 && (room.plain.n == 0 || !part_would_help(x))) {
+        return rv;
+    }
+    x->sent_part = rv != 0;
+    x->room = room;
+    if (refused->any && room.plain.n >= refused->least.plain.n &&
+        room.packed.n >= refused->least.packed.n) {
+        return err_set(err, TSR_ENOSPC, "the hosts have no room for it");
+    }
+    return 0;
+}
+
+/* --- the outcome ---------------------------------------------------------------------------- */
 
 static enum fill_sent blame_backup(struct fill_send *s)
 {
@@ -47,165 +131,76 @@ static enum fill_sent blame_backup(struct fill_send *s)
     return FILL_NOT_IN_BACKUP;
 }
 
-static enum fill_sent judge_reply(struct fill_send *s, const struct http_client_reply *reply)
+static void note_refused(struct fill_refused *refused, struct fill_room room)
 {
-    if (reply->status == 204) {
+    struct fill_room *least = &refused->least;
+    least->plain = !refused->any || room.plain.n < least->plain.n ? room.plain : least->plain;
+    least->packed = !refused->any || room.packed.n < least->packed.n ? room.packed : least->packed;
+    refused->any = true;
+}
+
+static enum fill_sent outcome_of(int status)
+{
+    switch (status) {
+    case 0:
         return FILL_STORED;
-    }
-    json_auto_t *answer =
-        reply->body.size > 0 ? json_parse(reply->body.data, reply->body.size) : NULL;
-    site_refusal(s->link->site, reply, &s->err);
-    if (upload_lacks_room(reply->status, answer)) {
+    case TSR_ENOSPC:
         return FILL_NO_ROOM;
-    }
-    return reply->status == 401 || retry_is_busy(reply->status) ? FILL_NOT_NOW : FILL_FAILED;
-}
-
-static enum fill_sent put_data(struct fill_send *s, const struct manifest *m)
-{
-    char path[128];
-    struct err why = {0};
-    struct http_client_reply reply = {0};
-    char_auto_t *chunk = tsr_need(malloc(m->chunk_bytes));
-    struct body body = {.s = s, .m = m, .chunk = chunk};
-    struct http_client_request request = {.method = "PUT",
-                                          .content_type = "application/octet-stream",
-                                          .read_body = read_body,
-                                          .read_size = (int64_t)m->size,
-                                          .stall_timeout_ms = SEAL_MS,
-                                          .arg = &body};
-    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/data", s->image);
-    int status = site_transfer(s->link, path, &request, &reply, &why);
-    if (status >= 0) {
-        enum fill_sent sent = judge_reply(s, &reply);
-        http_client_reply_free(&reply);
-        if (sent == FILL_NO_ROOM && body.done > 0) {
-            retry_pause(RETURN_MS); /* otherwise the next image would find the disks full */
-        }
-        return sent;
-    }
-    if (body.unreadable) {
-        return blame_backup(s);
-    }
-    (void)err_set(&s->err, status, "%s does not answer: %s", s->link->site->name, why.msg);
-    return status == TSR_EEOF || status == TSR_EIO ? FILL_NOT_NOW : FILL_NO_ANSWER;
-}
-
-/* --- room ----------------------------------------------------------------------------------- */
-
-enum { KEY_BYTES = 8 }; /* if two names begin alike, an image is at worst sent in vain */
-
-void fill_send_forget(struct fill_refused *refused)
-{
-    json_decref(refused->counted);
-    map_free(&refused->chunks);
-}
-
-static int read_manifest(const struct backup_dir *dir, const char *hex, struct manifest *out,
-                         struct err *err)
-{
-    struct chunk_id id;
-    if (hex_decode(hex, strlen(hex), id.bytes, sizeof(id.bytes)) != 0) {
-        return err_set(err, TSR_EPROTO, "its record names no manifest");
-    }
-    return backup_objects_read_manifest(dir, &id, out, err);
-}
-
-/* Notes the chunks of the whole images that the backup knows, too. */
-static void count_whole(struct fill_send *s)
-{
-    struct fill_refused *refused = s->refused;
-    const char *hex;
-    json_t *value;
-    refused->counted = refused->counted != NULL ? refused->counted : tsr_need(json_object());
-    json_object_foreach(s->whole, hex, value)
-    {
-        struct manifest m = {0};
-        struct err ignored = {0};
-        if (json_object_get(refused->counted, hex) != NULL) {
-            continue;
-        }
-        json_set_bool(refused->counted, hex, true);
-        bool known = read_manifest(s->dir, hex, &m, &ignored) == 0;
-        for (uint32_t n = 0; known && n < m.count; n++) {
-            if (map_put(&refused->chunks, m.chunks[n].bytes, KEY_BYTES, refused) != 0) {
-                tsr_out_of_memory();
-            }
-        }
-        manifest_free(&m);
+    case TSR_EUNAUTHORIZED:
+    case TSR_EUNAVAILABLE:
+    case TSR_EEOF:
+    case TSR_EIO:
+        return FILL_NOT_NOW;
+    case TSR_EINVAL:
+    case TSR_ECONFLICT:
+    case TSR_EFORBIDDEN:
+        return FILL_FAILED;
+    default:
+        return FILL_NO_ANSWER;
     }
 }
 
-/* Measures the chunks that the cluster is not known to have. It fails if one has no file. */
-static int measure(struct fill_send *s, const struct manifest *m, struct fill_room *out)
+static enum fill_sent send_chunks(struct sending *x)
 {
-    char name[BACKUP_OBJECT_NAME];
-    struct space_seen seen = {0};
-    struct space_data data = {.length = {(int64_t)m->size}, .measured_as = SPACE_PACKED};
-    int rv = 0;
-    for (uint32_t n = 0; n < m->count && rv == 0; n++) {
-        const struct chunk_id *id = &m->chunks[n];
-        if (!space_seen_add(&seen, m, n)) {
-            continue;
-        }
-        int64_t size = backup_objects_size(s->dir, BACKUP_CHUNK, id);
-        if (size < 0) {
-            rv = err_set(&s->err, (int)size, "%s %s", backup_objects_name(BACKUP_CHUNK, id, name),
-                         size == TSR_ENOENT ? "is missing" : "cannot be read");
-        } else if (map_get(&s->refused->chunks, id->bytes, KEY_BYTES) == NULL) {
-            data.distinct.n += (int64_t)manifest_chunk_size(m, n);
-            data.measured.n += size;
-        }
+    struct fill_send *s = x->s;
+    char_auto_t *chunk = tsr_need(malloc(x->manifest.chunk_bytes));
+    struct missing_chunks t = {.link = &x->link,
+                               .manifest = &x->manifest,
+                               .approve = approve,
+                               .read = read_chunk,
+                               .arg = x};
+    x->chunk = chunk;
+    int rv = missing_chunks_refill(&t, s->image, &s->err);
+    while (x->found_damage) { /* the chunks behind it may still help */
+        x->found_damage = x->sent_part = false;
+        rv = missing_chunks_refill(&t, s->image, &s->err);
     }
-    space_seen_free(&seen);
-    out->plain = space_cost(&data, (struct space_host){.form = SPACE_PLAIN}).high;
-    out->packed = space_cost(&data, (struct space_host){.form = SPACE_PACKED}).high;
-    return rv;
-}
-
-static void note_refused(struct fill_send *s, const struct manifest *m)
-{
-    struct fill_refused *refused = s->refused;
-    struct fill_room room, *least = &refused->least;
-    count_whole(s);
-    if (measure(s, m, &room) == 0) {
-        least->plain = !refused->any || room.plain.n < least->plain.n ? room.plain : least->plain;
-        least->packed =
-            !refused->any || room.packed.n < least->packed.n ? room.packed : least->packed;
-        refused->any = true;
+    s->sent_bytes = rv == 0 || (x->sent_part && t.source_failed) ? t.sent_bytes : 0;
+    s->sent_all = rv == 0 && t.had_bytes == 0;
+    if (rv == TSR_ENOSPC && x->room.plain.n > 0) {
+        note_refused(s->refused, x->room);
     }
-}
-
-static enum fill_sent send_manifest(struct fill_send *s, const struct manifest *m)
-{
-    const struct fill_refused *refused = s->refused;
-    struct fill_room room;
-    if (refused->any) {
-        count_whole(s);
+    if (rv == TSR_ENOSPC && t.sent_bytes > 0) {
+        retry_pause(RETURN_MS); /* otherwise the next image would find the disks full */
     }
-    if (measure(s, m, &room) != 0) {
-        return blame_backup(s);
-    }
-    if (refused->any && room.plain.n >= refused->least.plain.n &&
-        room.packed.n >= refused->least.packed.n) {
-        (void)err_set(&s->err, TSR_ENOSPC, "the hosts have no room for it");
-        return FILL_NO_ROOM;
-    }
-    enum fill_sent sent = put_data(s, m);
-    if (sent == FILL_NO_ROOM) {
-        note_refused(s, m);
-    }
-    return sent;
+    return t.source_failed && rv != TSR_ENOSPC ? blame_backup(s) : outcome_of(rv);
 }
 
 enum fill_sent fill_send(struct fill_send *s)
 {
-    struct manifest m = {0};
-    int rv = read_manifest(s->dir, s->manifest, &m, &s->err);
-    if (rv != 0) {
-        return rv == TSR_EPROTO ? FILL_FAILED : blame_backup(s);
+    struct sending x = {.s = s, .link = *s->link};
+    x.link.impatient = true; /* the next round tries again */
+    if (hex_decode(s->manifest, strlen(s->manifest), x.name.bytes, sizeof(x.name.bytes)) != 0) {
+        (void)err_set(&s->err, TSR_EPROTO, "its record names no manifest");
+        return FILL_FAILED;
     }
-    enum fill_sent sent = send_manifest(s, &m);
-    manifest_free(&m);
+    /* An image that is newer than the backup may have lost a chunk that an older one had, too. */
+    if (backup_objects_read_manifest(s->dir, &x.name, &x.manifest, &s->err) != 0 &&
+        !fetch_manifest(&x, &x.manifest)) {
+        return blame_backup(s);
+    }
+    enum fill_sent sent = send_chunks(&x);
+    manifest_free(&x.manifest);
+    id_set_clear(&x.damaged);
     return sent;
 }

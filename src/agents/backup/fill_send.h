@@ -1,9 +1,9 @@
-/* Sends the data of one image from a backup directory to the cluster. It prints nothing. */
+/* Sends the chunks that the cluster lacks of one image from a backup directory. It prints nothing.
+ */
 #ifndef AGENTS_BACKUP_FILL_SEND_H
 #define AGENTS_BACKUP_FILL_SEND_H
 
 #include "agents/backup/backup_dir.h"
-#include "tessera/base/map.h"
 #include "tessera/model/space.h"
 #include "tessera/client.h"
 
@@ -27,21 +27,19 @@ struct fill_room {
 struct fill_refused {
     bool any;
     struct fill_room least; /* data that reaches both figures does not fit either */
-    json_t *counted;        /* its keys are the manifests whose chunks are in `chunks` */
-    struct map chunks;      /* by the beginning of their names */
 };
-void fill_send_forget(struct fill_refused *refused);
 
 struct fill_send {
     struct site_link *link;
     const struct backup_dir *dir;
     const char *image, *manifest; /* its id, and the digest in hexadecimal digits */
-    json_t *whole;                /* its keys are manifests whose data the cluster has */
     struct fill_refused *refused;
     void (*progress)(void *arg, int64_t done);
     void *arg;
     /* out */
-    struct err err; /* unless it was stored */
+    int64_t sent_bytes; /* that the cluster has kept */
+    bool sent_all;      /* the cluster had none of its chunks, or has not said which */
+    struct err err;     /* unless it was stored */
 };
 enum fill_sent fill_send(struct fill_send *s);
 

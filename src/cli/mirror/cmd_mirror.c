@@ -11,6 +11,7 @@
 #include "cli/migrate/migration.h"
 #include "cli/mirror/commands.h"
 #include "cli/mirror/report.h"
+#include "cli/terminal/confirm.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
@@ -184,6 +185,20 @@ static int remember(const struct mirror *mi, struct site_link *here, struct err 
     return mirror_tell(here, mi->source.cluster, event, more, NULL, err);
 }
 
+/* Both sites type the same command on the way back, so the wrong one may easily come first. */
+static int confirm_taking_back(struct mirror *mi, struct worker *w, struct err *err)
+{
+    json_auto_t *images = json_array();
+    int rv = mirror_find_taken_back(w, images, err);
+    if (rv != 0 || json_array_size(images) == 0) {
+        return rv;
+    }
+    mirror_report_taken_back(mi, images);
+    mi->declined = cli_confirm_loss(mi->yes || mi->m.dry_run,
+                                    "The promoted images become read-only copies again.") != CLI_OK;
+    return mi->declined ? TSR_ECANCELED : 0;
+}
+
 static int prepare(struct mirror *mi, struct closing *closing, struct err *err)
 {
     struct worker w = migration_worker(&mi->m);
@@ -197,6 +212,9 @@ static int prepare(struct mirror *mi, struct closing *closing, struct err *err)
         rv = err_set(err, TSR_EINVAL,
                      "--promote ends the way back at the first site, but the source has promoted "
                      "no images of this cluster in a failover");
+    }
+    if (rv == 0) {
+        rv = confirm_taking_back(mi, &w, err);
     }
     if (rv == 0 && !mi->m.dry_run) {
         rv = remember(mi, &w.target, err);
@@ -248,7 +266,7 @@ static int run(struct cli *cli, struct mirror *mi, struct closing *closing, json
     m->target.needs_quorum = m->source.site.needs_quorum = true;
     m->source.site.stall_ms = CHUNKS_STALL_MS;
     if (prepare(mi, closing, err) != 0) {
-        return migration_say(err);
+        return mi->declined ? CLI_REFUSED : migration_say(err);
     }
     if (json_array_size(mi->tags) > 0 && m->count == 0) {
         (void)fputs("tessera: warning: no image of the source has a tag that --tag names\n",
@@ -299,6 +317,7 @@ static bool take_options(struct cli *cli, struct mirror *mi)
     int64_t count = JOBS;
     mi->adopt = cli_flag(cli, "--adopt");
     mi->promote = cli_flag(cli, "--promote");
+    mi->yes = cli_flag(cli, "--yes");
     mi->delay_given = delay != NULL;
     mi->m.dry_run = cli_flag(cli, "--dry-run");
     mi->spool = cli_option(cli, "--spool");
@@ -409,7 +428,7 @@ static int connect_and_run(struct cli *cli, struct mirror *mi, struct run_report
     if (mi->ended) {
         forget_runs(cli, report->subject);
     }
-    if (mi->m.dry_run || mi->ended || (mi->no_source && report->every_ms == 0)) {
+    if (mi->m.dry_run || mi->ended || mi->declined || (mi->no_source && report->every_ms == 0)) {
         json_decref(facts);
         return code;
     }

@@ -7,6 +7,8 @@
 
 /* Prints what the way back takes over, before it does. */
 void mirror_report_scope(const struct cli *cli, const struct mirror *mi);
+/* Warns that the run takes the promotion of these @images back. */
+void mirror_report_taken_back(const struct mirror *mi, const json_t *images);
 /* @result is that of mirror_summary. */
 void mirror_report_result(const struct cli *cli, const struct mirror *mi, json_t *result);
 

@@ -10,7 +10,7 @@
 #include "tessera/base/sparse.h"
 #include "tessera/client/retry.h"
 
-enum { PATH_ROOM = 128, STALL_MS = 60000 };
+enum { PATH_ROOM = 256, STALL_MS = 60000 };
 
 /* Explains a @status that brought no data, and frees @reply. @why has the reason of a negative
  * one. */
@@ -65,7 +65,7 @@ int by_manifest_fetch(const struct by_manifest *from, struct manifest *out, stru
         .read_size = -1, .stall_timeout_ms = STALL_MS, .reply_max = MANIFEST_BYTES_MAX};
     struct http_client_reply reply = {0};
     struct err why = {0};
-    const char *query = from->stored_form ? "?form=stored" : "";
+    const char *query = from->query != NULL ? from->query : "";
     (void)snprintf(path, sizeof(path), "/v1%s/images/%.64s/manifest%s",
                    from->for_backup ? "/backup" : "", from->image, query);
     int status = site_transfer(from->link, path, &request, &reply, &why);

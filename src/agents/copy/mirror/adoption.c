@@ -48,6 +48,29 @@ static bool choose_base(const struct mirror *mi, const json_t *ours, const json_
     return theirs != NULL || rescued;
 }
 
+int mirror_find_taken_back(struct worker *w, json_t *images, struct err *err)
+{
+    const struct mirror *mi = mirror_of(w);
+    for (size_t n = 0; n < mi->m.count; n++) {
+        const struct outcome *o = &mi->outcomes[n];
+        const struct item *i = &mi->m.items[n];
+        json_auto_t *ours = NULL, *theirs = NULL, *base = NULL;
+        bool wanted = o->created_us > 0 && !o->untagged && i->step != STEP_SAME;
+        if (o->here != HERE_PROMOTED || !o->adoptable || !wanted) {
+            continue;
+        }
+        int rv = state_read_base(&w->target, i->id, &ours, err);
+        if (rv != 0 || (rv = mirror_read_their_base(w, i->id, &theirs, err)) != 0) {
+            return rv;
+        }
+        if (!choose_base(mi, if_with(ours, &mi->source), if_with(theirs, &mi->own), o->rescued,
+                         &base)) {
+            json_array_append_new(images, json_pack("{s:s,s:s?}", "id", i->id, "name", i->name));
+        }
+    }
+    return 0;
+}
+
 int mirror_was_merged(struct worker *w, const char *id, bool *out, struct err *err)
 {
     json_auto_t *record = NULL;

@@ -40,8 +40,14 @@ int chunks_open(struct chunks *s, struct migration *m, const char *spool, int64_
     for (unsigned n = 0; n < s->worker_count; n++) {
         s->workers[n] = migration_worker(m);
     }
-    int rv = spool_open(&s->spool, spool, err);
-    return rv == 0 ? site_each_image(&s->workers[0].target, note_image, s, err) : rv;
+    return spool_open(&s->spool, spool, err);
+}
+
+int chunks_find_places(struct chunks *s, struct err *err)
+{
+    int rv = s->has_places ? 0 : site_each_image(&s->workers[0].target, note_image, s, err);
+    s->has_places = rv == 0;
+    return rv;
 }
 
 void chunks_close(struct chunks *s, bool clear)
@@ -178,15 +184,14 @@ static int from_source(struct chunks *s, struct site_link *source, const char *p
     return spool_put(&s->spool, &m->chunks[n], &frame, err);
 }
 
-int chunks_get(struct chunks *s, struct worker *w, const char *image, bool stored_form,
+int chunks_get(struct chunks *s, struct worker *w, const char *image, const char *query,
                const struct manifest *m, uint32_t n, char *out, struct err *err)
 {
-    char path[128];
+    char path[256];
     if (from_spool(s, m, n, out) || from_here(s, w->target, m, n, out)) {
         return 0;
     }
-    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/compressed%s", image,
-                   stored_form ? "?form=stored" : "");
+    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/compressed%s", image, query);
     int rv = from_source(s, &w->source, path, m, n, out, err);
     for (struct retry retry = retry_begin(RETRY_BROKEN_DATA); retry_again(&retry, rv);) {
         rv = from_source(s, &w->source, path, m, n, out, err);

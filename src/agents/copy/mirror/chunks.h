@@ -13,6 +13,7 @@ enum { CHUNKS_WORKERS_MAX = 8, CHUNKS_STALL_MS = 30000 /* then the link counts a
 struct chunks {
     struct spool spool;
     struct places places;
+    bool has_places;                           /* chunks_find_places has filled them */
     struct worker workers[CHUNKS_WORKERS_MAX]; /* one for each request at a time */
     unsigned worker_count;
     int64_t rate; /* bytes a second; 0: no limit */
@@ -22,14 +23,15 @@ struct chunks {
     uint64_t paid_us; /* when the rate has paid for all that has arrived */
 };
 
-/* Opens the spool, and finds the chunks of this cluster's images. Call chunks_close in either
- * case. */
+/* Opens the spool. Call chunks_close in either case. */
 int chunks_open(struct chunks *s, struct migration *m, const char *spool, int64_t rate,
                 struct err *err);
-/* Writes chunk @n of the source's @image, which is not all zeros, to @out. @stored_form: @m is the
- * stored manifest of a mapped image. Thread: any, each with its own worker and for another
- * digest. */
-int chunks_get(struct chunks *s, struct worker *w, const char *image, bool stored_form,
+/* Finds the chunks of this cluster's images, unless that was done before. Only a cluster that
+ * cannot be asked for its missing chunks needs this. */
+int chunks_find_places(struct chunks *s, struct err *err);
+/* Writes chunk @n of the source's @image, which is not all zeros, to @out. @query: that with which
+ * @m was fetched. Thread: any, each with its own worker and for another digest. */
+int chunks_get(struct chunks *s, struct worker *w, const char *image, const char *query,
                const struct manifest *m, uint32_t n, char *out, struct err *err);
 /* @clear: no unfinished image needs what the spool has. */
 void chunks_close(struct chunks *s, bool clear);

@@ -45,23 +45,30 @@ static void find_repeats(struct gather *g)
     free(sorted);
 }
 
-int gather_open(struct gather *g, struct chunks *chunks, const char *image, bool stored_form,
+int gather_open(struct gather *g, struct chunks *chunks, const char *image, const char *query,
                 struct err *err)
 {
-    struct by_manifest from = {
-        .link = &chunks->workers[0].source, .image = image, .stored_form = stored_form};
-    *g = (struct gather){.chunks = chunks, .image = image, .stored_form = stored_form};
-    int rv = by_manifest_fetch(&from, &g->manifest, &g->id, err);
+    struct by_manifest from = {.link = &chunks->workers[0].source, .image = image, .query = query};
+    *g = (struct gather){.chunks = chunks, .image = image, .query = query};
+    struct chunk_id name;
+    int rv = by_manifest_fetch(&from, &g->manifest, &name, err);
     if (rv == 0) {
+        hex_encode(name.bytes, sizeof(name.bytes), g->name);
         find_repeats(g);
     }
     return rv;
+}
+
+bool gather_is_refused(int status)
+{
+    return status == TSR_EINVAL || status == TSR_EFORBIDDEN || status == TSR_EUNAUTHORIZED;
 }
 
 void gather_close(struct gather *g)
 {
     manifest_free(&g->manifest);
     free(g->repeats);
+    *g = (struct gather){0};
 }
 
 /* --- a part --------------------------------------------------------------------------------- */
@@ -71,6 +78,7 @@ struct part {
     uint64_t offset;
     size_t size;
     uint32_t first, end; /* the chunks that it touches */
+    const struct chunk_choice *choice;
     char *out;
     bool repeated; /* this round takes the chunks that came up earlier in the part */
     atomic_uint next;
@@ -125,11 +133,12 @@ static void job_run(struct work *work)
     uint32_t n;
     while (!atomic_load(&p->failed) && (n = atomic_fetch_add(&p->next, 1)) < p->end) {
         bool repeated = g->repeats[n].before != n && g->repeats[n].before >= p->first;
-        if (chunk_id_is_zero(&g->manifest.chunks[n]) || repeated != p->repeated) {
+        bool chosen = p->choice == NULL || missing_chunks_is_chosen(p->choice, n);
+        if (!chosen || chunk_id_is_zero(&g->manifest.chunks[n]) || repeated != p->repeated) {
             continue;
         }
-        job->status = chunks_get(g->chunks, job->worker, g->image, g->stored_form, &g->manifest, n,
-                                 chunk, &job->err);
+        job->status = chunks_get(g->chunks, job->worker, g->image, g->query, &g->manifest, n, chunk,
+                                 &job->err);
         if (job->status != 0) {
             atomic_store(&p->failed, true);
             return;
@@ -161,10 +170,12 @@ static int run_round(struct part *p, unsigned count, struct err *err)
     return 0;
 }
 
-int gather_read(struct gather *g, uint64_t offset, size_t size, char *out, struct err *err)
+int gather_read(struct gather *g, const struct chunk_choice *choice, uint64_t offset, size_t size,
+                char *out, struct err *err)
 {
     struct part p = part_of(g, offset, size);
     p.g = g;
+    p.choice = choice;
     p.out = memset(out, 0, size);
     int rv = run_round(&p, g->chunks->worker_count, err);
     p.repeated = true;

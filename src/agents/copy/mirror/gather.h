@@ -4,24 +4,31 @@
 #define AGENTS_COPY_MIRROR_GATHER_H
 
 #include "agents/copy/mirror/chunks.h"
+#include "tessera/client/missing_chunks.h"
+
+#define GATHER_STORED_FORM "?form=stored"
 
 struct gather {
     struct chunks *chunks;
     const char *image;
-    bool stored_form; /* as in struct by_manifest */
+    const char *query; /* as in struct by_manifest, or "" */
     struct manifest manifest;
-    struct chunk_id id; /* of the manifest */
+    char name[65]; /* of the manifest, in hexadecimal digits */
     /* private */
     struct repeat *repeats; /* one for each chunk */
     int64_t held_bytes;
 };
 
 /* Reads the manifest from the source. Call gather_close in either case. */
-int gather_open(struct gather *g, struct chunks *chunks, const char *image, bool stored_form,
+int gather_open(struct gather *g, struct chunks *chunks, const char *image, const char *query,
                 struct err *err);
+/* Whether that has failed because the source does not give this form, so that another may help. */
+bool gather_is_refused(int status);
 /* Whether the manifest has only chunks of zeros there. */
 bool gather_is_zero(const struct gather *g, uint64_t offset, size_t size);
-int gather_read(struct gather *g, uint64_t offset, size_t size, char *out, struct err *err);
+/* Chunks that are not in @choice stay zeros. NULL: all are read. */
+int gather_read(struct gather *g, const struct chunk_choice *choice, uint64_t offset, size_t size,
+                char *out, struct err *err);
 /* This cluster has stored that part, so the spool keeps only what later parts need. */
 void gather_release(struct gather *g, uint64_t offset, size_t size);
 void gather_close(struct gather *g);

@@ -1,15 +1,17 @@
 /* Finds the copies whose data this cluster has lost, and fetches that again. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "agents/copy/mirror/gather.h"
 #include "agents/copy/mirror/mirror.h"
-#include "tessera/base/need.h"
-#include "tessera/base/scoped.h"
+#include "agents/copy/mirror/sender.h"
 #include "tessera/model/warning_codes.h"
 
-enum { PART = 16 << 20, SEAL_MS = 3600 * 1000 /* the hosts sync everything before they answer */ };
+static int read_replicas(struct site_link *here, const char *id, json_t **out, struct err *err)
+{
+    char path[128];
+    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/replicas", id);
+    return migration_code(site_call(here, "GET", path, NULL, out, err));
+}
 
 static bool any_has(const json_t *list, const char *key, const char *text)
 {
@@ -23,14 +25,12 @@ static bool any_has(const json_t *list, const char *key, const char *text)
 
 static int check_copy(struct worker *w, struct item *i, struct err *err)
 {
-    char path[128];
     struct outcome *o = &mirror_of(w)->outcomes[i - w->m->items];
     json_auto_t *about = NULL;
     if (o->action != ACTION_ALIGN || i->size == 0) {
         return 0;
     }
-    (void)snprintf(path, sizeof(path), "/v1/images/%s/replicas", i->id);
-    int rv = migration_code(site_call(&w->target, "GET", path, NULL, &about, err));
+    int rv = read_replicas(&w->target, i->id, &about, err);
     o->lost = rv == 0 && !any_has(json_arr(about, "replicas"), "state", "present") &&
               !any_has(json_arr(about, "other_replicas"), "state", "present");
     return rv;
@@ -49,62 +49,42 @@ int mirror_find_lost(struct mirror *mi, struct err *err)
     return rv;
 }
 
-struct body {
-    struct gather *gather;
-    bool releases;
-    char *part;
-    uint64_t offset; /* of the part */
-    size_t size, at; /* in the part */
-    struct err failure;
-};
-
-static long read_body(void *arg, void *out, size_t room)
-{
-    struct body *b = arg;
-    uint64_t left = b->gather->manifest.size - b->offset - b->size;
-    if (b->at == b->size && left > 0) {
-        b->offset += b->size;
-        b->size = left < PART ? (size_t)left : PART;
-        b->at = 0;
-        if (gather_read(b->gather, b->offset, b->size, b->part, &b->failure) != 0) {
-            return TSR_ECANCELED;
-        }
-        if (b->releases) {
-            gather_release(b->gather, b->offset, b->size);
-        }
-    }
-    size_t size = b->size - b->at < room ? b->size - b->at : room;
-    memcpy(out, b->part + b->at, size);
-    b->at += size;
-    return (long)size;
-}
-
-int mirror_put_whole(struct site_link *here, const char *path, struct gather *gather, bool releases,
-                     struct err *err)
-{
-    char_auto_t *part = tsr_need(malloc(PART));
-    struct body body = {.gather = gather, .releases = releases, .part = part};
-    struct http_client_request request = {.read_body = read_body,
-                                          .read_size = (int64_t)gather->manifest.size,
-                                          .stall_timeout_ms = SEAL_MS,
-                                          .arg = &body};
-    int rv = mirror_put(here, path, &request, err);
-    if (body.failure.code != 0) {
-        *err = body.failure;
-    }
-    return rv;
-}
-
-/* The cluster takes the data only if it has the image's digests. */
-int mirror_fetch_again(struct mirror *mi, struct site_link *here, const char *id, struct err *err)
+/* If the copy has another @manifest than its original, the two share no chunks. The cluster then
+ * gets the image's own bytes, and takes them only if they have the image's digests. */
+static int send_again(struct site_link *here, struct gather *g, const char *manifest,
+                      struct err *err)
 {
     char path[128];
-    struct gather gather;
-    int rv = gather_open(&gather, mi->chunks, id, false, err);
-    if (rv == 0) {
-        (void)snprintf(path, sizeof(path), "/v1/images/%.64s/data", id);
-        rv = mirror_put_whole(here, path, &gather, true, err);
+    struct sender sender;
+    sender_open(&sender, here, g, SENDER_WINDOW);
+    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/data", g->image);
+    int rv = strcmp(g->name, manifest) == 0 ? missing_chunks_refill(&sender.transfer, g->image, err)
+                                            : missing_chunks_put_all(&sender.transfer, path, err);
+    (void)atomic_fetch_add(&g->chunks->reused_bytes, sender.transfer.had_bytes);
+    return sender_close(&sender, rv);
+}
+
+/* The copy may have either form of a mapped original. */
+static int fetch_form(struct mirror *mi, struct site_link *here, const char *id,
+                      const char *manifest, struct err *err)
+{
+    char query[128];
+    struct gather g __attribute__((cleanup(gather_close)));
+    (void)snprintf(query, sizeof(query), GATHER_STORED_FORM "&manifest=%.64s", manifest);
+    int rv = gather_open(&g, mi->chunks, id, query, err);
+    if (gather_is_refused(rv) || (rv == 0 && strcmp(g.name, manifest) != 0)) {
+        gather_close(&g);
+        rv = gather_open(&g, mi->chunks, id, "", err);
     }
-    gather_close(&gather);
+    return rv != 0 ? rv : send_again(here, &g, manifest, err);
+}
+
+int mirror_fetch_again(struct mirror *mi, struct site_link *here, const char *id, struct err *err)
+{
+    json_auto_t *about = NULL;
+    int rv = read_replicas(here, id, &about, err);
+    if (rv == 0) {
+        rv = fetch_form(mi, here, id, json_str_or(about, "manifest", ""), err);
+    }
     return rv == 0 ? 0 : err_wrap(err, rv, "its data is lost here, and was not fetched again");
 }

@@ -57,7 +57,7 @@ struct outcome {
 struct mirror {
     struct migration m;
     json_t *tags; /* of --tag */
-    bool adopt, promote;
+    bool adopt, promote, yes;
     bool delay_given;
     int64_t delay_ms, rate;
     const char *spool;
@@ -74,6 +74,7 @@ struct mirror {
     bool ended;            /* after --promote no copy follows the source any more */
     json_t *promoted;      /* the ids that --promote has promoted, or NULL */
     bool no_source;        /* --from names no cloud, or this cluster */
+    bool declined;         /* the operator has not confirmed the run */
     bool new_generation;   /* the source has had copies in another one */
     struct chunks *chunks; /* NULL: no data is copied yet */
     int64_t followed;      /* promoted images whose copies at the source follow this cluster */
@@ -151,6 +152,8 @@ int mirror_end_way_back(struct site_link *here, const char *cluster, struct err 
 /* adoption.c: comes before an adoption. The action of @o stays ACTION_ADOPT if that may go on. */
 int mirror_merge(struct worker *w, const json_t *source, const json_t *local, struct outcome *o,
                  struct err *err);
+/* Appends {id, name} to @images for each one whose promotion the run would take back. */
+int mirror_find_taken_back(struct worker *w, json_t *images, struct err *err);
 /* Whether mirror_merge has left the image to this cluster. */
 int mirror_was_merged(struct worker *w, const char *id, bool *out, struct err *err);
 
@@ -166,17 +169,15 @@ extern const char mirror_former_owner[];
 
 /* fill.c: gives a queued copy the data of @image, or continues with that. */
 int mirror_fill(struct mirror *mi, struct site_link *here, const json_t *image, struct err *err);
-struct gather;
-/* The same in the stored form of a mapped image. If it returns 0 without *@done_out, the image
- * needs its plain bytes. If it has no map, @plain_out has its manifest already. */
-int mirror_fill_stored(struct mirror *mi, struct site_link *here, const json_t *image,
-                       bool *done_out, struct gather *plain_out, struct err *err);
-/* Sends all of @gather in one PUT. @releases: each part leaves the spool as soon as it was read. */
-int mirror_put_whole(struct site_link *here, const char *path, struct gather *gather, bool releases,
-                     struct err *err);
 /* Sends image data. TSR_ECONFLICT: another run has sealed or completed the upload. */
 int mirror_put(struct site_link *here, const char *path, struct http_client_request *request,
                struct err *err);
+
+/* stored.c: sends the stored form @g of @image in one request. TSR_ENOTSUP: the copy needs the
+ * plain bytes instead. */
+struct gather;
+int mirror_put_stored(struct site_link *here, struct gather *g, const json_t *image,
+                      struct err *err);
 
 /* summary.c: returns [{id, name, code, why}] of the images that the way back takes over, or else
  * of those that stay. */

@@ -1,17 +1,15 @@
-/* Copies a mapped image in its stored form (ADR 0030), so that only the chunks cross the link that
- * this cluster lacks. Both clusters must agree to that. Otherwise the caller copies plain bytes.
+/* Copies a mapped image in its stored form (ADR 0030) to a cluster with hosts of version 0.8, which
+ * cannot be asked for its missing chunks.
  *
  * The stored form goes to this cluster in one request, which a later run cannot continue. So the
  * missing chunks are first fetched into the spool, where they stay until the image is complete. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include "agents/copy/mirror/gather.h"
 #include "agents/copy/mirror/mirror.h"
+#include "agents/copy/mirror/sender.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
-#include "tessera/model/image_form.h"
 
 enum { PATH_ROOM = 400, RUN_CHUNKS = 4, SPOOLED_MAX = 1 << 30 };
 
@@ -42,7 +40,7 @@ static int spool_missing(struct gather *g, struct err *err)
         for (unsigned run = 0; n < m->count && run < RUN_CHUNKS && is_missing(g, n); run++) {
             size += manifest_chunk_size(m, n++);
         }
-        rv = size > 0 ? gather_read(g, offset, size, part, err) : 0;
+        rv = size > 0 ? gather_read(g, NULL, offset, size, part, err) : 0;
         n += size == 0;
     }
     return rv;
@@ -80,7 +78,10 @@ static int send(struct site_link *here, struct gather *g, const json_t *image, b
                        atomic_load(&g->chunks->link_bytes) - before);
     }
     path_of(g, image, added, path);
-    rv = mirror_put_whole(here, path, g, !spools, err);
+    struct sender sender;
+    sender_open(&sender, here, g, SENDER_WINDOW);
+    sender.keeps_spool = spools;
+    rv = sender_close(&sender, missing_chunks_put_all(&sender.transfer, path, err));
     if (rv == 0 && spools) {
         gather_release(g, 0, g->manifest.size);
     }
@@ -94,33 +95,17 @@ static bool is_refusal(int status)
     return status == TSR_EINVAL || status == TSR_ECONFLICT || status == TSR_ECORRUPT;
 }
 
-int mirror_fill_stored(struct mirror *mi, struct site_link *here, const json_t *image,
-                       bool *done_out, struct gather *plain_out, struct err *err)
+int mirror_put_stored(struct site_link *here, struct gather *g, const json_t *image,
+                      struct err *err)
 {
-    struct gather g;
-    struct err why = {0};
-    *done_out = false;
-    if (json_str(image, IMAGE_FORM_SERVER) == NULL ||
-        strcmp(json_str_or(image, "os_hash_algo", ""), "sha512") != 0) {
-        return 0;
+    if (ask_here(here, g, image, err) != 0) {
+        return TSR_ENOTSUP;
     }
-    bool opened = gather_open(&g, mi->chunks, json_str_or(image, "id", ""), true, &why) == 0;
-    if (opened && g.manifest.size == (uint64_t)json_int(image, "size", 0)) {
-        g.stored_form = false;
-        *plain_out = g;
-        return 0;
+    int rv = chunks_find_places(g->chunks, err);
+    if (rv != 0) {
+        return rv;
     }
-    bool agreed = opened && g.manifest.size > 0 && ask_here(here, &g, image, &why) == 0;
-    bool spools = agreed && missing_bytes(&g) <= SPOOLED_MAX;
-    int rv = agreed ? send(here, &g, image, spools, &why) : 0;
-    *done_out = agreed && rv == 0;
-    if (*done_out) {
-        places_add(&mi->chunks->places, g.image, &g.manifest);
-    }
-    gather_close(&g);
-    if (rv == 0 || !spools || is_refusal(rv)) {
-        return 0;
-    }
-    *err = why;
-    return rv;
+    bool spools = missing_bytes(g) <= SPOOLED_MAX;
+    rv = send(here, g, image, spools, err);
+    return rv != 0 && (!spools || is_refusal(rv)) ? TSR_ENOTSUP : rv;
 }

@@ -309,6 +309,8 @@ void writer_put_here(struct writer_slot *slot)
     slot->put.size = slot->size;
     slot->put.frame = slot->frame.data;
     slot->put.frame_size = frames_bytes(&slot->frame).size;
+    slot->put.has_frame_crc = slot->frame.data != NULL;
+    slot->put.frame_crc = slot->frame_crc;
     slot->put.check = who_checks(slot);
     slot->putting = true;
     chunk_put(w->ctx->chunks, &slot->put);
@@ -369,6 +371,9 @@ void writer_encode(struct writer_slot *slot)
         (slot->travels || chunks_packing(slot->w->ctx->chunks))) {
         slot->frame = frames_pack(slot->w->ctx->upload_buffers, slot->data, slot->size);
         slot->frame_is_new = true;
+    }
+    if (slot->frame.data != NULL) {
+        slot->frame_crc = crc32c(0, slot->frame.data, slot->frame.size);
     }
 }
 

@@ -80,6 +80,7 @@ struct writer_send {
     bool withdrawn; /* it was canceled, which says nothing about the host */
     bool waits;     /* for room: writer_full.c */
     uint8_t head[WIRE_PULL]; /* the longest */
+    uint8_t proof[WIRE_PROOF];
 };
 
 /* One chunk on its way. */
@@ -101,6 +102,7 @@ struct writer_slot {
     bool named;               /* `id` is valid */
     bool travels;             /* a peer will probably need it */
     struct chunk_frame frame; /* frames.h */
+    uint32_t frame_crc;       /* from before it was sent */
     bool frame_is_new;        /* it was packed here, and not taken from a stored chunk */
     bool frame_confirmed;     /* a peer has unpacked it, and found the chunk's name */
     struct digest_work naming;

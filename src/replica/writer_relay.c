@@ -17,6 +17,7 @@
 #include "replica/writer.h"
 
 #include "tessera/base/assert.h"
+#include "tessera/chunk/packing.h"
 #include "tessera/replica/relay.h"
 
 enum {
@@ -137,6 +138,18 @@ static enum wire_batch batch_of(const struct writer_send *send)
     return WIRE_BATCH_OPEN;
 }
 
+/* Only a peer that was sent the frame has proven it, and not one that says it has the chunk. If a
+ * plain file with holes is no larger, the next host needs the plain bytes in any case. */
+static struct peer_bytes proof_for(struct writer_send *send)
+{
+    const struct writer_slot *slot = send->slot;
+    if (!slot->frame_confirmed || !chunk_packing_saves(slot->stored, slot->frame.size)) {
+        return (struct peer_bytes){0};
+    }
+    wire_proof(send->proof, (uint32_t)slot->frame.size, slot->frame_crc);
+    return (struct peer_bytes){send->proof, WIRE_PROOF};
+}
+
 static void pull(struct writer_send *send, uint64_t source)
 {
     struct writer_slot *slot = send->slot;
@@ -146,6 +159,7 @@ static void pull(struct writer_send *send, uint64_t source)
         .host_id = send->host->id,
         .type = PEER_CHUNK_PULL,
         .head = {send->head, WIRE_PULL},
+        .body = proof_for(send),
         .timeout_ms = WRITER_CALL_MS,
         .cb = pulled_cb,
         .arg = send,

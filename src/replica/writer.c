@@ -364,7 +364,8 @@ void writer_offer_all(struct replica_writer *w)
 
 /* --- digests -------------------------------------------------------------------------------- */
 
-void writer_encode(struct writer_slot *slot)
+/* Computes the slot's `stored` and `frame`. Thread: the cpu pool. */
+static void encode(struct writer_slot *slot)
 {
     slot->stored = slot->zero ? 0 : sparse_bytes(slot->data, slot->size);
     if (slot->stored > 0 && slot->frame.size == 0 &&
@@ -380,8 +381,8 @@ void writer_encode(struct writer_slot *slot)
 static void name_prepare(struct digest_work *work)
 {
     struct writer_slot *slot = container_of(work, struct writer_slot, naming);
-    writer_encode(slot);
-    if (slot->stored > 0 && !slot->known) {
+    encode(slot);
+    if (slot->stored > 0 && !slot->known && !writer_digests_name(slot->w)) {
         work->input = (struct digest_input){slot->data, slot->size, slot->id.bytes};
     }
 }
@@ -403,6 +404,9 @@ static void measure(const struct writer_slot *slot)
 void writer_named(struct writer_slot *slot)
 {
     struct replica_writer *w = slot->w;
+    if (--slot->namers > 0) {
+        return;
+    }
     if (slot->stored == 0) {
         slot->id = (struct chunk_id){0};
     }
@@ -467,7 +471,8 @@ void writer_dispatch(struct replica_writer *w)
     slot->data = w->cutter.buffer;
     slot->size = w->cutter.fill;
     slot->zero = w->zeros == slot->size;
-    slot->uses = w->chain_count + (writer_digests_name(w) ? 0 : 1);
+    slot->uses = w->chain_count + 1;
+    slot->namers = writer_digests_name(w) ? 2 : 1;
     slot->known = w->known && slot->size == w->cutter.chunk_bytes;
     /* A mapped image may end with the short chunk of its base, which the peers have. */
     slot->asks = slot->known || (w->known && w->chain_count == 0);
@@ -482,14 +487,12 @@ void writer_dispatch(struct replica_writer *w)
     w->cutter.fill = w->zeros = 0;
     w->busy += slot->uses;
     list_push(&w->slots, &slot->node);
-    if (!writer_digests_name(w)) {
-        slot->naming = (struct digest_work){.loop = w->ctx->loop,
-                                            .source = (uintptr_t)w,
-                                            .more = writer_feed_run_goes_on(w),
-                                            .prepare = name_prepare,
-                                            .done = name_done};
-        digest_work_submit(w->cpu_pool, &slot->naming);
-    }
+    slot->naming = (struct digest_work){.loop = w->ctx->loop,
+                                        .source = (uintptr_t)w,
+                                        .more = writer_feed_run_goes_on(w),
+                                        .prepare = name_prepare,
+                                        .done = name_done};
+    digest_work_submit(w->cpu_pool, &slot->naming);
     writer_digests_more(w);
 }
 

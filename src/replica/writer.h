@@ -99,6 +99,7 @@ struct writer_slot {
     size_t stored;            /* size without the zeros; 0: a zero chunk */
     unsigned uses;            /* how many operations use the buffer: digests, local put, sends */
     uint32_t holders;         /* the hosts that have stored it, as a set of bits */
+    unsigned namers;          /* works that still compute its `id`, `stored` or `frame` */
     bool named;               /* `id` is valid */
     bool travels;             /* a peer will probably need it */
     struct chunk_frame frame; /* frames.h */
@@ -231,8 +232,6 @@ void writer_put_here(struct writer_slot *slot);
 /* Counts a new operation of the slot, which the caller then starts. */
 struct writer_send *writer_send_begin(struct writer_slot *slot, struct writer_host *host);
 void writer_send_put(struct writer_send *send);
-/* Computes the slot's `stored` and `frame`. Thread: the cpu pool. */
-void writer_encode(struct writer_slot *slot);
 /* A put or a pull has succeeded, with this @head in its reply. */
 void writer_send_stored(struct writer_send *send, struct peer_bytes head);
 /* The set @peers needs the chunk. Starts a put or a pull for those whose turn it is. */
@@ -256,7 +255,7 @@ void writer_bypass(const struct writer_host *host, const char *why);
  * nothing but hosts. */
 void writer_bypass_tick(struct replica_writer *w, bool blocked, uint64_t passed_ms,
                         uint64_t recovered_ms);
-/* The slot's `id` and `stored` were computed. */
+/* One of the slot's `namers` has ended. */
 void writer_named(struct writer_slot *slot);
 /* One operation of a slot has ended. */
 void writer_slot_done(struct writer_slot *slot);

@@ -35,7 +35,6 @@ static void chain_run(struct work *work)
         return;
     }
     if (writer_digests_name(chain->w)) {
-        writer_encode(slot);
         digest_update_part(chain->digest, slot->data, slot->size, slot->id.bytes);
     } else {
         digest_update(chain->digest, slot->data, slot->size);

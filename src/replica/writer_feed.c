@@ -12,6 +12,9 @@
  * hosts does not, because its client would see no progress for too long. Nor do the first chunks of
  * an image, because a small one is done sooner if each chunk goes on at once. A piece is one run.
  *
+ * With many cores, the time that a chunk stays in memory limits an upload before they do. There a
+ * fast upload gets a wide window of 32 buffers.
+ *
  * A chunk that arrives slowly would occupy its buffer for minutes, and some dozens of them would
  * occupy all buffers of the host. So while a quarter of the class is in use, the chunk of a slow
  * source waits in a file (spill.c), and gets a buffer only when it is complete. The first bytes of
@@ -24,6 +27,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/sparse.h"
 #include "tessera/replica.h"
+#include "tessera/sys/digest_pool.h"
 
 enum {
     BUFFERS_MIN = 2,
@@ -31,6 +35,9 @@ enum {
     PIECE_BUFFERS_MAX = 4, /* a client sends several pieces at once */
     DIGEST_BACKLOG_MAX = 3,
     RUN_BUFFERS_MAX = 2 * DIGEST_BATCH,
+    WIDE_BUFFERS_MAX = 4 * DIGEST_BATCH,
+    WIDE_BACKLOG_MAX = 8,
+    WIDE_THREADS_MIN = 8,
     SINGLE_CHUNKS = 4,    /* at the beginning of an image */
     RUN_CHUNK_MS = 200,   /* a source that takes longer for a chunk leaves time to hash it alone */
     DRAIN_FAST_MS = 4000, /* hosts are fast if chunks leave the memory within this time */
@@ -65,10 +72,14 @@ static void waiter_cb(struct bufpool_waiter *waiter, void *buffer)
     writer_advance(w);
 }
 
+static bool is_fast_image(const struct replica_writer *w)
+{
+    return w->chain_count == 2 && w->drains_fast && w->manifest.count >= SINGLE_CHUNKS;
+}
+
 bool writer_feed_in_runs(const struct replica_writer *w)
 {
-    bool fast_image = w->chain_count == 2 && w->drains_fast && w->manifest.count >= SINGLE_CHUNKS;
-    return digest_batch_is_on() && (fast_image || w->chain_count == 0);
+    return digest_batch_is_on() && (is_fast_image(w) || w->chain_count == 0);
 }
 
 /* Whether work on one of the writer's chunks must end before it may take another buffer. */
@@ -77,9 +88,13 @@ static bool window_is_full(const struct replica_writer *w)
     if (w->held >= BUFFERS_MIN && bufpool_crowded(w->ctx->upload_buffers, 2)) {
         return true;
     }
+    bool wide = is_fast_image(w) && pool_thread_count(w->cpu_pool) >= WIDE_THREADS_MIN;
     if (writer_feed_in_runs(w)) {
         unsigned rest_of_run = DIGEST_BATCH - w->manifest.count % DIGEST_BATCH;
-        return w->held + rest_of_run > RUN_BUFFERS_MAX;
+        return w->held + rest_of_run > (wide ? WIDE_BUFFERS_MAX : RUN_BUFFERS_MAX);
+    }
+    if (wide) {
+        return w->held >= WIDE_BUFFERS_MAX || writer_digests_backlog(w) >= WIDE_BACKLOG_MAX;
     }
     return w->held >= (w->chain_count < 2 ? PIECE_BUFFERS_MAX : BUFFERS_MAX) ||
            writer_digests_backlog(w) >= DIGEST_BACKLOG_MAX;

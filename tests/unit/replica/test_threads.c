@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include <zstd.h>
 
+#include "replica/writer.h"
 #include "sim_peer.h"
 #include "test.h"
 #include "tessera/base/digest_batch.h"
@@ -100,7 +101,7 @@ struct transfer {
     struct replica_reader *r;
     struct replica_result result;
     uint8_t piece[65536];
-    bool files, in_memory, written, done;
+    bool is_piece, files, in_memory, written, done;
     struct task task;
     uint8_t *check;
 };
@@ -226,6 +227,7 @@ static void start_task(struct task *task)
         .hosts = self, .host_count = 1, .seals_min = 1, .on_drain = drain_cb, .arg = t};
     memset(o.session, t->session, SESSION_ID_SIZE);
     check_ok(replica_writer_open(&h.ctx, &o, &t->w));
+    check_ok(t->is_piece ? replica_writer_one_digest(t->w) : 0);
     feed(t);
 }
 
@@ -324,7 +326,7 @@ static void only_readers_that_take_files_read_without_buffers(void **state)
 
 /* --- which threads work ---------------------------------------------------------------------- */
 
-enum { AT_ONCE = 4, GATE_SECONDS = 20 };
+enum { AT_ONCE = 4, WINDOW = 32, GATE_SECONDS = 20 };
 
 /* The compression of the chunks from number `from` on waits here until enough have begun. So the
  * count depends neither on the machine's cores nor on its load. */
@@ -334,6 +336,7 @@ static struct {
     bool closed;
     unsigned from, waiting;
 } gate = {.lock = PTHREAD_MUTEX_INITIALIZER, .opened = PTHREAD_COND_INITIALIZER};
+static pthread_mutex_t index_stop = PTHREAD_MUTEX_INITIALIZER;
 static atomic_uint unpacked_on_cpu, unpacked_elsewhere;
 
 static bool is_before_gate(const void *chunk)
@@ -387,20 +390,60 @@ size_t ZSTD_decompress(void *dst, size_t dstCapacity, const void *src, size_t co
 static void one_upload_compresses_four_chunks_at_once(void **state)
 {
     (void)state;
-    for (unsigned way = 0; way < 2; way++) {
-        (void)digest_batch_force(way == 1);
+    enum { SINGLY, IN_RUNS, AS_PIECE, WAYS };
+    for (unsigned way = SINGLY; way < WAYS; way++) {
+        (void)digest_batch_force(way == IN_RUNS);
         host_open();
         chunks_set_packing(h.chunks, true);
         gate.from = 5 * DIGEST_BATCH;
         gate.waiting = 0;
         gate.closed = true;
         struct transfer *t = transfer_new(0, (uint64_t)6 * DIGEST_BATCH * CHUNK, false);
+        t->is_piece = way == AS_PIECE;
         test_run_while(h.loop, busy, NULL, 60000);
         free(t);
         host_close();
         check_int(gate.waiting, AT_ONCE);
     }
     (void)digest_batch_force(false);
+}
+
+static bool window_grows(void *arg)
+{
+    struct transfer *t = arg;
+    t->w->drains_fast = true; /* also on a busy machine */
+    return bufpool_in_use(h.ctx.upload_buffers) < WINDOW;
+}
+
+static void hold_thread(struct work *work)
+{
+    (void)work;
+    pthread_mutex_lock(&index_stop);
+    pthread_mutex_unlock(&index_stop);
+}
+
+static bool has_stored_little(void *arg)
+{
+    const struct transfer *t = arg;
+    return t->at < (uint64_t)2 * DIGEST_BATCH * CHUNK;
+}
+
+/* The index stands still in mid-upload, so no chunk leaves the memory. */
+static void with_eight_threads_an_upload_holds_32_buffers(void **state)
+{
+    (void)state;
+    struct work stop = {.run = hold_thread};
+    host_open();
+    struct transfer *t = transfer_new(0, (uint64_t)200 * CHUNK, false);
+    test_run_while(h.loop, has_stored_little, t, 60000);
+    pthread_mutex_lock(&index_stop);
+    pool_submit(h.index, &stop);
+    test_run_while(h.loop, window_grows, t, 60000);
+    check_int(bufpool_in_use(h.ctx.upload_buffers), WINDOW);
+    pthread_mutex_unlock(&index_stop);
+    test_run_while(h.loop, busy, NULL, 60000);
+    free(t);
+    host_close();
 }
 
 static void disk_threads_unpack_no_download(void **state)
@@ -475,5 +518,6 @@ static void one_writer_at_full_speed(void **state)
 TEST_MAIN(cmocka_unit_test(uploads_downloads_and_collections_run_side_by_side),
           cmocka_unit_test(only_readers_that_take_files_read_without_buffers),
           cmocka_unit_test(one_upload_compresses_four_chunks_at_once),
+          cmocka_unit_test(with_eight_threads_an_upload_holds_32_buffers),
           cmocka_unit_test(disk_threads_unpack_no_download),
           cmocka_unit_test(one_writer_at_full_speed))

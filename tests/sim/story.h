@@ -26,6 +26,10 @@ struct story {
  */
 const struct story *story_find(const char *name, uint64_t seed);
 
+/* stories_frames.c */
+void story_three_replicas(struct world *w);
+void story_damaged_frames(struct world *w);
+
 /* stories_index.c */
 void story_crash_during_index_check(struct world *w);
 

@@ -99,12 +99,9 @@ static void submit(struct map_chunk *c, void (*run)(struct work *), void (*done)
 static void encode(struct work *work)
 {
     struct map_chunk *c = container_of(work, struct map_chunk, work);
-    size_t size = 0;
-    void *frame = chunk_codec_pack_new(c->o.buffer, c->size, &size);
-    if (frame != NULL) {
-        memcpy(c->o.buffer, frame, size);
+    size_t size = chunk_codec_pack_in_place(c->o.buffer, c->size);
+    if (size > 0) {
         c->result_size = size;
-        free(frame);
     }
 }
 

@@ -49,7 +49,7 @@ class Clients:
             yield self.download(image, n % (CHUNKS - 1) * CHUNK + (n % 5 == 0) * 999, CHUNK * 2, tls_only or n % 4 > 0, RECORDS if n % 3 == 0 else {})
 
 
-def judge(results, clients, images, rate=RATE, cache=False, from_peers=False, meanwhile=lambda: None):
+def judge(results, clients, images, rate=RATE, cache=False, meanwhile=lambda: None):
     (wanted, ordinary), at = images, clients.at
     pathlib.Path(f"/proc/{at.process.pid}/clear_refs").write_text("5", encoding="utf-8")  # forgets the peak so far
     before = memory_mib(at, "VmRSS")
@@ -58,7 +58,7 @@ def judge(results, clients, images, rate=RATE, cache=False, from_peers=False, me
     for what, headers in ("an ordinary download", {}), ("one in records", RECORDS):
         results.equal(f"{what} is done meanwhile", clients.download(ordinary, 0, len(ordinary[1]), headers=headers).finish(), "")
     results.equal("and a small range", clients.download(ordinary, CHUNK + 5, 2048).finish(), "")
-    grown, allowed = memory_mib(at, "VmHWM") - before, download_memory_mib(CACHE_BUFFERS_MIB if cache else BUFFERS_MIB, THREADS, COUNT, from_peers)
+    grown, allowed = memory_mib(at, "VmHWM") - before, download_memory_mib(CACHE_BUFFERS_MIB if cache else BUFFERS_MIB, THREADS, COUNT)
     results.check("the memory stays within the formula", grown <= allowed, f"{grown:.0f} of {allowed:.0f} MiB")
     meanwhile()
     results.equal("the crowd gets all its bytes", crowd.finish(), [])
@@ -104,7 +104,7 @@ def from_elsewhere(site, results):
     other.join(host)
     host.settle()
     results.equal("the second host has no chunks", other.files(), set())
-    judge(results, Clients(host, other), images, rate=0, from_peers=True)
+    judge(results, Clients(host, other), images, rate=0)
 
     results.note("a cache")
     cache = new_cache(site, host, lib.BIN)

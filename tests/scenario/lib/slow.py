@@ -95,11 +95,9 @@ class SlowUploads(threading.Thread):
         self.finish()
 
 
-def download_memory_mib(buffers_mib, cpu_threads, connections, from_peers=False):
+def download_memory_mib(buffers_mib, cpu_threads, connections):
     """What the manual's formula allows for downloads, with chunks of 4 MiB and four disk threads (docs/performance.md)."""
-    with open("/proc/cpuinfo", encoding="utf-8") as f:
-        in_batches = from_peers and not {"sha_ni", "sha2"} & set(f.read().split())
-    return 2 * buffers_mib + 8 * (cpu_threads + 4) + in_batches * 64 * min(cpu_threads, 4) + connections / 16
+    return 2 * buffers_mib + 8 * (cpu_threads + 4) + 8 + connections / 16
 
 
 def unpacked(frame):

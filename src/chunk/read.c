@@ -548,7 +548,8 @@ static int open_chunk(struct chunks *c, struct chunk_open *req)
         rv = TSR_ENOTSUP;
     } else if (place.size > c->options.chunk_bytes) {
         rv = TSR_ECORRUPT;
-    } else if (!verified || !is_cached(&place)) {
+    } else if (!verified || !warm_is(c, &req->id, &place) || !is_cached(&place)) {
+        /* Pages that another program has brought into the cache were never checked. */
         rv = pass_over(c, &req->id, &place, !verified);
     }
     if (rv != 0) {

@@ -157,6 +157,26 @@ static void what_was_verified_is_sent_at_once(void **state)
     }
 }
 
+static long rotten_read(struct chunk_store *store, const struct chunk_place *place, void *data,
+                        size_t size, size_t offset)
+{
+    long n = real->read(store, place, data, size, offset);
+    *(uint8_t *)data ^= 1;
+    return n;
+}
+
+/* The file counts as verified and is in the page cache, but this host has never read it. */
+static void rot_is_found_before_a_file_is_first_sent(void **state)
+{
+    (void)state;
+    stored(8);
+    real = e.chunks->store->ops;
+    counting = *real;
+    counting.read = rotten_read;
+    e.chunks->store->ops = &counting;
+    check_code(opens(8, false), TSR_ECORRUPT);
+}
+
 static unsigned files_open(void)
 {
     unsigned count = 0;
@@ -182,4 +202,4 @@ static void no_descriptor_stays_open(void **state)
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 TEST_MAIN(CASE(a_descriptor_has_verified_bytes), CASE(what_was_verified_is_sent_at_once),
-          CASE(no_descriptor_stays_open))
+          CASE(rot_is_found_before_a_file_is_first_sent), CASE(no_descriptor_stays_open))

@@ -277,6 +277,11 @@ static int read_packed(struct chunks *c, const struct chunk_place *place, struct
 
 REQ_TYPE(get)
 
+static struct pool *cpu_lane(const struct chunk_get *get)
+{
+    return pool_lane_for_reads(get->base.chunks->options.cpu_pool, get->id.bytes[0]);
+}
+
 static void get_failed_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
@@ -320,7 +325,7 @@ static void hash_run(struct work *work)
 static void hash_if_due(struct chunk_get *get, int rv)
 {
     if (rv == 0 && get->hashes) {
-        pool_step(&get->base, pool_for_chunk_digests(get->base.chunks->options.cpu_pool), hash_run);
+        pool_step(&get->base, pool_for_chunk_digests(cpu_lane(get)), hash_run);
     } else {
         get_finish(get, rv);
     }
@@ -407,7 +412,7 @@ static void get_run(struct work *work)
     } else if (get->takes_frame && !get->hashes) { /* it is only sent on */
         get_finish(get, check_packed(get));
     } else {
-        pool_step(req, c->options.cpu_pool, unpack_run);
+        pool_step(req, cpu_lane(get), unpack_run);
     }
 }
 

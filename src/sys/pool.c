@@ -16,7 +16,7 @@
 #include "tessera/sys/loop.h"
 #include "tessera/sys/scheduling.h"
 
-enum { THREAD_NAME = 16, HOST_NAME = 64, LANES = 64, DIGEST_BATCHES_MAX = 4 };
+enum { THREAD_NAME = 16, HOST_NAME = 64, LANES = 64, READ_LANES = 4, DIGEST_BATCHES_MAX = 4 };
 
 struct lane {
     struct pool base;
@@ -26,11 +26,11 @@ struct lane {
 };
 
 struct thread_pool {
-    struct lane lanes[LANES]; /* the first one is the pool itself */
-    void (*prioritize)(void); /* each thread calls it first; may be NULL */
-    struct pool *digests;     /* see digest_pool.h; may be NULL */
-    pthread_mutex_t lock;     /* guards all below but the names */
-    pthread_cond_t some;      /* the queue is not empty, or stopping */
+    struct lane lanes[LANES + READ_LANES]; /* the first one is the pool itself */
+    void (*prioritize)(void);              /* each thread calls it first; may be NULL */
+    struct pool *digests;                  /* see digest_pool.h; may be NULL */
+    pthread_mutex_t lock;                  /* guards all below but the names */
+    pthread_cond_t some;                   /* the queue is not empty, or stopping */
     struct list busy;
     size_t depth;
     bool stopping;
@@ -154,7 +154,7 @@ static int pool_new(const char *name, unsigned threads, void (*prioritize)(void)
     if (p == NULL) {
         return TSR_ENOMEM;
     }
-    for (size_t n = 0; n < LANES; n++) {
+    for (size_t n = 0; n < array_len(p->lanes); n++) {
         p->lanes[n] = (struct lane){.base.ops = &thread_pool_ops, .pool = p};
     }
     struct pool *pool = &p->lanes[0].base;
@@ -213,6 +213,14 @@ struct pool *pool_for_chunk_digests(struct pool *pool)
     }
     ptrdiff_t lane = container_of(pool, struct lane, base) - self(pool)->lanes;
     return &self(self(pool)->digests)->lanes[lane].base;
+}
+
+struct pool *pool_lane_for_reads(struct pool *pool, unsigned number)
+{
+    if (pool->ops != &thread_pool_ops) {
+        return pool;
+    }
+    return &self(pool)->lanes[LANES + number % READ_LANES].base;
 }
 
 unsigned pool_thread_count(struct pool *pool)

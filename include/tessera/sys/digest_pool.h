@@ -13,6 +13,9 @@
 int thread_pool_add_digest_threads(struct pool *pool);
 /* The pool of those threads, or @pool itself if it has none. Thread: any. */
 struct pool *pool_for_chunk_digests(struct pool *pool);
+/* One of a few lanes of @pool that only reads of chunks use, chosen by any @number. In one lane,
+ * all downloads together would get no more turns than one project's uploads. Thread: any. */
+struct pool *pool_lane_for_reads(struct pool *pool, unsigned number);
 /* How many works @pool itself runs at once; 1 unless it is a real one. Thread: any. */
 unsigned pool_thread_count(struct pool *pool);
 

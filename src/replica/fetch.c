@@ -15,6 +15,7 @@
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/sys/chunk_codec.h"
+#include "tessera/sys/compress.h"
 #include "tessera/sys/digest_work.h"
 
 enum { CHUNK_TIMEOUT_MS = 10 * 1000, ROUNDS = 2, ROUND_PAUSE_MS = 1000 };
@@ -280,7 +281,8 @@ static void peer_hashed(struct digest_work *work)
 static void compare_with_proof(struct work *work)
 {
     struct fetch *f = container_of(work, struct fetch, encoding);
-    if (crc32c(0, f->o.buffer, f->frame_size) == f->o.proof.crc) {
+    if (crc32c(0, f->o.buffer, f->frame_size) == f->o.proof.crc &&
+        compress_plain_size(f->o.buffer, f->frame_size) == (long)f->o.size) {
         f->encoded_size = f->frame_size;
     }
 }

@@ -7,6 +7,7 @@
 #include "fuzz.h"
 #include "replica/wire.h"
 #include "tessera/base/log.h"
+#include "tessera/sys/chunk_codec.h"
 
 enum { CALLS_MAX = 24, CHUNKS = 4, TARGET = 2, SOURCE = 3, ANSWER_MS = 60 * 1000 };
 
@@ -53,6 +54,12 @@ static void send_call(struct sent *s, struct fuzz_in *in)
     struct chunk_id id;
     content(1 + (flags & WHICH_CHUNK), chunk, sizeof(chunk), &id);
     body = (flags & REAL_BODY) != 0 ? (struct fuzz_in){chunk, sizeof(chunk)} : body;
+    uint8_t frame[TEST_CHUNK], proof[WIRE_PROOF];
+    if ((flags & REAL_BODY) != 0 && type == PEER_CHUNK_PULL) {
+        size_t frame_size = chunk_codec_pack(chunk, sizeof(chunk), frame);
+        wire_proof(proof, (uint32_t)frame_size, crc32c(0, frame, frame_size));
+        body = (struct fuzz_in){proof, sizeof(proof)};
+    }
     *s = (struct sent){.head = fuzz_bytes(head), .body = fuzz_bytes(body)};
     if ((flags & REAL_ID) != 0 && head.size >= sizeof(id.bytes)) {
         size_t at = head.size >= WIRE_SESSION_ID ? SESSION_ID_SIZE : 0;
@@ -109,6 +116,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     bool ended = false;
     log_set_sink(no_log, NULL);
     cluster_init(&c, 1);
+    sim_peers_zstd(c.peers, size % 4 != 0);
+    chunks_set_packing(c.envs[TARGET].chunks, size % 3 != 0);
     for (unsigned n = 1; n <= CHUNKS; n++) {
         fuzz_check(env_put(&c.envs[SOURCE], 1, n) == 0);
     }

@@ -90,6 +90,18 @@ struct pool *thread_pool_lane(struct pool *pool, const char *name)
     return pool;
 }
 
+struct pool *pool_lane_for_reads(struct pool *of, unsigned number)
+{
+    (void)number;
+    return of;
+}
+
+unsigned pool_thread_count(struct pool *of)
+{
+    (void)of;
+    return 1;
+}
+
 struct pool *pool_for_chunk_digests(struct pool *pool)
 {
     return pool;

@@ -13,7 +13,8 @@ EXAMPLE = os.path.join(lib.ROOT, "deploy", "haproxy", "haproxy.cfg")
 class Proxy:
     """HAProxy with the example's settings, at a port of its own and with certificates of its own."""
 
-    def __init__(self, cluster, folder, silence="6m"):
+    def __init__(self, cluster, folder, silence="6m", patient=False):
+        """@patient: it does not take a host for dead whose handshakes need seconds, as in a crowd on a busy machine."""
         self.port, self.folder = lib.free_port_base(1), folder
         authority = pki.Certificate(folder, "authority")
         host = pki.Certificate(folder, "proxy", authority, names=["IP:127.0.0.1"])
@@ -30,6 +31,8 @@ class Proxy:
                          ("/etc/haproxy/tessera-ca.pem", os.path.join(cluster.dir, "ca.pem"))):
             assert old in text, f"{EXAMPLE} has no {old}"
             text = text.replace(old, new)
+        if patient:
+            text = text.replace("timeout connect 3s", "timeout connect 60s").replace("inter 1s", "inter 60s")
         self.config = os.path.join(folder, "haproxy.cfg")
         with open(self.config, "w", encoding="utf-8") as f:
             f.write(text)

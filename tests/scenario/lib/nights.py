@@ -1,10 +1,12 @@
 """A server whose disk changes a little each night, and its snapshots as `qemu-img convert` makes them for Nova."""
 import collections
+import concurrent.futures
 import hashlib
 import os
 import pathlib
 import random
 import subprocess
+import time
 
 import lib
 
@@ -46,6 +48,10 @@ class Server:
     def page(self):
         return self.dice.randbytes(2048).hex().encode() + b"status=shipped;country=DE;note=;" * 128
 
+    def log(self, size):
+        lines = (f"day {self.day} web[{self.dice.randrange(9999)}]: GET /item/{self.dice.getrandbits(40):x} 200\n" for _ in range(size // 30))
+        return "".join(lines).encode()[:size]
+
     def write(self, f, at, data):
         os.pwrite(f.fileno(), data, at)
         self.written.append(data)
@@ -59,8 +65,7 @@ class Server:
             for n in range(pages):
                 self.write(f, self.database + 8192 * self.dice.randrange(self.database_pages), self.page())
                 self.write(f, self.ring + 8192 * ((self.day * pages + n) % self.ring_pages), self.page())
-            lines = (f"day {self.day} web[{self.dice.randrange(9999)}]: GET /item/{self.dice.getrandbits(40):x} 200\n" for _ in range(log_bytes // 30))
-            self.write(f, self.logs + MIB + self.day % 7 * log_bytes, "".join(lines).encode()[:log_bytes])
+            self.write(f, self.logs + MIB + self.day % 7 * log_bytes, self.log(log_bytes))
         self.day += 1
 
     def night(self, kind="qcow2"):
@@ -83,6 +88,31 @@ class Server:
         if reply.status != 204:
             raise lib.ClusterFailure(f"a snapshot is refused: {reply!r}")
         return image
+
+
+def together(work, items):
+    with concurrent.futures.ThreadPoolExecutor(len(items)) as pool:
+        return list(pool.map(work, items))
+
+
+def midnight(connect, snapshots, seconds):
+    """Sends all (image, data) at once, each spread over @seconds, and returns their statuses. @connect makes a lib.Client."""
+    began, part = time.monotonic(), 64 << 10
+
+    def slowly(data):
+        for at in range(0, len(data), part):
+            time.sleep(max(0, began + seconds * (at + part) / len(data) - time.monotonic()))
+            yield data[at:at + part]
+
+    def send(snapshot):
+        with connect() as client:
+            return client.upload(snapshot[0], slowly(snapshot[1]), timeout=600).status
+    return together(send, snapshots)
+
+
+def uncompared(call):
+    """How many snapshots the host has stopped comparing, by cause."""
+    return {cause: int(counter(call, f'uploads_uncompared_total{{cause="{cause}"}}')) for cause in ("stalled", "no_file", "base_lost", "base_too_large")}
 
 
 def turn_on(command):

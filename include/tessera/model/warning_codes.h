@@ -251,10 +251,11 @@
     X(DATA_LOST, ERROR,                                                                            \
       "Every host that may have an image's data can read its disks, and lacks a part of it. "      \
       "Downloads of the image fail. The text names the image, or some of them if there are many.", \
-      "If you have a backup with data, run `tessera backup fill DIRECTORY`. Otherwise get the"     \
-      " same data from a mirror, from the Ceph pool (docs/ceph.md) or from its source, and "       \
-      "upload it as a new image, which heals the damaged one. For a snapshot that shares "         \
-      "blocks, see docs/snapshots.md. Delete and purge the image only if no copy is left.",        \
+      "Run `tessera backup fill DIRECTORY` with any backup that has data, even an older one. A "   \
+      "mirror heals its copies in its next run. Otherwise upload the same data as a new image, "   \
+      "from its source, a mirror or the Ceph pool (docs/ceph.md); for a snapshot that shares "     \
+      "blocks, see docs/snapshots.md. If no copy is left, download the rest of the image with "    \
+      "--salvage before you delete and purge it.",                                                 \
       "Bring the data back from a backup or another copy", "tessera image verify --all --quick")   \
     X(FEW_IMAGE_HOSTS, WARNING,                                                                    \
       "There are fewer image hosts than `replicas` asks for. Drained hosts do not count. "         \

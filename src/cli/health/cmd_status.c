@@ -9,6 +9,7 @@
 #include "cli/help/pages.h"
 #include "cli/health/rest.h"
 #include "cli/host/hosts.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
@@ -239,7 +240,7 @@ static void print_image_data(const json_t *data)
     } else if (sharing > 0) {
         (void)printf("Space taken     about %s for each replica, because %s blocks\n", stored,
                      sharing > 1 ? "snapshots share" : "a snapshot shares");
-    } else if (taken > 0 && saved > taken / 5) {
+    } else if (taken > 0 && saved > taken / 5 && table_screen_width() > 0) {
         (void)printf("Space taken     about %s for each replica, with equal chunks counted once\n",
                      stored);
     }

@@ -232,6 +232,16 @@ static bool ask_about_batch(struct count *n, size_t size)
     return count > 0;
 }
 
+/* While a host is away, the last figure is still good if little data has come or gone since. */
+static void keep_last_figure(const struct group *g)
+{
+    int64_t bytes = json_int(g->previous, "bytes", -1),
+            alone = json_int(g->previous, "alone_bytes", 0);
+    bool good = bytes >= 0 && llabs(g->alone_bytes - alone) <= bytes / DOUBT_PARTS;
+    (void)json_object_set_new(g->figure, "bytes", good ? json_integer(bytes) : json_null());
+    (void)json_set_int(g->figure, "alone_bytes", alone);
+}
+
 static void write_figure(struct count *n)
 {
     const struct measuring *m = &n->measuring;
@@ -248,7 +258,12 @@ static void write_figure(struct count *n)
     }
     bool known = doubt <= bytes / DOUBT_PARTS &&
                  (g->sample.halvings == 0 || g->sample.count >= SAMPLE_TOO_SMALL);
-    (void)json_object_set_new(g->figure, "bytes", known ? json_integer(bytes) : json_null());
+    if (known) {
+        (void)json_set_int(g->figure, "bytes", bytes);
+        (void)json_set_int(g->figure, "alone_bytes", g->alone_bytes);
+    } else {
+        keep_last_figure(g);
+    }
     if (known && !g->lacks_chunks) {
         (void)json_set_int(g->figure, "fingerprint", (int64_t)(g->fingerprint / 2));
     } else {

@@ -1,9 +1,9 @@
 /* One count of the disk space that distinct chunks take. Control loop.
  *
  * The result is {all, projects: {ID: figure}, hosts: {NAME: figure}, pause_ms, provisional}. A
- * figure is {bytes, fingerprint}, and its `bytes` are null if too much could not be seen. Those of
- * `all` and of the projects are for one replica. `provisional` says that a later count may see
- * more, and `pause_ms` is a rest that fits the work of this one. */
+ * figure is {bytes, alone_bytes, fingerprint}, and its `bytes` are null if too much could not be
+ * seen. Those of `all` and of the projects are for one replica. `provisional` says that a later
+ * count may see more, and `pause_ms` is a rest that fits the work of this one. */
 #ifndef CLUSTER_STATUS_SPACE_COUNT_H
 #define CLUSTER_STATUS_SPACE_COUNT_H
 

@@ -73,14 +73,17 @@ static void counted(struct cluster *c, void *arg, json_t *result)
     t->counting = false;
     t->ended_ms = cluster_now(c);
     if (result != NULL) {
+        /* A count that has found nothing new is cheap, and says little about the next one. */
+        bool same = json_equal(json_obj(result, "all"), json_obj(t->result, "all")) != 0;
+        t->pause_ms = between(same ? t->pause_ms : 0, (uint64_t)json_int(result, "pause_ms", 0),
+                              PAUSE_MAX_MS);
         json_decref(t->result);
         t->result = json_incref(result);
         t->result_index = t->begun_index;
-        /* A count that has found nothing new is cheap, and says little about the next one. */
-        t->pause_ms = between(t->pause_ms - t->pause_ms / 8,
-                              (uint64_t)json_int(result, "pause_ms", 0), PAUSE_MAX_MS);
     }
     bool again = result == NULL || json_bool(result, "provisional", false);
+    again =
+        again && t->retry_ms < RETRY_MAX_MS; /* a lasting loss must not keep an idle host busy */
     t->retry_ms = again ? between(PAUSE_MIN_MS + t->pause_ms, 2 * t->retry_ms, RETRY_MAX_MS) : 0;
     bool awaited = false;
     for (struct waiter *w = t->waiters; w != NULL; w = w->next) {

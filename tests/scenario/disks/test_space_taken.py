@@ -2,6 +2,7 @@
 import json
 import os
 import re
+import unittest.mock
 
 import lib
 from lib import machines, nights, releases
@@ -66,14 +67,31 @@ def data_elsewhere(site, results, programs=lib.BIN):
     images = [store(holder, common + os.urandom(4 * MIB)) for _ in range(2)]
     near(results, "a witness counts another host's chunks", space(witness).get("taken_bytes"), nights.room(holder.data))
     near(results, "and what only one image uses", freed(witness, images[0]), 4 * MIB)
-    results.check("its status has the line", "Space taken" in witness.command("status")[1])
+    with unittest.mock.patch.dict(os.environ, COLUMNS="80"):
+        results.check("its status has the line on a screen", "Space taken" in witness.command("status")[1])
     if programs != lib.BIN:
         results.check("an older host cannot tell", "frees is unknown" in holder.must("image", "delete", images[0], "--dry-run"))
         results.equal("nor for a project", json.loads(holder.must("usage", "--json"))[0]["taken_bytes"], None)
     for path in (holder.data / "blobs" / "manifests").glob("*/*"):
         path.unlink()
+    holder.upload(1)
+    near(results, "the last figure outlasts unreadable manifests", space(witness).get("taken_bytes"), 40 * MIB)
     said = witness.must("image", "delete", "--name", "nightly", "--yes")
     results.check("what cannot be read is unknown, and stops no deletion", "frees is unknown" in said and "was deleted" in said)
+
+
+def spread_over_hosts(site, results):
+    one, two = hosts = site.cluster(2, replicas=1, write_replicas=1)
+    images = [store(host, os.urandom(mib * MIB) + bytes(2 * MIB)) for host, mib in ((one, 1), (two, 5))]
+    one.settle()
+    for host in hosts:
+        near(results, f"{host.name} counts the data of both, without holes", space(host)["taken_bytes"], 6 * MIB)
+        near(results, "and has a figure of its own", space(one)["taken_by_host"][host.name], nights.room(host.data))
+    near(results, "a preview asks both", freed(one, *images), 6 * MIB)
+    for path in (path for host in hosts for path in (host.data / "blobs" / "chunks").glob("*/*")):
+        os.truncate(path, 0)
+    one.create("without data")
+    near(results, "while no image's data changes, no file is measured again", space(one)["taken_bytes"], 6 * MIB)
 
 
 def data_on_an_older_host(site, results):
@@ -81,4 +99,4 @@ def data_on_an_older_host(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("space_taken", shared_nights, data_elsewhere, *([data_on_an_older_host] if lib.LONG else [])))
+    raise SystemExit(machines.run("space_taken", shared_nights, data_elsewhere, spread_over_hosts, *([data_on_an_older_host] if lib.LONG else [])))

@@ -219,19 +219,24 @@ static const char *consequence(struct cli *cli, const struct verb *verb, json_t 
 static void print_named(struct cli *cli, const struct verb *verb, json_t *images)
 {
     FILE *stream = cli_confirm_stream();
+    bool terminal = isatty(fileno(stream)) == 1;
     const char *id;
     json_t *image;
     (void)fprintf(stream, "%s\n", consequence(cli, verb, images));
     json_object_foreach(images, id, image)
     {
         char_auto_t *name = print_safe_json(json_object_get(image, "name"), 0);
-        (void)fprintf(stream, "  %s  %s  created %s\n", id, name,
-                      json_str_or(image, "created_at", "-"));
+        (void)fprintf(stream, "  %s  %s%s%s\n", id, name, terminal ? "  created " : "",
+                      terminal ? json_str_or(image, "created_at", "-") : "");
         if (kind_is_shelved(image)) {
             (void)fputs("    Warning: this is probably the only disk of a shelved server, which "
                         "cannot be unshelved without it.\n",
                         stream);
         }
+    }
+    if (!terminal) {
+        json_auto_t *records = images_values(images);
+        images_tell_times(cli, records);
     }
 }
 

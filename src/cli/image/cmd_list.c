@@ -140,7 +140,8 @@ static void print_deleted(struct cli *cli, const json_t *entries)
     }
     json_auto_t *names = project_names(cli, images);
     size_t length = id_length(images);
-    struct table *t = table_new(titles, array_len(titles));
+    bool terminal = table_screen_width() > 0;
+    struct table *t = table_new(titles, array_len(titles) - (terminal ? 0 : 1));
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i), *image = json_obj(entry, "image");
         const char *owner = json_str_or(image, "owner", "-");
@@ -156,6 +157,9 @@ static void print_deleted(struct cli *cli, const json_t *entries)
         table_row(t, cells);
     }
     table_print(t);
+    if (!terminal) {
+        images_tell_times(cli, images);
+    }
 }
 
 /* A project may not look up another one, but learns the name of one that offers an image. */

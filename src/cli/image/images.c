@@ -351,6 +351,16 @@ void images_tell(const json_t *image, const char *what)
     (void)printf("\" %s.\n", what);
 }
 
+void images_tell_times(const struct cli *cli, const json_t *images)
+{
+    (void)fflush(stdout);
+    for (size_t n = 0; n < json_array_size(images) && !cli->quiet; n++) {
+        const json_t *image = json_array_get(images, n);
+        (void)fprintf(stderr, "  %s  created %s\n", json_str_or(image, "id", ""),
+                      json_str_or(image, "created_at", "-"));
+    }
+}
+
 int images_report(struct cli *cli, const char *id, const char *what)
 {
     char path[128];

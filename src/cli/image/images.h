@@ -35,5 +35,8 @@ int images_find_offered(struct cli *cli, const char *word, char id_out[CLI_IMAGE
 int images_report(struct cli *cli, const char *id, const char *what);
 /* Prints `Image "NAME" @what.` */
 void images_tell(const json_t *image, const char *what);
+/* Prints when each was created, on standard error. Where a line ends in a name, a script takes the
+ * rest of the line for it, so only a terminal gets the time in that line. */
+void images_tell_times(const struct cli *cli, const json_t *images);
 
 #endif

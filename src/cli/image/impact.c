@@ -64,11 +64,18 @@ static void print_users(const json_t *users, const char *kind, FILE *stream)
 void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection, FILE *stream)
 {
     (void)fflush(stdout);
-    /* A person sees the progress, and can interrupt it. */
-    if (!in_use_ask(cli, use, isatty(STDIN_FILENO) == 1 ? 0 : NOVA_BRIEF_MS)) {
-        if (use->why.code != TSR_ENOENT) {
-            in_use_say_unknown(use, stream);
-        }
+    if (nova_is_absent(cli)) {
+        return;
+    }
+    /* The list of all servers can take minutes. A person sees its progress, and can interrupt it.
+     */
+    if (!use->known && isatty(STDIN_FILENO) != 1) {
+        (void)fputs("Nova was not asked which images are in use. The filter --unused does that.\n",
+                    stream);
+        return;
+    }
+    if (!in_use_ask(cli, use)) {
+        in_use_say_unknown(use, stream);
         return;
     }
     bool any = false;

@@ -85,7 +85,7 @@ static int note_image(struct cli *cli, json_t *image, void *arg)
     return CLI_OK;
 }
 
-bool in_use_ask(struct cli *cli, struct in_use *use, uint64_t limit_ms)
+bool in_use_ask(struct cli *cli, struct in_use *use)
 {
     if (use->known || use->why.code != 0) {
         return use->known;
@@ -93,7 +93,7 @@ bool in_use_ask(struct cli *cli, struct in_use *use, uint64_t limit_ms)
     use->servers = tsr_need(json_object());
     use->shelved = tsr_need(json_object());
     use->images = tsr_need(json_object());
-    if (nova_each_server(cli, limit_ms, note_server, use, &use->why) != 0) {
+    if (nova_each_server(cli, note_server, use, &use->why) != 0) {
         return false;
     }
     use->known = images_walk_all(cli, note_image, use) == CLI_OK;
@@ -111,7 +111,7 @@ void in_use_say_unknown(const struct in_use *use, FILE *stream)
 
 int in_use_require(struct cli *cli, struct in_use *use)
 {
-    if (in_use_ask(cli, use, 0)) {
+    if (in_use_ask(cli, use)) {
         return CLI_OK;
     }
     in_use_say_unknown(use, stderr);

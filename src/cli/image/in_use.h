@@ -17,8 +17,8 @@ void in_use_free(struct in_use *use);
 #define in_use_auto_t struct in_use __attribute__((cleanup(in_use_free)))
 
 /* Asks Nova unless that was done, and returns `known`. Read the images in question first, or one
- * that is made meanwhile would seem unused. @limit_ms: see nova_each_server. */
-bool in_use_ask(struct cli *cli, struct in_use *use, uint64_t limit_ms);
+ * that is made meanwhile would seem unused. */
+bool in_use_ask(struct cli *cli, struct in_use *use);
 /* The same for a command that fails without the answer. Prints why, and returns an exit code. */
 int in_use_require(struct cli *cli, struct in_use *use);
 /* Prints that the use is unknown, and why. */

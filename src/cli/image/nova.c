@@ -11,6 +11,7 @@
 #include "tessera/sys/clock.h"
 
 enum {
+    LOOKUPS_MS = 10000, /* for all single servers together */
     SERVICES_MS = 20000,
     PAGE_MS = 120000,
     PAGE_BYTES_MAX = 256 * 1024 * 1024, /* a thousand servers, each with its user data */
@@ -88,6 +89,12 @@ static int find_regions(const struct connection *conn, json_t *regions, struct e
                          "Nova was not asked, because the catalog has no compute service")
                : err_set(err, TSR_EFORBIDDEN,
                          "Nova was not asked, because this login has no catalog");
+}
+
+bool nova_is_absent(const struct cli *cli)
+{
+    json_auto_t *regions = tsr_need(json_object());
+    return find_regions(&cli->conn, regions, &(struct err){0}) == TSR_ENOENT;
 }
 
 /* --- calls ---------------------------------------------------------------------------------- */
@@ -259,10 +266,10 @@ static int read_list(struct listing *l, const char *first, struct err *err)
 
 static int read_region(struct listing *l, struct err *err)
 {
-    /* A soft-deleted server can be restored, and the usual list lacks it. */
-    static const char *const lists[] = {
-        "/servers/detail?all_tenants=1",
-        "/servers/detail?all_tenants=1&deleted=true&status=SOFT_DELETED"};
+    /* The usual list lacks soft-deleted servers. Theirs is read before and after it, because one
+     * may be restored or deleted meanwhile. */
+    static const char deleted[] = "/servers/detail?all_tenants=1&deleted=true&status=SOFT_DELETED";
+    static const char *const lists[] = {deleted, "/servers/detail?all_tenants=1", deleted};
     show_progress(l);
     int rv = check_cells(&l->caller, err);
     for (size_t i = 0; i < array_len(lists) && rv == 0; i++) {
@@ -277,16 +284,13 @@ static int read_region(struct listing *l, struct err *err)
     return rv;
 }
 
-int nova_each_server(const struct cli *cli, uint64_t limit_ms, nova_visit *visit, void *arg,
-                     struct err *err)
+int nova_each_server(const struct cli *cli, nova_visit *visit, void *arg, struct err *err)
 {
     json_auto_t *regions = tsr_need(json_object());
     int rv = find_regions(&cli->conn, regions, err);
     struct listing l = {
         .visit = visit, .arg = arg, .quiet = cli->quiet, .terminal = isatty(STDERR_FILENO) == 1};
-    l.caller = (struct caller){.conn = &cli->conn,
-                               .session = http_client_session_new(),
-                               .until_ms = limit_ms != 0 ? clock_now_ms() + limit_ms : 0};
+    l.caller = (struct caller){.conn = &cli->conn, .session = http_client_session_new()};
     json_t *name;
     json_object_foreach(regions, l.caller.url, name)
     {
@@ -334,7 +338,7 @@ static void *look_up(void *arg)
         struct err err = {0};
         json_auto_t *answer = NULL;
         (void)snprintf(path, sizeof(path), "/servers/%s", l->servers[i].id);
-        int rv = get(&l->caller, path, NOVA_BRIEF_MS, &answer, &err);
+        int rv = get(&l->caller, path, LOOKUPS_MS, &answer, &err);
         const json_t *server = json_obj(answer, "server");
         if (rv != 0) {
             l->err = l->caller.status == 404 ? l->err : err;
@@ -355,7 +359,7 @@ static int look_up_everywhere(const struct cli *cli, json_t *regions, struct wan
 {
     struct lookup *all = tsr_need(calloc(json_object_size(regions) * LOOKUPS, sizeof(*all))),
                   *end = all;
-    struct caller caller = {.conn = &cli->conn, .until_ms = clock_now_ms() + NOVA_BRIEF_MS};
+    struct caller caller = {.conn = &cli->conn, .until_ms = clock_now_ms() + LOOKUPS_MS};
     json_t *name;
     json_object_foreach(regions, caller.url, name)
     {

@@ -4,18 +4,17 @@
 
 #include "cli/cli.h"
 
-enum { NOVA_BRIEF_MS = 10000 }; /* for how long a script waits, unless it needs the answer */
+/* Whether the login has a catalog, and that has no Nova. */
+bool nova_is_absent(const struct cli *cli);
 
-/* Both calls return 0, or a code with a clause in @err that says why the answer is incomplete.
+/* The next two return 0, or a code with a clause in @err that says why the answer is incomplete.
  * TSR_ENOENT: the catalog has no Nova. TSR_EFORBIDDEN: there is no login, or Nova refuses it. */
 
-/* Visits the servers of all projects, also the soft-deleted ones, and shows its progress.
- * @limit_ms: for all calls together; 0: only each call has one. */
+/* Visits the servers of all projects, also the soft-deleted ones, and shows its progress. */
 typedef void nova_visit(void *arg, const json_t *server);
-int nova_each_server(const struct cli *cli, uint64_t limit_ms, nova_visit *visit, void *arg,
-                     struct err *err);
+int nova_each_server(const struct cli *cli, nova_visit *visit, void *arg, struct err *err);
 /* The keys of @servers are ids. Sets the values of the shelved ones to true, as far as Nova tells
- * that within NOVA_BRIEF_MS. */
+ * that within ten seconds. */
 int nova_find_shelved(const struct cli *cli, json_t *servers, struct err *err);
 /* Also true while it is being shelved. */
 bool nova_is_shelved(const json_t *server);

@@ -119,18 +119,6 @@ int selection_make(struct cli *cli, const struct filter *f, json_t *selection)
     return rv;
 }
 
-static void print_times(const json_t *images)
-{
-    (void)fflush(stdout);
-    for (size_t n = 0; n < json_array_size(images); n++) {
-        const json_t *image = json_array_get(images, n);
-        (void)fprintf(stderr, "  %s  created %s\n", json_str_or(image, "id", ""),
-                      json_str_or(image, "created_at", "-"));
-    }
-}
-
-/* A script takes the rest of a line for the name. So only a terminal gets the time of creation in
- * that line, and otherwise it goes to standard error. */
 void selection_print(const struct cli *cli, json_t *selection)
 {
     json_auto_t *images = images_values(selection), *names = project_names(cli, images);
@@ -154,7 +142,7 @@ void selection_print(const struct cli *cli, json_t *selection)
     format_bytes(bytes, size);
     (void)fprintf(stream, "In all: %s with %s.\n",
                   str_count(count, (int64_t)json_array_size(images), "image"), size);
-    if (!terminal && !cli->quiet) {
-        print_times(images);
+    if (!terminal) {
+        images_tell_times(cli, images);
     }
 }

@@ -13,6 +13,7 @@ SNAPSHOT = {"image_type": "snapshot"}
 def add(client, name, kib, **fields):
     image = client.create(name, **fields).json()["id"]
     assert client.upload(image, os.urandom(kib * 1024)).status == 204
+    return image
 
 
 def asked(shell, line, answer, meanwhile=lambda: None):
@@ -102,6 +103,23 @@ def purging(results, admin):
     results.equal("a purge leaves other kinds, and the disk of a shelved server", kept(admin), ["erp-shelved", "nightly"])
 
 
+def which_night(results, admin, client, local):
+    times = [f"2024-03-05T{hour}:17:00Z" for hour in ("02", "14")]
+    for made in times:
+        image = add(client, "web-nightly", 1, image_type="backup")
+        assert client.call("PUT", f"/v1/images/{image}/origin", {"from": "test", "created_at": made, "updated_at": made}).status == 204
+    admin(f"tessera --socket {local} backup create saved")
+    lines = admin("tessera image delete --name web-nightly --dry-run").splitlines()
+    results.equal("a script's preview still ends in the owner and the name", lines[1].split()[3:], ["admin", "web-nightly"])
+    for words in ("image list", "backup images saved", "backup images saved --json", "image delete --name web-nightly --yes",
+                  "image list --deleted", "image undelete web-nightly", "image purge --name web-nightly --dry-run"):
+        said = admin.run(f"COLUMNS=80 tessera {words} 2>&1").stdout
+        results.equal(f"`{words}` tells the backups apart in 80 columns", [made for made in times if made in said], times)
+    done = admin.run("tessera image list --deleted --name web-nightly")
+    results.check("a script's list still ends in the owner", done.stdout.endswith(" admin\n"))
+    results.check("and has the times on standard error", times[0] in done.stderr)
+
+
 def body(cluster, results):
     user, admin = (Shell(cluster, results, cluster.environment("host1", account)) for account in ("demo", "admin"))
     admin("tessera config set delete_delay 1d; tessera project create idle")
@@ -118,6 +136,8 @@ def body(cluster, results):
         purging(results, admin)
         leaving_out(results, admin, user, client)
         unfinished(results, admin, user, client)
+    with lib.Client(cluster, "host1", "admin") as client:
+        which_night(results, admin, client, cluster.host("host1")["admin_socket"])
 
 
 if __name__ == "__main__":

@@ -74,6 +74,7 @@ def unknown(results, admin, nova):
 
 def scripts(results, admin, nova):
     nova.asked.clear()
+    results.check("a script's dry run lists no servers", "Nova was not asked" in admin.run("tessera image delete running --dry-run").stderr)
     nova.fault = lambda path: "east" in path and nova.closed.wait()
     done = admin.run("tessera image delete --kind snapshot --yes")
     results.equal("a script goes on while a region hangs", done.returncode, 0)
@@ -91,8 +92,8 @@ def many(results, admin, nova):
         nova.add(f"server{n}", "")
     nova.asked.clear()
     done = admin.run("tessera image delete --unused --dry-run")
-    results.equal("ten thousand servers cost one pass", sum("east/public/servers" in path for path in nova.asked), 11 + 1)
-    results.check("with progress", "10000 servers so far" in done.stderr)
+    results.equal("ten thousand servers cost one pass", sum("east/public/servers" in path for path in nova.asked), 1 + 11 + 1)
+    results.check("with progress", done.stderr.count("servers so far") == 5)
 
 
 def body(cluster, results):

@@ -119,6 +119,16 @@ static unsigned rank_to_beat(const struct rule *r)
     return fitness_rank(r->duty, is(r, RULE_HOLDER_DEAF) ? FLAW_NO_COMMIT : r->flaw);
 }
 
+/* A host that has just failed with Keystone is not demoted yet. But it is no remedy for that fault,
+ * nor for a lesser one of a holder that can use Keystone. */
+static bool would_lack_keystone(const struct rule *r, const struct move_host *from,
+                                const struct move_host *to)
+{
+    return (to->flaws & FLAW_KEYSTONE_FAILS) != 0 &&
+           rank_to_beat(r) <= fitness_rank(r->duty, FLAW_NO_KEYSTONE) &&
+           (is(r, RULE_HOLDER_NO_KEYSTONE) || (from->flaws & FLAW_KEYSTONE_FAILS) == 0);
+}
+
 static bool would_help(const struct move_view *v, const struct rule *r,
                        const struct move_host *from, const struct move_host *to)
 {
@@ -130,7 +140,7 @@ static bool would_help(const struct move_view *v, const struct rule *r,
         return to->succeeds &&
                ((to->flaws & FLAW_UNHEARD) == 0 || (from->flaws & FLAW_NO_COMMIT) != 0);
     }
-    if (is(r, RULE_HOLDER_NO_KEYSTONE) && (to->flaws & FLAW_KEYSTONE_FAILS) != 0) {
+    if (would_lack_keystone(r, from, to)) {
         return false;
     }
     bool about_disks = (r->flaw & (FLAWS_DISK_HANGS | FLAW_SLOW_LOG)) != 0;
@@ -152,6 +162,11 @@ static bool is_better(const struct rule *r, const struct move_host *a, const str
     }
     if (r->duty == DUTY_LEAD && a->log_index != b->log_index) {
         return a->log_index > b->log_index;
+    }
+    unsigned a_serves = fitness_rank(DUTY_SERVE, a->flaws),
+             b_serves = fitness_rank(DUTY_SERVE, b->flaws);
+    if (r->duty == DUTY_HOLD_ADDRESS && a_serves != b_serves) {
+        return a_serves < b_serves;
     }
     return a->id < b->id;
 }

@@ -64,8 +64,7 @@ static bool is_due(struct cluster *c, const struct host *host)
 static bool has_received(struct cluster *c, const struct hosts *hosts, const struct host *host)
 {
     hosts_each(from, hosts) {
-        if (from != host && health_fresh(c, from->id) && abilities_report(c, from->id) != NULL &&
-            !data_path_is_closed(c, from->id, host->id)) {
+        if (health_fresh(c, from->id) && data_path_has_reopened(c, from->id, host->id)) {
             return true;
         }
     }

@@ -218,7 +218,7 @@ bool daemon_leads(void *daemon);
 int keystone_open(struct daemon *d, struct err *err);
 void keystone_reconfigure(struct daemon *d, const struct config *cfg, const char *virtual_url);
 /* Warnings for the cluster's status. Control loop. */
-void keystone_look(struct daemon *d); /* every few seconds: probes Keystone if that is due */
+void keystone_look(struct daemon *d); /* every few seconds: reads the catalog if that is due */
 void keystone_warn(void *daemon, json_t *warnings);
 /* virtual_ip.c: by what clients find the host that is the admin endpoint. */
 void virtual_ip_clear(const struct config *cfg); /* what an earlier process left */

@@ -49,7 +49,10 @@ static const struct {
                             {0}},
     [DUTY_RUN_WORK] = {NO_SERVER | FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_DEAF,
                        {FLAW_SYSTEM_DISK_HANGS}},
-    [DUTY_TAKE_PIECES] = {0, {FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF}},
+    /* Once the better host is skipped, an isolated one can finish its uploads too. */
+    [DUTY_TAKE_PIECES] = {0,
+                          {FLAW_ISOLATED | FLAW_SKIPPED,
+                           FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF}},
     [DUTY_STORE] = {NO_STORAGE, {FLAWS_GOING_AWAY | FLAW_SLOW_PEER}},
     /* A skipped host may still be able to fetch its replicas, so it stays in the placement. */
     [DUTY_RECEIVE] = {NO_SERVER | NO_STORAGE | FLAW_SKIPPED, {0}},

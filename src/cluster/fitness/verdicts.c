@@ -1,10 +1,9 @@
 /* A host cannot tell by itself whether a failure is its own. So the leader compares the reports,
- * and adds its verdicts to them, from where all hosts take them as flaws:
+ * and adds its verdicts to them, from where all hosts take them as flaws.
  *
- *   unconfirmed   nobody has reached its API lately
- *   isolated      its data gets to no other image host, and clients would be better off at one
- * whose data does closed        no other host can send to it no Keystone   it goes on failing there
- * after another host has succeeded
+ * A host is unconfirmed if nobody has reached its API lately, and closed if no other host can send
+ * to it. It is isolated if its data gets to no other image host, and clients would be better off at
+ * one whose data does. It lacks Keystone if it goes on failing there after another has succeeded.
  *
  * Hosts notice a shared fault, and its end, seconds apart. So the reports must stay against a host
  * for a while, and one report in its favor ends the verdict. */
@@ -27,11 +26,15 @@ enum {
     /* A host has one probe at a time, so the second one has begun after the other host's success.
      */
     KEYSTONE_PROBES = 2,
+    INHERITED_MS = 30000, /* by then a new leader has evidence of its own */
 };
 
 struct verdicts {
     struct host_notes unconfirmed_ms, isolated_ms, closed_ms, keystone_ms; /* see lasted_ms */
     struct host_notes keystone_limit; /* at so many failed probes a host is demoted; 0: none */
+    /* The hosts that the last leader had demoted because of Keystone. */
+    uint64_t inherited[CLUSTER_HOSTS_MAX], inherited_until_ms;
+    size_t inherited_count;
 };
 
 struct round {
@@ -163,6 +166,27 @@ static bool other_has_succeeded(const struct round *r, uint64_t failing, uint64_
     return false;
 }
 
+void verdicts_on_leader(struct cluster *c)
+{
+    struct verdicts *v = c->verdicts;
+    v->inherited_count = 0;
+    v->inherited_until_ms = cluster_now(c) + INHERITED_MS;
+    for (size_t i = 0; i < health_count(c); i++) {
+        if (health_at(c, i)->report.verdicts[VERDICT_NO_KEYSTONE]) {
+            v->inherited[v->inherited_count++] = health_at(c, i)->id;
+        }
+    }
+}
+
+/* An election must not send clients back to such a host. */
+static bool stays_demoted(const struct round *r, const struct host_seen *s)
+{
+    const struct verdicts *v = r->c->verdicts;
+    return s->report.keystone_fails && cluster_now(r->c) < v->inherited_until_ms &&
+           hosts_contain(v->inherited, v->inherited_count, s->id) &&
+           other_has_succeeded(r, s->id, INHERITED_MS);
+}
+
 static bool lacks_keystone(const struct round *r, const struct host_seen *s)
 {
     struct verdicts *v = r->c->verdicts;
@@ -194,7 +218,7 @@ static void assess(const struct round *r, const struct host *host, struct host_s
          "cannot send image data to any other host, so others take its uploads",
          "takes uploads again"},
         {VERDICT_CLOSED, is_closed(r, s), NULL, NULL},
-        {VERDICT_NO_KEYSTONE, lacks_keystone(r, s),
+        {VERDICT_NO_KEYSTONE, lacks_keystone(r, s) || stays_demoted(r, s),
          "cannot use Keystone while another host can, so others take its clients",
          "is no longer demoted because of Keystone"},
     };

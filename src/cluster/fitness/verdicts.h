@@ -5,7 +5,8 @@
 
 #include "cluster/internal.h"
 
-struct verdicts *verdicts_new(void); /* release it with free() */
+struct verdicts *verdicts_new(void);        /* release it with free() */
+void verdicts_on_leader(struct cluster *c); /* before the last leader's reports are forgotten */
 void verdicts_duty(struct cluster *c);
 /* For how long no other host has been able to send to @host; 0: one can, or that is unknown. */
 uint64_t verdicts_closed_ms(struct cluster *c, uint64_t host);

@@ -59,6 +59,7 @@ struct data_path {
     unsigned failures;         /* in a row, while the host was expected to answer */
     uint64_t first_failure_ms; /* when the first of them was sent */
     bool failing, closed;
+    bool reopened;       /* it works, although uploads still skip that host */
     bool quick;          /* the last ping was answered within SLOW_MS */
     uint64_t success_ms; /* of the last answer or delivery; 0: there was none */
     struct packet_loss loss;
@@ -234,6 +235,7 @@ void data_path_probe(struct cluster *c)
             path->failing = false;
         }
         path->closed = is_closed(c, path, host);
+        path->reopened = host->skipped && !path->closed;
         if (!path->pinging && cluster_now(c) >= path->next_ms) {
             send_ping(c, path, host->id, pause_ms);
         }
@@ -248,13 +250,9 @@ bool data_path_fails(struct cluster *c, uint64_t to)
     return path != NULL && (path->failing || path->loss.lost != 0);
 }
 
-bool data_path_is_closed(struct cluster *c, uint64_t from, uint64_t to)
+static bool reports_path(struct cluster *c, uint64_t from, const char *key, uint64_t to)
 {
-    const json_t *list = json_arr(health_report(c, from)->json, "closed_paths");
-    if (from == c->o.self) {
-        const struct data_path *path = path_to(c, to);
-        return path != NULL && path->closed;
-    }
+    const json_t *list = json_arr(health_report(c, from)->json, key);
     for (size_t i = 0; i < json_array_size(list); i++) {
         if ((uint64_t)json_integer_value(json_array_get(list, i)) == to) {
             return true;
@@ -263,13 +261,24 @@ bool data_path_is_closed(struct cluster *c, uint64_t from, uint64_t to)
     return false;
 }
 
+bool data_path_is_closed(struct cluster *c, uint64_t from, uint64_t to)
+{
+    return reports_path(c, from, "closed_paths", to);
+}
+
+bool data_path_has_reopened(struct cluster *c, uint64_t from, uint64_t to)
+{
+    return reports_path(c, from, "reopened_paths", to);
+}
+
 void data_path_report(struct cluster *c, json_t *report)
 {
-    json_auto_t *list = json_array(), *closed = json_array();
+    json_auto_t *list = json_array(), *closed = json_array(), *reopened = json_array();
     for (size_t i = 0; i < health_count(c); i++) {
         uint64_t host = health_at(c, i)->id;
-        if (data_path_is_closed(c, c->o.self, host)) {
-            json_array_append_new(closed, json_integer((json_int_t)host));
+        const struct data_path *path = path_to(c, host);
+        if (path != NULL && (path->closed || path->reopened)) {
+            json_array_append_new(path->closed ? closed : reopened, json_integer((json_int_t)host));
         }
         if (data_path_fails(c, host)) {
             struct packet_loss loss = path_to(c, host)->loss;
@@ -282,6 +291,9 @@ void data_path_report(struct cluster *c, json_t *report)
     }
     if (json_array_size(closed) > 0) {
         json_object_set(report, "closed_paths", closed);
+    }
+    if (json_array_size(reopened) > 0) {
+        json_object_set(report, "reopened_paths", reopened);
     }
 }
 

@@ -15,6 +15,8 @@ bool data_path_works(struct cluster *c, const struct host *from, uint64_t to);
 /* Whether @from cannot send to @to at all, and not just slowly. Releases before 0.9.0 do not say.
  */
 bool data_path_is_closed(struct cluster *c, uint64_t from, uint64_t to);
+/* Whether @from has got data through to @to, which it knows to be skipped. */
+bool data_path_has_reopened(struct cluster *c, uint64_t from, uint64_t to);
 /* Leader: whether the data of @host gets to another image host, and for how long a no must last
  * before it means something. */
 bool data_path_reaches_any(struct cluster *c, const struct hosts *hosts, const struct host *host);

@@ -57,7 +57,7 @@ static void demote_slow(struct image_ctx *ctx, struct placement_host *hosts, siz
     for (size_t i = 0; i < count; i++) {
         const struct placement_host *h = &hosts[i];
         struct piece_delay *delay = &ctx->pieces->delays[h->id % CLUSTER_HOSTS_MAX];
-        if (h->id != ctx->self && h->up && h->image_role && !placement_is_last_choice(h)) {
+        if (h->id != ctx->self && placement_receives(h) && !placement_is_last_choice(h)) {
             ms[i] = now < atomic_load(&delay->until_ms) ? atomic_load(&delay->ms) : 0;
             best = ms[i] < best ? ms[i] : best;
         }

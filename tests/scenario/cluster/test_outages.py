@@ -357,6 +357,7 @@ def check_cause_is_named(lab, results, fault):
     good = others_of(lab)[0]
     if fault is data_port_dropped:
         results.check("the status names the port", ":9293" in warning_of(lab, good, "PORT_BLOCKED").get("text", ""))
+        check_is_skipped(lab, results)
     elif fault in DEAFNESS:
         results.check("the status names the port", ":9294" in warning_of(lab, good, "PORT_BLOCKED").get("text", ""))
         if lab.count > 2:

@@ -1,4 +1,5 @@
 """The rows of the outage table (cluster/test_outages.py) in which a host goes on reporting, but nobody reaches it, or it cannot use Keystone."""
+import pathlib
 import threading
 import time
 import urllib.parse
@@ -49,7 +50,12 @@ def check_is_skipped(lab, results):
     results.check("uploads do without that host", lib.wait_until(is_skipped, 40, 0.5))
     status = lab.status(good_host(lab))
     results.check("a warning says so", "uploads do without it" in str(status["warnings"]), str([w["text"] for w in status["warnings"]]))
-    check_stop_is_refused(lab, results)
+    file = pathlib.Path(lab.dir, "pieces.raw")
+    file.write_bytes(bytes(lib.Body(1, 9 * lib.MIB)))
+    done = lab.run_tessera(good_host(lab), "image", "upload", str(file), timeout=90)
+    results.check("an upload in pieces works at another host", done.returncode == 0, done.stderr)
+    if lab.fault != "data_port_dropped":  # then that host could still serve
+        check_stop_is_refused(lab, results)
     member = lab.member(lab.victim)
     member.inside("iptables", "-w", "-F", "INPUT")
     member.inside("ip", "addr", "replace", f"{member.peer_ip}/24", "dev", "peers")

@@ -35,7 +35,11 @@ static void uploads_skip_a_closed_host_until_its_first_success(void **state)
     passes(10000);
     check_int(json_array_size(w.commands), 1);
 
-    json_object_del(w.hosts[3].told, "closed_paths");
+    json_object_del(w.hosts[3].told, "closed_paths"); /* nor is a restart of a sender */
+    passes(1000);
+    check(has(2, FLAW_SKIPPED));
+
+    json_object_set_new(w.hosts[3].told, "reopened_paths", json_pack("[i]", 2));
     passes(1000);
     check(!has(2, FLAW_SKIPPED));
     service_close();
@@ -112,6 +116,7 @@ static void only_a_host_that_fails_alone_is_demoted(void **state)
         const char *own, *other, *demoted;
     } rows[] = {
         {"wfffffw", "wwwwwww", "....xx."},
+        {"wffffff", "wwwwwww", "....xxx"},
         {"wfwfwfw", "wwwwwww", "......."}, /* single failures */
         {"wffffff", "ww.....", "......."}, /* the other host has not tried since */
         {"wffffff", "wwfffff", "......."}, /* Keystone is down */
@@ -135,6 +140,10 @@ static void only_a_host_that_fails_alone_is_demoted(void **state)
             demoted[step] = has(2, FLAW_NO_KEYSTONE) ? 'x' : '.';
         }
         check_str(demoted, rows[i].demoted);
+        leads(false); /* an election changes nothing */
+        leads(true);
+        passes(1000);
+        check_int(has(2, FLAW_NO_KEYSTONE), demoted[6] == 'x');
         service_close();
     }
 }

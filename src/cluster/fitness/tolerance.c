@@ -180,31 +180,29 @@ static bool keeps_address(const struct tolerance *t, uint64_t left, bool majorit
     return (t->borrows ? survivors : survivors & t->endpoint) != 0;
 }
 
-/* How well the best host of @set would serve clients. Two hosts that miss each other's API look
- * alike, but clients lose nothing as long as the holder of the virtual IP stays. */
+/* How well the best host of @set would serve clients. */
 static unsigned best_service(const struct tolerance *t, uint64_t set, unsigned ignored)
 {
     unsigned best = FITNESS_EXCLUDED;
     for (; set != 0; set &= set - 1) {
         size_t i = (size_t)__builtin_ctzll(set);
-        unsigned no_news =
-            (t->endpoint & t->addressable & host_set_of(i)) != 0 ? FLAW_UNCONFIRMED : 0;
-        best = least(best, fitness_rank(DUTY_SERVE, t->hosts[i].flaws & ~ignored & ~no_news));
+        best = least(best, fitness_rank(DUTY_SERVE, t->hosts[i].flaws & ~ignored));
     }
     return best;
 }
 
 /* The hosts at which clients would arrive, if they all rank worse than the best one does now. So a
- * fault that all hosts share forbids no stop. */
+ * fault that all hosts share forbids no stop. But if hosts with a virtual IP miss each other's
+ * API, the lost one may be the only one that clients could reach. */
 static uint64_t unfit_among(const struct tolerance *t, uint64_t left, unsigned ignored)
 {
 #ifdef TSR_BREAK_STOP_UNFIT
     return 0;
 #endif
     uint64_t entries = t->up & ((t->addressable & t->up) != 0 ? t->addressable : t->image_hosts);
-    return best_service(t, entries & left, ignored) > best_service(t, entries, ignored)
-               ? entries & left
-               : 0;
+    unsigned unproven = (entries & t->addressable & ~left) != 0 ? FLAW_UNCONFIRMED : 0;
+    unsigned now = best_service(t, entries, ignored | unproven);
+    return best_service(t, entries & left, ignored) > now ? entries & left : 0;
 }
 
 /* A host that the others cannot call gives its replicas only to its own clients. That is enough if

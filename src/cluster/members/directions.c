@@ -24,6 +24,16 @@ void directions_ask(struct cluster *c, json_t *report)
     }
 }
 
+/* One of two hosts may be unable to ask by itself whether the other one reaches its API. */
+static void note_own_api(struct cluster *c, const struct hosts *hosts, uint64_t from,
+                         const json_t *report)
+{
+    const struct host *other = hosts_by_id(hosts, from);
+    if (other != NULL && other->role == HOST_IMAGE && hosts_count(hosts) == 2) {
+        api_reached_note_missed(c, json_array_size(json_arr(report, "unreached")) > 0);
+    }
+}
+
 json_t *directions_answer(struct cluster *c, uint64_t from, const json_t *report)
 {
     if (!json_bool(report, "asks_addresses", false)) {
@@ -33,6 +43,7 @@ json_t *directions_answer(struct cluster *c, uint64_t from, const json_t *report
     if (hosts_read(c, &hosts) != 0) {
         return NULL;
     }
+    note_own_api(c, hosts, from, report);
     json_t *list = json_array();
     hosts_each(host, hosts) {
         if (host->raft_address[0] != '\0') {

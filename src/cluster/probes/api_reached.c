@@ -45,7 +45,8 @@ static bool was_missed(struct cluster *c, uint64_t host)
 /* Without a quorum the reports of the others are old, and say nothing. */
 static bool has_a_say(struct cluster *c, const struct host *host)
 {
-    return state_ready(c) && host->state == HOST_UP && (!c->leader || health_fresh(c, host->id));
+    return state_ready(c) && (host->state == HOST_UP || host->id == c->o.self) &&
+           (!c->leader || health_fresh(c, host->id));
 }
 
 bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_t host)

@@ -55,6 +55,9 @@ void mute_partner_tick(struct cluster *c)
         return;
     }
     c->probes->mute_next_ms = cluster_now(c) + AGAIN_MS;
+    if (partner != NULL && c->leader && mute_partner_find(c, hosts) != NULL) {
+        api_reached_note_missed(c, json_bool(partner->json, misses_api_key, false));
+    }
     bool misses = partner != NULL && self->state == HOST_DOWN && reach_missed(c, partner->id);
     if (misses != json_bool(self->json, misses_api_key, false)) {
         cluster_submit(c, cluster_mark_command(self->id, misses_api_key, misses), NULL, NULL);

@@ -115,13 +115,13 @@ static void only_a_host_that_fails_alone_is_demoted(void **state)
     static const struct {
         const char *own, *other, *demoted;
     } rows[] = {
-        {"wfffffw", "wwwwwww", "....xx."},
-        {"wffffff", "wwwwwww", "....xxx"},
+        {"wfffffw", "wwwwwww", "....dd."},
+        {"wffffff", "wwwwwww", "....ddd"},
         {"wfwfwfw", "wwwwwww", "......."}, /* single failures */
         {"wffffff", "ww.....", "......."}, /* the other host has not tried since */
         {"wffffff", "wwfffff", "......."}, /* Keystone is down */
         {"wfffffw", "wfffwww", "......."}, /* and the other host notices its return first */
-        {"wffffff", "wwwwwff", "....x.."},
+        {"wffffff", "wwwwwff", "....d.."},
         {"wrrrrrr", "wwwwwww", "......."}, /* the service user of both has lost its role */
     };
     for (size_t i = 0; i < array_len(rows); i++) {
@@ -137,13 +137,13 @@ static void only_a_host_that_fails_alone_is_demoted(void **state)
                 json_set_int(w.hosts[3].told, "made_ms", (int64_t)sim_now_ms(w.sim));
                 passes(BEAT_MS);
             }
-            demoted[step] = has(2, FLAW_NO_KEYSTONE) ? 'x' : '.';
+            demoted[step] = has(2, FLAW_NO_KEYSTONE) ? 'd' : '.';
         }
         check_str(demoted, rows[i].demoted);
         leads(false); /* an election changes nothing */
         leads(true);
         passes(1000);
-        check_int(has(2, FLAW_NO_KEYSTONE), demoted[6] == 'x');
+        check_int(has(2, FLAW_NO_KEYSTONE), demoted[6] == 'd');
         service_close();
     }
 }

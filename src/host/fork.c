@@ -20,6 +20,8 @@
 #include "tessera/base/log.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/superseded.h"
+#include "tessera/consensus/pair.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/events.h"
 #include "tessera/model/warning_codes.h"
@@ -39,6 +41,11 @@ void fork_prepare(struct local_host *h, struct host_files *f, struct generation 
     loop_random(h->env.control, random, sizeof(random));
     next.host = f->me.host_id;
     next.at_us = loop_wall_us(h->env.control);
+    if (!next.restored && !next.rollback) { /* it is the operator's choice between the two sides */
+        struct consensus_pair pair;
+        consensus_pair(h->consensus, &pair);
+        next.overrides = pair.superseded_by != 0 ? pair.takeover : 0;
+    }
     lineage_fork(&f->lineage, next, random);
     f->forking = true;
 }
@@ -216,9 +223,44 @@ int drill_settings(const struct lineage *lineage, struct config *cfg, struct err
     return rv;
 }
 
-static void warn(json_t *warnings, const char *code, const char *text)
+/* @remedy NULL: that of the code. */
+static void warn(json_t *warnings, const char *code, const char *text, const char *remedy)
 {
-    (void)json_array_append_new(warnings, json_pack("{s:s,s:s}", "code", code, "text", text));
+    (void)json_array_append_new(
+        warnings, json_pack("{s:s,s:s,s:s*}", "code", code, "text", text, "remedy", remedy));
+}
+
+/* What to do first, if the @count hosts that were left behind can have a quorum of their own. */
+static const char *advise_start(const struct lineage *l, size_t count)
+{
+    const struct generation *g = &l->list[0];
+    if (g->restored || g->takeover) {
+        return NULL;
+    }
+    if (g->overrides != 0) {
+        return "That host had taken over, and does not rejoin by itself. Run `tessera host reset` "
+               "on it before "
+               "it serves clients, and then `tessera cluster join TOKEN`. To copy its images "
+               "first, start "
+               "it only while it can reach this cluster. It then gives up the admin endpoint, "
+               "unless it runs "
+               "0.8.0 or older, or other hosts have joined it. Remove it if it is gone for good.";
+    }
+    if (count > 1) {
+        return "First make sure that these hosts can reach this cluster, because together they may "
+               "serve "
+               "clients as a second one. Then start them one at a time, and wait until each has "
+               "rejoined. "
+               "One that has later changes shows GENERATION_SPLIT: settle that before you start "
+               "the next. "
+               "Remove hosts that are gone for good.";
+    }
+    return "After a takeover or a recovery, first make sure that the host can reach this cluster, "
+           "and then "
+           "start it. It rejoins automatically, unless it has later changes. If it has itself "
+           "taken over or "
+           "was recovered, keep clients away from it, and see docs/restore.md. Remove it if it is "
+           "gone for good.";
 }
 
 /* Returns how many hosts are known to be left behind, and names the first ones. */
@@ -245,11 +287,13 @@ void fork_warn(const struct local_host *h, json_t *warnings)
     if (l->drill) {
         warn(warnings, WARNING_DRILL,
              "this cluster was restored from a backup as a drill: it leaves Keystone's catalog, "
-             "webhooks, the endpoint hook and the virtual IP alone");
+             "webhooks, the endpoint hook and the virtual IP alone",
+             NULL);
         return;
     }
     size_t count = l->count > 0 ? name_left_behind(h, names, sizeof(names)) : 0;
-    if (count == 0) {
+    /* A superseded host waits for nobody, and GENERATION_SPLIT has its advice. */
+    if (count == 0 || (h->cluster != NULL && superseded_now(h->cluster))) {
         return;
     }
     names[utf8_valid(names, strlen(names)) ? strlen(names) : 0] = '\0';
@@ -260,5 +304,5 @@ void fork_warn(const struct local_host *h, json_t *warnings)
                    : l->list[0].rollback ? "found to have two histories"
                                          : "recovered",
                    when, str_count(hosts, (int64_t)count, "host"), names);
-    warn(warnings, WARNING_NEW_GENERATION, text);
+    warn(warnings, WARNING_NEW_GENERATION, text, advise_start(l, count));
 }

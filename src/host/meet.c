@@ -10,13 +10,18 @@
  *
  * The only voter of two hosts adds entries to its log as soon as it starts. So after the other
  * one's takeover, the ends of the logs do not decide, but the last change by a user does
- * (cluster/members/branch.c). If this host must stay, it is superseded. */
+ * (cluster/members/branch.c). If this host must stay, it is superseded.
+ *
+ * The same happens when a majority of a larger cluster returns after a forced recovery, and the
+ * same rule decides. But these hosts ask each other first (consent.c), and serve on if they must
+ * stay. */
 #include "tessera/host/meet.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "host/consent.h"
 #include "host/parts.h"
 #include "host/side.h"
 #include "tessera/base/assert.h"
@@ -36,6 +41,8 @@ enum {
     ASK_EVERY_MS = 1000,
     /* A host that is about to rejoin is heard only for a moment, and needs no warning. */
     WARN_AFTER_MS = 1000,
+    WARN_AFTER_CONSENT_MS = 5000, /* if it must ask other hosts first */
+    SERVES_MS = 3000,             /* for how long a host's word counts that its side works */
     FORGET_MS = 6000,
 };
 
@@ -43,6 +50,7 @@ struct question {
     struct meet_request req; /* its text is NULL while no call is under way */
     uint64_t host, asked_ms;
     bool has_branch;
+    bool recorded; /* it goes to the address in this generation's record of that host */
 };
 
 /* A host of another generation that was heard. */
@@ -52,13 +60,35 @@ struct stranger {
     char text[2 * ERR_MSG_SIZE];
     struct branch branch;
     bool authentic;
-    bool answered; /* it has got this host's branch */
-    enum branch_fate fate;
+    bool answered;   /* it has got this host's branch */
+    bool supersedes; /* this host has given up the admin endpoint to it */
+    uint64_t warn_after_ms;
+};
+
+/* A statement of another generation, and how it has arrived. */
+struct news {
+    struct generation_statement received;
+    bool compared; /* see branch_facts */
+};
+
+/* What this host makes of it. */
+struct ruling {
+    enum generation_relation relation;
+    const struct generation *fork;
+    bool follows;
+    bool by_last_change; /* a larger side follows although its log goes beyond the fork */
+    bool uncompared;     /* see BRANCH_UNCOMPARED */
+    enum consent objection;
+    uint64_t superseded_by; /* the member that began @taken_over; or 0 */
+    const struct generation *taken_over;
 };
 
 struct meet {
     struct question questions[CLUSTER_HOSTS_MAX];
     struct stranger strangers[CLUSTER_HOSTS_MAX];
+    struct consent_round round;
+    struct news awaiting;      /* the newest news of that round's recovery */
+    enum consent last_consent; /* of the round before, if it was about the same recovery */
 };
 
 static struct meet *meet_of(struct local_host *h)
@@ -136,12 +166,33 @@ static bool began_with_rollback(const struct lineage *l)
     return l->count > 0 && l->list[0].rollback;
 }
 
+static void explain_objection(const char *own, const char *other, const struct ruling *v, char *out,
+                              size_t size)
+{
+    static const char *const reasons[] = {
+        [CONSENT_OLDER_RELEASE] =
+            "another host of this cluster runs an older version, which cannot follow",
+        [CONSENT_OPEN] = "another host of this cluster runs, and does not say what it has",
+        [CONSENT_LATER_CHANGES] =
+            "another host of this cluster may have changes that the recovery lacks",
+        [CONSENT_COPY] =
+            "the recovered host has run in this cluster since, so that was a copy of it",
+    };
+    char when[TIME_TEXT];
+    time_format_seconds(v->fork->at_us, when);
+    (void)snprintf(
+        out, size,
+        "host %s tells of a recovery at %s, but %s; host %s does not rejoin and keeps its data",
+        other, when, reasons[v->objection], own);
+}
+
 /* What the two statements mean, and what each side has if the operator must choose. */
 static void explain_all(const struct generation_statement *own,
-                        const struct generation_statement *received,
-                        enum generation_relation relation, const struct generation *fork,
-                        bool follows, struct stranger *s)
+                        const struct generation_statement *received, const struct ruling *v,
+                        struct stranger *s)
 {
+    const struct generation *fork = v->fork;
+    bool follows = v->follows;
     bool rollback = fork != NULL ? fork->rollback
                                  : began_with_rollback(&own->lineage) ||
                                        began_with_rollback(&received->lineage);
@@ -152,8 +203,10 @@ static void explain_all(const struct generation_statement *own,
                                : "host %s and host %s have different histories, because one of "
                                  "them went back in time, so they are two separate clusters",
                        own->name, received->name);
+    } else if (fork != NULL && v->objection != CONSENT_GIVEN) {
+        explain_objection(own->name, received->name, v, s->text, sizeof(s->text));
     } else {
-        explain(own->name, received->name, relation, fork, s->text, sizeof(s->text));
+        explain(own->name, received->name, v->relation, fork, s->text, sizeof(s->text));
     }
     if (received->authentic && !follows) {
         say_branch(own->name, &own->branch, s->text, sizeof(s->text));
@@ -207,6 +260,8 @@ static struct stranger *note_stranger(struct local_host *h,
     return s;
 }
 
+static void ask(struct local_host *h, const json_t *host, bool recorded);
+
 /* Asks without the usual pause, because the other host soon warns of one that stays apart. */
 static void ask_again(struct local_host *h, const struct generation_contact *contact)
 {
@@ -215,46 +270,142 @@ static void ask_again(struct local_host *h, const struct generation_contact *con
         q->host = q->host == contact->id && q->req.text == NULL ? 0 : q->host;
     }
     json_auto_t *host = generation_contact_json(contact);
-    meet_ask(h, host);
+    ask(h, host, false);
 }
 
-/* What becomes of this host if @fork was its partner's takeover. The indexes alone do for a partner
- * that was in step. Any other one may have reached them with a history of its own. */
-static enum branch_fate fate_after(struct local_host *h, const struct generation_statement *own,
-                                   const struct generation_statement *received,
-                                   enum generation_relation relation, const struct generation *fork,
-                                   bool compared)
+/* A takeover with --accept-loss is one too. */
+static bool is_forced_recovery(const struct generation *fork)
 {
-    bool doubted = relation == GENERATION_REJOIN && !fork->takeover && received->branch.host != 0;
-    /* A damaged log may have changes that the store lacks. */
-    if (h->rejoin != NULL || (relation != GENERATION_AHEAD && !doubted)) {
-        return BRANCH_APART;
-    }
-    struct branch_facts facts = side_facts(h, fork);
-    facts.within = doubted;
-    facts.compared = compared;
-    return branch_after_fork(own, received, fork, &facts);
+    return fork != NULL && !fork->restored && !fork->takeover && !fork->rollback;
 }
 
-/* Returns unless this host begins to rejoin. */
-static void act(struct local_host *h, const struct generation_statement *received,
-                const struct generation *fork, const struct stranger *s, bool follows)
+/* The fork began in this host's generation. The indexes alone do for the takeover of a partner that
+ * was in step. Any other partner may have reached them with a history of its own. */
+static void judge_last_change(struct local_host *h, const struct generation_statement *own,
+                              const struct news *news, struct ruling *v)
 {
-    if (h->rejoin != NULL) {
-        rejoin_heard_of(h->rejoin, follows ? received : NULL, s->text);
+    const struct generation_statement *received = &news->received;
+    bool ahead = v->relation == GENERATION_AHEAD, large = side_is_large(h);
+    if (!ahead && (large || v->fork->takeover || received->branch.host == 0)) {
         return;
     }
-    if (follows) {
+    struct branch_facts facts = side_facts(h, v->fork);
+    facts.within = !ahead;
+    facts.compared = news->compared;
+    enum branch_fate fate = large ? branch_after_recovery(own, received, v->fork, &facts)
+                                  : branch_after_fork(own, received, v->fork, &facts);
+    if (fate == BRANCH_APART) {
+        return;
+    }
+    v->relation = fate == BRANCH_REJOINS ? GENERATION_REJOIN : GENERATION_AHEAD;
+    v->uncompared = fate == BRANCH_UNCOMPARED;
+    v->by_last_change = large;
+    v->superseded_by = large ? 0 : superseded_partner(h->cluster, v->fork);
+    v->taken_over = v->fork;
+}
+
+/* Judges by what this host has at this moment, and describes that in @own. */
+static struct ruling judge(struct local_host *h, const struct news *news,
+                           struct generation_statement *own)
+{
+    const struct generation_statement *received = &news->received;
+    struct log_position at = side_position(h);
+    struct ruling v = {0};
+    v.relation = lineage_compare(&h->files.lineage, &at, &received->lineage, &v.fork);
+    describe(h, own);
+    if (!received->authentic) {
+        return v;
+    }
+    side_describe(h, &received->branch, own);
+    if (v.relation == GENERATION_REJOIN && has_own_changes(h, own, received)) {
+        v.relation = GENERATION_AHEAD;
+    }
+    bool runs = h->rejoin == NULL; /* a damaged log may have changes that the store lacks */
+    if (runs && (v.relation == GENERATION_REJOIN || v.relation == GENERATION_AHEAD)) {
+        judge_last_change(h, own, news, &v);
+    } else if (runs && v.relation == GENERATION_SEPARATE) {
+        v.taken_over = lineage_overridden_by(&h->files.lineage, &received->lineage);
+        v.superseded_by = v.taken_over != NULL ? superseded_overrider(h->cluster, v.taken_over) : 0;
+    }
+    v.follows = v.relation == GENERATION_REJOIN || branch_follows(own, received);
+    return v;
+}
+
+static void weigh_consent(struct ruling *v, enum consent consent)
+{
+    bool given =
+        consent == CONSENT_GIVEN || (consent == CONSENT_OLDER_RELEASE && !v->by_last_change);
+    if (v->follows && !given) {
+        v->follows = false;
+        v->objection = consent;
+    }
+}
+
+/* Returns unless this host begins to rejoin. It does not while it @waits for the others' consent.
+ */
+static void act(struct local_host *h, const struct generation_statement *own,
+                const struct generation_statement *received, const struct ruling *v, bool waits)
+{
+    struct stranger *s = stranger_of(meet_of(h), received->name);
+    const struct branch *earlier =
+        v->relation == GENERATION_EARLIER ? &received->branch : &own->branch;
+    bool may_follow = v->uncompared || (v->follows && waits);
+    explain_all(own, received, v, s);
+    s->supersedes = v->superseded_by != 0;
+    s->warn_after_ms =
+        is_forced_recovery(v->fork) && !earlier->alone ? WARN_AFTER_CONSENT_MS : WARN_AFTER_MS;
+    s->warn_after_ms = s->supersedes && !may_follow ? 0 : s->warn_after_ms;
+    if (h->rejoin != NULL) {
+        rejoin_heard_of(h->rejoin, v->follows ? received : NULL, s->text);
+        return;
+    }
+    if (v->follows && !waits) {
         damage_follow(h, received, s->text);
     }
-    if (s->fate != BRANCH_APART) {
-        superseded_begin(h->cluster, fork);
-    } else if (!follows && received->authentic && began_with_rollback(&received->lineage)) {
+    if (s->supersedes) {
+        superseded_begin(h->cluster, v->superseded_by, v->taken_over);
+    } else if (!v->follows && received->authentic && began_with_rollback(&received->lineage)) {
         fork_too(h, received);
     }
-    if (s->fate == BRANCH_UNCOMPARED) {
+    if (v->uncompared) {
         ask_again(h, &received->contact);
     }
+}
+
+/* A user may have changed something while the others were asked, so the news is judged again. */
+static void consent_arrived(struct consent_round *round)
+{
+    struct meet *m = container_of(round, struct meet, round);
+    struct generation_statement own;
+    struct ruling v = judge(round->h, &m->awaiting, &own);
+    m->last_consent = round->result;
+    weigh_consent(&v, round->result);
+    act(round->h, &own, &m->awaiting.received, &v, false);
+}
+
+/* Returns whether the answers are still to come. Meanwhile @v has the objection of the last round.
+ * A host that would not follow asks too, because it must recognize a clone while the original runs.
+ */
+static bool seek_consent(struct local_host *h, const struct news *news, struct ruling *v)
+{
+    struct meet *m = meet_of(h);
+    bool descends = v->relation == GENERATION_REJOIN || v->relation == GENERATION_AHEAD;
+    if (h->rejoin != NULL || !descends || !is_forced_recovery(v->fork)) {
+        return false;
+    }
+    bool same = strcmp(m->round.fork.id, v->fork->id) == 0, waits = m->round.waiting > 0;
+    if (waits && !same) {
+        return true;
+    }
+    m->awaiting = *news;
+    m->last_consent = same ? m->last_consent : CONSENT_GIVEN;
+    if (!waits) {
+        m->round.h = h;
+        m->round.done = consent_arrived;
+        waits = consent_ask(&m->round, &news->received, v->fork);
+    }
+    weigh_consent(v, waits ? m->last_consent : m->round.result);
+    return waits;
 }
 
 /* @asked: the question to the address at which this host expects another one, if it is the answer
@@ -276,31 +427,24 @@ static bool hear(struct local_host *h, const json_t *json, const struct question
     if (!received.authentic && (relation == GENERATION_REJOIN || relation == GENERATION_AHEAD)) {
         return false; /* a recovery keeps the cluster key */
     }
-    describe(h, own);
     if (relation == GENERATION_SAME) {
+        describe(h, own);
         return received.authentic;
-    }
-    if (received.authentic) {
-        side_describe(h, &received.branch, own);
-    }
-    if (relation == GENERATION_REJOIN && has_own_changes(h, own, &received)) {
-        relation = GENERATION_AHEAD;
     }
     if (h->rejoin == NULL && relation != GENERATION_EARLIER &&
         (received.authentic || asked != NULL)) {
         survivor_met_generation(h->cluster);
     }
     struct stranger *s = note_stranger(h, &received);
-    bool compared = asked != NULL ? asked->has_branch : s->answered;
-    s->fate = fate_after(h, own, &received, relation, fork, compared);
-    if (s->fate != BRANCH_APART) {
-        relation = s->fate == BRANCH_REJOINS ? GENERATION_REJOIN : GENERATION_AHEAD;
-    }
+    struct news news = {.received = received,
+                        .compared = asked != NULL ? asked->has_branch : s->answered};
     s->answered = s->answered || (asked == NULL && received.authentic);
-    bool follows =
-        relation == GENERATION_REJOIN || (received.authentic && branch_follows(own, &received));
-    explain_all(own, &received, relation, fork, follows, s);
-    act(h, &received, fork, s, follows);
+    struct ruling v = judge(h, &news, own);
+    /* If the only partner's recorded address answers so, nobody is left to ask. */
+    bool proven = v.superseded_by != 0 && asked != NULL && asked->recorded &&
+                  asked->host == raft_id_host(v.superseded_by);
+    bool waits = !proven && seek_consent(h, &news, &v);
+    act(h, own, &received, &v, waits);
     return true;
 }
 
@@ -309,6 +453,9 @@ json_t *meet_answer(void *arg, const json_t *statement)
     struct local_host *h = arg;
     struct cache_signer grants;
     struct generation_statement received, own;
+    if (json_obj(statement, "consent_to") != NULL) {
+        return consent_answer(h, json_obj(statement, "consent_to"));
+    }
     if (cache_signer_init(&grants, h->files.cluster_key) == 0 &&
         generation_statement_parse(statement, grants.key, &received) == 0 &&
         strcmp(received.name, MEET_CACHE_NAME) == 0) { /* see cache/generation.c */
@@ -332,19 +479,20 @@ void meet_warn(const struct local_host *h, json_t *warnings)
         if (s->last_ms == 0 || now - s->last_ms >= FORGET_MS) {
             continue;
         }
-        explained = explained || s->fate != BRANCH_APART;
-        json_t *warning = NULL;
-        if (superseded && (s->fate == BRANCH_SUPERSEDED || s->fate == BRANCH_REJOINS)) {
-            warning = superseded_warn(h->cluster, warnings, s->text);
-        } else if (s->last_ms - s->first_ms >= WARN_AFTER_MS) {
-            warning = warning_add(warnings, w, "%s%s", s->text, address);
+        explained = explained || s->supersedes;
+        if (s->last_ms - s->first_ms < s->warn_after_ms) {
+            continue;
         }
+        bool serves = s->branch.works && now - s->last_ms < SERVES_MS;
+        json_t *warning = superseded && s->supersedes
+                              ? superseded_warn(h->cluster, warnings, s->text, serves)
+                              : warning_add(warnings, w, "%s%s", s->text, address);
         if (warning != NULL) {
             (void)json_set_str(warning, "separate_host", s->name);
         }
     }
     if (superseded && !explained) {
-        (void)superseded_warn(h->cluster, warnings, NULL);
+        (void)superseded_warn(h->cluster, warnings, NULL, false);
     }
 }
 
@@ -397,9 +545,8 @@ static const struct branch *branch_heard(const struct meet *m, uint64_t host)
     return NULL;
 }
 
-void meet_ask(void *arg, const json_t *host)
+static void ask(struct local_host *h, const json_t *host, bool recorded)
 {
-    struct local_host *h = arg;
     const char *url = json_str_or(host, "api_url", "");
     if (url[0] == '\0' || atomic_load(&h->stopping)) {
         return;
@@ -422,12 +569,18 @@ void meet_ask(void *arg, const json_t *host)
     *q = (struct question){.req = {.h = h, .text = json_text(statement, NULL), .done = ask_done},
                            .host = id,
                            .asked_ms = now,
-                           .has_branch = own.branch.host != 0};
+                           .has_branch = own.branch.host != 0,
+                           .recorded = recorded};
     (void)tsr_need(q->req.text);
     (void)str_copy(q->req.url, sizeof(q->req.url), url);
     if (h->env.ops->ask_generation(h, &q->req) != 0) {
         ask_done(&q->req);
     }
+}
+
+void meet_ask(void *arg, const json_t *host)
+{
+    ask(arg, host, true);
 }
 
 void meet_free(struct local_host *h)

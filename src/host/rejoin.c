@@ -27,6 +27,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
+#include "tessera/cluster/last_answers.h"
 #include "tessera/cluster/returning.h"
 #include "tessera/sys/fs.h"
 #include "tessera/base/raft_id.h"
@@ -133,7 +134,9 @@ static char *others(struct local_host *h, size_t *size_out)
     json_t *out = json_array();
     hosts_each(host, hosts) {
         if (host->id != h->files.me.host_id) {
-            json_array_append_new(out, host_contact(host));
+            json_t *contact = host_contact(host);
+            json_set_int(contact, "answered_us", last_answers_to_store(h->cluster, host->id));
+            json_array_append_new(out, contact);
         }
     }
     struct time_trust time = expiry_trust(h->env.control);
@@ -170,16 +173,24 @@ static void on_keep(struct timer *timer)
     pool_submit(h->env.pools.files, &k->work);
 }
 
-void rejoin_keep_hosts(struct local_host *h)
-{
-    timer_init(&h->hosts_timer, h->env.control, on_keep);
-    timer_start(&h->hosts_timer, 1);
-}
-
 /* hosts.json, or NULL. */
 static json_t *read_hosts(const struct local_host *h)
 {
     return host_files_read_json(h->env.fs, h->cfg->data_dir, "hosts.json");
+}
+
+void rejoin_keep_hosts(struct local_host *h)
+{
+    json_auto_t *file = read_hosts(h);
+    size_t i;
+    json_t *host;
+    json_array_foreach(json_arr(file, "hosts"), i, host)
+    {
+        last_answers_restore(h->cluster, (uint64_t)json_int(host, "id", 0),
+                             json_int(host, "answered_us", 0));
+    }
+    timer_init(&h->hosts_timer, h->env.control, on_keep);
+    timer_start(&h->hosts_timer, 1);
 }
 
 int64_t rejoin_contact(const struct local_host *h)

@@ -62,6 +62,15 @@ struct log_position side_position(struct local_host *h)
     return at;
 }
 
+bool side_is_large(struct local_host *h)
+{
+    struct consensus_status *st = status_of(h);
+    uint64_t other = 0;
+    bool large = st->member_count > 2 && count_voters(st, &other) >= 2;
+    free(st);
+    return large;
+}
+
 /* A standby does not forget its leader, so only the time of the last contact tells. */
 static bool is_leaderless(struct local_host *h, const struct consensus_status *st)
 {
@@ -94,7 +103,7 @@ static struct rollback_place search_log(const struct local_host *h)
 /* The log has what is not applied yet, and the store knows what the log has forgotten. */
 struct branch_facts side_facts(struct local_host *h, const struct generation *fork)
 {
-    struct branch_facts facts = {.partner = superseded_partner(h->cluster, fork),
+    struct branch_facts facts = {.partner = raft_id_host(superseded_partner(h->cluster, fork)),
                                  .alone_after = rollback_alone_after(h->consensus)};
     struct rollback_place last = search_log(h);
     struct last_change stored = {0};
@@ -102,6 +111,7 @@ struct branch_facts side_facts(struct local_host *h, const struct generation *fo
                    stored.through >= last.index && stored.index <= last.index;
     facts.index = earlier ? stored.index : last.index;
     facts.term = earlier ? stored.term : last.term;
+    facts.pending = facts.index > consensus_applied(h->consensus);
     return facts;
 }
 
@@ -145,6 +155,7 @@ void side_describe(struct local_host *h, const struct branch *theirs,
     b->alone = (count_voters(st, &other) == 1 && other == 0) ||
                (st->member_count <= 2 && is_leaderless(h, st));
     struct rollback_place last = search_log(h);
+    b->now_us = loop_wall_us(h->env.control);
     b->changed = last.index;
     b->changed_us = last.wall_us;
     b->only_shared = g->rollback && b->changed <= g->shared;

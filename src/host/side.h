@@ -16,6 +16,8 @@ void side_describe(struct local_host *h, const struct branch *theirs,
 /* What this host knows for branch_after_fork, except `within` and `compared`. It must run
  * consensus. */
 struct branch_facts side_facts(struct local_host *h, const struct generation *fork);
+/* Whether this host is one of more than two members, of which at least two vote. */
+bool side_is_large(struct local_host *h);
 /* Whether this host has been without a leader for a while. */
 bool side_leaderless(struct local_host *h);
 

@@ -22,6 +22,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         fuzz_check(lineage_compare(&said.lineage, &at, &again.lineage, &fork) == GENERATION_SAME);
         time_format_seconds(said.branch.changed_us, when);
         fuzz_check(!branch_follows(&said, &again));
+        fuzz_check(again.lineage.list[0].overrides == said.lineage.list[0].overrides);
+        fuzz_check(lineage_overridden_by(&first, &said.lineage) == NULL);
+        (void)lineage_overridden_by(&said.lineage, &again.lineage);
         json_decref(own);
     }
     (void)branch_command_matters((const char *)data, size);

@@ -240,7 +240,7 @@ static struct sim_host *supersede(struct world *w)
     return old;
 }
 
-/* The operator follows the status. Then both hosts have taken over, and neither yields. */
+/* The operator follows the status. The later takeover overrides the earlier one. */
 void story_superseded_takes_over(struct world *w)
 {
     struct sim_host *old = supersede(w), *h = other_of(old);
@@ -248,8 +248,12 @@ void story_superseded_takes_over(struct world *w)
     power_on(h);
     world_for(w, 2 * MEETING_MS);
     story_expect(w, holds(old) && pair_apart(w, 1, 2));
-    story_expect(w, !superseded_now(old->cluster) && !superseded_now(h->cluster));
+    story_expect(w, !superseded_now(old->cluster) && superseded_now(h->cluster));
     story_expect(w, images_of(old) == 2 && images_of(h) == 3);
+    stop(old);
+    power_off(h);
+    power_on(h);
+    stays_off(h, 25000);
 }
 
 /* The operator keeps the old host's side, and removes the other host or lets it join. */

@@ -29,6 +29,9 @@ struct generation {
      * are 0, and the other history has had this log up to @shared, or 0 if that is unknown. */
     bool rollback;
     uint64_t shared;
+    /* It began on a superseded host. This is the generation_number of the one that had superseded
+     * that host, or else 0. */
+    uint64_t overrides;
 };
 
 /* A host's generation and its ancestors, newest first. All zeros: the first generation. */
@@ -39,6 +42,8 @@ struct lineage {
 };
 
 const char *generation_cause(const struct generation *g); /* "restore", "recovery" or "takeover" */
+/* Ids are random, so their first 64 bits tell them apart. It is never 0. */
+uint64_t generation_number(const struct generation *g);
 const char *lineage_id(const struct lineage *l);
 /* Makes @next the newest generation, with an id from @random and the present one as its parent. The
  * oldest ancestor is forgotten if there is no room. */
@@ -71,6 +76,11 @@ enum generation_relation lineage_compare(const struct lineage *own, const struct
                                          const struct lineage *other,
                                          const struct generation **fork_out);
 
+/* The generation in @other with which the operator has given up the side of @own, or NULL. Of two
+ * sides that have overridden each other, only the later word counts. */
+const struct generation *lineage_overridden_by(const struct lineage *own,
+                                               const struct lineage *other);
+
 /* What a host has (branch.h). All zeros: it does not say. */
 struct branch {
     uint64_t host;
@@ -83,6 +93,7 @@ struct branch {
     bool only_shared;                /* that index is in the part that the other history has */
     char holds[BRANCH_DIGEST_TEXT];  /* of its store at the index that the reader has named */
     uint64_t images;
+    int64_t now_us; /* when it said so, by its own clock; 0: unknown */
 };
 
 /* The host to ask for permission to rejoin, at its present addresses. id 0: none is named. */

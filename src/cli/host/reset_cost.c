@@ -13,6 +13,9 @@ static const char only_voter[] =
 static const char superseded[] = "Another host has taken over, and goes on serving. The changes "
                                  "that only this host has are lost, "
                                  "unless you have copied them (docs/restore.md).";
+static const char last_host[] = "Another host has taken over, but it does not serve as far as this "
+                                "host can tell. If it is lost, "
+                                "the reset ends the cluster: " ONLY_A_BACKUP;
 static const char needed_voter[] =
     "This host is a working voter, and the other voters that are up have no quorum without it. "
     "After the reset the cluster accepts no changes, and this host cannot join it again, until "
@@ -45,7 +48,9 @@ struct reset_cost reset_cost_of(const json_t *status, const json_t *known, bool 
             return (struct reset_cost){false, ""};
         }
         if (is(item, "code", WARNING_GENERATION_SPLIT) && is(item, "reason", "superseded")) {
-            return (struct reset_cost){true, superseded};
+            /* 0.8.0 only names the other host, for as long as that one answers. */
+            bool serves = json_bool(item, "other_serves", json_str(item, "separate_host") != NULL);
+            return (struct reset_cost){true, serves ? superseded : last_host};
         }
     }
     json_array_foreach(json_arr(status, "hosts"), i, item)

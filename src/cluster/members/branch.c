@@ -89,15 +89,38 @@ enum branch_fate branch_after_fork(const struct generation_statement *own,
     return facts->compared ? BRANCH_REJOINS : BRANCH_UNCOMPARED;
 }
 
+/* --- after the recovery of a larger cluster --------------------------------------------------- */
+
+/* A later leader may have replaced an entry that was not committed. So a pending one is certainly
+ * in the other log only if that ends in the same term. */
+bool branch_ends_before(const struct generation *fork, const struct branch_facts *facts)
+{
+    return facts->index <= fork->index &&
+           (facts->pending ? facts->term == fork->term : facts->term <= fork->term);
+}
+
+enum branch_fate branch_after_recovery(const struct generation_statement *own,
+                                       const struct generation_statement *other,
+                                       const struct generation *fork,
+                                       const struct branch_facts *facts)
+{
+    const struct branch *mine = &own->branch, *theirs = &other->branch;
+    if (fork->restored || fork->rollback || fork->takeover || !theirs->works ||
+        !branch_ends_before(fork, facts) || !fork_has_change(mine, theirs, fork, facts)) {
+        return BRANCH_APART;
+    }
+    return facts->compared || digests_agree(mine, theirs) ? BRANCH_REJOINS : BRANCH_UNCOMPARED;
+}
+
 /* --- in a statement --------------------------------------------------------------------------- */
 
 json_t *branch_json(const struct branch *b)
 {
-    return tsr_need(json_pack("{s:I,s:b,s:b,s:I,s:I,s:s,s:b,s:s,s:I}", "host", (json_int_t)b->host,
-                              "works", b->works, "alone", b->alone, "changed",
+    return tsr_need(json_pack("{s:I,s:b,s:b,s:I,s:I,s:s,s:b,s:s,s:I,s:I}", "host",
+                              (json_int_t)b->host, "works", b->works, "alone", b->alone, "changed",
                               (json_int_t)b->changed, "changed_at", (json_int_t)b->changed_us,
                               "digest", b->digest, "only_shared", b->only_shared, "holds", b->holds,
-                              "images", (json_int_t)b->images));
+                              "images", (json_int_t)b->images, "now", (json_int_t)b->now_us));
 }
 
 void branch_parse(const json_t *json, struct branch *out)
@@ -110,9 +133,11 @@ void branch_parse(const json_t *json, struct branch *out)
                            .changed = (uint64_t)changed,
                            .changed_us = json_int(json, "changed_at", 0),
                            .only_shared = json_bool(json, "only_shared", false),
-                           .images = (uint64_t)images};
+                           .images = (uint64_t)images,
+                           .now_us = json_int(json, "now", 0)};
     if (host <= 0 || changed < 0 || images < 0 || out->changed_us < 0 ||
-        out->changed_us > GENERATION_AT_MAX_US ||
+        out->changed_us > GENERATION_AT_MAX_US || out->now_us < 0 ||
+        out->now_us > GENERATION_AT_MAX_US ||
         !str_copy(out->digest, sizeof(out->digest), json_str_or(json, "digest", "")) ||
         !str_copy(out->holds, sizeof(out->holds), json_str_or(json, "holds", ""))) {
         *out = (struct branch){0};

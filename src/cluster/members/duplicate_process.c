@@ -39,6 +39,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/cluster/last_answers.h"
 #include "tessera/model/warning_codes.h"
 
 enum {
@@ -129,6 +130,7 @@ int cluster_admit(struct cluster *c, uint64_t raft_id, const struct peer_life *l
 static void pinged(struct cluster *c, void *arg, int status, json_t *result)
 {
     (void)result;
+    last_answers_asked(c, (uint64_t)(uintptr_t)arg, status == 0);
     if (status != TSR_ECONNECT || c->closing || c->o.on_unreached == NULL) {
         return;
     }
@@ -150,6 +152,7 @@ void duplicate_process_watch(struct cluster *c)
     }
     hosts_each(h, hosts) {
         if (h->id != c->o.self) {
+            last_answers_asking(c, h->id);
             cluster_peer(c, h->id, PEER_PING, json_object(), PING_MS, pinged,
                          (void *)(uintptr_t)h->id);
         }

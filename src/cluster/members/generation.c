@@ -1,6 +1,7 @@
 #include "cluster/members/rejoin.h"
 #include "tessera/cluster/generation.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,6 +15,8 @@
 #include "tessera/base/str.h"
 #include "tessera/cluster/branch.h"
 #include "tessera/meta/kinds.h"
+
+enum { NUMBER_DIGITS = 16 };
 
 /* --- lineages ------------------------------------------------------------------------------- */
 
@@ -52,6 +55,13 @@ const char *generation_cause(const struct generation *g)
     return g->restored ? "restore" : g->takeover ? "takeover" : "recovery";
 }
 
+uint64_t generation_number(const struct generation *g)
+{
+    char digits[NUMBER_DIGITS + 1];
+    (void)snprintf(digits, sizeof(digits), "%.*s", NUMBER_DIGITS, g->id);
+    return strtoull(digits, NULL, 16) | 1;
+}
+
 json_t *lineage_json(const struct lineage *l)
 {
     json_t *list = json_array();
@@ -63,6 +73,10 @@ json_t *lineage_json(const struct lineage *l)
                                 generation_cause(g));
         if (g->rollback) {
             json_set_int(one, "rollback", (int64_t)g->shared);
+        }
+        if (g->overrides != 0) {
+            (void)json_object_set_new(one, "overrides",
+                                      json_sprintf("%016llx", (unsigned long long)g->overrides));
         }
         int rv = json_array_append_new(list, one);
         tsr_assert(rv == 0);
@@ -76,6 +90,13 @@ static bool parse_id(const char *text, char out[GENERATION_ID_TEXT])
     uint8_t bytes[16];
     return text != NULL && (text[0] == '\0' || hex_decode(text, strlen(text), bytes, 16) == 0) &&
            str_copy(out, GENERATION_ID_TEXT, text);
+}
+
+static bool parse_number(const char *text, uint64_t *out)
+{
+    uint8_t bytes[NUMBER_DIGITS / 2];
+    *out = text != NULL ? strtoull(text, NULL, 16) : 0;
+    return text == NULL || hex_decode(text, strlen(text), bytes, sizeof(bytes)) == 0;
 }
 
 static bool parse_generation(const json_t *json, struct generation *out)
@@ -93,7 +114,8 @@ static bool parse_generation(const json_t *json, struct generation *out)
                                .shared = shared >= 0 ? (uint64_t)shared : 0};
     return parse_id(json_str(json, "id"), out->id) && out->id[0] != '\0' &&
            parse_id(json_str(json, "parent"), out->parent) && index >= 0 && term >= 0 && host > 0 &&
-           out->at_us >= 0 && out->at_us <= GENERATION_AT_MAX_US &&
+           parse_number(json_str(json, "overrides"), &out->overrides) && out->at_us >= 0 &&
+           out->at_us <= GENERATION_AT_MAX_US &&
            (out->restored || out->takeover || strcmp(cause, "recovery") == 0);
 }
 
@@ -163,6 +185,30 @@ enum generation_relation lineage_compare(const struct lineage *own, const struct
     }
     *fork_out = &other->list[forks - 1];
     return fork_has_all(*fork_out, at) ? GENERATION_REJOIN : GENERATION_AHEAD;
+}
+
+/* The newest generation of @l that overrides one of the first @count of @other, or NULL. A restore
+ * may be a drill, so it does not inherit that from its backup. */
+static const struct generation *find_override(const struct lineage *l, const struct lineage *other,
+                                              size_t count)
+{
+    for (size_t i = 0; i < l->count && !l->list[i].restored; i++) {
+        for (size_t k = 0; k < count && !other->list[k].restored; k++) {
+            if (l->list[i].overrides == generation_number(&other->list[k])) {
+                return &l->list[i];
+            }
+        }
+    }
+    return NULL;
+}
+
+const struct generation *lineage_overridden_by(const struct lineage *own,
+                                               const struct lineage *other)
+{
+    const struct generation *theirs = find_override(other, own, own->count);
+    bool answered =
+        theirs != NULL && find_override(own, other, (size_t)(theirs - other->list) + 1) != NULL;
+    return answered ? NULL : theirs;
 }
 
 /* --- statements ----------------------------------------------------------------------------- */

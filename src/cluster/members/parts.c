@@ -10,6 +10,7 @@
 #include "cluster/members/private.h"
 #include "cluster/members/rejoin.h"
 #include "tessera/base/need.h"
+#include "tessera/cluster/last_answers.h"
 
 struct members_parts *members_parts_new(void)
 {
@@ -20,6 +21,7 @@ struct members_parts *members_parts_new(void)
     parts->missed = missed_new();
     parts->departures = departures_new();
     parts->processes = duplicate_process_new();
+    parts->answers = last_answers_new();
     return parts;
 }
 
@@ -32,5 +34,6 @@ void members_parts_free(struct members_parts *parts)
     free(parts->missed);
     free(parts->departures);
     free(parts->processes);
+    free(parts->answers);
     free(parts);
 }

@@ -13,6 +13,7 @@ struct members_parts {
     struct missed *missed;
     struct departures *departures;
     struct duplicate_process *processes;
+    struct last_answers *answers;
     struct host_memo records; /* hosts_read */
 };
 

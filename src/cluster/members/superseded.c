@@ -15,6 +15,9 @@
  *                                         further hosts of that generation may tell of it again
  *   the other host is heard again         its disk has gone back to before the takeover
  *
+ * If this host takes over in turn, its new generation overrides the other one. The other host is
+ * then superseded when it hears of that, unless further hosts have joined it.
+ *
  * Invariant: while the note stands, this host renews no lease and borrows no address. */
 #include "tessera/cluster/superseded.h"
 
@@ -27,24 +30,14 @@
 #include "cluster/probes/belonging.h"
 #include "cluster/report.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/consensus/contact.h"
 #include "tessera/model/warning.h"
 
 enum {
     HEARD_MS = 1000, /* a member that was heard within this time is in this generation */
-    ID_DIGITS = 16,
 };
-
-/* Ids are random, so their first 64 bits tell them apart. */
-static uint64_t number_of(const struct generation *fork)
-{
-    char digits[ID_DIGITS + 1] = "";
-    for (size_t i = 0; i < ID_DIGITS && fork->id[i] != '\0'; i++) {
-        digits[i] = fork->id[i];
-    }
-    return strtoull(digits, NULL, 16) | 1;
-}
 
 static struct consensus_pair facts_of(struct cluster *c)
 {
@@ -64,25 +57,68 @@ static bool has_joined_or_left(struct cluster *c, uint64_t member)
     return belonging_has_ended(&host, member);
 }
 
+void superseded_dismiss(struct cluster *c, const struct generation *fork)
+{
+    if (!superseded_now(c)) {
+        consensus_note_superseded(c->o.consensus, 0, generation_number(fork));
+    }
+}
+
+bool superseded_has_dismissed(struct cluster *c, const struct generation *fork)
+{
+    struct consensus_pair now = facts_of(c);
+    return now.superseded_by == 0 && now.takeover == generation_number(fork);
+}
+
 uint64_t superseded_partner(struct cluster *c, const struct generation *fork)
 {
     struct consensus_pair now = facts_of(c);
-    bool settled = now.superseded_by == 0 && now.takeover == number_of(fork);
-    if (now.other == 0 || settled || has_joined_or_left(c, now.other) ||
+    if (now.other == 0 || superseded_has_dismissed(c, fork) || has_joined_or_left(c, now.other) ||
         consensus_hears(c->o.consensus, now.other, HEARD_MS)) {
         return 0;
     }
-    return raft_id_host(now.other);
+    return now.other;
 }
 
-void superseded_begin(struct cluster *c, const struct generation *fork)
+/* Whether the group has no member but this host, and perhaps @host without a vote. */
+static bool is_alone_but_for(struct cluster *c, uint64_t host)
+{
+    struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
+    consensus_status(c->o.consensus, st);
+    bool alone = true;
+    for (unsigned i = 0; i < st->member_count; i++) {
+        const struct consensus_member *m = &st->members[i];
+        alone = alone &&
+                (m->id == st->self || (raft_id_host(m->id) == host && m->role != CONSENSUS_VOTER));
+    }
+    free(st);
+    return alone;
+}
+
+uint64_t superseded_overrider(struct cluster *c, const struct generation *fork)
 {
     struct consensus_pair now = facts_of(c);
-    if (now.superseded_by == now.other && now.takeover == number_of(fork)) {
+    json_auto_t *record = NULL;
+    if (now.takeover == generation_number(fork)) {
+        return now.superseded_by;
+    }
+    if (!is_alone_but_for(c, fork->host) || hosts_read_one(c, fork->host, &record) != 0) {
+        return 0;
+    }
+    /* A removal from before the takeover must not end the note at once. So the note then names the
+     * incarnation with which that host would join again. */
+    struct host host = host_decode(record);
+    return host.state == HOST_LEFT ? host.raft_id + 1 : host.left_behind ? host.raft_id : 0;
+}
+
+void superseded_begin(struct cluster *c, uint64_t by, const struct generation *fork)
+{
+    struct consensus_pair now = facts_of(c);
+    if (now.superseded_by == by && now.takeover == generation_number(fork)) {
         return;
     }
     log_warn("cluster", "the other host has taken over, so this host gives up the admin endpoint");
-    consensus_note_superseded(c->o.consensus, now.other, number_of(fork));
+    consensus_note_superseded(c->o.consensus, by, generation_number(fork));
     atomic_store(&c->pair->superseded, true);
     lease_renew(c); /* it gives the lease back, and ends a loan */
     report_send(c);
@@ -109,22 +145,45 @@ void superseded_tick(struct cluster *c)
     }
 }
 
-/* Only one of exactly two hosts can take over, and others may have joined this one since. */
-static json_t *advise(const char *other, bool can_take_over)
+/* A reset is only safe while the other side is known to serve. */
+static json_t *advise_leaving(const char *other, bool serves)
 {
-    if (!can_take_over) {
-        return json_sprintf("Decide which cluster to keep: see docs/restore.md. This host can be "
-                            "the admin endpoint again when host %s has joined it, or is removed.",
-                            other);
+    if (!serves) {
+        return json_sprintf(
+            "Host %s does not serve as far as this host can tell, so keep this host's "
+            "data. Bring that host back, and the status says how to go on.",
+            other);
     }
     return json_sprintf(
         "Copy what only this host has: see docs/restore.md. Then run `tessera host reset` here, "
-        "and `tessera cluster join TOKEN` with a token of host %s. To serve clients from this host "
-        "instead, switch host %s off, and run `tessera cluster takeover --accept-loss` here.",
-        other, other);
+        "and `tessera cluster join TOKEN` with a token of host %s.",
+        other);
 }
 
-json_t *superseded_warn(struct cluster *c, json_t *warnings, const char *heard)
+/* Only one of exactly two hosts can take over. Others may have joined this one since, or it may
+ * have removed the other one before. */
+static json_t *advise(struct cluster *c, const char *other, bool serves)
+{
+    struct consensus_pair now = facts_of(c);
+    json_auto_t *leaving = tsr_need(advise_leaving(other, serves));
+    if (now.other == now.superseded_by) {
+        return json_sprintf(
+            "%s To serve clients from this host instead, switch host %s off, and run "
+            "`tessera cluster takeover --accept-loss` here.",
+            json_string_value(leaving), other);
+    }
+    if (is_alone_but_for(c, 0)) {
+        return json_sprintf("%s To serve clients from this host instead, switch host %s off, and "
+                            "recover this one: see docs/recovery.md.",
+                            json_string_value(leaving), other);
+    }
+    return json_sprintf("Decide which cluster to keep: see docs/restore.md. This host can be "
+                        "the admin endpoint again when host %s has joined it, or is removed. "
+                        "A removed host must be reset before it runs again.",
+                        other);
+}
+
+json_t *superseded_warn(struct cluster *c, json_t *warnings, const char *heard, bool serves)
 {
     struct consensus_pair now = facts_of(c);
     hosts_auto_t *hosts = hosts_read_names(c);
@@ -135,6 +194,7 @@ json_t *superseded_warn(struct cluster *c, json_t *warnings, const char *heard)
         warnings, w, "host %s has taken over, so host %s stays off the admin endpoint%s: %s", other,
         own, endpoint_seen(c->o.endpoint) != ADDRESS_NONE ? " and the virtual IP" : "",
         heard != NULL ? heard : "it may have changes that the other one lacks, and keeps its data");
-    (void)json_object_set_new(warning, "remedy", advise(other, now.other != 0));
+    (void)json_object_set_new(warning, "remedy", advise(c, other, serves));
+    (void)json_set_bool(warning, "other_serves", serves);
     return warning;
 }

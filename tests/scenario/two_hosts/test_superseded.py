@@ -103,12 +103,61 @@ def later_changes(site, results):
     new.kill()
     results.check("it stays off after a restart, while the other host is silent", stays_off(old.kill().start()))
     results.check("and keeps serving its own image", old.serves(own))
+    results.check("its status advises no reset", "host reset" not in split_of(old)["remedy"], str(split_of(old)))
+    asked = remedy.on_terminal(site, old.name, "host", "reset", "--config", old.config, answer=b"n\n")
+    results.check("and a reset says that it may end the cluster", "ends the cluster" in " ".join((asked.stdout + asked.stderr).split()), asked.stderr)
     done = remedy.follow(site, results, "To serve clients from this host", remedy.of(site, old.name, "GENERATION_SPLIT"), old.name,
                          only="tessera cluster takeover")
     results.check("the command does not promise that the other host rejoins", "does not rejoin" in done.stdout, done.stdout)
     results.check("then it is the admin endpoint again", lib.wait_until(lambda: holds(old), 20) and not split_of(old))
-    results.check("two hosts that have both taken over are equals", new.start().warns("GENERATION_SPLIT") and old.warns("GENERATION_SPLIT") and
-                  not is_superseded(old) and not is_superseded(new) and old.serves(own) and new.serves(image))
+    results.check("nor does the status", "does not rejoin" in remedy.of(site, old.name, "NEW_GENERATION"))
+    meet(results, new.start())
+    results.check("the overridden host keeps its image", new.serves(image))
+    results.check("the chosen one stays the admin endpoint", old.warns("GENERATION_SPLIT") and holds(old) and old.serves(own))
+    old.kill()
+    results.check("the overridden host stays off after a restart, while the other one is silent", stays_off(new.kill().start()))
+    take_over(new)
+    meet(results, old.start())
+    results.check("the last takeover counts", lib.wait_until(lambda: holds(new), 20) and not holds(old))
+
+
+def overridden(site, results, meanwhile=lambda old, new: None, choose=take_over):
+    """(the superseded host, which the operator has chosen after all, and the other one, which is off)"""
+    old, new, _, _ = superseded(site)
+    meanwhile(old, new)
+    meet(results, old.start())
+    for host in site.machines[1:]:
+        host.kill()
+    choose(old)
+    return old, new
+
+
+def overridden_host_joins(site, results):
+    old, new = overridden(site, results)
+    advice = remedy.of(site, old.name, "NEW_GENERATION")
+    remedy.follow(site, results, "That host had taken over", advice, new.start().name, old.name)
+    results.check("the hosts are one cluster", in_step(old, new))
+
+
+def overridden_after_a_removal(site, results):
+    """The host that took over has removed the old one, which is then recovered."""
+    old, new = overridden(site, results, lambda old, new: new.must("host", "remove", old.name, "--yes"), lambda old: old.stop().recover().start().ready())
+    meet(results, new.start())
+    results.check("the earlier removal does not end that", stays_off(new))
+    results.check("the advice names a way that a lone host has", f"switch host {old.name} off, and recover" in split_of(new)["remedy"], str(split_of(new)))
+    old.reset().start().join(new)
+    in_step(new, old)
+    results.check("a join ends it", lib.wait_until(lambda: not is_superseded(new), 20))
+
+
+def overridden_side_has_grown(site, results):
+    def grow(_, new):
+        site.machine().start().join(new)
+
+    _, new = overridden(site, results, grow)
+    side = [new.start(), site.machines[2].start()]
+    results.check("two hosts warn", all(host.warns("GENERATION_SPLIT") and not is_superseded(host) for host in side))
+    results.check("and serve", lib.wait_until(lambda: any(map(holds, side)), 30))
 
 
 def joins_the_other(site, results):
@@ -264,7 +313,7 @@ def older_release_stays_off(site, results):
 
 SHORT = (no_later_changes, later_changes)
 LONG = (caches_and_backups, joins_the_other, other_joins, other_is_removed, other_goes_back, recovered_from_the_past, long_ago, catalog, older_host_takes_over,
-        older_release_stays_off)
+        older_release_stays_off, overridden_host_joins, overridden_after_a_removal, overridden_side_has_grown)
 
 if __name__ == "__main__":
     named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]

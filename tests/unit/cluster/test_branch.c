@@ -1,6 +1,7 @@
 /* Which of two branches gives way after a rollback or a takeover. */
 #include "test.h"
 
+#include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/branch.h"
 
@@ -177,6 +178,41 @@ static void only_the_partner_takes_over(void **state)
     check_int(fate(&damaged), BRANCH_SUPERSEDED);
 }
 
+static enum branch_fate fate_of_voters(const struct meeting *m)
+{
+    return branch_after_recovery(&m->own, &m->other, &m->fork, &m->facts);
+}
+
+static void several_voters_rejoin_only_a_recovery_with_their_last_change(void **state)
+{
+    (void)state;
+    struct meeting idle = after_takeover();
+    idle.facts.partner = idle.facts.alone_after = 0;
+    idle.other.branch.works = true;
+    for (uint64_t index = 99; index <= 101; index++) {
+        for (uint64_t term = 4; term <= 6; term++) {
+            struct meeting m = idle;
+            m.facts.index = m.own.branch.changed = index;
+            m.facts.term = term;
+            check_int(fate_of_voters(&m),
+                      index <= 100 && term <= 5 ? BRANCH_REJOINS : BRANCH_APART);
+            m.facts.pending = true;
+            check_int(fate_of_voters(&m),
+                      index <= 100 && term == 5 ? BRANCH_REJOINS : BRANCH_APART);
+        }
+    }
+    struct meeting refused[] = {idle, idle, idle, idle};
+    refused[0].fork.restored = true;
+    refused[1].fork.rollback = true;
+    refused[2].other.branch.works = false;
+    compare(&refused[3], "one", "two");
+    for (size_t i = 0; i < array_len(refused); i++) {
+        check_int(fate_of_voters(&refused[i]), BRANCH_APART);
+    }
+    idle.facts.compared = false;
+    check_int(fate_of_voters(&idle), BRANCH_UNCOMPARED);
+}
+
 static void the_host_that_took_over_never_follows(void **state)
 {
     (void)state;
@@ -199,6 +235,7 @@ int main(void)
         cmocka_unit_test(a_host_rejoins_if_its_last_change_is_before_the_takeover),
         cmocka_unit_test(digests_count_for_more_than_indexes),
         cmocka_unit_test(only_the_partner_takes_over),
+        cmocka_unit_test(several_voters_rejoin_only_a_recovery_with_their_last_change),
         cmocka_unit_test(the_host_that_took_over_never_follows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,6 +33,37 @@ static enum generation_relation relate(const struct lineage *own, struct log_pos
     return relation;
 }
 
+/* Two sides take over from each other in turn, and are recovered now and then. */
+static void only_the_last_takeover_overrides(void **state)
+{
+    (void)state;
+    for (uint64_t round = 1; round <= 50; round++) {
+        struct lineage sides[2] = {{0}, forked((struct lineage){0}, false, 1)};
+        uint64_t seed = round, superseding = generation_number(&sides[1].list[0]);
+        for (size_t turn = 0; turn < 12; turn++) {
+            struct lineage *kept = &sides[turn % 2], *left = &sides[1 - turn % 2];
+            *kept = forked(*kept, false, 1);
+            kept->list[0].overrides = superseding;
+            superseding = generation_number(&kept->list[0]);
+            for (uint64_t more = next_random(&seed) % 3; more > 0; more--) {
+                struct lineage *side = &sides[next_random(&seed) % 2];
+                *side = forked(*side, false, 1);
+            }
+            json_auto_t *stored = lineage_json(kept);
+            check_ok(lineage_parse(stored, kept));
+            const struct generation *by = lineage_overridden_by(left, kept);
+            check(by != NULL && generation_number(by) == superseding);
+            check(lineage_overridden_by(kept, left) == NULL);
+
+            struct lineage drill = forked(*kept, true, 1), restored = forked(*left, true, 1);
+            check(lineage_overridden_by(left, &drill) == NULL);
+            check(lineage_overridden_by(&drill, left) == NULL);
+            check(lineage_overridden_by(kept, &restored) == NULL);
+            check(lineage_overridden_by(&restored, kept) == NULL);
+        }
+    }
+}
+
 static void a_host_rejoins_only_if_nothing_of_it_can_be_lost(void **state)
 {
     (void)state;
@@ -196,7 +227,8 @@ static void only_lossless_takeovers_continue_a_history(void **state)
     check_int(json_object_size(again), 1);
 }
 
-TEST_MAIN(cmocka_unit_test(only_lossless_takeovers_continue_a_history),
+TEST_MAIN(cmocka_unit_test(only_the_last_takeover_overrides),
+          cmocka_unit_test(only_lossless_takeovers_continue_a_history),
           cmocka_unit_test(a_host_rejoins_only_if_nothing_of_it_can_be_lost),
           cmocka_unit_test(relations_follow_the_tree_of_forks),
           cmocka_unit_test(a_forgotten_ancestor_does_not_rejoin),

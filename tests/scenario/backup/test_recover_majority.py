@@ -1,0 +1,155 @@
+"""docs/recovery.md: hosts that have a quorum of their own after `tesserad --recover` on another one. They rejoin if that loses no user's
+change, and never follow a clone. LONG=1 adds five hosts, a change that is pending, and 0.8.0 on either side.
+
+usage: tests/scenario/run recover_majority -- [STORY...]"""
+import concurrent.futures
+import shutil
+import signal
+import sys
+import time
+
+import lib
+from lib import machines, remedy
+from lib.releases import release
+from lib.snapshots import snapshot
+
+
+def rejoined(*hosts):
+    return lib.wait_until(lambda: all(host.generation().get("id") for host in hosts), 60, 0.3) and machines.await_voters(*hosts)
+
+
+def stay(*hosts, because):
+    return all(lib.wait_until(lambda host=host: because in host.warnings().get("GENERATION_SPLIT", ""), 40, 0.3) and
+               not host.generation().get("id") for host in hosts)
+
+
+def idle_cluster(site, count, **settings):
+    hosts = site.cluster(count, **settings)
+    hosts[0].upload(1)
+    hosts[0].settle()
+    machines.await_voters(*hosts)
+    return hosts
+
+
+def recovered_and_cut_off(site, count=3, programs=lib.BIN, **settings):
+    """(the other hosts, which are off; the recovered one, which is paused; an image that only it has; its advice)"""
+    *others, last = hosts = idle_cluster(site, count, **settings)
+    for host in hosts:
+        host.kill()
+    last.recover().start(programs).ready()
+    image, advice = last.upload(2), remedy.of(site, last.name, "NEW_GENERATION")
+    lib.pause(last.process.pid)
+    return others, last, image, advice
+
+
+def start_together(*hosts):
+    for host in hosts:
+        host.start()
+    lib.wait_for(lambda: all(host.status().get("ready") for host in hosts), 60, 0.2)
+
+
+def return_together(site, results, **layout):
+    others, last, image, advice = recovered_and_cut_off(site, **layout)
+    if "programs" not in layout:
+        results.check("the advice says what to do first", advice.startswith("First make sure") and "one at a time" in advice, advice)
+    start_together(*others)
+    last.process.send_signal(signal.SIGCONT)
+    results.check("hosts that have only elected a leader rejoin", rejoined(*others, last), str(others[0].warnings()))
+    results.check("and serve the recovered host's image", all(host.serves(image) for host in others))
+
+
+def changed_meanwhile(site, results):
+    (one, two), last, _, _ = recovered_and_cut_off(site)
+    start_together(one, two)
+    image = one.create("later")
+    last.process.send_signal(signal.SIGCONT)
+    results.check("hosts with a user's change stay and warn", stay(one, two, because="may have changes"), str(one.warnings()))
+    results.equal("they still have it, and accept changes", two.call("PUT", f"/v2/images/{image}/tags/a").status, 204)
+
+
+def pending_change(site, results):
+    """The leader has stored a change that its follower has never got."""
+    others, last, _, _ = recovered_and_cut_off(site, election_ms="3s", suspect_ms="8s", down_ms="12s")
+    start_together(*others)
+    follower, leader = sorted(others, key=lambda host: host.name == host.status()["leader"])
+    lib.pause(follower.process.pid)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        pool.submit(leader.create, "pending-change")
+        lib.wait_for(lambda: any(b"pending-change" in path.read_bytes() for path in (leader.data / "raft").rglob("*") if path.is_file()), 30, 0.3)
+        follower.kill()
+        last.process.send_signal(signal.SIGCONT)
+        results.check("the host with the pending change stays", stay(leader, because="may have changes"), str(leader.warnings()))
+    results.check("the other one does not leave it alone", stay(follower.start(), because="may have changes"), str(follower.warnings()))
+    results.equal("and the change takes effect", len(follower.call("GET", "/v2/images?name=pending-change").json()["images"]), 1)
+
+
+def only_cut_off(site, results):
+    """The two hosts have run all the time, and last heard the third one before its recovery."""
+    one, two, three = idle_cluster(site, 3)
+    three.kill()
+    lib.wait_for(lambda: one.hosts()[three.name]["state"] == "down", 60, 0.3)
+    results.check("they rejoin", rejoined(one, two, three.recover().start()), str(one.warnings()))
+
+
+def recovered_clone(site, original):
+    snapshot(original)
+    clone = site.machine(host_name=original.name)
+    shutil.rmtree(clone.data)
+    (original.dir / "snapshot").rename(clone.data)
+    return clone.recover()
+
+
+def drill_on_a_clone(site, results, count=3):
+    *others, original = hosts = idle_cluster(site, count)
+    clone = recovered_clone(site, original).start()
+    results.check("an idle cluster does not follow a clone", stay(*others, because="a copy"), str(others[0].warnings()))
+    results.check("and keeps its voters", machines.await_voters(*hosts))
+    for host in hosts:
+        host.kill()
+    for host in others:
+        host.start()
+    results.check("nor after a restart without the original", stay(*others, because="does not rejoin"), str(others[0].warnings()))
+    original.start()
+    results.check("it has an admin endpoint", lib.wait_until(lambda: any(host.call("GET", "/health/admin").status == 200 for host in hosts), 30, 0.2))
+    clone.kill()
+
+
+def drill_beside_two_hosts(site, results):
+    drill_on_a_clone(site, results, 2)
+
+
+def clone_calls_late(site, results):
+    """The original has died, and the others have restarted, before they first hear of the clone."""
+    one, two, three = idle_cluster(site, 3)
+    clone = recovered_clone(site, three)
+    time.sleep(4)  # the original runs on
+    three.kill()
+    lib.wait_for(lambda: one.hosts()[three.name]["state"] == "down", 60, 0.3)
+    start_together(one.kill(), two.kill())
+    clone.start()
+    results.check("they remember that the original ran after the recovery", stay(one, two, because="a copy"), str(one.warnings()))
+
+
+def four_of_five_return(site, results):
+    return_together(site, results, count=5)
+
+
+def older_host_was_recovered(site, results):
+    return_together(site, results, programs=release("0.8.0"))
+
+
+def older_host_returns(site, results):
+    (one, two), last, _, _ = recovered_and_cut_off(site)
+    two.start(release("0.8.0"))
+    start_together(one)
+    last.process.send_signal(signal.SIGCONT)
+    results.check("a host does not take the quorum from one that cannot follow", stay(one, because="older version") and two.ready(), str(one.warnings()))
+    results.check("both rejoin after its upgrade", rejoined(one, two.stop().start(), last), str(two.warnings()))
+
+
+SHORT = (return_together, changed_meanwhile, drill_on_a_clone)
+LONG = (pending_change, only_cut_off, drill_beside_two_hosts, clone_calls_late, four_of_five_return, older_host_was_recovered, older_host_returns)
+
+if __name__ == "__main__":
+    named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]
+    raise SystemExit(machines.run("recover_majority", *(named or SHORT + (LONG if lib.LONG else ()))))

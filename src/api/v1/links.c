@@ -155,14 +155,16 @@ static void download(struct api_req *r)
 
 /* --- POST /v1/images/{}/links --------------------------------------------------------------- */
 
-/* A client of the local socket has named no address that others can reach. */
+/* A client of the local socket has named no address that others can reach. The virtual IP
+ * outlives this host. */
 static void base_url(struct api_req *r, struct meta_view *view, char *out, size_t size)
 {
     json_auto_t *host = NULL;
     bool configured = r->o->public_endpoint != NULL && r->o->public_endpoint[0] != '\0';
     api_public_url(r, out, size);
     if (r->local && !configured && meta_host_get(view, r->o->self, &host) == 0) {
-        (void)str_copy(out, size, json_str_or(host, "api_url", ""));
+        bool virtual = r->o->virtual_url != NULL && r->o->virtual_url[0] != '\0';
+        (void)str_copy(out, size, virtual ? r->o->virtual_url : json_str_or(host, "api_url", ""));
         api_trim_slashes(out);
         url_fit_auto_t fit = {0};
         if (url_fit_open(r, view, &fit) == 0) {

@@ -23,6 +23,8 @@ struct cert_facts {
     /* These are no trouble by themselves. Each is a sentence with a remedy, or "". */
     char unread[160];  /* a block that was left out, because it cannot be read */
     char odd_key[160]; /* a kind of key that ordinary clients do not accept */
+    /* The name of a kind of key that they accept, but browsers do not; or NULL. */
+    const char *no_browser_key;
 };
 
 /* A server's certificate with its chain, as in api_cert_file, and its key.
@@ -33,7 +35,7 @@ struct cert_facts {
 int cert_chain_facts(const char *chain_pem, const char *key_pem, const char *const *names,
                      size_t name_count, struct cert_facts *out, struct err *err);
 
-/* What the chain says by itself: the times, issuer, unread and odd_key. */
+/* What the chain says by itself: the times, issuer, unread, and the kind of key. */
 int cert_chain_outline(const char *chain_pem, struct cert_facts *out, struct err *err);
 
 /* Authorities to trust, as in keystone_ca_file. The file works as long as one of them does.

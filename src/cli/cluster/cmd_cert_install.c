@@ -4,6 +4,7 @@
  * client is locked out. The command ends when each running host says that it has followed. */
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/cli.h"
 #include "cli/cluster/commands.h"
@@ -196,8 +197,25 @@ static bool warn_of_dropped(const json_t *names)
         ".\nClients that trust only the installed certificate's authority will fail there.\n");
 }
 
-static int confirm_change(const json_t *change, bool yes)
+static bool warn_of_browsers(const char *chain)
 {
+    struct cert_facts facts;
+    if (cert_chain_outline(chain, &facts, NULL) != 0 || facts.no_browser_key == NULL) {
+        return false;
+    }
+    (void)fprintf(stderr,
+                  "tessera: warning: browsers such as Chrome refuse this kind of key (%s), so they "
+                  "cannot open "
+                  "the web UI or a link. Have a certificate made with RSA, or with the curve P-256 "
+                  "or P-384\n",
+                  facts.no_browser_key);
+    return true;
+}
+
+static int confirm_change(const json_t *change, const char *chain, bool yes)
+{
+    /* OpenStack's clients accept such a key, so a timer that renews it must go on. */
+    bool asks = warn_of_browsers(chain) && isatty(STDIN_FILENO) == 1;
     bool taken =
         print_list(cli_confirm_stream(), "Today the cluster's own authority serves ",
                    json_arr(change, "names_taken_over"),
@@ -207,7 +225,7 @@ static int confirm_change(const json_t *change, bool yes)
     if (warning != NULL) {
         (void)fprintf(cli_confirm_stream(), "The certificate has a fault: %s.\n", warning);
     }
-    return taken || dropped || warning != NULL ? cli_confirm(yes) : CLI_OK;
+    return asks || taken || dropped || warning != NULL ? cli_confirm(yes) : CLI_OK;
 }
 
 /* A timer renews with --quiet, and its log must have these too. They come before the wait, because
@@ -243,7 +261,8 @@ static int install(struct cli *cli, bool yes)
         return CLI_FAILED;
     }
     int rv = cli_call(cli, "PUT", path_installed, body, &change);
-    if (rv != CLI_OK || (rv = confirm_change(change, yes)) != CLI_OK) {
+    if (rv != CLI_OK ||
+        (rv = confirm_change(change, json_str(body, "certificate"), yes)) != CLI_OK) {
         return rv;
     }
     json_set_bool(body, "dry_run", false);

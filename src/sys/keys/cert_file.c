@@ -171,12 +171,17 @@ static void kind_of_key(X509 *cert, char *out, size_t size)
 /* These are the kinds that OpenSSL's clients offer by default in both TLS 1.2 and TLS 1.3. */
 static void check_kind_of_key(X509 *cert, struct cert_facts *out)
 {
-    static const char *const usual[] = {"RSA",       "RSA-PSS", "prime256v1", "secp384r1",
-                                        "secp521r1", "ED25519", "ED448"};
+    static const struct {
+        const char *kind, *no_browser;
+    } usual[] = {
+        {"RSA", NULL},          {"prime256v1", NULL},   {"secp384r1", NULL}, {"RSA-PSS", "RSA-PSS"},
+        {"secp521r1", "P-521"}, {"ED25519", "Ed25519"}, {"ED448", "Ed448"},
+    };
     char kind[40];
     kind_of_key(cert, kind, sizeof(kind));
     for (size_t i = 0; i < array_len(usual); i++) {
-        if (str_ieq(kind, usual[i])) {
+        if (str_ieq(kind, usual[i].kind)) {
+            out->no_browser_key = usual[i].no_browser;
             return;
         }
     }

@@ -117,6 +117,12 @@ def renewals(site, results):
     for kind in curve("P-384"), curve("P-521"), ("rsa:2048",), ("ed25519",):
         leaf = o.leaf(kind=kind)
         results.check(f"{kind[-1]} needs no answer, and works", o.install(leaf)[0] == 0 and o.serves(leaf))
+    results.check("browsers accept P-384", "browser" not in o.install(o.leaf(kind=curve("P-384")))[1])
+    for name, kind in ("P-521", curve("P-521")), ("Ed25519", ("ed25519",)), ("Ed448", ("ed448",)), ("RSA-PSS", ("rsa-pss",)):
+        leaf = o.leaf(kind=kind)
+        asked = remedy.on_terminal(site, o.host.name, "cert", "install", o.file(leaf.text() + o.issuer.text()), leaf.key, answer=b"n\n")
+        ends(results, f"{name} asks at a terminal", (asked.returncode, asked.stderr), 3, "browsers", name)
+        ends(results, "and warns a timer", o.install(leaf, None, "--quiet"), 0, "browsers", name)
     for name in "brainpoolP256r1", "secp224r1", "secp256k1":
         leaf = o.leaf(kind=curve(name))
         ends(results, f"{name} asks", o.install(leaf), ASKS, name)

@@ -8,11 +8,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "sys/virtual_ip/rtnetlink.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/network.h"
 #include "tessera/base/str.h"
 
 enum { BRIDGE_DIGITS = 12 /* Docker names the bridges of further networks br-<12 hex digits> */ };
+enum { LIST_TRIES = 5 /* the kernel gives up a list while addresses change */ };
 
 bool interface_for_guests(const char *name)
 {
@@ -95,6 +97,72 @@ static bool address_text(const struct sockaddr *a, struct interface_address *out
     return false;
 }
 
+/* What the kernel knows of the listed addresses beyond getifaddrs. */
+struct details {
+    const struct interface_address *list;
+    size_t count;
+    struct rtnl_address of[INTERFACES_MAX];
+};
+
+static void note_details(void *arg, const struct rtnl_address *a)
+{
+    struct details *d = arg;
+    for (size_t i = 0; i < d->count; i++) {
+        uint8_t bytes[NETWORK_ADDRESS];
+        if (network_address(d->list[i].address, bytes) &&
+            memcmp(bytes, a->ip.bytes, sizeof(bytes)) == 0) {
+            d->of[i] = *a;
+        }
+    }
+}
+
+static enum address_life life_by_flags(const struct details *d, size_t i)
+{
+    unsigned flags = d->list[i].v6 ? d->of[i].flags : 0; /* IPv4 gives the bits other meanings */
+    if ((flags & IFA_F_TEMPORARY) != 0) {
+        return ADDRESS_TEMPORARY;
+    }
+    return d->of[i].marked || (flags & (IFA_F_DEPRECATED | IFA_F_DADFAILED)) != 0
+               ? ADDRESS_DEPRECATED
+               : ADDRESS_LASTING;
+}
+
+/* Programs add a floating IPv6 address without a network, or without the check for duplicates. Some
+ * machines set their own address so too, so it must differ in that from another of its interface.
+ */
+static bool looks_floating(const struct details *d, size_t i)
+{
+    const struct rtnl_address *a = &d->of[i];
+    if (!d->list[i].v6 || (a->flags & IFA_F_PERMANENT) == 0) {
+        return false;
+    }
+    for (size_t k = 0; k < d->count; k++) {
+        const struct rtnl_address *own = &d->of[k];
+        bool single = a->ip.bits == 8 * NETWORK_ADDRESS && own->ip.bits < a->ip.bits;
+        bool unchecked = k > i && (a->flags & IFA_F_NODAD) != 0 &&
+                         (own->flags & IFA_F_NODAD) == 0 && own->ip.bits <= a->ip.bits;
+        if (d->list[k].v6 && own->index == a->index && life_by_flags(d, k) == ADDRESS_LASTING &&
+            (single || unchecked)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void set_lives(struct interface_address *list, size_t count)
+{
+    struct details d = {.list = list, .count = count};
+    struct err err = {0};
+    int rv = TSR_EAGAIN;
+    for (unsigned tries = 0; tries < LIST_TRIES && rv == TSR_EAGAIN; tries++) {
+        rv = rtnl_list(note_details, &d, &err);
+    }
+    for (size_t i = 0; i < count; i++) {
+        enum address_life life = life_by_flags(&d, i);
+        list[i].life = life == ADDRESS_LASTING && looks_floating(&d, i) ? ADDRESS_FLOATING : life;
+    }
+}
+
 size_t interfaces_list(struct interface_address out[INTERFACES_MAX])
 {
     struct ifaddrs *all = NULL;
@@ -116,6 +184,7 @@ size_t interfaces_list(struct interface_address out[INTERFACES_MAX])
         }
     }
     freeifaddrs(all);
+    set_lives(out, count);
     return count;
 }
 
@@ -214,9 +283,12 @@ const struct interface_address *interfaces_choose(const struct interface_address
         if (interface_for_guests(a->name)) {
             continue;
         }
-        int rank = (kept != NULL && strcmp(a->address, kept) == 0 ? 8 : 0) + (a->v6 ? 0 : 4) +
-                   (a->route ? 2 : 0) + 1;
-        if (rank > best_rank) {
+        int rank = (kept != NULL && strcmp(a->address, kept) == 0 ? 32 : 0) +
+                   8 * (a->life - ADDRESS_TEMPORARY) + (a->v6 ? 0 : 4) + (a->route ? 2 : 0) + 1;
+        /* The kernel lists an interface's newest IPv6 address first, and its newest IPv4 one last.
+         */
+        bool older = best != NULL && a->v6 && strcmp(a->name, best->name) == 0;
+        if (rank > best_rank || (rank == best_rank && older)) {
             best = a;
             best_rank = rank;
         }

@@ -8,11 +8,20 @@
 
 enum { INTERFACES_MAX = 64 };
 
+/* How long an address will belong to this machine, from the shortest to the longest. */
+enum address_life {
+    ADDRESS_TEMPORARY = -3, /* of IPv6's privacy extensions (RFC 8981) */
+    ADDRESS_DEPRECATED, /* it is being phased out, is a duplicate, or is marked as a virtual IP */
+    ADDRESS_FLOATING,   /* it looks like one that a program such as keepalived has added */
+    ADDRESS_LASTING,    /* nothing is known against it */
+};
+
 struct interface_address {
     char name[16]; /* of the interface */
     char address[46];
     bool v6;
     bool route; /* the default route goes through this interface */
+    enum address_life life;
 };
 
 /* Lists addresses that other machines may reach: those of interfaces that are up, without loopback
@@ -35,9 +44,9 @@ bool interface_has_link(const char *name);
 bool interface_for_guests(const char *name);
 
 /* Chooses the address at which others reach this machine. It is @kept while the machine still has
- * that address (NULL: there is none). Otherwise it is an address of the interface with the default
- * route, IPv4 before IPv6, and then the first one in the list. NULL: there are only addresses for
- * guests. Pure. */
+ * that address (NULL: there is none). Otherwise it is one that lasts, IPv4 before
+ * IPv6, on the interface with the default route, and then that interface's oldest. NULL: there are
+ * only addresses for guests. Pure. */
 const struct interface_address *interfaces_choose(const struct interface_address *list,
                                                   size_t count, const char *kept);
 

@@ -313,6 +313,9 @@ static int examine(struct doctor *d)
     } else if (http == 200) {
         read_status_after(d, two_hosts_check_fence(d), &status);
         check_cluster(d, status);
+        if (d->cli->url == NULL) {
+            doctor_address(d, self_of(status));
+        }
         if (json_obj(status, "ceph") != NULL && d->cli->url == NULL) {
             ceph_check_for_doctor(d);
         }

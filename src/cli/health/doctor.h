@@ -24,4 +24,8 @@ void doctor_ports(struct doctor *d);
 /* Can a connection be made to "host:port" within some seconds? NULL, or why not. */
 const char *doctor_reach(const char *address);
 
+/* doctor_address.c: whether the addresses of @host, this machine's entry in the status, will last.
+ */
+void doctor_address(struct doctor *d, const json_t *host);
+
 #endif

@@ -164,7 +164,8 @@ bool rtnl_read(const void *message, size_t size, struct rtnl_address *out)
     if (head.nlmsg_type != RTM_NEWADDR || (!v4 && body.ifa_family != AF_INET6)) {
         return false;
     }
-    *out = (struct rtnl_address){.index = (int)body.ifa_index, .life_s = UINT32_MAX};
+    *out = (struct rtnl_address){
+        .index = (int)body.ifa_index, .life_s = UINT32_MAX, .flags = body.ifa_flags};
     out->ip.bits = body.ifa_prefixlen + (v4 ? V4_BITS_BEFORE : 0u);
     if (v4) {
         out->ip.bytes[10] = out->ip.bytes[11] = 0xff;

@@ -24,6 +24,7 @@ struct rtnl_address {
     struct network ip; /* with the prefix that it was set with */
     uint32_t life_s;   /* it expires after that time; UINT32_MAX: never */
     bool marked;
+    uint8_t flags;   /* for reading: IFA_F_TEMPORARY and the like */
     bool link_scope; /* for setting an IPv4 address: it gets the scope "link", not "host" */
 };
 

@@ -3,13 +3,14 @@
 The test moves into a network namespace of its own, whose interfaces it makes."""
 import ctypes
 import os
+import re
 import socket
 import struct
 import subprocess
 import tempfile
 
 import lib
-from lib import netlab
+from lib import netlab, remedy
 from lib.lone_host import Host
 
 AF_INET6_REFUSED = 97  # EAFNOSUPPORT, as after booting with ipv6.disable=1
@@ -123,6 +124,43 @@ def only_ipv6(results, folder):
             host.stop()
 
 
+def lasting_addresses(results, folder):
+    """A machine with privacy extensions, on which other programs have floating addresses."""
+    def doctor():
+        return " ".join(remedy.tessera("doctor", "--config", os.path.join(folder, "conf"), socket=host.socket).stdout.split())
+
+    def move_to(address):
+        host.stop()
+        host.start(advertise_address=address)
+        lib.wait_for(lambda: address in host.address(), 30)
+        host.stop()
+        return host.start().address()
+
+    netlab.unshare_network()
+    for line in ("link set lo up", "link add six0 type veth peer name six1", "link set six0 up", "link set six1 up"):
+        netlab.run("ip", *line.split())
+    netlab.run("sysctl", "-w", "net.ipv6.conf.six0.use_tempaddr=2", "net.ipv6.conf.six0.accept_dad=0")
+    for words in ("fd77::a/128", "fd77::b/64 preferred_lft 0", "fd77::1/64 mngtmpaddr", "fd77::c/64 nodad", "fd77::d/64"):
+        netlab.run("ip", "addr", "add", "dev", "six0", *words.split())
+    temporary = lib.wait_until(lambda: re.search(r"inet6 (\S+)/", netlab.run("ip", "-6", "addr", "show", "temporary")), 20)[1]
+    host = Host(folder).start()
+    try:
+        lib.wait_for(lambda: os.path.exists(host.socket), 20)
+        host.tessera("cluster", "init")
+        results.equal("a new host takes the address that lasts", host.address(), "https://[fd77::1]:9292")
+        results.check("and the doctor has nothing against it", "ADDRESS_TEMPORARY" not in doctor())
+        for address, words in (temporary, "privacy"), ("fd77::a", "floating"), ("fd77::b", "deprecated"), ("fd77::c", "floating"):
+            results.equal(f"a recorded {words} address stays", move_to(address), f"https://[{address}]:9292")
+            results.check("but the doctor warns, and names a better one", words in (said := doctor()) and "such as fd77::1," in said, said)
+        host.tessera("config", "set", "virtual_ip", "fd77::100/64")
+        with open(os.path.join(folder, "disk"), "wb") as disk:
+            disk.write(bytes(lib.Noise(1, 4096)))
+        image = host.tessera("image", "upload", disk.name)["id"]
+        results.check("root's link names the virtual IP", lib.wait_until(lambda: "//[fd77::100]:9292/" in host.tessera("image", "link", image)["url"], 20, 1))
+    finally:
+        host.stop()
+
+
 def main():
     name = os.path.basename(__file__)
     why = netlab.unavailable()
@@ -138,6 +176,10 @@ def main():
             no_ipv6(results, host)
             results.equal("it always stops in order", set(host.ends), {0})
             only_ipv6(results, folder)
+            if os.access("/proc/sys/net/ipv6/conf/all/use_tempaddr", os.W_OK):
+                lasting_addresses(results, tempfile.mkdtemp(dir=folder))
+            else:
+                results.skip("privacy extensions, as /proc/sys cannot be written here")
         finally:
             if host.process and host.process.poll() is None:
                 host.process.kill()

@@ -35,9 +35,9 @@ static const char *const names[] = {
 
 /* --- what this host knows ------------------------------------------------------------------- */
 
-/* The clocks of the two sides may differ, so the recovery's age counts, and not its date. A date
- * before the last change that the recovery has, or in the future, comes from a clock that was set.
- */
+/* The clocks of the two sides may differ, so the recovery's age counts, and not its date. A
+ * recovery before the last change that it has, or an answer in the future, comes from a clock that
+ * was set. */
 static bool has_answered_since(struct local_host *h, const struct generation_statement *received,
                                const struct generation *fork)
 {

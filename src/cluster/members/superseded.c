@@ -188,7 +188,9 @@ json_t *superseded_warn(struct cluster *c, json_t *warnings, const char *heard, 
     struct consensus_pair now = facts_of(c);
     hosts_auto_t *hosts = hosts_read_names(c);
     const char *own = hosts_name(hosts, c->o.self);
-    const char *other = hosts_name(hosts, raft_id_host(now.superseded_by));
+    json_auto_t *record = NULL; /* that host may have been removed */
+    bool known = hosts_read_one(c, raft_id_host(now.superseded_by), &record) == 0;
+    const char *other = known ? host_decode(record).name : "?";
     struct warning w = {.code = WARNING_GENERATION_SPLIT, .host = own, .reason = "superseded"};
     json_t *warning = warning_add(
         warnings, w, "host %s has taken over, so host %s stays off the admin endpoint%s: %s", other,

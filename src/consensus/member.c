@@ -1,11 +1,13 @@
 /* Membership changes and transfer of leadership. The leader handles these requests one at a time.
  *
- * A change is a complete new membership that differs in one member. Before a host becomes a voter,
- * it catches up. Before a voter is removed, it loses its vote. A change has ended when its entry is
- * committed and libraft was told so. If leadership is lost meanwhile, the outcome is unknown. */
+ * A change is a complete new membership that differs in one member, or only in addresses. Before a
+ * host becomes a voter, it catches up. Before a voter is removed, it loses its vote. A change has
+ * ended when its entry is committed and libraft was told so. If leadership is lost meanwhile, the
+ * outcome is unknown. */
 #include <string.h>
 
 #include "consensus/host.h"
+#include "tessera/consensus/addresses.h"
 
 enum {
     CHANGE_START_MS = 10000
@@ -93,6 +95,17 @@ int consensus_member_remove(struct consensus *c, uint64_t id, consensus_change_c
     rv = voter ? conf_role(core_conf(c->core), id, CONSENSUS_STANDBY, &next)
                : conf_remove(core_conf(c->core), id, &next);
     return rv ? rv : change_begin(c, id, CONSENSUS_STANDBY, voter, &next, cb, arg);
+}
+
+int consensus_member_addresses(struct consensus *c, const struct consensus_member *wanted,
+                               unsigned count, consensus_change_cb cb, void *arg)
+{
+    struct conf next;
+    int rv = change_allowed(c, 0);
+    if (rv == 0) {
+        rv = conf_addresses(core_conf(c->core), wanted, count, &next);
+    }
+    return rv ? rv : change_begin(c, 0, CONSENSUS_STANDBY, false, &next, cb, arg);
 }
 
 void consensus_member_give_up(struct consensus *c, uint64_t id)

@@ -371,8 +371,8 @@ static bool is_full(const struct hosts *hosts, uint64_t rejoin)
     return hosts_count(hosts) - (hosts_by_id(hosts, rejoin) != NULL) >= CLUSTER_HOSTS_MAX;
 }
 
-/* The consensus group refuses a new member if another one has its address, or had it when it
- * joined. Returns the host of that other member, or 0 if there is none. */
+/* The consensus group refuses a new member if another one has its address. Returns the host of that
+ * other member, or 0 if there is none. */
 static uint64_t address_taken(struct cluster *c, const char *address, uint64_t rejoin)
 {
     uint64_t other = 0;

@@ -1,7 +1,7 @@
 /* Operators add and remove hosts by changing records in the log, but the consensus group has a list
  * of members of its own. This file makes that list follow the records. The leader adds hosts that
  * were recorded, promotes them while voters are needed, replaces a lost voter by a standby, and
- * removes hosts that left or came back under a new incarnation.
+ * removes hosts that left or came back under a new incarnation. It also takes over new addresses.
  *
  * The leader is in one of two states. While it is idle, each round asks voters.c for the next step,
  * and begins it. While a change runs, a round only checks whether a member that is to get a vote is
@@ -25,6 +25,8 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/base/str.h"
+#include "tessera/consensus/addresses.h"
 
 struct change {
     struct cluster *c;
@@ -148,6 +150,26 @@ static bool add_one(struct cluster *c, const struct voters_member *members, size
     return false;
 }
 
+/* A host's old address is free for another one only when the group has the new one. Changes @st. */
+static void move_members(struct cluster *c, struct consensus_status *st, const struct hosts *hosts)
+{
+    uint64_t moved = 0;
+    for (unsigned i = 0; i < st->member_count; i++) {
+        struct consensus_member *m = &st->members[i];
+        const struct host *host = hosts_by_raft_id(hosts, m->id);
+        if (host != NULL && strlen(host->raft_address) < sizeof(m->address) &&
+            strcmp(host->raft_address, m->address) != 0) {
+            (void)str_copy(m->address, sizeof(m->address), host->raft_address);
+            moved = m->id;
+        }
+    }
+    if (moved != 0) {
+        struct change *ch = change_new(c, moved, "moved");
+        change_begun(ch, consensus_member_addresses(c->o.consensus, st->members, st->member_count,
+                                                    changed, ch));
+    }
+}
+
 static void take(struct cluster *c, struct voters_change change)
 {
     static const char *const names[] = {"", "removed", "promoted", "demoted"};
@@ -198,6 +220,9 @@ void members_duty(struct cluster *c)
         pair_duty(c, hosts, voters_next(members, count, hosts_count(hosts)));
     if (change.step == VOTERS_REMOVE || !add_one(c, members, count, hosts)) {
         take(c, change);
+    }
+    if (!membership_is_changing(c) && !c->stopping) {
+        move_members(c, st, hosts);
     }
     free(members);
     free(st);

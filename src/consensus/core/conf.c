@@ -129,6 +129,47 @@ int conf_role(const struct conf *old, uint64_t id, enum consensus_role role, str
     return TSR_ENOENT;
 }
 
+static bool has_moved(const struct conf *old, const struct conf *next, unsigned i)
+{
+    return strcmp(old->members[i].address, next->members[i].address) != 0;
+}
+
+/* False: no member of @next has moved to an address that another one has. */
+static bool undo_one_clash(const struct conf *old, struct conf *next)
+{
+    for (unsigned i = 0; i < next->count; i++) {
+        for (unsigned k = 0; k < next->count && has_moved(old, next, i); k++) {
+            if (k != i && strcmp(next->members[i].address, next->members[k].address) == 0) {
+                next->members[i] = old->members[i];
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+int conf_addresses(const struct conf *old, const struct consensus_member *wanted, unsigned count,
+                   struct conf *out)
+{
+    *out = *old;
+    for (unsigned k = 0; k < count; k++) {
+        const struct consensus_member *m = conf_find(old, wanted[k].id);
+        if (m != NULL && wanted[k].address[0] != '\0') {
+            (void)str_copy(out->members[m - old->members].address, MEMBER_ADDRESS_MAX,
+                           wanted[k].address);
+        }
+    }
+    while (undo_one_clash(old, out)) {
+        /* a member that stays may be in the way of another one */
+    }
+    for (unsigned i = 0; i < out->count; i++) {
+        if (has_moved(old, out, i)) {
+            return 0;
+        }
+    }
+    return TSR_EEXIST;
+}
+
 int conf_remove(const struct conf *old, uint64_t id, struct conf *out)
 {
     out->count = 0;

@@ -35,5 +35,8 @@ bool conf_sole_voter(const struct conf *conf, uint64_t id);
 int conf_add(const struct conf *old, uint64_t id, const char *address, struct conf *out);
 int conf_role(const struct conf *old, uint64_t id, enum consensus_role role, struct conf *out);
 int conf_remove(const struct conf *old, uint64_t id, struct conf *out);
+/* See consensus_member_addresses. */
+int conf_addresses(const struct conf *old, const struct consensus_member *wanted, unsigned count,
+                   struct conf *out);
 
 #endif

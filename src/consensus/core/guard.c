@@ -51,18 +51,18 @@ bool guard_second_leader(const struct raft *r, const struct raft_message *m)
 }
 
 /* Whether one member differs: added at the end as a non-voter, given another role, or removed. The
- * others must be in the same order. */
+ * others must be in the same order. New addresses change no majority, so any number of them counts
+ * as one change. */
 static bool guard_one_change(const struct conf *old, const struct conf *next)
 {
     unsigned changes = 0, i = 0, j = 0;
+    bool moved = false;
     while (i < old->count) {
         const struct consensus_member *a = &old->members[i];
         const struct consensus_member *b = j < next->count ? &next->members[j] : NULL;
         if (b && a->id == b->id) {
             changes += a->role != b->role;
-            if (strcmp(a->address, b->address) != 0) {
-                return false;
-            }
+            moved = moved || strcmp(a->address, b->address) != 0;
             j++;
         } else {
             changes++; /* removed; the rest of the old members must follow */
@@ -75,7 +75,7 @@ static bool guard_one_change(const struct conf *old, const struct conf *next)
             return false;
         }
     }
-    return changes == 1 && conf_voters(next) > 0;
+    return changes == (moved ? 0 : 1) && conf_voters(next) > 0;
 }
 
 int guard_change(const struct raft *r, const struct conf *old, const struct conf *next,

@@ -1,6 +1,7 @@
 #include "played.h"
 
 #include "tessera/chunk/measure.h"
+#include "tessera/consensus/addresses.h"
 
 const uint8_t service_key[32] = {7, 7, 7};
 struct service w;
@@ -178,6 +179,22 @@ int consensus_member_add(struct consensus *consensus, uint64_t id, const char *a
     *m = (struct consensus_member){.id = id, .role = CONSENSUS_STANDBY};
     snprintf(m->address, sizeof(m->address), "%s", address);
     return change_done(cb, arg);
+}
+
+/* Members that a test has made without an address stay so. */
+int consensus_member_addresses(struct consensus *consensus, const struct consensus_member *wanted,
+                               unsigned count, consensus_change_cb cb, void *arg)
+{
+    (void)consensus;
+    bool moved = false;
+    for (unsigned i = 0; i < count; i++) {
+        struct consensus_member *m = member_of(wanted[i].id);
+        if (m->address[0] != '\0' && strcmp(m->address, wanted[i].address) != 0) {
+            memcpy(m->address, wanted[i].address, sizeof(m->address));
+            moved = true;
+        }
+    }
+    return moved ? change_done(cb, arg) : TSR_EEXIST;
 }
 
 int consensus_member_role(struct consensus *consensus, uint64_t id, enum consensus_role role,

@@ -47,17 +47,15 @@ static bool has_answered_since(struct local_host *h, const struct generation_sta
     int64_t age_us =
         (received->branch.now_us != 0 ? received->branch.now_us : now_us) - fork->at_us;
     int64_t recovered_us = now_us - age_us;
-    bool credible = recovered_us >= h->env.built_us && answered_us <= now_us &&
+    bool credible = !fork->undated && recovered_us >= h->env.built_us && answered_us <= now_us &&
                     (own.branch.changed > fork->index || recovered_us >= own.branch.changed_us);
     return credible && answered_us > recovered_us;
 }
 
-/* One of two hosts does not go by the time. A wrong clock would leave it with the virtual IP. */
 static bool knows_copy(struct local_host *h, const struct generation_statement *received,
                        const struct generation *fork)
 {
-    return superseded_has_dismissed(h->cluster, fork) ||
-           (side_is_large(h) && has_answered_since(h, received, fork));
+    return superseded_has_dismissed(h->cluster, fork) || has_answered_since(h, received, fork);
 }
 
 static enum consent opinion(struct local_host *h, const struct generation_statement *received)

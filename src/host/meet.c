@@ -86,6 +86,11 @@ struct ruling {
 struct meet {
     struct question questions[CLUSTER_HOSTS_MAX];
     struct stranger strangers[CLUSTER_HOSTS_MAX];
+    /* The generation that has last claimed to override this one, and when it was first heard of. */
+    struct generation overrider;
+    uint64_t overrider_ms;
+    uint64_t earlier_host,
+        earlier_ms; /* who has last answered from an earlier generation, and when it was asked */
     struct consent_round round;
     struct news awaiting;      /* the newest news of that round's recovery */
     enum consent last_consent; /* of the round before, if it was about the same recovery */
@@ -304,6 +309,32 @@ static void judge_last_change(struct local_host *h, const struct generation_stat
     v->taken_over = v->fork;
 }
 
+/* A clone of a superseded host overrides this generation too, if it is recovered in a drill. Its
+ * original then goes on answering from the earlier generation. Returns superseded_overrider, or 0.
+ */
+static uint64_t judge_override(struct local_host *h, const struct generation *fork)
+{
+    struct meet *m = meet_of(h);
+    uint64_t now = loop_now_ms(h->env.control);
+    if (strcmp(m->overrider.id, fork->id) != 0) {
+        m->overrider = *fork;
+        m->overrider_ms = now;
+    }
+    bool doubted = m->earlier_host == fork->host && now - m->earlier_ms < FORGET_MS;
+    return doubted ? 0 : superseded_overrider(h->cluster, fork);
+}
+
+/* A host has answered the question @asked from an earlier generation. */
+static void note_earlier(struct local_host *h, const struct question *asked)
+{
+    struct meet *m = meet_of(h);
+    m->earlier_host = asked->host;
+    m->earlier_ms = asked->asked_ms;
+    if (m->overrider.host == asked->host && asked->asked_ms > m->overrider_ms) {
+        superseded_dismiss(h->cluster, &m->overrider);
+    }
+}
+
 /* Judges by what this host has at this moment, and describes that in @own. */
 static struct ruling judge(struct local_host *h, const struct news *news,
                            struct generation_statement *own)
@@ -325,7 +356,7 @@ static struct ruling judge(struct local_host *h, const struct news *news,
         judge_last_change(h, own, news, &v);
     } else if (runs && v.relation == GENERATION_SEPARATE) {
         v.taken_over = lineage_overridden_by(&h->files.lineage, &received->lineage);
-        v.superseded_by = v.taken_over != NULL ? superseded_overrider(h->cluster, v.taken_over) : 0;
+        v.superseded_by = v.taken_over != NULL ? judge_override(h, v.taken_over) : 0;
     }
     v.follows = v.relation == GENERATION_REJOIN || branch_follows(own, received);
     return v;
@@ -434,6 +465,10 @@ static bool hear(struct local_host *h, const json_t *json, const struct question
     if (h->rejoin == NULL && relation != GENERATION_EARLIER &&
         (received.authentic || asked != NULL)) {
         survivor_met_generation(h->cluster);
+    }
+    if (h->rejoin == NULL && relation == GENERATION_EARLIER && received.authentic &&
+        asked != NULL) {
+        note_earlier(h, asked);
     }
     struct stranger *s = note_stranger(h, &received);
     struct news news = {.received = received,

@@ -23,6 +23,7 @@ struct generation {
     uint64_t index, term; /* the fork: the last log entry that it shares with its parent */
     uint64_t host;        /* the host on which it began */
     int64_t at_us;
+    bool undated;  /* the clock had gone back, so at_us is too early */
     bool restored; /* it began with a restore, and not with a recovery */
     bool takeover; /* it is a recovery by one of two voters that had every acknowledged change */
     /* It is a recovery by a host that found another history in its generation. Then index and term

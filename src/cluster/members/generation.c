@@ -74,6 +74,9 @@ json_t *lineage_json(const struct lineage *l)
         if (g->rollback) {
             json_set_int(one, "rollback", (int64_t)g->shared);
         }
+        if (g->undated) {
+            json_set_bool(one, "undated", true);
+        }
         if (g->overrides != 0) {
             (void)json_object_set_new(one, "overrides",
                                       json_sprintf("%016llx", (unsigned long long)g->overrides));
@@ -108,6 +111,7 @@ static bool parse_generation(const json_t *json, struct generation *out)
                                .term = (uint64_t)term,
                                .host = (uint64_t)host,
                                .at_us = json_int(json, "at", -1),
+                               .undated = json_bool(json, "undated", false),
                                .restored = strcmp(cause, "restore") == 0,
                                .takeover = strcmp(cause, "takeover") == 0,
                                .rollback = shared >= 0,

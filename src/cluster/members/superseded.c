@@ -59,7 +59,7 @@ static bool has_joined_or_left(struct cluster *c, uint64_t member)
 
 void superseded_dismiss(struct cluster *c, const struct generation *fork)
 {
-    if (!superseded_now(c)) {
+    if (!superseded_now(c) || facts_of(c).takeover == generation_number(fork)) {
         consensus_note_superseded(c->o.consensus, 0, generation_number(fork));
     }
 }

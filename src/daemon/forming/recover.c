@@ -42,6 +42,13 @@ static void tell(struct daemon *d, const struct consensus_status *st, uint64_t t
     (void)printf("\n");
 }
 
+/* As after a power cut, before the clock is synchronized. */
+static bool clock_went_back(const struct local_host *h)
+{
+    json_auto_t *file = host_files_read_json(h->env.fs, h->cfg->data_dir, "hosts.json");
+    return loop_wall_us(h->env.control) / 1000000 < json_int(file, "agreed_s", 0);
+}
+
 static int decide(struct daemon *d, const struct consensus_status *st, const char *index)
 {
     char *end = NULL;
@@ -58,7 +65,8 @@ static int decide(struct daemon *d, const struct consensus_status *st, const cha
                       "that is not the index at which the log ends: nothing was changed");
     }
     struct generation next = {.index = st->last_index,
-                              .term = consensus_last_term(d->host.consensus)};
+                              .term = consensus_last_term(d->host.consensus),
+                              .undated = clock_went_back(&d->host)};
     int rv = form_fork(d, &d->host.files, next);
     if (rv != 0) {
         (void)fprintf(stderr, "tesserad: not recovered: %s\n", err_text(rv));

@@ -3,7 +3,7 @@ change, and never follow a clone. LONG=1 adds five hosts, a change that is pendi
 
 usage: tests/scenario/run recover_majority -- [STORY...]"""
 import concurrent.futures
-import shutil
+import json
 import signal
 import sys
 import time
@@ -11,7 +11,7 @@ import time
 import lib
 from lib import machines, remedy
 from lib.releases import release
-from lib.snapshots import snapshot
+from lib.snapshots import clone_of
 
 
 def rejoined(*hosts):
@@ -91,17 +91,9 @@ def only_cut_off(site, results):
     results.check("they rejoin", rejoined(one, two, three.recover().start()), str(one.warnings()))
 
 
-def recovered_clone(site, original):
-    snapshot(original)
-    clone = site.machine(host_name=original.name)
-    shutil.rmtree(clone.data)
-    (original.dir / "snapshot").rename(clone.data)
-    return clone.recover()
-
-
 def drill_on_a_clone(site, results, count=3):
     *others, original = hosts = idle_cluster(site, count)
-    clone = recovered_clone(site, original).start()
+    clone = clone_of(original).recover().start()
     results.check("an idle cluster does not follow a clone", stay(*others, because="a copy"), str(others[0].warnings()))
     results.check("and keeps its voters", machines.await_voters(*hosts))
     for host in hosts:
@@ -121,13 +113,39 @@ def drill_beside_two_hosts(site, results):
 def clone_calls_late(site, results):
     """The original has died, and the others have restarted, before they first hear of the clone."""
     one, two, three = idle_cluster(site, 3)
-    clone = recovered_clone(site, three)
+    clone = clone_of(three).recover()
     time.sleep(4)  # the original runs on
     three.kill()
     lib.wait_for(lambda: one.hosts()[three.name]["state"] == "down", 60, 0.3)
     start_together(one.kill(), two.kill())
     clone.start()
     results.check("they remember that the original ran after the recovery", stay(one, two, because="a copy"), str(one.warnings()))
+
+
+def clone_calls_one_of_two_late(site, results):
+    one, two = idle_cluster(site, 2)
+    clone = clone_of(two).recover()
+    time.sleep(4)  # the original runs on
+    two.kill()
+    clone.start()
+    results.check("the survivor does not follow", stay(one, because="a copy"), str(one.warnings()))
+    results.check("and goes on with the original", machines.await_voters(one, two.start()))
+
+
+def recovered_with_a_late_clock(site, results):
+    """The clock is behind the time that the host has stored, and is set before the others are met."""
+    one, two, three = idle_cluster(site, 3)
+    early_us = time.time_ns() // 1000
+    time.sleep(4)  # it answers the others after that date
+    times, identity = three.kill().data / "hosts.json", three.data / "host.json"
+    stored = times.read_text(encoding="utf-8")
+    times.write_text(json.dumps({**json.loads(stored), "agreed_s": int(time.time()) + 3600}), encoding="utf-8")
+    three.recover()
+    times.write_text(stored, encoding="utf-8")
+    record = json.loads(identity.read_text(encoding="utf-8"))
+    record["lineage"]["generations"][0]["at"] = early_us
+    identity.write_text(json.dumps(record), encoding="utf-8")
+    results.check("it is not taken for a clone", rejoined(one, two, three.start()), str(one.warnings()))
 
 
 def four_of_five_return(site, results):
@@ -148,7 +166,8 @@ def older_host_returns(site, results):
 
 
 SHORT = (return_together, changed_meanwhile, drill_on_a_clone)
-LONG = (pending_change, only_cut_off, drill_beside_two_hosts, clone_calls_late, four_of_five_return, older_host_was_recovered, older_host_returns)
+LONG = (pending_change, only_cut_off, drill_beside_two_hosts, clone_calls_late, clone_calls_one_of_two_late, recovered_with_a_late_clock,
+        four_of_five_return, older_host_was_recovered, older_host_returns)
 
 if __name__ == "__main__":
     named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]

@@ -23,6 +23,15 @@ def roll_back(host):
     return host
 
 
+def clone_of(host):
+    """A further machine, which is off, with a copy of the host's disk."""
+    snapshot(host)
+    clone = host.site.machine(host_name=host.name)
+    shutil.rmtree(clone.data)
+    (host.dir / "snapshot").rename(clone.data)
+    return clone
+
+
 def boot(host, times, programs=lib.BIN):
     for _ in range(times - 1):
         boot(host, 1, programs)

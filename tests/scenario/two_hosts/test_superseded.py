@@ -18,7 +18,7 @@ from lib import caches, compressible, machines, remedy
 from lib.fake_keystone import FakeKeystone
 from lib.pairs import in_step, voters
 from lib.releases import release
-from lib.snapshots import boot, roll_back, snapshot
+from lib.snapshots import boot, clone_of, roll_back, snapshot
 
 CUT = {"snapshot_entries": 16, "snapshot_trailing": 2}
 
@@ -148,6 +148,16 @@ def overridden_after_a_removal(site, results):
     old.reset().start().join(new)
     in_step(new, old)
     results.check("a join ends it", lib.wait_until(lambda: not is_superseded(new), 20))
+
+
+def clone_overrides_nothing(site, results):
+    old, new, _, _ = superseded(site)
+    meet(results, old.start())
+    clone = clone_of(old).recover().start()
+    results.check("a drill on a clone of the superseded host meets the other one", clone.warns("GENERATION_SPLIT"))
+    results.check("which stays the admin endpoint", not lib.wait_until(lambda: is_superseded(new), 5, 0.3) and holds(new))
+    old.kill()
+    results.check("also without the original", not lib.wait_until(lambda: is_superseded(new), 9, 0.3) and holds(new))
 
 
 def overridden_side_has_grown(site, results):
@@ -313,7 +323,7 @@ def older_release_stays_off(site, results):
 
 SHORT = (no_later_changes, later_changes)
 LONG = (caches_and_backups, joins_the_other, other_joins, other_is_removed, other_goes_back, recovered_from_the_past, long_ago, catalog, older_host_takes_over,
-        older_release_stays_off, overridden_host_joins, overridden_after_a_removal, overridden_side_has_grown)
+        older_release_stays_off, overridden_host_joins, overridden_after_a_removal, overridden_side_has_grown, clone_overrides_nothing)
 
 if __name__ == "__main__":
     named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]

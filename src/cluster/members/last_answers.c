@@ -25,7 +25,8 @@ struct last_answers {
 
 struct last_answers *last_answers_new(void)
 {
-    return tsr_need(calloc(1, sizeof(struct last_answers)));
+    struct last_answers *answers = tsr_need(calloc(1, sizeof(*answers)));
+    return answers;
 }
 
 static struct last_answer *find(struct cluster *c, uint64_t host)

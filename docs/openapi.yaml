@@ -4557,6 +4557,7 @@ components:
         reason: {type: string, description: Tells the causes of one code apart. reference/warnings.md lists the reasons.}
         detail: {type: string, description: The cause in the words of whoever found it.}
         separate_host: {type: string}
+        other_serves: {type: boolean, description: 'On a superseded host: whether the side that took over has just said that it works.'}
         hosts: {type: array, items: {type: string}, description: The hosts that a warning about the whole cluster concerns.}
         seen_by: {type: string, description: 'The host that answers, if it is cut off and the warning only says what it sees of the others.'}
         causes:

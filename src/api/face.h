@@ -114,13 +114,14 @@ struct api_req {
     const char *args[4];
     struct http_params params;
     struct caller caller;
-    json_t *body;   /* API_JSON */
-    bool stale;     /* a read that was served from old local state */
-    bool confirmed; /* a majority has answered this host since the request arrived */
-    bool certain;   /* its refusal follows from the request alone, whatever the log has */
-    bool local;     /* over the local socket */
-    bool dead;      /* the client is gone, so a late service callback must only call api_release */
-    unsigned refs;  /* service calls in flight + 1 for the open request */
+    json_t *body;        /* API_JSON */
+    bool stale;          /* a read that was served from old local state */
+    bool confirmed;      /* a majority has answered this host since the request arrived */
+    bool certain;        /* its refusal follows from the request alone, whatever the log has */
+    bool unknown_marker; /* it asks for the page behind an id that this host does not find */
+    bool local;          /* over the local socket */
+    bool dead;     /* the client is gone, so a late service callback must only call api_release */
+    unsigned refs; /* service calls in flight + 1 for the open request */
     /* For handlers: their own state, and how to stop it when the client disconnects (called once,
      * before dead). */
     void *state;

@@ -142,7 +142,7 @@ static void reply_error(struct api_req *r, int status, const char *reason, const
 {
     api_note_caller(r, &r->caller);
     http_note_cause(r->http, message);
-    if (api_stale_doubts_refusal(r, status, message)) {
+    if (api_stale_doubts_refusal(r, status)) {
         status = 503;
         reason = id = NULL;
         message = "This host lacks recent changes, so it cannot judge this request. Ask again, or "

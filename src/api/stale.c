@@ -151,11 +151,10 @@ static bool is_built_in(const struct api_route *route)
     return false;
 }
 
-static bool depends_on_log(const struct api_req *r, int status, const char *message)
+static bool depends_on_log(const struct api_req *r, int status)
 {
-    if (status == 400) { /* Glance's words for a page behind an unknown image or task */
-        const char *marker = api_param(r, "marker");
-        return marker != NULL && uuid_valid(marker) && str_starts(message, "Invalid marker.");
+    if (status == 400) {
+        return r->unknown_marker;
     }
     if (status == 404) {
         return !impossible_path(r) && !is_built_in(r->route);
@@ -163,11 +162,11 @@ static bool depends_on_log(const struct api_req *r, int status, const char *mess
     return status == 401 || status == 403 || status == 409;
 }
 
-bool api_stale_doubts_refusal(const struct api_req *r, int status, const char *message)
+bool api_stale_doubts_refusal(const struct api_req *r, int status)
 {
     struct cluster_health health;
     if (r->confirmed || r->certain || r->route == NULL || r->o->cluster == NULL ||
-        !depends_on_log(r, status, message)) {
+        !depends_on_log(r, status)) {
         return false;
     }
     cluster_health(r->o->cluster, &health);

@@ -20,7 +20,7 @@ bool api_stale_doubts_image(const struct api_req *r, const char *id);
 bool api_stale_doubts_link(const struct api_req *r, const char *link_id);
 /* Whether a refusal with this HTTP status may be wrong, because the other hosts have changes that
  * this one lacks. */
-bool api_stale_doubts_refusal(const struct api_req *r, int status, const char *message);
+bool api_stale_doubts_refusal(const struct api_req *r, int status);
 /* Whether the caller's rights need a read barrier, even if the request reads nothing. */
 bool api_stale_needs_barrier(const struct api_req *r);
 /* Checks the token against the commands that a failed barrier has found pending. False: it was

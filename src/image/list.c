@@ -179,7 +179,10 @@ static int open_list(struct image_listing *l, struct meta_view *view, const stru
     l->meta.also_arg = l;
     rv = l->ruled && marker_hidden(l, view) ? TSR_EINVAL : meta_list_open(view, &l->meta, &l->list);
     if (rv == TSR_EINVAL) {
-        return err_set(err, rv, "Invalid marker. Image could not be found.");
+        (void)err_set(err, rv, "Invalid marker. Image could not be found.");
+        if (err != NULL && l->meta.marker != NULL) { /* a host that lags may only lack that image */
+            (void)str_copy(err->id, sizeof(err->id), l->meta.marker);
+        }
     }
     return rv;
 }

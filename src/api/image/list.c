@@ -120,6 +120,7 @@ void image_index(struct api_req *r)
     }
     if (rv != 0) {
         job_free(job);
+        r->unknown_marker = rv == TSR_EINVAL && err.id[0] != '\0';
         api_error(r, rv, &err);
         return;
     }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/image/face.h"
+#include "tessera/base/id.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
@@ -308,6 +309,7 @@ void image_task_index(struct api_req *r)
     if (rv != 0) {
         meta_view_close(view);
         job_free(job);
+        r->unknown_marker = rv == TSR_ENOENT && uuid_valid(api_param(r, "marker"));
         api_errorf(r, rv == TSR_ENOENT ? TSR_EINVAL : rv,
                    rv == TSR_ENOENT ? "Invalid marker. Task could not be found." : "%s",
                    err_text(rv));

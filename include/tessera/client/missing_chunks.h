@@ -23,10 +23,12 @@ struct missing_chunks {
      * its request begins, and the others follow in their order. */
     int (*read)(void *arg, const struct chunk_choice *choice, uint32_t n, const void **data_out,
                 struct err *err);
+    /* NULL, or where `read` also leaves the chunk's zstd frame, which is sent if it is shorter. */
+    const struct buf *frame;
     void *arg;
     /* out */
     int64_t had_bytes;  /* what the cluster had at the last call's first request, without zeros */
-    int64_t sent_bytes; /* in all calls */
+    int64_t sent_bytes; /* plain bytes, in all calls */
     bool source_failed; /* the last call's error is that of `approve` or `read` */
 };
 

@@ -37,6 +37,7 @@ struct image_chunks_options {
     const json_t *record; /* of an image that has had its data; NULL: the request is for a piece */
     const char *upload;
     uint32_t piece;
+    bool as_records; /* the chunks come as in model/chunk_stream.h, and not as their plain bytes */
     void (*on_ready)(void *arg); /* the body may come */
     void (*on_drain)(void *arg);
     /* Result: {"missing": [[first, last], ...]}. A failure may come at any time. The request is

@@ -106,26 +106,37 @@ long backup_objects_unpack(const struct chunk_id *id, const void *file, size_t f
     return good ? size : TSR_ECORRUPT;
 }
 
+/* @frame may be NULL. */
 static long read_chunk(const struct backup_dir *dir, const struct chunk_id *id, void *out,
-                       size_t room)
+                       size_t room, struct buf *frame)
 {
     char path[USER_FILE_ROOM];
     char_auto_t *file = NULL;
     size_t size = 0;
     int rv = read_file(path_of(dir, BACKUP_CHUNK, id, path), compress_bound(CHUNK_BYTES_MAX), &file,
                        &size);
+    if (rv == 0 && frame != NULL) {
+        frame->size = 0;
+        rv = buf_append(frame, file, size);
+    }
     return rv != 0 ? rv : backup_objects_unpack(id, file, size, out, room);
 }
 
 int backup_objects_read_chunk(const struct backup_dir *dir, const struct manifest *m, uint32_t n,
                               void *out, struct err *err)
 {
+    return backup_objects_read_with_frame(dir, m, n, out, NULL, err);
+}
+
+int backup_objects_read_with_frame(const struct backup_dir *dir, const struct manifest *m,
+                                   uint32_t n, void *out, struct buf *frame, struct err *err)
+{
     size_t size = manifest_chunk_size(m, n);
     if (chunk_id_is_zero(&m->chunks[n])) {
         memset(out, 0, size);
         return 0;
     }
-    long got = read_chunk(dir, &m->chunks[n], out, size);
+    long got = read_chunk(dir, &m->chunks[n], out, size, frame);
     if (got == (long)size) {
         return 0;
     }
@@ -136,7 +147,7 @@ int backup_objects_check(const struct backup_dir *dir, enum backup_kind kind,
                          const struct chunk_id *id, void *scratch, struct err *err)
 {
     if (kind == BACKUP_CHUNK) {
-        long got = read_chunk(dir, id, scratch, CHUNK_BYTES_MAX);
+        long got = read_chunk(dir, id, scratch, CHUNK_BYTES_MAX, NULL);
         return explain(got < 0 ? (int)got : 0, kind, id, err);
     }
     struct manifest m = {0};

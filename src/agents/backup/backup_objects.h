@@ -4,6 +4,7 @@
 #define AGENTS_BACKUP_BACKUP_OBJECTS_H
 
 #include "agents/backup/backup_dir.h"
+#include "tessera/base/buf.h"
 #include "tessera/base/id_set.h"
 #include "tessera/model/manifest.h"
 
@@ -24,6 +25,9 @@ int backup_objects_read_manifest(const struct backup_dir *dir, const struct chun
 /* Puts the manifest_chunk_size bytes of chunk @n into @out, also if they are zeros. */
 int backup_objects_read_chunk(const struct backup_dir *dir, const struct manifest *m, uint32_t n,
                               void *out, struct err *err);
+/* The same, and replaces the content of @frame with the chunk's file, if it has one. */
+int backup_objects_read_with_frame(const struct backup_dir *dir, const struct manifest *m,
+                                   uint32_t n, void *out, struct buf *frame, struct err *err);
 /* Checks an object without knowing its size. @scratch has CHUNK_BYTES_MAX bytes. */
 int backup_objects_check(const struct backup_dir *dir, enum backup_kind kind,
                          const struct chunk_id *id, void *scratch, struct err *err);

@@ -18,6 +18,7 @@ struct sending {
     struct chunk_id name;
     struct manifest manifest;
     char *chunk;
+    struct buf frame;      /* of `chunk` */
     struct id_set damaged; /* chunks whose files are there, but could not be read */
     struct err damage;     /* of the last of these */
     bool found_damage;     /* in the present attempt */
@@ -49,7 +50,7 @@ static int read_chunk(void *arg, const struct chunk_choice *choice, uint32_t n,
     (void)choice;
     x->s->progress(x->s->arg, (int64_t)n * x->manifest.chunk_bytes);
     *data_out = x->chunk;
-    int rv = backup_objects_read_chunk(x->s->dir, &x->manifest, n, x->chunk, err);
+    int rv = backup_objects_read_with_frame(x->s->dir, &x->manifest, n, x->chunk, &x->frame, err);
     if (rv != 0) {
         x->damage = *err;
         x->found_damage = id_set_add(&x->damaged, &x->manifest.chunks[n]) == 0;
@@ -168,6 +169,7 @@ static enum fill_sent send_chunks(struct sending *x)
                                .manifest = &x->manifest,
                                .approve = approve,
                                .read = read_chunk,
+                               .frame = &x->frame,
                                .arg = x};
     x->chunk = chunk;
     int rv = missing_chunks_refill(&t, s->image, &s->err);
@@ -201,6 +203,7 @@ enum fill_sent fill_send(struct fill_send *s)
     }
     enum fill_sent sent = send_chunks(&x);
     manifest_free(&x.manifest);
+    buf_free(&x.frame);
     id_set_clear(&x.damaged);
     return sent;
 }

@@ -1,9 +1,12 @@
 #include "api/v1/missing_chunks.h"
 
+#include <string.h>
+
 #include "api/v1/form.h"
 #include "api/v1/refill.h"
 #include "tessera/base/str.h"
 #include "tessera/image/missing_chunks.h"
+#include "tessera/model/chunk_stream.h"
 #include "tessera/sys/transfers.h"
 
 /* --- a manifest with some of its chunks ----------------------------------------------------- */
@@ -57,6 +60,8 @@ static void receive(struct api_req *r, struct image_chunks_options o)
         api_error(r, TSR_ENOQUORUM, NULL);
         return;
     }
+    const char *encoding = http_header(r->http, CHUNK_STREAM_HEADER);
+    o.as_records = encoding != NULL && strcmp(encoding, CHUNK_STREAM_VALUE) == 0;
     o.caller = &r->caller;
     o.on_ready = on_ready;
     o.on_drain = on_drain;

@@ -42,12 +42,13 @@ void mirror_report_taken_back(const struct mirror *mi, const json_t *images)
     enum { NAMED_MAX = 10 };
     char count[COUNT_TEXT];
     size_t size = json_array_size(images);
-    (void)fprintf(stderr,
-                  "tessera: warning: %s the promotion back for %s. The source then overwrites what "
-                  "was changed here since the promotion. To keep those changes, first run `tessera "
-                  "mirror --from CLOUD --adopt --promote` at the other site (docs/mirror.md)\n",
-                  mi->m.dry_run ? "a run would take" : "this run takes",
-                  str_count(count, (int64_t)size, "image"));
+    (void)fprintf(
+        stderr,
+        "tessera: warning: %s the promotion back for %s. The source then overwrites what "
+        "was changed here since the promotion. To keep those changes, begin the way back at "
+        "the other site instead (docs/mirror.md)\n",
+        mi->m.dry_run ? "a run would take" : "this run takes",
+        str_count(count, (int64_t)size, "image"));
     for (size_t n = 0; n < size && n < NAMED_MAX; n++) {
         const json_t *image = json_array_get(images, n);
         char_auto_t *name = print_safe(json_str(image, "name"));

@@ -9,6 +9,7 @@
 #include "client/transfer/refusal.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/model/chunk_stream.h"
 #include "tessera/model/space.h"
 #include "tessera/sys/clock.h"
 
@@ -63,6 +64,11 @@ int64_t missing_chunks_choose(const struct manifest *m, const json_t *answer, bo
 
 /* --- one request ---------------------------------------------------------------------------- */
 
+struct span {
+    const void *data;
+    size_t size;
+};
+
 struct exchange {
     struct missing_chunks *t;
     const char *method, *path;
@@ -72,11 +78,10 @@ struct exchange {
     bool only_asks;
     int status; /* of the last request: an HTTP status or a code */
     struct err *err;
-    /* the body */
-    size_t encoded_at;
+    /* what the body has next, and the chunk that follows */
+    struct span manifest, head, chunk;
+    uint8_t head_bytes[CHUNK_STREAM_HEAD];
     uint32_t next;
-    const char *data;
-    size_t left; /* of the chunk at `data` */
 };
 
 static int64_t chosen_bytes(const struct exchange *x)
@@ -90,11 +95,32 @@ static int64_t chosen_bytes(const struct exchange *x)
     return bytes;
 }
 
-/* After the last chunk, `left` stays 0. */
+/* The released routes take only plain bytes. */
+static bool sends_records(const struct exchange *x)
+{
+    return x->t->frame != NULL && x->encoded != NULL;
+}
+
+static void queue_chunk(struct exchange *x, const void *data, size_t size)
+{
+    const struct buf *frame = x->t->frame;
+    x->t->sent_bytes += (int64_t)size;
+    x->chunk = (struct span){data, size};
+    if (!sends_records(x)) {
+        return;
+    }
+    if (frame->size > 0 && frame->size < size) {
+        x->chunk = (struct span){frame->data, frame->size};
+    }
+    chunk_stream_head(size, x->chunk.size, x->head_bytes);
+    x->head = (struct span){x->head_bytes, sizeof(x->head_bytes)};
+}
+
+/* After the last one, `chunk` stays empty. */
 static int read_next_chunk(struct exchange *x)
 {
     struct missing_chunks *t = x->t;
-    for (; x->left == 0 && x->next < x->choice.first + x->choice.count; x->next++) {
+    for (; x->chunk.size == 0 && x->next < x->choice.first + x->choice.count; x->next++) {
         const void *data = NULL;
         if (!missing_chunks_is_chosen(&x->choice, x->next)) {
             continue;
@@ -104,8 +130,7 @@ static int read_next_chunk(struct exchange *x)
             t->source_failed = true;
             return rv;
         }
-        x->data = data;
-        x->left = manifest_chunk_size(t->manifest, x->next);
+        queue_chunk(x, data, manifest_chunk_size(t->manifest, x->next));
     }
     return 0;
 }
@@ -113,22 +138,15 @@ static int read_next_chunk(struct exchange *x)
 static long read_body(void *arg, void *out, size_t room)
 {
     struct exchange *x = arg;
-    size_t size = x->encoded_size - x->encoded_at;
-    if (size > 0) {
-        size = size < room ? size : room;
-        memcpy(out, x->encoded + x->encoded_at, size);
-        x->encoded_at += size;
-        return (long)size;
-    }
     int rv = read_next_chunk(x);
-    if (rv != 0 || x->left == 0) {
+    struct span *of_chunk = x->head.size > 0 ? &x->head : &x->chunk;
+    struct span *from = x->manifest.size > 0 ? &x->manifest : of_chunk;
+    if (rv != 0 || from->size == 0) {
         return rv;
     }
-    size = x->left < room ? x->left : room;
-    memcpy(out, x->data, size);
-    x->data += size;
-    x->left -= size;
-    x->t->sent_bytes += (int64_t)size;
+    size_t size = from->size < room ? from->size : room;
+    memcpy(out, from->data, size);
+    *from = (struct span){(const char *)from->data + size, from->size - size};
     return (long)size;
 }
 
@@ -136,7 +154,8 @@ static int begin_body(struct exchange *x)
 {
     int rv = chosen_bytes(x) > 0 ? x->t->approve(x->t->arg, &x->choice, x->err) : 0;
     x->t->source_failed = rv != 0;
-    x->encoded_at = x->left = 0;
+    x->manifest = (struct span){x->encoded, x->encoded_size};
+    x->head = x->chunk = (struct span){0};
     x->next = x->choice.first;
     return rv != 0 ? rv : read_next_chunk(x);
 }
@@ -167,11 +186,18 @@ static int request(struct exchange *x, json_t **answer_out)
                                     .read_size = (int64_t)x->encoded_size + chosen_bytes(x),
                                     .stall_timeout_ms = SEAL_MS,
                                     .arg = x};
-    if (x->left == 0 && x->encoded != NULL) { /* so that it is sent again with a renewed token */
+    if (x->chunk.size == 0 &&
+        x->encoded != NULL) { /* so that it is sent again with a renewed token */
         r.body = x->encoded;
         r.body_size = x->encoded_size;
     } else {
         r.read_body = read_body;
+    }
+    const char *header = CHUNK_STREAM_REQUEST;
+    if (sends_records(x)) {
+        r.headers = &header;
+        r.header_count = 1;
+        r.read_size = -1;
     }
     link.impatient = true;
     x->status = site_transfer(&link, x->path, &r, &reply, &why);

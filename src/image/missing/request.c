@@ -23,6 +23,7 @@
 #include "image/compare/base.h"
 #include "image/missing/chunk_search.h"
 #include "image/missing/seals.h"
+#include "image/missing/body_decoder.h"
 #include "image/pieces/pieces.h"
 #include "image/upload/pipeline.h"
 #include "image/upload/refill.h"
@@ -58,6 +59,7 @@ struct image_chunks {
     size_t encoded_size, encoded_got;
     struct manifest manifest;
 
+    struct body_decoder *decoder; /* NULL: the chunks come plain */
     struct pipeline *pipeline;
     uint64_t received; /* bytes of chunks; the pipeline is opened for the first */
     struct chunk_search *search;
@@ -91,6 +93,7 @@ static void end(struct image_chunks *r, int status)
         pieces_update_expiry(r->ctx, &r->upload, false);
     }
     r->state = ENDING;
+    body_decoder_free(r->decoder);
     chunk_search_end(r->search);
     pipeline_close(r->pipeline, answer, r);
 }
@@ -302,7 +305,9 @@ static void on_stored(void *arg)
 static void on_drain(void *arg)
 {
     struct image_chunks *r = arg;
-    r->o.on_drain(r->o.arg);
+    if (r->decoder == NULL || body_decoder_feed(r->decoder, NULL, 0)) {
+        r->o.on_drain(r->o.arg);
+    }
 }
 
 static int refuse_manifest(struct image_chunks *r)
@@ -347,6 +352,18 @@ static bool write_chunks(struct image_chunks *r, const void *data, size_t size)
     return pipeline_write(r->pipeline, data, size);
 }
 
+static void on_unpacked(void *arg, int status, const void *data, size_t size)
+{
+    struct image_chunks *r = arg;
+    if (status == TSR_ECORRUPT) {
+        end(r, err_set(&r->err, TSR_EINVAL, "The body has a chunk that cannot be unpacked."));
+    } else if (status != 0) {
+        end(r, status);
+    } else if (write_chunks(r, data, size)) {
+        on_drain(r);
+    }
+}
+
 bool image_chunks_write(struct image_chunks *r, const void *data, size_t size)
 {
     if (r->state != RECEIVING) {
@@ -360,7 +377,11 @@ bool image_chunks_write(struct image_chunks *r, const void *data, size_t size)
         end(r, rv);
         return false;
     }
-    return taken == size || write_chunks(r, (const char *)data + taken, size - taken);
+    const char *rest = (const char *)data + taken;
+    if (r->decoder != NULL) {
+        return body_decoder_feed(r->decoder, rest, size - taken);
+    }
+    return taken == size || write_chunks(r, rest, size - taken);
 }
 
 void image_chunks_finish(struct image_chunks *r)
@@ -370,6 +391,8 @@ void image_chunks_finish(struct image_chunks *r)
     }
     if (r->encoded_got < r->encoded_size) {
         end(r, refuse_manifest(r));
+    } else if (r->decoder != NULL && body_decoder_is_within_record(r->decoder)) {
+        end(r, err_set(&r->err, TSR_EINVAL, "The body ends within a chunk."));
     } else if (r->received > 0) {
         pipeline_finish(r->pipeline);
     } else {
@@ -390,6 +413,7 @@ static void begin_body(struct task *task)
         end(r, r->aborted ? TSR_EEOF : TSR_ENOMEM);
         return;
     }
+    r->decoder = r->o.as_records ? body_decoder_new(r->ctx->replica, on_unpacked, r) : NULL;
     r->state = RECEIVING;
     r->o.on_ready(r->o.arg);
 }

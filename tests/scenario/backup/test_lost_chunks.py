@@ -31,13 +31,13 @@ def restore_a_series(site, results):
     host, = sharing_hosts(site, 1)
     disk = Disk()
     images = [disk.snapshot(host.call) for _ in range(6)]
-    distinct = {chunk for image, _ in images for chunk in chunks_of(host.call, image)}
     host.must("config", "set", nights.SETTING, "no")
     folder, files = host.backup("backups", "--data", "--init"), host.files()
     shutil.rmtree(host.kill().data)
     host.data.mkdir()
     host.start().must("restore", folder)
-    results.equal("each chunk is sent once", received(host) // CHUNK, len(distinct))
+    packed = sum(path.stat().st_size for path in data_files.chunk_files(folder))
+    results.check("each chunk is sent once, and packed", 0.9 * packed < received(host) < 1.1 * packed, f"{received(host)} for {packed} bytes")
     results.check("all nights are back, although the setting is off", all_served(host.call, images))
     host.settle()
     results.equal("the host has the same files as before", host.files(), files)

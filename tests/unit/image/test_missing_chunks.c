@@ -3,11 +3,14 @@
 
 #include "tessera/base/scoped.h"
 #include "tessera/image/missing_chunks.h"
+#include "tessera/model/chunk_stream.h"
+#include "tessera/sys/chunk_codec.h"
 
 enum { PIECE_CHUNKS = PIECE / TEST_CHUNK, PIECES = 3, SIZE = PIECES * PIECE - 100 };
 enum { ALL = 0xffff, PATIENT = -1 };
 
 static uint64_t dice;
+static bool as_records; /* how the client sends chunks */
 
 static unsigned below(unsigned limit)
 {
@@ -41,6 +44,15 @@ static void part_make(struct part *p, unsigned data, size_t offset, size_t size)
     }
 }
 
+static void append_chunk(struct buf *body, const uint8_t *data, size_t size)
+{
+    uint8_t head[CHUNK_STREAM_HEAD], frame[TEST_CHUNK];
+    size_t packed = as_records ? chunk_codec_pack(data, size, frame) : 0;
+    chunk_stream_head(size, packed > 0 ? packed : size, head);
+    check_ok(buf_append(body, head, as_records ? sizeof(head) : 0));
+    check_ok(packed > 0 ? buf_append(body, frame, packed) : buf_append(body, data, size));
+}
+
 static struct buf body_of(const struct part *p, unsigned chunks)
 {
     struct buf body = {0};
@@ -51,8 +63,7 @@ static struct buf body_of(const struct part *p, unsigned chunks)
     check_ok(buf_append(&body, encoded, size));
     for (uint32_t n = 0; n < p->m.count; n++) {
         if ((chunks >> n & 1) != 0) {
-            check_ok(buf_append(&body, p->bytes + (size_t)n * TEST_CHUNK,
-                                manifest_chunk_size(&p->m, n)));
+            append_chunk(&body, p->bytes + (size_t)n * TEST_CHUNK, manifest_chunk_size(&p->m, n));
         }
     }
     return body;
@@ -90,6 +101,7 @@ static int post(struct image_chunks_options o, struct buf body, int steps)
     o.caller = &s.w.admin;
     o.on_ready = o.on_drain = let_write;
     o.on_end = answer_cb;
+    o.as_records = as_records;
     o.arg = &c;
     struct image_chunks *r = image_chunks_start(&s.ctx[1 + below(HOSTS)], &o);
     bool finished = false;
@@ -163,10 +175,11 @@ static void collect_everywhere(void)
 static void chunks_arrive_in_any_order_and_clients_leave_at_any_time(void **state)
 {
     (void)state;
-    for (unsigned data = 1; data <= 12; data++) {
+    for (unsigned data = TEXT_IMAGES - 6; data < TEXT_IMAGES + 6; data++) {
         struct upload_ids u;
         int missing[PIECES] = {ALL, ALL, ALL};
         dice = data;
+        as_records = data % 2 == 0;
         check_ok(begin_upload(&u, HOSTS_KNOW, TEST_CHUNK));
         while (missing[0] + missing[1] + missing[2] > 0) {
             unsigned number = below(PIECES), chunks = below(ALL);
@@ -268,6 +281,14 @@ static void wrong_bodies_heal_nothing(void **state)
     for (unsigned host = 1; host <= HOSTS; host++) {
         lose(host, &whole.ids[0]);
     }
+    as_records = true;
+    for (size_t from_end = 1; from_end <= CHUNK_STREAM_HEAD; from_end++) {
+        struct buf body = body_of(&whole, 1);
+        buf_auto_t manifest = body_of(&whole, 0);
+        body.data[manifest.size + CHUNK_STREAM_HEAD - from_end] ^= 0x40;
+        check_int(post(o, body, PATIENT), TSR_EINVAL);
+    }
+    as_records = false;
     part_make(&other, 2, 0, SIZE);
     check_int(post(o, body_of(&other, ALL), PATIENT), TSR_EINVAL);
     check_int(post(o, (struct buf){0}, PATIENT), TSR_EINVAL);

@@ -2079,6 +2079,8 @@ paths:
       description: >-
         The body has the manifest that the image's record names (formats.md), and then the plain bytes of any of its chunks, in their order. Send the manifest alone,
         and then again with the chunks that the answer lists. When none is missing, the image has a whole replica again. The answer is 409 while a host runs a version before 0.9.0.
+      parameters:
+      - {name: X-Tessera-Encoding, in: header, schema: {type: string, enum: [chunks]}, description: The chunks behind the manifest are encoded (docs/formats.md).}
       x-access: admin
       security:
       - {token: [admin]}
@@ -3173,6 +3175,7 @@ paths:
         the piece is stored, and its digest is that of its manifest.
       parameters:
       - {name: piece, in: query, required: true, description: 'Its number, counting from 0.', schema: {type: integer}}
+      - {name: X-Tessera-Encoding, in: header, schema: {type: string, enum: [chunks]}, description: The chunks behind the manifest are encoded (docs/formats.md).}
       x-access: admin
       security:
       - {token: [admin]}

@@ -291,7 +291,8 @@ static void take_answer(struct cluster *c, json_t *answer, uint64_t waited_ms)
 
 static void report_done(struct cluster *c, void *arg, int status, json_t *result)
 {
-    bool leads = status == 0 && json_arr(result, "addresses") == NULL;
+    bool leads =
+        status == 0 && (json_arr(result, "hosts") != NULL || json_obj(result, "table") != NULL);
     tsr_assert(c->reports->sending);
     c->reports->sending = false;
     belonging_answered(c, status, leads ? (uint64_t)(uintptr_t)arg : 0);

@@ -210,7 +210,7 @@ bool reach_missed(struct cluster *c, uint64_t host)
 void reach_retry_apis(struct cluster *c)
 {
     hosts_auto_t *hosts = NULL;
-    if (hosts_read(c, &hosts) != 0) {
+    if (!misses_an_api(c) || hosts_read(c, &hosts) != 0) {
         return;
     }
     hosts_each(h, hosts) {

@@ -7,6 +7,7 @@
 #include "cluster/members/duplicate_process.h"
 #include "cluster/members/pair.h"
 #include "cluster/probes/hearing.h"
+#include "cluster/probes/mute_partner.h"
 #include "cluster/probes/reach.h"
 #include "tessera/cluster/superseded.h"
 #include "tessera/consensus/contact.h"
@@ -212,6 +213,13 @@ bool reach_api_answered(const struct cluster *cluster, uint64_t host)
 {
     (void)cluster;
     return !hosts[host].cut;
+}
+
+const struct host *mute_partner_find(struct cluster *cluster, const struct hosts *records)
+{
+    (void)cluster;
+    (void)records;
+    return NULL;
 }
 
 bool hearing_in_doubt(struct cluster *cluster, uint64_t host)

@@ -142,10 +142,7 @@ struct sim_host *address_reached(struct world *w)
 
 bool address_in_use(const struct world *w)
 {
-    if (w->story != NULL) {
-        return w->story->virtual_ip;
-    }
-    return w->pair ? w->seed % 4 != 3 : w->seed % 4 == 2;
+    return w->virtual_ip;
 }
 
 void address_make(struct sim_host *h)

@@ -39,7 +39,7 @@ static const struct step {
     {WARNING_NO_QUORUM, start_or_reconnect},
     {WARNING_NEW_GENERATION, mend_process},
     {WARNING_PORT_BLOCKED, mend_ports},
-    {WARNING_API_UNREACHABLE, mend_ports},
+    {WARNING_API_UNREACHABLE, mend_way_to_clients},
     {WARNING_LINK_FAILS, mend_network},
     {WARNING_DISK_FULL, mend_room},
     {WARNING_DISK_NEARFULL, mend_room},
@@ -64,12 +64,14 @@ static bool take_over(struct sim_host *h, const json_t *warning)
     }
     bool loss = mentions(warning, "--accept-loss");
     json_auto_t *done = operator_ask(h, "takeover", json_pack("{s:b}", "accept_loss", loss));
-    if (done == NULL && h->up && h->lineage.count <= other->lineage.count) {
+    world_for(w, AGAIN_MS);
+    /* A fence_hook may have come first. The host then refuses, because it is taking over already.
+     */
+    if (done == NULL && h->lineage.count <= other->lineage.count) {
         world_fail(w, "host %u refuses the takeover that its status advises", h->n);
     }
     other->outlived = loss;
     w->pair_events[PAIR_advised_takeover]++;
-    world_for(w, AGAIN_MS);
     return true;
 }
 
@@ -113,5 +115,5 @@ void advice_follow(struct world *w)
             read_status(&w->hosts[n]);
         }
         world_for(w, AGAIN_MS);
-    } while (!check_status_agrees(w));
+    } while (!check_status_agrees_once(w));
 }

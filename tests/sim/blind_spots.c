@@ -28,7 +28,6 @@ bool blind_spots_inflict(struct sim_host *h, enum sim_fault fault)
 
 void blind_spots_prepare(struct world *w)
 {
-    w->host_count = world_below(w, 3) == 0 ? 1 : 3 + (world_below(w, 4) == 0);
     w->replicas = 1 + (int)world_below(w, 2);
     w->write_replicas = w->replicas;
     w->written_off = true; /* a host that is gone is removed whatever that costs */

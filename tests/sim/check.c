@@ -261,8 +261,8 @@ static bool image_settled(struct world *w, const json_t *image, char *why, size_
     return true;
 }
 
-/* The counters of the clients' project are what a count of its images gives. */
-static void check_usage(struct world *w)
+/* The counters of a project are what a count of its images gives. */
+static void check_usage(struct world *w, const char *owner)
 {
     struct meta_view *view = NULL;
     struct meta_usage sum = {0}, one, kept;
@@ -273,18 +273,17 @@ static void check_usage(struct world *w)
         return;
     }
     int rv = meta_image_walk(view, after, 100000, &images);
-    const char *owner = json_str(json_array_get(images, 0), "owner");
     json_array_foreach(images, i, image)
     {
         meta_usage_of(image, &one);
-        if (owner != NULL && strcmp(json_str_or(image, "owner", ""), owner) == 0) {
+        if (strcmp(json_str_or(image, "owner", ""), owner) == 0) {
             sum.size += one.size;
             sum.stage += one.stage;
             sum.count += one.count;
             sum.uploading += one.uploading;
         }
     }
-    if (rv == 0 && owner != NULL && meta_usage_get(view, owner, &kept) == 0 &&
+    if (rv == 0 && meta_usage_get(view, owner, &kept) == 0 &&
         memcmp(&sum, &kept, sizeof(sum)) != 0) {
         world_fail(w, "project %s: %lld images of %lld bytes are counted as %lld of %lld", owner,
                    (long long)sum.count, (long long)sum.size, (long long)kept.count,
@@ -343,8 +342,8 @@ static bool settled(struct world *w, char *why, size_t size)
         all = all && image_settled(w, image, why, size);
     }
     json_decref(images);
-    if (all) {
-        check_usage(w);
+    for (unsigned n = 0; all && n < w->owners; n++) {
+        check_usage(w, sim_owner(w, n)->project_id);
     }
     return all;
 }

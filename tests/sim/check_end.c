@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "copies.h"
+#include "descriptors.h"
 #include "fault.h"
 
 enum {
@@ -252,8 +253,9 @@ static void fetch_piece(void *arg, int status, const struct replica_piece *piece
         f->done = true;
         return;
     }
-    if (f->at + piece->size > content_size(f->content) ||
-        memcmp(piece->data, content_data(f->content) + f->at, piece->size) != 0) {
+    const void *data = descriptors_read(f->w, piece);
+    if (data == NULL || f->at + piece->size > content_size(f->content) ||
+        memcmp(data, content_data(f->content) + f->at, piece->size) != 0) {
         world_fail(f->w, "image %s on host %u has wrong bytes at %zu", f->id, f->h->n, f->at);
     }
     f->at += piece->size;
@@ -377,7 +379,8 @@ void check_end(struct world *w)
     }
     if (w->kind == RUN_CRASHES) {
         check_nothing_left(w);
-    } else if (w->seed % (w->pair ? 16 : 4) == 0) { /* takes as long as reservations last */
+    } else if (choice_draw(w->seed, "collection", w->pair ? 16 : 4) == 0) {
+        /* This takes as long as reservations last. */
         check_collected(w);
     }
     check_bytes(w);

@@ -70,7 +70,7 @@ static bool lacks_replica(struct world *w, const json_t *image, unsigned wanted,
     }
     for (struct sim_host *h = w->hosts + 1; h <= w->hosts + w->host_count; h++) {
         bool before_line = copies + awaited >= 2;
-        if (h != victim && host_runs(h) && !whole[h->n] &&
+        if (h != victim && host_runs(h) && !h->witness && !whole[h->n] &&
             room_of(h, before_line) >= cost_on(h, content, json_int(image, "stored", 0) > 0)) {
             taker = h;
         }
@@ -149,7 +149,7 @@ static void check_upload_fits(struct world *w)
     int fitting = 0;
     make_room_scarce(w, content_size(content) / (world_below(w, 3) == 0 ? 1 : 2) + 1, false);
     for (struct sim_host *h = w->hosts + 1; h <= w->hosts + w->host_count; h++) {
-        fitting += host_runs(h) && room_of(h, false) >= cost_on(h, content, true);
+        fitting += host_runs(h) && !h->witness && room_of(h, false) >= cost_on(h, content, true);
     }
     int status = clients_errand(w, op, content);
     if (status != 0 && fitting >= w->write_replicas) {

@@ -1,6 +1,6 @@
 /* The status agrees with what clients get: after a yes their requests work, and after a no they do
- * not. A partly allows both. The status may lag behind a fault, so only a disagreement that lasts
- * is a violation. */
+ * not. A partly is borne out if some work and some fail, and otherwise counts as an excuse. The
+ * status may lag behind a fault, but then it must stay right. */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,7 +9,21 @@
 #include "tessera/base/str.h"
 #include "visits.h"
 
-enum { LAG_MS = 30000, AGAIN_MS = 1000, DOWNLOADS = 3, WHY = 2 * ERR_MSG_SIZE + 100 };
+enum {
+    LAG_MS = 30000,
+    STEADY_MS = 10000,
+    AGAIN_MS = 2500,
+    DOWNLOADS = 3,
+    WHY = 2 * ERR_MSG_SIZE + 100
+};
+
+enum { ACTION_ADDRESS = VISIT_UPLOAD + 1, ACTIONS };
+
+/* What all hosts say at one time, and what their clients get. */
+struct round {
+    bool worked[ACTIONS], failed[ACTIONS], said_partly[ACTIONS];
+    char why[WHY]; /* they disagree; empty if they do not */
+};
 
 /* What one host says, and what its clients get. */
 struct sample {
@@ -55,19 +69,6 @@ static void sample_begin(struct sample *s, struct sim_host *h)
     start_downloads(s, at, images);
 }
 
-/* @failure NULL: it has worked. */
-static bool agrees(const struct sample *s, const char *action, const char *failure, char *why)
-{
-    const json_t *said = json_obj(s->service, action);
-    const char *answer = json_str_or(said, "answer", "nothing");
-    if (strcmp(answer, "partly") == 0 || strcmp(answer, failure == NULL ? "yes" : "no") == 0) {
-        return true;
-    }
-    (void)snprintf(why, WHY, "host %u says %s for %s (%s), and a client gets: %s", s->h->n, answer,
-                   action, json_str_or(said, "reason", ""), failure != NULL ? failure : "service");
-    return false;
-}
-
 /* The status counts only replicas, but a download also finds a dropped one in its host's trash. */
 static bool came_from_trash(const struct visit *v)
 {
@@ -80,22 +81,36 @@ static bool came_from_trash(const struct visit *v)
     return somewhere && !copy_exists(v->h, manifest);
 }
 
-/* *served: all requests have worked. */
-static bool sample_end(struct sample *s, bool *served, char *why)
+/* @failure NULL: it has worked. @v NULL: the action is the address. */
+static void compare(const struct sample *s, const struct visit *v, const char *failure,
+                    struct round *round)
 {
-    static const char *const actions[] = {"login", "download", "upload"};
-    bool all = agrees(s, "address", s->reached ? NULL : "no connection", why);
+    static const char *const names[ACTIONS] = {"login", "download", "upload", "address"};
+    unsigned action = v != NULL ? v->kind : (unsigned)ACTION_ADDRESS;
+    const json_t *said = json_obj(s->service, names[action]);
+    const char *answer = json_str_or(said, "answer", "nothing");
+    bool worked = failure == NULL;
+    (worked ? round->worked : round->failed)[action] = true;
+    if (strcmp(answer, "partly") == 0) {
+        round->said_partly[action] = true;
+    } else if (strcmp(answer, worked ? "yes" : "no") != 0 &&
+               !world_excuse(s->h->w, EXCUSE_from_trash,
+                             worked && action == VISIT_DOWNLOAD && came_from_trash(v))) {
+        (void)snprintf(round->why, WHY, "host %u says %s for %s (%s), and a client gets: %s",
+                       s->h->n, answer, names[action], json_str_or(said, "reason", ""),
+                       worked ? "service" : failure);
+        world_note(s->h->w, "%s", round->why);
+    }
+}
+
+static void sample_end(struct sample *s, struct round *round)
+{
+    compare(s, NULL, s->reached ? NULL : "no connection", round);
     for (size_t i = 0; i < s->count; i++) {
-        const struct visit *v = s->visits[i];
-        bool worked = visit_await(s->h->w, s->visits[i]);
-        bool right = agrees(s, actions[v->kind], worked ? NULL : v->why, why) ||
-                     world_excuse(s->h->w, EXCUSE_from_trash,
-                                  worked && v->kind == VISIT_DOWNLOAD && came_from_trash(v));
-        all = all && right;
-        *served = *served && worked;
+        struct visit *v = s->visits[i];
+        compare(s, v, visit_await(s->h->w, v) ? NULL : v->why, round);
     }
     json_decref(s->service);
-    return all;
 }
 
 /* Without a virtual IP, clients use every host. With one, the operator asks the host that has it,
@@ -115,33 +130,62 @@ static bool is_asked(struct sim_host *h)
     return h == best;
 }
 
-static bool sample_all(struct world *w, bool *served, char *why)
+static void sample_all(struct world *w, struct round *round)
 {
     struct sample samples[SIM_HOSTS_MAX];
     size_t count = 0;
-    bool all = true;
-    *served = true;
+    *round = (struct round){0};
     for (unsigned n = 1; n <= w->host_count; n++) {
         if (is_asked(&w->hosts[n])) {
             sample_begin(&samples[count++], &w->hosts[n]);
         }
     }
-    (void)str_copy(why, WHY, "no host runs");
+    (void)str_copy(round->why, WHY, count == 0 ? "no host runs" : "");
     for (size_t i = 0; i < count; i++) {
-        all = sample_end(&samples[i], served, why) && all;
+        sample_end(&samples[i], round);
     }
-    return all && count > 0;
 }
 
+/* Returns whether all requests have worked. */
+static bool conclude(struct world *w, const struct round *round)
+{
+    bool served = true, unchecked = false;
+    for (unsigned action = 0; action < ACTIONS; action++) {
+        bool mixed = round->worked[action] && round->failed[action];
+        unchecked = unchecked || (round->said_partly[action] && !mixed);
+        served = served && !round->failed[action];
+    }
+    (void)world_excuse(w, EXCUSE_partly, unchecked);
+    return served;
+}
+
+/* Ends when the status has been right for @steady_ms. After the lag, one disagreement fails. */
+static bool watch_status(struct world *w, uint64_t steady_ms)
+{
+    uint64_t due_ms = world_ms(w) + LAG_MS, right_since_ms = world_ms(w);
+    for (;; world_for(w, AGAIN_MS)) {
+        struct round round;
+        uint64_t began_ms = world_ms(w);
+        sample_all(w, &round);
+        if (round.why[0] != '\0' && began_ms >= due_ms) {
+            world_fail(w, "the status disagrees with clients: %s", round.why);
+        }
+        if (round.why[0] != '\0') {
+            right_since_ms = world_ms(w) + AGAIN_MS;
+        } else if (began_ms >= right_since_ms + steady_ms) {
+            return conclude(w, &round);
+        }
+    }
+}
+
+/* Some runs watch for longer than any evidence from before the fault lasts. */
 bool check_status_agrees(struct world *w)
 {
-    char why[WHY];
-    bool served = false;
-    for (uint64_t end_ms = world_ms(w) + LAG_MS; !sample_all(w, &served, why);) {
-        if (world_ms(w) >= end_ms) {
-            world_fail(w, "the status disagrees with clients: %s", why);
-        }
-        world_for(w, AGAIN_MS);
-    }
-    return served;
+    bool watches_long = choice_draw(w->seed, "long watch", 6) == 0;
+    return watch_status(w, watches_long ? LAG_MS + STEADY_MS : STEADY_MS);
+}
+
+bool check_status_agrees_once(struct world *w)
+{
+    return watch_status(w, 0);
 }

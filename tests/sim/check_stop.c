@@ -68,10 +68,12 @@ static void stop_and_start(struct sim_host *h, bool served)
     mend_process(h);
 }
 
-void check_approved_stop(struct world *w)
+void check_approved_stop(struct world *w, const struct sim_host *victim)
 {
-    bool served = w->story != NULL && address_in_use(w) && serves_at_address(w);
-    unsigned first = (unsigned)world_below(w, w->host_count);
+    bool served = address_in_use(w) && serves_at_address(w);
+    /* The victim's stop is the least risky one, so it is usually asked for last. */
+    bool last = victim != NULL && world_below(w, 4) > 0;
+    unsigned first = last ? victim->n : (unsigned)world_below(w, w->host_count);
     for (unsigned i = 0; i < w->host_count; i++) {
         struct sim_host *h = &w->hosts[1 + (first + i) % w->host_count];
         /* The simulator cannot start a host on a disk that is still bad. */

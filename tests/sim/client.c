@@ -50,6 +50,20 @@ const struct caller *sim_caller(void)
     return &admin;
 }
 
+const struct caller *sim_owner(const struct world *w, unsigned image)
+{
+    static struct caller owners[SIM_OWNERS_MAX];
+    unsigned n = image % w->owners;
+    owners[n] = admin;
+    (void)snprintf(owners[n].project_id, sizeof(owners[n].project_id), "p%u", n);
+    return &owners[n];
+}
+
+const struct caller *client_caller(const struct client *c)
+{
+    return sim_owner(c->w, c->image);
+}
+
 bool clients_is_night(const struct world *w, unsigned image)
 {
     return w->sharing && image % 3 != 0;
@@ -401,10 +415,11 @@ static uint32_t new_content(struct world *w)
 }
 
 /* One snapshot in twelve shares nothing with the last, as if the tenant had rebuilt the server. */
-static uint32_t next_night(struct world *w)
+static uint32_t next_night(struct world *w, unsigned image)
 {
-    bool anew = w->last_night == 0 || world_below(w, 12) == 0;
-    return w->last_night = anew ? new_content(w) : content_next_night(w, w->last_night);
+    uint32_t *last = &w->last_night[image % w->owners];
+    bool anew = *last == 0 || world_below(w, 12) == 0;
+    return *last = anew ? new_content(w) : content_next_night(w, *last);
 }
 
 /* Mostly an image that it has just created, because others would soon take a queued one. */
@@ -478,7 +493,7 @@ static void invoke(struct client *c, uint32_t content)
     c->status = TSR_ETIMEOUT;
     if (stores(c->op) || c->op == OP_abandon) {
         c->content = content != 0                    ? content
-                     : clients_is_night(w, c->image) ? next_night(w)
+                     : clients_is_night(w, c->image) ? next_night(w, c->image)
                                                      : new_content(w);
     }
     if (clients_is_night(w, c->image) && (stores(c->op) || c->op == OP_import)) {
@@ -573,7 +588,8 @@ void clients_start(struct world *w, unsigned count)
         (void)client_new(w);
     }
     for (enum client_habit habit = HABIT_PIECES; habit <= HABIT_SLOW_READS; habit++) {
-        if (world_below(w, 2) == 0) {
+        /* It takes several slow readers to use up the memory in which their chunks wait. */
+        for (uint64_t n = world_below(w, habit == HABIT_SLOW_READS ? 5 : 2); n > 0; n--) {
             struct client *c = client_new(w);
             c->habit = habit;
             c->op = OP_COUNT; /* none yet */

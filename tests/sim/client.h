@@ -18,6 +18,8 @@ struct run {
     struct image_download *download;
     size_t at; /* bytes sent or got */
     struct image_download_info info;
+    struct replica_piece unread; /* what a slow reader has been given, and has yet to take */
+    bool gave_back;              /* a part of the last piece */
     bool ended;
     struct task task;
     struct timer timer;
@@ -74,6 +76,7 @@ void client_end(struct client *c, const char *how);
 /* Try again on any host, after a while. */
 void client_again(struct client *c, uint64_t us);
 const char *client_image(const struct client *c);
+const struct caller *client_caller(const struct client *c); /* the owner of that image */
 
 extern const char *const sim_visibilities[SIM_VISIBILITIES];
 

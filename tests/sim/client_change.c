@@ -41,7 +41,7 @@ static void do_create(struct run *r)
     if (clients_is_night(r->c->w, r->c->image)) {
         json_set_str(body, IMAGE_FORM_SERVER, "server");
     }
-    image_create(r->h->image, sim_caller(), body, r->c->id, changed, r);
+    image_create(r->h->image, client_caller(r->c), body, r->c->id, changed, r);
     json_decref(body);
 }
 
@@ -66,7 +66,7 @@ static void patch(struct run *r, json_t *body)
     struct err err = {0};
     json_t *ops = NULL;
     tsr_assert(image_patch_parse(body, false, &ops, &err) == 0);
-    image_patch(r->h->image, sim_caller(), client_image(r->c), ops, false, "", changed, r);
+    image_patch(r->h->image, client_caller(r->c), client_image(r->c), ops, false, "", changed, r);
     json_decref(ops);
     json_decref(body);
 }
@@ -98,7 +98,7 @@ static void do_tag(struct run *r, bool add)
 {
     char tag[16];
     (void)snprintf(tag, sizeof(tag), "t%u", (unsigned)r->c->value);
-    image_tag(r->h->image, sim_caller(), client_image(r->c), tag, add, changed, r);
+    image_tag(r->h->image, client_caller(r->c), client_image(r->c), tag, add, changed, r);
 }
 
 static void do_member(struct run *r, bool add)
@@ -106,11 +106,12 @@ static void do_member(struct run *r, bool add)
     char project[16];
     (void)snprintf(project, sizeof(project), "m%u", (unsigned)r->c->value);
     if (!add) {
-        image_member_remove(r->h->image, sim_caller(), client_image(r->c), project, changed, r);
+        image_member_remove(r->h->image, client_caller(r->c), client_image(r->c), project, changed,
+                            r);
         return;
     }
     json_t *body = json_pack("{s:s}", "member", project);
-    image_member_add(r->h->image, sim_caller(), client_image(r->c), body, changed, r);
+    image_member_add(r->h->image, client_caller(r->c), client_image(r->c), body, changed, r);
     json_decref(body);
 }
 
@@ -166,12 +167,12 @@ void client_change(struct run *r)
         return;
     case OP_deactivate:
     case OP_reactivate:
-        image_set_active(r->h->image, sim_caller(), client_image(c), c->op == OP_reactivate,
+        image_set_active(r->h->image, client_caller(r->c), client_image(c), c->op == OP_reactivate,
                          changed, r);
         return;
     case OP_delete:
         owed_asked(c->w, c->image, OP_delete);
-        image_delete(r->h->image, sim_caller(), client_image(c), changed, r);
+        image_delete(r->h->image, client_caller(r->c), client_image(c), changed, r);
         return;
     default:
         tsr_assert(false);

@@ -5,6 +5,7 @@
 
 #include "client.h"
 #include "copies.h"
+#include "descriptors.h"
 
 /* --- uploads -------------------------------------------------------------------------------- */
 
@@ -120,7 +121,7 @@ void client_upload(struct run *r)
 {
     int64_t size = (int64_t)content_size(r->c->content);
     struct image_upload_options options = {
-        .caller = sim_caller(),
+        .caller = client_caller(r->c),
         .id = client_image(r->c),
         .content_length = world_below(r->c->w, 2) == 0 ? size : -1,
         .size_header = -1,
@@ -168,12 +169,59 @@ static bool rot_is_unseen(const struct run *r, size_t from)
     return b != NULL && b->copies[r->h->n].blind_life == r->h->life;
 }
 
+/* The kernel sends from a file without the host, which has verified it when it opened it. */
+static bool damaged_while_open(const struct run *r, size_t from)
+{
+    const struct blob *b = content_chunk_at(r->c->content, from);
+    return r->unread.file && b != NULL &&
+           (b->copies[r->h->n].damaged_ms >= r->c->began_ms || r->h->spoiled_ms >= r->c->began_ms);
+}
+
+/* Checks the bytes only now, because they must last as long as the client takes. False: their file
+ * cannot be read. */
+static bool take_unread(struct run *r)
+{
+    struct client *c = r->c;
+    size_t from = (size_t)r->info.offset + r->at, size = r->unread.size;
+    const void *data = descriptors_read(c->w, &r->unread);
+    if (data == NULL) {
+        return false;
+    }
+    if (from + size > content_size(c->content) ||
+        (memcmp(data, content_data(c->content) + from, size) != 0 &&
+         !world_excuse(c->w, EXCUSE_rot_is_unseen, rot_is_unseen(r, from)) &&
+         !world_excuse(c->w, EXCUSE_open_file, damaged_while_open(r, from)))) {
+        world_fail(c->w, "download of image %u on host %u: wrong bytes at %zu", c->image, r->h->n,
+                   from);
+    }
+    r->at += size;
+    r->unread.size = 0;
+    return true;
+}
+
+/* The host needs its memory. As in api/image/sender.c, what has not left yet is given again. */
+static bool give_back(void *arg, size_t *again_out)
+{
+    struct run *r = arg;
+    if (r->unread.size == 0 || r->unread.file) {
+        return false;
+    }
+    *again_out = 1 + (size_t)world_below(r->c->w, r->unread.size);
+    r->unread.size -= *again_out;
+    r->gave_back = true;
+    return take_unread(r);
+}
+
 static void download_piece(void *arg, int status, const struct replica_piece *piece);
 
 static void download_goes_on(struct timer *timer)
 {
     struct run *r = container_of(timer, struct run, timer);
-    image_download_next(r->download, download_piece, r);
+    if (take_unread(r)) {
+        image_download_next(r->download, download_piece, r);
+    } else {
+        download_end(r, TSR_EIO);
+    }
 }
 
 static void download_piece(void *arg, int status, const struct replica_piece *piece)
@@ -195,19 +243,15 @@ static void download_piece(void *arg, int status, const struct replica_piece *pi
         download_end(r, 0);
         return;
     }
-    size_t from = (size_t)r->info.offset + r->at;
-    if (piece->file || from + piece->size > content_size(c->content) ||
-        (memcmp(piece->data, content_data(c->content) + from, piece->size) != 0 &&
-         !rot_is_unseen(r, from))) {
-        world_fail(c->w, "download of image %u on host %u: wrong bytes at %zu", c->image, r->h->n,
-                   from);
-    }
-    r->at += piece->size;
+    c->w->file_pieces += piece->file;
+    c->w->moves_to_file += piece->file && r->gave_back;
+    r->gave_back = false;
+    r->unread = *piece;
     if (c->op == OP_slow_read && !c->w->closing) { /* meanwhile its replicas may move or go */
         timer_init(&r->timer, r->h->worker, download_goes_on);
         timer_start(&r->timer, world_below(c->w, world_below(c->w, 8) == 0 ? 4000 : 400));
     } else {
-        image_download_next(r->download, download_piece, r);
+        download_goes_on(&r->timer);
     }
 }
 
@@ -232,6 +276,7 @@ static void download_open(void *arg, int status, const struct image_download_inf
         return;
     }
     r->info = *info;
+    image_download_on_wanted(r->download, give_back, r);
     image_download_next(r->download, download_piece, r);
 }
 
@@ -253,14 +298,15 @@ void client_download(struct run *r, struct meta_view *view)
     client_see_content(c->w, image, &e);
     c->content = e.content;
     c->off = e.off;
+    bool without_tls = world_below(c->w, 4) == 0; /* such a connection prefers files */
     bool part = c->content != 0 && world_below(c->w, 3) == 0;
     if (part) {
         size_t size = content_size(c->content), from = (size_t)world_below(c->w, size);
         (void)snprintf(range, sizeof(range), "bytes=%zu-%zu", from,
                        from + (size_t)world_below(c->w, size - from));
     }
-    rv = image_download_open(r->h->image, sim_caller(), image, part ? range : NULL, false,
-                             download_open, r, &r->download);
+    rv = image_download_open(r->h->image, client_caller(r->c), image, part ? range : NULL,
+                             without_tls, download_open, r, &r->download);
     json_decref(image);
     if (rv != 0 && run_end(r)) {
         client_end(c, err_name(rv));

@@ -39,7 +39,7 @@ void client_import(struct run *r)
 {
     json_t *body = json_pack("{s:{s:s}}", "method", "name", "glance-direct");
     struct image_import_options options = {
-        .caller = sim_caller(),
+        .caller = client_caller(r->c),
         .id = client_image(r->c),
         .body = body,
         .store_id = "sim",

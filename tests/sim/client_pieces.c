@@ -76,11 +76,18 @@ static void started(void *arg, int status, json_t *upload, const struct err *err
 static json_t *unfinished_uploads(struct sim_host *h)
 {
     meta_view_auto_t *view = NULL;
-    json_auto_t *list = NULL;
-    if (meta_view_open(h->meta, &view) == 0) {
-        (void)image_pieces_list(view, sim_caller(), &list);
+    json_auto_t *all = json_array();
+    if (meta_view_open(h->meta, &view) != 0) {
+        return NULL;
     }
-    return json_incref(json_arr(list, "uploads"));
+    for (unsigned n = 0; n < h->w->owners; n++) {
+        json_auto_t *list = NULL;
+        if (image_pieces_list(view, sim_owner(h->w, n), &list) != 0) {
+            return NULL;
+        }
+        json_array_extend(all, json_arr(list, "uploads"));
+    }
+    return json_incref(all);
 }
 
 /* An earlier try may have begun the upload. */
@@ -97,7 +104,7 @@ static void start(struct run *r)
             return;
         }
     }
-    image_pieces_start(r->h->image, sim_caller(), client_image(c),
+    image_pieces_start(r->h->image, client_caller(r->c), client_image(c),
                        (int64_t)content_size(c->content), PIECES_KEEP_IMAGE, fingerprint, started,
                        r);
 }
@@ -156,7 +163,7 @@ static void send_piece(struct run *r)
     while ((p->sent >> number & 1) != 0) {
         number = (number + 1) % p->count;
     }
-    struct image_piece_options options = {.caller = sim_caller(),
+    struct image_piece_options options = {.caller = client_caller(r->c),
                                           .id = p->id,
                                           .number = number,
                                           .content_length = -1,
@@ -218,13 +225,13 @@ void client_pieces_step(struct run *r)
     case PIECES_SEAL:
         c->pieces.sealed = true;
         c->w->images[c->image].assembling = c->content;
-        image_pieces_seal(r->h->image, sim_caller(), c->pieces.id, NULL, shown, r);
+        image_pieces_seal(r->h->image, client_caller(r->c), c->pieces.id, NULL, shown, r);
         break;
     case PIECES_WATCH:
-        image_pieces_show(r->h->image, sim_caller(), c->pieces.id, false, shown, r);
+        image_pieces_show(r->h->image, client_caller(r->c), c->pieces.id, false, shown, r);
         break;
     case PIECES_CANCEL:
-        image_pieces_end(r->h->image, sim_caller(), c->pieces.id, canceled, r);
+        image_pieces_end(r->h->image, client_caller(r->c), c->pieces.id, canceled, r);
         break;
     }
 }

@@ -166,7 +166,8 @@ void client_list(struct run *r, struct meta_view *view)
     struct client *c = r->c;
     struct err err = {0};
     json_t *page = NULL;
-    int rv = image_list(view, sim_caller(), NULL, 0, 1000, 1000, &page, &err);
+    const struct caller *caller = client_caller(c);
+    int rv = image_list(view, caller, NULL, 0, 1000, 1000, &page, &err);
     if (!run_end(r)) {
         return;
     }
@@ -187,7 +188,10 @@ void client_list(struct run *r, struct meta_view *view)
         if (image != NULL) {
             see(c->w, image, &e);
         }
-        client_record(c, &e, OUTCOME_OK);
+        /* A list leaves out the community images of other projects. */
+        if (image != NULL || client_caller(c) == caller) {
+            client_record(c, &e, OUTCOME_OK);
+        }
     }
     json_decref(page);
     c->w->ops_ok[OP_list]++;

@@ -41,7 +41,7 @@ static uint64_t true_time_ns(void *sim)
 
 bool sim_disks_are_small(const struct sim_host *h)
 {
-    return (h->n + h->w->seed / 8) % 2 == 0;
+    return (h->n + choice_draw(h->w->seed, "small hosts", 2)) % 2 == 0;
 }
 
 static void give_size(struct sim_disk *d)

@@ -15,7 +15,6 @@
 
 enum {
     RESERVATION_MS = 200000, /* longer than a seal may take */
-    BUFFERS = 12,
 };
 
 struct sim_host *sim_host_of(void *host)
@@ -49,9 +48,9 @@ static void configure(struct sim_host *h, struct config *cfg)
     cfg->snapshot_entries = (int64_t)w->snapshot_entries;
     cfg->snapshot_trailing = (int64_t)w->snapshot_trailing;
     cfg->log_segment_bytes = (int64_t)w->segment_bytes;
-    cfg->buffers_upload_bytes = BUFFERS * w->chunk_bytes;
-    cfg->buffers_relay_bytes = BUFFERS * w->chunk_bytes;
-    cfg->buffers_repair_bytes = BUFFERS * w->chunk_bytes;
+    cfg->buffers_upload_bytes = w->upload_buffers * w->chunk_bytes;
+    cfg->buffers_relay_bytes = w->relay_buffers * w->chunk_bytes;
+    cfg->buffers_repair_bytes = w->repair_buffers * w->chunk_bytes;
     tsr_assert(cfg->suspect_ms == SIM_SUSPECT_MS && cfg->down_ms == SIM_DOWN_MS);
 }
 

@@ -366,6 +366,8 @@ static bool inflict(struct world *w, enum sim_fault fault)
         return fault_one_way(w, h->n);
     case FAULT_one_port:
         return fault_one_port(h);
+    case FAULT_firewall:
+        return fault_firewall(h);
     case FAULT_loss:
         return fault_lose(w);
     case FAULT_slow_links:
@@ -525,8 +527,9 @@ static const fault_set themes[] = {
         KIND(scrub) | KIND(own_replicas) | KIND(may_stop) | KIND(retire) | KIND(drain) |
         KIND(fewer) | KIND(packing),
     KIND(isolate) | KIND(split) | KIND(one_way) | KIND(loss) | KIND(slow_links) | KIND(flap) |
-        KIND(large_loss) | KIND(one_port) | KIND(kill),
-    KIND(one_port) | KIND(may_stop) | KIND(rest) | KIND(endpoint_move) | KIND(transfer),
+        KIND(large_loss) | KIND(one_port) | KIND(firewall) | KIND(kill),
+    KIND(one_port) | KIND(firewall) | KIND(may_stop) | KIND(rest) | KIND(endpoint_move) |
+        KIND(transfer),
     KIND(thin_links) | KIND(slow_syncs) | KIND(frozen_disk) | KIND(transfer) | KIND(kill),
 };
 
@@ -550,12 +553,12 @@ static bool belongs(const struct world *w, unsigned fault)
  * begin with one of them. wipe_surplus often finds no image yet, so it has two places. */
 static void choose_opening(struct world *w)
 {
-    enum { ONE_IN = 19 }; /* no other choice that depends on the seed has this period */
+    unsigned at = choice_draw(w->seed, "opening", 19);
     static const enum sim_fault rare[] = {FAULT_log_gone,   FAULT_log_rot,      FAULT_log_lost,
                                           FAULT_log_astray, FAULT_wipe_surplus, FAULT_demote,
                                           FAULT_wipe,       FAULT_wipe_surplus};
-    if (w->kind == RUN_ORDINARY && w->only == 0 && w->seed % ONE_IN < array_len(rare)) {
-        w->fault = rare[w->seed % ONE_IN];
+    if (w->kind == RUN_ORDINARY && w->only == 0 && at < array_len(rare)) {
+        w->fault = rare[at];
         w->fault_opens = true;
     }
 }

@@ -21,6 +21,7 @@ bool fault_isolate(struct world *w, unsigned n);
 bool fault_split(struct world *w);
 bool fault_one_way(struct world *w, unsigned a);
 bool fault_one_port(struct sim_host *h);
+bool fault_firewall(struct sim_host *h);
 bool fault_lose(struct world *w);
 bool fault_slow_links(struct world *w);
 bool fault_thin_links(struct world *w);

@@ -2,12 +2,15 @@
 #include <stdlib.h>
 
 #include "fault.h"
+#include "strikes.h"
 
 static void net_good(void *arg)
 {
     struct world *w = arg;
-    world_note(w, "network whole");
-    net_heal(w);
+    if (!w->lasting) {
+        world_note(w, "network whole");
+        net_heal(w);
+    }
 }
 
 static void loss_ends(void *arg)
@@ -61,8 +64,10 @@ bool fault_one_way(struct world *w, unsigned a)
 static void firewall_opens(void *arg)
 {
     struct world *w = arg;
-    world_note(w, "all ports are open");
-    net_unblock(w);
+    if (!w->calm) { /* otherwise the rules are those of a fault that lasts */
+        world_note(w, "all ports are open");
+        net_unblock(w);
+    }
 }
 
 static bool some_port_is_blocked(const struct world *w)
@@ -99,6 +104,17 @@ bool fault_one_port(struct sim_host *h)
         net_firewall(w, port, h->n, directions);
     }
     fault_later(w, 1000, 25000, firewall_opens, w);
+    return true;
+}
+
+bool fault_firewall(struct sim_host *h)
+{
+    struct world *w = h->w;
+    if (some_port_is_blocked(w)) {
+        return false;
+    }
+    strike_firewall(h, (unsigned)fault_between(w, 1, FIREWALL_RULES_MAX));
+    fault_later(w, 1000, 40000, firewall_opens, w);
     return true;
 }
 

@@ -112,6 +112,7 @@ static void restore_host(struct sim_host *h, const struct saved_host *saved, uin
     if (saved->raft_fs != NULL) {
         h->raft_fs = saved->raft_fs;
         h->meta_kv = saved->meta_kv;
+        h->went_back = true;
         note_log_rollback(h->w, taken_ms);
     }
     if (saved->data_fs != NULL) {

@@ -40,7 +40,7 @@ static void disk_moves(void *arg)
 {
     struct sim_disk *d = arg;
     struct sim_host *to = host_any(d->h->w);
-    if (to == NULL || d->h->w->retiring) {
+    if (to == NULL || to->witness || d->h->w->retiring) {
         fault_later(d->h->w, 500, 500, disk_moves, d);
     } else if (sim_disk_move(d, to)) {
         world_note(to->w, "%s of host %u is now %s of host %u", d->root, d->h->n,

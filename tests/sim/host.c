@@ -83,7 +83,7 @@ struct sim_host *host_ahead(struct world *w)
 
 static bool may_be_damaged(struct sim_host *h)
 {
-    return h->rotten || world_excuse(h->w, EXCUSE_rollback_stop, h->w->rolled_back);
+    return h->rotten || world_excuse(h->w, EXCUSE_rollback_stop, h->went_back);
 }
 
 static void on_fatal(void *host, int code, const char *reason)
@@ -278,7 +278,7 @@ static void rejoined(void *arg)
     world_note(h->w, "host %u rejoins as incarnation %llu", h->n,
                (unsigned long long)(host->files.me.raft_id & 0xffff));
     h->w->pair_events[PAIR_rejoin] += host->damage.follows;
-    h->rotten = h->fragile = h->outlived = false;
+    h->rotten = h->went_back = h->fragile = h->outlived = false;
     sim_fs_bad_write_cancel(h->raft_fs);
     host_restarts(h);
 }

@@ -55,6 +55,7 @@ void host_replace(struct sim_host *h)
     h->formed = false;
     h->raft_id = 0;
     h->replaced_by = ++w->host_count;
+    w->hosts[h->replaced_by].witness = h->witness;
     host_make(w, h->replaced_by);
     fault_hurt(&w->hosts[h->replaced_by]);
     sim_after(w->sim, 0, REMOVE_RETRY_MS * 1000, remove_try, NULL, h);

@@ -113,7 +113,7 @@ static void join_answered(struct meta_submit *req, int status, json_t *result,
     h->lineage = via->lineage;
     write_contacts(h, via);
     write_identity(h, true);
-    h->rotten = h->failing = h->fragile = false;
+    h->rotten = h->went_back = h->failing = h->fragile = false;
     world_note(h->w, "host %u joins as incarnation %llu", h->n,
                (unsigned long long)(h->raft_id & 0xffff));
     host_restart_after(h, 10 + world_below(h->w, 500));
@@ -218,7 +218,7 @@ void host_bootstrap(struct sim_host *h)
                              "endpoint.grant", "host", (json_int_t)h->n, "epoch", (json_int_t)1,
                              "address", h->addresses.api_url, "reason", "cluster formed");
     json_array_append_new(list, json_pack("{s:s,s:s,s:b}", "op", "setting.put", "name",
-                                          PACKING_SETTING, "value", h->w->seed % 4 != 0));
+                                          PACKING_SETTING, "value", h->w->compression));
     clocks_plant(list);
     json_auto_t *batch = json_pack("{s:s,s:o}", "op", "batch", "commands", list);
     tsr_assert(host_files_write_json(h->raft_fs, "", "init.json", batch) == 0);

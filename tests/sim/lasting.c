@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "fault.h"
+#include "promise.h"
 #include "strikes.h"
 #include "tessera/consensus/pair.h"
 
@@ -36,6 +37,23 @@ static void block_port(struct sim_host *h, enum sim_port port)
     unsigned directions = (unsigned)fault_between(h->w, BLOCK_IN, BLOCK_BOTH);
     world_note(h->w, "port %u is blocked in the directions %u", 9292 + (unsigned)port, directions);
     net_firewall(h->w, port, h->n, directions);
+}
+
+/* Without a virtual IP, clients that cannot connect just use another host. */
+static void raise_firewall(struct sim_host *h, unsigned rules)
+{
+    strike_firewall(h, rules);
+    h->api_closed = h->api_closed && address_in_use(h->w);
+}
+
+static void block_any_ports(struct sim_host *h)
+{
+    raise_firewall(h, (unsigned)fault_between(h->w, 1, FIREWALL_RULES_MAX));
+}
+
+static void block_inbound(struct sim_host *h)
+{
+    raise_firewall(h, FIREWALL_INBOUND);
 }
 
 static bool one_votes_and_both_know(struct world *w)
@@ -73,6 +91,11 @@ static void strike(struct sim_host *h, enum sim_lasting fault)
         [LASTING_hang] = strike_hang,
         [LASTING_cut_off] = strike_cut_off,
         [LASTING_api_port] = strike_close_api,
+        [LASTING_firewall] = block_any_ports,
+        [LASTING_inbound] = block_inbound,
+        [LASTING_link_down] = strike_cut_from_clients,
+        [LASTING_vlan_lost] = strike_lose_vlan,
+        [LASTING_images_fail] = strike_fail_image_disks,
         [LASTING_system_full] = strike_fill_system_disk,
         [LASTING_system_fails] = strike_fail_system_disk,
         [LASTING_system_hangs] = strike_hang_system_disk,
@@ -93,6 +116,9 @@ static bool is_possible(const struct world *w, enum sim_lasting fault)
 {
     if (fault == LASTING_only_voter) {
         return w->pair;
+    }
+    if (fault == LASTING_link_down || fault == LASTING_vlan_lost) {
+        return w->two_networks;
     }
     return fault == LASTING_shortage ? w->reserve_bytes != 0
                                      : fault != LASTING_api_port || address_in_use(w);
@@ -148,6 +174,43 @@ static void mend_all(struct world *w)
     }
 }
 
+static bool is_firewall(enum sim_lasting fault)
+{
+    return fault >= LASTING_api_port && fault <= LASTING_inbound;
+}
+
+/* The host runs, and other hosts still reach it. */
+static bool may_get_firewall_too(enum sim_lasting fault)
+{
+    return fault >= LASTING_link_down && fault <= LASTING_images_fail;
+}
+
+static void strike_and_check(struct sim_host *h, enum sim_lasting fault)
+{
+    struct world *w = h->w;
+    struct promise promise = {.limit_ms =
+                                  is_firewall(fault) ? PROMISE_FIREWALL_MS : PROMISE_ANY_FAULT_MS,
+                              .outlasts_limit = world_below(w, 6) == 0};
+    if (address_in_use(w)) {
+        promise_prepare(w, &promise);
+    }
+    strike(h, fault);
+    if (may_get_firewall_too(fault) && world_below(w, 3) == 0) {
+        block_any_ports(h);
+    }
+    world_for(w, fault == LASTING_system_hangs ? HANG_FOUND_MS : LASTED_MS);
+    (void)check_status_agrees(w);
+    /* Of three voters or more, the others are a quorum. */
+    if (address_in_use(w) && (!w->pair || check_accepts_changes(w))) {
+        promise_check(w, &promise);
+    }
+    if (check_accepts_changes(w)) {
+        check_replicas_return(w, h);
+        check_approved_stop(w, h);
+    }
+    advice_follow(w);
+}
+
 void lasting_run(struct world *w)
 {
     enum sim_lasting fault = choose_fault(w);
@@ -158,16 +221,9 @@ void lasting_run(struct world *w)
     if (fault == LASTING_shortage) {
         check_shortage(w);
         (void)check_status_agrees(w);
-        check_approved_stop(w);
+        check_approved_stop(w, NULL);
     } else {
-        strike(h, fault);
-        world_for(w, fault == LASTING_system_hangs ? HANG_FOUND_MS : LASTED_MS);
-        (void)check_status_agrees(w);
-        if (check_accepts_changes(w)) {
-            check_replicas_return(w, h);
-            check_approved_stop(w);
-        }
-        advice_follow(w);
+        strike_and_check(h, fault);
     }
     mend_all(w);
     w->lasting = false;

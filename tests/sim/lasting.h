@@ -11,8 +11,11 @@ void lasting_run(struct world *w);
 bool lasting_parse(const char *name, enum sim_lasting *out);
 
 /* check_stop.c: if the cluster says that a host may stop, it still accepts changes without it. */
-void check_approved_stop(struct world *w);
+void check_approved_stop(struct world *w, const struct sim_host *victim); /* which may be NULL */
 bool check_accepts_changes(struct world *w);
+
+/* check_crowd.c: before that fault */
+void check_crowd(struct world *w);
 
 /* check_space.c */
 /* Each image that lacks replicas gets them if a host has the space. @victim, if there is one, may

@@ -22,23 +22,28 @@ struct options {
     uint64_t chaos_ms;
     fault_set only;
     const char *file, *story;
-    enum sim_run kind;
+    struct choice_limits limits;
+    char replay[400]; /* the options on which the meaning of a seed depends */
     enum sim_lasting lasting;
-    bool pair, trace, twice, single, keep_going, all_count, all_kinds, all_reactions;
+    bool trace, twice, single, keep_going, all_count, all_kinds, all_pairs, all_reactions;
 };
 
 /* What a run tells its parent. */
 struct result {
     uint64_t seed, hash, ops, faults[FAULT_COUNT], steps, ms, leaders, holders;
     uint64_t ops_all[OP_COUNT], ops_ok[OP_COUNT], pair_events[PAIR_COUNT], excuses[EXCUSE_COUNT];
-    enum sim_run kind;
+    struct choices choices;
+    bool pair;
     enum sim_lasting lasted;
-    uint64_t approved_stops, mapped;
+    uint64_t approved_stops, promises_kept, mapped, file_pieces, moves_to_file;
     struct reactions reactions;
 };
 
 static struct totals {
-    uint64_t runs, runs_of[RUN_BLIND_SPOTS + 1], counted, failed, ops, steps, ms;
+    uint64_t runs, counted, failed, ops, steps, ms;
+    uint64_t pair_runs, runs_of[RUN_KINDS]; /* the second is without the first */
+    uint64_t promises_kept, file_pieces, moves_to_file;
+    struct choice_pairs choice_pairs;
     uint64_t seeds_with[FAULT_COUNT], faults[FAULT_COUNT], ops_all[OP_COUNT], ops_ok[OP_COUNT];
     uint64_t pair_events[PAIR_COUNT], lasted[LASTING_COUNT + 1], approved_stops;
     uint64_t mapped, seeds_with_mapped, seeds_with_both[FAULT_COUNT];
@@ -71,17 +76,20 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
     }
     struct world *w = world_new(seed, o->trace);
     w->only = o->only;
-    w->pair = o->pair;
     w->traced_file = o->file;
-    w->kind = o->kind;
     w->only_lasting = o->lasting;
     if (o->story != NULL) {
         world_tell(w, story_choose(o->story, seed));
     } else {
-        world_run(w, o->chaos_ms);
+        struct choices choices = choices_draw(seed, &o->limits);
+        world_run(w, &choices, o->chaos_ms);
     }
     *out = (struct result){.seed = seed,
-                           .kind = w->kind,
+                           .choices = w->choices,
+                           .pair = w->pair,
+                           .promises_kept = w->promises_kept,
+                           .file_pieces = w->file_pieces,
+                           .moves_to_file = w->moves_to_file,
                            .lasted = w->lasted,
                            .approved_stops = w->approved_stops,
                            .mapped = content_mapped_count(),
@@ -122,7 +130,12 @@ static bool counts(const struct result *r)
 static void add(const struct result *r)
 {
     totals.runs++;
-    totals.runs_of[r->kind]++;
+    totals.pair_runs += r->pair;
+    totals.runs_of[r->choices.value[CHOOSE_RUN]] += !r->pair;
+    choice_pairs_add(&totals.choice_pairs, &r->choices);
+    totals.promises_kept += r->promises_kept;
+    totals.file_pieces += r->file_pieces;
+    totals.moves_to_file += r->moves_to_file;
     totals.counted += counts(r);
     totals.ops += r->ops;
     totals.steps += r->steps;
@@ -226,6 +239,9 @@ static void show_totals(double seconds)
                (unsigned long long)totals.lasted[i]);
     }
     printf("  approved stops %6llu\n", (unsigned long long)totals.approved_stops);
+    printf("  promises kept  %6llu\n", (unsigned long long)totals.promises_kept);
+    printf("  pieces of files %5llu, %llu after a slow reader gave its memory back\n",
+           (unsigned long long)totals.file_pieces, (unsigned long long)totals.moves_to_file);
     printf("  mapped images  %6llu in %llu seeds\n", (unsigned long long)totals.mapped,
            (unsigned long long)totals.seeds_with_mapped);
 }
@@ -247,7 +263,10 @@ static void show_excuses(void)
  * tests nothing. It must also meet mapped images. */
 static bool all_kinds_seen(void)
 {
-    bool all = true;
+    bool all = totals.moves_to_file > 0;
+    if (!all) {
+        fprintf(stderr, "no slow reader has moved to a file\n");
+    }
     for (unsigned i = 0; i < FAULT_COUNT; i++) {
         uint64_t runs = totals.runs_of[fault_is_blind_spot(i) ? RUN_BLIND_SPOTS : RUN_ORDINARY];
         if (totals.seeds_with[i] * 20 < runs) {
@@ -268,7 +287,7 @@ static bool all_pair_events_seen(void)
     bool all = true;
     for (unsigned i = 0; i < PAIR_COUNT; i++) {
         printf("  %-14s %6llu\n", sim_pair_names[i], (unsigned long long)totals.pair_events[i]);
-        all = all && totals.pair_events[i] * 20 >= totals.runs;
+        all = all && totals.pair_events[i] * 20 >= totals.pair_runs;
     }
     return all;
 }
@@ -295,10 +314,7 @@ static const char *flag_of(const struct options *o, uint64_t seed)
         (void)snprintf(story, sizeof(story), " --story %s", story_choose(o->story, seed)->name);
         return story;
     }
-    return o->pair                      ? " --pair"
-           : o->kind == RUN_BLIND_SPOTS ? " --blind-spots"
-           : o->kind == RUN_CRASHES     ? " --crashes"
-                                        : "";
+    return o->replay;
 }
 
 static int hunt(const struct options *o)
@@ -346,17 +362,19 @@ static int hunt(const struct options *o)
         }
         add(&r);
     }
+    bool good = totals.failed == 0 && totals.runs > 0;
     if (o->story == NULL) {
         show_totals(now_s() - begin);
-        show_excuses();
+        good = choice_pairs_check(&totals.choice_pairs, &o->limits, o->all_pairs) && good;
+        good = (all_pair_events_seen() || !o->all_kinds) && good;
     }
-    bool good = totals.failed == 0 && totals.runs > 0;
+    show_excuses();
     if (o->all_count && totals.counted < totals.runs) {
         fprintf(stderr, "%llu seeds do not count\n",
                 (unsigned long long)(totals.runs - totals.counted));
         good = false;
     }
-    if (o->pair ? !all_pair_events_seen() && o->all_kinds : o->all_kinds && !all_kinds_seen()) {
+    if (o->all_kinds && !all_kinds_seen()) {
         good = false;
     }
     if (!reactions_show(&totals.reactions) && o->all_reactions) {
@@ -379,14 +397,17 @@ static int usage(void)
         "  --seed S      replay one seed; --trace prints each event\n"
         "  --seeds A..B  run many, N at a time, for at most about T seconds\n"
         "  --pair        two hosts, with orderly stops, fencing and takeovers\n"
+        "  --witness     two image hosts and a witness\n"
         "  --blind-spots every run has rollbacks, disks that are away, and lost copies\n"
         "  --crashes     every run has only crashes and power cuts, and must leave nothing\n"
         "  --story NAME  that story of stories.c instead of random faults; all: each in turn\n"
-        "  --story P,P.. the stories of outages and moves with such a part in their names, like\n"
-        "                outage/two/hang or move/; without seeds, each of them once\n"
+        "  --story P,P.. the stories with such a part in their names, like\n"
+        "                outage/two/hang, promise/ or move/; without seeds, each of them once\n"
         "  --twice       run each seed twice: both runs must be the same\n"
         "  --all-count   fail unless every seed counts: 500 operations, 3 faults\n"
         "  --all-kinds   fail unless each kind of fault happens in one of 20 seeds\n"
+        "  --all-pairs   fail unless all pairs of choices meet; a large run checks the likely "
+        "ones\n"
         "  --all-reactions  fail unless each rule for moving the address or the leadership fires\n"
         "  --only F,F..  these kinds of fault only, as named in the totals\n"
         "  --lasting F   this fault lasts at the end, where the run allows it\n"
@@ -413,18 +434,57 @@ static bool parse_only(const char *text, fault_set *out)
     return *out != 0;
 }
 
+/* Rules out the runs in which the faults of --only cannot happen, or would be too much. */
+static void limit_by_faults(struct options *o)
+{
+    unsigned *excluded = o->limits.excluded;
+    if (o->only != 0 && excluded[CHOOSE_RUN] == 0) {
+        excluded[CHOOSE_RUN] =
+            ~(1u << (o->only >> FAULT_late_disk != 0 ? RUN_BLIND_SPOTS : RUN_ORDINARY));
+    }
+    if (o->only != 0 && excluded[CHOOSE_LAYOUT] == 0) {
+        excluded[CHOOSE_LAYOUT] = LAYOUTS_OF_PAIRS;
+    }
+}
+
+static void note_for_replay(struct options *o, const char *option, const char *value)
+{
+    size_t size = strlen(o->replay);
+    (void)snprintf(o->replay + size, sizeof(o->replay) - size, " %s%s%s", option,
+                   value != NULL ? " " : "", value != NULL ? value : "");
+}
+
+static bool parse_choice(const char *option, struct options *o)
+{
+    static const struct {
+        const char *option;
+        enum sim_choice choice;
+        unsigned values;
+    } forced[] = {
+        {"--pair", CHOOSE_LAYOUT, LAYOUTS_OF_PAIRS},
+        {"--witness", CHOOSE_LAYOUT, 1 << LAYOUT_WITNESS},
+        {"--blind-spots", CHOOSE_RUN, 1 << RUN_BLIND_SPOTS},
+        {"--crashes", CHOOSE_RUN, 1 << RUN_CRASHES},
+    };
+    for (size_t i = 0; i < array_len(forced); i++) {
+        if (strcmp(option, forced[i].option) == 0) {
+            o->limits.excluded[forced[i].choice] |= ~forced[i].values;
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool parse(int argc, char **argv, struct options *o)
 {
     for (int i = 1; i < argc; i++) {
         const char *a = argv[i], *v = i + 1 < argc ? argv[i + 1] : NULL;
         if (strcmp(a, "--trace") == 0) {
             o->trace = true;
-        } else if (strcmp(a, "--pair") == 0) {
-            o->pair = true;
-        } else if (strcmp(a, "--blind-spots") == 0) {
-            o->kind = RUN_BLIND_SPOTS;
-        } else if (strcmp(a, "--crashes") == 0) {
-            o->kind = RUN_CRASHES;
+        } else if (parse_choice(a, o)) {
+            note_for_replay(o, a, NULL);
+        } else if (strcmp(a, "--all-pairs") == 0) {
+            o->all_pairs = true;
         } else if (strcmp(a, "--twice") == 0) {
             o->twice = true;
         } else if (strcmp(a, "--all-count") == 0) {
@@ -450,16 +510,18 @@ static bool parse(int argc, char **argv, struct options *o)
         } else if (v != NULL && strcmp(a, "--seconds") == 0) {
             o->seconds = (unsigned)strtoul(argv[++i], NULL, 10);
         } else if (v != NULL && strcmp(a, "--only") == 0) {
+            note_for_replay(o, a, v);
             if (!parse_only(argv[++i], &o->only)) {
                 return false;
             }
         } else if (v != NULL && strcmp(a, "--lasting") == 0 && lasting_parse(v, &o->lasting)) {
-            i++;
+            note_for_replay(o, a, argv[++i]);
         } else if (v != NULL && strcmp(a, "--file") == 0) {
             o->file = argv[++i];
         } else if (v != NULL && strcmp(a, "--story") == 0 && story_choose(v, 1) != NULL) {
             o->story = argv[++i];
         } else if (v != NULL && strcmp(a, "--ms") == 0) {
+            note_for_replay(o, a, v);
             o->chaos_ms = strtoull(argv[++i], NULL, 10);
         } else {
             return false;
@@ -469,7 +531,9 @@ static bool parse(int argc, char **argv, struct options *o)
         o->first = 1;
         o->last = story_matches(o->story);
     }
-    return o->last >= o->first && o->jobs >= 1 && o->jobs <= JOBS_MAX && o->last > 0;
+    limit_by_faults(o);
+    return choices_are_possible(&o->limits) && o->last >= o->first && o->jobs >= 1 &&
+           o->jobs <= JOBS_MAX && o->last > 0;
 }
 
 int main(int argc, char **argv)

@@ -259,6 +259,7 @@ void net_unblock(struct world *w)
     for (enum sim_port port = 0; port < SIM_PORTS; port++) {
         for (unsigned n = 1; n <= w->host_count; n++) {
             net_firewall(w, port, n, 0);
+            w->hosts[n].api_closed = false;
         }
     }
 }

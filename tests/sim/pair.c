@@ -33,24 +33,12 @@ static struct sim_host *other_of(const struct sim_host *h)
 
 static bool has_hook(const struct sim_host *h)
 {
-    if (!h->w->pair || (h->w->story != NULL && h->w->story->survivor)) {
-        return false;
-    }
-    if (h->w->story != NULL && h->w->story->virtual_ip) {
-        return true;
-    }
-    return h->w->seed % 5 != 0 && (h->w->seed % 5 != 1 || h->n == 2);
-}
-
-/* In two of three runs, one host fences like a release before 0.7.0. */
-static bool fences_early(const struct sim_host *h)
-{
-    return h->w->seed % 3 == h->n && (h->w->story == NULL || !h->w->story->upgraded);
+    return (h->w->hooks >> h->n & 1) != 0;
 }
 
 uint64_t pair_first_turn_ms(const struct world *w)
 {
-    return fences_early(&w->hosts[1]) || fences_early(&w->hosts[2]) ? 4000 : 12000;
+    return w->older_host != 0 ? 4000 : 12000;
 }
 
 uint64_t pair_fence_calls(const struct world *w)
@@ -125,7 +113,7 @@ static void fence(void *host, struct fence_call *call)
 void pair_describe(struct sim_host *h, struct pair_options *options)
 {
     options->fence = has_hook(h) ? fence : NULL;
-    options->fences_early = h->w->pair && fences_early(h);
+    options->fences_early = h->w->pair && h->w->older_host == h->n;
     (void)snprintf(options->boot, sizeof(options->boot), "%u", h->boots);
 }
 
@@ -393,7 +381,8 @@ void pair_faults_start(struct world *w)
                   KIND(one_way) | KIND(loss) | KIND(slow_links) | KIND(flap) | KIND(slow_disk) |
                   KIND(clock) | KIND(transfer) | KIND(handover_cut) | KIND(endpoint_move) |
                   KIND(rest) | KIND(log_full) | KIND(slow_syncs) | KIND(frozen_disk) |
-                  KIND(thin_links) | KIND(large_loss) | KIND(drift) | KIND(one_port);
+                  KIND(thin_links) | KIND(large_loss) | KIND(drift) | KIND(one_port) |
+                  KIND(firewall);
     }
     revocations_start(w);
     check_survivors(w);

@@ -57,4 +57,5 @@ void promise_check(struct world *w, const struct promise *p)
         served_since_ms = failed != NULL ? world_ms(w) : served_since_ms;
         world_for(w, ROUND_EVERY_MS);
     }
+    w->promises_kept++;
 }

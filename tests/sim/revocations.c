@@ -240,7 +240,7 @@ static void next_account(void *arg)
 /* Some runs with a virtual IP keep the rules of upgraded clusters. */
 void revocations_start(struct world *w)
 {
-    if (!address_in_use(w) || w->seed % 4 != 0) {
+    if (!address_in_use(w) || choice_draw(w->seed, "survivor", 3) != 0) {
         (void)fault_order(&w->hosts[1], "setting.put",
                           json_pack("{s:s,s:s}", "name", SURVIVOR_SETTING, "value", "yes"));
     }

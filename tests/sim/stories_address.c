@@ -231,7 +231,7 @@ void story_late_heartbeats(struct world *w)
     uint64_t late_ms = fault_between(w, 5000, 9000);
     w->hooks_hang = true;
     net_hold(w, leader, follower, late_ms);
-    net_cut(w, follower, leader, w->seed % 2 == 0);
+    net_cut(w, follower, leader, choice_draw(w->seed, "both ways", 2) == 0);
     world_for(w, 3000);
     net_cut(w, follower, leader, true);
     net_cut_silently(w, leader, follower);

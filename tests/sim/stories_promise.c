@@ -54,7 +54,7 @@ static void tell(struct world *w)
     }
     (void)check_status_agrees(w);
     if (has_quorum) {
-        check_approved_stop(w);
+        check_approved_stop(w, &w->hosts[s->victim]);
     }
 
     /* The images that were stored without the victim must get their replicas. */

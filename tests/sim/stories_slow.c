@@ -354,7 +354,7 @@ void story_hung_election(struct world *w)
     fault_freeze(&w->hosts[1], WORK_MS);
     (void)fault_order(leader, "leader.transfer", json_object());
     world_for(w, 71000 + pair_first_turn_ms(w));
-    bool has_hooks = w->seed % 5 != 0; /* see pair.c */
+    bool has_hooks = w->hooks != 0;
     story_expect(w, pair_fence_calls(w) > fenced || !has_hooks);
 }
 

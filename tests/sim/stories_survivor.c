@@ -119,7 +119,7 @@ void story_only_copy(struct world *w)
 {
     enum { IMAGES = 3, LIMIT_MS = 300 * 1000, STALL_MS = 15000 };
     struct sim_host *h = begin(w), *returning = other_of(h);
-    bool stalls = w->seed % 3 == 0, ended = false;
+    bool stalls = choice_draw(w->seed, "stalls", 3) == 0, ended = false;
     stop(returning);
     story_upload(h, IMAGES);
     only_copies_wait(h->cluster, LIMIT_MS, note_end, &ended);

@@ -39,6 +39,16 @@ void strike_power_off(struct sim_host *h)
     host_crash(h, SIM_FS_RANDOM);
 }
 
+void strike_cut_from_clients(struct sim_host *h)
+{
+    h->link_down = true;
+}
+
+void strike_lose_vlan(struct sim_host *h)
+{
+    h->vlan_lost = true;
+}
+
 void strike_close_api(struct sim_host *h)
 {
     h->api_closed = true;
@@ -92,9 +102,15 @@ void mend_ports(struct sim_host *h)
     }
 }
 
-void mend_network(struct sim_host *h)
+void mend_way_to_clients(struct sim_host *h)
 {
     mend_ports(h);
+    h->link_down = h->vlan_lost = false;
+}
+
+void mend_network(struct sim_host *h)
+{
+    mend_way_to_clients(h);
     for (unsigned n = 1; n <= h->w->host_count; n++) {
         net_cut(h->w, h->n, n, false);
         net_cut(h->w, n, h->n, false);

@@ -10,11 +10,14 @@ void strike_unplug(struct sim_host *h);
 void strike_power_off(struct sim_host *h); /* as in random runs, the others notice it at once */
 void strike_hang(struct sim_host *h);
 void strike_cut_off(struct sim_host *h); /* from the other hosts */
+void strike_cut_from_clients(struct sim_host *h);
+void strike_lose_vlan(struct sim_host *h); /* that of the clients; its link stays up */
 void strike_close_api(struct sim_host *h);
 
 /* The rules of a firewall are a number from 1, with the bits BLOCK_IN and BLOCK_OUT for each port.
  * One that drops connections to the API also drops those of clients. */
 enum { FIREWALL_RULES_MAX = (1 << 2 * SIM_PORTS) - 1, FIREWALL_TEXT = 40 };
+enum { FIREWALL_INBOUND = BLOCK_IN | BLOCK_IN << 2 | BLOCK_IN << 4 };
 unsigned firewall_directions(unsigned rules, enum sim_port port);
 const char *firewall_describe(unsigned rules, char text[FIREWALL_TEXT]);
 void strike_firewall(struct sim_host *h, unsigned rules);
@@ -37,6 +40,7 @@ bool strike_is_off(const struct sim_host *h);
 void mend_process(struct sim_host *h); /* starts it, unless it runs */
 void mend_network(struct sim_host *h);
 void mend_ports(struct sim_host *h);
+void mend_way_to_clients(struct sim_host *h); /* its ports, its link and its VLAN */
 void mend_room(struct sim_host *h);
 void mend_disks(struct sim_host *h);
 

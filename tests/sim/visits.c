@@ -10,8 +10,10 @@
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "descriptors.h"
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
+#include "tessera/model/image_form.h"
 #include "tessera/sys/transfers.h"
 
 enum {
@@ -83,8 +85,13 @@ static void download_piece(void *arg, int status, const struct replica_piece *pi
         download_ends(v, status, NULL);
         return;
     }
+    const void *data = descriptors_read(v->h->w, piece);
+    if (piece->file && data == NULL) {
+        download_ends(v, TSR_EIO, NULL);
+        return;
+    }
     if (piece->size == 0 || v->at + piece->size > size ||
-        memcmp(piece->data, content_data(v->content) + v->at, piece->size) != 0) {
+        memcmp(data, content_data(v->content) + v->at, piece->size) != 0) {
         world_fail(v->h->w, "download of image %s on host %u: wrong bytes at %zu", v->image,
                    v->h->n, v->at);
     }
@@ -197,8 +204,10 @@ static void change_barrier_ended(struct meta_barrier *barrier, int status)
         answer(v, status, NULL);
         return;
     }
-    v->content = content_fresh(v->h->w, v->slow ? SIM_CHUNKS_MAX : 1);
-    struct image_upload_options options = {.caller = sim_caller(),
+    if (!v->is_snapshot) {
+        v->content = content_fresh(v->h->w, v->slow ? SIM_CHUNKS_MAX : 1);
+    }
+    struct image_upload_options options = {.caller = sim_owner(v->h->w, v->server),
                                            .id = v->image,
                                            .content_length = (int64_t)content_size(v->content),
                                            .size_header = -1,
@@ -230,7 +239,10 @@ static void create(struct visit *v)
 {
     json_auto_t *body = json_pack("{s:s,s:s,s:s,s:s}", "name", "visit", "disk_format", "raw",
                                   "container_format", "bare", "visibility", "private");
-    image_create(v->h->image, sim_caller(), body, NULL, created, v);
+    if (v->is_snapshot) {
+        json_object_set_new(body, IMAGE_FORM_SERVER, json_sprintf("server%u", v->server));
+    }
+    image_create(v->h->image, sim_owner(v->h->w, v->server), body, NULL, created, v);
 }
 
 /* --- time ----------------------------------------------------------------------------------- */
@@ -323,6 +335,13 @@ struct visit *visit_start(struct world *w, struct sim_host *h, enum visit_kind k
 struct visit *visit_start_slowly(struct world *w, enum visit_kind kind, const char *image)
 {
     return start(w, NULL, (struct visit){.kind = kind, .slow = true}, image);
+}
+
+struct visit *visit_start_snapshot(struct sim_host *h, unsigned server, uint32_t content)
+{
+    struct visit wish = {
+        .kind = VISIT_UPLOAD, .is_snapshot = true, .server = server, .content = content};
+    return start(h->w, h, wish, NULL);
 }
 
 bool visit_await(struct world *w, struct visit *v)

@@ -29,6 +29,8 @@ struct visit {
     struct sim_host *h;
     unsigned life;
     bool at_address, answered, waits;
+    bool is_snapshot;
+    unsigned server; /* of a snapshot; it also gives the project */
     uint32_t content;
     size_t at, unread;
     uint64_t moved_ms;
@@ -41,6 +43,7 @@ struct visit {
 struct visit *visit_start(struct world *w, struct sim_host *h, enum visit_kind kind,
                           const char *image);
 struct visit *visit_start_slowly(struct world *w, enum visit_kind kind, const char *image);
+struct visit *visit_start_snapshot(struct sim_host *h, unsigned server, uint32_t content);
 /* Runs the world until the visit has ended, and returns whether it was served. */
 bool visit_await(struct world *w, struct visit *v);
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "descriptors.h"
 #include "lasting.h"
 #include "story.h"
 #include "tessera/base/log.h"
@@ -19,6 +20,10 @@ enum {
     SETTLED_LOOK_MS = 200, /* looks at every image on every host */
     OPS_MIN = 520,
     FAULTS_MIN = 3,
+    BUFFERS_LEAST = 4, /* a host rounds a smaller budget up to this */
+    BUFFERS_SMALL = 12,
+    BUFFERS_AMPLE = 64,
+    BOTH_HOOKS = 1 << 1 | 1 << 2,
 };
 
 static struct world *the_world; /* for the handler of a failed assertion */
@@ -91,6 +96,10 @@ static void tell_ring(struct world *w)
 static void tell_where(struct world *w)
 {
     uint64_t ns = sim_now_ns(w->sim);
+    char choices[CHOICES_TEXT];
+    if (w->story == NULL) {
+        fprintf(stderr, "%s\n", choices_describe(&w->choices, choices));
+    }
     fprintf(stderr, "seed %llu, virtual time %llu.%06llu s, step %llu\n",
             (unsigned long long)w->seed, (unsigned long long)(ns / 1000000000),
             (unsigned long long)(ns / 1000 % 1000000), (unsigned long long)w->steps);
@@ -206,13 +215,12 @@ struct world *world_new(uint64_t seed, bool trace)
     w->hash = UINT64_C(14695981039346656037);
     w->sim = sim_new(seed);
     w->peers = sim_peers_new();
-    sim_peers_zstd(w->peers, seed % 3 == 0);
+    sim_peers_zstd(w->peers, choice_draw(seed, "zstd", 3) == 0);
     w->digests = calloc(SIM_INDEX_MAX, sizeof(*w->digests));
     w->digest_known = calloc(SIM_INDEX_MAX, sizeof(*w->digest_known));
     tsr_assert(w->digests != NULL && w->digest_known != NULL);
     log_set_sink(log_line, w);
     log_set_level(LOG_INFO);
-    w->host_count = world_below(w, 2) == 0 ? 3 : 3 + (unsigned)world_below(w, 3);
     w->replicas = 2 + (int)world_below(w, 2);
     w->write_replicas = 2;
     w->verify_always = world_below(w, 2) == 0;
@@ -225,7 +233,11 @@ struct world *world_new(uint64_t seed, bool trace)
     w->slow_blobs = world_below(w, 4) == 0;
     w->repair_after_ms = world_below(w, 3) == 0 ? 15 * 60 * 1000 : SIM_DOWN_MS;
     w->refetch_ms = world_below(w, 3) == 0 ? 10 * 60 * 1000 : 1000;
-    w->trash_keep_ms = seed % 7 == 0 ? 24 * 3600 * 1000 : seed % 7 * 500;
+    uint64_t trash_steps = choice_draw(seed, "trash", 7);
+    w->trash_keep_ms = trash_steps == 0 ? 24 * 3600 * 1000 : trash_steps * 500;
+    w->older_host = choice_draw(seed, "older host", 3);
+    w->upload_buffers = w->relay_buffers = w->repair_buffers = BUFFERS_SMALL;
+    w->owners = 1;
     w->fence_timeout_ms = SIM_FENCE_TIMEOUT_MS;
     w->chunk_bytes = SIM_CHUNK_BYTES;
     list_init(&w->visits);
@@ -294,40 +306,69 @@ static uint64_t faults_seen(const struct world *w)
     return sum;
 }
 
-static enum sim_run kind_of_run(const struct world *w)
-{
-    if (w->kind != RUN_BY_SEED) {
-        return w->kind;
-    }
-    if (w->pair || w->only != 0) {
-        return w->only >> FAULT_late_disk != 0 ? RUN_BLIND_SPOTS : RUN_ORDINARY;
-    }
-    /* Multiples of 4 wait for the collection anyway (check_end.c). */
-    return w->seed % 20 == 0 ? RUN_CRASHES : w->seed % 4 == 2 ? RUN_BLIND_SPOTS : RUN_ORDINARY;
-}
-
 static unsigned count_clients(struct world *w)
 {
     if (w->pair) {
-        return 1 + (unsigned)(w->seed % 2);
+        return 1 + (unsigned)world_below(w, 2);
     }
     return w->kind == RUN_BLIND_SPOTS ? 2 + (unsigned)world_below(w, 2)
                                       : 3 + (unsigned)world_below(w, 5);
 }
 
-/* Sizes matter most where a replica has several hosts to choose from. A disk stores whole blocks of
- * 4 KiB, so only a larger chunk takes less room when it is compressed. */
-static void choose_sizes(struct world *w)
+static unsigned draw_hooks(const struct world *w)
 {
-    unsigned with_choice = (unsigned)w->replicas + 2; /* of a host for one more replica */
-    if (w->kind != RUN_ORDINARY || w->pair) {
-        return;
+    return choice_draw(w->seed, "hooks", 4) == 0 ? 1 << 2 : BOTH_HOOKS;
+}
+
+static void use_layout(struct world *w, unsigned layout)
+{
+    w->pair = (LAYOUTS_OF_PAIRS >> layout & 1) != 0;
+    w->hooks = layout == LAYOUT_HOOK ? draw_hooks(w) : 0;
+    w->hosts[3].witness = layout == LAYOUT_WITNESS;
+    if (layout == LAYOUT_MORE) {
+        w->host_count = 4 + choice_draw(w->seed, "hosts", 2);
+    } else {
+        w->host_count = layout == LAYOUT_ONE ? 1 : w->pair ? 2 : 3;
     }
-    if (w->only_lasting == LASTING_shortage && w->host_count < with_choice) {
-        w->host_count = with_choice;
+}
+
+static unsigned draw_buffers(const struct world *w, const char *budget)
+{
+    unsigned size = w->choices.value[CHOOSE_BUDGETS];
+    if (size == BUDGETS_SMALL) {
+        return BUFFERS_SMALL - choice_draw(w->seed, budget, BUFFERS_SMALL - BUFFERS_LEAST);
     }
-    if (w->host_count >= with_choice || w->seed % 8 == 1) {
-        w->reserve_bytes = HOST_SIZES.disk_reserve_bytes;
+    return size == BUDGETS_LEAST ? BUFFERS_LEAST : BUFFERS_AMPLE;
+}
+
+/* Sizes matter most where one more replica has several hosts to choose from. */
+static bool has_unequal_hosts(const struct world *w)
+{
+    return w->kind == RUN_ORDINARY && !w->pair &&
+           (w->only_lasting == LASTING_shortage || w->host_count >= (unsigned)w->replicas + 2 ||
+            choice_draw(w->seed, "unequal hosts", 8) == 0);
+}
+
+static void use_choices(struct world *w, const struct choices *choices)
+{
+    char text[CHOICES_TEXT];
+    const unsigned *value = choices->value;
+    world_note(w, "%s", choices_describe(choices, text));
+    w->choices = *choices;
+    w->kind = value[CHOOSE_RUN];
+    use_layout(w, value[CHOOSE_LAYOUT]);
+    w->virtual_ip = value[CHOOSE_ADDRESS] != VIRTUAL_IP_UNUSED;
+    w->two_networks = value[CHOOSE_ADDRESS] == VIRTUAL_IP_ON_OWN_NETWORK;
+    w->owners = value[CHOOSE_PROJECTS] != 0 ? SIM_OWNERS_MAX : 1;
+    w->compression = value[CHOOSE_COMPRESSION] != 0;
+    w->sharing = value[CHOOSE_SHARING] != 0;
+    w->upload_buffers = draw_buffers(w, "upload buffers");
+    w->relay_buffers = draw_buffers(w, "relay buffers");
+    w->repair_buffers = draw_buffers(w, "repair buffers");
+    w->reserve_bytes = has_unequal_hosts(w) ? HOST_SIZES.disk_reserve_bytes : 0;
+    /* Disks and comparisons work in blocks of 4 KiB, so only a larger chunk can shrink, or be
+     * shared in part. */
+    if (w->compression || w->sharing || w->reserve_bytes != 0) {
         w->chunk_bytes = 2 * SIM_CHUNK_BYTES;
     }
 }
@@ -347,6 +388,14 @@ void world_tell(struct world *w, const struct story *story)
     w->host_count = story->hosts;
     w->repair_after_ms = SIM_DOWN_MS;
     w->pair = story->fencing || story->survivor;
+    w->virtual_ip = story->virtual_ip;
+    w->compression = choice_draw(w->seed, "compression", 4) != 0;
+    w->older_host = story->upgraded ? 0 : w->older_host;
+    if (!story->survivor && story->fencing && story->virtual_ip) {
+        w->hooks = BOTH_HOOKS;
+    } else if (!story->survivor && story->fencing && choice_draw(w->seed, "fencing", 5) != 0) {
+        w->hooks = draw_hooks(w);
+    }
     if (story->full_size) {
         w->window_bytes = 4 << 20;
         w->snapshot_entries = 150;
@@ -362,19 +411,13 @@ void world_tell(struct world *w, const struct story *story)
     world_note(w, "end");
 }
 
-void world_run(struct world *w, uint64_t chaos_ms)
+void world_run(struct world *w, const struct choices *choices, uint64_t chaos_ms)
 {
-    w->kind = kind_of_run(w);
-    w->host_count = w->pair ? 2 : w->host_count;
+    use_choices(w, choices);
     if (w->kind == RUN_BLIND_SPOTS) {
         blind_spots_prepare(w);
     }
-    choose_sizes(w);
-    /* Other choices go by the seed's remainders of 2, 4 and 8, and each of them gets both. */
-    w->sharing = (w->seed + w->seed / 8) % 2 == 1;
-    if (w->sharing) {
-        w->chunk_bytes = 2 * SIM_CHUNK_BYTES; /* so that a night can use half of a chunk */
-    }
+    descriptors_enable();
     form(w);
     if (w->sharing && !world_wait(w, turns_sharing_on, SETTLED_LOOK_MS, FORM_MS)) {
         world_fail(w, "%s cannot be turned on", SHARING_SETTING);
@@ -403,6 +446,8 @@ void world_run(struct world *w, uint64_t chaos_ms)
             pair_promises(w);
         }
         check_end(w);
+        check_crowd(w);
+        settle(w);
         lasting_run(w);
         settle(w);
     }

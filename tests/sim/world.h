@@ -2,6 +2,7 @@
  * from one seed. docs/internals/simulation.md says how to read a run.
  *
  * world.c        the run: time, the ring of events, the end of a failed run
+ * choices.c      what kind of cluster a seed gets
  * net.c          consensus messages between hosts
  * ports.c        connections that try a port, or ask for a generation
  * env.c          the environment in which a host runs
@@ -17,6 +18,7 @@
  * copies.c       what the disks really hold
  * owed.c         what was acknowledged is never deleted for good
  * client*.c      clients: operations, retries, what they saw
+ * descriptors.c  the files from which slow clients get their data
  * history.c      what they saw must have an order (linearizability per image)
  * fault*.c       what goes wrong, and never more at once than was promised
  * blind_spots.c  runs in which more than that goes wrong
@@ -30,6 +32,8 @@
  * check_status.c the status agrees with what clients get
  * check_stop.c   an approved stop costs no quorum
  * check_space.c  whatever fits is stored and repaired
+ * check_crowd.c  requests that come at once are all served
+ * promise.c      a half-broken host is never worse than a dead one
  * check_end.c    what must hold at the end
  * stor*.c        runs that follow a written story instead of random faults
  * outage*.c      the outage table of docs/guarantees.md as such stories
@@ -48,6 +52,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "choices.h"
+#include "kinds.h"
 #include "kv_mem.h"
 #include "sim_fs.h"
 #include "sim_loop.h"
@@ -72,186 +78,13 @@ enum {
     SIM_TERM_MAX = 4000,
     SIM_IMAGES_MAX = 400,
     SIM_CONTENTS_MAX = 2000,
-    SIM_CLIENTS_MAX = 12,
+    SIM_CLIENTS_MAX = 16,
     SIM_TAGS = 6,
-    SIM_PROJECTS = 4,
+    SIM_PROJECTS = 4,   /* that become members of images */
+    SIM_OWNERS_MAX = 5, /* projects that have images */
 };
 
 struct world;
-
-/* --- what goes wrong (X: name, weight) ------------------------------------------------------ */
-#define SIM_FAULTS(X)                                                                   \
-    X(kill, 12)         /* the process ends; the disk stays */                          \
-    X(power_drop, 6)    /* nothing unsynced survives */                                 \
-    X(power_keep, 4)    /* everything unsynced survives */                              \
-    X(power_random, 8)  /* some of it does, torn */                                     \
-    X(power_all, 4)     /* every host at once */                                        \
-    X(crash_start, 6)   /* it crashes, and again while it starts */                     \
-    X(pause, 8)         /* SIGSTOP and later SIGCONT */                                 \
-    X(pause_all, 4)     /* of every host */                                             \
-    X(pause_leader, 5)  /* until it is replaced; then it takes an upload */             \
-    X(isolate, 8)       /* one host from all others */                                  \
-    X(split, 5)         /* two halves */                                                \
-    X(one_way, 6)       /* a hears b, b does not hear a */                              \
-    X(one_port, 8)      /* a firewall drops one port of a host, in or out */            \
-    X(loss, 5)          /* messages and connections are lost */                         \
-    X(slow_links, 5)    /* every message takes long */                                  \
-    X(thin_links, 5)    /* image data gets little bandwidth */                          \
-    X(large_loss, 5)    /* the links of one host lose only large messages */            \
-    X(flap, 5)          /* connections break and come back, again and again */          \
-    X(slow_disk, 5)     /* syncs of the log take long */                                \
-    X(slow_syncs, 4)    /* each sync takes up to a second, on several hosts */          \
-    X(frozen_disk, 5)   /* the disks of a host stand still, while its process runs */   \
-    X(log_error, 6)     /* a call on the log's files fails */                           \
-    X(log_full, 5)      /* no space for the log */                                      \
-    X(blob_error, 5)    /* a call on the blobs' files fails */                          \
-    X(blob_full, 5)     /* no space for blobs */                                        \
-    X(blob_away, 5)     /* a disk of the blobs is unmounted for a while */              \
-    X(disk_stuck, 5)    /* a disk takes no writes for a while */                        \
-    X(disk_dead, 22)    /* one of several disks is lost for good */                     \
-    X(disk_add, 5)      /* a host gets another disk */                                  \
-    X(disk_drain, 9)    /* a disk is drained, removed and destroyed */                  \
-    X(store_error, 5)   /* a call of the metadata store fails */                        \
-    X(index_error, 5)   /* a call of the chunk index fails */                           \
-    X(clock, 5)         /* the wall clock jumps */                                      \
-    X(drift, 4)         /* the wall clock runs too fast or too slow */                  \
-    X(wipe, 14)         /* the disks are new; the host joins again */                   \
-    X(replace, 14)      /* a host is gone for good; another joins */                    \
-    X(log_rot, 26)      /* bits of the log or the vote flip */                          \
-    X(log_gone, 22)     /* files of the log vanish */                                   \
-    X(log_lost, 26)     /* a write to the log or the vote never reaches the disk */     \
-    X(log_astray, 26)   /* it reaches the wrong place */                                \
-    X(blob_rot, 30)     /* bits of a chunk flip */                                      \
-    X(blob_lost, 30)    /* a write of a chunk never reaches the disk */                 \
-    X(shared_rot, 14)   /* a chunk is damaged on several hosts */                       \
-    X(rot_trim, 10)     /* the same, and then its image shall have fewer replicas */    \
-    X(wipe_surplus, 12) /* a host gets new disks while it has a surplus replica */      \
-    X(slow_repair, 4)   /* repairs copy a few chunks a second */                        \
-    X(comeback, 10)     /* a lost host returns with the only good copies */             \
-    X(scrub, 4)         /* all hosts read what they store */                            \
-    X(own_replicas, 5)  /* an image gets its own number of replicas */                  \
-    X(may_stop, 5)      /* an operator asks whether a host may be switched off */       \
-    X(retire, 11)       /* a host is stopped and removed, unless the cluster refuses */ \
-    X(demote, 30)       /* a voter becomes standby; the planner undoes it */            \
-    X(transfer, 9)      /* leadership is handed over */                                 \
-    X(handover_cut, 6)  /* and who had it is cut off in that moment */                  \
-    X(topple, 6)        /* who leads is cut off or dies soon, again and again */        \
-    X(endpoint_move, 9) /* the admin endpoint is moved by hand */                       \
-    X(drain, 8)         /* a host is emptied, or that is called off */                  \
-    X(rest, 6)          /* a host is in maintenance for a while */                      \
-    X(packing, 6)       /* compress_images is turned on or off */                       \
-    X(fewer, 6)         /* the cluster wants another number of replicas for a while */  \
-    SIM_BLIND_SPOTS(X)
-
-/* These happen only in runs with blind spots. */
-#define SIM_BLIND_SPOTS(X)                                                                        \
-    X(late_disk, 10)    /* a disk is away for long, also when its host starts */                  \
-    X(moved_disk, 8)    /* a host dies, and others adopt its disks */                             \
-    X(old_host, 8)      /* a host is rolled back with all its disks */                            \
-    X(old_disk, 10)     /* one disk is rolled back */                                             \
-    X(old_data_dir, 12) /* data_dir is rolled back without the other disks, or loses its index */ \
-    X(old_cluster, 16)  /* the logs of all hosts are rolled back */                               \
-    X(bad_manifest, 12) /* a manifest is damaged, or all copies of a chunk */                     \
-    X(read_burst, 6)    /* reads fail for some seconds */                                         \
-    X(advice, 14)       /* a disk or host is given up if the cluster allows it */                 \
-    X(orphans, 8)       /* orphans are listed and removed */
-
-enum sim_fault {
-#define X(name, weight) FAULT_##name,
-    SIM_FAULTS(X)
-#undef X
-        FAULT_COUNT
-};
-extern const char *const sim_fault_names[FAULT_COUNT];
-
-/* A set of kinds, with one bit for each. */
-__extension__ typedef unsigned __int128 fault_set;
-_Static_assert(FAULT_COUNT <= 128, "a fault_set has a bit for each kind");
-#define KIND(name) ((fault_set)1 << FAULT_##name)
-
-static inline bool fault_is_blind_spot(unsigned fault)
-{
-    return fault >= FAULT_late_disk;
-}
-
-/* The fault that lasts at the end of a run (X: name, weight). */
-#define SIM_LASTING(X)                                                                  \
-    X(off, 3)            /* a host has no power */                                      \
-    X(hang, 2)           /* its process stands still */                                 \
-    X(cut_off, 2)        /* from the other hosts */                                     \
-    X(api_port, 3)       /* a firewall drops it; only with a virtual IP */              \
-    X(data_port, 3)      /* the same, in one direction or both */                       \
-    X(consensus_port, 4) /* the same */                                                 \
-    X(system_full, 2)    /* the disk of the log */                                      \
-    X(system_fails, 2)   /* it becomes read-only */                                     \
-    X(system_hangs, 2)   /* it completes no write */                                    \
-    X(images_full, 2)    /* all disks of a host's images */                             \
-    X(images_away, 2)    /* they are not mounted */                                     \
-    X(only_voter, 8)     /* of two hosts dies, while the other one is in maintenance */ \
-    X(shortage, 60)      /* small hosts have hardly any room; only with unequal hosts */
-enum sim_lasting {
-#define X(name, weight) LASTING_##name,
-    SIM_LASTING(X)
-#undef X
-        LASTING_COUNT
-};
-extern const char *const sim_lasting_names[LASTING_COUNT];
-
-enum sim_run {
-    RUN_BY_SEED,
-    RUN_ORDINARY,    /* all that the cluster promises to survive */
-    RUN_CRASHES,     /* only crashes and power cuts, which must leave no orphans */
-    RUN_BLIND_SPOTS, /* blind_spots.c */
-};
-
-/* What happens in runs with two hosts, besides the faults above. */
-#define SIM_PAIR_EVENTS(X)                                                 \
-    X(vote_given)       /* at an orderly stop */                           \
-    X(cut_at_offer)     /* the link breaks when the leader takes a vote */ \
-    X(long_cut)         /* for longer than fencing waits */                \
-    X(blocked)          /* the peer ports, while consensus goes on */      \
-    X(denial)           /* by a revocation that is only pending */         \
-    X(lost_right)       /* the same, of an account in the directory */     \
-    X(survivor_gap)     /* a survivor is paused or restarted */            \
-    X(two_survivors)    /* one of them is silenced for a takeover */       \
-    X(hook_works)       /* and confirms it */                              \
-    X(hook_fails)       /* before or after it has cut the power */         \
-    X(hook_hangs)       /* until its deadline */                           \
-    X(operator)         /* asks for a takeover */                          \
-    X(advised_takeover) /* the status has named it */                      \
-    X(takeover)         /* by the hook or the operator */                  \
-    X(rejoin)           /* of the other host */
-enum sim_pair_event {
-#define X(name) PAIR_##name,
-    SIM_PAIR_EVENTS(X)
-#undef X
-        PAIR_COUNT
-};
-extern const char *const sim_pair_names[PAIR_COUNT];
-
-/* Why a check may accept what it otherwise forbids (see docs/internals/simulation.md). */
-#define SIM_EXCUSES(X)                                                                  \
-    X(late_damage)   /* a copy was destroyed after it was read for another's drop */    \
-    X(trusted_copy)  /* a verified chunk that has rotted since counted as a copy */     \
-    X(trusted_rot)   /* and then no good copy was left */                               \
-    X(stray_copy)    /* a host could not know that its copy had become the last */      \
-    X(erased_upload) /* the same, after a rollback to before the upload */              \
-    X(no_manifest)   /* a shared chunk went, because its manifest was destroyed */      \
-    X(unseen_orphan) /* the operator gave up a disk that nobody could list */           \
-    X(old_record)    /* an import took over a record that a rollback brought back */    \
-    X(staged_damage) /* an import took over a replica that was damaged after staging */ \
-    X(rollback_stop) /* a host stopped over a log that a rollback had changed */        \
-    X(slow_return)   /* an upload waited only briefly for a host that had been down */  \
-    X(two_histories) /* the cluster did not form again */                               \
-    X(from_trash)    /* the status said no, but a trash still had the image */          \
-    X(kept_orphans)  /* files went only when the operator removed them */
-enum sim_excuse {
-#define X(name) EXCUSE_##name,
-    SIM_EXCUSES(X)
-#undef X
-        EXCUSE_COUNT
-};
-extern const char *const sim_excuse_names[EXCUSE_COUNT];
 
 /* --- hosts ---------------------------------------------------------------------------------- */
 
@@ -316,6 +149,7 @@ struct sim_host {
     bool stopping;         /* its disk was ordered to stop with the machine */
     bool io_error;         /* calls on its blobs or their index failed since it started */
     bool rotten;           /* its log was damaged: it may refuse to start */
+    bool went_back;        /* its log was rolled back in this incarnation */
     bool gone;             /* removed for good */
     bool may_keep_orphans; /* it has run without a disk, or may have lost a manifest */
     unsigned replaced_by;
@@ -446,6 +280,7 @@ struct world {
     struct sim *sim;
     struct sim_peers *peers;
     uint64_t seed;
+    struct choices choices; /* of a run without a story */
     enum sim_run kind;
     const struct story *story; /* NULL: clients and faults are random */
     bool trace, pair;
@@ -475,9 +310,14 @@ struct world {
     uint64_t repair_after_ms, refetch_ms, trash_keep_ms, fence_timeout_ms;
     uint32_t chunk_bytes;
     int64_t reserve_bytes; /* that hosts leave free on each disk; 0 unless their sizes differ */
-    bool sharing;          /* share_snapshot_blocks is on */
-    bool one_disk;         /* each host has only one, and so probes it by itself */
-    bool slow_blobs;       /* some calls on the blobs' disks take long */
+    bool virtual_ip;
+    bool compression;                                       /* compress_images is on at first */
+    unsigned upload_buffers, relay_buffers, repair_buffers; /* each host's budgets, in chunks */
+    unsigned hooks;      /* a bit for each of two hosts that has a fence_hook */
+    unsigned older_host; /* of the two, which fences like a release before 0.7.0; or 0 */
+    bool sharing;        /* share_snapshot_blocks is on */
+    bool one_disk;       /* each host has only one, and so probes it by itself */
+    bool slow_blobs;     /* some calls on the blobs' disks take long */
 
     /* network */
     bool cut[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
@@ -513,7 +353,9 @@ struct world {
     unsigned op_weights[OP_COUNT];
     uint32_t deleted_content; /* of an image that was deleted not long ago */
     uint64_t deleted_ms;
-    uint32_t last_night; /* the content of the newest snapshot */
+    unsigned owners;
+    uint32_t last_night[SIM_OWNERS_MAX]; /* the content of each one's newest snapshot */
+    uint64_t file_pieces, moves_to_file; /* of downloads; such a move is in the middle of a piece */
 
     /* checkers */
     uint8_t (*digests)[FSM_DIGEST_SIZE];
@@ -552,13 +394,13 @@ struct world {
     /* lasting.c */
     enum sim_lasting only_lasting, lasted; /* LASTING_COUNT: any; none */
     bool lasting;
-    uint64_t approved_stops;
+    uint64_t approved_stops, promises_kept;
 };
 
 /* world.c */
 struct world *world_new(uint64_t seed, bool trace);
 /* Form the cluster, run clients and faults, heal, check. Exits the process on a violation. */
-void world_run(struct world *w, uint64_t chaos_ms);
+void world_run(struct world *w, const struct choices *choices, uint64_t chaos_ms);
 /* The same for a written story (story.h). */
 void world_tell(struct world *w, const struct story *story);
 void world_step(struct world *w);
@@ -693,7 +535,8 @@ void clients_upload_through(struct sim_host *h, uint64_t at_ms);
  * when that has ended, with 0 or the error. */
 int clients_errand(struct world *w, enum sim_op op, uint32_t content);
 const struct caller *sim_caller(void);
-bool clients_is_night(const struct world *w, unsigned image); /* a snapshot of the one server */
+const struct caller *sim_owner(const struct world *w, unsigned image); /* projects take turns */
+bool clients_is_night(const struct world *w, unsigned image); /* a snapshot of its owner's server */
 /* The content whose files hosts have for the image, as far as clients have seen. 0: none. */
 uint32_t clients_stored(const struct world *w, unsigned image);
 
@@ -758,7 +601,9 @@ bool check_settled(struct world *w); /* replicas and members are as the records 
 void check_settled_why(struct world *w, char *out, size_t size);
 
 /* check_status.c */
-bool check_status_agrees(struct world *w); /* returns whether all requests have worked */
+/* Both return whether all of the last requests have worked. */
+bool check_status_agrees(struct world *w);      /* soon, and from then on */
+bool check_status_agrees_once(struct world *w); /* while an operator is still at work */
 
 /* check_end.c */
 void check_end(struct world *w);

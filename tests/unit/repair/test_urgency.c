@@ -7,7 +7,7 @@ static void the_rank_is_the_number_of_good_copies(void **state)
 {
     (void)state;
     static const struct {
-        const char *holders; /* g: good, -: down, d: being drained, D: both */
+        const char *holders; /* g: good, -: down, d: being drained, D: both, s: this host */
         unsigned write_replicas, rank;
         bool damaged, stops_at_line;
     } rows[] = {
@@ -19,7 +19,8 @@ static void the_rank_is_the_number_of_good_copies(void **state)
         {"gg-", 2, 2, true, false},
         {"gg", 2, 2, false, false},
         {"ggD", 2, 2, false, false},
-        {"ggg", 2, 3, true, false},
+        {"gggs", 2, 3, true, false},
+        {"ggg", 2, URGENCY_MOVE, true, false},
         {"ggd", 2, URGENCY_DRAIN, false, false},
         {"ggg", 2, URGENCY_MOVE, false, false},
     };
@@ -28,7 +29,8 @@ static void the_rank_is_the_number_of_good_copies(void **state)
             .self = 9, .replicas = 3, .write_replicas = rows[i].write_replicas};
         struct image_data image = {0};
         for (uint64_t id = 1; id <= strlen(rows[i].holders); id++) {
-            image.present.ids[image.present.count++] = id;
+            image.present.ids[image.present.count++] =
+                rows[i].holders[id - 1] == 's' ? facts.self : id;
             if (strchr("gd", rows[i].holders[id - 1]) != NULL) {
                 facts.serving.ids[facts.serving.count++] = id;
             }

@@ -21,24 +21,33 @@ elseif(sim_jobs GREATER 16)
     set(sim_jobs 16)
 endif()
 
-# Each seed must count, that is, have enough operations and faults. The default tier runs the tests with the label first-seeds, CI runs
-# all 300 seeds, and sanitized builds run a few.
-add_test(NAME sim/first COMMAND sim --seeds 1..40 --jobs ${sim_jobs} --all-count)
-set_tests_properties(sim/first PROPERTIES TIMEOUT ${sim_seconds} PROCESSORS ${sim_jobs} LABELS "sim;first-seeds;release-only")
-add_test(NAME sim/short COMMAND sim --seeds 41..300 --jobs ${sim_jobs} --all-count)
-set_tests_properties(sim/short PROPERTIES TIMEOUT ${sim_seconds} PROCESSORS ${sim_jobs} LABELS "sim;release-only")
-add_test(NAME sim/pair COMMAND sim --pair --seeds 1..20)
-set_tests_properties(sim/pair PROPERTIES TIMEOUT ${sim_seconds} LABELS "sim;first-seeds;release-only")
-add_test(NAME sim/stories COMMAND sim --story all --seeds 1..80)
-set_tests_properties(sim/stories PROPERTIES TIMEOUT ${sim_seconds} LABELS "sim;first-seeds;release-only")
-add_test(NAME sim/outages COMMAND sim --story outage/,move/,start/ --jobs ${sim_jobs} --all-reactions)
-set_tests_properties(sim/outages PROPERTIES TIMEOUT ${sim_seconds} PROCESSORS ${sim_jobs} LABELS "sim;release-only")
-add_test(NAME sim/few_pair COMMAND sim --pair --seeds 2..2 --ms 3000)
-set_tests_properties(sim/few_pair PROPERTIES TIMEOUT ${sim_seconds} LABELS sim)
-add_test(NAME sim/same_seed_same_run COMMAND sim --seeds 1..20 --twice --ms 2000)
-set_tests_properties(sim/same_seed_same_run PROPERTIES TIMEOUT ${sim_seconds} LABELS "sim;release-only")
+# The tests with the label sim are the gate, except those that are also long. The default tier runs first-seeds.
+function(sim_test name labels)
+    add_test(NAME sim/${name} COMMAND sim ${ARGN} --jobs ${sim_jobs} --keep-going)
+    set(all_labels sim release-only ${labels})
+    set_tests_properties(sim/${name} PROPERTIES TIMEOUT ${sim_seconds} PROCESSORS ${sim_jobs} LABELS "${all_labels}")
+endfunction()
+
+sim_test(first first-seeds --seeds 1..24 --all-count)
+sim_test(stories first-seeds --story all --seeds 1..80)
+sim_test(short "" --seeds 25..64 --all-count)
+sim_test(pair "" --pair --seeds 1..12)
+sim_test(witness "" --witness --seeds 65..76)
+sim_test(outages "" --story outage/,move/,start/,promise/witness/other/api-in/data-both --all-reactions)
+# All ports in the same directions, and all but that of consensus, so that two hosts keep their quorum.
+set(firewalls api-in/data-in/consensus-in api-out/data-out/consensus-out api-both/data-both/consensus-both
+              api-in/data-in/consensus-open api-out/data-out/consensus-open api-open/data-both/consensus-open)
+list(JOIN firewalls , firewalls)
+sim_test(promise "" --story ${firewalls})
+sim_test(same_seed_same_run "" --seeds 1..6 --twice --ms 2000)
+sim_test(every_firewall long --story promise/)
+sim_test(every_choice long --seeds 65..600 --all-count --all-kinds --all-pairs)
+sim_test(more_seeds_twice long --seeds 7..20 --twice --ms 2000)
+
+# Sanitized builds run only these.
 add_test(NAME sim/few COMMAND sim --seeds 1..3 --ms 3000)
-set_tests_properties(sim/few PROPERTIES TIMEOUT ${sim_seconds} LABELS sim)
+add_test(NAME sim/few_pair COMMAND sim --pair --seeds 2..2 --ms 3000)
+set_tests_properties(sim/few sim/few_pair PROPERTIES TIMEOUT ${sim_seconds} LABELS sim)
 
 # Boot storms: the caches' real scheduling and the real tracker, over simulated links.
 add_executable(storm storm/main.c storm/world.c storm/net.c)

@@ -82,7 +82,7 @@ static void try_now(void *arg);
 static void think(struct client *c)
 {
     bool rests = c->habit != HABIT_NONE && c->op != OP_create;
-    uint64_t us = c->unsure ? 0 : world_below(c->w, rests ? REST_US : THINK_US);
+    uint64_t us = c->unsure && !rests ? 0 : world_below(c->w, rests ? REST_US : THINK_US);
     sim_after(c->w->sim, 0, 500 + us, begin, NULL, c);
 }
 

@@ -161,15 +161,15 @@ static void download_end(struct run *r, int status)
     client_end(c, "ok");
 }
 
-/* What rots below the file system after it was verified is found at the next verification only:
- * until then that host itself gives wrong bytes; whoever has them from it must not. */
+/* A host checks what it reads into memory, but the kernel sends from a file without it. So a chunk
+ * that has rotted below the file system since it was verified may leave that way. */
 static bool rot_is_unseen(const struct run *r, size_t from)
 {
     const struct blob *b = content_chunk_at(r->c->content, from);
-    return b != NULL && b->copies[r->h->n].blind_life == r->h->life;
+    return r->unread.file && b != NULL && b->copies[r->h->n].blind_life == r->h->life;
 }
 
-/* The kernel sends from a file without the host, which has verified it when it opened it. */
+/* A host verifies a file when it opens it, and cannot know what happens to it afterwards. */
 static bool damaged_while_open(const struct run *r, size_t from)
 {
     const struct blob *b = content_chunk_at(r->c->content, from);

@@ -169,9 +169,10 @@ extern const char *const sim_pair_names[PAIR_COUNT];
     X(slow_return)   /* an upload waited only briefly for a host that had been down */   \
     X(two_histories) /* the cluster did not form again */                                \
     X(from_trash)    /* the status said no, but a trash still had the image */           \
-    X(rot_is_unseen) /* a host sent a verified chunk that has rotted since */            \
+    X(rot_is_unseen) /* a host sent a verified chunk's file, which had rotted */         \
     X(open_file)     /* a chunk was damaged while its host was sending from that file */ \
     X(partly)        /* the status said so, and all clients or none were served */       \
+    X(mirror_image)  /* the hosts could not tell which of two has the fault */           \
     X(kept_orphans)  /* files went only when the operator removed them */
 enum sim_excuse {
 #define X(name) EXCUSE_##name,

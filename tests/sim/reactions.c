@@ -48,7 +48,8 @@ bool reactions_show(const struct reactions *sum)
             printf(": address, %s", move_cause_reason(c->cause, true));
         }
         putchar('\n');
-        all = all && sum->times[i] > 0;
+        /* Simulated hosts have no Keystone. */
+        all = all && (sum->times[i] > 0 || i == RULE_HOLDER_NO_KEYSTONE);
     }
     return all;
 }

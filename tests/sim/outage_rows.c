@@ -18,16 +18,6 @@ static struct sim_host *other_of(const struct sim_host *h)
 
 /* --- faults that stay ----------------------------------------------------------------------- */
 
-static void cut_from_clients(struct sim_host *h)
-{
-    h->link_down = true;
-}
-
-static void client_vlan_lost(struct sim_host *h)
-{
-    h->vlan_lost = true;
-}
-
 static void data_port_dropped(struct sim_host *h)
 {
     net_firewall(h->w, SIM_PORT_DATA, h->n, BLOCK_IN);
@@ -110,7 +100,7 @@ static void rebooted_survivor(struct sim_host *h)
 
 static void firewall(struct sim_host *h)
 {
-    strike_firewall(h, BLOCK_IN | BLOCK_IN << 2 | BLOCK_IN << 4);
+    strike_firewall(h, FIREWALL_INBOUND);
 }
 
 static void reboot_into_firewall(struct sim_host *h)
@@ -371,7 +361,7 @@ const struct outage outages[] = {
     FAULT("crash", strike_unplug, "crashes"),
     FAULT("hang", strike_hang, "hangs"),
     FAULT("cut_from_hosts", strike_cut_off, "is cut off from the other hosts"),
-    FAULT("cut_from_clients", cut_from_clients, "loses its link to the clients"),
+    FAULT("cut_from_clients", strike_cut_from_clients, "loses its link to the clients"),
     FAULT("full_system_disk", strike_fill_system_disk, "has a full system disk"),
     FAULT("full_image_disk", strike_fill_image_disks, "has a full image disk"),
     FAULT("failed_image_disk", strike_fail_image_disks, "has a failed image disk"),
@@ -385,7 +375,7 @@ const struct outage outages[] = {
     FAULT("consensus_port_out", consensus_port_out, "has its consensus port dropped by a firewall"),
     FAULT("consensus_port_both", consensus_port_both,
           "has its consensus port dropped by a firewall"),
-    FAULT("client_vlan_lost", client_vlan_lost, "loses the clients' VLAN, and keeps its link"),
+    FAULT("client_vlan_lost", strike_lose_vlan, "loses the clients' VLAN, and keeps its link"),
     FAULT("api_port_dropped", strike_close_api, "has its API port dropped by a firewall"),
     FAULT("reboot_into_firewall", reboot_into_firewall, "reboots into an inbound firewall"),
     FAULT("firewall", firewall, "gets such a firewall or another address while it runs"),

@@ -1,5 +1,7 @@
 #include "promise.h"
 
+#include <string.h>
+
 #include "tessera/base/str.h"
 #include "visits.h"
 
@@ -37,6 +39,20 @@ static const struct visit *try_round(struct world *w, const struct promise *p)
     return visit_await(w, again) ? NULL : again;
 }
 
+/* If two hosts do not reach each other's API, either may have the firewall. guarantees.md names
+ * this limit, and says that the status then admits its doubt. */
+static bool is_mirror_image(struct world *w)
+{
+    struct sim_host *holder = &w->hosts[w->holder];
+    if (!w->pair || !holder->api_closed || !w->blocked[SIM_PORT_API][1][2] ||
+        !w->blocked[SIM_PORT_API][2][1]) {
+        return false;
+    }
+    json_auto_t *status = operator_ask(holder, "status", NULL);
+    const json_t *address = json_obj(json_obj(status, "service"), "address");
+    return strcmp(json_str_or(address, "answer", ""), "partly") == 0;
+}
+
 void promise_check(struct world *w, const struct promise *p)
 {
     static const char *const requests[] = {"a login", "a download", "an upload"};
@@ -50,6 +66,9 @@ void promise_check(struct world *w, const struct promise *p)
         uint64_t began_ms = world_ms(w);
         const struct visit *failed = try_round(w, p);
         if (failed != NULL && began_ms >= due_ms) {
+            if (world_excuse(w, EXCUSE_mirror_image, is_mirror_image(w))) {
+                return;
+            }
             world_fail(w, "a half-broken host is worse than a dead one: after %llu s, %s fails: %s",
                        (unsigned long long)(began_ms - p->struck_ms) / 1000, requests[failed->kind],
                        failed->why);

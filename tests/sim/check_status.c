@@ -81,6 +81,25 @@ static bool came_from_trash(const struct visit *v)
     return somewhere && !copy_exists(v->h, manifest);
 }
 
+static bool blocked_both_ways(const struct world *w, enum sim_port port)
+{
+    return w->blocked[port][1][2] && w->blocked[port][2][1];
+}
+
+/* One of two hosts has lost the quorum to its own firewall, which also drops clients. If the other
+ * host cannot tell it so, it looks like an idle survivor. guarantees.md names these two cases. */
+static bool looks_like_survivor(const struct sim_host *h)
+{
+    const struct world *w = h->w;
+    if (!w->pair || !h->api_closed ||
+        !(w->blocked[SIM_PORT_CONSENSUS][1][2] || w->blocked[SIM_PORT_CONSENSUS][2][1])) {
+        return false;
+    }
+    bool has_fenced = w->hooks != 0 && !w->hosts[3 - h->n].has_power;
+    return blocked_both_ways(w, SIM_PORT_DATA) ||
+           (has_fenced && blocked_both_ways(w, SIM_PORT_API));
+}
+
 /* @failure NULL: it has worked. @v NULL: the action is the address. */
 static void compare(const struct sample *s, const struct visit *v, const char *failure,
                     struct round *round)
@@ -94,6 +113,8 @@ static void compare(const struct sample *s, const struct visit *v, const char *f
     if (strcmp(answer, "partly") == 0) {
         round->said_partly[action] = true;
     } else if (strcmp(answer, worked ? "yes" : "no") != 0 &&
+               !world_excuse(s->h->w, EXCUSE_mirror_image,
+                             !s->reached && looks_like_survivor(s->h)) &&
                !world_excuse(s->h->w, EXCUSE_from_trash,
                              worked && action == VISIT_DOWNLOAD && came_from_trash(v))) {
         (void)snprintf(round->why, WHY, "host %u says %s for %s (%s), and a client gets: %s",

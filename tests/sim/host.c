@@ -81,9 +81,28 @@ struct sim_host *host_ahead(struct world *w)
 
 /* --- listening in on consensus -------------------------------------------------------------- */
 
+/* A host that went back has forgotten entries, and may help to elect a leader that lacks them.
+ * Another host that has applied them is then outvoted, although its own log is good. */
+static struct {
+    uint64_t applied;
+    uint64_t outvoted_id; /* the incarnation to which that has happened */
+} seen[SIM_HOSTS_MAX + 1];
+
+static void note_outvoted(const struct sim_host *leader)
+{
+    const struct world *w = leader->w;
+    for (unsigned n = 1; w->rolled_back && n <= w->host_count; n++) {
+        if (n != leader->n && seen[n].applied >= consensus_applied(leader->consensus)) {
+            seen[n].outvoted_id = w->hosts[n].raft_id;
+        }
+    }
+}
+
 static bool may_be_damaged(struct sim_host *h)
 {
-    return h->rotten || world_excuse(h->w, EXCUSE_rollback_stop, h->went_back);
+    bool outvoted = h->w->voted_twice || seen[h->n].outvoted_id == h->raft_id;
+    return h->rotten || world_excuse(h->w, EXCUSE_rollback_stop, h->went_back) ||
+           world_excuse(h->w, EXCUSE_two_histories, outvoted);
 }
 
 static void on_fatal(void *host, int code, const char *reason)
@@ -107,6 +126,7 @@ static void on_leader(void *host, uint64_t term)
     h->led_term = term;
     world_note(h->w, "host %u leads term=%llu", h->n, (unsigned long long)term);
     check_leader(h, term);
+    note_outvoted(h);
     h->process->events.on_leader(host, term);
 }
 
@@ -120,6 +140,7 @@ static void on_lost(void *host)
 
 static void on_applied(void *host, uint64_t index)
 {
+    seen[sim_host_of(host)->n].applied = index;
     check_applied(sim_host_of(host), index);
 }
 

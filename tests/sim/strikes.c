@@ -100,6 +100,9 @@ void mend_ports(struct sim_host *h)
     for (enum sim_port port = 0; port < SIM_PORTS; port++) {
         net_firewall(h->w, port, h->n, 0);
     }
+    for (unsigned n = 1; n <= h->w->host_count; n++) { /* such a rule is another host's */
+        net_block(h->w, SIM_PORT_API, h->n, n, h->w->hosts[n].api_closed);
+    }
 }
 
 void mend_way_to_clients(struct sim_host *h)

@@ -17,7 +17,7 @@ struct urgency urgency_of(const struct urgency_facts *facts, const struct image_
             drains = drains || image_hosts_contain(&facts->leaving, host);
         }
     }
-    /* A move that is called off during its seal leaves a replica that no record names. Nobody
+    /* A move that is canceled during its seal leaves a replica that no record names. Nobody
      * relies on that one, so it is still a move when it is resumed. */
     bool relied_on = damaged && image_hosts_contain(&image->present, facts->self);
     if (!relied_on && wanted > 0 && good >= wanted) {

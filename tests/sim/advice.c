@@ -9,12 +9,13 @@
 #include "strikes.h"
 #include "tessera/model/warning_codes.h"
 
-enum { AGAIN_MS = 2000, ADVICE_MS = 90000 };
+enum { START_MS = 10, AGAIN_MS = 2000, ADVICE_MS = 90000 };
 
 /* "Start the host. If it runs, check the network to the other hosts." */
 static void start_or_reconnect(struct sim_host *h)
 {
-    if (host_runs(h)) {
+    bool waits_to_rejoin = h->process != NULL && !h->up;
+    if (host_runs(h) || waits_to_rejoin) {
         mend_network(h);
     } else {
         mend_process(h);
@@ -113,6 +114,7 @@ void advice_follow(struct world *w)
         }
         for (unsigned n = 1; n <= w->host_count; n++) {
             read_status(&w->hosts[n]);
+            world_for(w, START_MS); /* or a host that was just started would seem to be off */
         }
         world_for(w, AGAIN_MS);
     } while (!check_status_agrees_once(w));

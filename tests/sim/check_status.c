@@ -95,9 +95,11 @@ static bool looks_like_survivor(const struct sim_host *h)
         !(w->blocked[SIM_PORT_CONSENSUS][1][2] || w->blocked[SIM_PORT_CONSENSUS][2][1])) {
         return false;
     }
-    bool has_fenced = w->hooks != 0 && !w->hosts[3 - h->n].has_power;
-    return blocked_both_ways(w, SIM_PORT_DATA) ||
-           (has_fenced && blocked_both_ways(w, SIM_PORT_API));
+    const struct sim_host *other = &w->hosts[3 - h->n];
+    bool has_fenced = w->hooks != 0 && (!other->up || h->lineage.count > other->lineage.count);
+    /* Beside a release before 0.7.0, a host fences after four seconds, before any probe tells. */
+    bool was_not_told = blocked_both_ways(w, SIM_PORT_API) || w->older_host != 0;
+    return blocked_both_ways(w, SIM_PORT_DATA) || (has_fenced && was_not_told);
 }
 
 /* @failure NULL: it has worked. @v NULL: the action is the address. */

@@ -18,7 +18,8 @@ Since a853281d there is a sixth:
 
   copies    one host with an image that can be undeleted and one that it mirrors; beside it a backup directory with their data
 
-Since 735f0e06, `copies` also has settings that the cluster stores, and the mirror's pairs of projects.
+Since 735f0e06, `copies` also has settings that the cluster stores, and the mirror's pairs of projects. Since c65db05a, it has
+snapshots that share blocks with a deleted one.
 
 Each has `answers.json`: what every account got for every path, and the digest of every image's data. test_stored.py opens
 all archives with the present programs and asks again. To add the archive of a version, give its programs:
@@ -39,7 +40,7 @@ import tempfile
 import time
 
 import lib
-from lib import caches, mirrors, netlab, privileges
+from lib import caches, mirrors, netlab, nights, privileges
 
 FOLDER = os.path.join(lib.ROOT, "tests", "scenario", "stored")
 PLACE = "@DIR@"  # stands for the folder in the files of the archive
@@ -372,10 +373,23 @@ def settings_and_pairs(cluster):
                 "pairs": client.call("GET", "/v1/project-pairs").json()}
 
 
+def shared_snapshots(cluster, maker):
+    """Four nights of a server, of which the first is deleted. Returns the ids of the others."""
+    nights.turn_on(nights.operator(cluster))
+    server, disk, images = lib.new_id(), bytearray(pattern(5 * lib.MIB + 512)), []
+    for night in range(4):
+        for at in (50_000 + 9000 * night, 4 * lib.MIB + 20_000 * night):
+            disk[at:at + 7] = b"night %d" % night
+        images.append(maker.image("backup", bytes(disk), instance_uuid=server, image_type="backup"))
+    maker.call("DELETE", f"/v2/images/{images[0]}", account="demo")
+    return images[1:]
+
+
 def copies(cluster):
     """Leaves a deleted image, a mirrored one, and a backup directory in the cluster's folder."""
     name, credential = cluster.names()[0], fill(cluster)
     maker = Maker(cluster, name)
+    snapshots = shared_snapshots(cluster, maker)
     lib.wait_for(lambda: command(cluster, "config", "set", "delete_delay", "7d")[0] == 0, 30)
     for setting in STORED_SETTINGS.items():
         must(cluster, name, "config", "set", *setting)
@@ -387,7 +401,7 @@ def copies(cluster):
     if code != 0:
         raise lib.ClusterFailure(said)
     must(cluster, name, "backup", "create", "--data", "--init", "--with-secrets", f"{cluster.dir}/backups")
-    return {"accounts": read_all(cluster, name), "credential": credential, "deleted": deleted, "mirrored": mirrored,
+    return {"accounts": read_all(cluster, name), "credential": credential, "deleted": deleted, "mirrored": mirrored, "snapshots": snapshots,
             "settings_and_pairs": settings_and_pairs(cluster), "clock": int(time.time()) - PAST_SECONDS}
 
 

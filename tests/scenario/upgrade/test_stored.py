@@ -12,7 +12,7 @@ import tempfile
 import time
 
 import lib
-from lib import caches, mirrors, privileges, stored
+from lib import caches, mirrors, nights, privileges, stored
 
 SLOW = True
 ARCHIVES_AT_ONCE = 3
@@ -125,6 +125,9 @@ def files(results, archive):
 
 def has_copies(cluster, results, what, expected):
     finds_all(cluster, results, what, expected)
+    with lib.Client(cluster, "host1") as admin:
+        for image in expected.get("snapshots", []):
+            results.check("a snapshot still shares its blocks", nights.is_mapped(admin.call, image))
     if "settings_and_pairs" in expected:
         results.equal("its stored settings and pairs of projects are the same",
                       stored.lost(expected["settings_and_pairs"], stored.settings_and_pairs(cluster)), [])

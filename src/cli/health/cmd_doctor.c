@@ -11,7 +11,6 @@
 #include "cli/health/checklist.h"
 #include "cli/health/commands.h"
 #include "cli/health/doctor.h"
-#include "cli/help/pages.h"
 #include "cli/volume/commands.h"
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/need.h"
@@ -205,7 +204,6 @@ static void tell(const struct doctor *d, const json_t *status)
         (void)printf("%s: %s\n    %s\n", json_str_or(f, "code", "?"), json_str_or(f, "text", ""),
                      json_str_or(f, "remedy", ""));
     }
-    pages_hint(d->findings);
     if (json_array_size(d->findings) == 0 && cmd_status_is_cache(status)) {
         (void)puts("nothing is wrong: the certificate, clock and disk of this cache, and the ports "
                    "of its image hosts were checked");

@@ -6,7 +6,6 @@
 #include "cli/cli.h"
 #include "cli/disk/commands.h"
 #include "cli/health/commands.h"
-#include "cli/help/pages.h"
 #include "cli/health/rest.h"
 #include "cli/host/hosts.h"
 #include "cli/terminal/table.h"
@@ -315,7 +314,6 @@ static void print_advice(const json_t *s)
             (void)printf("    %s\n", json_str(w, "remedy"));
         }
     }
-    pages_hint(json_arr(s, "warnings"));
     json_array_foreach(json_arr(s, "notes"), i, w)
     {
         (void)printf("\nNote: %s.\n", json_str_or(w, "text", ""));

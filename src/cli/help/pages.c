@@ -72,19 +72,3 @@ int pages_print(const char *name)
     (void)fclose(page);
     return failed ? CLI_FAILED : CLI_OK;
 }
-
-void pages_hint(const json_t *warnings)
-{
-    if (isatty(STDOUT_FILENO) != 1) {
-        return;
-    }
-    for (size_t i = 0; i < json_array_size(warnings); i++) {
-        const char *remedy = json_str_or(json_array_get(warnings, i), "remedy", "");
-        const char *page = strstr(remedy, folder);
-        if (page != NULL && pages_is_name(page) && strstr(remedy, "help docs/") == NULL) {
-            (void)fprintf(stderr, "To read a page of the manual here, run `tessera help %.*s`.\n",
-                          name_length(page), page);
-            return;
-        }
-    }
-}

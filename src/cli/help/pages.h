@@ -3,14 +3,11 @@
 #ifndef CLI_HELP_PAGES_H
 #define CLI_HELP_PAGES_H
 
-#include <jansson.h>
 #include <stdbool.h>
 
 /* Whether @word names a page, as "docs/disks.md" and "disks.md#compression" do. */
 bool pages_is_name(const char *word);
 /* Prints that page, and returns the command's exit code. */
 int pages_print(const char *name);
-/* If one of @warnings refers to a page, this tells a person at a terminal how to open it. */
-void pages_hint(const json_t *warnings);
 
 #endif

@@ -293,7 +293,7 @@ struct err;
     X(stale_rights_max, DURATION, "5min", 0, 3650 * CONFIG_DAY, "time", ACCESS, LIVE, \
       "How long a host without a quorum relies on the access rights that it knows. After that it serves public images only. It accepts no logins. With survivor_serves, the survivor of two hosts does accept them, and has this limit only if you set it.") \
     X(verify_reads, CHOICE, "cached", 0, 16, "cached|always", CLUSTER, RESTART, \
-      "cached: a chunk that was verified within 24 hours and has not changed since is sent without another check. always: each chunk is checked each time.") \
+      "cached: a chunk that was verified within 24 hours and has not changed since is checked only by its CRC32C. always: each chunk is hashed each time.") \
     X(election_ms, DURATION, "500ms", 50, CONFIG_MINUTE, "time", FILES, RESTART, \
       "How long a follower hears nothing from the leader before it stands for election.") \
     X(heartbeat_ms, DURATION, "50ms", 5, 10 * CONFIG_SECOND, "time", FILES, RESTART, \

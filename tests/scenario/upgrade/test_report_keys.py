@@ -75,4 +75,4 @@ def full_host_under_an_older_leader(site, results):
 if __name__ == "__main__":
     if not privileges.missing("mounts"):
         debian.own_mounts()
-    raise SystemExit(machines.run("report_keys", each_key_has_one_writer, refused_upload_on_two_hosts, full_host_under_an_older_leader))
+    raise SystemExit(machines.run("report_keys", each_key_has_one_writer, refused_upload_on_two_hosts, *([full_host_under_an_older_leader] if lib.LONG else [])))

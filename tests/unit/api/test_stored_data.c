@@ -405,13 +405,13 @@ static void administrators_see_where_data_is_and_what_it_is(void **state)
     char manifest[80];
     snprintf(manifest, sizeof(manifest), "%s", json_str_or(a->body, "manifest", ""));
     snprintf(path, sizeof(path), "/v1/images/%s/verify", id);
-    check_int(
-        call("POST", path, admin(), "{'host':'holder','from':7,'quick':true,'job':{'id':'j'}}")
-            ->status,
-        200);
+    check_int(call("POST", path, admin(),
+                   "{'host':'holder','from':7,'quick':true,'run':5,'job':{'id':'j'}}")
+                  ->status,
+              200);
     snprintf(want, sizeof(want),
              "replica.check {\"from\":7,\"host\":1,\"job\":{\"id\":\"j\",\"subject\":\"x\"},"
-             "\"manifest\":\"%s\",\"quick\":true}",
+             "\"manifest\":\"%s\",\"quick\":true,\"walk\":5}",
              manifest);
     check_str(asked, want);
     get(admin(), 404, "/v1/images/none/inspect");

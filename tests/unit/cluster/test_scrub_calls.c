@@ -461,11 +461,12 @@ static void older_hosts_are_never_sent_a_format(void **state)
 static void near_and_living_hosts_are_read_first(void **state)
 {
     (void)state;
-    static const struct placement_host hosts[] = {{.id = 1, .zone = "a", .up = true},
-                                                  {.id = 2, .zone = "b", .up = true},
-                                                  {.id = 3, .zone = "a", .up = false},
-                                                  {.id = 4, .zone = "a", .up = true},
-                                                  {.id = 5, .zone = "b", .up = true}};
+    static const struct placement_host hosts[] = {
+        {.id = 1, .zone = "a", .up = true, .image_role = true},
+        {.id = 2, .zone = "b", .up = true, .image_role = true},
+        {.id = 3, .zone = "a", .up = false, .image_role = true},
+        {.id = 4, .zone = "a", .up = true, .image_role = true},
+        {.id = 5, .zone = "b", .up = true, .image_role = true}};
     static const struct {
         uint64_t self, in[6], out[6];
         const char *zone;

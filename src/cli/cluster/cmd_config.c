@@ -222,7 +222,12 @@ int cmd_config_set(struct cli *cli)
                       s->name);
         return CLI_REFUSED;
     }
-    return put(cli);
+    int rv = put(cli);
+    if (rv == CLI_OK && cli->argc == 1) {
+        (void)fprintf(stderr, "tessera: warning: no value was given, so %s was cleared\n",
+                      cli->argv[0]);
+    }
+    return rv;
 }
 
 int cmd_config_unset(struct cli *cli)

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 
+#include "cli/image/deleted.h"
 #include "cli/image/images.h"
 #include "cli/image/kind.h"
 #include "cli/image/nova.h"
@@ -71,7 +72,7 @@ static void note_server(void *arg, const json_t *server)
     }
 }
 
-static int note_image(struct cli *cli, json_t *image, void *arg)
+static int note_parts(struct cli *cli, const json_t *image, void *arg)
 {
     static const char *const parts[][2] = {{"ramdisk_id", "ramdisk"}, {"kernel_id", "kernel"}};
     struct in_use *use = arg;
@@ -85,6 +86,11 @@ static int note_image(struct cli *cli, json_t *image, void *arg)
     return CLI_OK;
 }
 
+static int note_image(struct cli *cli, json_t *image, void *arg)
+{
+    return note_parts(cli, image, arg);
+}
+
 bool in_use_ask(struct cli *cli, struct in_use *use)
 {
     if (use->known || use->why.code != 0) {
@@ -96,7 +102,9 @@ bool in_use_ask(struct cli *cli, struct in_use *use)
     if (nova_each_server(cli, note_server, use, &use->why) != 0) {
         return false;
     }
-    use->known = images_walk_all(cli, note_image, use) == CLI_OK;
+    /* An image that can be undeleted still needs its kernel. */
+    use->known = images_walk_all(cli, note_image, use) == CLI_OK &&
+                 deleted_each(cli, note_parts, use) == CLI_OK;
     if (!use->known) {
         (void)err_set(&use->why, TSR_EUNAVAILABLE, "the list of all images cannot be read");
     }

@@ -341,7 +341,9 @@ static void *look_up(void *arg)
         int rv = get(&l->caller, path, LOOKUPS_MS, &answer, &err);
         const json_t *server = json_obj(answer, "server");
         if (rv != 0) {
-            l->err = l->caller.status == 404 ? l->err : err;
+            /* Any other 404 comes from a wrong address, and says nothing about the server. */
+            bool gone = l->caller.status == 404 && json_obj(answer, "itemNotFound") != NULL;
+            l->err = gone ? l->err : err;
         } else if (nova_is_shelved(server)) {
             l->servers[i].shelved = true;
         } else if (server == NULL) {

@@ -99,11 +99,13 @@ static void drop_columns(const struct table *t, size_t *width, size_t screen)
     }
 }
 
-/* Ids and the names of settings and limits are copied from the screen, so they stay whole. */
+/* Ids and the names of settings and limits are copied from the screen, so they stay whole. So does
+ * the time of creation, which alone tells a server's nights apart. */
 static bool may_be_cut(const struct table *t, size_t column)
 {
     const char *title = t->cells[column];
-    return strcmp(title, "ID") != 0 && strcmp(title, "SETTING") != 0 && strcmp(title, "LIMIT") != 0;
+    return strcmp(title, "ID") != 0 && strcmp(title, "SETTING") != 0 &&
+           strcmp(title, "LIMIT") != 0 && strcmp(title, "CREATED") != 0;
 }
 
 /* Cuts the widest texts until a row has one line. */

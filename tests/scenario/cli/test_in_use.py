@@ -86,6 +86,20 @@ def scripts(results, admin, nova):
         results.equal(f"a purge with {options}", sorted(i["name"] for i in json.loads(admin(f"tessera image purge {options} --yes --json"))), purged)
 
 
+def doubts(results, admin, nova):
+    for fault, warns in ((None, False), ((404, {}), True)):
+        nova.fault = lambda path, fault=fault: fault
+        said = admin.run("tessera image delete --kind snapshot --dry-run").stderr
+        results.equal(f"only a 404 that is not Nova's gets a warning: {fault}", "if it was renamed" in said, warns)
+    nova.fault = lambda path: None
+    admin("tessera image set with-kernel --name the-nightly-backup-of-a-server-with-a-kernel")
+    admin("tessera image delete the-nightly-backup-of-a-server-with-a-kernel --yes")
+    results.equal("an image that can be undeleted keeps its kernel in use", admin.names("--unused"), ["idle", "nightly"])
+    created = json.loads(admin("tessera image list --deleted --json"))
+    shown = admin("COLUMNS=80 tessera image list --deleted")
+    results.check("a long name does not cut the time of creation", all(e.get("image", e)["created_at"] in shown for e in created), shown)
+
+
 def many(results, admin, nova):
     nova.page = 1000
     for n in range(10_000):
@@ -109,9 +123,9 @@ def body(cluster, results):
         plain.refused(f"{local} --unused --yes", 3, "login")
         results.check("at the socket they say that it was not asked", "Nova was not asked" in declined(plain, f"{local} idle"))
         known(results, admin)
-        for step in (unknown, scripts, many):
+        for step in (unknown, scripts, doubts, many):
             step(results, admin, nova)
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("in_use", body, hosts=1))
+    raise SystemExit(lib.run_test("in_use", body, hosts=2))

@@ -42,7 +42,7 @@ class FakeNova(http.server.ThreadingHTTPServer):
         if what == "os-services":
             return 200, {"services": [{"status": "enabled"}]}
         if what != "servers/detail":
-            return next(((200, {"server": s}) for s in self.servers[region] if what == f"servers/{s['id']}"), (404, {}))
+            return next(((200, {"server": s}) for s in self.servers[region] if what == f"servers/{s['id']}"), (404, {"itemNotFound": {}}))
         servers = [s for s in self.servers[region] if "all_tenants" in query and (s["status"] == "SOFT_DELETED") == ("deleted" in query)]
         start = [s["id"] for s in servers].index(query["marker"]) + 1 if "marker" in query else 0
         page = servers[start:start + self.page]

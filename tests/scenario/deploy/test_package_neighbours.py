@@ -82,7 +82,7 @@ def main():
         old = pack(pathlib.Path(release("0.8.0")).parents[2], release("0.8.0"), f"{work}/old")
         new = pack(lib.ROOT, lib.BIN, f"{work}/new")
         next_version(new, later)
-        base.install("systemd-sysv", "dbus", "iproute2", "rpm", "needrestart", "firewalld", *glob.glob(f"{new}/tessera-[cs]*.deb"))
+        base.install("systemd-sysv", "dbus", "iproute2", "netbase", "rpm", "needrestart", "firewalld", *glob.glob(f"{new}/tessera-[cs]*.deb"))
         base.run("dpkg", "--purge", "tessera-server", "tessera-client")  # their libraries stay
         with debian.System(base.release, base) as system:
             with_rpm(system, results, old, new)

@@ -35,4 +35,4 @@ def body(cluster, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("links_ipxe", body, hosts=1, plain=True))
+    raise SystemExit(lib.run_test("links_ipxe", body, hosts=2, plain=True))

@@ -89,7 +89,7 @@ def body(keystone, service, cluster, results):
 def main():
     with RealKeystone() as keystone:
         service = keystone.service_user(roles=("service",))
-        return lib.run_test("links_keystone", lambda *given: body(keystone, service, *given), hosts=1,
+        return lib.run_test("links_keystone", lambda *given: body(keystone, service, *given), hosts=2,
                             settings=keystone.settings(keystone_cache_ms="1s", keystone_timeout_ms="30s"))
 
 

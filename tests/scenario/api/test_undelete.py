@@ -244,4 +244,4 @@ def older_release(site, results):
 
 if __name__ == "__main__":
     stories = [kept_like_others, after_a_restore, after_the_loss_of_all_hosts, clock_set_ahead, *([older_release] if os.environ.get("LONG") else [])]
-    raise SystemExit(lib.run_test("undelete", clients, hosts=1) | machines.run("undelete hosts", *stories))
+    raise SystemExit(lib.run_test("undelete", clients, hosts=2) | machines.run("undelete hosts", *stories))

@@ -110,4 +110,4 @@ def test(cluster, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("test_cache_answers", test, hosts=1, settings={"cors_origins": "https://dashboard.example"}))
+    raise SystemExit(lib.run_test("test_cache_answers", test, hosts=2, settings={"cors_origins": "https://dashboard.example"}))

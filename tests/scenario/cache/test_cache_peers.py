@@ -44,4 +44,4 @@ def body(cluster, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test(os.path.basename(__file__), body, hosts=1))
+    raise SystemExit(lib.run_test(os.path.basename(__file__), body, hosts=2))

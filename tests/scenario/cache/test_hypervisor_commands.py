@@ -74,4 +74,4 @@ def test(cluster, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("hypervisor_commands", test, hosts=1))
+    raise SystemExit(lib.run_test("hypervisor_commands", test, hosts=2))

@@ -114,4 +114,4 @@ def body(cluster, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("migrate_checks", body, hosts=1))
+    raise SystemExit(lib.run_test("migrate_checks", body, hosts=2))

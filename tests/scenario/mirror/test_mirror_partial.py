@@ -14,7 +14,7 @@ def must(site, *words):
 
 
 def body(first, results):
-    with lib.Cluster(hosts=1) as second, Site(first) as a, Site(second) as b:
+    with lib.Cluster(hosts=2) as second, Site(first) as a, Site(second) as b:
         forth, back = Mirror(first, second, first.host("host1")["api_url"]), Mirror(second, first, second.host("host1")["api_url"])
         heir, friend = a.project("heir"), a.project("friend")
         b.project("heir")
@@ -50,4 +50,4 @@ def body(first, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("mirror_partial", body, hosts=1))
+    raise SystemExit(lib.run_test("mirror_partial", body, hosts=2))

@@ -178,4 +178,4 @@ if __name__ == "__main__":
     SERVER.handle_error = lambda *_: None  # a host hangs up when it refuses the data
     threading.Thread(target=SERVER.serve_forever, daemon=True).start()
     SETTINGS = {"import_addresses_allowed": "127.0.0.1/32", "import_ports": str(SERVER.server_address[1])}
-    raise SystemExit(lib.run_test("changed_disks", body, hosts=1, settings=SETTINGS))
+    raise SystemExit(lib.run_test("changed_disks", body, hosts=2, settings=SETTINGS))

@@ -54,4 +54,4 @@ def run(cluster, results):
 
 
 if __name__ == "__main__":
-    sys.exit(lib.run_test("test_horizons_uploads", run, hosts=1))
+    sys.exit(lib.run_test("test_horizons_uploads", run, hosts=2))

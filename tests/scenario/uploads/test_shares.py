@@ -143,6 +143,6 @@ def body(cluster, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("shares", body, hosts=1, settings={
+    raise SystemExit(lib.run_test("shares", body, hosts=2, settings={
         "import_ports": str(importing.serve(Endless)), "import_addresses_allowed": "127.0.0.1/32",
         "cpu_threads": "1"}))  # so that the crowds last on a large machine, too

@@ -56,4 +56,4 @@ def run(cluster, results):
 
 
 if __name__ == "__main__":
-    sys.exit(lib.run_test("test_staged_archive", run, hosts=1))
+    sys.exit(lib.run_test("test_staged_archive", run, hosts=2))

@@ -96,7 +96,7 @@ def check_stored(cluster, results, routes, samples):
     results.check("image show and image list report it", "its end is missing" in routes.tessera("image", "show", cut)[1] and
                   cut in routes.tessera("image", "list", "--wrong-format")[1])
     routes.client.patch(images["an error text"]["id"], [{"op": "remove", "path": "/tessera_data_is"}])  # as Glance has it
-    with lib.Cluster(hosts=1) as new, lib.Client(new, new.names()[0]) as there:
+    with lib.Cluster(hosts=2) as new, lib.Client(new, new.names()[0]) as there:
         config = clouds(new.dir, old=routes.environment)
         plan = migrate(new, config, "--plan")[1]
         results.check("the plan of a migration names those that are cut off", cut in plan and "150000 bytes are missing" in plan, plan)
@@ -228,4 +228,4 @@ if __name__ == "__main__":
     SERVER.handle_error = lambda *_: None  # a host hangs up when it refuses the data
     threading.Thread(target=SERVER.serve_forever, daemon=True).start()
     SETTINGS = {"import_addresses_allowed": "127.0.0.1/32", "import_ports": str(SERVER.server_address[1]), "locations_by_owners": "yes"}
-    raise SystemExit(lib.run_test("test_verdicts", body, hosts=1, settings=SETTINGS))
+    raise SystemExit(lib.run_test("test_verdicts", body, hosts=2, settings=SETTINGS))

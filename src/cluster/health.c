@@ -116,6 +116,21 @@ void health_forget_all(struct cluster *c)
     clear(c->health);
 }
 
+/* A host whose links keep flapping gets single reports through, but no data. If each of them made
+ * it count as up again, uploads would wait for it in vain. So after two brief returns, a host that
+ * is down must first report steadily. */
+enum { STEADY_MS = 2000, FLAPS_MAX = 2 };
+
+static void count_flaps(struct host_seen *s, uint64_t now)
+{
+    if (s->report_ms == 0 || now - s->report_ms >= STEADY_MS) {
+        s->flaps += s->report_ms != 0 && s->report_ms - s->steady_ms < STEADY_MS;
+        s->steady_ms = now;
+    } else if (now - s->steady_ms >= STEADY_MS) {
+        s->flaps = 0;
+    }
+}
+
 void health_heard(struct cluster *c, struct host_seen *s)
 {
     uint64_t now = cluster_now(c);
@@ -123,6 +138,7 @@ void health_heard(struct cluster *c, struct host_seen *s)
     if (now - heard_before_ms >= c->o.suspect_ms) {
         s->back_ms = now;
     }
+    count_flaps(s, now);
     s->report_ms = now;
     if (!s->report.cannot.commit) {
         s->unable_ms = 0;
@@ -263,7 +279,7 @@ static bool assess(struct cluster *c, const struct host *host)
     bool leaves = pair_host_leaves(c, id);
     if (up && (leaves || (silent && !moves_is_cut_off(c)))) {
         set_state(c, s, host, "down");
-    } else if (!up && !leaves && health_fresh(c, id)) {
+    } else if (!up && !leaves && health_fresh(c, id) && (id == c->o.self || s->flaps < FLAPS_MAX)) {
         set_state(c, s, host, "up");
     }
     if (health_fresh(c, id)) {

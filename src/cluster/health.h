@@ -18,6 +18,8 @@ struct host_seen {
     /* Silence counts from here or from report_ms, whichever is later (leading.h). */
     uint64_t first_ms;
     uint64_t back_ms;       /* when its reports came again after a silence; 0: there was none */
+    uint64_t steady_ms;     /* since when its reports have come without a gap of two seconds */
+    unsigned flaps;         /* how often in a row it has fallen silent just after its return */
     uint64_t unable_ms;     /* since when it reports that it cannot commit; 0: it can */
     uint64_t state_sent_ms; /* when the command that it is up or down was last submitted */
 };

@@ -119,12 +119,13 @@ void health_forget_all(struct cluster *c)
 /* A host whose links keep flapping gets single reports through, but no data. If each of them made
  * it count as up again, uploads would wait for it in vain. So after two brief returns, a host that
  * is down must first report steadily. */
-enum { STEADY_MS = 2000, FLAPS_MAX = 2 };
+enum { STEADY_MS = 2000, FLAPS_MAX = 2, OUTAGE_MS = 60000 };
 
 static void count_flaps(struct host_seen *s, uint64_t now)
 {
     if (s->report_ms == 0 || now - s->report_ms >= STEADY_MS) {
-        s->flaps += s->report_ms != 0 && s->report_ms - s->steady_ms < STEADY_MS;
+        bool was_brief = s->report_ms != 0 && s->report_ms - s->steady_ms < STEADY_MS;
+        s->flaps = was_brief && now - s->report_ms < OUTAGE_MS ? s->flaps + 1 : 0;
         s->steady_ms = now;
     } else if (now - s->steady_ms >= STEADY_MS) {
         s->flaps = 0;

@@ -315,7 +315,7 @@ static int run_removal(struct cli *cli, const struct verb *verb)
         impact_tell_space(cli, images, verb == &purge);
     }
     if (any && (dry_run || asks)) {
-        impact_tell_servers(cli, &use, images, asks ? cli_confirm_stream() : stderr);
+        impact_tell_servers(cli, &use, images, filtered, asks ? cli_confirm_stream() : stderr);
     }
     if (dry_run) {
         return end_dry_run(cli, images);

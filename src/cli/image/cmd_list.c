@@ -8,6 +8,7 @@
 #include "cli/image/images.h"
 #include "cli/image/order.h"
 #include "cli/image/project.h"
+#include "cli/image/short_id.h"
 #include "cli/image/wrong_format.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
@@ -16,6 +17,8 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/width.h"
+
+enum { OTHER_COLUMNS = 73 }; /* the width of a list without ids and names */
 
 /* --- printing ------------------------------------------------------------------------------- */
 
@@ -41,49 +44,14 @@ static void print_wrong(struct cli *cli, const json_t *list)
     table_print(t);
 }
 
-static const char *id_end(const json_t *image, size_t length)
-{
-    const char *id = json_str_or(image, "id", "");
-    return strlen(id) > length ? id + strlen(id) - length : id;
-}
-
-/* The shortest end of the ids that tells the images apart. Their start would not, because it is the
- * time at which they were made. Each length begins behind a hyphen, or within the last group. */
-static size_t short_id_length(const json_t *images)
-{
-    static const size_t lengths[] = {8, 12, 17, 22, 27};
-    for (size_t n = 0; n < array_len(lengths); n++) {
-        json_auto_t *seen = json_object();
-        for (size_t i = 0; i < json_array_size(images); i++) {
-            (void)json_set_bool(seen, id_end(json_array_get(images, i), lengths[n]), true);
-        }
-        if (json_object_size(seen) == json_array_size(images)) {
-            return lengths[n];
-        }
-    }
-    return UUID_TEXT;
-}
-
-/* Every command takes the end of an id, so ids yield their room on a narrow terminal. */
-static size_t id_length(const json_t *images)
-{
-    enum { OTHER_COLUMNS = 73 };
-    size_t screen = table_screen_width(), widest = 0;
-    for (size_t i = 0; i < json_array_size(images); i++) {
-        size_t width = text_width(json_str_or(json_array_get(images, i), "name", ""));
-        widest = width > widest ? width : widest;
-    }
-    bool fits = screen == 0 || UUID_TEXT + widest + OTHER_COLUMNS <= screen;
-    return fits ? UUID_TEXT : short_id_length(images);
-}
-
-/* Nova gives all backups of a server one name, and may make several on one day. */
-static bool days_tell_apart(const json_t *images)
+/* Nova gives all backups of a server one name, and may make several on one day. Returns whether the
+ * images differ in their names, or in the first @length characters of their times. */
+static bool are_distinct(const json_t *images, int length)
 {
     json_auto_t *seen = json_object();
     for (size_t i = 0; i < json_array_size(images); i++) {
         const json_t *image = json_array_get(images, i);
-        json_auto_t *key = json_sprintf("%.10s %s", json_str_or(image, "created_at", ""),
+        json_auto_t *key = json_sprintf("%.*s %s", length, json_str_or(image, "created_at", ""),
                                         json_str_or(image, "name", ""));
         (void)json_set_bool(seen, json_string_value(key), true);
     }
@@ -94,11 +62,12 @@ static bool days_tell_apart(const json_t *images)
 static void print_images(const json_t *images, const json_t *names)
 {
     enum { DAY = 10, OWNER_WIDTH = 15 };
-    static const char *const titles[] = {"ID",        "NAME",          "STATUS",   "SIZE",
-                                         "FORMAT?\?", "VISIBILITY?\?", "CREATED?", "OWNER?"};
+    const char *time_title = are_distinct(images, 0) ? "CREATED?" : "CREATED";
+    const char *const titles[] = {"ID",        "NAME",          "STATUS",   "SIZE",
+                                  "FORMAT?\?", "VISIBILITY?\?", time_title, "OWNER?"};
     struct table *t = table_new(titles, array_len(titles));
-    size_t length = id_length(images);
-    bool brief = table_screen_width() > 0, by_day = brief && days_tell_apart(images);
+    size_t length = short_id_length(images, OTHER_COLUMNS);
+    bool brief = table_screen_width() > 0, by_day = brief && are_distinct(images, DAY);
     for (size_t i = 0; i < json_array_size(images); i++) {
         const json_t *image = json_array_get(images, i);
         const char *owner_id = json_str_or(image, "owner", "-");
@@ -108,7 +77,7 @@ static void print_images(const json_t *images, const json_t *names)
         (void)str_copy(created, by_day ? DAY + 1 : sizeof(created),
                        json_str_or(image, "created_at", "-"));
         text_cut(owner, brief ? OWNER_WIDTH : SIZE_MAX);
-        const char *cells[] = {id_end(image, length),
+        const char *cells[] = {short_id_end(image, length),
                                json_str(image, "name"),
                                images_condition(image),
                                size,
@@ -123,8 +92,8 @@ static void print_images(const json_t *images, const json_t *names)
 
 static void print_deleted(struct cli *cli, const json_t *entries)
 {
-    static const char *const titles[] = {"ID",         "NAME",   "SIZE",   "DELETED?\?",
-                                         "KEPT UNTIL", "OWNER?", "CREATED"};
+    static const char *const titles[] = {"ID",          "NAME",   "SIZE",   "DELETED?\?",
+                                         "KEPT UNTIL?", "OWNER?", "CREATED"};
     if (json_array_size(entries) == 0 && deleted_delay(cli) == 0) {
         (void)fputs("tessera: this cluster keeps no deleted images, because the setting "
                     "delete_delay is off\n",
@@ -139,7 +108,7 @@ static void print_deleted(struct cli *cli, const json_t *entries)
         (void)json_array_append(images, json_obj(json_array_get(entries, i), "image"));
     }
     json_auto_t *names = project_names(cli, images);
-    size_t length = id_length(images);
+    size_t length = short_id_length(images, OTHER_COLUMNS);
     bool terminal = table_screen_width() > 0;
     struct table *t = table_new(titles, array_len(titles) - (terminal ? 0 : 1));
     for (size_t i = 0; i < json_array_size(entries); i++) {
@@ -147,7 +116,7 @@ static void print_deleted(struct cli *cli, const json_t *entries)
         const char *owner = json_str_or(image, "owner", "-");
         char size[32];
         format_bytes(json_int(image, "size", -1), size);
-        const char *cells[] = {id_end(image, length),
+        const char *cells[] = {short_id_end(image, length),
                                json_str(image, "name"),
                                size,
                                json_str(entry, "deleted_at"),

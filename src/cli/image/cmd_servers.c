@@ -36,7 +36,8 @@ int cmd_image_servers(struct cli *cli)
     const char *word = cli->argv[0];
     rv = uuid_valid(word) && deleted_is_kept(cli, word) ? deleted_read(cli, word, &image)
                                                         : images_read(cli, word, &image);
-    if (rv != CLI_OK || (rv = in_use_require(cli, &use)) != CLI_OK) {
+    if (rv != CLI_OK || (rv = in_use_require(cli, &use)) != CLI_OK ||
+        (rv = in_use_require_for(&use, image, stderr)) != CLI_OK) {
         return rv;
     }
     json_auto_t *servers = in_use_servers(&use, image), *others = in_use_images(&use, image);
@@ -44,6 +45,8 @@ int cmd_image_servers(struct cli *cli)
         print_json(servers);
     } else if (json_array_size(servers) > 0) {
         print_servers(cli, servers);
+    } else if (use.parts_hidden && json_array_size(others) > 0) {
+        (void)puts("Nova does not tell which servers have this kernel or ramdisk.");
     } else {
         (void)puts("No server uses this image.");
     }

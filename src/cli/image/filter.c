@@ -120,6 +120,9 @@ static bool is_needed(const struct filter *f, const json_t *image)
 static int drop_needed(struct cli *cli, const struct filter *f, json_t *images)
 {
     int rv = in_use_require(cli, f->use);
+    for (size_t n = 0; n < json_array_size(images) && rv == CLI_OK; n++) {
+        rv = in_use_require_for(f->use, json_array_get(images, n), stderr);
+    }
     for (size_t n = json_array_size(images); n-- > 0;) {
         if (rv != CLI_OK || is_needed(f, json_array_get(images, n))) {
             (void)json_array_remove(images, n);
@@ -226,14 +229,15 @@ int filter_choose_deleted(struct cli *cli, const struct filter *f, json_t *chose
     if (f->unused && (rv = in_use_require(cli, f->use)) != CLI_OK) {
         return rv;
     }
-    for (size_t i = 0; i < json_array_size(entries); i++) {
-        json_t *entry = json_array_get(entries, i);
+    for (size_t i = 0; i < json_array_size(entries) && rv == CLI_OK; i++) {
+        json_t *entry = json_array_get(entries, i), *image = json_obj(entry, "image");
         if ((int64_t)json_array_size(chosen) < f->limit && is_old_enough(f, entry, "deleted_at") &&
-            matches_deleted(f, json_obj(entry, "image"))) {
+            matches_deleted(f, image)) {
+            rv = f->unused ? in_use_require_for(f->use, image, stderr) : CLI_OK;
             (void)json_array_append(chosen, entry);
         }
     }
-    return CLI_OK;
+    return rv;
 }
 
 /* --- the options ---------------------------------------------------------------------------- */

@@ -61,7 +61,8 @@ static void print_users(const json_t *users, const char *kind, FILE *stream)
     }
 }
 
-void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection, FILE *stream)
+void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection, bool filtered,
+                         FILE *stream)
 {
     (void)fflush(stdout);
     if (nova_is_absent(cli)) {
@@ -70,8 +71,8 @@ void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection,
     /* The list of all servers can take minutes. A person sees its progress, and can interrupt it.
      */
     if (!use->known && isatty(STDIN_FILENO) != 1) {
-        (void)fputs("Nova was not asked which images are in use. The filter --unused does that.\n",
-                    stream);
+        (void)fprintf(stream, "Nova was not asked which images are in use. %s does that.\n",
+                      filtered ? "The filter --unused" : "`tessera image servers IMAGE`");
         return;
     }
     if (!in_use_ask(cli, use)) {
@@ -89,6 +90,8 @@ void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection,
             (void)fprintf(stream, "Warning: %s (%s) is in use by:\n", name, id);
             print_users(servers, "server", stream);
             print_users(others, "image", stream);
+            any = true;
+        } else if (in_use_require_for(use, image, stream) != CLI_OK) {
             any = true;
         }
     }

@@ -7,7 +7,9 @@
 
 /* Tells an administrator on standard error how much disk space becomes free. */
 void impact_tell_space(struct cli *cli, json_t *selection, bool purging);
-/* Names the servers that use them. Says nothing where the catalog has no Nova. */
-void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection, FILE *stream);
+/* Names the servers that use them. Says nothing where the catalog has no Nova. @filtered: a filter
+ * has chosen them. */
+void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection, bool filtered,
+                         FILE *stream);
 
 #endif

@@ -6,6 +6,7 @@
 #include "cli/image/images.h"
 #include "cli/image/kind.h"
 #include "cli/image/nova.h"
+#include "cli/image/nova_reply.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
@@ -61,13 +62,21 @@ static void note(json_t *table, const char *id, const json_t *user, const char *
     }
 }
 
+static void note_server_part(struct in_use *use, const json_t *server, const char *key,
+                             const char *uses_as)
+{
+    const json_t *id = json_object_get(server, key); /* "" or null: it has none */
+    use->parts_hidden |= !json_is_string(id) && !json_is_null(id);
+    note(use->servers, json_string_value(id), server, uses_as);
+}
+
 static void note_server(void *arg, const json_t *server)
 {
     struct in_use *use = arg;
-    note(use->servers, json_str(server, "OS-EXT-SRV-ATTR:ramdisk_id"), server, "ramdisk");
-    note(use->servers, json_str(server, "OS-EXT-SRV-ATTR:kernel_id"), server, "kernel");
+    note_server_part(use, server, "OS-EXT-SRV-ATTR:ramdisk_id", "ramdisk");
+    note_server_part(use, server, "OS-EXT-SRV-ATTR:kernel_id", "kernel");
     note(use->servers, json_str(json_obj(server, "image"), "id"), server, "image");
-    if (nova_is_shelved(server)) {
+    if (nova_reply_is_shelved(server)) {
         note(use->shelved, json_str(server, "id"), server, "shelved disk");
     }
 }
@@ -192,4 +201,25 @@ bool in_use_has(const struct in_use *use, const json_t *image)
     tsr_assert(use->known);
     return users_in(use->servers, image) != NULL || shelved_owner(use, image) != NULL ||
            users_in(use->images, image) != NULL;
+}
+
+static bool is_part_format(const json_t *image, const char *key)
+{
+    const char *format = json_str_or(image, key, "");
+    return str_ieq(format, "aki") || str_ieq(format, "ari");
+}
+
+int in_use_require_for(const struct in_use *use, const json_t *image, FILE *stream)
+{
+    bool is_part =
+        is_part_format(image, "disk_format") || is_part_format(image, "container_format");
+    if (!use->parts_hidden || !is_part || in_use_has(use, image)) {
+        return CLI_OK;
+    }
+    char_auto_t *name = print_safe(json_str(image, "name"));
+    (void)fprintf(stream,
+                  "tessera: it is unknown whether %s (%s) is in use: Nova hides the kernels and "
+                  "ramdisks of servers from this login (policy os-extended-server-attributes)\n",
+                  name, json_str_or(image, "id", ""));
+    return CLI_REFUSED;
 }

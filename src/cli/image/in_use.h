@@ -8,10 +8,11 @@
 /* What one command has learned. A zeroed one has not asked yet. */
 struct in_use {
     bool known;
-    struct err why;  /* if it has asked in vain; the codes are those of nova.h */
-    json_t *servers; /* image id -> server id -> {id, name, status, project_id, uses_as} */
-    json_t *shelved; /* server id -> the same */
-    json_t *images;  /* id of a kernel or ramdisk -> image id -> {id, name, uses_as} */
+    struct err why;    /* if it has asked in vain; the codes are those of nova.h */
+    json_t *servers;   /* image id -> server id -> {id, name, status, project_id, uses_as} */
+    json_t *shelved;   /* server id -> the same */
+    json_t *images;    /* id of a kernel or ramdisk -> image id -> {id, name, uses_as} */
+    bool parts_hidden; /* Nova has not told the kernel or the ramdisk of some server */
 };
 void in_use_free(struct in_use *use);
 #define in_use_auto_t struct in_use __attribute__((cleanup(in_use_free)))
@@ -28,6 +29,10 @@ void in_use_say_unknown(const struct in_use *use, FILE *stream);
 json_t *in_use_servers(const struct in_use *use, const json_t *image);
 json_t *in_use_images(const struct in_use *use, const json_t *image);
 bool in_use_has(const struct in_use *use, const json_t *image);
+
+/* Nova's policy can hide the kernels and ramdisks of servers. Whether such an image is in use is
+ * then unknown, unless something else names it. Prints that, and returns an exit code. */
+int in_use_require_for(const struct in_use *use, const json_t *image, FILE *stream);
 
 /* Asks briefly about the servers of the snapshots among @images alone, and warns if that fails.
  * Returns a new object, whose keys are the ids of the snapshots of shelved servers. */

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/image/nova_reply.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -155,22 +156,6 @@ static int get(struct caller *c, const char *path, uint64_t limit_ms, json_t **o
     return c->status == 200 ? 0 : refused(c, *out, err);
 }
 
-static int unreadable(const struct caller *c, struct err *err)
-{
-    return err_set(err, TSR_EUNAVAILABLE, "the answer of %s cannot be understood", c->name);
-}
-
-static int cell_is_down(const struct caller *c, struct err *err)
-{
-    return err_set(err, TSR_EUNAVAILABLE, "a cell of %s is down, so its servers cannot be seen",
-                   c->name);
-}
-
-static bool has_unknown_status(const json_t *item)
-{
-    return strcmp(json_str_or(item, "status", ""), "UNKNOWN") == 0;
-}
-
 /* --- all servers ---------------------------------------------------------------------------- */
 
 struct listing {
@@ -178,15 +163,17 @@ struct listing {
     nova_visit *visit;
     void *arg;
     bool quiet, terminal;
-    size_t count, logged;
+    json_t *seen; /* its keys are ids, because a server can be in several lists */
+    size_t logged;
 };
 
 static void show_progress(struct listing *l)
 {
-    if (!l->quiet && (l->terminal || l->count >= l->logged + PROGRESS_SERVERS)) {
+    size_t count = json_object_size(l->seen);
+    if (!l->quiet && (l->terminal || count >= l->logged + PROGRESS_SERVERS)) {
         (void)fprintf(stderr, "%stessera: asking Nova: %zu servers so far%s",
-                      l->terminal ? "\r\033[K" : "", l->count, l->terminal ? "" : "\n");
-        l->logged = l->count;
+                      l->terminal ? "\r\033[K" : "", count, l->terminal ? "" : "\n");
+        l->logged = count;
     }
 }
 
@@ -195,72 +182,40 @@ static int check_cells(struct caller *c, struct err *err)
 {
     json_auto_t *answer = NULL;
     int rv = get(c, "/os-services?binary=nova-compute", SERVICES_MS, &answer, err);
-    if (rv != 0) {
-        return rv;
-    }
-    const json_t *services = json_arr(answer, "services");
-    for (size_t i = 0; i < json_array_size(services); i++) {
-        if (has_unknown_status(json_array_get(services, i))) {
-            return cell_is_down(c, err);
-        }
-    }
-    return services != NULL ? 0 : unreadable(c, err);
+    return rv == 0 ? nova_reply_services(answer, c->name, err) : rv;
 }
 
-static int visit_page(struct listing *l, const json_t *servers, struct err *err)
+static void visit_page(struct listing *l, const json_t *servers)
 {
     for (size_t i = 0; i < json_array_size(servers); i++) {
         const json_t *server = json_array_get(servers, i);
-        bool on_volume = strcmp(json_str_or(server, "image", "?"), "") == 0;
-        if (json_str(server, "id") == NULL ||
-            (!on_volume && json_str(json_obj(server, "image"), "id") == NULL)) {
-            return err_set(err, TSR_EUNAVAILABLE,
-                           "%s does not tell the image of server %s, whose cell may be down",
-                           l->caller.name, json_str_or(server, "id", "?"));
-        }
         l->visit(l->arg, server);
-        l->count++;
+        (void)json_set_bool(l->seen, json_str(server, "id"), true);
     }
-    return servers != NULL ? 0 : unreadable(&l->caller, err);
-}
-
-/* Where the marker begins in the link to the next page; "" if it has none. NULL: this is the last
- * page. The rest of the link is of no use, because its host can be wrong behind a proxy. */
-static const char *next_marker(const json_t *page)
-{
-    const json_t *links = json_arr(page, "servers_links");
-    for (size_t i = 0; i < json_array_size(links); i++) {
-        const json_t *link = json_array_get(links, i);
-        if (strcmp(json_str_or(link, "rel", ""), "next") == 0) {
-            const char *at = strstr(json_str_or(link, "href", ""), "marker=");
-            return at != NULL ? at + strlen("marker=") : "";
-        }
-    }
-    return NULL;
+    show_progress(l);
 }
 
 static int read_list(struct listing *l, const char *first, struct err *err)
 {
-    json_auto_t *asked = json_object();
-    char path[512];
+    json_auto_t *asked = tsr_need(json_object());
+    char path[2 * NOVA_MARKER_TEXT], marker[NOVA_MARKER_TEXT];
     (void)str_copy(path, sizeof(path), first);
     for (;;) {
         json_auto_t *page = NULL;
         int rv = get(&l->caller, path, PAGE_MS, &page, err);
-        if (rv != 0 || (rv = visit_page(l, json_arr(page, "servers"), err)) != 0) {
+        if (rv != 0 || (rv = nova_reply_page(page, l->caller.name, marker, err)) != 0) {
             return rv;
         }
-        show_progress(l);
-        const char *marker = next_marker(page);
-        if (marker == NULL) {
+        visit_page(l, json_arr(page, "servers"));
+        if (marker[0] == '\0') {
             return 0;
         }
-        int length = (int)strcspn(marker, "&#");
-        int size = snprintf(path, sizeof(path), "%s&marker=%.*s", first, length, marker);
-        if (length == 0 || (size_t)size >= sizeof(path) || json_bool(asked, path, false)) {
-            return unreadable(&l->caller, err);
+        if (json_bool(asked, marker, false)) {
+            return err_set(err, TSR_EUNAVAILABLE, "%s repeats a page of its servers",
+                           l->caller.name);
         }
-        (void)json_set_bool(asked, path, true);
+        (void)json_set_bool(asked, marker, true);
+        (void)snprintf(path, sizeof(path), "%s&marker=%s", first, marker);
     }
 }
 
@@ -288,8 +243,12 @@ int nova_each_server(const struct cli *cli, nova_visit *visit, void *arg, struct
 {
     json_auto_t *regions = tsr_need(json_object());
     int rv = find_regions(&cli->conn, regions, err);
-    struct listing l = {
-        .visit = visit, .arg = arg, .quiet = cli->quiet, .terminal = isatty(STDERR_FILENO) == 1};
+    json_auto_t *seen = tsr_need(json_object());
+    struct listing l = {.seen = seen,
+                        .visit = visit,
+                        .arg = arg,
+                        .quiet = cli->quiet,
+                        .terminal = isatty(STDERR_FILENO) == 1};
     l.caller = (struct caller){.conn = &cli->conn, .session = http_client_session_new()};
     json_t *name;
     json_object_foreach(regions, l.caller.url, name)
@@ -304,13 +263,6 @@ int nova_each_server(const struct cli *cli, nova_visit *visit, void *arg, struct
 }
 
 /* --- single servers ------------------------------------------------------------------------- */
-
-bool nova_is_shelved(const json_t *server)
-{
-    return str_starts(json_str_or(server, "status", ""), "SHELVED") ||
-           str_starts(json_str_or(server, "OS-EXT-STS:vm_state", ""), "shelved") ||
-           strstr(json_str_or(server, "OS-EXT-STS:task_state", ""), "shelving") != NULL;
-}
 
 struct wanted_server {
     const char *id;
@@ -339,17 +291,14 @@ static void *look_up(void *arg)
         json_auto_t *answer = NULL;
         (void)snprintf(path, sizeof(path), "/servers/%s", l->servers[i].id);
         int rv = get(&l->caller, path, LOOKUPS_MS, &answer, &err);
-        const json_t *server = json_obj(answer, "server");
-        if (rv != 0) {
-            /* Any other 404 comes from a wrong address, and says nothing about the server. */
-            bool gone = l->caller.status == 404 && json_obj(answer, "itemNotFound") != NULL;
-            l->err = gone ? l->err : err;
-        } else if (nova_is_shelved(server)) {
+        /* Any other 404 comes from a wrong address, and says nothing about the server. */
+        if (l->caller.status == 404 && json_obj(answer, "itemNotFound") != NULL) {
+            continue;
+        }
+        if (rv != 0 || nova_reply_server(answer, l->caller.name, &err) != 0) {
+            l->err = err;
+        } else if (nova_reply_is_shelved(json_obj(answer, "server"))) {
             l->servers[i].shelved = true;
-        } else if (server == NULL) {
-            (void)unreadable(&l->caller, &l->err);
-        } else if (has_unknown_status(server)) {
-            (void)cell_is_down(&l->caller, &l->err);
         }
     }
     http_client_session_free(l->caller.session);

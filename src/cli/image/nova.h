@@ -16,7 +16,5 @@ int nova_each_server(const struct cli *cli, nova_visit *visit, void *arg, struct
 /* The keys of @servers are ids. Sets the values of the shelved ones to true, as far as Nova tells
  * that within ten seconds. */
 int nova_find_shelved(const struct cli *cli, json_t *servers, struct err *err);
-/* Also true while it is being shelved. */
-bool nova_is_shelved(const json_t *server);
 
 #endif

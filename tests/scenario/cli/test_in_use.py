@@ -63,7 +63,9 @@ def unknown(results, admin, nova):
             (4, "not found", lambda path: "marker" in path and (400, {"badRequest": {"message": "marker not found"}})),
             (4, "does not tell", lambda path: "detail" in path and (200, {"servers": [{"id": "x", "status": "UNKNOWN"}]})),
             (4, "understood", lambda path: "SOFT" in path and (200, "a proxy's page")),
-            (4, "understood", lambda path: "detail" in path and (200, endless))):
+            (4, "understood", lambda path: "detail" in path and (200, {"servers": [{"id": "x", "image": ""}]})),
+            (4, "understood", lambda path: "detail" in path and (200, {"servers": [], "servers_links": {"rel": "next"}})),
+            (4, "repeats a page", lambda path: "detail" in path and (200, endless))):
         nova.fault = fault
         for words in ("list --unused", "delete --unused --yes", "purge --unused --yes", "servers idle"):
             admin.refused(f"tessera image {words}", code, reason)
@@ -74,7 +76,9 @@ def unknown(results, admin, nova):
 
 def scripts(results, admin, nova):
     nova.asked.clear()
-    results.check("a script's dry run lists no servers", "Nova was not asked" in admin.run("tessera image delete running --dry-run").stderr)
+    for words, advice in (("running", "`tessera image servers"), ("--name running", "The filter --unused")):
+        said = admin.run(f"tessera image delete {words} --dry-run").stderr
+        results.check(f"a script's dry run of `{words}` says what would ask Nova", f"not asked which images are in use. {advice}" in said, said)
     nova.fault = lambda path: "east" in path and nova.closed.wait()
     done = admin.run("tessera image delete --kind snapshot --yes")
     results.equal("a script goes on while a region hangs", done.returncode, 0)
@@ -98,6 +102,23 @@ def doubts(results, admin, nova):
     created = json.loads(admin("tessera image list --deleted --json"))
     shown = admin("COLUMNS=80 tessera image list --deleted")
     results.check("a long name does not cut the time of creation", all(e.get("image", e)["created_at"] in shown for e in created), shown)
+    results.check("nor any other time", "-..." not in shown)
+
+
+def hidden_kernels(results, admin, nova):
+    server = nova.servers["west"][0]
+    for part, form in (("kernel", "aki"), ("ramdisk", "ari")):
+        admin(f"head -c 4096 /dev/urandom >part; tessera image upload part --name lone --disk-format {form} --container-format {form}")
+        results.check(f"a {part} that no server has is unused", "lone" in admin.names("--unused"))
+        del server[f"OS-EXT-SRV-ATTR:{part}_id"]
+        for words in ("list --unused", "delete --unused --yes", "servers lone"):
+            admin.refused(f"tessera image {words}", 3, "unknown whether lone")
+        results.check("a question says that it does not know", "unknown whether" in declined(admin, "tessera image delete lone"))
+        results.equal("a filter for other images still works", admin.names("--unused --kind backup"), ["nightly"])
+        admin("tessera image delete lone")
+        admin.refused("tessera image purge --unused --yes", 3, "unknown whether lone")
+        admin("tessera image purge lone")
+        server[f"OS-EXT-SRV-ATTR:{part}_id"] = ""
 
 
 def many(results, admin, nova):
@@ -108,6 +129,10 @@ def many(results, admin, nova):
     done = admin.run("tessera image delete --unused --dry-run")
     results.equal("ten thousand servers cost one pass", sum("east/public/servers" in path for path in nova.asked), 1 + 11 + 1)
     results.check("with progress", done.stderr.count("servers so far") == 5)
+    nova.servers = {"east": []}
+    for n in range(2000):
+        nova.add(f"server{n}", "", "SOFT_DELETED")
+    results.equal("which counts a soft-deleted server once", admin.run("tessera image list --unused").stderr, "tessera: asking Nova: 2000 servers so far\n")
 
 
 def body(cluster, results):
@@ -123,7 +148,7 @@ def body(cluster, results):
         plain.refused(f"{local} --unused --yes", 3, "login")
         results.check("at the socket they say that it was not asked", "Nova was not asked" in declined(plain, f"{local} idle"))
         known(results, admin)
-        for step in (unknown, scripts, doubts, many):
+        for step in (unknown, scripts, doubts, hidden_kernels, many):
             step(results, admin, nova)
 
 

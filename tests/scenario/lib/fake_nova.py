@@ -28,7 +28,8 @@ class FakeNova(http.server.ThreadingHTTPServer):
         """A client has given up."""
 
     def add(self, name, image, status="ACTIVE", region="east", **more):
-        server = {"id": lib.new_id(), "name": name, "status": status, "tenant_id": "p", "image": image and {"id": image}, **more}
+        server = {"id": lib.new_id(), "name": name, "status": status, "tenant_id": "p", "image": image and {"id": image},
+                  "OS-EXT-SRV-ATTR:kernel_id": "", "OS-EXT-SRV-ATTR:ramdisk_id": None, **more}
         self.servers[region].append(server)
         return server["id"]
 

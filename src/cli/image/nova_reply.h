@@ -1,0 +1,24 @@
+/* Reads Nova's replies. Whatever is incomplete is an error, because a server that is overlooked
+ * would make its image seem unused. Pure.
+ *
+ * Any JSON may be passed, also NULL. Errors are TSR_EUNAVAILABLE, with a clause that has @name. */
+#ifndef CLI_IMAGE_NOVA_REPLY_H
+#define CLI_IMAGE_NOVA_REPLY_H
+
+#include "tessera/base/err.h"
+#include "tessera/base/json.h"
+
+enum { NOVA_MARKER_TEXT = 256 };
+
+/* GET /os-services. 0: no cell is down. */
+int nova_reply_services(const json_t *reply, const char *name, struct err *err);
+/* GET /servers/detail. 0: each of its `servers` has an id, a status, and an image or a volume.
+ * @marker_out is that of the next page, as a URL has it, or "" if this is the last one. */
+int nova_reply_page(const json_t *reply, const char *name, char marker_out[NOVA_MARKER_TEXT],
+                    struct err *err);
+/* GET /servers/ID. 0: its `server` tells whether it is shelved. */
+int nova_reply_server(const json_t *reply, const char *name, struct err *err);
+/* Also true while it is being shelved. */
+bool nova_reply_is_shelved(const json_t *server);
+
+#endif

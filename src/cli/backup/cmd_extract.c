@@ -9,6 +9,7 @@
 #include "cli/backup/commands.h"
 #include "cli/image/salvage_report.h"
 #include "cli/image/export_folder.h"
+#include "cli/image/images.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -25,9 +26,10 @@ struct extraction {
     const char *file;    /* the one that has the record; NULL until its search has ended */
     json_t *record;
     bool has_data, by_id, salvages;
+    bool by_end; /* no image has that name, so the word is the end of an id */
     struct chunk_id manifest;
     size_t fitting;    /* images of that name in @file that are not deleted */
-    json_t *namesakes; /* id -> {owner, deleted, backup}, as the newest backup with that id says */
+    json_t *namesakes; /* id -> {owner, created, deleted, backup}, from its newest backup */
 };
 
 static int complain(const char *path, const struct err *err)
@@ -46,17 +48,25 @@ static void print_namesakes(json_t *namesakes)
     json_object_foreach(namesakes, id, one)
     {
         char_auto_t *owner = print_safe(json_str(one, "owner"));
-        (void)fprintf(stderr, "  %s  owner %s, %s %s\n", id, owner,
+        (void)fprintf(stderr, "  %s  created %s, owner %s, %s %s\n", id,
+                      json_str_or(one, "created", "?"), owner,
                       json_bool(one, "deleted", false) ? "deleted in" : "in",
                       json_str_or(one, "backup", "?"));
     }
+}
+
+static bool fits_word(const struct extraction *x, const struct backup_image *image)
+{
+    size_t size = strlen(x->word), all = strlen(image->id);
+    return x->by_end ? size < all && str_ieq(image->id + all - size, x->word)
+                     : size > 0 && strcmp(image->name, x->word) == 0;
 }
 
 static int match_image(void *arg, const struct backup_image *image)
 {
     struct extraction *x = arg;
     bool by_id = x->file == NULL && str_ieq(image->id, x->word);
-    if (x->by_id || !(by_id || (image->name[0] != '\0' && strcmp(image->name, x->word) == 0))) {
+    if (x->by_id || !(by_id || fits_word(x, image))) {
         return 0;
     }
     json_auto_t *record = json_parse(image->text, image->text_size);
@@ -65,12 +75,15 @@ static int match_image(void *arg, const struct backup_image *image)
     }
     bool deleted = json_obj(record, "deleted") != NULL;
     if (json_obj(x->namesakes, image->id) == NULL) {
+        char created[TIME_TEXT];
+        time_format_seconds(json_int(record, "created_at", 0), created);
         (void)json_object_set_new(x->namesakes, image->id,
-                                  json_pack("{s:s?,s:b,s:s}", "owner", json_str(record, "owner"),
+                                  json_pack("{s:s?,s:s,s:b,s:s}", "owner",
+                                            json_str(record, "owner"), "created", created,
                                             "deleted", deleted, "backup", x->reading));
     }
     /* A name means no image that its owner had deleted by then. */
-    if (x->file != NULL || (deleted && !by_id)) {
+    if (x->file != NULL || (deleted && !by_id && !x->by_end)) {
         return 0;
     }
     json_decref(x->record);
@@ -101,6 +114,9 @@ static int check_unambiguous(const struct extraction *x, struct err *err)
     if (x->by_id) {
         return 0;
     }
+    if (x->by_end && json_object_size(x->namesakes) > 1) {
+        return err_set(err, TSR_ECONFLICT, "several ids end like this: use the whole id");
+    }
     if (x->fitting > 1) {
         return err_set(err, TSR_ECONFLICT, "%zu images in %.100s have this name: use the id",
                        x->fitting, x->file);
@@ -114,8 +130,8 @@ static int check_unambiguous(const struct extraction *x, struct err *err)
 /* Takes it from the newest backup that has it, or from @only. The wanted image is usually gone, so
  * the newest one of that name may be another project's. For a name, the older backups are therefore
  * searched too. */
-static int find_image(struct extraction *x, const json_t *backups, const char *only,
-                      struct err *err)
+static int search_backups(struct extraction *x, const json_t *backups, const char *only,
+                          struct err *err)
 {
     for (size_t i = 0; i < json_array_size(backups) && !x->by_id; i++) {
         const char *file = json_str_or(json_array_get(backups, i), "file", "");
@@ -143,6 +159,15 @@ static int find_image(struct extraction *x, const json_t *backups, const char *o
                        only != NULL ? " of that name" : "");
     }
     return check_unambiguous(x, err);
+}
+
+/* On a narrow terminal, `backup images` shows only the ends of the ids. */
+static int find_image(struct extraction *x, const json_t *backups, const char *only,
+                      struct err *err)
+{
+    int rv = search_backups(x, backups, only, err);
+    x->by_end = rv != 0 && json_object_size(x->namesakes) == 0 && images_may_be_id_part(x->word);
+    return x->by_end ? search_backups(x, backups, only, err) : rv;
 }
 
 /* --- image.json ----------------------------------------------------------------------------- */

@@ -7,6 +7,9 @@
 #include "agents/backup/backup_order.h"
 #include "agents/backup/backup_survey.h"
 #include "cli/backup/commands.h"
+#include "cli/image/images.h"
+#include "cli/image/short_id.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
@@ -112,18 +115,22 @@ static json_t *list_with_owners(const struct contents *c)
     return list;
 }
 
-static void print_images(const json_t *list)
+/* A script may take the last column for DATA, so it gets the times on standard error. */
+static void print_images(const struct cli *cli, const json_t *list)
 {
-    static const char *const titles[] = {"ID",     "NAME", "OWNER", "VISIBILITY",
-                                         "STATUS", "SIZE", "DATA",  "CREATED!"};
-    struct table *t = table_new(titles, array_len(titles));
+    enum { OTHER_COLUMNS = 77 };
+    static const char *const titles[] = {"ID",      "NAME",  "OWNER", "VISIBILITY?\?",
+                                         "STATUS?", "SIZE?", "DATA",  "CREATED"};
+    bool terminal = table_screen_width() > 0;
+    size_t length = short_id_length(list, OTHER_COLUMNS);
+    struct table *t = table_new(titles, array_len(titles) - (terminal ? 0 : 1));
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *image = json_array_get(list, i);
         char size[32] = "-";
         if (json_int(image, "size", -1) >= 0) {
             format_bytes(json_int(image, "size", 0), size);
         }
-        const char *cells[] = {json_str_or(image, "id", "-"),
+        const char *cells[] = {short_id_end(image, length),
                                json_str_or(image, "name", "-"),
                                json_str_or(image, "owner_name", json_str_or(image, "owner", "-")),
                                json_str_or(image, "visibility", "-"),
@@ -134,6 +141,9 @@ static void print_images(const json_t *list)
         table_row(t, cells);
     }
     table_print(t);
+    if (!terminal) {
+        images_tell_times(cli, list);
+    }
 }
 
 int cmd_backup_images(struct cli *cli)
@@ -160,6 +170,6 @@ int cmd_backup_images(struct cli *cli)
     if (!cli->quiet) {
         (void)printf("Images in %s:\n", shown);
     }
-    print_images(list);
+    print_images(cli, list);
     return CLI_OK;
 }

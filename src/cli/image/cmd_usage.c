@@ -8,6 +8,7 @@
 #include "cli/image/deleted.h"
 #include "cli/image/kind.h"
 #include "cli/image/project.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -147,8 +148,8 @@ static json_t *sorted_rows(const struct usage *u)
     return sorted;
 }
 
-/* Scripts find a column by its place. So the two that appear only while a project has such data
- * come last. */
+/* Scripts take the id from the seventh column, or from the last one. So the two columns that appear
+ * only while a project has such data follow it, and a script then gets the id once more. */
 static void print_rows(const json_t *rows, bool with_taken)
 {
     bool unfinished = false;
@@ -160,13 +161,14 @@ static void print_rows(const json_t *rows, bool with_taken)
         bool shown;
     } columns[] = {
         {"SIZE", "size_bytes", true},
-        {"IN SNAPSHOTS", "snapshot_bytes", true},
-        {"IN BACKUPS", "backup_bytes", true},
+        {unfinished ? "IN SNAPSHOTS?" : "IN SNAPSHOTS", "snapshot_bytes", true},
+        {unfinished ? "IN BACKUPS?" : "IN BACKUPS", "backup_bytes", true},
         {"DELETED", "deleted_bytes", true},
         {"ID?", "project_id", true},
         {"TAKEN", "taken_bytes", with_taken},
         {"STAGED", "staged_bytes", unfinished},
         {"UNFINISHED", "unfinished_bytes", unfinished},
+        {"ID", "project_id", unfinished && table_screen_width() == 0},
     };
     enum { BEFORE = 2, MOST = BEFORE + array_len(columns) };
     const char *titles[MOST] = {"PROJECT", "IMAGES"}, *keys[MOST] = {0};
@@ -215,14 +217,15 @@ int cmd_usage(struct cli *cli)
         (void)row_of(&u, project); /* also those without images */
     }
     bool is_admin = u.only[0] == 0;
-    if (is_admin) {
+    bool with_taken = is_admin && (cli->json || table_screen_width() > 0);
+    if (with_taken) {
         add_taken(cli, &u);
     }
     json_auto_t *sorted = sorted_rows(&u);
     if (cli->json) {
         print_json(sorted);
     } else {
-        print_rows(sorted, is_admin);
+        print_rows(sorted, with_taken);
     }
     return CLI_OK;
 }

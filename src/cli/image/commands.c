@@ -359,8 +359,8 @@ const struct cli_command cli_image_commands[] = {
         .help = "List projects by the size of their images",
         .details = "Administrators see all projects, and other users see their own. The sizes are "
                    "those of the images, before replicas and deduplication. Deleted images that "
-                   "are still kept are not a part of SIZE. Administrators also see TAKEN, the disk "
-                   "space of one replica with shared data counted once.",
+                   "are still kept are not a part of SIZE. At a terminal, administrators also see "
+                   "TAKEN, the disk space of one replica with shared data counted once.",
         .examples = CLI_EXAMPLES("tessera usage"),
         .run = cmd_usage,
     },

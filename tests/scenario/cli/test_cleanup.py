@@ -1,6 +1,7 @@
 """An operator finds what takes the room, and deletes and purges it by filters, which take nothing by accident."""
 import json
 import os
+import re
 import pty
 import subprocess
 
@@ -82,9 +83,18 @@ def leaving_out(results, admin, user, client):
     results.equal("a tenant's preview has nothing that the tenant cannot delete", json.loads(user(f"tessera image delete --owner {owner} --dry-run --json")), [])
 
 
+def id_keeps_its_places(results, admin, when):
+    ids = ["ID", *(row["project_id"] for row in json.loads(admin("tessera usage --json")))]
+    rows = [re.split("  +", line) for line in admin("tessera usage").splitlines()]
+    results.equal(f"{when}, a script finds the id in the seventh column", [row[6] for row in rows], ids)
+    results.equal("and in the last one", [row[-1] for row in rows], ids)
+    results.check("a screen has the space taken", "TAKEN" in admin("COLUMNS=80 tessera usage"))
+
+
 def unfinished(results, admin, user, client):
     titles = admin("tessera usage").splitlines()[0].split()
     results.check("a table without unfinished data has no columns for it", "STAGED" not in titles)
+    id_keeps_its_places(results, admin, "at rest")
     staged, begun = (client.create(name).json()["id"] for name in ("staged", "begun"))
     assert client.call("PUT", f"/v2/images/{staged}/stage", os.urandom(5120), {"Content-Type": "application/octet-stream"}).status == 204
     assert client.call("POST", "/v1/uploads", {"image": begun, "size": 7168}).status == 201
@@ -93,6 +103,7 @@ def unfinished(results, admin, user, client):
         results.equal("the usage has staged data and unfinished uploads", rows, [(5120, 7168)])
     results.check("and so has its table", all(word in admin("tessera usage") for word in ("STAGED", "5.0 KiB", "UNFINISHED", "7.0 KiB")))
     results.equal("whose other columns keep their places", admin("tessera usage").split()[:len(titles)], titles)
+    id_keeps_its_places(results, admin, "during an upload")
 
 
 def purging(results, admin):
@@ -103,21 +114,34 @@ def purging(results, admin):
     results.equal("a purge leaves other kinds, and the disk of a shelved server", kept(admin), ["erp-shelved", "nightly"])
 
 
+def night_from_a_backup(results, admin, image, made):
+    row, = (line for line in admin("COLUMNS=80 tessera backup images saved").splitlines() if made in line)
+    results.check("a backup's image has one line of 80 columns", len(row) <= 80 and {"web-nightly", "admin", "present"} <= set(row.split()), row)
+    results.check("whose id extracts that night", image in admin(f"tessera backup extract saved {row.split()[0]} night"))
+    done = admin.run("tessera backup images saved")
+    results.check("a script gets the whole id, and the data last", re.search(f"^{image} .* present$", done.stdout, re.M))
+    results.check("and the time on standard error", f"{image}  created {made}" in done.stderr)
+
+
 def which_night(results, admin, client, local):
     times = [f"2024-03-05T{hour}:17:00Z" for hour in ("02", "14")]
     for made in times:
         image = add(client, "web-nightly", 1, image_type="backup")
         assert client.call("PUT", f"/v1/images/{image}/origin", {"from": "test", "created_at": made, "updated_at": made}).status == 204
-    admin(f"tessera --socket {local} backup create saved")
+    admin(f"tessera --socket {local} backup create saved --data --init")
+    night_from_a_backup(results, admin, image, times[1])
     lines = admin("tessera image delete --name web-nightly --dry-run").splitlines()
     results.equal("a script's preview still ends in the owner and the name", lines[1].split()[3:], ["admin", "web-nightly"])
-    for words in ("image list", "backup images saved", "backup images saved --json", "image delete --name web-nightly --yes",
-                  "image list --deleted", "image undelete web-nightly", "image purge --name web-nightly --dry-run"):
+    for words in ("image list", "backup images saved", "backup images saved --json", "backup extract saved web-nightly out",
+                  "image delete --name web-nightly --yes", "image list --deleted", "image undelete web-nightly", "image purge --name web-nightly --dry-run"):
         said = admin.run(f"COLUMNS=80 tessera {words} 2>&1").stdout
         results.equal(f"`{words}` tells the backups apart in 80 columns", [made for made in times if made in said], times)
     done = admin.run("tessera image list --deleted --name web-nightly")
     results.check("a script's list still ends in the owner", done.stdout.endswith(" admin\n"))
     results.check("and has the times on standard error", times[0] in done.stderr)
+    for _ in range(2):
+        add(client, "the-nightly-backup-of-a-server-with-a-long-name", 1)
+    results.check("a long name that repeats does not displace the time", "CREATED" in admin("COLUMNS=80 tessera image list"))
 
 
 def body(cluster, results):

@@ -4359,7 +4359,8 @@ components:
           properties:
             bytes: {type: integer, description: Their size.}
             stored_bytes: {type: integer, description: 'The room that one replica of each takes, compressed and without zeros.'}
-            taken_bytes: {type: integer, description: 'About the same room, with each chunk counted once. It is absent while it is unknown.'}
+            taken_bytes: {type: integer, description: 'About the same room, with each chunk counted once.'}
+            taken_estimated: {type: boolean, description: 'It is present while the host has no count, so that `taken_bytes` is a rough estimate from the records.'}
             taken_by_host: {type: object, description: As in getSpace., additionalProperties: {type: [integer, 'null']}}
             sharing_images: {type: integer, description: How many images share blocks.}
         deleted_images:

@@ -33,7 +33,7 @@ export function clusterSpace(s) {
   }
   const { total_bytes: total, free_bytes: free, replicas } = s.capacity;
   const data = s.image_data;
-  const taken = data?.taken_bytes ?? null;
+  const taken = data?.taken_estimated ? null : data?.taken_bytes ?? null;
   const parts = divide(total, free, taken, s.hosts.reduce((sum, host) => sum + trashOf(host), 0) / replicas);
   const how = data?.sharing_images ? 'compression and the sharing of blocks between snapshots' : 'compression and deduplication';
   const saved = taken !== null && taken < 0.95 * data?.bytes ? `The images have ${bytes(data.bytes)} before ${how}. ` : '';

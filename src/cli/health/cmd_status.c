@@ -228,20 +228,17 @@ static void print_image_data(const json_t *data)
         return;
     }
     format_bytes(json_int(data, "bytes", -1), size);
-    format_bytes(json_int(data, "stored_bytes", -1), stored);
+    /* Before 0.9.0, a host has `taken_bytes` only while snapshots share blocks. */
+    format_bytes(json_int(data, "taken_bytes", json_int(data, "stored_bytes", -1)), stored);
     (void)printf("Image data      %s, stored in about %s for each replica\n", size, stored);
-    int64_t sharing = json_int(data, "sharing_images", 0),
-            taken = json_int(data, "taken_bytes", -1);
-    int64_t saved = json_int(data, "stored_bytes", 0) - taken;
-    format_bytes(taken, stored);
-    if (sharing > 0 && taken < 0) {
-        (void)puts("Space taken     unknown, until this host has counted it");
-    } else if (sharing > 0) {
+    int64_t sharing = json_int(data, "sharing_images", 0);
+    if (sharing > 0) {
         (void)printf("Space taken     about %s for each replica, because %s blocks\n", stored,
                      sharing > 1 ? "snapshots share" : "a snapshot shares");
-    } else if (taken > 0 && saved > taken / 5 && table_screen_width() > 0) {
-        (void)printf("Space taken     about %s for each replica, with equal chunks counted once\n",
-                     stored);
+    }
+    if (json_bool(data, "taken_estimated", false) && table_screen_width() > 0) {
+        (void)puts(
+            "                This is a rough estimate, until this host has counted the data.");
     }
 }
 

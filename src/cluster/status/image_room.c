@@ -110,6 +110,12 @@ json_t *image_room_render(struct cluster *c)
         json_set_int(out, "sharing_images", sums->snapshots.count);
     }
     space_taken_render(c, out);
+    /* Monitoring relies on a number. Until there is a count, only the records can give one. */
+    if (json_object_get(out, "taken_bytes") == NULL) {
+        const struct snapshot_sums *shared = &sums->snapshots;
+        json_set_int(out, "taken_bytes", sums->stored_bytes - shared->alone_bytes + shared->bytes);
+        json_set_bool(out, "taken_estimated", true);
+    }
     return out;
 }
 

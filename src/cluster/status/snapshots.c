@@ -43,24 +43,37 @@ static void count_server(struct snapshots *s, const struct meta_text *record)
     (void)map_put(&s->servers, key, strlen(key), &counts[before]);
 }
 
+static void add_alone(struct snapshots *s, const struct image_data *image)
+{
+    s->sums.count++;
+    s->sums.alone_bytes += image_data_space(image, SPACE_EITHER).measured.n;
+}
+
 void snapshots_add(struct snapshots *s, const struct meta_text *record,
                    const struct image_data *image)
 {
     if (image->series[0] != '\0') {
-        (void)map_put(&s->series, image->series, strlen(image->series), counts);
-        s->sums.count++;
+        series_add(&s->series, image);
+        add_alone(s, image);
     } else if (s->counts_servers && image->deleted_us == 0) {
         count_server(s, record);
     }
 }
 
 /* The plain image with which the series began belongs to it, too, as long as it exists. */
-static bool has_first_image(struct meta_view *view, const char *id)
+static void add_series(struct snapshots *s, struct meta_view *view, const char *id,
+                       const struct series *series)
 {
     struct meta_text record;
     struct image_data first;
-    return soft_delete_any_text(view, id, &record) == 0 &&
-           image_data_decode(&record, &first) == 0 && first.has_manifest && first.series[0] == '\0';
+    int64_t bytes = series_bytes(series);
+    if (soft_delete_any_text(view, id, &record) == 0 && image_data_decode(&record, &first) == 0 &&
+        first.has_manifest && first.series[0] == '\0') {
+        int64_t alone = image_data_space(&first, SPACE_EITHER).measured.n;
+        add_alone(s, &first);
+        bytes = alone + series->added > bytes ? alone + series->added : bytes;
+    }
+    s->sums.bytes += bytes;
 }
 
 struct snapshot_sums snapshots_end(struct snapshots *s, struct meta *meta)
@@ -69,14 +82,15 @@ struct snapshot_sums snapshots_end(struct snapshots *s, struct meta *meta)
     const void *key;
     size_t size;
     void *series;
-    bool reads = meta != NULL && s->series.count > 0 && meta_view_open(meta, &view) == 0;
-    for (size_t at = 0; reads && map_next(&s->series, &at, &key, &size, &series);) {
+    bool reads = meta != NULL && s->series.by_id.count > 0 && meta_view_open(meta, &view) == 0;
+    for (size_t at = 0; reads && map_next(&s->series.by_id, &at, &key, &size, &series);) {
         char id[64];
         (void)snprintf(id, sizeof(id), "%.*s", (int)size, (const char *)key);
-        s->sums.count += has_first_image(view, id);
+        add_series(s, view, id, series);
     }
-    struct snapshot_sums sums = s->sums;
-    map_free(&s->series);
+    struct snapshot_sums sums = reads ? s->sums : (struct snapshot_sums){0};
+    sums.could_share = s->sums.could_share;
+    series_clear(&s->series);
     map_free(&s->servers);
     *s = (struct snapshots){0};
     return sums;

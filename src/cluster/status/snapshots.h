@@ -2,17 +2,18 @@
 #ifndef CLUSTER_STATUS_SNAPSHOTS_H
 #define CLUSTER_STATUS_SNAPSHOTS_H
 
-#include "tessera/base/map.h"
-#include "tessera/repair/image_data.h"
+#include "cluster/placement/series.h"
 
 struct snapshot_sums {
-    int64_t count;    /* of the images that share blocks with others */
-    bool could_share; /* a server has three or more, and nobody has decided on the setting */
+    int64_t count;       /* of the images that share blocks with others */
+    int64_t alone_bytes; /* what one replica of each would take alone */
+    int64_t bytes;       /* and about what they take together */
+    bool could_share;    /* a server has three or more, and nobody has decided on the setting */
 };
 
 /* A zeroed one is ready for snapshots_begin. */
 struct snapshots {
-    struct map series;  /* its keys are the ids of the images with which they began */
+    struct series_table series;
     struct map servers; /* owner and server -> how many images they have, while that is wanted */
     bool counts_servers;
     struct snapshot_sums sums;

@@ -6,7 +6,10 @@
  * 3. It asks for the room of as many of these as an estimate needs. In a small group that is all.
  *
  * What this host lacks comes from a host that has it. So a witness can count, too, and an image
- * that only other hosts have still keeps the chunks of a selection in use. */
+ * that only other hosts have still keeps the chunks of a selection in use.
+ *
+ * Data that a host cannot show, because it is down or its disk fails, puts a figure in doubt. Data
+ * that is lost does not: it takes no room, and only what remains of it counts. */
 #include "cluster/status/space_count.h"
 
 #include <stdlib.h>
@@ -39,6 +42,10 @@ enum { RECORD_US = 200, MANIFEST_US = 3000, NAME_US = 25, LOOKUP_US = 500 };
 
 typedef uint64_t host_set; /* bits by the position in count.hosts */
 
+/* Manifests are read in this order. A chunk is measured on the hosts of the first image that lists
+ * it, and those of a lost image may not have it. */
+enum round { ROUND_WHOLE, ROUND_LOST, ROUND_EXCLUDED };
+
 struct group {
     struct group *next;
     json_t *figure;         /* in the result */
@@ -47,7 +54,7 @@ struct group {
     uint64_t fingerprint; /* of its manifests, and of where they are */
     int64_t alone_bytes;  /* what its images would take if they shared nothing */
     int64_t mapped_count, unseen_bytes;
-    bool unchanged, lacks_chunks, by_lengths;
+    bool unchanged, lacks_data, has_lost_image, by_lengths;
     struct space_sample sample;
 };
 
@@ -57,6 +64,7 @@ struct counted_image {
     int64_t alone_bytes;
     struct group *project; /* NULL with a selection */
     bool excluded;         /* it is outside the selection */
+    bool lost;             /* no host has a whole replica */
 };
 
 struct manifest_reader {
@@ -91,6 +99,7 @@ struct count {
     } hosts[CLUSTER_HOSTS_MAX];
     int host_count;
     host_set self, usable, older;
+    host_set selected_holders; /* of the images that are not excluded */
 
     struct meta_walk walk;
     struct buf images; /* of struct counted_image */
@@ -99,7 +108,7 @@ struct count {
 
     struct manifest_reader readers[READERS];
     size_t next_image, reading;
-    bool excluding; /* the second round over the images, for those outside the selection */
+    enum round round;
     uint32_t chunk_bytes;
 
     struct measuring measuring;
@@ -194,7 +203,7 @@ static void measured(struct cluster *c, void *arg, int status, json_t *result)
     } else {
         m->bytes += bytes;
         m->group->by_lengths |= older;
-        m->group->lacks_chunks |= json_int(result, "missing", 0) > 0;
+        m->group->lacks_data |= json_int(result, "missing", 0) > 0;
         for (size_t i = 0; i < SPACE_SOURCE_CHUNKS_MAX; i++) {
             m->done[i] |= m->asked[i];
         }
@@ -217,7 +226,7 @@ static bool ask_about_batch(struct count *n, size_t size)
         int host = choose_host(n, image_at(n, chunk->image)->holders, m->group->preferred);
         if (host == NO_HOST) {
             m->done[i] = true;
-            m->unreachable++;
+            m->unreachable += !image_at(n, chunk->image)->lost;
         } else if (count == 0 || host == m->host) {
             m->host = host;
             m->asked[i] = true;
@@ -264,7 +273,8 @@ static void write_figure(struct count *n)
     } else {
         keep_last_figure(g);
     }
-    if (known && !g->lacks_chunks) {
+    /* What is missing is usually being moved or repaired, but a lost image stays as it is. */
+    if (known && (!g->lacks_data || g->has_lost_image)) {
         (void)json_set_int(g->figure, "fingerprint", (int64_t)(g->fingerprint / 2));
     } else {
         (void)json_set_bool(n->result, "provisional", true);
@@ -309,11 +319,13 @@ static void read_more(struct count *n);
 static void sample_image(struct count *n, size_t position, const struct manifest *manifest)
 {
     const struct counted_image *image = image_at(n, position);
+    /* An image keeps no chunk of a selection that is on other hosts. */
+    bool in_doubt = !image->lost && (image->holders & n->selected_holders) != 0;
     struct group *groups[GROUPS_MAX];
     for (size_t i = groups_of(n, image, groups); i-- > 0;) {
         struct group *g = groups[i];
         if (manifest == NULL) {
-            g->unseen_bytes += image->alone_bytes;
+            g->unseen_bytes += in_doubt ? image->alone_bytes : 0;
         } else if (image->excluded) {
             space_sample_exclude(&g->sample, manifest);
         } else if (!g->unchanged) {
@@ -336,6 +348,16 @@ static void ask_for_manifest(struct manifest_reader *r)
     space_source_manifest(n->c, n->hosts[r->host].id, &image->manifest, &r->request);
 }
 
+/* The record names a host that turns out not to have the image. */
+static void drop_holder(struct count *n, struct counted_image *image, int host)
+{
+    struct group *groups[GROUPS_MAX];
+    for (size_t i = groups_of(n, image, groups); i-- > 0;) {
+        groups[i]->lacks_data = true;
+    }
+    image->holders &= ~only(host);
+}
+
 static void manifest_arrived(struct manifest_request *request, int status,
                              const struct manifest *manifest)
 {
@@ -344,6 +366,8 @@ static void manifest_arrived(struct manifest_request *request, int status,
     n->reading--;
     if (status == TSR_ECONNECT || status == TSR_ETIMEOUT) {
         n->usable &= ~only(r->host);
+    } else if (status == TSR_ENOENT) {
+        drop_holder(n, image_at(n, r->image), r->host);
     }
     if (status == 0) {
         r->host = NO_HOST;
@@ -356,6 +380,14 @@ static void manifest_arrived(struct manifest_request *request, int status,
     read_more(n);
 }
 
+static enum round round_of(const struct counted_image *image)
+{
+    if (image->excluded) {
+        return ROUND_EXCLUDED;
+    }
+    return image->lost ? ROUND_LOST : ROUND_WHOLE;
+}
+
 static bool is_wanted(const struct count *n, const struct counted_image *image)
 {
     struct group *groups[GROUPS_MAX];
@@ -363,7 +395,7 @@ static bool is_wanted(const struct count *n, const struct counted_image *image)
     for (size_t i = groups_of(n, image, groups); i-- > 0;) {
         changed |= !groups[i]->unchanged;
     }
-    return changed && image->excluded == n->excluding;
+    return changed && round_of(image) == n->round;
 }
 
 static void start_readers(struct count *n)
@@ -383,9 +415,9 @@ static void start_readers(struct count *n)
 static void read_more(struct count *n)
 {
     start_readers(n);
-    if (n->reading == 0 && n->question.selection != NULL && !n->excluding &&
-        n->all->sample.count > 0) {
-        n->excluding = true;
+    bool excludes = n->question.selection != NULL && n->all->sample.count > 0;
+    while (n->reading == 0 && n->round < (excludes ? ROUND_EXCLUDED : ROUND_LOST)) {
+        n->round++;
         n->next_image = 0;
         start_readers(n);
     }
@@ -460,7 +492,8 @@ static bool list_image(void *arg, const struct meta_text *record)
         image.holders |= image_data_is_present(&data, n->hosts[host].id) ? only(host) : 0;
     }
     /* If no replica is whole, the hosts that should have one may still have most of its chunks. */
-    for (int host = 0; host < n->host_count && data.present.count == 0; host++) {
+    image.lost = image.holders == 0;
+    for (int host = 0; host < n->host_count && image.lost; host++) {
         image.holders |= image_data_is_placed(&data, n->hosts[host].id) ? only(host) : 0;
     }
     if (image.holders == 0) {
@@ -471,12 +504,15 @@ static bool list_image(void *arg, const struct meta_text *record)
     } else {
         image.project = project_of(n, record);
     }
+    n->selected_holders |= image.excluded ? 0 : image.holders;
     uint64_t start;
     struct group *groups[GROUPS_MAX];
     memcpy(&start, image.manifest.bytes, sizeof(start));
     for (size_t i = image.excluded ? 0 : groups_of(n, &image, groups); i-- > 0;) {
         /* A new replica may be compressed where the old one was not. */
         groups[i]->fingerprint += start * (2 * image.holders + 1) + (uint64_t)image.alone_bytes;
+        groups[i]->fingerprint += image.lost ? start : 0;
+        groups[i]->has_lost_image |= image.lost;
         groups[i]->alone_bytes += image.alone_bytes;
         groups[i]->mapped_count += data.series[0] != '\0';
     }

@@ -71,6 +71,21 @@ void space_source_measure(struct cluster *c, uint64_t host, const struct chunk_i
     holdings_ask(c, host, lengths ? "replica.check" : "space.measure", args, CALL_MS, cb, arg);
 }
 
+bool space_source_parse(const json_t *args, struct chunk_id ids_out[SPACE_SOURCE_CHUNKS_MAX],
+                        size_t *count_out)
+{
+    const json_t *names = json_arr(args, "used");
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *hex = json_string_value(json_array_get(names, i));
+        if (i == SPACE_SOURCE_CHUNKS_MAX || hex == NULL ||
+            hex_decode(hex, strlen(hex), ids_out[i].bytes, sizeof(ids_out[i])) != 0) {
+            return false;
+        }
+    }
+    *count_out = json_array_size(names);
+    return names != NULL;
+}
+
 struct measurement {
     struct chunk_measure measure;
     struct cluster_op *op;
@@ -93,21 +108,16 @@ static void measured(struct chunk_measure *measure, int status)
 
 void space_source_op_measure(struct cluster_op *op)
 {
-    const json_t *names = json_arr(op->args, "used");
-    size_t count = json_array_size(names);
     if (op->c->o.chunks == NULL) {
         op_fail(op, TSR_ECONFLICT, "this host stores no image data");
         return;
     }
     struct measurement *m = tsr_need(calloc(1, sizeof(*m)));
-    for (size_t i = 0; i < count; i++) {
-        const char *hex = json_string_value(json_array_get(names, i));
-        if (i == SPACE_SOURCE_CHUNKS_MAX || hex == NULL ||
-            hex_decode(hex, strlen(hex), m->ids[i].bytes, sizeof(m->ids[i])) != 0) {
-            free(m);
-            op_fail(op, TSR_EINVAL, "the list of chunks is invalid or too long");
-            return;
-        }
+    size_t count;
+    if (!space_source_parse(op->args, m->ids, &count)) {
+        free(m);
+        op_fail(op, TSR_EINVAL, "the list of chunks is invalid or too long");
+        return;
     }
     m->op = op;
     m->measure = (struct chunk_measure){

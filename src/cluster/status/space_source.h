@@ -22,6 +22,9 @@ void space_source_manifest(struct cluster *c, uint64_t host, const struct chunk_
  */
 void space_source_measure(struct cluster *c, uint64_t host, const struct chunk_id *ids,
                           size_t count, bool lengths, cluster_peer_cb cb, void *arg);
+/* Reads the names in such a request. False: they are invalid, or too many. */
+bool space_source_parse(const json_t *args, struct chunk_id ids_out[SPACE_SOURCE_CHUNKS_MAX],
+                        size_t *count_out);
 /* The method space.measure, which answers that. */
 void space_source_op_measure(struct cluster_op *op);
 

@@ -2,7 +2,6 @@
 import json
 import os
 import re
-import unittest.mock
 
 import lib
 from lib import machines, nights, releases
@@ -24,6 +23,10 @@ def freed(host, *images):
     return host.call("POST", "/v1/space/preview", {"images": images}).json()["freed_bytes"]
 
 
+def status_figures(host):
+    return [float(mib) * MIB for mib in re.findall(r"about ([\d.]+) MiB for each replica", host.command("status")[1])]
+
+
 def near(results, what, said, truth):
     results.check(what, said is not None and abs(said - truth) <= truth / 4, f"{said} and {truth}")
 
@@ -41,6 +44,9 @@ def shared_nights(site, results):
     before = nights.room(host.data)
     near(results, "the count is that of the disk", space(host)["taken_bytes"], before)
     near(results, "the status has it for the host", host.status()["image_data"]["taken_by_host"]["host1"], before)
+    stored, taken = status_figures(host)
+    near(results, "it prints the count", taken, before)
+    results.equal("and no other figure", stored, taken)
     rows = json.loads(host.must("usage", "--json"))
     results.equal("usage is in the order of the sizes", [row["project_id"] for row in rows[:2]], ["shop", "lab"])
     near(results, "and has what the nights take", rows[0]["taken_bytes"], shop)
@@ -67,17 +73,54 @@ def data_elsewhere(site, results, programs=lib.BIN):
     images = [store(holder, common + os.urandom(4 * MIB)) for _ in range(2)]
     near(results, "a witness counts another host's chunks", space(witness).get("taken_bytes"), nights.room(holder.data))
     near(results, "and what only one image uses", freed(witness, images[0]), 4 * MIB)
-    with unittest.mock.patch.dict(os.environ, COLUMNS="80"):
-        results.check("its status has the line on a screen", "Space taken" in witness.command("status")[1])
+    near(results, "its status says so, too", status_figures(witness)[0], nights.room(holder.data))
     if programs != lib.BIN:
         results.check("an older host cannot tell", "frees is unknown" in holder.must("image", "delete", images[0], "--dry-run"))
         results.equal("nor for a project", json.loads(holder.must("usage", "--json"))[0]["taken_bytes"], None)
-    for path in (holder.data / "blobs" / "manifests").glob("*/*"):
+
+
+def lost_image(site, results):
+    host, = site.cluster(1, chunk_bytes="64KiB")
+    data = os.urandom(8 * MIB)
+    gone = store(host, data, owner="shop")
+    files = [path for kind in ("chunks", "manifests") for path in (host.data / "blobs" / kind).glob("*/*")]
+    kept = store(host, os.urandom(MIB), owner="shop")
+    near(results, "both images count", space(host)["taken_bytes"], 9 * MIB)
+    for path in files:
         path.unlink()
-    holder.upload(1)
-    near(results, "the last figure outlasts unreadable manifests", space(witness).get("taken_bytes"), 40 * MIB)
-    said = witness.must("image", "delete", "--name", "nightly", "--yes")
-    results.check("what cannot be read is unknown, and stops no deletion", "frees is unknown" in said and "was deleted" in said)
+    near(results, "a loss that nobody has noticed does not spoil a preview", freed(host, kept), MIB)
+    host.command("image", "verify", gone)
+    lib.wait_for(lambda: {"DATA_LOST", "IMAGES_UNAVAILABLE"} & set(host.warnings()), 60)
+    for when in ("after the loss", "after a restart"):
+        near(results, f"{when}, only what is stored counts", space(host).get("taken_bytes"), MIB)
+        near(results, "also for the project", space(host)["taken_by_project"]["shop"], MIB)
+        near(results, "and in a preview", freed(host, kept), MIB)
+        results.equal("in which the lost image frees nothing", freed(host, gone), 0)
+        host.stop().start().ready()
+    assert host.call("PUT", f"/v1/images/{gone}/data", data, {"Content-Type": "application/octet-stream"}).status in (200, 204)
+    host.settle()
+    near(results, "a refilled image counts again", space(host)["taken_bytes"], 9 * MIB)
+
+
+def host_away(site, results):
+    """The only replica of a large image is on a host that is down."""
+    hosts = site.cluster(3, replicas=1, write_replicas=1)
+    large = store(hosts[2], os.urandom(8 * MIB))
+    hosts[2].settle()
+    one, _, holder = sorted(hosts, key=lambda host: len(host.files()))
+    space(one)
+    holder.stop()
+    lib.wait_for(lambda: "HOST_DOWN" in one.warnings(), 60)
+    small = store(one, os.urandom(MIB // 2))
+    near(results, "the last figure outlasts the host", space(one).get("taken_bytes"), 8 * MIB)
+    near(results, "a preview of other hosts' data does not need it", freed(one, small), MIB // 2)
+    one.stop().start().ready()
+    results.check("a host that starts now has no count", "taken_bytes" not in space(one))
+    data = one.status()["image_data"]
+    near(results, "but its status has a number", data.get("taken_bytes"), 8 * MIB)
+    results.equal("which it calls an estimate", data.get("taken_estimated"), True)
+    results.check("what cannot be read is unknown", "frees is unknown" in one.must("image", "delete", large, "--dry-run"))
+    results.check("and stops no deletion", "was deleted" in one.must("image", "delete", "--name", "nightly", "--yes"))
 
 
 def spread_over_hosts(site, results):
@@ -99,4 +142,5 @@ def data_on_an_older_host(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("space_taken", shared_nights, data_elsewhere, spread_over_hosts, *([data_on_an_older_host] if lib.LONG else [])))
+    raise SystemExit(machines.run("space_taken", shared_nights, data_elsewhere, lost_image, host_away, spread_over_hosts,
+                                  *([data_on_an_older_host] if lib.LONG else [])))

@@ -11,11 +11,10 @@
 #include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
 
-/* A host always reaches its own disks. A leader of an older release would never take the mark back.
- */
-static bool may_skip(struct cluster *c, uint64_t host)
+/* A leader of an older release would never take the mark back. */
+bool judge_allows_skipping(struct cluster *c)
 {
-    return host != c->o.self && !c->o.strict_write_replicas &&
+    return !c->o.strict_write_replicas &&
            cluster_hosts_know(c->o.load, ABILITY_SKIPS) != HOSTS_LACK;
 }
 
@@ -35,7 +34,7 @@ void judge_host(struct cluster *c, const struct host *record, struct placement_h
     h->cannot = health_cannot(c, h->id);
     h->space.form = cluster_host_form(c->o.load, report);
     h->flaws = flaws_reported(record, report);
-    if (!may_skip(c, h->id)) {
+    if (h->id == c->o.self || !judge_allows_skipping(c)) { /* it always reaches its own disks */
         h->flaws &= ~(unsigned)FLAW_SKIPPED;
     }
     for (size_t i = 0; i < array_len(facts); i++) {

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cluster/disks/disks.h"
+#include "cluster/fitness/judge.h"
 #include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
@@ -61,7 +62,8 @@ static json_t *render_host(struct cluster *c, const struct consensus_status *st,
     (void)json_object_del(h, "certificates"); /* cert.list shows them */
     (void)json_object_del(h, "left_behind");  /* NEW_GENERATION names these hosts */
     (void)json_object_del(h, "misses_api");   /* probes/mute_partner.c */
-    if (!record->skipped) {
+    (void)json_object_del(h, "overridden");   /* members/override.c */
+    if (!record->skipped || !judge_allows_skipping(c)) {
         (void)json_object_del(h, "skipped");
     }
     uint64_t id = record->id, raft_id = record->raft_id;

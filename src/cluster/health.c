@@ -14,6 +14,11 @@
  * this host runs and leads (leading.h). A leader that is itself cut off records nobody as down, and
  * leaves that to its successor (moves.c).
  *
+ * A host whose links keep flapping gets single reports through, but no data, and uploads would wait
+ * for it in vain. So if it falls silent again just after its return, both silences count as one,
+ * and it is up only when it has reported steadily for suspect_ms. The reports of an overloaded host
+ * have such gaps too. But its kernel accepts every connection, so this rule needs a failed one.
+ *
  * Invariant: the table has at most one entry for each host, and each entry has a slot of its own,
  * under which other parts keep their notes about that host (host_notes.h). */
 #include <stdlib.h>
@@ -29,6 +34,7 @@
 #include "cluster/leading.h"
 #include "cluster/moves.h"
 #include "cluster/placement/planner.h"
+#include "cluster/probes/reach.h"
 #include "cluster/upload_sessions.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -116,20 +122,31 @@ void health_forget_all(struct cluster *c)
     clear(c->health);
 }
 
-/* A host whose links keep flapping gets single reports through, but no data. If each of them made
- * it count as up again, uploads would wait for it in vain. So after two brief returns, a host that
- * is down must first report steadily. */
-enum { STEADY_MS = 2000, FLAPS_MAX = 2, OUTAGE_MS = 60000 };
+enum {
+    OUTAGE_MS = 60000,      /* a longer silence is no flap */
+    LINK_FAILED_MS = 10000, /* a few probes in a row may happen to find a flapping link up */
+};
 
-static void count_flaps(struct host_seen *s, uint64_t now)
+static void count_returns(struct cluster *c, struct host_seen *s)
 {
-    if (s->report_ms == 0 || now - s->report_ms >= STEADY_MS) {
-        bool was_brief = s->report_ms != 0 && s->report_ms - s->steady_ms < STEADY_MS;
-        s->flaps = was_brief && now - s->report_ms < OUTAGE_MS ? s->flaps + 1 : 0;
-        s->steady_ms = now;
-    } else if (now - s->steady_ms >= STEADY_MS) {
-        s->flaps = 0;
+    uint64_t now = cluster_now(c), silence_ms = leading_silence_ms(c, s);
+    if (silence_ms >= c->o.suspect_ms) {
+        s->returns = silence_ms < OUTAGE_MS ? s->returns + 1 : 1;
+        s->unsteady_ms = s->returns == 1 ? now - silence_ms : s->unsteady_ms;
+    } else if (now - s->back_ms >= c->o.suspect_ms) {
+        s->returns = 0;
     }
+}
+
+bool health_flaps(struct cluster *c, uint64_t id)
+{
+    const struct host_seen *s = health_seen(c, id);
+    if (s == NULL || id == c->o.self) {
+        return false;
+    }
+    unsigned silences = s->returns + (leading_silence_ms(c, s) >= c->o.suspect_ms);
+    return silences >= 2 && leading_since(c, s->unsteady_ms) > c->o.down_ms &&
+           reach_failed_within(c, id, LINK_FAILED_MS);
 }
 
 void health_heard(struct cluster *c, struct host_seen *s)
@@ -139,7 +156,7 @@ void health_heard(struct cluster *c, struct host_seen *s)
     if (now - heard_before_ms >= c->o.suspect_ms) {
         s->back_ms = now;
     }
-    count_flaps(s, now);
+    count_returns(c, s);
     s->report_ms = now;
     if (!s->report.cannot.commit) {
         s->unable_ms = 0;
@@ -277,10 +294,10 @@ static bool assess(struct cluster *c, const struct host *host)
     }
     bool silent = id != c->o.self && leading_silence_ms(c, s) > c->o.down_ms;
     bool up = host->state == HOST_UP;
-    bool leaves = pair_host_leaves(c, id);
-    if (up && (leaves || (silent && !moves_is_cut_off(c)))) {
+    bool leaves = pair_host_leaves(c, id), flaps = health_flaps(c, id);
+    if (up && (leaves || ((silent || flaps) && !moves_is_cut_off(c)))) {
         set_state(c, s, host, "down");
-    } else if (!up && !leaves && health_fresh(c, id) && (id == c->o.self || s->flaps < FLAPS_MAX)) {
+    } else if (!up && !leaves && health_fresh(c, id) && !flaps) {
         set_state(c, s, host, "up");
     }
     if (health_fresh(c, id)) {

@@ -18,8 +18,8 @@ struct host_seen {
     /* Silence counts from here or from report_ms, whichever is later (leading.h). */
     uint64_t first_ms;
     uint64_t back_ms;       /* when its reports came again after a silence; 0: there was none */
-    uint64_t steady_ms;     /* since when its reports have come without a gap of two seconds */
-    unsigned flaps;         /* how often in a row it has fallen silent just after its return */
+    unsigned returns;       /* from a silence, since it last reported for suspect_ms without one */
+    uint64_t unsteady_ms;   /* when the first of these silences began */
     uint64_t unable_ms;     /* since when it reports that it cannot commit; 0: it can */
     uint64_t state_sent_ms; /* when the command that it is up or down was last submitted */
 };
@@ -55,6 +55,8 @@ struct host_work health_cannot(struct cluster *c, uint64_t id);
 /* Leader: another host has been unable to commit for as long as a silent one takes to count as
  * down. It will not finish its uploads and imports. */
 bool health_stalled(struct cluster *c, uint64_t id);
+/* Leader: its links keep going down, and have not been of use for down_ms. */
+bool health_flaps(struct cluster *c, uint64_t id);
 bool health_fresh(struct cluster *c, uint64_t id); /* reported within suspect_ms (self: always) */
 bool health_stops(struct cluster *c, uint64_t id); /* said last that its process ends */
 /* This host has been leading for too short a time to have heard from that host, which may be up, as

@@ -414,6 +414,11 @@ void lease_on_renew(struct cluster_op *op)
     if (duplicate_process_refuses(op)) {
         return;
     }
+    /* Single renewals would keep the address at a host that clients hardly ever reach. */
+    if (c->leader && health_flaps(c, op->from) && judge_pick_holder(c, op->from) != 0) {
+        op_fail(op, TSR_ECONFLICT, "not renewed");
+        return;
+    }
     struct confirm *f = tsr_need(calloc(1, sizeof(*f)));
     f->op = op;
     f->term = c->leader_term;

@@ -8,6 +8,8 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/probes.h"
+#include "tessera/sys/firewall.h"
 #include "tessera/sys/net.h"
 
 enum { PROBE_TIMEOUT_MS = 1500 };
@@ -16,16 +18,20 @@ struct probe {
     struct cluster *cluster;
     struct task task;
     uint64_t host;
-    bool reached;
+    bool reached, filtered;
 };
 
 static void probe_end(struct probe *p)
 {
     struct cluster *cluster = p->cluster;
     uint64_t host = p->host;
-    bool reached = p->reached;
+    bool reached = p->reached, filtered = p->filtered;
     free(p);
-    cluster_probed(cluster, host, reached);
+    if (filtered) {
+        cluster_probe_filtered(cluster, host);
+    } else {
+        cluster_probed(cluster, host, reached);
+    }
 }
 
 static void probe_closed(struct conn *conn, void *arg)
@@ -38,6 +44,7 @@ static void probe_connected(struct conn *conn, void *arg, int status)
 {
     struct probe *p = arg;
     p->reached = status == 0;
+    p->filtered = status != 0 && firewall_keeps_in(conn);
     conn_close(conn, probe_closed, p);
 }
 

@@ -6,6 +6,7 @@
 
 #include "copies.h"
 #include "owed.h"
+#include "strikes.h"
 #include "tessera/base/str.h"
 #include "visits.h"
 
@@ -81,13 +82,14 @@ static bool came_from_trash(const struct visit *v)
     return somewhere && !copy_exists(v->h, manifest);
 }
 
-static bool blocked_both_ways(const struct world *w, enum sim_port port)
+static bool blocked_unnoticed(const struct sim_host *h, enum sim_port port)
 {
-    return w->blocked[port][1][2] && w->blocked[port][2][1];
+    return h->w->blocked[port][1][2] && h->w->blocked[port][2][1] && !firewall_is_noticed(h, port);
 }
 
-/* One of two hosts has lost the quorum to its own firewall, which also drops clients. If the other
- * host cannot tell it so, it looks like an idle survivor. guarantees.md names these two cases. */
+/* One of two hosts has lost the quorum to a firewall, which also drops its clients. If neither its
+ * kernel nor the other host can tell it so, it looks like an idle survivor. guarantees.md names
+ * these two cases. */
 static bool looks_like_survivor(const struct sim_host *h)
 {
     const struct world *w = h->w;
@@ -98,8 +100,8 @@ static bool looks_like_survivor(const struct sim_host *h)
     const struct sim_host *other = &w->hosts[3 - h->n];
     bool has_fenced = w->hooks != 0 && (!other->up || h->lineage.count > other->lineage.count);
     /* Beside a release before 0.7.0, a host fences after four seconds, before any probe tells. */
-    bool was_not_told = blocked_both_ways(w, SIM_PORT_API) || w->older_host != 0;
-    return blocked_both_ways(w, SIM_PORT_DATA) || (has_fenced && was_not_told);
+    bool was_not_told = blocked_unnoticed(h, SIM_PORT_API) || w->older_host != 0;
+    return blocked_unnoticed(h, SIM_PORT_DATA) || (has_fenced && was_not_told);
 }
 
 /* @failure NULL: it has worked. @v NULL: the action is the address. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "strikes.h"
 #include "tessera/cluster/probes.h"
 #include "tessera/host/meet.h"
 #include "world.h"
@@ -73,7 +74,12 @@ static uint64_t round_trip_ms(struct world *w)
 static void attempt_ends(struct timer *timer)
 {
     struct attempt *a = container_of(timer, struct attempt, timer);
-    cluster_probed(a->cluster, a->key, a->reached);
+    if (!a->reached && a->from->w->blocked[a->port][a->from->n][a->to->n] &&
+        firewall_is_noticed(a->from, a->port)) {
+        cluster_probe_filtered(a->cluster, a->key);
+    } else {
+        cluster_probed(a->cluster, a->key, a->reached);
+    }
     free(a);
 }
 

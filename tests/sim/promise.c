@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "strikes.h"
 #include "tessera/base/str.h"
 #include "visits.h"
 
@@ -39,13 +40,13 @@ static const struct visit *try_round(struct world *w, const struct promise *p)
     return visit_await(w, again) ? NULL : again;
 }
 
-/* If two hosts do not reach each other's API, either may have the firewall. guarantees.md names
- * this limit, and says that the status then admits its doubt. */
+/* If two hosts do not reach each other's API, a firewall in the network may be at either.
+ * guarantees.md names this limit, and says that the status then admits its doubt. */
 static bool is_mirror_image(struct world *w)
 {
     struct sim_host *holder = &w->hosts[w->holder];
     if (!w->pair || !holder->api_closed || !w->blocked[SIM_PORT_API][1][2] ||
-        !w->blocked[SIM_PORT_API][2][1]) {
+        !w->blocked[SIM_PORT_API][2][1] || firewall_is_noticed(holder, SIM_PORT_API)) {
         return false;
     }
     json_auto_t *status = operator_ask(holder, "status", NULL);

@@ -21,6 +21,9 @@ enum { FIREWALL_INBOUND = BLOCK_IN | BLOCK_IN << 2 | BLOCK_IN << 4 };
 unsigned firewall_directions(unsigned rules, enum sim_port port);
 const char *firewall_describe(unsigned rules, char text[FIREWALL_TEXT]);
 void strike_firewall(struct sim_host *h, unsigned rules);
+/* Whether that firewall runs on @h itself, and drops its connections to @port. Its kernel then
+ * tells it so. In some random runs the firewall is in the network instead. */
+bool firewall_is_noticed(const struct sim_host *h, enum sim_port port);
 
 void strike_fill_system_disk(struct sim_host *h);
 void strike_fill_image_disks(struct sim_host *h);

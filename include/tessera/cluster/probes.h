@@ -9,6 +9,9 @@
 
 struct cluster;
 
+/* Ends a probe instead of cluster_probed, if this machine's own firewall has not let it out. */
+void cluster_probe_filtered(struct cluster *c, uint64_t host);
+
 /* Sizes of IP packets in bytes. Both are 0 unless small packets arrive and larger ones do not. */
 struct packet_loss {
     unsigned arrives, lost;

@@ -30,7 +30,7 @@ static void note_own_api(struct cluster *c, const struct hosts *hosts, uint64_t 
 {
     const struct host *other = hosts_by_id(hosts, from);
     if (other != NULL && other->role == HOST_IMAGE && hosts_count(hosts) == 2) {
-        api_reached_note_missed(c, json_array_size(json_arr(report, "unreached")) > 0);
+        api_reached_note_missed(c, reach_report_blames(report, c->o.self));
     }
 }
 
@@ -53,7 +53,7 @@ json_t *directions_answer(struct cluster *c, uint64_t from, const json_t *report
     }
     return tsr_need(json_pack("{s:o,s:b,s:b}", "addresses", list, "blocked",
                               reach_port_missed(c, from, REACH_CONSENSUS), "api_missed",
-                              c->o.chunks != NULL && reach_missed(c, from)));
+                              c->o.chunks != NULL && reach_blames(c, from)));
 }
 
 void directions_take(struct cluster *c, const json_t *answer)

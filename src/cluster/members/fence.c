@@ -388,10 +388,16 @@ static void probe_links_and_other(struct pair *p)
     }
 }
 
-/* Behind an inbound firewall this host would take over, and then serve nobody. */
+/* Behind an inbound firewall this host would take over, and then serve nobody. If its firewall also
+ * keeps it from the data port, the other host may be unable to tell it so. Then only a client that
+ * has come since the leader was lost proves the opposite. */
 static bool seems_shut_in(const struct pair *p)
 {
-    return api_reached_is_denied(p->c) && reach_api_answered(p->c, raft_id_host(p->now.other));
+    bool other_is_open =
+        reach_api_answered(p->c, raft_id_host(p->now.other)) || reach_is_filtered(p->c, REACH_API);
+    bool has_clients = transfers_answered_within(silence_ms(p)) || transfers_progress();
+    return (api_reached_is_denied(p->c) && other_is_open) ||
+           (reach_is_filtered(p->c, REACH_DATA) && !has_clients);
 }
 
 /* The second host comes after the first one anyway. But the first one may wait for the link between
@@ -440,7 +446,7 @@ static void take_turn(struct pair *p, uint64_t silent_ms)
         log_warn("cluster",
                  "this host %s, so it waits another %llu s before it switches the other host off",
                  f->worst_link != LINK_LOST_NONE ? "lost a network link"
-                 : seems_shut_in(p)              ? "cannot be reached at its API"
+                 : seems_shut_in(p)              ? "seems to be behind a firewall"
                                                  : "gets answers again",
                  (unsigned long long)((due_ms(p) > silent_ms ? due_ms(p) - silent_ms : 0) / 1000));
     } else if (!late) { /* otherwise the call could reach into the other host's turn */

@@ -71,7 +71,10 @@ bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_
             tried = tried || (!endpoint_unfit(c, other.id) && !reach_cut(c, other.id));
         }
     }
-    return alone ? was_missed(c, host) : tried;
+    /* A firewall that has cost this host its quorum may drop clients too, and nobody can tell it.
+     */
+    bool shut_in = host == c->o.self && !state_ready(c) && reach_is_filtered(c, REACH_DATA);
+    return alone ? was_missed(c, host) || shut_in : tried;
 }
 
 /* Only clients of the virtual IP are noticed, so without one nothing would end that memory. */

@@ -39,7 +39,8 @@ const struct host *mute_partner_find(struct cluster *c, const struct hosts *host
 
 bool mute_partner_alone_is_reached(struct cluster *c, const struct host *partner)
 {
-    return json_bool(partner->json, misses_api_key, false) && reach_api_answered(c, partner->id) &&
+    return json_bool(partner->json, misses_api_key, false) &&
+           (reach_api_answered(c, partner->id) || reach_is_filtered(c, REACH_API)) &&
            !api_reached_by_clients(c, c->o.self);
 }
 
@@ -58,7 +59,7 @@ void mute_partner_tick(struct cluster *c)
     if (partner != NULL && c->leader && mute_partner_find(c, hosts) != NULL) {
         api_reached_note_missed(c, json_bool(partner->json, misses_api_key, false));
     }
-    bool misses = partner != NULL && self->state == HOST_DOWN && reach_missed(c, partner->id);
+    bool misses = partner != NULL && self->state == HOST_DOWN && reach_blames(c, partner->id);
     if (misses != json_bool(self->json, misses_api_key, false)) {
         cluster_submit(c, cluster_mark_command(self->id, misses_api_key, misses), NULL, NULL);
     }

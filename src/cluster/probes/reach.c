@@ -10,7 +10,8 @@
  *
  * Two image hosts have only each other's word, and the fault may be that of the one that complains.
  * With a virtual IP the leader must still decide, so it looks for evidence that this one is well
- * connected: its own API is reached, or it alone hears other machines (client_network.c).
+ * connected: its own API is reached, or it alone hears other machines (client_network.c). A host
+ * whose own firewall does not let its probes out says so, and they then count against nobody.
  *
  * The ports that only hosts use are tried less often. A firewall may block one of them, and then
  * the host looks healthy to some hosts and dead to others. That is most likely at a first join, so
@@ -79,6 +80,8 @@ void cluster_set_contacts(struct cluster *c, const json_t *contacts)
 
 static const char *const port_names[REACH_PORTS] = {"api", "data", "consensus"};
 
+static const char api_filtered_key[] = "api_filtered";
+
 static uint64_t key_of(uint64_t host, enum reach_port port)
 {
     return host | (uint64_t)port << PORT_SHIFT;
@@ -102,15 +105,27 @@ static struct port_probe *probe_of(struct cluster *c, uint64_t key)
     return r;
 }
 
-void cluster_probed(struct cluster *c, uint64_t host, bool reached)
+static void end_probe(struct cluster *c, uint64_t key, bool reached, bool filtered)
 {
-    struct port_probe *r = probe_of(c, host);
+    struct port_probe *r = probe_of(c, key);
     if (r != NULL) {
         r->pending = false;
         r->answered = reached;
         r->misses = reached ? 0 : r->misses + 1;
+        r->filtered = filtered;
+        r->failed_ms = reached ? r->failed_ms : cluster_now(c);
     }
     cluster_unpend(c);
+}
+
+void cluster_probed(struct cluster *c, uint64_t host, bool reached)
+{
+    end_probe(c, host, reached, false);
+}
+
+void cluster_probe_filtered(struct cluster *c, uint64_t host)
+{
+    end_probe(c, host, false, true);
 }
 
 static void probe(struct cluster *c, uint64_t key, const char *url)
@@ -207,6 +222,28 @@ bool reach_missed(struct cluster *c, uint64_t host)
     return r != NULL && r->misses >= PROBE_MISSES;
 }
 
+bool reach_is_filtered(struct cluster *c, enum reach_port port)
+{
+    const struct reach *reach = c->probes->reach;
+    for (const struct port_probe *r = reach->probes; r < reach->probes + reach->count; r++) {
+        if (r->port == port && r->filtered && r->misses > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool reach_blames(struct cluster *c, uint64_t host)
+{
+    return reach_missed(c, host) && !probe_of(c, host)->filtered;
+}
+
+bool reach_failed_within(struct cluster *c, uint64_t host, uint64_t ms)
+{
+    const struct port_probe *r = probe_of(c, key_of(host, REACH_CONSENSUS));
+    return r != NULL && r->failed_ms != 0 && cluster_now(c) - r->failed_ms < ms;
+}
+
 void reach_retry_apis(struct cluster *c)
 {
     hosts_auto_t *hosts = NULL;
@@ -263,7 +300,7 @@ static bool was_apart(struct cluster *c)
 void reach_report(struct cluster *c, json_t *report)
 {
     struct reach *reach = c->probes->reach;
-    json_auto_t *ports = json_array();
+    json_auto_t *ports = json_array(), *filtered = json_array();
     json_t *list = json_array();
     for (size_t i = 0; i < reach->count; i++) {
         const struct port_probe *r = &reach->probes[i];
@@ -272,6 +309,9 @@ void reach_report(struct cluster *c, json_t *report)
         }
         if (r->port == REACH_API) {
             json_array_append_new(list, json_integer((json_int_t)r->host));
+            if (r->filtered) {
+                json_array_append_new(filtered, json_integer((json_int_t)r->host));
+            }
         } else {
             json_array_append_new(ports, json_pack("{s:I,s:s}", "host", (json_int_t)r->host, "port",
                                                    port_names[r->port]));
@@ -280,6 +320,9 @@ void reach_report(struct cluster *c, json_t *report)
     json_object_set_new(report, "unreached", list);
     if (json_array_size(ports) > 0) {
         json_object_set(report, "unreached_ports", ports);
+    }
+    if (json_array_size(filtered) > 0) {
+        json_object_set(report, api_filtered_key, filtered);
     }
     if (transfers_progress()) {
         reach->serving_until_ms = cluster_now(c) + SERVING_COUNTS_MS;
@@ -300,6 +343,12 @@ static bool has(const json_t *list, uint64_t host)
     return false;
 }
 
+bool reach_report_blames(const json_t *report, uint64_t host)
+{
+    return has(json_arr(report, "unreached"), host) &&
+           !has(json_arr(report, api_filtered_key), host);
+}
+
 /* Whether enough of the other hosts report that they cannot reach the API of @host, and its own
  * transfers do not prove them wrong. */
 static bool believed(struct cluster *c, uint64_t host)
@@ -312,7 +361,7 @@ static bool believed(struct cluster *c, uint64_t host)
         const struct host_seen *s = health_at(c, i);
         if (s->id != host && s->report.json != NULL && health_fresh(c, s->id)) {
             reporters++;
-            against += has(s->report.unreached, host);
+            against += reach_report_blames(s->report.json, host);
         }
     }
     return reporters >= REPORTERS_MIN && against * 2 > reporters;
@@ -354,7 +403,12 @@ static uint64_t blame_lasts_ms(struct cluster *c, const struct hosts *hosts,
         !has(other->unreached, s->id) || own->serving) {
         return 0;
     }
-    if (!has(own->unreached, other_id) && !json_bool(own->json, "clients_served", false)) {
+    /* If this host cannot try the other one, that may well be off the clients' network. */
+    bool doubts_other =
+        reach_report_blames(own->json, other_id) ||
+        (has(own->unreached, other_id) && client_network_of(other) == CLIENT_NETWORK_SILENT);
+    if (reach_report_blames(other->json, s->id) && !doubts_other &&
+        !json_bool(own->json, "clients_served", false)) {
         return witness_reaches(c, hosts, s->id) ? 0 : ONE_WAY_MS;
     }
     bool alone = client_network_of(own) == CLIENT_NETWORK_SILENT &&

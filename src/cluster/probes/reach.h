@@ -17,7 +17,15 @@ bool reach_missed(struct cluster *c, uint64_t host);
 void reach_duty(struct cluster *c);
 bool reach_cut(struct cluster *c, uint64_t host); /* according to the leader */
 bool reach_port_missed(struct cluster *c, uint64_t host, enum reach_port port); /* by this host */
-/* The same for any host of a status, by its report. */
+/* Whether this host's own firewall keeps it from that port of some other host. */
+bool reach_is_filtered(struct cluster *c, enum reach_port port);
+/* Like reach_missed, unless this host's own firewall explains that. */
+bool reach_blames(struct cluster *c, uint64_t host);
+bool reach_report_blames(const json_t *report, uint64_t host); /* the same for another host */
+/* Whether a connection to its consensus port has failed in the last @ms. That port is also tried
+ * while the host is down. */
+bool reach_failed_within(struct cluster *c, uint64_t host, uint64_t ms);
+/* Like reach_port_missed for any host of a status, by its report. */
 bool reach_missed_by(struct cluster *c, const struct host *from, uint64_t host,
                      enum reach_port port);
 /* Whether @host and some other host cannot connect for consensus, so that it misses changes. */

@@ -9,9 +9,11 @@
 struct port_probe {
     uint64_t host;
     enum reach_port port;
-    unsigned misses; /* failed attempts in a row */
-    bool answered;   /* the last attempt succeeded */
-    bool pending;    /* an attempt is under way */
+    unsigned misses;    /* failed attempts in a row */
+    bool answered;      /* the last attempt succeeded */
+    bool filtered;      /* this host's own firewall did not let it out */
+    uint64_t failed_ms; /* when an attempt last failed; 0: none has */
+    bool pending;       /* an attempt is under way */
 };
 
 struct reach {

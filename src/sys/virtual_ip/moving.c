@@ -1,5 +1,6 @@
 #include "sys/virtual_ip/moving.h"
 
+#include <errno.h>
 #include <linux/sockios.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -373,14 +374,29 @@ static bool end_parse(const char *text, struct socket_end *out)
 /* RFC 9293, 3.5.1: a client answers a SYN on an open connection with an ACK, and a machine that
  * does not know the connection answers that with a reset. Firewalls that track connections let this
  * exchange pass, while they drop an ACK with a guessed sequence number. */
-static void syn_send(int fd, const struct socket_end *from, const struct socket_end *to)
+static bool syn_send(int fd, const struct socket_end *from, const struct socket_end *to)
 {
     uint8_t segment[TCP_HEAD] = {[12] = TCP_HEAD / 4 << 4, [13] = TH_SYN, [14] = 0xff};
     memcpy(segment, &from->port, 2);
     memcpy(segment + 2, &to->port, 2);
     neighbours_checksum(from->bytes, to->bytes, IPPROTO_TCP, segment, sizeof(segment),
                         TCP_CHECKSUM);
-    (void)sendto(fd, segment, sizeof(segment), MSG_DONTWAIT, &to->address.any, to->size);
+    return sendto(fd, segment, sizeof(segment), MSG_DONTWAIT, &to->address.any, to->size) >= 0;
+}
+
+bool moving_syn_is_filtered(const char *from, const char *to)
+{
+    struct socket_end local, peer;
+    if (!end_parse(from, &local) || !end_parse(to, &peer)) {
+        return false;
+    }
+    int fd = socket(local.address.any.sa_family, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_TCP);
+    if (fd < 0) {
+        return false;
+    }
+    bool filtered = !syn_send(fd, &local, &peer) && errno == EPERM;
+    (void)close(fd);
+    return filtered;
 }
 
 void moving_remind(const struct network *ip, const struct virtual_ip_client *clients, size_t count)
@@ -398,7 +414,7 @@ void moving_remind(const struct network *ip, const struct virtual_ip_client *cli
                 break;
             }
         }
-        syn_send(fd, &local, &peer);
+        (void)syn_send(fd, &local, &peer);
     }
     if (fd >= 0) {
         (void)close(fd);

@@ -52,6 +52,10 @@ void moving_finish(const struct network *ips, size_t count, uint64_t limit_ms);
 size_t moving_clients(struct virtual_ip_client *out, size_t room);
 void moving_remind(const struct network *ip, const struct virtual_ip_client *clients, size_t count);
 
+/* For firewall.c: sends a SYN, and returns whether the packet filter has refused it. Both ends are
+ * "ip:port". */
+bool moving_syn_is_filtered(const char *from, const char *to);
+
 /* For transfers.c. */
 uint64_t moving_now_ms(void);
 struct network moving_network(const struct moving_address *a);

@@ -5,7 +5,8 @@ import time
 import urllib.parse
 
 import lib
-from lib.outage_lab import check_status, login, start_transfers, works
+from lib import releases
+from lib.outage_lab import COLUMNS, check_promised, check_status, login, longest_waits, put, start_transfers, works
 
 PORTS = ("-p", "tcp", "-m", "multiport", "--dports", "9292:9294")
 HEALTH_CHECKS = ("/health/ready", "/health/read", "/health/write")
@@ -43,11 +44,12 @@ def address_changed(lab):
     member.inside("ip", "addr", "add", f"{lab.PEERS}50/24", "dev", "peers")
 
 
-def check_is_skipped(lab, results):
-    def is_skipped():
-        return next(host for host in lab.status(good_host(lab))["hosts"] if host["name"] == lab.victim).get("skipped", False)
+def is_skipped(lab):
+    return next(host for host in lab.status(good_host(lab))["hosts"] if host["name"] == lab.victim).get("skipped", False)
 
-    results.check("uploads do without that host", lib.wait_until(is_skipped, 40, 0.5))
+
+def check_is_skipped(lab, results):
+    results.check("uploads do without that host", lib.wait_until(lambda: is_skipped(lab), 40, 0.5))
     status = lab.status(good_host(lab))
     results.check("a warning says so", "uploads do without it" in str(status["warnings"]), str([w["text"] for w in status["warnings"]]))
     file = pathlib.Path(lab.dir, "pieces.raw")
@@ -59,8 +61,61 @@ def check_is_skipped(lab, results):
     member = lab.member(lab.victim)
     member.inside("iptables", "-w", "-F", "INPUT")
     member.inside("ip", "addr", "replace", f"{member.peer_ip}/24", "dev", "peers")
-    results.check("that ends with the fault", lib.wait_until(lambda: not is_skipped(), 30, 0.5))
+    results.check("that ends with the fault", lib.wait_until(lambda: not is_skipped(lab), 30, 0.5))
     lab.settle()
+
+
+def drop_both_ways(lab, results, ports, seconds):
+    """The two hosts miss each other alike, and only the victim's kernel knows whose firewall it is."""
+    member = lab.member(lab.victim)
+    member.inside("iptables", "-w", "-A", "INPUT", "!", "-i", "lo", *ports, "-j", "DROP")
+    member.inside("iptables", "-w", "-A", "OUTPUT", "!", "-o", "lo", *ports, "-j", "DROP")
+    limits = dict.fromkeys(COLUMNS, seconds)
+    check_promised(results, limits, longest_waits(lab, limits))
+    results.equal("the healthy host has the address", lab.holder().name, good_host(lab))
+
+
+def own_api_port_both_ways(lab, results):
+    drop_both_ways(lab, results, ("-p", "tcp", "--dport", "9292"), 60)
+    check_stop_is_refused(lab, results)
+
+
+def own_ports_both_ways(lab, results):
+    """The victim would be the first to fence. The other host must have taken over before the victim's second turn."""
+    lab.expected_down.add(lab.victim)
+    drop_both_ways(lab, results, PORTS, 83)
+
+
+def restart_with(lab, name, programs):
+    member = lab.member(name)
+    member.process.terminate()
+    member.process.wait()
+    member.programs = programs
+    member.start()
+
+
+def downgrade_while_skipped(lab, results):
+    """0.8.0 knows nothing of skipping, and as a leader it would never take the mark back."""
+    def promises_uploads():
+        return lab.status("host1")["service"]["upload"]["answer"] == "yes"
+
+    firewall(lab)
+    lib.wait_for(lambda: is_skipped(lab) and works(put, lab), 90, 0.5)
+    restart_with(lab, "host2", releases.release("0.8.0"))
+    results.check("a host that goes back to 0.8.0 is no longer skipped", lib.wait_until(lambda: not is_skipped(lab), 40, 0.5))
+    results.check("and is not skipped again", not lib.wait_until(lambda: is_skipped(lab), 35, 1))
+    results.check("the status promises no uploads", lib.wait_until(lambda: not promises_uploads(), 30, 0.5))
+    restart_with(lab, "host2", lib.BIN)
+    results.check("its upgrade brings uploads back", lib.wait_until(lambda: is_skipped(lab) and works(put, lab), 90, 0.5))
+
+    restart_with(lab, "host1", releases.release("0.8.0"))
+    lab.member("host2").inside("iptables", "-w", "-F", "INPUT")
+    results.check("0.8.0 takes uploads when the firewall is open", lib.wait_until(lambda: works(put, lab), 60, 0.5))
+    results.check("a newer host shows no mark beside it", lib.wait_until(lambda: not any(h.get("skipped") for h in lab.status("host3")["hosts"]), 30, 0.5))
+    restart_with(lab, "host1", lib.BIN)
+    results.check("no mark is left after the upgrade", lib.wait_until(lambda: works(put, lab) and not is_skipped(lab), 60, 0.5))
+    lab.settle()
+    print("cells:", *(f"{'yes' if works(column, lab) else 'no':>9}" for column in COLUMNS))
 
 
 # ---- Keystone ----------------------------------------------------------------------------------------

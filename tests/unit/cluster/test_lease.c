@@ -165,7 +165,7 @@ void op_fail(struct cluster_op *op, int status, const char *fmt, ...)
 enum { HOSTS = 3 };
 static struct {
     struct placement_host h;
-    bool silent, cut, unfit;
+    bool silent, cut, unfit, flaps;
 } hosts[HOSTS + 1]; /* by id, from 1 */
 static unsigned host_count;
 
@@ -207,6 +207,12 @@ bool health_fresh(struct cluster *cluster, uint64_t id)
 {
     (void)cluster;
     return !hosts[id].silent;
+}
+
+bool health_flaps(struct cluster *cluster, uint64_t id)
+{
+    (void)cluster;
+    return hosts[id].flaps;
 }
 
 bool reach_api_answered(const struct cluster *cluster, uint64_t host)
@@ -402,6 +408,20 @@ static void a_renewal_waits_for_the_store_only_if_a_grant_may_be_unapplied(void 
     store_close(&s);
 }
 
+static void a_flapping_holder_is_renewed_only_if_no_other_host_can_serve(void **state)
+{
+    (void)state;
+    open_cluster(OTHER, SELF);
+    hosts[OTHER].flaps = true;
+    renewal_arrives(OTHER, 1);
+    check_code(outcome, TSR_ECONFLICT);
+    hosts[SELF].h.image_role = false;
+    renewal_arrives(OTHER, 1);
+    answer_confirmation(0);
+    check_ok(outcome);
+    store_close(&s);
+}
+
 static void a_lease_ends_with_its_epoch(void **state)
 {
     (void)state;
@@ -585,6 +605,7 @@ int main(void)
         cmocka_unit_test(an_answer_that_comes_too_late_gives_no_lease),
         cmocka_unit_test(a_renewal_does_not_wait_for_the_answer_of_a_former_leader),
         cmocka_unit_test(a_renewal_waits_for_the_store_only_if_a_grant_may_be_unapplied),
+        cmocka_unit_test(a_flapping_holder_is_renewed_only_if_no_other_host_can_serve),
         cmocka_unit_test(a_lease_ends_with_its_epoch),
         cmocka_unit_test(a_leader_answers_only_what_a_majority_confirmed),
         cmocka_unit_test(a_leader_grants_only_what_surely_ended),

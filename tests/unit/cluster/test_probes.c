@@ -1,12 +1,13 @@
 /* Which ports of the other hosts are tried, how often, and when one counts as out of reach. */
 #include "service.h"
 #include "cluster/probes/reach.h"
+#include "tessera/cluster/probes.h"
 
 enum { PORTS = 3 };
 static unsigned tries[4][PORTS]; /* by host and port */
 static char urls[4][PORTS][64];
 static int answers; /* 1: reached; 0: not; -1: none comes */
-static bool data_port_dropped;
+static bool data_port_dropped, filtered, host_2_unplugged;
 
 static void tried(void *arg, struct cluster *c, uint64_t key, const char *url)
 {
@@ -15,7 +16,11 @@ static void tried(void *arg, struct cluster *c, uint64_t key, const char *url)
     check(host < 4 && port < PORTS);
     tries[host][port]++;
     snprintf(urls[host][port], sizeof(urls[host][port]), "%s", url);
-    if (answers >= 0) {
+    if (filtered) {
+        cluster_probe_filtered(c, key);
+    } else if (host == 2 && host_2_unplugged) {
+        cluster_probed(c, key, false);
+    } else if (answers >= 0) {
         cluster_probed(c, key, answers != 0 && !(data_port_dropped && port == REACH_DATA));
     }
 }
@@ -28,7 +33,7 @@ static void with_own_probes(void)
 static void begin(void)
 {
     answers = 1;
-    data_port_dropped = false;
+    data_port_dropped = filtered = host_2_unplugged = false;
     service_prepare = with_own_probes;
     service_open(3, 3);
     memset(tries, 0, sizeof(tries));
@@ -173,7 +178,87 @@ static void what_failed_without_a_quorum_is_not_reported_afterwards(void **state
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(what_failed_without_a_quorum_is_not_reported_afterwards),
+/* Host 2 is silent for @away_ms, and then reports for a moment. */
+static void stutters(unsigned times, uint64_t away_ms, bool link_is_down)
+{
+    for (unsigned i = 0; i < times; i++) {
+        w.hosts[2].silent = true;
+        host_2_unplugged = link_is_down;
+        passes(away_ms);
+        w.hosts[2].silent = host_2_unplugged = false;
+        passes(3 * BEAT_MS);
+    }
+}
+
+static void check_recorded(unsigned changes, const char *host_state)
+{
+    check_int(applied("host.state"), changes);
+    check_str(json_str(command("host.state"), "state"), host_state);
+}
+
+static void a_flapping_host_is_down_until_it_reports_steadily(void **state)
+{
+    (void)state;
+    begin();
+    json_array_clear(w.commands);
+    stutters(1, 3000, true);
+    check_int(applied("host.state"), 0);
+    stutters(1, 3000, true);
+    check_recorded(1, "down");
+    stutters(10, 3000, true);
+    check_recorded(1, "down");
+    passes(SUSPECT_MS);
+    check_recorded(2, "up");
+    stutters(1, 3000, true); /* the earlier flaps are forgotten */
+    check_recorded(2, "up");
+    service_close();
+}
+
+static void an_overloaded_host_is_up_with_each_report(void **state)
+{
+    (void)state;
+    begin();
+    json_array_clear(w.commands);
+    stutters(10, 3000, false);
+    check_int(applied("host.state"), 0);
+    stutters(1, DOWN_MS + 2000, false);
+    check_recorded(2, "up");
+    service_close();
+}
+
+static void a_host_is_up_with_its_first_report_after_an_outage(void **state)
+{
+    (void)state;
+    begin();
+    json_array_clear(w.commands);
+    stutters(1, 20000, true);
+    check_recorded(2, "up");
+    stutters(1, 70000, true);
+    check_recorded(4, "up");
+    service_close();
+}
+
+static void probes_that_the_own_firewall_drops_blame_nobody(void **state)
+{
+    (void)state;
+    begin();
+    answers = 0;
+    w.hosts[2].told = json_pack("{s:[i]}", "unreached", 3);
+    filtered = true;
+    passes(15000);
+    check(reach_missed(w.c, 3));
+    check(!reach_cut(w.c, 3));
+    filtered = false;
+    passes(6000);
+    check(reach_cut(w.c, 3));
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(a_flapping_host_is_down_until_it_reports_steadily),
+          cmocka_unit_test(an_overloaded_host_is_up_with_each_report),
+          cmocka_unit_test(a_host_is_up_with_its_first_report_after_an_outage),
+          cmocka_unit_test(probes_that_the_own_firewall_drops_blame_nobody),
+          cmocka_unit_test(what_failed_without_a_quorum_is_not_reported_afterwards),
           cmocka_unit_test(the_data_port_is_blamed_if_a_host_that_is_down_answers_for_consensus),
           cmocka_unit_test(each_port_has_its_turn), cmocka_unit_test(one_try_at_a_time),
           cmocka_unit_test(the_third_failure_counts),

@@ -260,6 +260,7 @@ static void start(struct registration *g)
 static void change_catalog(struct api_req *r, bool undo)
 {
     if (r->o->keystone == NULL) {
+        r->certain = true;
         api_errorf(r, TSR_ECONFLICT, "Identity is embedded: there is no Keystone to register in.");
         return;
     }
@@ -286,6 +287,7 @@ static void change_catalog(struct api_req *r, bool undo)
     meta_view_close(view);
     if (drill) {
         registration_free(g);
+        r->certain = true;
         api_errorf(r, TSR_ECONFLICT, "This cluster is a drill, which changes nothing in Keystone.");
         return;
     }

@@ -128,6 +128,7 @@ bool api_ticket_open(struct api_req *r)
     size_t size = 0;
     r->ticket = ticket_unseal(r, &size);
     if (r->ticket == NULL || size <= sizeof(t) || r->ticket[size - 1] != '\0') {
+        r->certain = true;
         api_errorf(r, TSR_ENOENT, "This is not a download link.");
         return false;
     }

@@ -58,7 +58,7 @@ def hopeless(token):
     """Requests whose refusal no change can alter. Clients try a name as an id first, and need the 404."""
     reads = [*(f"/v2/images/debian{rest}" for rest in ("", "/file", "/members", "/members/x", "/tasks")), "/v2/tasks/x", "/v2/schemas/x",
              "/v2/images?marker=debian", "/v2/tasks?marker=x", "/v2/images?limit=x&marker=00000000-0000-4000-8000-000000000000",
-             "/v1/images/debian/about", "/v1/images/debian/links", "/v1/uploads/x", "/v1/links/x/y", "/ui/x/y",
+             "/v1/images/debian/about", "/v1/images/debian/links", "/v1/uploads/x", "/v1/links/x/y", "/v1/downloads/x/y", "/ui/x/y",
              *(f"/identity/v3/{kind}/demo" for kind in ("users", "projects", "domains", "roles", "groups", "services", "endpoints"))]
     return [*(("GET", path, None, None, token) for path in reads),
             ("DELETE", "/v2/images/debian", None, None, token), ("PUT", "/v2/images/debian/file", b"data", DATA, token),

@@ -202,9 +202,10 @@
     X(NEW_GENERATION, WARNING,                                                                     \
       "The cluster was restored from a backup, recovered with `tesserad --recover` or taken "      \
       "over by one of two hosts, and the hosts that the text names have not joined it since.",     \
-      "After a takeover or a recovery, start these hosts, and they rejoin automatically. After a " \
-      "restore, run `tessera host reset` on each of them, which keeps its images, and then "       \
-      "`tessera cluster join TOKEN`. Remove hosts that are gone for good.",                        \
+      "After a takeover or a recovery, start these hosts one at a time, while they can reach "     \
+      "this cluster, and they rejoin automatically. After a restore they would serve as a second " \
+      "cluster, so run `tessera host reset` on each before you start it, which keeps its images, " \
+      "and then `tessera cluster join TOKEN`. Remove hosts that are gone for good.",               \
       "Let the other hosts join again", "")                                                        \
     X(GENERATION_SPLIT, ERROR,                                                                     \
       "After a restore, a recovery, a takeover or a rollback, hosts run as two separate "          \

@@ -205,9 +205,8 @@ static bool warn_of_browsers(const char *chain)
     }
     (void)fprintf(stderr,
                   "tessera: warning: browsers such as Chrome refuse this kind of key (%s), so they "
-                  "cannot open "
-                  "the web UI or a link. Have a certificate made with RSA, or with the curve P-256 "
-                  "or P-384\n",
+                  "cannot open the web UI or a link. Have a certificate made with RSA, or with the "
+                  "curve P-256 or P-384\n",
                   facts.no_browser_key);
     return true;
 }

@@ -13,7 +13,7 @@ bool branch_command_matters(const char *data, size_t size)
     return !meta_is_routine(command);
 }
 
-/* --- who follows ------------------------------------------------------------------------------ */
+/* --- which host follows ----------------------------------------------------------------------- */
 
 static bool digests_agree(const struct branch *of, const struct branch *other)
 {

@@ -12,7 +12,8 @@ struct seals {
     struct sealing_options each; /* without its host and its callback */
     const struct upload_hosts *hosts;
     void (*cb)(struct seals *s);
-    struct replica_result result; /* out: the manifest's name, and who has sealed or is full */
+    /* out: the manifest's name, the hosts that have sealed it, and those that are full */
+    struct replica_result result;
     /* private */
     struct seal {
         struct seals *all;

@@ -18,6 +18,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/log.h"
+#include "tessera/base/raft_id.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/superseded.h"
@@ -45,6 +46,7 @@ void fork_prepare(struct local_host *h, struct host_files *f, struct generation 
         struct consensus_pair pair;
         consensus_pair(h->consensus, &pair);
         next.overrides = pair.superseded_by != 0 ? pair.takeover : 0;
+        next.overridden_host = raft_id_host(pair.superseded_by);
     }
     lineage_fork(&f->lineage, next, random);
     f->forking = true;
@@ -234,33 +236,26 @@ static void warn(json_t *warnings, const char *code, const char *text, const cha
 static const char *advise_start(const struct lineage *l, size_t count)
 {
     const struct generation *g = &l->list[0];
+    if (g->overrides != 0) {
+        return "That host had taken over, and does not rejoin by itself. Run `tessera host reset` "
+               "on it before it serves clients, and then `tessera cluster join TOKEN`. To copy its "
+               "images first, start it only while it can reach this cluster. It then gives up the "
+               "admin endpoint, unless it runs 0.8.0 or older, or other hosts have joined it. "
+               "Remove it if it is gone for good.";
+    }
     if (g->restored || g->takeover) {
         return NULL;
     }
-    if (g->overrides != 0) {
-        return "That host had taken over, and does not rejoin by itself. Run `tessera host reset` "
-               "on it before "
-               "it serves clients, and then `tessera cluster join TOKEN`. To copy its images "
-               "first, start "
-               "it only while it can reach this cluster. It then gives up the admin endpoint, "
-               "unless it runs "
-               "0.8.0 or older, or other hosts have joined it. Remove it if it is gone for good.";
-    }
     if (count > 1) {
         return "First make sure that these hosts can reach this cluster, because together they may "
-               "serve "
-               "clients as a second one. Then start them one at a time, and wait until each has "
-               "rejoined. "
-               "One that has later changes shows GENERATION_SPLIT: settle that before you start "
-               "the next. "
-               "Remove hosts that are gone for good.";
+               "serve clients as a second one. Then start them one at a time, and wait until each "
+               "has rejoined. One that has later changes shows GENERATION_SPLIT: settle that "
+               "before you start the next. Remove hosts that are gone for good.";
     }
     return "After a takeover or a recovery, first make sure that the host can reach this cluster, "
-           "and then "
-           "start it. It rejoins automatically, unless it has later changes. If it has itself "
-           "taken over or "
-           "was recovered, keep clients away from it, and see docs/restore.md. Remove it if it is "
-           "gone for good.";
+           "and then start it. It rejoins automatically, unless it has later changes. If it has "
+           "itself taken over or was recovered, keep clients away from it, and see "
+           "docs/restore.md. Remove it if it is gone for good.";
 }
 
 /* Returns how many hosts are known to be left behind, and names the first ones. */

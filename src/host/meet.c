@@ -31,6 +31,7 @@
 #include "tessera/model/warning.h"
 #include "tessera/cache/protocol.h"
 #include "tessera/cluster/branch.h"
+#include "tessera/cluster/override.h"
 #include "tessera/cluster/pair.h"
 #include "tessera/cluster/superseded.h"
 #include "tessera/consensus/pair.h"
@@ -79,6 +80,7 @@ struct ruling {
     bool by_last_change; /* a larger side follows although its log goes beyond the fork */
     bool uncompared;     /* see BRANCH_UNCOMPARED */
     enum consent objection;
+    bool chosen; /* the operator has chosen between the two sides, so neither follows the other */
     uint64_t superseded_by; /* the member that began @taken_over; or 0 */
     const struct generation *taken_over;
 };
@@ -89,8 +91,9 @@ struct meet {
     /* The generation that has last claimed to override this one, and when it was first heard of. */
     struct generation overrider;
     uint64_t overrider_ms;
-    uint64_t earlier_host,
-        earlier_ms; /* who has last answered from an earlier generation, and when it was asked */
+    bool overrider_is_choice;
+    /* The host that has last answered without such a claim, and when it was asked. */
+    uint64_t denying_host, denied_ms;
     struct consent_round round;
     struct news awaiting;      /* the newest news of that round's recovery */
     enum consent last_consent; /* of the round before, if it was about the same recovery */
@@ -208,6 +211,13 @@ static void explain_all(const struct generation_statement *own,
                                : "host %s and host %s have different histories, because one of "
                                  "them went back in time, so they are two separate clusters",
                        own->name, received->name);
+    } else if (v->chosen) {
+        bool overridden = v->taken_over != NULL;
+        (void)snprintf(s->text, sizeof(s->text),
+                       "an operator has chosen the side of host %s, and host %s still runs as a "
+                       "separate cluster",
+                       overridden ? received->name : own->name,
+                       overridden ? own->name : received->name);
     } else if (fork != NULL && v->objection != CONSENT_GIVEN) {
         explain_objection(own->name, received->name, v, s->text, sizeof(s->text));
     } else {
@@ -310,28 +320,34 @@ static void judge_last_change(struct local_host *h, const struct generation_stat
 }
 
 /* A clone of a superseded host overrides this generation too, if it is recovered in a drill. Its
- * original then goes on answering from the earlier generation. Returns superseded_overrider, or 0.
- */
-static uint64_t judge_override(struct local_host *h, const struct generation *fork)
+ * original then goes on answering without that claim. @claim is a part of @received. Returns
+ * superseded_overrider, or 0. */
+static uint64_t judge_override(struct local_host *h, const struct generation_statement *received,
+                               const struct generation *claim)
 {
     struct meet *m = meet_of(h);
     uint64_t now = loop_now_ms(h->env.control);
-    if (strcmp(m->overrider.id, fork->id) != 0) {
-        m->overrider = *fork;
+    if (strcmp(m->overrider.id, claim->id) != 0) {
+        m->overrider = *claim;
         m->overrider_ms = now;
+        m->overrider_is_choice = claim == &received->choice;
     }
-    bool doubted = m->earlier_host == fork->host && now - m->earlier_ms < FORGET_MS;
-    return doubted ? 0 : superseded_overrider(h->cluster, fork);
+    bool doubted = m->denying_host == claim->host && now - m->denied_ms < FORGET_MS;
+    return doubted ? 0 : superseded_overrider(h->cluster, claim);
 }
 
-/* A host has answered the question @asked from an earlier generation. */
-static void note_earlier(struct local_host *h, const struct question *asked)
+/* A host has answered at its recorded address, and does not override this one. A choice comes from
+ * its store, which may lag behind after a start, until its side works again. */
+static void note_denial(struct local_host *h, const struct question *asked,
+                        const struct generation_statement *received)
 {
     struct meet *m = meet_of(h);
-    m->earlier_host = asked->host;
-    m->earlier_ms = asked->asked_ms;
-    if (m->overrider.host == asked->host && asked->asked_ms > m->overrider_ms) {
+    m->denying_host = asked->host;
+    m->denied_ms = asked->asked_ms;
+    if (m->overrider.host == asked->host && asked->asked_ms > m->overrider_ms &&
+        (received->branch.works || !m->overrider_is_choice)) {
         superseded_dismiss(h->cluster, &m->overrider);
+        m->overrider = (struct generation){0};
     }
 }
 
@@ -352,11 +368,14 @@ static struct ruling judge(struct local_host *h, const struct news *news,
         v.relation = GENERATION_AHEAD;
     }
     bool runs = h->rejoin == NULL; /* a damaged log may have changes that the store lacks */
+    v.taken_over = generation_overridden_by(own, received);
+    v.chosen = runs && (v.taken_over != NULL || generation_overridden_by(received, own) != NULL);
+    if (v.chosen) {
+        v.superseded_by = v.taken_over != NULL ? judge_override(h, received, v.taken_over) : 0;
+        return v;
+    }
     if (runs && (v.relation == GENERATION_REJOIN || v.relation == GENERATION_AHEAD)) {
         judge_last_change(h, own, news, &v);
-    } else if (runs && v.relation == GENERATION_SEPARATE) {
-        v.taken_over = lineage_overridden_by(&h->files.lineage, &received->lineage);
-        v.superseded_by = v.taken_over != NULL ? judge_override(h, v.taken_over) : 0;
     }
     v.follows = v.relation == GENERATION_REJOIN || branch_follows(own, received);
     return v;
@@ -421,7 +440,7 @@ static bool seek_consent(struct local_host *h, const struct news *news, struct r
 {
     struct meet *m = meet_of(h);
     bool descends = v->relation == GENERATION_REJOIN || v->relation == GENERATION_AHEAD;
-    if (h->rejoin != NULL || !descends || !is_forced_recovery(v->fork)) {
+    if (h->rejoin != NULL || !descends || v->chosen || !is_forced_recovery(v->fork)) {
         return false;
     }
     bool same = strcmp(m->round.fork.id, v->fork->id) == 0, waits = m->round.waiting > 0;
@@ -466,15 +485,15 @@ static bool hear(struct local_host *h, const json_t *json, const struct question
         (received.authentic || asked != NULL)) {
         survivor_met_generation(h->cluster);
     }
-    if (h->rejoin == NULL && relation == GENERATION_EARLIER && received.authentic &&
-        asked != NULL) {
-        note_earlier(h, asked);
-    }
     struct stranger *s = note_stranger(h, &received);
     struct news news = {.received = received,
                         .compared = asked != NULL ? asked->has_branch : s->answered};
     s->answered = s->answered || (asked == NULL && received.authentic);
     struct ruling v = judge(h, &news, own);
+    if (h->rejoin == NULL && received.authentic && asked != NULL && asked->recorded &&
+        generation_overridden_by(own, &received) == NULL) {
+        note_denial(h, asked, &received);
+    }
     /* If the only partner's recorded address answers so, nobody is left to ask. */
     bool proven = v.superseded_by != 0 && asked != NULL && asked->recorded &&
                   asked->host == raft_id_host(v.superseded_by);
@@ -595,9 +614,10 @@ static void ask(struct local_host *h, const json_t *host, bool recorded)
     struct generation_statement own;
     describe(h, &own);
     const struct branch *theirs = branch_heard(m, id);
-    bool superseded = h->rejoin == NULL && superseded_now(h->cluster);
+    bool split =
+        h->rejoin == NULL && (superseded_now(h->cluster) || override_last_host(h->cluster) != 0);
     /* Without any of these signs, that host is probably only down. */
-    if (h->files.lineage.count > 0 || theirs != NULL || superseded) {
+    if (h->files.lineage.count > 0 || theirs != NULL || split) {
         side_describe(h, theirs, &own);
     }
     json_auto_t *statement = generation_statement_sign(&own, h->files.cluster_key);

@@ -7,6 +7,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/override.h"
 #include "tessera/cluster/returning.h"
 #include "tessera/cluster/superseded.h"
 #include "tessera/consensus/rollback.h"
@@ -148,9 +149,10 @@ void side_describe(struct local_host *h, const struct branch *theirs,
     struct branch *b = &own->branch;
     uint64_t other = 0;
     b->host = h->files.me.host_id;
+    bool readable = override_read_choice(h->cluster, &own->choice) == 0;
     /* The reader may have been its leader until a moment ago. */
     b->works =
-        st->ready && !is_leaderless(h, st) &&
+        readable && st->ready && !is_leaderless(h, st) &&
         (st->leader == st->self || (theirs != NULL && raft_id_host(st->leader) != theirs->host));
     b->alone = (count_voters(st, &other) == 1 && other == 0) ||
                (st->member_count <= 2 && is_leaderless(h, st));

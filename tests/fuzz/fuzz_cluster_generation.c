@@ -23,8 +23,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         time_format_seconds(said.branch.changed_us, when);
         fuzz_check(!branch_follows(&said, &again));
         fuzz_check(again.lineage.list[0].overrides == said.lineage.list[0].overrides);
-        fuzz_check(lineage_overridden_by(&first, &said.lineage) == NULL);
-        (void)lineage_overridden_by(&said.lineage, &again.lineage);
+        fuzz_check(again.choice.overrides == said.choice.overrides);
+        fuzz_check(generation_overridden_by(&(struct generation_statement){0}, &said) == NULL);
+        (void)generation_overridden_by(&said, &again);
         json_decref(own);
     }
     (void)branch_command_matters((const char *)data, size);

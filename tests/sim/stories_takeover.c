@@ -265,6 +265,10 @@ void story_superseded_stays(struct world *w)
         story_await(w, holds(old), 2 * MEETING_MS);
         power_on(h); /* it still tells of its takeover */
         world_for(w, MEETING_MS);
+        story_expect(w, holds(old) && superseded_now(h->cluster) && images_of(h) == 3);
+        stop(old);
+        stays_off(h, 25000);
+        power_on(old);
     } else {
         h->off_until_ms = 0;
         host_join_anew(h, false);

@@ -31,8 +31,8 @@ struct generation {
     bool rollback;
     uint64_t shared;
     /* It began on a superseded host. This is the generation_number of the one that had superseded
-     * that host, or else 0. */
-    uint64_t overrides;
+     * that host, and the host on which that one had begun. Otherwise both are 0. */
+    uint64_t overrides, overridden_host;
 };
 
 /* A host's generation and its ancestors, newest first. All zeros: the first generation. */
@@ -45,10 +45,15 @@ struct lineage {
 const char *generation_cause(const struct generation *g); /* "restore", "recovery" or "takeover" */
 /* Ids are random, so their first 64 bits tell them apart. It is never 0. */
 uint64_t generation_number(const struct generation *g);
+json_t *generation_json(const struct generation *g);
+bool generation_parse(const json_t *json, struct generation *out); /* false: @out is all zeros */
 const char *lineage_id(const struct lineage *l);
 /* Makes @next the newest generation, with an id from @random and the present one as its parent. The
  * oldest ancestor is forgotten if there is no room. */
 void lineage_fork(struct lineage *l, struct generation next, const uint8_t random[16]);
+/* Puts a statement's @choice directly after its parent in time, if @l has that. The result only
+ * tells which side has overridden which. */
+void lineage_insert_choice(struct lineage *l, const struct generation *choice);
 bool lineage_has_restore(const struct lineage *l);
 /* {generations, drill}, as in host.json. A new reference. */
 json_t *lineage_json(const struct lineage *l);
@@ -77,11 +82,6 @@ enum generation_relation lineage_compare(const struct lineage *own, const struct
                                          const struct lineage *other,
                                          const struct generation **fork_out);
 
-/* The generation in @other with which the operator has given up the side of @own, or NULL. Of two
- * sides that have overridden each other, only the later word counts. */
-const struct generation *lineage_overridden_by(const struct lineage *own,
-                                               const struct lineage *other);
-
 /* What a host has (branch.h). All zeros: it does not say. */
 struct branch {
     uint64_t host;
@@ -109,6 +109,9 @@ void generation_contact_parse(const json_t *json, struct generation_contact *out
 struct generation_statement {
     char cluster_id[40], name[64];
     struct lineage lineage;
+    /* The operator has overridden another generation without beginning a new one (override.h). It
+     * has the form of a generation, so that it can be overridden in turn. All zeros: none. */
+    struct generation choice;
     struct branch branch;
     struct generation_contact contact;
     bool authentic; /* set by the parser: it was signed with the reader's own cluster key */
@@ -117,6 +120,11 @@ json_t *generation_statement_sign(const struct generation_statement *s, const ui
 /* TSR_EINVAL: @json is no statement. A wrong signature is no error. */
 int generation_statement_parse(const json_t *json, const uint8_t key[32],
                                struct generation_statement *out);
+
+/* The generation or the choice in @other with which the operator has given up the side of @own, or
+ * NULL. Of two sides that have overridden each other, only the later word counts. */
+const struct generation *generation_overridden_by(const struct generation_statement *own,
+                                                  const struct generation_statement *other);
 
 /* The command that marks @host as one that was in the cluster at the last fork and has not joined
  * since (host.left_behind). The mark ends with the host's incarnation. */

@@ -16,6 +16,9 @@ bool superseded_now(struct cluster *c);
 /* Stores that @fork has no claim on this host, which will neither follow it nor yield to it. */
 void superseded_dismiss(struct cluster *c, const struct generation *fork);
 bool superseded_has_dismissed(struct cluster *c, const struct generation *fork);
+/* Adds a warning to the @notes of a joining host, whose earlier record is @known or NULL, if it may
+ * serve clients beside the host that took over. */
+void superseded_note_join(struct cluster *c, const struct host *known, json_t *notes);
 /* Adds GENERATION_SPLIT with the ways out, and returns it (borrowed). @heard says how the two sides
  * differ, or is NULL while the other one is silent. @serves: that side has just said that it works.
  */

@@ -62,14 +62,11 @@ int cmd_host_list(struct cli *cli)
 }
 
 /* The cluster cannot ask a host that is down for its orphans, and so it refuses nothing. */
-static void warn_of_orphans(struct cli *cli, const char *name)
+static void warn_of_orphans(const json_t *status, const char *name)
 {
-    json_auto_t *status = NULL;
     json_t *item;
     size_t i;
-    bool kept, away = false;
-    (void)connection_try(&cli->conn, "GET", "/v1/status", NULL, &status);
-    kept = json_obj(status, "generation") != NULL;
+    bool kept = json_obj(status, "generation") != NULL, away = false;
     json_array_foreach(json_arr(status, "notes"), i, item)
     {
         kept = kept || strcmp(json_str_or(item, "code", ""), "ORPHANS_KEPT") == 0;
@@ -89,6 +86,22 @@ static void warn_of_orphans(struct cli *cli, const char *name)
     }
 }
 
+static void warn_of_choice(const json_t *status)
+{
+    json_t *item;
+    size_t i;
+    json_array_foreach(json_arr(status, "warnings"), i, item)
+    {
+        if (strcmp(json_str_or(item, "reason", ""), "superseded") == 0) {
+            (void)fputs("tessera: warning: another host has taken over from this one. If you "
+                        "remove it, clients return to this host, and lose the changes that they "
+                        "have made there. Reset that host before it runs again\n",
+                        stderr);
+            return;
+        }
+    }
+}
+
 int cmd_host_remove(struct cli *cli)
 {
     bool force = cli_flag(cli, "--force"), lose = cli_flag(cli, "--lose-images");
@@ -97,12 +110,17 @@ int cmd_host_remove(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
-    if (rv == CLI_OK && !lose && !cli->quiet) {
-        warn_of_orphans(cli, cli->argv[0]);
-    }
     if (rv != CLI_OK) {
         return rv;
     }
+    json_auto_t *status = NULL;
+    if (!cli->quiet) {
+        (void)connection_try(&cli->conn, "GET", "/v1/status", NULL, &status);
+    }
+    if (!lose) {
+        warn_of_orphans(status, cli->argv[0]);
+    }
+    warn_of_choice(status);
     rv = cli_confirm_loss(yes, lose ? "This removes the host from the cluster permanently. "
                                       "Images and orphans that "
                                       "only this host has are lost."

@@ -62,26 +62,31 @@ uint64_t generation_number(const struct generation *g)
     return strtoull(digits, NULL, 16) | 1;
 }
 
+json_t *generation_json(const struct generation *g)
+{
+    json_t *one =
+        json_pack("{s:s,s:s,s:I,s:I,s:I,s:I,s:s}", "id", g->id, "parent", g->parent, "index",
+                  (json_int_t)g->index, "term", (json_int_t)g->term, "host", (json_int_t)g->host,
+                  "at", (json_int_t)g->at_us, "cause", generation_cause(g));
+    if (g->rollback) {
+        json_set_int(one, "rollback", (int64_t)g->shared);
+    }
+    if (g->undated) {
+        json_set_bool(one, "undated", true);
+    }
+    if (g->overrides != 0) {
+        (void)json_object_set_new(one, "overrides",
+                                  json_sprintf("%016llx", (unsigned long long)g->overrides));
+        json_set_int(one, "overridden_host", (int64_t)g->overridden_host);
+    }
+    return one;
+}
+
 json_t *lineage_json(const struct lineage *l)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < l->count; i++) {
-        const struct generation *g = &l->list[i];
-        json_t *one = json_pack("{s:s,s:s,s:I,s:I,s:I,s:I,s:s}", "id", g->id, "parent", g->parent,
-                                "index", (json_int_t)g->index, "term", (json_int_t)g->term, "host",
-                                (json_int_t)g->host, "at", (json_int_t)g->at_us, "cause",
-                                generation_cause(g));
-        if (g->rollback) {
-            json_set_int(one, "rollback", (int64_t)g->shared);
-        }
-        if (g->undated) {
-            json_set_bool(one, "undated", true);
-        }
-        if (g->overrides != 0) {
-            (void)json_object_set_new(one, "overrides",
-                                      json_sprintf("%016llx", (unsigned long long)g->overrides));
-        }
-        int rv = json_array_append_new(list, one);
+        int rv = json_array_append_new(list, generation_json(&l->list[i]));
         tsr_assert(rv == 0);
     }
     json_t *out = tsr_need(json_pack("{s:o,s:b}", "generations", list, "drill", l->drill));
@@ -102,11 +107,12 @@ static bool parse_number(const char *text, uint64_t *out)
     return text == NULL || hex_decode(text, strlen(text), bytes, sizeof(bytes)) == 0;
 }
 
-static bool parse_generation(const json_t *json, struct generation *out)
+bool generation_parse(const json_t *json, struct generation *out)
 {
     const char *cause = json_str_or(json, "cause", "");
     int64_t index = json_int(json, "index", -1), term = json_int(json, "term", -1);
     int64_t host = json_int(json, "host", 0), shared = json_int(json, "rollback", -1);
+    int64_t overridden_host = json_int(json, "overridden_host", 0);
     *out = (struct generation){.index = (uint64_t)index,
                                .term = (uint64_t)term,
                                .host = (uint64_t)host,
@@ -115,12 +121,17 @@ static bool parse_generation(const json_t *json, struct generation *out)
                                .restored = strcmp(cause, "restore") == 0,
                                .takeover = strcmp(cause, "takeover") == 0,
                                .rollback = shared >= 0,
-                               .shared = shared >= 0 ? (uint64_t)shared : 0};
-    return parse_id(json_str(json, "id"), out->id) && out->id[0] != '\0' &&
-           parse_id(json_str(json, "parent"), out->parent) && index >= 0 && term >= 0 && host > 0 &&
-           parse_number(json_str(json, "overrides"), &out->overrides) && out->at_us >= 0 &&
-           out->at_us <= GENERATION_AT_MAX_US &&
-           (out->restored || out->takeover || strcmp(cause, "recovery") == 0);
+                               .shared = shared >= 0 ? (uint64_t)shared : 0,
+                               .overridden_host = (uint64_t)overridden_host};
+    bool good = parse_id(json_str(json, "id"), out->id) && out->id[0] != '\0' &&
+                parse_id(json_str(json, "parent"), out->parent) && index >= 0 && term >= 0 &&
+                host > 0 && parse_number(json_str(json, "overrides"), &out->overrides) &&
+                overridden_host >= 0 && out->at_us >= 0 && out->at_us <= GENERATION_AT_MAX_US &&
+                (out->restored || out->takeover || strcmp(cause, "recovery") == 0);
+    if (!good) {
+        *out = (struct generation){0};
+    }
+    return good;
 }
 
 int lineage_parse(const json_t *json, struct lineage *out)
@@ -131,7 +142,7 @@ int lineage_parse(const json_t *json, struct lineage *out)
         return TSR_EINVAL;
     }
     for (size_t i = 0; i < l.count; i++) {
-        if (!parse_generation(json_array_get(list, i), &l.list[i]) ||
+        if (!generation_parse(json_array_get(list, i), &l.list[i]) ||
             (i > 0 && strcmp(l.list[i - 1].parent, l.list[i].id) != 0)) {
             return TSR_EINVAL;
         }
@@ -206,13 +217,34 @@ static const struct generation *find_override(const struct lineage *l, const str
     return NULL;
 }
 
-const struct generation *lineage_overridden_by(const struct lineage *own,
-                                               const struct lineage *other)
+void lineage_insert_choice(struct lineage *l, const struct generation *choice)
 {
-    const struct generation *theirs = find_override(other, own, own->count);
-    bool answered =
-        theirs != NULL && find_override(own, other, (size_t)(theirs - other->list) + 1) != NULL;
-    return answered ? NULL : theirs;
+    size_t at = forks_since(l, choice->parent);
+    bool has_parent = at > 0 || strcmp(lineage_id(l), choice->parent) == 0;
+    if (choice->overrides == 0 || !has_parent || at == LINEAGE_MAX) {
+        return;
+    }
+    l->count += l->count < LINEAGE_MAX;
+    memmove(l->list + at + 1, l->list + at, (l->count - at - 1) * sizeof(l->list[0]));
+    l->list[at] = *choice;
+}
+
+const struct generation *generation_overridden_by(const struct generation_statement *own,
+                                                  const struct generation_statement *other)
+{
+    struct lineage mine = own->lineage, theirs = other->lineage;
+    lineage_insert_choice(&mine, &own->choice);
+    lineage_insert_choice(&theirs, &other->choice);
+    const struct generation *by = find_override(&theirs, &mine, mine.count);
+    if (by == NULL || find_override(&mine, &theirs, (size_t)(by - theirs.list) + 1) != NULL) {
+        return NULL;
+    }
+    for (size_t i = 0; i < other->lineage.count; i++) {
+        if (strcmp(other->lineage.list[i].id, by->id) == 0) {
+            return &other->lineage.list[i];
+        }
+    }
+    return &other->choice;
 }
 
 /* --- statements ----------------------------------------------------------------------------- */
@@ -242,6 +274,9 @@ json_t *generation_statement_sign(const struct generation_statement *s, const ui
     size_t size = 0;
     json_auto_t *inner = json_pack("{s:s,s:s,s:o}", "cluster_id", s->cluster_id, "name", s->name,
                                    "lineage", lineage_json(&s->lineage));
+    if (s->choice.overrides != 0) {
+        (void)json_object_set_new(inner, "choice", generation_json(&s->choice));
+    }
     if (s->branch.host != 0) {
         (void)json_object_set_new(inner, "branch", branch_json(&s->branch));
     }
@@ -274,6 +309,7 @@ int generation_statement_parse(const json_t *json, const uint8_t key[32],
         str_copy(out->cluster_id, sizeof(out->cluster_id), json_str_or(inner, "cluster_id", "")) &&
         str_copy(out->name, sizeof(out->name), json_str_or(inner, "name", "")) &&
         out->name[0] != '\0';
+    (void)generation_parse(json_obj(inner, "choice"), &out->choice);
     branch_parse(json_obj(inner, "branch"), &out->branch);
     generation_contact_parse(json_obj(inner, "contact"), &out->contact);
     if (!good) {

@@ -30,6 +30,7 @@
 #include "tessera/cluster/generation.h"
 #include "tessera/cluster/host.h"
 #include "tessera/cluster/returning.h"
+#include "tessera/cluster/superseded.h"
 #include "tessera/cluster.h"
 #include "tessera/meta/settings.h"
 #include "tessera/sys/cert.h"
@@ -533,6 +534,7 @@ static void admit(struct cluster_op *op, const char *id, const json_t *token,
         host_note_return(known, role, json_str_or(op->args, "zone", ""), notes);
         host_note_orders(known, false, notes);
     }
+    superseded_note_join(op->c, known, notes);
     json_t *batch = admission_command(op->args, id, role, known);
     /* If the host's disk was last used in another generation, it may have the only data of images
      * that this one does not know. The hosts must then keep such data. */

@@ -69,6 +69,9 @@ struct pair {
     bool pending_unknown;          /* this release cannot tell what they revoke */
     bool leaving;                  /* the process stops, and has given the admin endpoint away */
     struct partner_search search;
+    /* superseded.c */
+    bool records_choice;     /* the command is under way */
+    uint64_t met_removed_ms; /* when this host last looked for an overridden host */
     /* leader */
     bool paired;          /* the other host may still believe that there are two voters */
     uint64_t unpaired_ms; /* when that ended */

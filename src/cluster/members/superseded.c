@@ -15,8 +15,9 @@
  *                                         further hosts of that generation may tell of it again
  *   the other host is heard again         its disk has gone back to before the takeover
  *
- * If this host takes over in turn, its new generation overrides the other one. The other host is
- * then superseded when it hears of that, unless further hosts have joined it.
+ * If this host takes over in turn, its new generation overrides the other one. So does the removal
+ * or the replacement of the other host (override.c). That host is then superseded when it hears of
+ * it, unless further hosts have joined it.
  *
  * Invariant: while the note stands, this host renews no lease and borrows no address. */
 #include "tessera/cluster/superseded.h"
@@ -29,14 +30,17 @@
 #include "cluster/members/pair_private.h"
 #include "cluster/probes/belonging.h"
 #include "cluster/report.h"
+#include "cluster/send.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/cluster/override.h"
 #include "tessera/consensus/contact.h"
 #include "tessera/model/warning.h"
 
 enum {
     HEARD_MS = 1000, /* a member that was heard within this time is in this generation */
+    MEET_REMOVED_EVERY_MS = 4000,
 };
 
 static struct consensus_pair facts_of(struct cluster *c)
@@ -129,19 +133,68 @@ bool superseded_now(struct cluster *c)
     return facts_of(c).superseded_by != 0;
 }
 
+/* From now on this host ignores the generation with the number @dismissed, unless that is 0. */
+static void end_note(struct cluster *c, uint64_t dismissed, const char *why)
+{
+    log_info("cluster", "this host may be the admin endpoint again, because the other one %s", why);
+    consensus_note_superseded(c->o.consensus, 0, dismissed);
+    report_send(c);
+}
+
+static void choice_recorded(struct cluster *c, void *arg, int status, json_t *result,
+                            const struct err *err)
+{
+    (void)arg, (void)status, (void)result, (void)err; /* the next tick reads the store */
+    c->pair->records_choice = false;
+}
+
+/* The note is all that knows the other generation, so it stays until the log has the choice. */
+static void settle(struct cluster *c, const struct consensus_pair *now)
+{
+    struct generation choice;
+    if (c->closing || c->pair->records_choice || override_read_choice(c, &choice) != 0) {
+        return;
+    }
+    if (choice.overrides == now->takeover) {
+        end_note(c, now->takeover, "has joined it or was removed");
+        return;
+    }
+    c->pair->records_choice = true;
+    cluster_submit(c, override_command(c, raft_id_host(now->superseded_by), now->takeover),
+                   choice_recorded, NULL);
+}
+
+static void meet_overridden(struct cluster *c)
+{
+    if (cluster_now(c) - c->pair->met_removed_ms >= MEET_REMOVED_EVERY_MS) {
+        c->pair->met_removed_ms = cluster_now(c);
+        override_meet_removed(c, override_last_host(c));
+    }
+}
+
 void superseded_tick(struct cluster *c)
 {
     struct consensus_pair now = facts_of(c);
-    atomic_store(&c->pair->superseded, now.superseded_by != 0);
     if (now.superseded_by == 0) {
-        return;
+        meet_overridden(c);
+    } else if (has_joined_or_left(c, now.superseded_by)) {
+        settle(c, &now);
+    } else if (consensus_hears(c->o.consensus, now.superseded_by, HEARD_MS)) {
+        end_note(c, 0, "is back in its generation");
+    } else { /* only that host's own address can tell whether a clone has spoken for it */
+        override_meet_removed(c, raft_id_host(now.superseded_by));
     }
-    bool settled = has_joined_or_left(c, now.superseded_by);
-    if (settled || consensus_hears(c->o.consensus, now.superseded_by, HEARD_MS)) {
-        log_info("cluster", "this host may be the admin endpoint again, because the other one %s",
-                 settled ? "has joined it or was removed" : "is back in its generation");
-        consensus_note_superseded(c->o.consensus, 0, settled ? now.takeover : 0);
-        report_send(c);
+    atomic_store(&c->pair->superseded, superseded_now(c));
+}
+
+void superseded_note_join(struct cluster *c, const struct host *known, json_t *notes)
+{
+    uint64_t by = raft_id_host(facts_of(c).superseded_by);
+    if (by != 0 && (known == NULL || known->id != by)) {
+        (void)json_array_append_new(
+            notes, json_string("This host has joined a superseded one, and may take the clients' "
+                               "address from the host that took over. If that host is lost, remove "
+                               "it. Otherwise stop this one now, and see docs/two-hosts.md."));
     }
 }
 
@@ -177,10 +230,11 @@ static json_t *advise(struct cluster *c, const char *other, bool serves)
                             "recover this one: see docs/recovery.md.",
                             json_string_value(leaving), other);
     }
-    return json_sprintf("Decide which cluster to keep: see docs/restore.md. This host can be "
-                        "the admin endpoint again when host %s has joined it, or is removed. "
-                        "A removed host must be reset before it runs again.",
-                        other);
+    return json_sprintf(
+        "Decide which cluster to keep: see docs/restore.md. This host can be "
+        "the admin endpoint again when host %s has joined it, or is removed. "
+        "Until then, the hosts that have joined this one may take the clients' address.",
+        other);
 }
 
 json_t *superseded_warn(struct cluster *c, json_t *warnings, const char *heard, bool serves)

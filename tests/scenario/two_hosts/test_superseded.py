@@ -67,7 +67,7 @@ def superseded(site, programs=lib.BIN, prepare=lambda host: None, **settings):
 
 
 def meet(results, old):
-    results.check("the old host says that it is superseded", lib.wait_until(lambda: is_superseded(old), 30, 0.1), str(split_of(old)))
+    results.check(f"{old.name} says that it is superseded", lib.wait_until(lambda: is_superseded(old), 30, 0.1), str(split_of(old)))
 
 
 def no_later_changes(site, results, programs=lib.BIN):
@@ -160,6 +160,89 @@ def clone_overrides_nothing(site, results):
     results.check("also without the original", not lib.wait_until(lambda: is_superseded(new), 9, 0.3) and holds(new))
 
 
+def remove_other(host):
+    said = host.must("host", "remove", *(set(host.hosts()) - {host.name}), "--yes")
+    lib.wait_for(lambda: holds(host), 30, 0.2)
+    return said
+
+
+def links(site, results):
+    old, new, own, image = superseded(site, virtual_ip="192.0.2.100/24", virtual_ip_interface="none")
+    meet(results, old.start())
+    results.check("its links name its own address", "//127.0.0.1:" in old.must("image", "link", own[0]))
+    results.check("and the other host's name the virtual IP", "//192.0.2.100:" in new.must("image", "link", image[0]))
+
+
+def removal_overrides(site, results):
+    old, new, _, image = superseded(site)
+    meet(results, old.start())
+    new.kill()
+    lib.wait_for(lambda: "separate_host" not in split_of(old), 30, 0.2)
+    results.check("the removal warns", "clients return to this host" in remove_other(old))
+    old.kill().start()
+    meet(results, new.start())
+    results.check("the removed host keeps its image", new.serves(image))
+    old.kill().start()
+    results.check("and stays off while the chosen one restarts", stays_off(new))
+    old.kill()
+    take_over(new)
+    meet(results, old.start())
+    results.check("a later takeover counts more", lib.wait_until(lambda: holds(new), 20) and not holds(old))
+
+
+def removed_each_other(site, results, first=lambda old: None):
+    """Neither host pings the other one any more."""
+    def choose(old):
+        lib.wait_for(lambda: "separate_host" not in split_of(old), 30, 0.2)
+        first(old)
+        remove_other(old)
+
+    old, new = overridden(site, results, lambda _, new: remove_other(new), choose)
+    meet(results, new.start())
+    results.check("only the chosen host is the admin endpoint", stays_off(new) and holds(old))
+
+
+def removed_each_other_after_takeovers(site, results):
+    removed_each_other(site, results, take_over)
+
+
+def replacement_overrides(site, results, programs=lib.BIN):
+    old, new = overridden(site, results, choose=lambda old: lib.wait_for(lambda: old.hosts()["host2"]["state"] == "down", 30, 0.2))
+    replacement = site.machine(host_name=new.name).start(programs)
+    results.check("the join has no warning", "superseded" not in replacement.join(old))
+    lib.wait_for(lambda: not is_superseded(old), 30, 0.2)
+    meet(results, new.start())
+    results.check("the chosen side stays one cluster", stays_off(new) and machines.await_voters(old, replacement))
+    results.check("the status does not show the record of that", "overridden" not in old.hosts()[new.name])
+
+
+def older_replacement_overrides(site, results):
+    replacement_overrides(site, results, release("0.8.0"))
+
+
+def third_host_joins(site, results):
+    old, new = overridden(site, results, choose=lambda old: None)
+    third = site.machine().start()
+    results.check("the join says what to do", "If that host is lost, remove it" in third.join(old))
+    third.must("host", "remove", new.name, "--force", "--yes")
+    lib.wait_for(lambda: not is_superseded(old), 30, 0.2)
+    meet(results, new.start())
+
+
+def clone_of_a_removed_host(site, results):
+    """The serving host no longer pings the original, so it must ask."""
+    old, new, _, _ = superseded(site)
+    remove_other(new)
+    meet(results, old.start())
+    clone = clone_of(old).start()
+    clone.ready()
+    clone.must("host", "remove", new.name, "--force", "--yes")
+    lib.wait_for(lambda: "has chosen" in split_of(clone).get("text", ""), 30, 0.2)
+    results.check("the serving host sees through a removal on a clone", lib.wait_until(lambda: holds(new) and not is_superseded(new), 20, 0.2))
+    old.kill()
+    results.check("also without the original", not lib.wait_until(lambda: is_superseded(new), 12, 0.3) and holds(new))
+
+
 def overridden_side_has_grown(site, results):
     def grow(_, new):
         site.machine().start().join(new)
@@ -234,6 +317,7 @@ def other_is_removed(site, results):
     meet(results, old.start())
     old.must("host", "remove", new.name, "--force", "--yes")
     results.check("a removal ends it, although the other host runs", lib.wait_until(lambda: holds(old) and not is_superseded(old), 20))
+    meet(results, new)
     results.check("also after a restart", old.stop().start().warns("GENERATION_SPLIT") and holds(old) and not is_superseded(old))
 
 
@@ -321,9 +405,11 @@ def older_release_stays_off(site, results):
     results.check("it opens the data when that has ended", old.stop().start(release("0.7.0")).ready() and old.serves(own))
 
 
-SHORT = (no_later_changes, later_changes)
+SHORT = (no_later_changes, later_changes, removal_overrides)
 LONG = (caches_and_backups, joins_the_other, other_joins, other_is_removed, other_goes_back, recovered_from_the_past, long_ago, catalog, older_host_takes_over,
-        older_release_stays_off, overridden_host_joins, overridden_after_a_removal, overridden_side_has_grown, clone_overrides_nothing)
+        older_release_stays_off, overridden_host_joins, overridden_after_a_removal, overridden_side_has_grown, clone_overrides_nothing,
+        removed_each_other, removed_each_other_after_takeovers, replacement_overrides, older_replacement_overrides, third_host_joins,
+        clone_of_a_removed_host, links)
 
 if __name__ == "__main__":
     named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]

@@ -34,32 +34,49 @@ static enum generation_relation relate(const struct lineage *own, struct log_pos
 }
 
 /* Two sides take over from each other in turn, and are recovered now and then. */
-static void only_the_last_takeover_overrides(void **state)
+/* The operator keeps this side, with or without a new generation. Returns the number of that. */
+static uint64_t override(struct generation_statement *side, uint64_t number, bool takes_over)
+{
+    struct lineage next = forked(side->lineage, false, 1);
+    next.list[0].overrides = number;
+    next.list[0].overridden_host = 2;
+    if (takes_over) {
+        side->lineage = next;
+    } else {
+        side->choice = next.list[0];
+    }
+    return generation_number(&next.list[0]);
+}
+
+static void only_the_last_override_counts(void **state)
 {
     (void)state;
+    static const uint8_t key[32] = {1};
     for (uint64_t round = 1; round <= 50; round++) {
-        struct lineage sides[2] = {{0}, forked((struct lineage){0}, false, 1)};
-        uint64_t seed = round, superseding = generation_number(&sides[1].list[0]);
-        for (size_t turn = 0; turn < 12; turn++) {
-            struct lineage *kept = &sides[turn % 2], *left = &sides[1 - turn % 2];
-            *kept = forked(*kept, false, 1);
-            kept->list[0].overrides = superseding;
-            superseding = generation_number(&kept->list[0]);
+        struct generation_statement sides[2] = {{.name = "old"}, {.name = "new"}};
+        sides[1].lineage = forked(sides[1].lineage, false, 1);
+        uint64_t seed = round, superseding = generation_number(&sides[1].lineage.list[0]);
+        for (size_t turn = 0; turn < 24; turn++) {
+            struct generation_statement *kept = &sides[turn % 2], *left = &sides[1 - turn % 2];
+            superseding = override(kept, superseding, next_random(&seed) % 2 == 0);
             for (uint64_t more = next_random(&seed) % 3; more > 0; more--) {
-                struct lineage *side = &sides[next_random(&seed) % 2];
+                struct lineage *side = &sides[next_random(&seed) % 2].lineage;
                 *side = forked(*side, false, 1);
             }
-            json_auto_t *stored = lineage_json(kept);
-            check_ok(lineage_parse(stored, kept));
-            const struct generation *by = lineage_overridden_by(left, kept);
+            json_auto_t *sent = generation_statement_sign(kept, key);
+            check_ok(generation_statement_parse(sent, key, kept));
+            const struct generation *by = generation_overridden_by(left, kept);
             check(by != NULL && generation_number(by) == superseding);
-            check(lineage_overridden_by(kept, left) == NULL);
+            check_int(by->overridden_host, 2);
+            check(generation_overridden_by(kept, left) == NULL);
 
-            struct lineage drill = forked(*kept, true, 1), restored = forked(*left, true, 1);
-            check(lineage_overridden_by(left, &drill) == NULL);
-            check(lineage_overridden_by(&drill, left) == NULL);
-            check(lineage_overridden_by(kept, &restored) == NULL);
-            check(lineage_overridden_by(&restored, kept) == NULL);
+            struct generation_statement drill = *kept, restored = *left;
+            drill.lineage = forked(drill.lineage, true, 1);
+            restored.lineage = forked(restored.lineage, true, 1);
+            check(generation_overridden_by(left, &drill) == NULL);
+            check(generation_overridden_by(&drill, left) == NULL);
+            check(generation_overridden_by(kept, &restored) == NULL);
+            check(generation_overridden_by(&restored, kept) == NULL);
         }
     }
 }
@@ -227,7 +244,7 @@ static void only_lossless_takeovers_continue_a_history(void **state)
     check_int(json_object_size(again), 1);
 }
 
-TEST_MAIN(cmocka_unit_test(only_the_last_takeover_overrides),
+TEST_MAIN(cmocka_unit_test(only_the_last_override_counts),
           cmocka_unit_test(only_lossless_takeovers_continue_a_history),
           cmocka_unit_test(a_host_rejoins_only_if_nothing_of_it_can_be_lost),
           cmocka_unit_test(relations_follow_the_tree_of_forks),

@@ -18,16 +18,29 @@ struct sum {
     struct meta_view *view;
     const char *project, *image;
     struct meta_usage all, own; /* own: the part of `image` */
-    bool twice;                 /* count staged pieces during their check as 0.7 does */
+    const json_t *check;        /* the quota.check that is being applied, or NULL */
     int rv;
 };
+
+/* A release that does not know the state of a check counts that upload twice. All hosts must decide
+ * alike, so a command says which states they all know. */
+static bool is_checking(const struct sum *s, const char *state)
+{
+    if (strcmp(state, "stage_checking") == 0) {
+        return s->check == NULL || json_bool(s->check, "once", false);
+    }
+    if (strcmp(state, "manifest_checking") == 0) {
+        return s->check == NULL || json_bool(s->check, "manifests_once", false);
+    }
+    return strcmp(state, "checking") == 0;
+}
 
 /* Whether the counters lack the upload. A sealed one may still wait for its session. */
 static bool is_reserving(struct sum *s, const json_t *entry)
 {
     const char *state = json_str_or(entry, "state", "");
     json_t *image = NULL;
-    if (strcmp(state, "checking") != 0 && (s->twice || strcmp(state, "stage_checking") != 0)) {
+    if (!is_checking(s, state)) {
         return strcmp(state, "complete") != 0;
     }
     int rv = meta_image_get(s->view, json_str_or(entry, "name", ""), &image);
@@ -105,8 +118,7 @@ static int fit(struct meta_view *v, const char *id, int64_t size, const json_t *
     struct meta_quota quota;
     json_t *image = NULL;
     int rv = meta_image_get(v, id, &image);
-    struct sum s = {.view = v, .project = json_str(image, "owner"), .image = id};
-    s.twice = cmd != NULL && !json_bool(cmd, "once", false); /* all hosts must decide alike */
+    struct sum s = {.view = v, .project = json_str(image, "owner"), .image = id, .check = cmd};
     if (s.project != NULL && (rv = meta_quota_get(v, s.project, &quota)) == 0 &&
         meta_quota_limits_uploads(&quota)) {
         meta_usage_of(image, &s.own);

@@ -64,5 +64,8 @@ json_t *quota_guard(struct image_ctx *ctx, const char *image_id, int64_t size, j
     if (cluster_all_know(ctx->load, ABILITY_SHARES)) {
         (void)json_set_bool(check, "once", true);
     }
+    if (cluster_all_know(ctx->load, ABILITY_MISSING_CHUNKS)) {
+        (void)json_set_bool(check, "manifests_once", true);
+    }
     return change_batch(command, 0, check);
 }

@@ -316,22 +316,22 @@ static void a_limit_that_is_set_later_applies_to_what_still_comes(void **state)
     }
 }
 
-/* Hosts of 0.7 count it twice, so the log does too until the command says that none is left. */
-static void pieces_that_are_being_staged_count_once(void **state)
+/* Older hosts count it twice, so the log does too until the command says that none is left. */
+static void check_counted_once(const char *upload_state, const struct kind *kind,
+                               enum ability ability)
 {
-    (void)state;
     static const struct kind two = {.limit = "image_count_uploading"};
     struct world w;
     struct source s;
     struct err err = {0};
     char text[256], second[40];
     world_open(&w);
-    source_open(&s, &w, &kinds[2], 1);
+    source_open(&s, &w, kind, 1);
     (void)snprintf(
         text, sizeof(text),
         "{\"op\":\"dir.put\",\"kind\":\"upload\",\"id\":\"%s\",\"value\":{\"name\":\"%s\","
-        "\"project_id\":\"p1\",\"size\":9,\"state\":\"stage_checking\"}}",
-        s.id, s.id);
+        "\"project_id\":\"p1\",\"size\":9,\"state\":\"%s\"}}",
+        s.id, s.id, upload_state);
     world_submit(&w, text);
     quota_set(&w, &two, 2);
     world_create(&w, "{\"disk_format\":\"raw\",\"container_format\":\"bare\"}", second);
@@ -339,7 +339,7 @@ static void pieces_that_are_being_staged_count_once(void **state)
     cluster_hosts_know_set(w.ctx.load, ABILITY_LEDGER, HOSTS_KNOW);
     for (int all_know = 0; all_know < 2; all_know++) {
         struct answer a = {0};
-        cluster_hosts_know_set(w.ctx.load, ABILITY_SHARES, all_know ? HOSTS_KNOW : HOSTS_LACK);
+        cluster_hosts_know_set(w.ctx.load, ability, all_know ? HOSTS_KNOW : HOSTS_LACK);
         json_t *saving = json_pack("{s:s, s:s, s:s, s:i}", "op", "image.saving", "id", second,
                                    "session", "s2", "host", 1);
         change_submit(&w.ctx, quota_guard(&w.ctx, second, 1, saving), NULL, RESULT_NONE, answer_cb,
@@ -351,8 +351,21 @@ static void pieces_that_are_being_staged_count_once(void **state)
     world_close(&w);
 }
 
+static void pieces_that_are_being_staged_count_once(void **state)
+{
+    (void)state;
+    check_counted_once("stage_checking", &kinds[2], ABILITY_SHARES);
+}
+
+static void an_upload_by_manifest_counts_once_during_its_check(void **state)
+{
+    (void)state;
+    check_counted_once("manifest_checking", &kinds[0], ABILITY_MISSING_CHUNKS);
+}
+
 TEST_MAIN(cmocka_unit_test(a_limit_that_is_set_later_applies_to_what_still_comes),
           cmocka_unit_test(pieces_that_are_being_staged_count_once),
+          cmocka_unit_test(an_upload_by_manifest_counts_once_during_its_check),
           cmocka_unit_test(every_byte_up_to_the_quota_fits),
           cmocka_unit_test(nobody_keeps_ahead_what_others_have_reserved),
           cmocka_unit_test(two_sources_share_what_is_left),

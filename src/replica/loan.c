@@ -257,6 +257,11 @@ struct chunk_frame loan_frame(const struct loan *loan)
     return loan->frame;
 }
 
+void loan_mark_used_up(struct loan *loan)
+{
+    loan->use.used_up = true;
+}
+
 void loan_end(struct loan *l)
 {
     if (l == NULL) {

@@ -28,6 +28,8 @@ struct loan *loan_start(struct stored_image *image, uint32_t n, unsigned flags, 
                         void *arg);
 /* Valid until the loan ends. Its data may be NULL. */
 struct chunk_frame loan_frame(const struct loan *loan);
+/* After the callback: the borrower will not need this chunk again. */
+void loan_mark_used_up(struct loan *loan);
 /* Each loan ends with this call: before, in or after its callback. After the callback, that may be
  * later than the close of the image. @loan may be NULL. */
 void loan_end(struct loan *loan);

@@ -197,6 +197,9 @@ static void copied(struct work *work)
     if (gone(c)) {
         return;
     }
+    if (stored_image_count_copied(c->o.image, &c->page.groups[group_now(c)])) {
+        loan_mark_used_up(c->loan);
+    }
     if (++c->done < c->page.group_count) {
         borrow_source(c);
     } else {

@@ -548,6 +548,18 @@ static void save_minor_sources(struct shared_chunks *all, struct replica_ctx *ct
     }
 }
 
+/* Otherwise a single download would fill all memory with sources that nobody needs. The system must
+ * clear those pages first, and they push the minor sources out into files. */
+static bool is_used_up(struct shared_chunks *all, const struct shared_use *use)
+{
+    const struct shared_chunk *c = use->chunk;
+    if (!use->used_up || c->users > 0 || c->key.ranged) {
+        return false;
+    }
+    const struct audience *a = map_get(&all->audiences, &c->key.image, sizeof c->key.image);
+    return a == NULL || a->readers <= SHARED_SOURCE_SEATS;
+}
+
 void shared_chunks_release(struct replica_ctx *ctx, struct shared_use *use, bool failed)
 {
     struct shared_chunks *all = ctx->shared_chunks;
@@ -560,6 +572,8 @@ void shared_chunks_release(struct replica_ctx *ctx, struct shared_use *use, bool
     }
     if (is_loading(c)) {
         wake_all(&c->waiters, failed);
+        forget(all, c);
+    } else if (is_used_up(all, use)) {
         forget(all, c);
     } else {
         if (is_in_the_way(all, c)) {

@@ -1,5 +1,7 @@
 #include "replica/stored_image.h"
 
+#include <stdlib.h>
+
 #include "tessera/replica/manifests.h"
 #include "tessera/replica/shared_chunks.h"
 
@@ -9,15 +11,14 @@
  *
  * A server's snapshots have most sources in common, so on a host all images have the same audience
  * for them. A cache's supplier must hear of each chunk that its image needs. */
-enum { SEATS = 2 };
-
 static void enter(struct stored_image *image)
 {
     struct shared_chunks *all = image->ctx->shared_chunks;
     bool apart = image->supplier != NULL || image->checked;
     image->audience = apart ? image->id : (struct chunk_id){.bytes = {0}};
     image->audience.bytes[0] ^= 0xff;
-    while (all != NULL && image->entered < SEATS && shared_chunks_enter(all, &image->audience)) {
+    while (all != NULL && image->entered < SHARED_SOURCE_SEATS &&
+           shared_chunks_enter(all, &image->audience)) {
         image->entered++;
     }
 }
@@ -64,6 +65,21 @@ int stored_image_open(struct stored_image *image)
     return image->manifest_request != NULL ? 0 : TSR_ENOMEM;
 }
 
+/* The map counts no byte twice. So a source whose bytes repeat in the image seems used up too
+ * early, but only once. */
+bool stored_image_count_copied(struct stored_image *image, const struct map_group *group)
+{
+    if (image->copied == NULL) {
+        image->copied = calloc(image->map->source_count, sizeof(*image->copied));
+    }
+    uint32_t used = image->map->sources[group->source].used;
+    if (image->copied == NULL || image->copied[group->source] >= used) {
+        return false;
+    }
+    image->copied[group->source] += (uint32_t)group->bytes;
+    return image->copied[group->source] >= used;
+}
+
 void stored_image_close(struct stored_image *image)
 {
     if (image->map_request != NULL) {
@@ -78,4 +94,6 @@ void stored_image_close(struct stored_image *image)
     image->map_request = image->manifest_request = NULL;
     image->manifest = NULL;
     image->map = NULL;
+    free(image->copied);
+    image->copied = NULL;
 }

@@ -32,10 +32,14 @@ struct stored_image {
     struct chunk_id audience; /* its name among the shared chunks */
     unsigned entered;
     unsigned assembling; /* map_chunk.c */
+    uint32_t *copied;    /* the bytes of each source so far */
 };
 
 /* Returns 0 or TSR_ENOMEM. Close it in either case. */
 int stored_image_open(struct stored_image *image);
+/* Notes that @group was copied. True: those were the last bytes that the image has of its source.
+ */
+bool stored_image_count_copied(struct stored_image *image, const struct map_group *group);
 /* At any time, after its loans have ended or were left to a pool. No callback comes afterwards. */
 void stored_image_close(struct stored_image *image);
 

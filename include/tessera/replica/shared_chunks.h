@@ -13,6 +13,7 @@ enum {
     SHARED_IDLE_FILES = 128,    /* the most files that stay without a reader */
     SHARED_FREE_PART = 8,       /* all files take at most this part of the disk's free space */
     SHARED_DISK_MS = 2000,      /* a disk that failed is spared so long, and may take so long */
+    SHARED_SOURCE_SEATS = 2,    /* how often a borrower of sources enters: stored_image.c */
 };
 
 /* Keeps at most @count chunks in memory. @buffer_bytes is that of the readers' relay_buffers. NULL:
@@ -63,10 +64,11 @@ enum shared_purpose {
     SHARED_MINOR_SOURCE, /* little does, so the next plain chunks will need it, too */
 };
 
-/* One reader's use of one chunk. The reader sets the first three members. */
+/* One reader's use of one chunk. The reader sets the first four members. */
 struct shared_use {
     bool takes_file, prefers_file;
     enum shared_purpose purpose;
+    bool used_up;               /* this reader has taken all that it needs of the source */
     struct shared_chunk *chunk; /* NULL: it uses none */
     const void *data;           /* NULL: the chunk is being loaded, or is the beginning of `fd` */
     int fd;

@@ -101,6 +101,19 @@ static void ranges_find_the_sources_of_earlier_ones(void **state)
     assert_in_range(metric_get(METRIC_chunks_read_total), CHUNKS, 2 * CHUNKS);
 }
 
+static void a_single_download_keeps_only_the_sources_that_it_still_needs(void **state)
+{
+    struct shared_chunks *shared = s.w.ctx.replica->shared_chunks;
+    struct reading r;
+    (void)state;
+    shared_chunks_shrink(shared, UINT64_MAX);
+    s.file = files[0];
+    read_begin(&s, records[0], NULL, &r);
+    check_ok(read_end(&s, &r, 0, s.file.size));
+    assert_in_range(shared_chunks_usage(shared).held, 1, CHUNKS + NIGHTS - 2);
+    assert_in_range(metric_get(METRIC_chunks_read_total), CHUNKS, 2 * CHUNKS);
+}
+
 static void sources_that_do_not_fit_into_memory_wait_in_files(void **state)
 {
     (void)state;
@@ -142,5 +155,6 @@ static void readers_may_leave_while_files_are_read(void **state)
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 TEST_MAIN(CASE(ranges_find_the_sources_of_earlier_ones),
+          CASE(a_single_download_keeps_only_the_sources_that_it_still_needs),
           CASE(sources_that_do_not_fit_into_memory_wait_in_files),
           CASE(a_file_that_has_changed_is_not_used), CASE(readers_may_leave_while_files_are_read))

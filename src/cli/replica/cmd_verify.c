@@ -41,6 +41,7 @@ struct verify {
     json_t *missing;     /* ids of images of which no host has the data */
     json_t *unavailable; /* {id: cause} of images whose data may be where no host can read it */
     json_t *whole;       /* its keys are the ids of images of which a whole replica was seen */
+    size_t without_data; /* those in `missing` that have never had any */
 };
 
 /* By a signal, or by `tessera job cancel`. The replica that is being read is left at the end of its
@@ -217,6 +218,7 @@ static bool judge_image(struct cli *cli, struct verify *v, const char *id, const
         json_set_str(v->unavailable, id, cause);
     } else {
         (void)json_array_append_new(v->missing, json_string(id));
+        v->without_data += json_str(about, "manifest") == NULL;
     }
     return true;
 }
@@ -439,6 +441,40 @@ static void tell(const struct verify *v, unsigned left)
     }
 }
 
+/* An image is not known to be lost while one of its replicas could not be checked. */
+static size_t count_lost(const struct verify *v)
+{
+    json_auto_t *lost = json_object(), *unchecked = json_object();
+    for (size_t i = 0; i < json_array_size(v->found); i++) {
+        const json_t *one = json_array_get(v->found, i);
+        const char *id = json_str_or(one, "image", "");
+        if (json_str(one, "unknown") != NULL || json_str(v->unavailable, id) != NULL) {
+            json_set_bool(unchecked, id, true);
+            (void)json_object_del(lost, id);
+        } else if (!json_bool(v->whole, id, false) && !json_bool(unchecked, id, false)) {
+            json_set_bool(lost, id, true);
+        }
+    }
+    return json_object_size(lost) + json_array_size(v->missing) - v->without_data;
+}
+
+/* Snapshots that lack the same chunk are "damaged" until their hosts have reported it, and
+ * "missing" afterwards. Scripts read those words, so the conclusion goes to standard error. */
+static void tell_lost(const struct verify *v)
+{
+    char images[COUNT_TEXT];
+    size_t lost = count_lost(v);
+    if (lost == 0) {
+        return;
+    }
+    (void)fflush(stdout);
+    (void)fprintf(stderr,
+                  "tessera: %s %s no intact replica. To bring the lost chunks back from a backup, "
+                  "run `tessera backup fill DIRECTORY`. Without a backup, "
+                  "`tessera image download IMAGE --salvage --file FILE` saves what is left\n",
+                  str_count(images, (int64_t)lost, "image"), lost == 1 ? "has" : "have");
+}
+
 static int each_image(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image, void *arg),
                       struct verify *v)
 {
@@ -550,6 +586,7 @@ int cmd_image_verify(struct cli *cli)
             print_json(out);
         } else {
             tell(&v, left);
+            tell_lost(&v);
         }
     }
     if (v.listed) {

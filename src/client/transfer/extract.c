@@ -42,6 +42,11 @@ static int note_unread(struct extract *x, struct err *why)
 {
     bool is_loss =
         x->salvages && (x->files != NULL ? why->code != TSR_ENOMEM : cluster_lacks_data(x, why));
+    if (is_loss && x->files == NULL && why->code != TSR_ECORRUPT) {
+        /* The cluster's own sentence is about the whole image. */
+        (void)err_set(why, why->code, "no host %s an intact copy of those bytes",
+                      why->code == TSR_ENOENT ? "has" : "can deliver");
+    }
     struct err *first = is_loss ? &x->cause : &x->failure;
     if (first->code == 0) {
         *first = *why;

@@ -1,5 +1,6 @@
 """A restore and a fill send only the chunks that the cluster lacks, and --salvage saves what is left if no copy has them.
 Arguments choose stories by their names."""
+import contextlib
 import json
 import os
 import pathlib
@@ -28,17 +29,19 @@ def in_backup(folder, chunk):
 
 
 def restore_a_series(site, results):
-    host, = sharing_hosts(site, 1)
+    host, other = sharing_hosts(site, 2)
     disk = Disk()
     images = [disk.snapshot(host.call) for _ in range(6)]
     host.must("config", "set", nights.SETTING, "no")
     folder, files = host.backup("backups", "--data", "--init"), host.files()
+    other.kill()
     shutil.rmtree(host.kill().data)
     host.data.mkdir()
     host.start().must("restore", folder)
     packed = sum(path.stat().st_size for path in data_files.chunk_files(folder))
     results.check("each chunk is sent once, and packed", 0.9 * packed < received(host) < 1.1 * packed, f"{received(host)} for {packed} bytes")
     results.check("all nights are back, although the setting is off", all_served(host.call, images))
+    other.reset().start().join(host)
     host.settle()
     results.equal("the host has the same files as before", host.files(), files)
 
@@ -69,6 +72,60 @@ def fill_a_later_night(site, results):
     results.equal("on all their hosts", one.command("image", "verify", "--all")[0], 0)
 
 
+def interrupted_fill(site, results):
+    """No host has even the manifest, so no replica keeps the chunks that have arrived. They come back from the trash."""
+    hosts = site.cluster(2, chunk_bytes=CHUNK)
+    one, two = hosts
+    image, data = Disk(32).snapshot(one.call)
+    folder, manifest = one.backup("backups", "--data", "--init"), one.call("GET", f"/v1/backup/images/{image}/manifest").data
+    for host in hosts:
+        shutil.rmtree(host.kill().data)
+        host.data.mkdir()
+    one.start().must("restore", folder, "--no-data")
+    two.start().join(one)
+    machines.await_voters(*hosts)
+
+    @contextlib.contextmanager
+    def sending(first, end):
+        body = manifest + data[first * CHUNK:end * CHUNK]
+        with contextlib.closing(lib.LocalConnection(one.socket, 60)) as connection:
+            connection.request("POST", f"/v1/images/{image}/chunks", body, {"Content-Length": str(len(body) + CHUNK)})
+            lib.wait_for(lambda: len(one.files() | two.files()) == end - first, 120, 0.2)
+            yield
+        lib.wait_for(lambda: not one.files() | two.files(), 120, 0.2)
+
+    with sending(0, 12):
+        results.note("the sender leaves")
+    with sending(12, 24):
+        results.note("the hosts crash")
+        for host in hosts:
+            host.kill().start()
+    machines.await_voters(*hosts)
+    two.must("backup", "fill", folder)
+    results.equal("a fill sends only the other chunks", received(two) // CHUNK, 8)
+    results.check("and the image is whole", one.serves((image, data)))
+
+
+def advice_of_verify(site, results):
+    hosts = sharing_hosts(site, 2)
+    one, disk, file = hosts[0], Disk(), pathlib.Path(site.dir, "saved")
+    images = [disk.snapshot(one.call) for _ in range(3)]
+    one.upload(1)
+    folder, shared = one.backup("backups", "--data", "--init"), chunks_of(one.call, images[0][0])[1]
+    results.check("an image that awaits its data gets no advice", "backup fill" not in one.command("image", "verify", one.create("queued"))[1])
+    one.settle()
+    for host in hosts:
+        data_files.flip(data_files.chunk_path(host.data / "blobs", shared), 100)
+    for when in ("finds the loss", "follows"):
+        said = remedy.tessera("image", "verify", "--all", socket=one.socket).stderr
+        results.check(f"the run that {when} counts all nights", "3 images have no intact replica" in said, said)
+    values = {"IMAGE": images[0][0], "FILE": file}
+    one.command(*(values.get(word, word) for word in remedy.commands(said)[-1].split()[1:]))
+    results.check("its salvage saves the rest", file.read_bytes() == zeroed(images[0][1], [(CHUNK, 2 * CHUNK - 1)]))
+    remedy.follow(site, results, "To bring the lost chunks back", said, one.name, only="tessera backup fill", DIRECTORY=folder)
+    results.check("its fill heals all", all_served(one.call, images))
+
+
 def zeroed(data, ranges):
     result = bytearray(data)
     for first, last in ranges:
@@ -81,10 +138,11 @@ def listed(text):
 
 
 def salvage(site, results):
-    host, = sharing_hosts(site, 1)
+    host, other = sharing_hosts(site, 2)
     disk = Disk()
     disk.data += b"an odd end"
     plain, mapped = disk.snapshot(host.call), disk.snapshot(host.call)
+    host.settle()
     old, stored = chunks_of(host.call, plain[0]), chunks_of(host.call, mapped[0])
     folder, file, export = host.backup("backups", "--data", "--init"), pathlib.Path(site.dir, "saved"), pathlib.Path(site.dir, "export")
 
@@ -100,7 +158,7 @@ def salvage(site, results):
             results.check("they are zeros, and all other bytes are right", output.read_bytes() == zeroed(image[1], ranges))
 
     def lose(chunk):
-        lost_chunks.remove([host.data], chunk)
+        lost_chunks.remove([host.data, other.data], chunk)
         data_files.flip(in_backup(folder, chunk), 12)
 
     earlier = pathlib.Path(f"{file}.part")
@@ -112,6 +170,7 @@ def salvage(site, results):
     piped = subprocess.run([os.path.join(lib.BIN, "tessera"), "--socket", host.socket, "image", "download", mapped[0], "--salvage"],
                            capture_output=True, timeout=120, check=False)
     results.check("a pipe gets the same bytes", piped.returncode == 1 and piped.stdout == file.read_bytes(), piped.stderr.decode()[-200:])
+    results.check("the last line blames only those bytes", piped.stderr.endswith(b"no host has an intact copy of those bytes\n"), piped.stderr.decode()[-200:])
     results.check("no import takes them for the image", host.command("image", "import", export, "--new-id")[0] != 0)
     results.equal("and no host serves them", host.call("GET", f"/v2/images/{mapped[0]}/file").status, 404)
     code, said = host.command("backup", "extract", folder, mapped[0], f"{export}2")
@@ -141,5 +200,5 @@ def salvage_beside_a_dead_host(site, results):
 
 
 if __name__ == "__main__":
-    STORIES = (restore_a_series, fill_a_later_night, salvage, *([salvage_beside_a_dead_host] if lib.LONG else []))
+    STORIES = (restore_a_series, fill_a_later_night, salvage, *([interrupted_fill, advice_of_verify, salvage_beside_a_dead_host] if lib.LONG else []))
     raise SystemExit(machines.run("lost_chunks", *(story for story in STORIES if story.__name__ in sys.argv[1:] or not sys.argv[1:])))

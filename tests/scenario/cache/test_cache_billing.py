@@ -76,14 +76,14 @@ def without_hosts(cluster, results, cache, direct):
         user = sent(public, 1)[0]["payload"]
         settle(client)
         direct.close()
-        cluster.stop("host1")
+        cluster.stop(*cluster.names())
         statuses = [client.call("GET", f"/v2/images/{public}/file", token=token).status for token in (None, "unknown")]
         results.equal("a public image is served without hosts", statuses, [200, 200])
         cache.configure(cache_wait_ms="2min")
         waited = cache.metrics()["tessera_cache_wait_seconds_total"]
         late = pool.submit(patient.download, waiting, 120)
         lib.wait_for(lambda: cache.metrics()["tessera_cache_wait_seconds_total"] > waited + 3, 60)
-        cluster.start("host1")
+        cluster.start(*cluster.names())
         late.result()
         cluster.await_ready()
         settle(client)
@@ -137,7 +137,7 @@ def main():
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Receiver) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
-            return lib.run_test("test_cache_billing", test, hosts=1, settings={"webhook_url": f"http://127.0.0.1:{server.server_port}/"})
+            return lib.run_test("test_cache_billing", test, hosts=2, settings={"webhook_url": f"http://127.0.0.1:{server.server_port}/"})
         finally:
             server.shutdown()
 

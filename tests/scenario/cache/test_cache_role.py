@@ -79,7 +79,7 @@ def offline(cluster, results, cache, public):
         admin.download(private)
         demo.call("GET", "/v2/schemas/image")
         cache.configure(cache_wait_ms="300ms")
-        cluster.kill("host1")
+        cluster.kill(*cluster.names())
         results.equal("without image hosts the same token gets its records", [admin.show(image).json() for image in (public, private)], records)
         reply = demo.show(public)
         results.equal("another one gets a public record, stale and without properties",
@@ -90,7 +90,7 @@ def offline(cluster, results, cache, public):
         cache.configure(cache_wait_ms="1min")
         with concurrent.futures.ThreadPoolExecutor() as pool:
             waiting = pool.submit(admin.call, "GET", "/v2/images", timeout=90)
-            cluster.start("host1")
+            cluster.start(*cluster.names())
             results.equal("a request waits until an image host is back", waiting.result().status, 200)
 
 
@@ -111,4 +111,4 @@ def test(cluster, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("test_cache_role", test, hosts=1))
+    raise SystemExit(lib.run_test("test_cache_role", test, hosts=2))

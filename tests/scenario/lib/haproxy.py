@@ -13,8 +13,9 @@ EXAMPLE = os.path.join(lib.ROOT, "deploy", "haproxy", "haproxy.cfg")
 class Proxy:
     """HAProxy with the example's settings, at a port of its own and with certificates of its own."""
 
-    def __init__(self, cluster, folder, silence="6m", patient=False):
-        """@patient: it does not take a host for dead whose handshakes need seconds, as in a crowd on a busy machine."""
+    def __init__(self, cluster, folder, silence="6m", patient=False, hosts=None):
+        """@patient: it does not take a host for dead whose handshakes need seconds, as in a crowd on a busy machine.
+        @hosts: it knows only so many."""
         self.port, self.folder = lib.free_port_base(1), folder
         authority = pki.Certificate(folder, "authority")
         host = pki.Certificate(folder, "proxy", authority, names=["IP:127.0.0.1"])
@@ -23,7 +24,7 @@ class Proxy:
         self.context = lib.trusting(authority.file)
         with open(EXAMPLE, encoding="utf-8") as f:
             text = f.read()
-        for number, at in enumerate(cluster.hosts(), 1):
+        for number, at in enumerate(cluster.hosts()[:hosts], 1):
             text = text.replace(f"192.0.2.{10 + number}:9292", urllib.parse.urlparse(at["api_url"]).netloc)
         text = re.sub(r" *server \w+ 192\.0\.2\..*\n", "", text)  # the cluster may have fewer hosts
         for old, new in ((":9292 ssl", f"127.0.0.1:{self.port} ssl"), ("/etc/haproxy/api.pem", host.file), (" 6m", f" {silence}"),

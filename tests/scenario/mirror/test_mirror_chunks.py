@@ -14,7 +14,7 @@ from lib.lost_chunks import CHUNK, Disk, all_served, chunks_of
 
 
 @contextlib.contextmanager
-def sharing_site(hosts=1, programs=lib.BIN, **settings):
+def sharing_site(hosts=2, programs=lib.BIN, **settings):
     with contextlib.ExitStack() as stack:
         with unittest.mock.patch.dict(os.environ, TESSERA_BIN=programs):
             cluster = stack.enter_context(lib.Cluster(hosts, {"chunk_bytes": CHUNK, **settings}))
@@ -34,7 +34,7 @@ def moved(mirror, *words, **where):
 
 
 def data_dirs(cluster):
-    return [cluster.host(name)["data_dir"] for name in cluster.names()]
+    return [host["data_dir"] for host in cluster.hosts()]
 
 
 def stored(cluster, kind="chunks"):
@@ -59,7 +59,7 @@ def three_nights(client):
 def heals(_site, results):
     with sharing_site() as (east, here), sharing_site() as (west, there):
         (images, shared), mirror = three_nights(here), follow(east, west)
-        results.check("the first run moves each chunk once", moved(mirror) < 1.1 * nights.room(*data_dirs(east)))
+        results.check("the first run moves each chunk once", moved(mirror) < 1.1 * nights.room(data_dirs(east)[0]))
         for setting in ("yes", "no"):
             for cluster in (east, west):
                 cluster.tessera("host1", "config", "set", nights.SETTING, setting)
@@ -149,14 +149,14 @@ def older_sites(_site, results):
         images, shared = three_nights(here)
         folder = f"{east.dir}/backups"
         east.tessera("host1", "backup", "create", folder, "--data", "--init")
-        for what, hosts, programs, status in (("new", 1, lib.BIN, 400), ("old", 1, old, 404), ("half upgraded", 2, old, 409)):
-            with sharing_site(hosts, programs) as (west, there):
-                if hosts > 1:
+        for what, programs, status in (("new", lib.BIN, 400), ("old", old, 404), ("half upgraded", old, 409)):
+            with sharing_site(programs=programs) as (west, there):
+                if what == "half upgraded":
                     west.stop("host1")
                     west.start("host1")
                     west.await_ready()
                 mirror = follow(east, west)
-                results.check(f"an old source's chunks cross once to a site that is {what}", moved(mirror) < 1.1 * nights.room(*data_dirs(east)))
+                results.check(f"an old source's chunks cross once to a site that is {what}", moved(mirror) < 1.1 * nights.room(data_dirs(east)[0]))
                 results.equal("its answer to an empty manifest", there.call("POST", f"/v1/images/{images[0][0]}/chunks", b"").status, status)
                 west.settle()
                 lose(west, shared)

@@ -1,6 +1,7 @@
 """Forty servers of four projects begin their backups together. Each takes five minutes, through a real HAProxy that allows 60 seconds of silence.
 
-The host has the usual 64 buffers, but small chunks, so that little data gives each upload many steps."""
+The proxy knows only the first of two hosts, so that the whole crowd meets there. That host has the usual 64 buffers, but small chunks, so that little
+data gives each upload many steps."""
 import random
 import shutil
 
@@ -27,7 +28,7 @@ def body(cluster, results):
     data_dir, dice = cluster.host("host1")["data_dir"], random.Random(1)
     disks = [bytes(lib.Noise(server, SIZE)) for server in range(SERVERS)]
     nights.turn_on(nights.operator(cluster))
-    with lib.Client(cluster, "host1") as client, haproxy.Proxy(cluster, cluster.dir, silence="60s", patient=True) as proxy:
+    with lib.Client(cluster, "host1") as client, haproxy.Proxy(cluster, cluster.dir, silence="60s", patient=True, hosts=1) as proxy:
         results.check("the proxy answers", proxy.answers(cluster, "host1", "/healthcheck", 200))
         results.equal("the first night is stored", {client.upload(create(client, server), data).status for server, data in enumerate(disks)}, {204})
         cluster.settle()
@@ -45,4 +46,4 @@ def body(cluster, results):
 if __name__ == "__main__":
     if not shutil.which("haproxy"):
         raise SystemExit(lib.skip_all("midnight", "haproxy is not installed"))
-    raise SystemExit(lib.run_test("midnight", body, hosts=1, settings={"chunk_bytes": "256KiB", "buffers_upload_bytes": "16MiB"}))
+    raise SystemExit(lib.run_test("midnight", body, hosts=2, settings={"chunk_bytes": "256KiB", "buffers_upload_bytes": "16MiB"}))

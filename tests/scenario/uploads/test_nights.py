@@ -57,7 +57,7 @@ def heal(host, image, path):
 
 
 def series_of_nights(site, results):
-    host, = site.cluster(1, chunk_bytes="256KiB")
+    host, _ = hosts = site.cluster(2, chunk_bytes="256KiB")
     server = nights.Server(site.dir, 8)
     first = without_the_setting(host, server, results)
     host.settle()
@@ -83,7 +83,8 @@ def series_of_nights(site, results):
 
     shared = set.intersection(*({m[at:at + 32].hex() for at in range(32, len(m), 32)} for m in (
         host.call("GET", f"/v1/backup/images/{one_image}/manifest").data for one_image, _ in series))) - {"0" * 64}
-    data_files.flip(data_files.chunk_path(host.data / "blobs", min(shared)), 100)
+    for holder in hosts:
+        data_files.flip(data_files.chunk_path(holder.data / "blobs", min(shared)), 100)
     host.must("scrub", "start")
 
     def named():

@@ -145,7 +145,9 @@ static void read_barrier_ended(struct meta_barrier *barrier, int status)
     cluster_health(v->h->cluster, &health);
     struct stale_access may = cluster_stale_access(&health, &v->h->cluster->o.stale);
     bool allowed = status == 0 || (may.private_images && (v->kind != VISIT_LOGIN || may.logins));
-    if (allowed && v->kind == VISIT_DOWNLOAD) {
+    if (allowed && health.applied == 0) { /* an empty store has no users */
+        answer(v, TSR_ENOENT, NULL);
+    } else if (allowed && v->kind == VISIT_DOWNLOAD) {
         download_begin(v);
     } else {
         answer(v, allowed ? 0 : TSR_ENOQUORUM, NULL);

@@ -17,6 +17,7 @@
 /* A host that was started needs this many time-outs to find its leader. The others need time to
  * connect, and a leader that died together with this host is missed after one at the earliest. */
 enum { LOOK_ELECTIONS = 6 };
+enum { METADATA_LATE_MS = 30000 }; /* a host that joins usually has it long before */
 
 /* The hosts that run, but will not vote again before their disk is repaired. */
 static uint64_t with_failed_disk(struct cluster *c, const struct tolerance *t)
@@ -237,10 +238,23 @@ static json_t *warn_lost(struct cluster *c, bool run, json_t *list)
     return warning;
 }
 
+/* A host joins over the data port, so that succeeds although the log cannot get to it. */
+static void warn_without_metadata(json_t *list)
+{
+    json_t *warning = warning_add(list, (struct warning){.code = WARNING_STARTING},
+                                  "this host still waits for the cluster's metadata");
+    json_set_str(warning, "remedy",
+                 "Read the status of another host, and check that the consensus port is open in "
+                 "both directions.");
+}
+
 void quorum_warnings(struct cluster *c, enum quorum quorum, const struct tolerance *t, json_t *list)
 {
     unsigned voters = host_set_size(t->voters), up = host_set_size(t->voters & t->up);
-    if (quorum == QUORUM_AWAITED) {
+    bool late = cluster_now(c) - c->started_ms >= METADATA_LATE_MS;
+    if (quorum == QUORUM_AWAITED && t->count == 0 && late) {
+        warn_without_metadata(list);
+    } else if (quorum == QUORUM_AWAITED) {
         status_warn(list, WARNING_STARTING, "%s", quorum_describe(quorum));
     } else if (quorum == QUORUM_NO_ROOM) {
         json_t *warning =

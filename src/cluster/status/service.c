@@ -6,6 +6,7 @@
 static const char keystone_fails[] = "new tokens cannot be checked with Keystone";
 static const char disk_hangs[] = "requests may wait for a disk that hangs";
 static const char no_image_host[] = "no image host is up";
+static const char no_metadata[] = "this host has not received the cluster's metadata yet";
 
 static struct service_answer yes(const char *reason)
 {
@@ -25,6 +26,9 @@ static struct service_answer no(const char *reason)
 static struct service_answer explain_login(const struct service_facts *f)
 {
     bool alone = f->quorum != QUORUM_HELD;
+    if (f->metadata_awaited && !f->keystone) {
+        return no(no_metadata);
+    }
     if (alone && !f->stale.logins) {
         return no(f->stale.why);
     }
@@ -41,6 +45,9 @@ static struct service_answer explain_login(const struct service_facts *f)
 static struct service_answer explain_download(const struct service_facts *f)
 {
     bool alone = f->quorum != QUORUM_HELD;
+    if (f->metadata_awaited) {
+        return no(no_metadata);
+    }
     if (alone && !f->stale.public_images) {
         return no(f->stale.why);
     }
@@ -85,6 +92,9 @@ static struct service_answer explain_download(const struct service_facts *f)
 
 static struct service_answer explain_upload(const struct service_facts *f)
 {
+    if (f->metadata_awaited) {
+        return no(no_metadata);
+    }
     if (f->quorum != QUORUM_HELD) {
         return no(quorum_describe(f->quorum));
     }
@@ -142,6 +152,9 @@ static struct service_answer explain_address(const struct service_facts *f)
         return no("no working host has the virtual IP");
     case ADDRESS_NONE:
         break;
+    }
+    if (f->metadata_awaited) {
+        return partly("this host answers, but does not know yet which hosts serve clients");
     }
     if (f->hosts == 0) {
         return no(no_image_host);

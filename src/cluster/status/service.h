@@ -41,6 +41,7 @@ struct service_facts {
     enum service_room room;
     bool skips_host; /* uploads do without a host that runs */
     bool metadata_full;
+    bool metadata_awaited; /* this host has joined, and knows no host, user or image yet */
     bool superseded;
     bool keystone; /* users log in elsewhere */
     /* the image hosts that are up, and those of them that clients cannot reach */

@@ -4,7 +4,7 @@ add_executable(sim ${sim_sources})
 target_include_directories(sim PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/src)
 target_link_libraries(sim PRIVATE tsr_test tessera_flags tsr_host)
 target_link_options(sim PRIVATE "LINKER:--wrap=json_loadb") # shortcut_json.c
-target_link_options(sim PRIVATE "LINKER:--wrap=fs_fd,--wrap=fs_close") # descriptors.c
+target_link_options(sim PRIVATE "LINKER:--wrap=fs_fd,--wrap=fs_close,--wrap=file_cache_has,--wrap=file_cache_forget") # descriptors.c
 set_source_files_properties(guarantees.c PROPERTIES COMPILE_DEFINITIONS SIM_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 # reactions.c listens in on the first of these, and visits.c answers the others for each host.
 foreach(wrapped move_choice_next transfers_list transfers_progress transfers_answered_within)

@@ -174,7 +174,7 @@ static bool damaged_while_open(const struct run *r, size_t from)
 {
     const struct blob *b = content_chunk_at(r->c->content, from);
     return r->unread.file && b != NULL &&
-           (b->copies[r->h->n].damaged_ms >= r->c->began_ms || r->h->spoiled_ms >= r->c->began_ms);
+           b->copies[r->h->n].damaged_ms >= descriptors_opened_ms(&r->unread);
 }
 
 /* Checks the bytes only now, because they must last as long as the client takes. False: their file

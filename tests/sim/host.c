@@ -83,26 +83,46 @@ struct sim_host *host_ahead(struct world *w)
 
 /* A host that went back has forgotten entries, and may help to elect a leader that lacks them.
  * Another host that has applied them is then outvoted, although its own log is good. */
-static struct {
-    uint64_t applied;
-    uint64_t outvoted_id; /* the incarnation to which that has happened */
+static struct seen {
+    uint64_t raft_id;     /* the rest is about this incarnation */
+    uint64_t index, term; /* of the last entry that it has applied */
+    bool outvoted;
 } seen[SIM_HOSTS_MAX + 1];
 
-static void note_outvoted(const struct sim_host *leader)
+static struct seen *seen_of(const struct sim_host *h)
+{
+    if (seen[h->n].raft_id != h->raft_id) {
+        seen[h->n] = (struct seen){.raft_id = h->raft_id};
+    }
+    return &seen[h->n];
+}
+
+static bool lacks_entry(const struct sim_host *leader, const struct seen *entry)
+{
+    const struct core *core = leader->consensus->core;
+    uint64_t term = core_term_of(core, entry->index);
+    return entry->index > core_last_index(core) ||
+           (term != 0 && entry->term != 0 && term != entry->term);
+}
+
+/* The entries of two leaders of one term look alike, so any host may then be in the minority. */
+static void note_outvoted(const struct sim_host *leader, uint64_t term)
 {
     const struct world *w = leader->w;
+    uint64_t earlier = term < SIM_TERM_MAX ? w->leader_of[term] : 0;
+    bool second_leader = earlier != 0 && earlier != leader->raft_id;
     for (unsigned n = 1; w->rolled_back && n <= w->host_count; n++) {
-        if (n != leader->n && seen[n].applied >= consensus_applied(leader->consensus)) {
-            seen[n].outvoted_id = w->hosts[n].raft_id;
+        struct seen *host = seen_of(&w->hosts[n]);
+        if (second_leader || (n != leader->n && lacks_entry(leader, host))) {
+            host->outvoted = true;
         }
     }
 }
 
 static bool may_be_damaged(struct sim_host *h)
 {
-    bool outvoted = h->w->voted_twice || seen[h->n].outvoted_id == h->raft_id;
     return h->rotten || world_excuse(h->w, EXCUSE_rollback_stop, h->went_back) ||
-           world_excuse(h->w, EXCUSE_two_histories, outvoted);
+           world_excuse(h->w, EXCUSE_two_histories, seen_of(h)->outvoted);
 }
 
 static void on_fatal(void *host, int code, const char *reason)
@@ -125,8 +145,8 @@ static void on_leader(void *host, uint64_t term)
     struct sim_host *h = sim_host_of(host);
     h->led_term = term;
     world_note(h->w, "host %u leads term=%llu", h->n, (unsigned long long)term);
+    note_outvoted(h, term);
     check_leader(h, term);
-    note_outvoted(h);
     h->process->events.on_leader(host, term);
 }
 
@@ -140,8 +160,10 @@ static void on_lost(void *host)
 
 static void on_applied(void *host, uint64_t index)
 {
-    seen[sim_host_of(host)->n].applied = index;
-    check_applied(sim_host_of(host), index);
+    struct sim_host *h = sim_host_of(host);
+    seen_of(h)->index = index;
+    seen_of(h)->term = core_term_of(h->consensus->core, index);
+    check_applied(h, index);
 }
 
 static void listen_in(struct sim_host *h)

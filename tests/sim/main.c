@@ -532,8 +532,7 @@ static bool parse(int argc, char **argv, struct options *o)
         o->last = story_matches(o->story);
     }
     limit_by_faults(o);
-    return choices_are_possible(&o->limits) && o->last >= o->first && o->jobs >= 1 &&
-           o->jobs <= JOBS_MAX && o->last > 0;
+    return o->last >= o->first && o->jobs >= 1 && o->jobs <= JOBS_MAX && o->last > 0;
 }
 
 int main(int argc, char **argv)
@@ -541,6 +540,13 @@ int main(int argc, char **argv)
     struct options o = {.jobs = 1, .chaos_ms = CHAOS_MS, .lasting = LASTING_COUNT};
     if (!parse(argc, argv, &o)) {
         return usage();
+    }
+    if (!choices_are_possible(&o.limits)) {
+        fprintf(stderr,
+                "sim: no run has all of%s. A run has one layout and one kind, and two hosts get "
+                "only ordinary faults.\n",
+                o.replay);
+        return 2;
     }
     if (!o.single) {
         return hunt(&o);

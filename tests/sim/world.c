@@ -417,7 +417,7 @@ void world_run(struct world *w, const struct choices *choices, uint64_t chaos_ms
     if (w->kind == RUN_BLIND_SPOTS) {
         blind_spots_prepare(w);
     }
-    descriptors_enable();
+    descriptors_enable(w);
     form(w);
     if (w->sharing && !world_wait(w, turns_sharing_on, SETTLED_LOOK_MS, FORM_MS)) {
         world_fail(w, "%s cannot be turned on", SHARING_SETTING);

@@ -171,7 +171,7 @@ static void sample_all(struct world *w, struct round *round)
     }
 }
 
-/* Returns whether all requests have worked. */
+/* Counts a partly that the round has not borne out. Returns whether all requests have worked. */
 static bool conclude(struct world *w, const struct round *round)
 {
     bool served = true, unchecked = false;
@@ -197,8 +197,11 @@ static bool watch_status(struct world *w, uint64_t steady_ms)
         }
         if (round.why[0] != '\0') {
             right_since_ms = world_ms(w) + AGAIN_MS;
-        } else if (began_ms >= right_since_ms + steady_ms) {
-            return conclude(w, &round);
+            continue;
+        }
+        bool served = conclude(w, &round);
+        if (began_ms >= right_since_ms + steady_ms) {
+            return served;
         }
     }
 }

@@ -2,7 +2,7 @@
 import pathlib
 
 import lib
-from lib import data_files, machines, nights
+from lib import data_files, lost_chunks, machines, nights
 
 
 def bytes_read(host):
@@ -34,5 +34,27 @@ def each_chunk_once(site, results):
     results.check("the next one finds new damage", "on host2: 1 chunk was damaged or missing: healed" in said, said)
 
 
+def moved_series(site, results):
+    settings = {"chunk_bytes": lost_chunks.CHUNK, "replicas": 1, "write_replicas": 1}
+    one, = site.cluster(1, **settings)
+    nights.turn_on(one.command)
+    images = []
+    for seed in range(4):
+        disk = lost_chunks.Disk(16)
+        disk.dice.seed(f"server {seed}")
+        disk.rewrite(disk.starts, disk.filled)
+        images += [disk.snapshot(one.call) for _ in range(4)]
+    two = site.machine(**settings).start()
+    two.join(one)
+    one.settle()
+    for words in (["rebalance"], ["drain", one.name]):
+        had, before = nights.room(two.data), nights.counter(two.call, "peer_bytes_in_total")
+        one.must(*words, "--yes")
+        one.settle()
+        added, moved = nights.room(two.data) - had, nights.counter(two.call, "peer_bytes_in_total") - before
+        results.check(f"a {words[0]} moves each chunk once", 0 < moved < 1.5 * added, f"{moved} for {added}")
+    results.check("all nights are whole", lost_chunks.all_served(two.call, images))
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("nights_once", each_chunk_once))
+    raise SystemExit(machines.run("nights_once", each_chunk_once, *([moved_series] if lib.LONG else [])))

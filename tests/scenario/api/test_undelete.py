@@ -171,32 +171,41 @@ def kept_like_others(site, results):
     results.check("the other one has kept its own delay", all(host.serves(image) for host in (one, two, three)))
 
 
+def delaying_pair(site):
+    hosts = site.cluster(2)
+    lib.wait_for(lambda: hosts[0].command("config", "set", "delete_delay", "1h")[0] == 0, 60, 0.3)
+    return hosts
+
+
 def after_a_restore(site, results):
-    one, = site.cluster(1)
-    one.must("config", "set", "delete_delay", "1h")
+    one, two = delaying_pair(site)
     image = one.upload(1)
     one.must("image", "delete", image[0])
     before, backup = deleted_on(one)[image[0]], one.backup("with-deleted")
     lib.wait_for(lambda: time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()) > before["deleted_at"], 5)
+    two.reset().start()
     one.reset().start().must("restore", backup)
-    one.ready()
+    two.join(one)
+    machines.await_voters(one, two)
     after = deleted_on(one)[image[0]]
     results.check("a restore starts the delay again", after["deleted_at"] == before["deleted_at"] and after["purge_at"] > before["purge_at"])
     one.must("image", "undelete", image[0])
     results.check("and the image comes back", one.serves(image))
     one.must("image", "delete", image[0])
-    next(one.data.glob("blobs/chunks/*/*")).write_bytes(b"rotten")
+    one.settle()
+    for host in (one, two):
+        min(host.data.glob("blobs/chunks/*/*")).write_bytes(b"rotten")
     code, said = one.command("image", "verify", "--all")
     results.check("a verification of all images finds damage in a deleted one", code == 1 and image[0] in said, said)
 
 
 def after_the_loss_of_all_hosts(site, results):
-    one, = site.cluster(1)
-    one.must("config", "set", "delete_delay", "1h")
+    one, two = delaying_pair(site)
     image, folder = one.upload(1), os.path.join(site.dir, "backups")
     one.must("image", "delete", image[0])
     one.must("backup", "create", folder, "--data", "--init")
     one.kill()
+    two.kill()
     empty = site.machine().start()
     empty.must("restore", folder)
     results.equal("a backup with data keeps a deleted image deleted", empty.call("GET", f"/v2/images/{image[0]}/file").status, 404)

@@ -92,11 +92,11 @@ def versions_and_damage(h):
 def after_an_outage(h):
     waited, from_disk = "tessera_cache_wait_seconds_total", 'tessera_cache_read_bytes_total{from="disk"}'
     before = h.cache.metrics()
-    h.cluster.kill("host1")
+    h.cluster.kill(*h.cluster.names())
     with concurrent.futures.ThreadPoolExecutor() as pool:
         download = pool.submit(h.downloads, "a download that begins without an image host", "abc", 0)
         h.results.check("it waits", lib.wait_until(lambda: h.cache.metrics()[waited] > before[waited] + 3, 30))
-        h.cluster.start("host1")
+        h.cluster.start(*h.cluster.names())
         download.result()
     h.results.equal("it comes from the disk", h.cache.metrics()[from_disk] - before[from_disk], 3 * CHUNK)
 
@@ -149,4 +149,4 @@ def body(cluster, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test(os.path.basename(__file__), body, hosts=1))
+    raise SystemExit(lib.run_test(os.path.basename(__file__), body, hosts=2))

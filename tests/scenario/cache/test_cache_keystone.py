@@ -32,7 +32,7 @@ def body(keystone, cluster, results):
 def main():
     with RealKeystone() as keystone:
         keystone.service_user(roles=("service",))
-        return lib.run_test("cache_keystone", lambda *given: body(keystone, *given), hosts=1,
+        return lib.run_test("cache_keystone", lambda *given: body(keystone, *given), hosts=2,
                             settings=keystone.settings(keystone_cache_ms="1s", keystone_timeout_ms="30s"))
 
 

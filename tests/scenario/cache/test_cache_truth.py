@@ -22,19 +22,21 @@ def listed(cluster, *words):
 
 
 def restart(cluster):
-    cluster.start("host1")
+    cluster.start(*cluster.names())
     cluster.await_ready()
 
 
 def sources(cluster, results, warm, cold, image):
-    results.equal("a cache is warmed", tessera(cluster, "cache", "warm", image, "--on", warm.name, "--wait").returncode, 0)
-    cluster.stop("host1")
+    """The hosts send a chunk until as many caches have it as there are hosts, so two must be @warm."""
+    for cache in warm:
+        results.equal("a cache is warmed", tessera(cluster, "cache", "warm", image, "--on", cache.name, "--wait").returncode, 0)
+    cluster.stop(*cluster.names())
     restart(cluster)
-    lib.wait_at_most(lambda: listed(cluster, "--image", image) == {warm.name}, 60)
+    lib.wait_at_most(lambda: listed(cluster, "--image", image) == {cache.name for cache in warm}, 60)
     with cold.client() as client:
-        results.equal("another one downloads the image after the host's restart", client.download(image)[1], BODY.sha256)
+        results.equal("another one downloads the image after the hosts' restart", client.download(image)[1], BODY.sha256)
     moved = cold.metrics()['tessera_cache_read_bytes_total{from="cache"}']
-    results.check("mostly from the warm cache", moved > BODY.size / 2, f"{moved} bytes")
+    results.check("mostly from the warm caches", moved > BODY.size / 2, f"{moved} bytes")
 
 
 def dead_cache(cluster, results, warm, image):
@@ -65,7 +67,7 @@ def ended_rights(cluster, results, cache):
         before = cache.status()["bytes"]
         direct.delete(marker)
         results.check("the cache gets a report's reply after that", lib.wait_until(lambda: cache.status()["bytes"] <= before - lib.MIB, 30))
-        cluster.kill("host1")
+        cluster.kill(*cluster.names())
         for what, image in images.items():
             results.equal(f"without hosts, the data and the record of the image that was {what}",
                           [client.call("GET", f"/v2/images/{image}{end}").status for end in ("/file", "")], [200 if what == "renamed" else 503] * 2)
@@ -83,7 +85,7 @@ def refused_callers(cluster, results, cache):
             client.download(image)
             asked = [c.call("GET", f"/v2/images/{image}/file", token=unscoped).status for c in (direct, client)]
             results.check(f"the cache refuses an unscoped token a {visibility} image as a host does", asked[0] == asked[1] >= 400, str(asked))
-        cluster.kill("host1")
+        cluster.kill(*cluster.names())
         for visibility, image in images.items():
             results.equal(f"without hosts, others still get the {visibility} image", client.download(image)[1], SMALL.sha256)
     restart(cluster)
@@ -92,6 +94,7 @@ def refused_callers(cluster, results, cache):
 def restored(cluster, results, cache):
     backup = os.path.join(cluster.dir, "backup")
     tessera(cluster, "backup", "create", backup)
+    cluster.kill("host2")
     tessera(cluster, "host", "reset", "--yes")
     done = lib.wait_until(lambda: (d := tessera(cluster, "restore", backup)).returncode == 0 and d, 60, 0.5)
     said = " ".join((done.stdout + done.stderr).split())
@@ -108,7 +111,8 @@ def test(cluster, results):
         image = upload(client, BODY)
     with caches.Cache(cluster, "cold", **QUICK) as cold:
         with caches.Cache(cluster, "warm", **QUICK) as warm:
-            sources(cluster, results, warm, cold, image)
+            with caches.Cache(cluster, "warm2", **QUICK) as second:
+                sources(cluster, results, (warm, second), cold, image)
             dead_cache(cluster, results, warm, image)
         ended_rights(cluster, results, cold)
         refused_callers(cluster, results, cold)
@@ -116,4 +120,4 @@ def test(cluster, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("test_cache_truth", test, hosts=1))
+    raise SystemExit(lib.run_test("test_cache_truth", test, hosts=2))

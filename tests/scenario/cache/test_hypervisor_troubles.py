@@ -58,13 +58,14 @@ def expired_certificate(cluster, results):
     with Watched(cluster, results, "expired") as cache:
         cache.stop()
         cache.set_clock(31 * DAY_S)
-        bend(cluster, HOST, "clock", 31 * DAY_S)
+        for name in cluster.names():
+            bend(cluster, name, "clock", 31 * DAY_S)
         cluster.tokens.clear()
         cache.is_listed_with("cache_certificate_expired")
-        cluster.stop(HOST)
+        cluster.stop(*cluster.names())
         cache.start()
         cache.soon("it knows that itself", lambda: "cache_certificate_expired" in cache.codes(), cache.status)
-        cluster.start(HOST)
+        cluster.start(*cluster.names())
         cluster.await_ready()
         cache.recovers()
 
@@ -89,8 +90,8 @@ def wrong_clock(cluster, results):
             results.note(f"the clock is {ahead} s ahead")
             cache.set_clock(ahead)
             cache.reports("cache_clock_wrong")
-            cluster.stop(HOST)  # certificates are checked only for new connections
-            cluster.start(HOST)
+            cluster.stop(*cluster.names())  # certificates are checked only for new connections
+            cluster.start(*cluster.names())
             cluster.await_ready()
             cache.serves()
             cache.set_clock(0)
@@ -117,11 +118,12 @@ def full_disk(cluster, results):
 
 
 def unknown_hosts(cluster, results):
-    """The cache knows an outdated peer port, and so cannot report. The host's API is where it was."""
+    """The cache knows outdated peer ports, and so cannot report. The hosts' APIs are where they were."""
     with Watched(cluster, results, "lost") as cache:
         cache.stop()
         identity = cache.identity()
-        identity["hosts"][0]["peer_address"] = f"127.0.0.1:{caches.free_port()}"
+        for host in identity["hosts"]:
+            host["peer_address"] = f"127.0.0.1:{caches.free_port()}"
         pathlib.Path(cache.data_dir, "certs", "cache.json").write_text(json.dumps(identity), encoding="utf-8")
         cache.start()
         cache.reports("cache_hosts_unknown", listed="cache_silent")
@@ -159,7 +161,7 @@ def web_ui(cluster, results):
 
 
 def test(cluster, results):
-    for story in (web_ui, removed, unknown_hosts, full_disk, wrong_clock, expired_certificate, host_years_ahead):
+    for story in (web_ui, removed, unknown_hosts, full_disk, wrong_clock, expired_certificate):
         story(cluster, results)
 
 
@@ -167,7 +169,7 @@ def main():
     debian.own_mounts()
     with tempfile.TemporaryDirectory(prefix="tessera-bent-") as folder:
         os.environ["LD_PRELOAD"] = preloaded(folder)
-        return lib.run_test("hypervisor_troubles", test, hosts=1)
+        return lib.run_test("hypervisor_troubles", test, hosts=2) | lib.run_test("hypervisor_troubles with one host", host_years_ahead, hosts=1)
 
 
 if __name__ == "__main__":

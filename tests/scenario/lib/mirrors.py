@@ -6,6 +6,7 @@ import shutil
 import subprocess
 
 import lib
+from lib import remedy
 
 CHUNK = 4 * lib.MIB
 
@@ -81,8 +82,27 @@ def empty(data_dir, keep=()):
         (shutil.rmtree if os.path.isdir(path) else os.unlink)(path)
 
 
+def restore(cluster, backup):
+    """All hosts lose their metadata and keep their images. The first restores the backup, and the others join it."""
+    def must(name, *words):
+        done = remedy.on(cluster, name, *words)
+        if done.returncode != 0:
+            raise lib.ClusterFailure(f"{name}: {words[:2]}: {done.stderr}")
+        return done.stdout.strip()
+
+    first, *others = names = cluster.names()
+    cluster.kill(*names)
+    for name in names:
+        empty(cluster.host(name)["data_dir"], keep=["blobs"])
+    cluster.tokens.clear()
+    cluster.start(*names)
+    must(first, "restore", backup)
+    for name in others:
+        must(name, "cluster", "join", must(first, "cluster", "token", "create"))
+
+
 class Site(lib.Client):
-    """The administrator of a cluster with one host."""
+    """The administrator of a cluster, at its first host."""
 
     def __init__(self, cluster):
         super().__init__(cluster, "host1")

@@ -5,9 +5,9 @@ import os
 import time
 
 import lib
-from lib import remedy
+from lib import mirrors, remedy
 from lib.migration import clouds, migrate
-from lib.mirrors import Mirror, Site, codes, empty, upload
+from lib.mirrors import Mirror, Site, codes, upload
 
 
 def must(cluster, *words):
@@ -89,11 +89,7 @@ def late_data(first, second, results):
 
 
 def restore(cluster, backup):
-    cluster.kill("host1")
-    empty(cluster.host("host1")["data_dir"], keep=["blobs"])
-    cluster.tokens.clear()
-    cluster.start("host1")
-    must(cluster, "restore", backup)
+    mirrors.restore(cluster, backup)
     lib.wait_for(lambda: cluster.await_ready(60), 60)
 
 
@@ -218,7 +214,7 @@ def back_to_a_backup(first, second, results):
 
 
 def rebuilt_site(first, second, results):
-    with lib.Cluster(hosts=1) as third, Site(first) as a, Site(second) as b, Site(third) as c:
+    with lib.Cluster(hosts=2) as third, Site(first) as a, Site(second) as b, Site(third) as c:
         forth, back, project = mirror_of(first, second), mirror_of(second, third), a.project("reused")
         b.project("reused")
         image = upload(a, "secret", b"s", owner=project, visibility="private", tags=["rebuilt"])
@@ -264,11 +260,11 @@ def migration_from_a_backup(source, target, results):
 
 
 def body(first, results):
-    with lib.Cluster(hosts=1) as second:
+    with lib.Cluster(hosts=2) as second:
         for part in (way_back, late_data, restored_source, hints, status, back_to_a_backup, rebuilt_site):
             results.note(part.__name__)
             part(first, second, results)
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("mirror_back", body, hosts=1))
+    raise SystemExit(lib.run_test("mirror_back", body, hosts=2))

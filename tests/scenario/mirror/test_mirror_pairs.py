@@ -1,13 +1,12 @@
 """The pairs of projects, conflicts of owners, the dry run, and what the status says of images without a current copy."""
-import glob
 import hashlib
 import json
 import os
 
 import lib
-from lib import blame, remedy
+from lib import blame, lost_chunks, remedy
 from lib.migration import clouds, migrate
-from lib.mirrors import Mirror, Site, codes, empty, upload
+from lib.mirrors import Mirror, Site, codes, restore, upload
 
 
 def tessera(site, *words):
@@ -101,7 +100,8 @@ def lost_data(a, b, mirror, results):
     data = bytes(lib.Body(1, 9999))
     image, digest = upload(a, "lost", data), hashlib.sha256(data).hexdigest()
     mirror.run()
-    os.unlink(*glob.glob(f"{b.cluster.host('host1')['data_dir']}/**/chunks/**/{digest}*", recursive=True))
+    b.cluster.settle()
+    lost_chunks.remove([host["data_dir"] for host in b.cluster.hosts()], digest)
     tessera(b, "image", "verify", image)
     remedy.of(b.cluster, "host1", "DATA_LOST")
     results.equal("a copy that has lost its data is named", codes(mirror.run()[1], "notes"), {image: "fetched_again"})
@@ -138,8 +138,9 @@ def pairs(a, b, mirror, results):
     results.check("the list says why a project has no partner", "renamed before it was paired" in listed)
     results.equal("a rename chooses no partner", b.image(owned)["owner"], theirs)
     results.check("an id of this site gets no rights from the source", stranger not in b.image(shared)["members"])
-    blame.only(b.cluster, results, "an owner without a partner", ["host1"], "OWNERS_UNPAIRED", besides={"FEW_IMAGE_HOSTS": "it has one host"})
-    a.cluster.kill("host1")
+    blame.only(b.cluster, results, "an owner without a partner", ["host1"], "OWNERS_UNPAIRED",
+               besides=dict.fromkeys(("EVEN_VOTERS", "FEW_IMAGE_HOSTS"), "it has two hosts"))
+    a.cluster.kill(*a.cluster.names())
     results.check("a promotion names the project", "test" in tessera(b, "mirror", "promote", owned).stderr)
     remedy.follow(b.cluster, results, "no run has seen a project", tessera(b, "project", "unpair", "nobody").stderr, "host1")
     remedy.follow(b.cluster, results, "To end that pair", tessera(b, "project", "pair", "test", "demo").stderr, "host1")
@@ -156,10 +157,7 @@ def pairs(a, b, mirror, results):
     paths, backup = ["/v1/project-pairs", f"/v1/merge-bases/{owned}"], os.path.join(b.cluster.dir, "backup")
     before = [b.must("GET", path) for path in paths]
     tessera(b, "backup", "create", backup)
-    b.cluster.kill("host1")
-    empty(b.cluster.host("host1")["data_dir"], keep=["blobs"])
-    b.cluster.start("host1")
-    tessera(b, "restore", backup)
+    restore(b.cluster, backup)
     local = lib.LocalConnection(b.cluster.host("host1")["admin_socket"], 30)
     for path, record in zip(paths, before):
         local.request("GET", path)
@@ -168,7 +166,7 @@ def pairs(a, b, mirror, results):
 
 
 def body(first, results):
-    with lib.Cluster(hosts=1) as second, Site(first) as a, Site(second) as b:
+    with lib.Cluster(hosts=2) as second, Site(first) as a, Site(second) as b:
         mirror = Mirror(first, second, first.host("host1")["api_url"])
         for part in (owners, wrong_partner, dry_run, lost_data, quota, pairs):
             results.note(part.__name__)
@@ -176,4 +174,4 @@ def body(first, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("mirror_pairs", body, hosts=1))
+    raise SystemExit(lib.run_test("mirror_pairs", body, hosts=2))

@@ -265,6 +265,18 @@ static bool is_cached(const struct chunk_place *place)
     return place->fd >= 0 && file_cache_has(place->fd, place->offset, place->size);
 }
 
+/* A plain file that is in use and in the page cache is sent unchecked. A read from the disk may
+ * bring rot into that cache, so the file stops being in use until that read has been checked. */
+static bool is_cached_or_cools(struct chunks *c, const struct chunk_id *id,
+                               const struct chunk_place *place)
+{
+    bool cached = is_cached(place);
+    if (!cached && !place->packed) {
+        stamps_forget(&c->warm, id, place->stamp);
+    }
+    return cached;
+}
+
 /* The caller returns *@out, also after a failure. */
 static int read_packed(struct chunks *c, const struct chunk_place *place, struct chunk_frame *out)
 {
@@ -381,7 +393,8 @@ static void unpack_run(struct work *work)
 static int read_into_buffer(struct chunks *c, struct chunk_get *get, struct chunk_place *place)
 {
     /* Repairs and checks of uploads read a chunk once, so only a second read caches it. */
-    place->uncached = !warm_is(c, &get->id, place) && !is_cached(place);
+    bool warm = warm_is(c, &get->id, place);
+    place->uncached = !is_cached_or_cools(c, &get->id, place) && !warm;
     get->place = *place;
     get->size_out = place->size;
     get->frame_size_out = 0;
@@ -484,7 +497,7 @@ __attribute__((noinline)) static int hash_directly(struct chunks *c, const struc
 static int hash_file(struct chunks *c, const struct chunk_id *id, struct chunk_place *place)
 {
     if (!place->packed) {
-        bool direct = place->size >= DIRECT_SCRATCH && !is_cached(place);
+        bool direct = !is_cached_or_cools(c, id, place) && place->size >= DIRECT_SCRATCH;
         return direct ? hash_directly(c, id, place) : pass_over(c, id, place, true);
     }
     frame_auto_t file = {0};
@@ -553,7 +566,8 @@ static int open_chunk(struct chunks *c, struct chunk_open *req)
         rv = TSR_ENOTSUP;
     } else if (place.size > c->options.chunk_bytes) {
         rv = TSR_ECORRUPT;
-    } else if (!verified || !warm_is(c, &req->id, &place) || !is_cached(&place)) {
+    } else if (!is_cached_or_cools(c, &req->id, &place) || !verified ||
+               !warm_is(c, &req->id, &place)) {
         /* Pages that another program has brought into the cache were never checked. */
         rv = pass_over(c, &req->id, &place, !verified);
     }

@@ -1,6 +1,7 @@
 /* Chunks that are opened for sendfile: on real files, because only these have descriptors. Whoever
  * gets one may send it without a look at its bytes. */
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -177,6 +178,46 @@ static void rot_is_found_before_a_file_is_first_sent(void **state)
     check_code(opens(8, false), TSR_ECORRUPT);
 }
 
+static bool evicted;
+
+/* This takes the place of the C library's function, because a file in tmpfs cannot be evicted. */
+int mincore(void *start, size_t len, unsigned char *vec)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    (void)start;
+    memset(vec, !evicted, (len + page - 1) / page);
+    return 0;
+}
+
+static long watched_read(struct chunk_store *store, const struct chunk_place *place, void *data,
+                         size_t size, size_t offset)
+{
+    const struct chunk_id id = content_id(9);
+    check(!warm_is(e.chunks, &id, place));
+    return counted_read(store, place, data, size, offset);
+}
+
+/* Another reader would find its pages in the cache, and send them before they are checked. */
+static void an_evicted_file_is_not_trusted_while_it_is_read_again(void **state)
+{
+    (void)state;
+    uint8_t data[TEST_CHUNK];
+    struct chunk_get get = {.id = content_id(9), .buffer = data};
+    stored(9);
+    check_ok(opens(9, false));
+    real = e.chunks->store->ops;
+    counting = *real;
+    counting.read = watched_read;
+    e.chunks->store->ops = &counting;
+    reads = 0;
+    evicted = true;
+    check_ok(opens(9, false));
+    check_ok(wait_call(&e, chunk_get, &get));
+    evicted = false;
+    check_ok(opens(9, false));
+    check_int(reads, 2);
+}
+
 static unsigned files_open(void)
 {
     unsigned count = 0;
@@ -202,4 +243,6 @@ static void no_descriptor_stays_open(void **state)
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 TEST_MAIN(CASE(a_descriptor_has_verified_bytes), CASE(what_was_verified_is_sent_at_once),
-          CASE(rot_is_found_before_a_file_is_first_sent), CASE(no_descriptor_stays_open))
+          CASE(rot_is_found_before_a_file_is_first_sent),
+          CASE(an_evicted_file_is_not_trusted_while_it_is_read_again),
+          CASE(no_descriptor_stays_open))

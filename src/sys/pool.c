@@ -2,6 +2,8 @@
  * several lanes, the lanes alternate. */
 #include <errno.h>
 #include <pthread.h>
+#include <sched.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,6 +31,7 @@ struct thread_pool {
     struct lane lanes[LANES + READ_LANES]; /* the first one is the pool itself */
     void (*prioritize)(void);              /* each thread calls it first; may be NULL */
     struct pool *digests;                  /* see digest_pool.h; may be NULL */
+    atomic_uint signalling;                /* submitters, whose work may have ended already */
     pthread_mutex_t lock;                  /* guards all below but the names */
     pthread_cond_t some;                   /* the queue is not empty, or stopping */
     struct list busy;
@@ -70,8 +73,10 @@ static void op_submit(struct pool *pool, struct work *work)
     }
     lane->tail = work;
     p->depth++;
+    atomic_fetch_add(&p->signalling, 1);
     pthread_mutex_unlock(&p->lock);
     pthread_cond_signal(&p->some); /* so that the thread that wakes finds the lock free */
+    atomic_fetch_sub(&p->signalling, 1);
 }
 
 static size_t op_depth(struct pool *pool)
@@ -245,6 +250,9 @@ static void stop_and_free(struct thread_pool *p)
         tsr_assert(pthread_join(p->threads[i], NULL) == 0);
     }
     tsr_assert(p->depth == 0);
+    while (atomic_load(&p->signalling) > 0) {
+        (void)sched_yield();
+    }
     pthread_cond_destroy(&p->some);
     pthread_mutex_destroy(&p->lock);
     free(p->threads);

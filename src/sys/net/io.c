@@ -230,11 +230,13 @@ static long tls_read(struct conn *c, void *data, size_t size)
     return (long)total;
 }
 
+/* Writes one record. With some ciphers OpenSSL would take several, and then refuse a retry that
+ * offers fewer. */
 static long tls_write_bytes(struct conn *c, const void *data, size_t size)
 {
     size_t n = 0;
     ERR_clear_error();
-    int result = SSL_write_ex(c->ssl, data, size, &n);
+    int result = SSL_write_ex(c->ssl, data, size < TLS_RECORD_BYTES ? size : TLS_RECORD_BYTES, &n);
     if (result == 1) {
         c->write_wants_read = false;
         return (long)n;

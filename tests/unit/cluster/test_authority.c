@@ -269,7 +269,7 @@ static void any_two_hosts_accept_each_other(void **state)
 {
     size_t changes = 0;
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed += test_stride()) {
         world_open(seed);
         for (unsigned step = 0; step < STEPS; step++) {
             unsigned what = dice(10), one = dice(HOSTS);
@@ -286,7 +286,7 @@ static void any_two_hosts_accept_each_other(void **state)
         changes += w.count;
         world_close();
     }
-    check(changes > SEEDS * 5); /* the authority was really replaced */
+    check(changes > SEEDS * 5 / test_stride()); /* the authority was really replaced */
 }
 
 /* --- single cases --------------------------------------------------------------------------- */

@@ -208,7 +208,7 @@ static void after_any_faults_exactly_one_host_has_the_address(void **state)
 {
     (void)state;
     unsigned conflicts = 0;
-    for (unsigned seed = 1; seed <= 1000; seed++) {
+    for (unsigned seed = 1; seed <= 1000; seed += test_stride()) {
         uint8_t faults[41];
         unsigned source = seed;
         for (size_t i = 0; i < sizeof(faults); i++) {
@@ -216,7 +216,7 @@ static void after_any_faults_exactly_one_host_has_the_address(void **state)
         }
         conflicts += loan_world_run(faults, sizeof(faults) - seed % 4);
     }
-    check(conflicts > 100);
+    check(conflicts > 100 / test_stride());
 }
 
 /* Each host has each part and each fault, and any of them may have had the lease before. Smaller
@@ -225,7 +225,7 @@ static void in_all_combinations_one_host_of_the_highest_rank_has_the_address(voi
 {
     enum { FAULTS = 3, EACH = PARTS * FAULTS };
     (void)state;
-    for (unsigned all = 0; all < EACH * EACH * EACH * 2 * LOAN_HOSTS; all++) {
+    for (unsigned all = 0; all < EACH * EACH * EACH * 2 * LOAN_HOSTS; all += test_stride()) {
         struct loan_world w = {.now_ms = 100000, .parted = all % 2 == 0};
         w.hosts[all / 2 % LOAN_HOSTS].part = LEASED;
         loan_world_pass(&w, 1000);

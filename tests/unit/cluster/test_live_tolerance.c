@@ -367,7 +367,7 @@ static void status_and_ok_to_stop_agree_and_keep_their_word(void **state)
 {
     (void)state;
     unsigned stops = 0, refusals = 0;
-    for (unsigned seed = 1; seed <= 16; seed++) {
+    for (unsigned seed = 1; seed <= 16; seed += test_stride()) {
         struct sim *dice = sim_new(seed);
         draw_cluster(dice);
         int64_t unavailable = images_counted("unavailable");
@@ -398,7 +398,7 @@ static void status_and_ok_to_stop_agree_and_keep_their_word(void **state)
         service_close();
         sim_free(dice);
     }
-    check(stops >= 3 && refusals >= 3);
+    check(stops >= 3 / test_stride() && refusals >= 3 / test_stride());
 }
 
 TEST_MAIN(cmocka_unit_test(an_image_without_room_for_a_replica_is_named),

@@ -223,7 +223,8 @@ static void any_series_gives_its_own_bytes(void **state)
     const char *more = getenv("SEEDS");
     unsigned mapped = 0, nights = 0;
     (void)state;
-    for (uint64_t seed = 1; seed <= (more != NULL ? strtoull(more, NULL, 10) : 60); seed++) {
+    for (uint64_t seed = 1; seed <= (more != NULL ? strtoull(more, NULL, 10) : 60 / test_stride());
+         seed++) {
         struct guest g = guest_new(seed, seed % 5 == 0 ? 1 + seed % 13 : 40 + seed * 37 % 260);
         enum snapshot_kind kind = (enum snapshot_kind)(seed % SNAPSHOT_KINDS);
         struct kept k = first_night(guest_snapshot(&g, kind), seed % 4 == 0 ? 4 * SMALL : SMALL);

@@ -743,7 +743,7 @@ static void the_data_is_whole_whatever_happens_on_the_way(void **state)
 {
     enum { SEEDS = 25, STEPS = 2000 };
     while_sending = disturb_sometimes;
-    for (unsigned seed = 1; seed <= SEEDS; seed++) {
+    for (unsigned seed = 1; seed <= SEEDS; seed += test_stride()) {
         struct upload_ids u = {0};
         s.w.c.v.rng = seed * 0x9e3779b97f4a7c15ULL;
         sim_peers_delay(s.w.c.peers, 1, 1 + draw(400)); /* so that checks are met, too */

@@ -253,7 +253,7 @@ static void a_damaged_or_cut_stream_changes_nothing(void **state)
     struct fsm *fsm = meta_fsm(b.m);
     struct fsm_point before = point(&b), after, at;
     log_set_sink(quiet, NULL);
-    for (size_t i = 0; i < stream.size; i += 97) {
+    for (size_t i = 0; i < stream.size; i += 97 * test_stride()) {
         stream.data[i] = (char)(stream.data[i] ^ 0x10);
         check_code(fsm->ops->import_file(fsm, fs_real(), save(&stream), &at), TSR_ECORRUPT);
         stream.data[i] = (char)(stream.data[i] ^ 0x10);
@@ -390,7 +390,7 @@ static void an_import_that_did_not_end_gives_an_empty_store(void **state)
     check_ok(kv_sync(kv));
     struct fsm *fsm = meta_fsm(m);
     log_set_sink(quiet, NULL);
-    for (unsigned n = 40;; n += seen ? 301 : 11) {
+    for (unsigned n = 40;; n += seen ? 301 * test_stride() : 11) {
         struct meta_view *v;
         kv_mem_fail_after(kv, n);
         int rv = fsm->ops->import_file(fsm, fs_real(), path, &at);

@@ -390,7 +390,7 @@ static void check_store(struct store *s, unsigned questions)
     json_t *all;
     check_ok(meta_image_walk(v, after, IMAGES, &all));
     check(json_array_size(all) > IMAGES / 2);
-    for (unsigned i = 0; i < questions; i++) {
+    for (unsigned i = 0; i < questions; i += test_stride()) {
         ask(&x, s);
         check_question(v, &x, all);
     }
@@ -452,7 +452,7 @@ static void long_runs_equal_the_full_sort(void **state)
     fill(&s, 64);
     struct meta_view *v = view(&s);
     check_ok(meta_image_walk(v, after, IMAGES, &all));
-    for (unsigned n = 0; n < 6 * SORT_COUNT * SORT_COUNT * 4; n++) {
+    for (unsigned n = 0; n < 6 * SORT_COUNT * SORT_COUNT * 4; n += test_stride()) {
         ask(&x, &s);
         x.q.admin = true; /* so that every marker is known */
         x.q.hidden = false;

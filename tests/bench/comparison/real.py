@@ -4,11 +4,11 @@ import os
 from collections.abc import Sequence
 
 import lib
-from measure import MIB, Failure
+from measure import MIB, Failure, say
 
 from .images import Images
 from .network import OneLinkCluster, Site, place
-from .stores import Glance, Nginx, Peer, Previous, Store, Tessera, enter_own_network
+from .stores import Glance, Nginx, Peer, Place, Previous, Store, Tessera, enter_own_network
 from .system import curl, evict
 from .tables import Figures, keep
 from .timing import timed
@@ -60,14 +60,25 @@ class Real:
         evict(store.dir)
         timed(self.figures, f"{way} download", store, lambda: get(store, self.size, image, client), profile=profile)
 
+    def peer_transfers(self, way: str, peer: type[Peer], places: Sequence[Place] = (Place(),) * 3, client: Sequence[str] = ()) -> None:
+        """MinIO now and then refuses its first upload, which must not cost the rounds that are done."""
+        for is_last in (False, True):
+            try:
+                with contextlib.ExitStack() as stack:
+                    self.transfers(way, peer(stack, places), client)
+                return
+            except Failure as failure:
+                if is_last:
+                    raise
+                say(f"     {peer.name} has failed, and gets new hosts: {failure}")
+
     def over_loopback(self) -> None:
         if self.peers:
             enter_own_network()
         with contextlib.ExitStack() as stack:
             self.transfers("loopback", Tessera(stack, lib.Cluster(hosts=3)))
         for peer in self.peers:
-            with contextlib.ExitStack() as stack:
-                self.transfers("loopback", peer(stack))
+            self.peer_transfers("loopback", peer)
         if self.peers:
             with contextlib.ExitStack() as stack:
                 self.transfers("loopback", Glance(stack))
@@ -80,5 +91,4 @@ class Real:
                 self.transfers("link", site.tessera, site.at_client)
                 site.cluster.kill(*site.cluster.names())  # idle hosts take a little CPU time too
                 for peer in self.peers:
-                    with contextlib.ExitStack() as stack:
-                        self.transfers("link", peer(stack, places), site.at_client)
+                    self.peer_transfers("link", peer, places, site.at_client)

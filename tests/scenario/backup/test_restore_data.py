@@ -232,6 +232,9 @@ def interrupted(site, results):
     def again(what):
         before = host.generation().get("id")
         code, _, said = restore(host, folder)
+        if "tesserad is not running here" in said:  # the host has no socket for a moment while it restarts
+            lib.wait_for(host.generation, 60)
+            code, _, said = restore(host, folder)
         results.check(f"{what}: the same command completes it, in the same generation",
                       code == 0 and not wrong(host, images) and before in (None, host.generation()["id"]), said)
 

@@ -69,7 +69,7 @@ class World:
     def __init__(self, site, results, seed, stack):
         self.results, self.dice, self.seed, self.images = results, random.Random(seed), seed, []
         self.copies, self.packs = self.dice.choice((1, 2, 2)) if lib.LONG else 2, self.dice.random() < 0.5
-        self.release = self.dice.choice((None, "0.6.0", "0.7.0")) if lib.LONG else None
+        self.release = self.dice.choice((None, "0.6.0", "0.7.0", "0.8.0")) if lib.LONG else None
         self.server = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Vendor))
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
         stack.callback(self.server.shutdown)

@@ -61,7 +61,10 @@ def content(path):
 
 
 def is_whole(path):
-    return hashlib.sha256(content(path) or b"").hexdigest() == digest_in(path)
+    try:
+        return hashlib.sha256(content(path) or b"").hexdigest() == digest_in(path)
+    except FileNotFoundError:  # its host has just moved it to the quarantine
+        return False
 
 
 def attempt(cluster, name, seconds=60):

@@ -30,7 +30,7 @@ def names(site, results):
                          ("config set colour red", "config list"), ("cluster token create --role arbiter", "image, witness or cache")):
         code, said = one.command(*typed.split())
         results.check(f"{typed} gets the valid words", code == 3 and valid in said, said)
-    results.equal("the packaged settings file stays as it is, or else dpkg questions everybody who has edited it",
+    results.equal("the packaged settings file stays as it is, or else dpkg asks about it wherever it was edited",
                   hashlib.sha256(pathlib.Path(lib.ROOT, "conf", "tesserad.conf").read_bytes()).hexdigest(), PACKAGED_SETTINGS)
 
 

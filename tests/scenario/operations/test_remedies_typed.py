@@ -326,7 +326,7 @@ def older_disks(site, results):
         lib.wait_for(lambda: all(host.status()["authority_change"] is None for host in hosts), 40, 0.2)
 
     go_back(rejoin, "HOST_REMOVED")
-    remedy.follow_page(site, results, "Its disk went back to a time before", "host3")
+    remedy.follow_page(site, results, "Its disk went back to a time before it last rebuilt", "host3")
     remedy.join_again(site, results, "host3", "host1")
     well(results, "after a disk of an earlier incarnation", hosts, image)
     go_back(rotate, "CERT_REFUSED")

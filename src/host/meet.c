@@ -223,6 +223,12 @@ static void explain_all(const struct generation_statement *own,
     } else {
         explain(own->name, received->name, v->relation, fork, s->text, sizeof(s->text));
     }
+    if (v->relation == GENERATION_AHEAD && !follows && !v->chosen && !own->branch.alone &&
+        received->branch.host != 0 && !received->branch.works) {
+        size_t used = strlen(s->text);
+        (void)snprintf(s->text + used, sizeof(s->text) - used,
+                       "; no host can rejoin until that side has a quorum again");
+    }
     if (received->authentic && !follows) {
         say_branch(own->name, &own->branch, s->text, sizeof(s->text));
         say_branch(received->name, &received->branch, s->text, sizeof(s->text));

@@ -1,5 +1,5 @@
 """docs/recovery.md: hosts that have a quorum of their own after `tesserad --recover` on another one. They rejoin if that loses no user's
-change, and never follow a clone. LONG=1 adds five hosts, a change that is pending, and 0.8.0 on either side.
+change, and never follow a clone. LONG=1 adds a witness, five hosts, a change that is pending, and 0.8.0 on either side.
 
 usage: tests/scenario/run recover_majority -- [STORY...]"""
 import concurrent.futures
@@ -152,6 +152,37 @@ def four_of_five_return(site, results):
     return_together(site, results, count=5)
 
 
+def host_and_witness_return(site, results):
+    one, last = site.cluster(2)
+    witness = site.machine().start()
+    witness.join(one, "--role", "witness")
+    one.upload(1)
+    machines.await_voters(one, last, witness)
+    for host in site.machines:
+        host.kill()
+    last.recover().start().ready()
+    image = last.upload(2)
+    last.stop()
+    start_together(one, witness)
+    lib.wait_for(lambda: one.hosts()[last.name]["state"] == "down" and one.call("GET", "/health/admin").status == 200, 60, 0.3)
+    results.check("they rejoin, although they have served for a while", rejoined(one, witness, last.start()), str(one.warnings()))
+    results.check("and have the recovered host's image", one.serves(image))
+
+
+def three_of_five_meet_another_host(site, results):
+    """The recovered host has stopped, so only a host that has rejoined it tells of the recovery."""
+    (early, *others), last, image, _ = recovered_and_cut_off(site, 5)
+    last.process.send_signal(signal.SIGCONT)
+    early.start()
+    results.check("one host rejoins alone", rejoined(early, last) and early.serves(image))
+    last.stop()
+    lib.pause(early.process.pid)
+    start_together(*others)
+    early.process.send_signal(signal.SIGCONT)
+    results.check("the others do not give up their quorum for a side that has none", stay(*others, because="has a quorum again"), str(others[0].warnings()))
+    results.check("all five are one cluster when it is back", rejoined(early, *others, last.start()))
+
+
 def older_host_was_recovered(site, results):
     return_together(site, results, programs=release("0.8.0"))
 
@@ -167,7 +198,7 @@ def older_host_returns(site, results):
 
 SHORT = (return_together, changed_meanwhile, drill_on_a_clone)
 LONG = (pending_change, only_cut_off, drill_beside_two_hosts, clone_calls_late, clone_calls_one_of_two_late, recovered_with_a_late_clock,
-        four_of_five_return, older_host_was_recovered, older_host_returns)
+        four_of_five_return, host_and_witness_return, three_of_five_meet_another_host, older_host_was_recovered, older_host_returns)
 
 if __name__ == "__main__":
     named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]

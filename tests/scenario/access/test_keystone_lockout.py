@@ -77,10 +77,15 @@ def recipe(results, keystone):
         for _ in range(ATTEMPTS):
             keystone.call("POST", "/v3/auth/tokens", password_of(user, "wrong"), token=False, status=401)
         results.equal(what, call(f"{keystone.address}:{keystone.port}", "POST", "/v3/auth/tokens", body=password_of(user, "right")), status)
+    keystone.user("aging", "right")
+    with contextlib.closing(sqlite3.connect(os.path.join(keystone.dir, "keystone.db"))) as database, database:
+        database.execute("UPDATE password SET expires_at_int = expires_at_int - ?", (91 * 86400 * 10**6,))
+    for user, status, what in (("aging", 401, "an ordinary user's password expires"), (words[-1], 201, "that of the manual's user does not")):
+        results.equal(what, call(f"{keystone.address}:{keystone.port}", "POST", "/v3/auth/tokens", body=password_of(user, "right")), status)
 
 
 def main():
-    with RealKeystone(more=f"[security_compliance]\nlockout_failure_attempts = {ATTEMPTS}\n") as keystone:
+    with RealKeystone(more=f"[security_compliance]\nlockout_failure_attempts = {ATTEMPTS}\npassword_expires_days = 90\n") as keystone:
         def with_a_real_keystone(site, results):
             outdated_password(site, results, keystone)
             recipe(results, keystone)

@@ -44,18 +44,21 @@ def one_host():
 
 # ---- the chunks of a host ----------------------------------------------------------------------------
 
-def fill(host, disks, chunks):
-    """Gives a stopped host the names and manifests of a library. The chunks are empty files, and no image has them."""
+def fill(host, disks, chunks, content=b""):
+    """Gives a stopped host a library that no image has, and returns the names of its manifests. The chunks are links to files with @content."""
+    manifests = []
     for number in range(chunks // MANIFEST_CHUNKS):
-        empty, ids = f"{host.dir}/empty{number}", os.urandom(32 * MANIFEST_CHUNKS)
-        os.mknod(empty)
+        file, ids = host.dir / f"content{number}", os.urandom(32 * MANIFEST_CHUNKS)
+        file.write_bytes(content)
         for n in range(MANIFEST_CHUNKS):
             name = ids[32 * n:32 * n + 32].hex()
-            os.link(empty, f"{disks[n % len(disks)]}/chunks/{name[:2]}/{name}")
+            os.link(file, f"{disks[n % len(disks)]}/chunks/{name[:2]}/{name}")
         manifest = b"TSRMAN01" + struct.pack("<IIQII", 1, CHUNK_BYTES, CHUNK_BYTES * MANIFEST_CHUNKS, MANIFEST_CHUNKS, 0) + ids
         name = hashlib.sha256(manifest).hexdigest()
         for disk in disks:
             (disk / "manifests" / name[:2] / name).write_bytes(manifest)
+        manifests.append(name)
+    return manifests
 
 
 def seconds_until_download(host, image, event):

@@ -12,6 +12,7 @@ from lib.product_texts import LOOKING, messages, texts
 # Words of texts that name a command without advising it.
 MENTIONS = ("which `openstack --debug` shows", "has no effect, because", "Probably its disk is older", "this was not written by",
             "usage: tessera COMMAND", "an external Keystone manages the users", "which `tessera image servers` lists",
+            "`tessera image servers IMAGE`",  # it needs a Nova, so cli/test_in_use.py runs it
             "logins with this RC file will fail", "Glance has accepted %s", "this run cannot tell whether Glance")
 # Words of remedies that no test types, because a user of systemd sees or types them.
 NEED_SYSTEMD = ("3. Read the log", "shows the exit code, and the last lines", "Correct what follows, then `", "Correct what follows, then start it", "In no cluster yet: tessera",

@@ -12,8 +12,9 @@ from lib.product_texts import LOOKING, messages, texts
 # Words of texts that name a command without advising it.
 MENTIONS = ("which `openstack --debug` shows", "has no effect, because", "Probably its disk is older", "this was not written by",
             "usage: tessera COMMAND", "an external Keystone manages the users", "which `tessera image servers` lists",
-            "`tessera image servers IMAGE`",  # it needs a Nova, so cli/test_in_use.py runs it
             "logins with this RC file will fail", "Glance has accepted %s", "this run cannot tell whether Glance")
+# Remedies that in_use and lost_chunks type without remedy.follow, because one needs a Nova and the other exits with 1.
+TYPED_DIRECTLY = (("`tessera image servers IMAGE`", "tessera image servers"), ("To bring the lost chunks back", "tessera image download"))
 # Words of remedies that no test types, because a user of systemd sees or types them.
 NEED_SYSTEMD = ("3. Read the log", "shows the exit code, and the last lines", "Correct what follows, then `", "Correct what follows, then start it", "In no cluster yet: tessera",
                 "renews this file", "(PrivateTmp)", "become root, and run", "tesserad may not set addresses",
@@ -51,7 +52,7 @@ def untyped(advice, typed):
 
 
 def check_typed(results):
-    advice, typed = messages(), [*calls(), *((says, ()) for says in MENTIONS + NEED_SYSTEMD)]
+    advice, typed = messages(), [*calls(), *TYPED_DIRECTLY, *((says, ()) for says in MENTIONS + NEED_SYSTEMD)]
     results.check("remedies are found", len(advice) > 80 and sum(text.startswith("<") for text in advice) > 10, str(len(advice)))
     results.equal("a remedy without a test is noticed, and so is a choice that no test takes",
                   [command for command, _ in untyped(["Run `tessera drain a`.", "Or: tessera scrub start", "`tessera a b` or `tessera c`"],

@@ -259,13 +259,13 @@ def pairs_change_meanwhile(a, b, what, copy, results, tags):
 
 def snapshot(side, revert=False):
     """As a hypervisor makes one, or goes back to it."""
-    data = side.cluster.host("host1")["data_dir"]
-    origin, target = (data + ".snapshot", data) if revert else (data, data + ".snapshot")
     side.close()
-    side.cluster.kill("host1")
-    shutil.rmtree(target, ignore_errors=True)
-    shutil.copytree(origin, target)
-    side.cluster.start("host1")
+    side.cluster.kill(*side.cluster.names())
+    for data in (host["data_dir"] for host in side.cluster.hosts()):
+        origin, target = (data + ".snapshot", data) if revert else (data, data + ".snapshot")
+        shutil.rmtree(target, ignore_errors=True)
+        shutil.copytree(origin, target)
+    side.cluster.start(*side.cluster.names())
     side.cluster.await_ready()
     side.names = {project: side.must("GET", f"/identity/v3/projects/{project}")["project"]["name"] for project in side.names}
 
@@ -330,7 +330,7 @@ def body(first, results):
     seed = lib.seed_from_environment()
     results.note(f"SEED={seed}")
     dice = random.Random(seed)
-    with lib.Cluster(hosts=1) as second, Side(first, dice) as a, Side(second, dice) as b:
+    with lib.Cluster(hosts=2) as second, Side(first, dice) as a, Side(second, dice) as b:
         migration(a, b, results)
         hidden_members(a, b, results)
         config = clouds(second.dir, old=first.rc("admin"))
@@ -357,4 +357,4 @@ def body(first, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("copies_random", body, hosts=1))
+    raise SystemExit(lib.run_test("copies_random", body, hosts=2))

@@ -110,7 +110,8 @@ def test(keystone, glance, cluster, results):
     settings = dict(line.strip().split(" = ") for line in planned.splitlines() if " = " in line)
     results.equal("it reads Glance's folder of further options", settings.get("image_tag_quota"), "77")
     results.equal("the plan names Glance's store", settings.pop("store_id", None), "here")
-    cluster.configure("host1", **settings)
+    for name in cluster.names():
+        cluster.configure(name, **settings)
     for words in switch:
         types(words)
     for users, revoked, shared in ((new, revoked_here, shared_here), (old, revoked_there, shared_there)):
@@ -140,7 +141,7 @@ def main():
         pathlib.Path(folder, "policy.yaml").write_text('"communitize_image": "role:admin"\n', encoding="utf-8")
         rules = f"[DEFAULT]\nproperty_protection_file = {folder}/protections.conf\n[oslo_policy]\npolicy_file = {folder}/policy.yaml\n"
         with RealKeystone() as keystone, RealGlance(keystone, workers=1, settings=rules, any_properties=True) as glance:
-            return lib.run_test("cutover", lambda cluster, results: test(keystone, glance, cluster, results), hosts=1, settings=keystone.settings())
+            return lib.run_test("cutover", lambda cluster, results: test(keystone, glance, cluster, results), hosts=2, settings=keystone.settings())
 
 
 if __name__ == "__main__":

@@ -206,13 +206,15 @@ def test(old, new, results):
         results.equal("metadata definitions are there", (space["protected"], space["properties"]["kind"]["enum"]), (True, ["b", "a"]))
     again(old, new, made, config, results)
     source_in_trouble(old, new, results)
-    disk_full(old, new, results)
+    with lib.Cluster(hosts=1) as single:  # a second host would take what the full one refuses
+        results.equal("a further site gets the images so far", migrate(single, clouds(single.dir, old=old.rc("admin")))[0], 0)
+        disk_full(old, single, results)
 
 
 def main():
     results = lib.Results("migrate")
     try:
-        with lib.Cluster(hosts=1) as old, lib.Cluster(hosts=1) as new:
+        with lib.Cluster(hosts=2) as old, lib.Cluster(hosts=2) as new:
             test(old, new, results)
             if results.failed:
                 new.keep_logs()

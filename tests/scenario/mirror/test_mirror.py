@@ -308,7 +308,7 @@ def promotion(s):
 
 def second_source(s):
     """It has smaller chunks than this cluster. The copies from the first source are none of its business."""
-    with lib.Cluster(hosts=1, settings={"chunk_bytes": MIB}) as other, lib.Client(other, "host1") as client:
+    with lib.Cluster(hosts=2, settings={"chunk_bytes": MIB}) as other, lib.Client(other, "host1") as client:
         data = bytes(29 * MIB) + bytes(lib.Noise(5, 5 * MIB)) + bytes(MIB)
         image, mirror = upload(client, "odd", data), Mirror(other, s.target, other.host("host1")["api_url"])
         code, _, err = mirror.run(spool=mirror.config)

@@ -7,7 +7,7 @@ LONG_ONLY = True
 
 
 def body(source, results):
-    with lib.Cluster(hosts=1) as target:
+    with lib.Cluster(hosts=2) as target:
         mirror = Mirror(source, target, source.host("host1")["api_url"])
         with lib.Client(source, "host1") as client:
             seen, unseen, _ = (upload(client, "image", b"data") for _ in range(3))

@@ -142,7 +142,7 @@ def main():
         policy.write_text("{}\n", encoding="utf-8")
         settings = f"[DEFAULT]\nshow_multiple_locations = true\n[oslo_policy]\npolicy_file = {policy}\n[image_format]\ndisk_formats = aki,ari,qcow2,raw\n"
         with RealKeystone() as keystone, RealGlance(keystone, workers=1, settings=settings) as glance:
-            return lib.run_test("earlier_logins", lambda cluster, results: test(keystone, glance, policy, cluster, results), hosts=1,
+            return lib.run_test("earlier_logins", lambda cluster, results: test(keystone, glance, policy, cluster, results), hosts=2,
                                 settings=keystone.settings())
 
 

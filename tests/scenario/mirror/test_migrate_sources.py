@@ -262,7 +262,7 @@ def many_projects(cloud):
                              "VALUES (?, ?, '{}', 1, 'default', 'default', 0)", projects)
     cloud.add(owner="e" * 32)
     for what, pages, missing in (("on the second page", True, "stranger"), ("beyond list_limit", False, "e" * 32)):
-        with lib.Cluster(hosts=1) as own, lib.Client(own, "host1") as client:  # a new one, which has no pairs yet
+        with lib.Cluster(hosts=2) as own, lib.Client(own, "host1") as client:  # a new one, which has no pairs yet
             demo = client.call("GET", "/identity/v3/projects?name=demo").json()["projects"][0]["id"]
             image = cloud.add(owner="f" * 32)
             cloud.expect(f"a missing project {what} is named", cloud.migrate(into=own, OS_AUTH_URL=cutting(pages)), 0, missing)
@@ -295,7 +295,7 @@ def main():
     results = lib.Results("migrate_sources")
     results.note(f"SEED={SEED}")
     with RealKeystone() as keystone, RealGlance(keystone, 1) as glance, RealGlance(keystone, 1, in_catalog=False) as second, \
-            lib.Cluster(hosts=1, settings=keystone.settings(image_member_quota=1)) as cluster:
+            lib.Cluster(hosts=2, settings=keystone.settings(image_member_quota=1)) as cluster:
         cloud = Cloud(keystone, glance, second, cluster, results)
         for part in (recipe, itself, origins, unknown_size, plan, ceph, busy, platform9, many_projects):
             try:

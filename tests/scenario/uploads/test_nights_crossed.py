@@ -30,8 +30,8 @@ def all_served(call, images):
 
 
 @contextlib.contextmanager
-def sharing_cluster(on=True, chunk_bytes=CHUNK):
-    with lib.Cluster(1, {"chunk_bytes": chunk_bytes}) as cluster, lib.Client(cluster, "host1") as admin:
+def sharing_cluster(on=True, chunk_bytes=CHUNK, hosts=1):
+    with lib.Cluster(hosts, {"chunk_bytes": chunk_bytes}) as cluster, lib.Client(cluster, "host1") as admin:
         if on:
             nights.turn_on(nights.operator(cluster))
         yield cluster, admin
@@ -42,7 +42,7 @@ def holders(host, image):
 
 
 def formats(site, results):
-    host, = site.cluster(1, chunk_bytes=CHUNK, nova_strict="no")
+    host, _ = site.cluster(2, chunk_bytes=CHUNK, nova_strict="no")
     nights.turn_on(host.command)
     for kind in ("raw", "qcow2 -c", "qcow2 -o cluster_size=4096", "qcow2 -o extended_l2=on,cluster_size=128k", "qcow2 -c -o compression_type=zstd"):
         server = nights.Server(site.dir, 8, seed=len(kind), disk_mib=64)
@@ -54,7 +54,7 @@ def formats(site, results):
 
 
 def tenants(_site, results):
-    with sharing_cluster() as (cluster, admin), lib.Client(cluster, "host1", "demo") as demo:
+    with sharing_cluster(hosts=2) as (cluster, admin), lib.Client(cluster, "host1", "demo") as demo:
         server = nights.Server(cluster.dir, 8)
         _, (image, night) = series(server, demo.call, 2)
         results.check("a tenant's snapshot is mapped, and has its bytes", nights.is_mapped(admin.call, image) and nights.serves(demo.call, image, night))

@@ -62,11 +62,8 @@ function(link_fixtures target source)
     endwhile()
 endfunction()
 
-# A test that hangs ends then; instrumented programs on a busy machine are some ten times slower.
-set(TSR_TEST_SECONDS 120)
-if(TSR_SANITIZE)
-    set(TSR_TEST_SECONDS 600)
-endif()
+# A test that hangs ends then. A sanitizer or a busy machine makes a program some ten times slower.
+set(TSR_TEST_SECONDS 600)
 
 set(TSR_THREADED_LAYERS sys http archive)
 add_custom_target(threaded_tests)

@@ -91,8 +91,10 @@ bool exported_check(struct exported *e)
         return !interrupt_came() && refuse(e->path, strerror(error));
     }
     return checksum_finish(&e->sum) == 0 ||
-           refuse(e->path, "its checksum differs from the one in image.json, so one of the two "
-                           "files is damaged. Copy the export again, and run the same command");
+           refuse(e->path,
+                  "its checksum differs from the one in image.json, so one of the two "
+                  "files is damaged. Copy the export again, and run the same command. "
+                  "If it was made with --salvage, upload this file as a new image instead");
 }
 
 void exported_close(struct exported *e)

@@ -133,12 +133,19 @@ class Run:
             self.results.check(f"{what}: an upload through {name}", good, detail)
         return end
 
+    def has_caught_up(self, name):
+        """A host that is still applying the log has not learned that it was down, and may refuse a download."""
+        with lib.Client(self.cluster, name) as client:
+            reply = client.show(self.traffic.image_id, timeout=4)
+        is_current = reply.status == 200 and not reply.headers.get("X-Tessera-Stale")
+        return is_current and all(host["state"] == "up" for host in self.cluster.status(name)["hosts"])
+
     def healed(self, what):
         began, taken = time.monotonic(), self.cluster.heal()
         if taken is not None and "pause" not in what and "client" not in what:
             self.results.check(f"{what}: packets were lost", taken > 0, str(taken))
-        good = self.cluster.await_ready(30)
-        self.results.check(f"{what}: healed", good is not None, f"{time.monotonic() - began:.1f} s")
+        good = self.cluster.await_ready(30) is not None and lib.wait_until(lambda: all(map(self.has_caught_up, self.cluster.names())), 30, 0.1)
+        self.results.check(f"{what}: healed", good, f"{time.monotonic() - began:.1f} s")
 
     def stale_on(self, what, name):
         """No majority in reach: changes are refused, an image is shown and marked, status answers and says why."""

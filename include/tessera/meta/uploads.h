@@ -4,6 +4,9 @@
 
 #include "tessera/meta.h"
 
+/* The version of a quota.check with manifests_once, which 0.8.0 would misread. */
+enum { META_QUOTA_VERSION = 2 };
+
 /* Calls @cb with the entry of each upload of @project (NULL: of all projects), in order of id,
  * until it returns false. The cost depends on these uploads alone. TSR_ECORRUPT, TSR_EIO. Thread:
  * the view's owner. */

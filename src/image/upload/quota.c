@@ -2,8 +2,10 @@
 #include "image/change.h"
 #include "image/upload/ledger.h"
 #include "image/webhook/notice.h"
+#include "tessera/base/str.h"
 #include "tessera/cluster.h"
 #include "tessera/meta.h"
+#include "tessera/meta/uploads.h"
 #include "tessera/meta/usage.h"
 
 int quota_check(struct image_ctx *ctx, const char *image_id, int64_t size, struct err *err)
@@ -53,6 +55,25 @@ static bool may_have_limits(struct image_ctx *ctx, const char *image_id)
     return meta_quota_limits_uploads(&quota);
 }
 
+static bool look_for_manifest(void *arg, const struct meta_text *record)
+{
+    static const char *const kept[] = {"state", NULL};
+    bool *found = arg;
+    json_auto_t *entry = json_parse_members(record->text, record->size, kept);
+    *found = str_starts(json_str_or(entry, "state", ""), "manifest_");
+    return !*found;
+}
+
+static bool owner_uploads_by_manifest(struct image_ctx *ctx, const char *image_id)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *image = NULL;
+    bool found = false;
+    return meta_view_open(ctx->meta, &view) == 0 && meta_image_get(view, image_id, &image) == 0 &&
+           meta_upload_scan(view, json_str(image, "owner"), look_for_manifest, &found) == 0 &&
+           found;
+}
+
 json_t *quota_guard(struct image_ctx *ctx, const char *image_id, int64_t size, json_t *command)
 {
     if (command == NULL || !cluster_all_know(ctx->load, ABILITY_LEDGER) ||
@@ -64,7 +85,11 @@ json_t *quota_guard(struct image_ctx *ctx, const char *image_id, int64_t size, j
     if (cluster_all_know(ctx->load, ABILITY_SHARES)) {
         (void)json_set_bool(check, "once", true);
     }
-    if (cluster_all_know(ctx->load, ABILITY_MISSING_CHUNKS)) {
+    /* A host that is down may return with 0.8.0, and must then stop rather than decide otherwise.
+     * So the command has a new version, but only where that can make a difference. */
+    if (cluster_all_know(ctx->load, ABILITY_MISSING_CHUNKS) &&
+        owner_uploads_by_manifest(ctx, image_id)) {
+        (void)json_set_int(check, "v", META_QUOTA_VERSION);
         (void)json_set_bool(check, "manifests_once", true);
     }
     return change_batch(command, 0, check);

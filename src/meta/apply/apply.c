@@ -21,6 +21,7 @@
 #include "tessera/base/str.h"
 #include "tessera/meta/kinds.h"
 #include "tessera/meta/soft_delete.h"
+#include "tessera/meta/uploads.h"
 
 apply_fn apply_find(const char *op)
 {
@@ -30,6 +31,9 @@ apply_fn apply_find(const char *op)
 
 static int newest_version(apply_fn fn)
 {
+    if (fn == apply_quota_check) {
+        return META_QUOTA_VERSION;
+    }
     return fn == apply_image_create ? META_CREATE_VERSION : META_COMMAND_VERSION;
 }
 

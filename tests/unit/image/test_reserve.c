@@ -337,13 +337,18 @@ static void check_counted_once(const char *upload_state, const struct kind *kind
     world_create(&w, "{\"disk_format\":\"raw\",\"container_format\":\"bare\"}", second);
     check_ok(quota_check(&w.ctx, second, 1, &err));
     cluster_hosts_know_set(w.ctx.load, ABILITY_LEDGER, HOSTS_KNOW);
+    cluster_hosts_know_set(w.ctx.load, ABILITY_MISSING_CHUNKS, HOSTS_KNOW);
     for (int all_know = 0; all_know < 2; all_know++) {
         struct answer a = {0};
         cluster_hosts_know_set(w.ctx.load, ability, all_know ? HOSTS_KNOW : HOSTS_LACK);
         json_t *saving = json_pack("{s:s, s:s, s:s, s:i}", "op", "image.saving", "id", second,
                                    "session", "s2", "host", 1);
-        change_submit(&w.ctx, quota_guard(&w.ctx, second, 1, saving), NULL, RESULT_NONE, answer_cb,
-                      &a);
+        json_t *batch = quota_guard(&w.ctx, second, 1, saving);
+        const json_t *check = json_array_get(json_arr(batch, "commands"), 0);
+        bool stops_older_hosts = all_know && ability == ABILITY_MISSING_CHUNKS;
+        assert_int_equal(json_int(check, "v", 1), stops_older_hosts ? 2 : 1);
+        assert_int_equal(json_bool(check, "manifests_once", false), stops_older_hosts);
+        change_submit(&w.ctx, batch, NULL, RESULT_NONE, answer_cb, &a);
         check_code(world_wait(&w, &a), all_know ? 0 : TSR_ETOOBIG);
         json_decref(a.result);
     }

@@ -70,6 +70,7 @@ struct stranger {
 struct news {
     struct generation_statement received;
     bool compared; /* see branch_facts */
+    bool recorded; /* it is an answer from an address in this generation's records */
 };
 
 /* What this host makes of it. */
@@ -326,9 +327,10 @@ static void judge_last_change(struct local_host *h, const struct generation_stat
 }
 
 /* A clone of a superseded host overrides this generation too, if it is recovered in a drill. Its
- * original then goes on answering without that claim. @claim is a part of @received. Returns
+ * original then goes on answering without that claim. A removed original may be gone for good, so
+ * its claim counts only from its own address. @claim is a part of @news. Returns
  * superseded_overrider, or 0. */
-static uint64_t judge_override(struct local_host *h, const struct generation_statement *received,
+static uint64_t judge_override(struct local_host *h, const struct news *news,
                                const struct generation *claim)
 {
     struct meet *m = meet_of(h);
@@ -336,9 +338,12 @@ static uint64_t judge_override(struct local_host *h, const struct generation_sta
     if (strcmp(m->overrider.id, claim->id) != 0) {
         m->overrider = *claim;
         m->overrider_ms = now;
-        m->overrider_is_choice = claim == &received->choice;
+        m->overrider_is_choice = claim == &news->received.choice;
     }
     bool doubted = m->denying_host == claim->host && now - m->denied_ms < FORGET_MS;
+    if (!news->recorded && !superseded_now(h->cluster)) {
+        doubted = override_ask_if_removed(h->cluster, claim->host) || doubted;
+    }
     return doubted ? 0 : superseded_overrider(h->cluster, claim);
 }
 
@@ -377,7 +382,7 @@ static struct ruling judge(struct local_host *h, const struct news *news,
     v.taken_over = generation_overridden_by(own, received);
     v.chosen = runs && (v.taken_over != NULL || generation_overridden_by(received, own) != NULL);
     if (v.chosen) {
-        v.superseded_by = v.taken_over != NULL ? judge_override(h, received, v.taken_over) : 0;
+        v.superseded_by = v.taken_over != NULL ? judge_override(h, news, v.taken_over) : 0;
         return v;
     }
     if (runs && (v.relation == GENERATION_REJOIN || v.relation == GENERATION_AHEAD)) {
@@ -493,10 +498,11 @@ static bool hear(struct local_host *h, const json_t *json, const struct question
     }
     struct stranger *s = note_stranger(h, &received);
     struct news news = {.received = received,
-                        .compared = asked != NULL ? asked->has_branch : s->answered};
+                        .compared = asked != NULL ? asked->has_branch : s->answered,
+                        .recorded = asked != NULL && asked->recorded};
     s->answered = s->answered || (asked == NULL && received.authentic);
     struct ruling v = judge(h, &news, own);
-    if (h->rejoin == NULL && received.authentic && asked != NULL && asked->recorded &&
+    if (h->rejoin == NULL && received.authentic && news.recorded &&
         generation_overridden_by(own, &received) == NULL) {
         note_denial(h, asked, &received);
     }

@@ -14,5 +14,7 @@ int override_read_choice(struct cluster *c, struct generation *out);
 uint64_t override_last_host(struct cluster *c);
 /* Asks @host for its generation if it was removed. Other hosts are asked when they miss a ping. */
 void override_meet_removed(struct cluster *c, uint64_t host);
+/* Like that, however long ago the removal was. Returns whether @host was removed. */
+bool override_ask_if_removed(struct cluster *c, uint64_t host);
 
 #endif

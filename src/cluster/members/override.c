@@ -62,15 +62,26 @@ uint64_t override_last_host(struct cluster *c)
     return 0;
 }
 
-void override_meet_removed(struct cluster *c, uint64_t host)
+static bool ask_if_removed_within(struct cluster *c, uint64_t host, int64_t within_us)
 {
     json_auto_t *record = NULL;
-    if (host == 0 || c->closing || c->o.on_unreached == NULL ||
-        hosts_read_one(c, host, &record) != 0) {
-        return;
+    if (host == 0 || hosts_read_one(c, host, &record) != 0) {
+        return false;
     }
     int64_t age_us = loop_wall_us(c->o.loop) - json_int(record, "state_since", 0);
-    if (host_decode(record).state == HOST_LEFT && age_us < MEET_REMOVED_US) {
+    bool removed = host_decode(record).state == HOST_LEFT && age_us < within_us;
+    if (removed && !c->closing && c->o.on_unreached != NULL) {
         c->o.on_unreached(c->o.arg, record);
     }
+    return removed;
+}
+
+void override_meet_removed(struct cluster *c, uint64_t host)
+{
+    (void)ask_if_removed_within(c, host, MEET_REMOVED_US);
+}
+
+bool override_ask_if_removed(struct cluster *c, uint64_t host)
+{
+    return ask_if_removed_within(c, host, INT64_MAX);
 }

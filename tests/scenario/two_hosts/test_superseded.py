@@ -243,6 +243,17 @@ def clone_of_a_removed_host(site, results):
     results.check("also without the original", not lib.wait_until(lambda: is_superseded(new), 12, 0.3) and holds(new))
 
 
+def clone_of_a_scrapped_host(site, results):
+    """Nobody is left who could deny the claim of the clone."""
+    old, new, _, _ = superseded(site)
+    remove_other(new)
+    meet(results, old.start())
+    clone = clone_of(old)
+    old.kill()
+    results.check("a drill on a clone of a host that is gone meets the other one", clone.recover().start().warns("GENERATION_SPLIT"))
+    results.check("and leaves it the admin endpoint", not lib.wait_until(lambda: is_superseded(new), 12, 0.3) and holds(new))
+
+
 def overridden_side_has_grown(site, results):
     def grow(_, new):
         site.machine().start().join(new)
@@ -409,7 +420,7 @@ SHORT = (no_later_changes, later_changes, removal_overrides)
 LONG = (caches_and_backups, joins_the_other, other_joins, other_is_removed, other_goes_back, recovered_from_the_past, long_ago, catalog, older_host_takes_over,
         older_release_stays_off, overridden_host_joins, overridden_after_a_removal, overridden_side_has_grown, clone_overrides_nothing,
         removed_each_other, removed_each_other_after_takeovers, replacement_overrides, older_replacement_overrides, third_host_joins,
-        clone_of_a_removed_host, links)
+        clone_of_a_removed_host, clone_of_a_scrapped_host, links)
 
 if __name__ == "__main__":
     named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]

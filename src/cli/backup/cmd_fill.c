@@ -36,15 +36,16 @@ static void print_result(const struct cli *cli, const struct backup_dir *dir,
                       json_str(image, "cause"));
     }
     if (unserved > 0 && r->lacks_data) {
-        (void)fprintf(stderr,
-                      "tessera: no other backup in this directory has that data, because they "
-                      "share their files. "
-                      "`tessera backup verify %s` moves damaged files aside, and shows which "
-                      "backups are complete without those images. "
-                      "Then copy the missing files back from another site (docs/offsite.md), and "
-                      "run this command again. "
-                      "To go back to an older backup instead, see docs/restore.md\n",
-                      dir->path);
+        (void)fprintf(
+            stderr,
+            "tessera: no other backup in this directory has that data, because they "
+            "share their files. "
+            "`tessera backup verify %s` moves damaged files aside, and shows which "
+            "backups are complete without those images. "
+            "Then copy the missing files back from another site (docs/offsite.md), and "
+            "run this command again. If no file is missing, no backup here has those images. "
+            "To go back to an older backup instead, see docs/restore.md\n",
+            dir->path);
     }
     if (unserved > 0 && r->no_room) {
         (void)fputs("tessera: add a disk or let more hosts join, and run this command again\n",

@@ -162,14 +162,23 @@ void lease_move_asking(struct cluster *c, const char *to, enum move_cause cause)
     lease_move(op, cause);
 }
 
-/* Whether @to is in maintenance or cannot take the virtual IP, while the holder is healthy.
- * The leader would then undo the move at once, and running transfers would be cut for nothing.
+/* The leader would undo a move to a host with these flaws at once, if the holder is healthy.
+ * Running transfers would then be cut for nothing. Returns what is wrong with that host, or NULL.
  */
-static bool would_return(struct cluster *c, const struct host *to, uint64_t holder)
+static const char *why_it_would_return(struct cluster *c, unsigned flaws, uint64_t holder)
 {
-    return to != NULL && (to->in_maintenance || endpoint_unfit(c, to->id)) && holder != 0 &&
-           health_fresh(c, holder) && !health_stops(c, holder) &&
-           fitness_rank(DUTY_HOLD_ADDRESS, judge_flaws(c, holder) & ~(unsigned)FLAW_DOWN) == 0;
+    unsigned held = judge_flaws(c, holder) & ~(unsigned)FLAW_DOWN;
+    if (holder == 0 || !health_fresh(c, holder) || (held & FLAW_STOPPING) != 0 ||
+        fitness_rank(DUTY_HOLD_ADDRESS, held) != 0) {
+        return NULL;
+    }
+    if ((flaws & FLAW_MAINTENANCE) != 0) {
+        return "is in maintenance";
+    }
+    if ((flaws & FLAW_NO_ADDRESS) != 0) {
+        return "cannot take the virtual IP";
+    }
+    return (flaws & FLAW_NO_KEYSTONE) != 0 ? fitness_describe(FLAW_KEYSTONE_FAILS) : NULL;
 }
 
 /* The host that @op names, or else the best one. 0: there is none. */
@@ -187,7 +196,7 @@ bool lease_target_unfit(const struct cluster_op *op, const struct hosts *hosts)
 {
     json_auto_t *endpoint = lease_record(op->c);
     uint64_t to = target_of(op, hosts, (uint64_t)json_int(endpoint, "host", 0));
-    return !json_bool(op->args, "stops", false) && to != 0 && endpoint_unfit(op->c, to);
+    return !json_bool(op->args, "stops", false) && (judge_flaws(op->c, to) & FLAW_NO_ADDRESS) != 0;
 }
 
 uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
@@ -219,18 +228,19 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
         op_fail(op, TSR_EUNAVAILABLE, "that host does not answer");
         return 0;
     }
-    if (health_stops(c, to)) {
+    unsigned flaws = judge_flaws(c, to);
+    if ((flaws & FLAW_STOPPING) != 0) {
         op_fail(op, TSR_EUNAVAILABLE, "that host is about to stop");
         return 0;
     }
-    if ((judge_flaws(c, to) & FLAW_DEAF) != 0) {
+    if ((flaws & FLAW_DEAF) != 0) {
         op_fail(op, TSR_EUNAVAILABLE, "that host does not answer at the consensus port");
         return 0;
     }
-    if (op->done != moved_away && would_return(c, target, holder)) {
+    const char *why = op->done != moved_away ? why_it_would_return(c, flaws, holder) : NULL;
+    if (why != NULL) {
         op_fail(op, TSR_ECONFLICT, "host %s %s, so the admin endpoint would come back",
-                target->name,
-                target->in_maintenance ? "is in maintenance" : "cannot take the virtual IP");
+                hosts_name(hosts, to), why);
         return 0;
     }
     return to;

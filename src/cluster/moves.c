@@ -139,6 +139,7 @@ static size_t describe(struct cluster *c, const struct consensus_status *st,
                                     .succeeds = id == successor,
                                     .keystone_age_ms = verdicts_keystone_age_ms(c, id),
                                     .sync_ms = (uint64_t)health_report(c, id)->sync_ms};
+        out[i].flaws |= verdicts_suspicions(c, records, id); /* a new leader has no verdicts */
     }
     for (unsigned m = 0; m < st->member_count; m++) {
         uint64_t member = st->members[m].id;

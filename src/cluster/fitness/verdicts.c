@@ -77,6 +77,11 @@ static bool is_unconfirmed(const struct round *r, const struct host_seen *s)
                      api_reached_by_nobody(r->c, r->records, s->id)) >= UNCONFIRMED_MS;
 }
 
+unsigned verdicts_suspicions(struct cluster *c, const struct hosts *records, uint64_t host)
+{
+    return api_reached_by_nobody(c, records, host) ? FLAW_UNCONFIRMED : 0;
+}
+
 /* A firewall may have closed the other host's API too, and that verdict may be a moment later. */
 static bool has_better_sender(const struct round *r)
 {

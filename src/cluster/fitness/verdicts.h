@@ -8,6 +8,9 @@
 struct verdicts *verdicts_new(void);        /* release it with free() */
 void verdicts_on_leader(struct cluster *c); /* before the last leader's reports are forgotten */
 void verdicts_duty(struct cluster *c);
+/* The flaws of which the reports accuse @host now, even if they have not lasted yet. They take no
+ * duty from it, but it should not get a new one. */
+unsigned verdicts_suspicions(struct cluster *c, const struct hosts *records, uint64_t host);
 /* For how long no other host has been able to send to @host; 0: one can, or that is unknown. */
 uint64_t verdicts_closed_ms(struct cluster *c, uint64_t host);
 /* How long ago Keystone last worked for @host. UINT64_MAX: its report does not say. */

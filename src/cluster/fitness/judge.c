@@ -7,6 +7,7 @@
 
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
+#include "cluster/probes/data_path.h"
 #include "cluster/probes/hearing.h"
 #include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
@@ -49,13 +50,35 @@ static unsigned flaws_of(const struct cluster *c, struct placement_host *h)
     return fitness_flaws(h);
 }
 
+/* Verdicts travel over the data port, so none gets to a host that has lost that port in both
+ * directions. The log still tells it that it counts as down. The fault is its own if two others are
+ * up, because these reach each other. */
+static bool finds_itself_isolated(struct cluster *c, const struct placement_host *hosts,
+                                  size_t count)
+{
+    unsigned up = 0;
+    for (const struct placement_host *h = hosts; h < hosts + count; h++) {
+        if (!h->up) {
+            continue;
+        }
+        bool missed = data_path_fails(c, h->id) || reach_port_missed(c, h->id, REACH_DATA);
+        if (h->image_role && !missed) {
+            return false;
+        }
+        up++;
+    }
+    return up >= 2;
+}
+
 unsigned judge_flaws(struct cluster *c, uint64_t host)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = health_hosts(c, hosts);
     for (size_t i = 0; i < count; i++) {
         if (hosts[i].id == host) {
-            return flaws_of(c, &hosts[i]);
+            bool isolated =
+                host == c->o.self && !hosts[i].up && finds_itself_isolated(c, hosts, count);
+            return flaws_of(c, &hosts[i]) | (isolated ? FLAW_ISOLATED : 0);
         }
     }
     return 0;

@@ -5,8 +5,8 @@ import time
 import urllib.parse
 
 import lib
-from lib import releases
-from lib.outage_lab import COLUMNS, check_promised, check_status, login, longest_waits, put, start_transfers, works
+from lib import haproxy, releases
+from lib.outage_lab import COLUMNS, check_promised, check_status, login, longest_waits, put, reads, start_transfers, works
 
 PORTS = ("-p", "tcp", "-m", "multiport", "--dports", "9292:9294")
 HEALTH_CHECKS = ("/health/ready", "/health/read", "/health/write")
@@ -86,6 +86,47 @@ def own_ports_both_ways(lab, results):
     drop_both_ways(lab, results, PORTS, 83)
 
 
+def maintenance_of_the_good_host(lab, results):
+    """A new leader has no verdicts yet. Of two hosts, the maintenance itself makes the other one lead."""
+    def lease():
+        return lab.status("host1")["admin_endpoint"]["epoch"]
+
+    lab.member("host2").inside("iptables", "-w", "-A", "INPUT", "-p", "tcp", "--dport", "9292", "-j", "DROP")
+    lib.wait_for(lambda: "API_UNREACHABLE" in str(lab.status("host1")["warnings"]), 60, 0.5)
+    start_transfers(lab, "download")
+    before = lease()
+    lab.must("host1", "host", "maintenance", "host1", "on")
+    if lab.count > 2:
+        lab.must("host1", "leader", "transfer", "host2" if lab.status("host1")["leader"] == "host1" else "host1")
+    limits = dict.fromkeys(COLUMNS, 20)
+    check_promised(results, limits, longest_waits(lab, limits))
+    results.equal("the address has never gone to the host that clients do not reach", lease(), before)
+
+
+def behind_haproxy(lab, results, port):
+    """The proxy takes the hosts in turn, so a few successes prove nothing."""
+    def all_succeed():
+        return all(works(put, lab) and works(lambda _: reads(lab, *lab.images[-1]), lab) for _ in range(9))
+
+    lab.proxy = lab.started.enter_context(haproxy.Proxy(lab, lab.dir))
+    lib.wait_for(all_succeed, 60, 0.5)
+    for chain in ("INPUT", "OUTPUT"):
+        lab.member(lab.victim).inside("iptables", "-w", "-A", chain, "-p", "tcp", "--dport", port, "-j", "DROP")
+    limits = dict.fromkeys(COLUMNS, 60)
+    check_promised(results, limits, longest_waits(lab, limits, 40))
+    results.check("each new image can be uploaded and read through the proxy", all_succeed())
+    lab.member(lab.victim).inside("iptables", "-w", "-F")
+    results.check("that host passes its health checks after the fault", lib.wait_until(lambda: health_of(lab, lab.victim) == {200}, 60, 0.5))
+
+
+def haproxy_data_port(lab, results):
+    behind_haproxy(lab, results, "9293")
+
+
+def haproxy_consensus_port(lab, results):
+    behind_haproxy(lab, results, "9294")
+
+
 def restart_with(lab, name, programs):
     member = lab.member(name)
     member.process.terminate()
@@ -142,6 +183,9 @@ def health_of(lab, name):
 def check_is_demoted(lab, results):
     results.check("that host's health checks fail", lib.wait_until(lambda: health_of(lab, lab.victim) == {503}, 90, 0.5))
     results.equal("those of another host do not", health_of(lab, good_host(lab)), {200})
+    lib.wait_for(lambda: lab.holder().name != lab.victim, 90, 0.5)
+    refused = lab.run_tessera(good_host(lab), "admin-endpoint", "move", lab.victim, timeout=60)
+    results.check("the address is not moved there", refused.returncode != 0 and "cannot use Keystone" in refused.stderr, refused.stderr)
     if lab.layout != "three":
         check_stop_is_refused(lab, results)
     lab.member(lab.victim).inside("iptables", "-w", "-F", "OUTPUT")

@@ -6,7 +6,7 @@ import urllib.parse
 
 import lib
 from lib import haproxy, releases
-from lib.outage_lab import COLUMNS, check_promised, check_status, login, longest_waits, put, reads, start_transfers, works
+from lib.outage_lab import COLUMNS, check_promised, check_status, login, longest_waits, put, start_transfers, works
 
 PORTS = ("-p", "tcp", "-m", "multiport", "--dports", "9292:9294")
 HEALTH_CHECKS = ("/health/ready", "/health/read", "/health/write")
@@ -86,7 +86,7 @@ def own_ports_both_ways(lab, results):
     drop_both_ways(lab, results, PORTS, 83)
 
 
-def maintenance_of_the_good_host(lab, results):
+def good_host_maintained(lab, results):
     """A new leader has no verdicts yet. Of two hosts, the maintenance itself makes the other one lead."""
     def lease():
         return lab.status("host1")["admin_endpoint"]["epoch"]
@@ -105,16 +105,19 @@ def maintenance_of_the_good_host(lab, results):
 
 def behind_haproxy(lab, results, port):
     """The proxy takes the hosts in turn, so a few successes prove nothing."""
-    def all_succeed():
-        return all(works(put, lab) and works(lambda _: reads(lab, *lab.images[-1]), lab) for _ in range(9))
+    def round_trips():
+        with lib.Client(lab, "virtual") as client:
+            images = [client.create("new", visibility="private").json().get("id") for _ in range(9)]
+            return {(client.upload(image, lib.Body(image, 20_000)).status, client.download(image)[0]) for image in images}
 
     lab.proxy = lab.started.enter_context(haproxy.Proxy(lab, lab.dir))
-    lib.wait_for(all_succeed, 60, 0.5)
+    lib.wait_for(lambda: round_trips() == {(204, 200)}, 60, 0.5)
     for chain in ("INPUT", "OUTPUT"):
         lab.member(lab.victim).inside("iptables", "-w", "-A", chain, "-p", "tcp", "--dport", port, "-j", "DROP")
     limits = dict.fromkeys(COLUMNS, 60)
     check_promised(results, limits, longest_waits(lab, limits, 40))
-    results.check("each new image can be uploaded and read through the proxy", all_succeed())
+    results.equal("each new image can be uploaded and read through the proxy", round_trips(), {(204, 200)})
+    lab.proxy = None
     lab.member(lab.victim).inside("iptables", "-w", "-F")
     results.check("that host passes its health checks after the fault", lib.wait_until(lambda: health_of(lab, lab.victim) == {200}, 60, 0.5))
 

@@ -129,6 +129,14 @@ static bool would_lack_keystone(const struct rule *r, const struct move_host *fr
            (is(r, RULE_HOLDER_NO_KEYSTONE) || (from->flaws & FLAW_KEYSTONE_FAILS) == 0);
 }
 
+/* The holder renews its lease at the leader's data port. If nobody gets through to that, only a
+ * host that can become the leader would keep the address. */
+static bool could_renew(const struct move_view *v, const struct move_host *h)
+{
+    const struct move_host *leader = find(v, v->leader);
+    return h->voter || leader == NULL || (leader->flaws & FLAW_CLOSED) == 0;
+}
+
 static bool would_help(const struct move_view *v, const struct rule *r,
                        const struct move_host *from, const struct move_host *to)
 {
@@ -149,7 +157,8 @@ static bool would_help(const struct move_view *v, const struct rule *r,
         return false;
     }
     if (r->duty == DUTY_HOLD_ADDRESS) { /* it must apply the grant, and stay */
-        return fitness_allows(DUTY_COMMIT, to->flaws) && (to->flaws & FLAW_STOPPING) == 0;
+        return fitness_allows(DUTY_COMMIT, to->flaws) && (to->flaws & FLAW_STOPPING) == 0 &&
+               could_renew(v, to);
     }
     return to->voter && (!is(r, RULE_LEADER_SLOW) || is_much_faster(to, from)) &&
            to->log_index >= v->commit_index;

@@ -6,6 +6,7 @@
 #include "cluster/lease_private.h"
 #include "cluster/members/duplicate_process.h"
 #include "cluster/members/pair.h"
+#include "cluster/probes/data_path.h"
 #include "cluster/probes/hearing.h"
 #include "cluster/probes/mute_partner.h"
 #include "cluster/probes/reach.h"
@@ -226,6 +227,18 @@ const struct host *mute_partner_find(struct cluster *cluster, const struct hosts
     (void)cluster;
     (void)records;
     return NULL;
+}
+
+bool reach_port_missed(struct cluster *cluster, uint64_t host, enum reach_port port)
+{
+    (void)cluster, (void)host, (void)port;
+    return false;
+}
+
+bool data_path_fails(struct cluster *cluster, uint64_t to)
+{
+    (void)cluster, (void)to;
+    return false;
 }
 
 bool hearing_in_doubt(struct cluster *cluster, uint64_t host)

@@ -323,6 +323,18 @@ static void the_address_goes_to_no_host_that_may_be_deaf_or_that_clients_miss(vo
     }
 }
 
+static void the_address_goes_to_no_host_that_could_not_renew_its_lease(void **state)
+{
+    (void)state;
+    begin(2, 1);
+    hosts[0].flaws = FLAW_UNREACHABLE | FLAW_CLOSED;
+    hosts[1].flaws = FLAW_MAINTENANCE;
+    hosts[1].voter = false;
+    check_int(moves_after(), -1);
+    hosts[0].flaws = FLAW_UNREACHABLE;
+    check_int(round_after(0).to, 2);
+}
+
 static void a_drained_holder_first_finishes_its_transfers(void **state)
 {
     (void)state;
@@ -426,6 +438,7 @@ TEST_MAIN(
     cmocka_unit_test(a_slow_log_is_measured_again_before_it_costs_the_leadership),
     cmocka_unit_test(a_slow_leader_with_the_virtual_ip_spares_its_transfers_unless_it_is_frozen),
     cmocka_unit_test(the_address_goes_to_no_host_that_may_be_deaf_or_that_clients_miss),
+    cmocka_unit_test(the_address_goes_to_no_host_that_could_not_renew_its_lease),
     cmocka_unit_test(a_drained_holder_first_finishes_its_transfers),
     cmocka_unit_test(a_flawless_borrower_gets_the_role),
     cmocka_unit_test(one_of_two_hosts_gives_the_address_away_before_the_leadership),

@@ -211,8 +211,9 @@
       "After a restore, a recovery, a takeover or a rollback, hosts run as two separate "          \
       "clusters. Neither follows the other, and clients get different answers from them.",         \
       "Clients may reach both sides, and each may have images that the other lacks. "              \
-      "Decide which cluster to keep: see docs/restore.md. On each host of the other one, run "     \
-      "`tessera host reset`, which keeps its images, and then `tessera cluster join TOKEN`.",      \
+      "Decide which cluster to keep, and first copy the images that only the other one lists: "    \
+      "see docs/restore.md. On each host of the other one, run `tessera host reset`, which "       \
+      "keeps only the data of its images, and then `tessera cluster join TOKEN`.",                 \
       "Decide which of the two clusters to keep", "tessera doctor")                                \
     X(DRILL, WARNING, "The cluster was restored with `tessera restore FILE --drill`.",             \
       "When the drill is over, stop its hosts, or run `tessera host reset` on them.",              \

@@ -4443,6 +4443,7 @@ components:
         not_counted_on: {type: array, items: {type: string}}
         deaf_hosts: {type: array, items: {type: string}, description: "Hosts that run, but that a blocked consensus port keeps from voting."}
         unfit: {type: [string, 'null'], description: Why the hosts that would be left serve clients worse. It forbids the stop.}
+        too_few_copies: {type: boolean, description: "`strict_write_replicas` would refuse uploads. That does not forbid the stop."}
         hung_hosts: {type: array, items: {type: string}, description: "Voters whose system disks hang."}
         unanswered_hosts: {type: array, items: {type: string}}
         unavailable_images: {type: array, items: {type: string}}

@@ -60,6 +60,7 @@ struct tolerance {
     bool borrows;           /* the survivor of two voters borrows the virtual IP */
     bool stalled;           /* changes are refused at present */
     unsigned replicas;      /* the cluster's setting */
+    unsigned strict_copies; /* write_replicas if strict_write_replicas is set, and otherwise 0 */
     const struct image_group *groups;
     size_t group_count;
 };
@@ -117,6 +118,9 @@ struct loss_cost {
     uint64_t excused;     /* other hosts that run, but were not counted on: they may stop */
     uint64_t deaf;        /* other hosts that run, but that a blocked port keeps from voting */
     uint64_t unfit;       /* clients would be left with these hosts, which serve them worse */
+    /* Uploads work now, but would lack hosts for strict_copies. This forbids no planned stop,
+     * because such a cluster could then never be upgraded. */
+    bool too_few_copies;
 };
 /* A host in maintenance, or one that a drain has emptied, may be switched off at any moment. So no
  * stop or crash counts on it. */

@@ -140,6 +140,12 @@ static void print_service(const json_t *answer)
     if (!address) {
         (void)puts("  No host would hold the virtual IP.");
     }
+    if (json_bool(answer, "too_few_copies", false)) {
+        (void)fflush(stdout);
+        (void)fputs("tessera: warning: after the stop, uploads are refused because of "
+                    "strict_write_replicas\n",
+                    stderr);
+    }
     if (unfit != NULL) {
         (void)printf("  After the stop, %s.\n", unfit);
     }

@@ -59,6 +59,7 @@ static void fill(struct cluster *c, const json_t *hosts, bool by_reports,
     t->former_voters = votes > known ? votes - known : 0;
     t->stalled = !health.ready && !c->leader;
     t->borrows = survivor_enabled(c) && endpoint_seen(c->o.endpoint) != ADDRESS_NONE;
+    t->strict_copies = c->o.strict_write_replicas ? (unsigned)c->o.write_replicas : 0;
     t->endpoint = tolerance_host(t, health.endpoint_host);
     out->counted = census_fill(c, hosts, t);
 }
@@ -159,6 +160,9 @@ static json_t *render_cost(const struct live_tolerance *o, uint64_t lost, enum l
     if (json_is_string(unfit)) {
         add_clause(&text, json_string_value(unfit), "");
     }
+    if (cost.too_few_copies) {
+        add_clause(&text, "uploads", " would be refused because of strict_write_replicas");
+    }
     if (cost.unavailable > 0) {
         add_clause(&text, str_count(images, (int64_t)cost.unavailable, "image"),
                    " could not be downloaded");
@@ -169,11 +173,11 @@ static json_t *render_cost(const struct live_tolerance *o, uint64_t lost, enum l
     if (!o->counted) {
         add_clause(&text, "the effect on images", " is not known yet");
     }
+    bool ok = o->counted && loss_is_harmless(&cost) && !(loss == LOSS_CRASH && cost.too_few_copies);
     bool runs = (lost & (o->t.up | o->t.serving)) != 0; /* otherwise it cannot fail any more */
-    return json_pack("{s:b,s:b,s:b,s:I,s:I,s:s?}", "ok", o->counted && loss_is_harmless(&cost),
-                     "majority", cost.majority, "address", cost.address, "images_unavailable",
-                     (json_int_t)cost.unavailable, "images_at_risk", (json_int_t)cost.at_risk,
-                     "text", runs ? text.data : NULL);
+    return json_pack("{s:b,s:b,s:b,s:I,s:I,s:s?}", "ok", ok, "majority", cost.majority, "address",
+                     cost.address, "images_unavailable", (json_int_t)cost.unavailable,
+                     "images_at_risk", (json_int_t)cost.at_risk, "text", runs ? text.data : NULL);
 }
 
 static json_t *render_hosts(const struct live_tolerance *o)

@@ -223,6 +223,10 @@ struct loss_cost tolerance_cost(const struct tolerance *t, uint64_t lost, enum l
     /* What costs the majority is not named a second time. */
     unsigned named = cost.majority ? 0 : fitness_objections(DUTY_COMMIT, ~0u, false);
     cost.unfit = cost.address ? unfit_among(t, left, passing_flaws(loss) | named) : 0;
+    uint64_t receivers = t->image_hosts & tolerance_fit(t, DUTY_RECEIVE, passing_flaws(loss));
+    cost.too_few_copies = cost.majority && host_set_size(receivers) >= t->strict_copies &&
+                          (receivers & lost) != 0 &&
+                          host_set_size(receivers & left) < t->strict_copies;
     uint64_t sources = sources_among(t, left);
     for (size_t i = 0; i < t->group_count; i++) {
         uint64_t serving = t->groups[i].whole & t->serving;

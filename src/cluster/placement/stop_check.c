@@ -74,6 +74,7 @@ static json_t *render(struct stop_check *s, const struct guard_result *result)
     json_object_set_new(out, "separate_hosts", live_tolerance_names(&o.t, separate));
     json_set_bool(out, "majority", cost.majority);
     json_set_bool(out, "address", cost.address);
+    json_set_bool(out, "too_few_copies", cost.too_few_copies);
     json_object_set_new(out, "unfit", live_tolerance_unfit(&o.t, &cost));
     json_object_set_new(out, "not_counted_on", live_tolerance_names(&o.t, cost.excused));
     json_object_set_new(out, "deaf_hosts", live_tolerance_names(&o.t, cost.deaf));

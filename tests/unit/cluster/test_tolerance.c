@@ -243,6 +243,21 @@ static bool may_stop(const struct tolerance *t, uint64_t hosts)
     return loss_is_harmless(&cost);
 }
 
+static void strict_copies_need_enough_hosts_that_receive(void **state)
+{
+    (void)state;
+    struct tolerance t = {.count = 3, .image_hosts = 3, .voters = 7, .up = 7};
+    check(!tolerance_cost(&t, 1, LOSS_CRASH).too_few_copies);
+    t.strict_copies = 2;
+    check(tolerance_cost(&t, 1, LOSS_CRASH).too_few_copies && may_stop(&t, 1));
+    check(!tolerance_cost(&t, 4, LOSS_CRASH).too_few_copies);
+    t.image_hosts = 7;
+    check(!tolerance_cost(&t, 1, LOSS_CRASH).too_few_copies);
+    t.hosts[2].flaws = FLAW_NO_IMAGE_DISK;
+    check(tolerance_cost(&t, 1, LOSS_CRASH).too_few_copies);
+    check(!tolerance_cost(&t, 4, LOSS_CRASH).too_few_copies);
+}
+
 /* Two hosts and a witness, with and without a virtual IP. */
 static void no_stop_leaves_clients_with_a_worse_host(void **state)
 {
@@ -284,7 +299,8 @@ static void the_replica_of_a_closed_host_does_not_serve_the_clients_of_others(vo
     check(!may_stop(&t, 1));
 }
 
-TEST_MAIN(cmocka_unit_test(no_stop_leaves_clients_with_a_worse_host),
+TEST_MAIN(cmocka_unit_test(strict_copies_need_enough_hosts_that_receive),
+          cmocka_unit_test(no_stop_leaves_clients_with_a_worse_host),
           cmocka_unit_test(the_replica_of_a_closed_host_does_not_serve_the_clients_of_others),
           cmocka_unit_test(what_the_advice_allows_keeps_its_promise),
           cmocka_unit_test(two_voters_survive_what_they_can_hand_over_or_fence),

@@ -74,7 +74,7 @@ static uint64_t round_trip_ms(struct world *w)
 static void attempt_ends(struct timer *timer)
 {
     struct attempt *a = container_of(timer, struct attempt, timer);
-    if (!a->reached && a->from->w->blocked[a->port][a->from->n][a->to->n] &&
+    if (!a->reached && a->to != NULL && a->from->w->blocked[a->port][a->from->n][a->to->n] &&
         firewall_is_noticed(a->from, a->port)) {
         cluster_probe_filtered(a->cluster, a->key);
     } else {
@@ -86,7 +86,7 @@ static void attempt_ends(struct timer *timer)
 static void attempt_knocks(struct timer *timer)
 {
     struct attempt *a = container_of(timer, struct attempt, timer);
-    enum port_answer answer = knock(a->from, a->to, a->port);
+    enum port_answer answer = a->to != NULL ? knock(a->from, a->to, a->port) : PORT_SILENT;
     uint64_t left_ms = a->resent ? TIMEOUT_MS - RESEND_MS : TIMEOUT_MS;
     uint64_t takes_ms = answer == PORT_SILENT ? UINT64_MAX : round_trip_ms(a->from->w);
     if (answer == PORT_SILENT && !a->resent) {
@@ -99,12 +99,24 @@ static void attempt_knocks(struct timer *timer)
     timer_start(timer, takes_ms < left_ms ? takes_ms : left_ms);
 }
 
+/* NULL: nobody has it. */
+static struct sim_host *owner_of_virtual_ip(struct world *w)
+{
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        if (address_here(&w->hosts[n])) {
+            return &w->hosts[n];
+        }
+    }
+    return NULL;
+}
+
 void ports_probe(struct sim_host *h, struct cluster *cluster, uint64_t key, const char *url)
 {
     struct attempt *a = malloc(sizeof(*a)); /* left behind if the host dies */
     tsr_assert(a != NULL);
     *a = (struct attempt){.from = h,
-                          .to = ports_owner(h->w, url),
+                          .to = strstr(url, SIM_VIRTUAL_IP) != NULL ? owner_of_virtual_ip(h->w)
+                                                                    : ports_owner(h->w, url),
                           .port = port_of(url),
                           .cluster = cluster,
                           .key = key};

@@ -7,6 +7,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/state.h"
 #include "cluster/probes/reach.h"
+#include "cluster/probes/virtual_probe.h"
 #include "tessera/cluster/superseded.h"
 #include "tessera/model/warning.h"
 
@@ -18,6 +19,12 @@ void endpoint_report(struct cluster *c, json_t *report)
     }
     if (trouble != NULL && superseded_now(c)) {
         json_set_bool(trouble, "unfit", true);
+    }
+    if (!json_bool(trouble, "unfit", true) && virtual_probe_has_failed(c)) {
+        json_set_bool(trouble, "unfit", true);
+        json_set_str(trouble, "text",
+                     "because connections reach only its own address: allow the virtual IP in its "
+                     "firewall and its security group");
     }
     if (trouble != NULL) {
         json_object_set_new(report, "endpoint", trouble);

@@ -55,6 +55,18 @@ struct client_network *client_network_new(void)
     return network;
 }
 
+/* The kernel also knows the virtual IP, from virtual_probe.c, but that is no further machine. */
+static void list_known(struct question *q, const struct virtual_ip_place *at)
+{
+    struct network all[KNOWN_MAX + 1];
+    size_t count = q->o.net->ops->neighbours(q->o.net, &q->o.ips[0], at, all, array_len(all));
+    for (size_t i = 0; i < count && q->known_count < KNOWN_MAX; i++) {
+        if (memcmp(all[i].bytes, q->o.ips[0].bytes, NETWORK_ADDRESS) != 0) {
+            q->known[q->known_count++] = all[i];
+        }
+    }
+}
+
 static void question_run(struct work *work)
 {
     struct question *q = container_of(work, struct question, work);
@@ -64,7 +76,7 @@ static void question_run(struct work *work)
     struct err err = {0};
     q->can_ask = net->ops->find(net, &q->o.ips[0], q->o.interface, &at, &err) == 0 && at.ethernet;
     if (q->can_ask) {
-        q->known_count = net->ops->neighbours(net, &q->o.ips[0], &at, q->known, KNOWN_MAX);
+        list_known(q, &at);
         q->answered =
             q->has_whom && net->ops->probe(net, &q->whom, &at, &question, &err) == TSR_EEXIST;
     }

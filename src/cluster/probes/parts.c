@@ -10,6 +10,7 @@
 #include "cluster/probes/reach.h"
 #include "cluster/probes/roll_call.h"
 #include "cluster/probes/belonging.h"
+#include "cluster/probes/virtual_probe.h"
 #include "tessera/base/need.h"
 
 struct probes_parts *probes_parts_new(void)
@@ -22,6 +23,7 @@ struct probes_parts *probes_parts_new(void)
     parts->client_network = client_network_new();
     parts->belonging = belonging_new();
     parts->roll_calls = roll_calls_new();
+    parts->virtual_probe = virtual_probe_new();
     return parts;
 }
 
@@ -34,5 +36,6 @@ void probes_parts_free(struct probes_parts *parts)
     free(parts->client_network);
     free(parts->belonging);
     free(parts->roll_calls);
+    free(parts->virtual_probe);
     free(parts);
 }

@@ -13,6 +13,7 @@ struct probes_parts {
     struct client_network *client_network;
     struct belonging *belonging;
     struct roll_calls *roll_calls;
+    struct virtual_probe *virtual_probe;
     uint64_t mute_next_ms; /* when mute_partner.c looks again */
 };
 

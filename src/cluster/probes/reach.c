@@ -36,6 +36,7 @@
 #include "cluster/probes/private.h"
 #include "cluster/probes/reach.h"
 #include "cluster/probes/reach_private.h"
+#include "cluster/probes/virtual_probe.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -107,6 +108,11 @@ static struct port_probe *probe_of(struct cluster *c, uint64_t key)
 
 static void end_probe(struct cluster *c, uint64_t key, bool reached, bool filtered)
 {
+    if (key == VIRTUAL_PROBE_KEY) {
+        virtual_probe_ended(c, reached, filtered);
+        cluster_unpend(c);
+        return;
+    }
     struct port_probe *r = probe_of(c, key);
     if (r != NULL) {
         r->pending = false;
@@ -185,7 +191,7 @@ void reach_probe(struct cluster *c)
 {
     struct reach *reach = c->probes->reach;
     uint64_t now = cluster_now(c);
-    client_network_tick(c, misses_an_api(c));
+    client_network_tick(c, misses_an_api(c) || virtual_probe_in_doubt(c));
     if (!state_ready(c) && state_contact_ms(c) != 0 && now - state_contact_ms(c) >= MISSED_MS) {
         reach->apart_ms = now;
     }
@@ -195,6 +201,9 @@ void reach_probe(struct cluster *c)
     reach->probed_ms = now;
     bool ports = now - reach->ports_probed_ms >= PORTS_EVERY_MS;
     reach->ports_probed_ms = ports ? now : reach->ports_probed_ms;
+    if (ports) {
+        virtual_probe_tick(c);
+    }
     hosts_auto_t *hosts = NULL;
     if (hosts_read(c, &hosts) != 0) {
         return;
@@ -331,6 +340,7 @@ void reach_report(struct cluster *c, json_t *report)
         json_object_set_new(report, "serving", json_true());
     }
     client_network_report(c, report);
+    virtual_probe_report(c, report);
 }
 
 static bool has(const json_t *list, uint64_t host)

@@ -5,8 +5,9 @@ import time
 import urllib.parse
 
 import lib
-from lib import haproxy, releases
+from lib import haproxy, releases, remedy
 from lib.outage_lab import COLUMNS, check_promised, check_status, login, longest_waits, put, start_transfers, works
+from lib.vip_watch import IP4
 
 PORTS = ("-p", "tcp", "-m", "multiport", "--dports", "9292:9294")
 HEALTH_CHECKS = ("/health/ready", "/health/read", "/health/write")
@@ -101,6 +102,38 @@ def good_host_maintained(lab, results):
     limits = dict.fromkeys(COLUMNS, 20)
     check_promised(results, limits, longest_waits(lab, limits))
     results.equal("the address has never gone to the host that clients do not reach", lease(), before)
+
+
+def virtual_ip_dropped(lab, results):
+    """The holder's firewall allows only its own address."""
+    lab.member("host1").inside("iptables", "-w", "-A", "INPUT", "-d", IP4, "-j", "DROP")
+    limits = dict.fromkeys(COLUMNS, 60)
+    check_promised(results, limits, longest_waits(lab, limits))
+    warnings = [(w["code"], w.get("host")) for w in lab.status("host2")["warnings"] if "only its own address" in w["text"]]
+    results.equal("the status names that host", warnings, [("VIRTUAL_IP_FAILS", "host1")])
+    if lab.layout != "three":
+        check_stop_is_refused(lab, results)
+
+
+def virtual_ip_for_clients(lab, results):
+    """Only clients may connect to the virtual IP. Once some have, the misses of the other host move nothing, also when clients stay away."""
+    lab.member("host2").inside("iptables", "-w", "-A", "INPUT", "-d", IP4, "-s", lab.member("host1").client_ip, "-j", "DROP")
+    lab.must("host1", "admin-endpoint", "move", "host2")
+    limits = dict.fromkeys(COLUMNS, 20)
+    check_promised(results, limits, longest_waits(lab, limits, 50))
+    results.check("the address stays", not lib.wait_until(lambda: lab.holder().name != "host2", 30, 1))
+
+
+def strict_copies(lab, results):
+    lab.must("host1", "config", "set", "strict_write_replicas", "yes")
+    results.check("the status spares no image host", lib.wait_until(lambda: "strict_write_replicas" in str(lab.status("host1")["tolerance"]), 30, 0.5)
+                  and not lab.status("host1")["tolerance"]["any_host"])
+    lab.settle()
+    done = remedy.on(lab, "host1", "ok-to-stop", "host2")
+    results.check("ok-to-stop warns, and agrees", done.returncode == 0 and "uploads are refused" in done.stderr, done.stdout + done.stderr)
+    lab.kill("host2")
+    check_status(lab, results, {"download": ["yes"], "upload": ["no"]})
+    print("cells:", *(f"{'yes' if works(column, lab) else 'no':>9}" for column in COLUMNS))
 
 
 def behind_haproxy(lab, results, port):

@@ -69,8 +69,8 @@ struct stranger {
 /* A statement of another generation, and how it has arrived. */
 struct news {
     struct generation_statement received;
-    bool compared; /* see branch_facts */
-    bool recorded; /* it is an answer from an address in this generation's records */
+    bool compared;     /* see branch_facts */
+    uint64_t answerer; /* the host at whose recorded address it was the answer; or 0 */
 };
 
 /* What this host makes of it. */
@@ -341,7 +341,7 @@ static uint64_t judge_override(struct local_host *h, const struct news *news,
         m->overrider_is_choice = claim == &news->received.choice;
     }
     bool doubted = m->denying_host == claim->host && now - m->denied_ms < FORGET_MS;
-    if (!news->recorded && !superseded_now(h->cluster)) {
+    if (news->answerer != claim->host && !superseded_now(h->cluster)) {
         doubted = override_ask_if_removed(h->cluster, claim->host) || doubted;
     }
     return doubted ? 0 : superseded_overrider(h->cluster, claim);
@@ -499,16 +499,15 @@ static bool hear(struct local_host *h, const json_t *json, const struct question
     struct stranger *s = note_stranger(h, &received);
     struct news news = {.received = received,
                         .compared = asked != NULL ? asked->has_branch : s->answered,
-                        .recorded = asked != NULL && asked->recorded};
+                        .answerer = asked != NULL && asked->recorded ? asked->host : 0};
     s->answered = s->answered || (asked == NULL && received.authentic);
     struct ruling v = judge(h, &news, own);
-    if (h->rejoin == NULL && received.authentic && news.recorded &&
+    if (h->rejoin == NULL && received.authentic && asked != NULL && asked->recorded &&
         generation_overridden_by(own, &received) == NULL) {
         note_denial(h, asked, &received);
     }
     /* If the only partner's recorded address answers so, nobody is left to ask. */
-    bool proven = v.superseded_by != 0 && asked != NULL && asked->recorded &&
-                  asked->host == raft_id_host(v.superseded_by);
+    bool proven = v.superseded_by != 0 && news.answerer == raft_id_host(v.superseded_by);
     bool waits = !proven && seek_consent(h, &news, &v);
     act(h, own, &received, &v, waits);
     return true;

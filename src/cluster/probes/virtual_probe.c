@@ -7,12 +7,13 @@
  * cannot be tried again once the address has moved, so it says so for a fixed time.
  *
  * A network may also keep only the hosts from that address. So if clients arrive although no probe
- * ever has, the holder ignores the misses from then on.
+ * ever has, the holder ignores the misses from then on, and so do the hosts that hear of it.
  *
  * Invariant: at most one probe is under way. */
 #include "cluster/probes/virtual_probe.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
@@ -24,6 +25,7 @@
 #include "cluster/state.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/str.h"
 
 enum {
     MISSES = 10, /* they take longer than a reply to a client counts in api_reached.c */
@@ -31,8 +33,10 @@ enum {
 };
 
 static const char reached_key[] = "reached_virtual_ip_on", missed_key[] = "missed_virtual_ip_on";
+static const char useless_key[] = "virtual_ip_only_for_clients";
 
 struct virtual_probe {
+    char url[128]; /* everything below is about this address */
     /* as another host than the holder */
     uint64_t target, asked; /* the holder now, and when the probe under way began; 0: none */
     unsigned misses;
@@ -81,7 +85,7 @@ bool virtual_probe_in_doubt(struct cluster *c)
 }
 
 struct reports_about_self {
-    bool reached, missed;
+    bool reached, missed, useless;
 };
 
 /* The virtual IP may have a network of its own, which the other host may have lost. So a miss needs
@@ -99,13 +103,14 @@ static struct reports_about_self read_reports(struct cluster *c)
                        (h->up && (uint64_t)json_int(report->json, reached_key, 0) == c->o.self);
         said.missed = said.missed ||
                       (credible && (uint64_t)json_int(report->json, missed_key, 0) == c->o.self);
+        said.useless = said.useless || (h->up && strcmp(json_str_or(report->json, useless_key, "-"),
+                                                        c->probes->virtual_probe->url) == 0);
     }
     return said;
 }
 
-static void judge_self(struct cluster *c, struct virtual_probe *p)
+static void judge_self(struct cluster *c, struct virtual_probe *p, struct reports_about_self said)
 {
-    struct reports_about_self said = read_reports(c);
     if (said.reached) {
         p->worth = PROBES_WORK;
         p->failed_until_ms = 0;
@@ -123,9 +128,22 @@ static void judge_self(struct cluster *c, struct virtual_probe *p)
 void virtual_probe_tick(struct cluster *c)
 {
     struct virtual_probe *p = c->probes->virtual_probe;
+    if (strcmp(p->url, endpoint_url(c->o.endpoint)) != 0) {
+        *p = (struct virtual_probe){.asked = p->asked};
+        (void)str_copy(p->url, sizeof(p->url), endpoint_url(c->o.endpoint));
+        return; /* the reports are still about the old address */
+    }
     try_holder(c, p);
-    if (state_ready(c) && endpoint_seen(c->o.endpoint) == ADDRESS_HELD) {
-        judge_self(c, p);
+    if (!state_ready(c)) {
+        return;
+    }
+    struct reports_about_self said = read_reports(c);
+    if (said.useless && p->worth == PROBES_UNTRIED) {
+        p->worth = PROBES_USELESS;
+        p->failed_until_ms = 0;
+    }
+    if (endpoint_seen(c->o.endpoint) == ADDRESS_HELD) {
+        judge_self(c, p, said);
     }
 }
 
@@ -134,6 +152,9 @@ void virtual_probe_report(struct cluster *c, json_t *report)
     const struct virtual_probe *p = c->probes->virtual_probe;
     if (p->reached || p->misses >= MISSES) {
         json_set_int(report, p->reached ? reached_key : missed_key, (int64_t)p->target);
+    }
+    if (p->worth == PROBES_USELESS) {
+        json_set_str(report, useless_key, p->url);
     }
 }
 

@@ -25,6 +25,7 @@ static struct host_seen seen[2];
 static uint64_t now_ms, holder;
 static unsigned excuses;
 static bool asked;
+static const char *virtual_url;
 
 static bool holds(enum excuse excuse)
 {
@@ -105,7 +106,7 @@ const struct endpoint_options *endpoint_network(const struct endpoint *e)
 const char *endpoint_url(const struct endpoint *e)
 {
     (void)e;
-    return "https://virtual:9292";
+    return virtual_url;
 }
 
 enum address_state endpoint_seen(const struct endpoint *e)
@@ -117,6 +118,7 @@ static void begin(void)
 {
     static struct endpoint endpoints[2] = {{1}, {2}};
     holder = 1;
+    virtual_url = "https://virtual:9292";
     for (size_t i = 0; i < 2; i++) {
         free(parts[i].virtual_probe);
         parts[i].virtual_probe = virtual_probe_new();
@@ -152,7 +154,7 @@ static void after_any_history_only_a_lasting_fault_without_an_excuse_counts(void
     for (unsigned first = 1; first < 1u << EXCUSES; first++) {
         for (unsigned then = 0; then < 1u << EXCUSES; then++) {
             begin();
-            check(!fails_after(2, 1u << ARRIVES) && !fails_after(ENOUGH_TICKS, first));
+            check(!fails_after(3, 1u << ARRIVES) && !fails_after(ENOUGH_TICKS, first));
             check(!fails_after(2, first | then));
             check_int(fails_after(ENOUGH_TICKS, then), then == 0);
             check(!fails_after(2, 1u << ARRIVES) && !fails_after(8, 0));
@@ -182,6 +184,28 @@ static void probes_that_clients_have_proved_wrong_count_only_after_a_success(voi
     check(fails_after(ENOUGH_TICKS, 0));
 }
 
-TEST_MAIN(cmocka_unit_test(after_any_history_only_a_lasting_fault_without_an_excuse_counts),
+static void clients_at_the_next_holder_clear_the_first_one(void **state)
+{
+    (void)state;
+    begin();
+    check(fails_after(ENOUGH_TICKS, 0));
+    holder = 2;
+    check(!fails_after(ENOUGH_TICKS, 1u << CLIENTS_COME));
+    holder = 1;
+    check(!fails_after(TEN_MINUTES, 0));
+}
+
+static void another_address_begins_without_a_failure(void **state)
+{
+    (void)state;
+    begin();
+    check(fails_after(ENOUGH_TICKS, 0));
+    virtual_url = "https://other:9292";
+    check(!fails_after(5, 0));
+}
+
+TEST_MAIN(cmocka_unit_test(clients_at_the_next_holder_clear_the_first_one),
+          cmocka_unit_test(another_address_begins_without_a_failure),
+          cmocka_unit_test(after_any_history_only_a_lasting_fault_without_an_excuse_counts),
           cmocka_unit_test(the_failure_outlasts_the_move_by_ten_minutes),
           cmocka_unit_test(probes_that_clients_have_proved_wrong_count_only_after_a_success))

@@ -32,10 +32,12 @@ static void settled(struct chunk_claims_change *req, int status)
     }
 }
 
-/* Stores the change of the claims that @reason asks for, if there is one. Takes over @reason. */
-static void settle(struct replicator *r, const struct chunk_id *id, struct manifest_reason *reason)
+/* Stores the change of the claims that @reason asks for, if there is one. That also compares the
+ * index with the files, which @compare asks for in any case. Takes over @reason. */
+static void settle(struct replicator *r, const struct chunk_id *id, struct manifest_reason *reason,
+                   bool compare)
 {
-    bool changes = reason->added.size + reason->removed.size > 0;
+    bool changes = compare || reason->added.size + reason->removed.size > 0;
     struct settling *settling = changes ? calloc(1, sizeof(*settling)) : NULL;
     if (settling == NULL) {
         r->dirty = r->dirty || changes;
@@ -69,7 +71,10 @@ enum manifest_state claims_judge(struct replicator *r, struct meta_view *view,
     enum manifest_state state = reason.state;
     r->forgotten = reason.forgotten;
     if (chunk_manifest_here(r->ctx->chunks, id)) {
-        settle(r, id, &reason);
+        /* After a kill, the files may still have the claim that a recovered image has replaced. It
+         * would make an orphan of the data when that image is deleted. */
+        settle(r, id, &reason,
+               !r->passed_once && state == MANIFEST_IN_USE && reason_was_recovered(view, id));
     } else {
         reason_free(&reason);
     }

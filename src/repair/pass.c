@@ -15,6 +15,7 @@
 static void pass_end(struct replicator *r)
 {
     uint64_t now = replicator_now(r);
+    r->passed_once = r->passed_once || r->pass == PASS_DROP;
     r->pass = PASS_NONE;
     free(r->local);
     r->local = NULL;

@@ -140,6 +140,7 @@ struct replicator {
     const char *drop_reason;
     enum manifest_state manifest_state; /* what the latest replicator_verdict found */
     bool forgotten;                     /* and its manifest_reason.forgotten */
+    bool passed_once;                   /* a pass has ended since the start */
     unsigned settling;                  /* changes of claims that are under way */
     struct map orphans;                 /* manifests */
     struct purge *purge;                /* the present round through the trash */

@@ -316,6 +316,13 @@ static bool was_recovered(struct inquiry *q)
     return find_image(q, id, &claim) == 0;
 }
 
+bool reason_was_recovered(struct meta_view *view, const struct chunk_id *manifest)
+{
+    struct inquiry q = {.view = view, .manifest = manifest};
+    hex_encode(manifest->bytes, sizeof(manifest->bytes), q.hex);
+    return was_recovered(&q);
+}
+
 /* The manifest is in use. Works out how its stored claims must change so that they name the present
  * images. Claims that have ended are removed. Those that are undecided or unexplained stay, because
  * they must still protect the data when the present images are gone. */

@@ -51,5 +51,6 @@ int reason_open_sessions(struct meta_view *view, struct map *out);
  * claims that the log does not explain, so its deletion frees the data. */
 void reason_recovered_id(struct meta_view *view, const struct chunk_id *manifest,
                          char out[UUID_TEXT + 1]);
+bool reason_was_recovered(struct meta_view *view, const struct chunk_id *manifest); /* it exists */
 
 #endif

@@ -70,6 +70,16 @@ def killed(cluster):
     cluster.await_ready()
 
 
+def killed_before_the_file(cluster, results, image):
+    """The index has the claim of the new image, but the file on the disk still has that of the forgotten one."""
+    cluster.stop("host2")
+    for path in pathlib.Path(cluster.host("host2")["data_dir"], "blobs", "claims").iterdir():
+        path.write_text(path.read_text().replace(image, lib.new_id()))
+    cluster.start("host2")
+    cluster.await_ready()
+    results.check("a start renews an outdated file of claims", lib.wait_until(lambda: claimed_only_by(cluster, image), 60, 0.1))
+
+
 def run(cluster, results):
     datas = {name: bytes(lib.Body(seed, 40 * CHUNK + seed)) for seed, name in enumerate(("plain", "spread", "lost"))}
     datas["qcow2"] = qcow2(7 * lib.MIB)
@@ -95,6 +105,8 @@ def run(cluster, results):
         done = remedy.on(cluster, "host1", "image", "verify", "--all")
         results.check("all replicas are whole", done.returncode == 0, done.stdout + done.stderr)
         results.check("the new image has taken the old one's place", lib.wait_until(lambda: claimed_only_by(cluster, image["id"]), 60, 0.1))
+    killed_before_the_file(cluster, results, image["id"])
+    with lib.Client(cluster, "host2") as client:
         client.delete(image["id"])
     results.equal("another run makes none twice, and none of a deleted image", (recover(cluster)[1], len(images(cluster))), (["failed"], 2))
     results.equal("the rest is removed", remedy.on(cluster, "host1", "orphans", "--remove").returncode, 0)

@@ -260,6 +260,7 @@ void net_unblock(struct world *w)
         for (unsigned n = 1; n <= w->host_count; n++) {
             net_firewall(w, port, n, 0);
             w->hosts[n].api_closed = false;
+            w->hosts[n].own_rules = 0;
         }
     }
 }

@@ -1,7 +1,6 @@
 #include "strikes.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "fault.h"
 
@@ -71,19 +70,16 @@ const char *firewall_describe(unsigned rules, char text[FIREWALL_TEXT])
     return text;
 }
 
-static unsigned own_rules[SIM_HOSTS_MAX + 1]; /* of the last firewall, by its host */
-
 bool firewall_is_noticed(const struct sim_host *h, enum sim_port port)
 {
-    return (firewall_directions(own_rules[h->n], port) & BLOCK_OUT) != 0;
+    return (firewall_directions(h->own_rules, port) & BLOCK_OUT) != 0;
 }
 
 void strike_firewall(struct sim_host *h, unsigned rules)
 {
     char text[FIREWALL_TEXT];
     bool in_network = h->w->story == NULL && choice_draw(h->w->seed, "firewall's place", 3) == 0;
-    memset(own_rules, 0, sizeof(own_rules));
-    own_rules[h->n] = in_network || !address_in_use(h->w) ? 0 : rules;
+    h->own_rules = in_network || !address_in_use(h->w) ? 0 : rules;
     world_note(h->w, "host %u gets a firewall: %s", h->n, firewall_describe(rules, text));
     h->api_closed = (firewall_directions(rules, SIM_PORT_API) & BLOCK_IN) != 0;
     for (enum sim_port port = 0; port < SIM_PORTS; port++) {
@@ -108,6 +104,7 @@ void mend_process(struct sim_host *h)
 void mend_ports(struct sim_host *h)
 {
     h->api_closed = false;
+    h->own_rules = 0;
     for (enum sim_port port = 0; port < SIM_PORTS; port++) {
         net_firewall(h->w, port, h->n, 0);
     }

@@ -138,6 +138,7 @@ struct sim_host {
     bool link_down;        /* its interface to the clients has no link */
     bool vlan_lost;        /* it has one, but nothing passes */
     bool api_closed;       /* a firewall drops the connections of clients */
+    unsigned own_rules;    /* of its own packet filter; see strike_firewall */
     uint64_t answered_ms;  /* when a client at the virtual IP last got a reply */
     bool witness;          /* it stores no images */
     bool read_only;        /* its system disk has failed, and takes no writes */

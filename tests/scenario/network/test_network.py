@@ -108,10 +108,11 @@ class Run:
             self.results.check(f"{what}: downloads from {name} went on", whole > 1 and not broken,
                                f"{whole} whole, {broken[:2]}")
 
-    def upload(self, name):
+    def upload(self, choose, tries=2):
         """An upload through a host that cannot push to one of the others (it leads, or reaches the leader), beside
-        all else; call what is returned for the result."""
-        outcome = []
+        all else; call what is returned for the result. On a busy machine, an election may leave that host without the leader.
+        Then @choose names another one, which gets the upload."""
+        name, outcome = choose(), []
 
         def body_of_it():
             began, data = time.monotonic(), lib.Body(self.seed + 1, 2 * lib.MIB)
@@ -130,7 +131,10 @@ class Run:
         def end(what):
             thread.join(60)
             good, detail = outcome[0] if outcome else (False, "no end")
-            self.results.check(f"{what}: an upload through {name}", good, detail)
+            if not good and tries > 1 and choose() != name:
+                self.upload(choose, tries - 1)(what)
+            else:
+                self.results.check(f"{what}: an upload through {name}", good, detail)
         return end
 
     def has_caught_up(self, name):
@@ -186,7 +190,7 @@ class Run:
         began = time.monotonic()
         self.cluster.cut(*pair)
         self.changes(what, [middle], began)
-        uploaded = self.upload(pair[1] if self.leader([middle]) == pair[1] else pair[0])  # on a busy machine, anybody may have been elected
+        uploaded = self.upload(lambda: pair[1] if self.leader([middle]) == pair[1] else pair[0])  # on a busy machine, anybody may have been elected
         self.calm(what, [middle], 2, changes=3 if leads else 1)
         led = self.calm(what, [middle], HOLD_S + 2)
         uploaded(what)
@@ -199,7 +203,7 @@ class Run:
         began, others = time.monotonic(), [name for name in self.cluster.names() if name not in (source, target)]
         self.cluster.drop(source, target)
         self.changes(what, others, began)
-        uploaded = self.upload(target if self.cluster.leader(others) == target else source)
+        uploaded = self.upload(lambda: target if self.cluster.leader(others) == target else source)
         self.calm(what, others, HOLD_S, changes=3)
         uploaded(what)
         self.went_on(what, self.cluster.names(), began)

@@ -165,6 +165,7 @@ function missed(check) {
     !check.majority && 'images cannot be changed',
     check.address === false && 'no host holds the virtual IP',
     check.unfit,
+    check.too_few_copies && 'uploads are refused because of strict_write_replicas',
     check.images_unavailable > 0 && `${count(check.images_unavailable, 'image')} cannot be downloaded`,
     check.orphans > 0 && `the orphaned data of ${count(check.orphans, 'image')} is on no host`,
     check.images_at_risk > 0 && `${count(check.images_at_risk, 'image')} ${check.images_at_risk === 1 ? 'is' : 'are'} on one host only`,

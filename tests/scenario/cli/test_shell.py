@@ -25,8 +25,8 @@ TYPED = [
     ("tessera -o json host role myhost w", ["itness"]),
     ("tessera cluster token create --role=im", ["age"]),
     ("tessera cluster token create --r", ["ole"]),
-    ("tessera --ca-file tesserad.con", ["f.5"]),
-    ("tessera image upload tesserad.con", ["f.5"]),
+    ("tessera --ca-file settin", ["gs.md"]),
+    ("tessera image upload settin", ["gs.md"]),
     ("tessera host remove fir", ["st-host"]),
 ]
 

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "tessera/base/digest.h"
+
 enum { ASK_TIMEOUT_MS = 10 * 1000 }; /* an image host may have to ask Keystone */
 
 struct ask {
@@ -56,6 +58,11 @@ static int take_grant(const struct ask *a, const json_t *head, struct peer_bytes
     return rv;
 }
 
+static uint32_t order_of(const struct ask *a)
+{
+    return crc32c(0, a->hosts, a->host_count * sizeof a->hosts[0]);
+}
+
 static bool ask_next(struct ask *a);
 
 static void answered(struct peer_call *call, int status, struct peer_bytes head,
@@ -76,6 +83,7 @@ static void answered(struct peer_call *call, int status, struct peer_bytes head,
     if (answer.status == 0 ||
         (err_http_status(answer.status) < 500 && !err_may_retry(answer.status))) {
         a->cache->granting_host = call->host_id;
+        a->cache->granting_order = order_of(a);
     } else if (ask_next(a)) {
         json_decref(json);
         return;
@@ -120,7 +128,9 @@ struct ask *cache_ask_start(struct cache *c, json_t *request, const struct copy 
     *a = (struct ask){.cache = c, .request = json_copy(request), .cb = cb, .arg = arg};
     (void)json_set_bool(a->request, "maps", true);
     a->host_count = c->o.hosts(c->o.arg, a->hosts, array_len(a->hosts));
-    for (size_t i = 0; i < a->host_count; i++) {
+    /* A host that is cut off still answers, from outdated records. So a new ranking goes first. */
+    bool same_order = order_of(a) == c->granting_order;
+    for (size_t i = 0; same_order && i < a->host_count; i++) {
         a->first = a->hosts[i] == c->granting_host ? i : a->first;
     }
     if (known != NULL) {

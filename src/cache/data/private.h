@@ -138,7 +138,8 @@ struct cache {
     struct bufpool *send_buffers;
     struct list waiting; /* fills, the oldest first; each has one of the readers' few buffers */
     size_t downloads;
-    uint64_t granting_host; /* the last one that answered */
+    uint64_t granting_host;  /* the last one that answered */
+    uint32_t granting_order; /* a checksum of the list of hosts at that time */
     struct warming warming;
     struct sent sent;
     struct timer tick;

@@ -472,7 +472,29 @@ static void every_download_is_right_and_the_limits_hold_whatever_happens(void **
     }
 }
 
-TEST_MAIN(cmocka_unit_test(downloads_share_one_fetch_and_a_restart_keeps_it),
+static size_t second_host_first(void *arg, uint64_t *out, size_t max)
+{
+    (void)arg;
+    check(max >= 2);
+    out[0] = 2;
+    out[1] = 1;
+    return 2;
+}
+
+static void a_host_that_was_ranked_down_is_no_longer_asked_first(void **state)
+{
+    (void)state;
+    three_images(0, 0);
+    check_ok(GET(0));
+    check(w.cache->granting_host == 1);
+    w.cache->o.hosts = second_host_first;
+    check_ok(GET(0));
+    check(w.cache->granting_host == 2);
+    world_end();
+}
+
+TEST_MAIN(cmocka_unit_test(a_host_that_was_ranked_down_is_no_longer_asked_first),
+          cmocka_unit_test(downloads_share_one_fetch_and_a_restart_keeps_it),
           cmocka_unit_test(a_range_fetches_only_its_chunks),
           cmocka_unit_test(a_new_version_keeps_the_chunks_of_the_one_that_it_evicts),
           cmocka_unit_test(the_least_recently_read_goes_and_a_warmed_one_last),

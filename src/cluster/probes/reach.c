@@ -136,8 +136,10 @@ void cluster_probe_filtered(struct cluster *c, uint64_t host)
 
 static void probe(struct cluster *c, uint64_t key, const char *url)
 {
-    struct port_probe *r = url[0] != '\0' ? probe_of(c, key) : NULL;
-    if (r != NULL && !r->pending) {
+    struct port_probe *r = probe_of(c, key);
+    if (r != NULL && url[0] == '\0') {
+        r->answered = false;
+    } else if (r != NULL && !r->pending) {
         r->pending = true;
         cluster_pend(c);
         c->o.probe(c->o.arg, c, key, url);
@@ -277,7 +279,7 @@ bool reach_api_answered(const struct cluster *c, uint64_t host)
     struct reach *reach = c->probes->reach;
     for (size_t i = 0; i < reach->count; i++) {
         if (reach->probes[i].host == host && reach->probes[i].port == REACH_API) {
-            return reach->probes[i].misses == 0;
+            return reach->probes[i].answered;
         }
     }
     return false;

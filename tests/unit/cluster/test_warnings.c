@@ -625,7 +625,22 @@ static void a_host_that_was_removed_says_only_that(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(each_thing_that_a_host_tells_gives_its_warning),
+/* A restore erases the addresses of the other hosts. */
+static void a_host_without_an_address_does_not_seem_to_run(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    w.hosts[3].silent = true;
+    passes(2 * DOWN_MS);
+    check_ok(run(&w.s, "{'op':'host.update','id':3,'set':{'api_url':null}}"));
+    passes(DOWN_MS);
+    check(strstr(warned(), "HOST_DOWN: host host3 is down") != NULL);
+    check(strstr(remedy_for("HOST_DOWN", "host3"), "seems to run") == NULL);
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(a_host_without_an_address_does_not_seem_to_run),
+          cmocka_unit_test(each_thing_that_a_host_tells_gives_its_warning),
           cmocka_unit_test(this_host_tells_of_its_own_disks),
           cmocka_unit_test(a_silent_host_is_suspect_and_then_down),
           cmocka_unit_test(a_host_that_is_off_is_not_said_to_fetch),

@@ -1,6 +1,6 @@
 """An upload through a cache survives the death of a host, and gets the replies that a host would give.
 
-With LONG=1, the cluster also gets a host of the last release."""
+With LONG=1, it also runs in a cluster that still has a host of 0.3.0."""
 import concurrent.futures
 import contextlib
 import datetime
@@ -275,14 +275,13 @@ def killed(cluster, results, cache):
         results.check("and the cache keeps no note of any upload", lib.wait_until(lambda: json.loads(notes.read_text()) == {}, 30))
 
 
-def mixed(cluster, results, cache):
-    programs = os.environ.get("TESSERA_BIN")
-    cluster.stop("host3")
-    os.environ["TESSERA_BIN"] = release("0.3.0")
-    cluster.start("host3")
-    os.environ["TESSERA_BIN"] = programs or lib.BIN
-    cluster.await_ready()
-    with cache.client() as client, lib.Client(cluster, "host1") as direct:
+def mixed(cluster, results):
+    os.environ["TESSERA_BIN"] = lib.BIN
+    for name in ("host1", "host2"):
+        cluster.stop(name)
+        cluster.start(name)
+        cluster.await_ready()
+    with caches.Cache(cluster, "hv1") as cache, cache.client() as client, lib.Client(cluster, "host1") as direct:
         def body():
             yield from blocks(1)
             seen.append(lib.wait_until(lambda: direct.show(image).json()["status"] == "saving", 30))
@@ -313,9 +312,12 @@ def test(cluster, results):
         given_up(cluster, results, cache, killed_in_check(cluster, results, cache))
         stopped(cluster, results, cache)
         killed(cluster, results, cache)
-        if os.environ.get("LONG"):
-            mixed(cluster, results, cache)
+
+
+def during_an_upgrade():
+    os.environ["TESSERA_BIN"] = release("0.3.0")
+    return lib.run_test("beside an older host", mixed)
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("test_cache_upload", test))
+    raise SystemExit(lib.run_test("test_cache_upload", test) | (during_an_upgrade() if lib.LONG else 0))

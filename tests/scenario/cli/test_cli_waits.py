@@ -16,8 +16,8 @@ def told_at_once(cluster, results, what, path, *words, code=4, **environment):
     began = time.monotonic()
     got, _, said = Upload(cluster, path, **environment).ended()
     seconds = time.monotonic() - began
-    results.check(f"{what}: told within {SOON} s, with what helps", got == code and all(w in said for w in words) and seconds < SOON,
-                  f"{seconds:.1f} s, {got}: {said}")
+    results.timely(f"{what}: told within {SOON} s, with what helps", seconds < SOON, f"{seconds:.1f} s, {got}: {said}",
+                   right=got == code and all(w in said for w in words))
 
 
 def at_the_start(cluster, results, path):

@@ -59,7 +59,7 @@ def story(results, hosts, packages):
     if not check("two packages and one playbook make a healthy cluster of two hosts and a witness", healthy and hosts.status().count(" up ") == 3,
                  said[-3000:] + hosts.status()):
         return
-    results.check(f"in less than {FORMED_SECONDS} s", took < FORMED_SECONDS, f"{took:.0f} s")
+    results.timely(f"in less than {FORMED_SECONDS} s", took < FORMED_SECONDS, f"{took:.0f} s")
     if lib.LONG:
         later(check, hosts, packages)
 

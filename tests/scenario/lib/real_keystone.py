@@ -127,7 +127,7 @@ class RealKeystone:
         self.dir = None
         self.port = None
         self.process = None
-        self.token = None
+        self.token, self.logged_in_at = None, 0
 
     @property
     def base(self):
@@ -258,8 +258,8 @@ class RealKeystone:
         return headers["X-Subject-Token"], body["token"]
 
     def admin_token(self):
-        if not self.token:
-            self.token = self.login("admin", ADMIN_PASSWORD, "admin")[0]
+        if not self.token or time.monotonic() - self.logged_in_at > 1800:
+            self.token, self.logged_in_at = self.login("admin", ADMIN_PASSWORD, "admin")[0], time.monotonic()
         return self.token
 
     def ensure(self, things, thing, name, **fields):

@@ -81,7 +81,7 @@ def many(migration, glance, results, token):
     code, out, _ = migration.run("--jobs", "8")
     seconds = time.monotonic() - began
     results.check("the next run goes on", code == 0, out[-600:])
-    results.check(f"{SMALL} images take less than ten minutes", seconds < 600, f"{seconds:.0f} s")
+    results.timely(f"{SMALL} images take less than ten minutes", seconds < 600, f"{seconds:.0f} s")
     compare(results, "after both", glance, migration.cluster, token)
     code, out, seconds = migration.run()
     results.check("another run copies nothing", code == 0 and "0 images copied" in out, f"{seconds:.0f} s, {out[-200:]}")
@@ -107,7 +107,7 @@ def one_large(migration, glance, results, token):
     rate = LARGE_MIB / max(0.1, seconds - looking)
     results.check("a large image is copied", code == 0, out)
     results.note(f"MiB/s: Glance sends {download:.0f}, Tessera takes {upload:.0f}, the migration {rate:.0f}")
-    results.check("at 0.8 times the slower of the two or more", rate > 0.8 * min(download, upload), f"{rate / min(download, upload):.2f}")
+    results.timely("at 0.8 times the slower of the two or more", rate > 0.8 * min(download, upload), f"{rate / min(download, upload):.2f}")
     results.check("in little memory", migration.memory < 100, f"{migration.memory} MiB")
 
 
@@ -164,12 +164,12 @@ def back(migration, keystone, glance, results, token):
 
 def test(keystone, glance, cluster, results):
     environment = keystone.environment("admin", ADMIN_PASSWORD, "admin")
-    migration, token = Migration(cluster, environment), keystone.admin_token()
-    cluster.tokens["admin"] = token, time.monotonic()  # Keystone's
-    many(migration, glance, results, token)
-    one_large(migration, glance, results, token)
-    states(migration, glance, results, token)
-    back(migration, keystone, glance, results, token)
+    migration = Migration(cluster, environment)
+    cluster.token = lambda *_: keystone.admin_token()
+    many(migration, glance, results, keystone.admin_token())
+    one_large(migration, glance, results, keystone.admin_token())
+    states(migration, glance, results, keystone.admin_token())
+    back(migration, keystone, glance, results, keystone.admin_token())
     glance.fill(1, SOURCE)
     glance.stop()
     code, out, _ = migration.run()

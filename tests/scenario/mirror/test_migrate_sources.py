@@ -71,7 +71,7 @@ class Cloud:
         self.login = keystone.environment("admin", ADMIN_PASSWORD, "admin", OS_CACERT=os.path.join(cluster.dir, "ca.pem"))
         self.service = keystone.call("GET", "/v3/services?type=image")[2]["services"][0]["id"]
         self.made = []
-        cluster.tokens["admin"] = keystone.admin_token(), time.monotonic()
+        cluster.token = lambda *_: keystone.admin_token()
 
     def add(self, data=None, glance=None, **columns):
         """Makes an image in Glance."""

@@ -30,6 +30,7 @@
 #include "cluster/scrub.h"
 #include "cluster/send.h"
 #include "cluster/settings/settings.h"
+#include "cluster/state.h"
 #include "cluster/status/backlog.h"
 #include "cluster/status/removal_check.h"
 #include "cluster/probes/roll_call.h"
@@ -41,6 +42,7 @@
 #include "cluster/probes/belonging.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/cluster/returning.h"
 
 /* HEARD: the call depends on which hosts answer. A new leader knows that when they have reported.
  * REMOVED: it also answers hosts that were removed.
@@ -369,10 +371,23 @@ static void hop_return(struct task *task)
     free(hop);
 }
 
+/* A host that asks to rejoin has no store. The leader may have moved or joined since it had one. */
+static void name_leader(struct cluster *c, json_t *refusal)
+{
+    json_auto_t *record = NULL;
+    if (state_ready(c) && hosts_read_one(c, cluster_leader_host(c), &record) == 0) {
+        struct host leader = host_decode(record);
+        (void)json_object_set_new(refusal, "leader_contact", host_contact(&leader));
+    }
+}
+
 static void hop_done(struct cluster_op *op, int status, json_t *result, const struct err *err)
 {
     struct hop *hop = op->arg;
     json_auto_t *body = status == 0 ? json_incref(result) : reason_to_peer(err);
+    if (status == TSR_ENOTLEADER && hop->req->type == PEER_CONTROL) {
+        name_leader(op->c, body);
+    }
     hop->status = status;
     hop->out = body != NULL ? json_text(body, &hop->out_size) : NULL;
     hop->task.run = hop_return;

@@ -226,11 +226,10 @@ bool rejoin_possible(const struct local_host *h)
     return json_array_size(json_arr(file, "hosts")) > 0 || h->damage.contact.id != 0;
 }
 
-/* The host that the other generation has named may have moved, or may be unknown here. The next
- * incarnation needs it too (arrive.c). */
-static void take_contact(struct rejoin *r)
+/* Adds a host to those that are asked, or replaces its addresses. The next incarnation needs them
+ * too (arrive.c), so they go into hosts.json, with the other fields of @file. */
+static void store_contact(struct rejoin *r, const struct generation_contact *contact, json_t *file)
 {
-    const struct generation_contact *contact = &r->h->damage.contact;
     size_t i = 0;
     if (contact->id == 0 || contact->id == r->h->files.me.host_id) {
         return;
@@ -244,11 +243,31 @@ static void take_contact(struct rejoin *r)
     } else {
         (void)json_array_append_new(r->hosts, generation_contact_json(contact));
     }
-    json_auto_t *file =
-        json_pack("{s:O,s:I}", "hosts", r->hosts, "contact_s", (json_int_t)rejoin_contact(r->h));
-    int rv = host_files_write_json(r->h->env.fs, r->h->cfg->data_dir, "hosts.json", file);
+    int rv = json_object_set(file, "hosts", r->hosts) == 0
+                 ? host_files_write_json(r->h->env.fs, r->h->cfg->data_dir, "hosts.json", file)
+                 : TSR_EIO;
     if (rv != 0) {
         log_warn("rejoin", "hosts.json cannot be written: %s", err_text(rv));
+    }
+}
+
+/* The host that the other generation has named may have moved, or may be unknown here. */
+static void take_contact(struct rejoin *r)
+{
+    json_auto_t *file = json_pack("{s:I}", "contact_s", (json_int_t)rejoin_contact(r->h));
+    store_contact(r, &r->h->damage.contact, file);
+}
+
+/* The same holds for the leader that a follower names in its refusal. */
+static void take_leader(struct rejoin *r, const json_t *refusal)
+{
+    struct generation_contact leader;
+    char known[sizeof(leader.peer_address)] = "";
+    generation_contact_parse(json_obj(refusal, "leader_contact"), &leader);
+    (void)rejoin_address(r, leader.id, known, sizeof(known));
+    if (leader.peer_address[0] != '\0' && strcmp(known, leader.peer_address) != 0) {
+        json_auto_t *file = read_hosts(r->h);
+        store_contact(r, &leader, file);
     }
 }
 
@@ -393,6 +412,8 @@ static void answered(struct peer_call *call, int status, struct peer_bytes head,
     check_twice(r, status);
     if (status == TSR_ECONNECT) {
         ask_generation(r);
+    } else if (status == TSR_ENOTLEADER) {
+        take_leader(r, answer);
     }
     if (status == 0 && r->h->damage.nonce[0] != '\0') {
         finish(r, (uint64_t)json_int(answer, "raft_id", 0));

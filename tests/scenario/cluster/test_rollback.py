@@ -1,6 +1,7 @@
 """Hosts that go back to a snapshot of their machine, and hosts that have moved when they meet after a takeover (docs/two-hosts.md).
 LONG=1 adds more variants, and those with the last release as one of the hosts."""
 import os
+import shutil
 import signal
 import sys
 
@@ -236,6 +237,16 @@ def recovered_host_moves(site, results):
     heals(results, [hosts[0], hosts[1].start(), hosts[2].start()], new)
 
 
+def leader_has_moved(site, results):
+    """The third host is off meanwhile, and loses its log. Only the follower can tell it where the leader is."""
+    one, two, three = site.cluster(3)
+    three.stop()
+    move(one.kill(), "127.0.0.26").start().ready()
+    lib.wait_for(lambda: "is already the leader" in two.command("leader", "transfer", one.name)[1], 60, 0.5)
+    shutil.rmtree(os.path.join(three.data, "raft"))
+    results.check("a host without its log rejoins", machines.await_voters(one, two, three.start()) and three.serves(one.upload(1)))
+
+
 def both_move(site, results):
     away, survivor, new = taken_over(site)
     move(survivor.stop(), "127.0.0.26").start().ready()
@@ -244,7 +255,7 @@ def both_move(site, results):
     results.check("the hosts are one cluster", machines.await_voters(survivor, away) and away.serves(new), str(voters(survivor)))
 
 
-SHORT = (unchanged, changed, good_host_runs, survivor_moves)
+SHORT = (unchanged, changed, good_host_runs, survivor_moves, leader_has_moved)
 LONG = (unchanged_after_more_boots, longer_and_cut, while_running, good_host_runs_out_of_reach, nobody_votes, both_go_back,
         before_the_second_host, before_the_witness, older_host_goes_back, older_host_goes_back_and_gets_ahead,
         older_host_goes_back_and_boots_twice, older_host_stays, recovered_host_moves, both_move, only_expires_data)

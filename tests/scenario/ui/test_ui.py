@@ -805,9 +805,7 @@ def run(cluster, results):
 
 def main():
     if not browser.PROGRAM:
-        print("test_ui: Chromium is not installed (tools/install-deps --test): nothing was tested")
-        print("test_ui: 1 passed, 0 failed")
-        return 0
+        lib.skip_rest("Chromium is not installed (tools/install-deps --test)")
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Source)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return lib.run_test("test_ui", run, hosts=3, settings={**SETTINGS, "import_ports": str(server.server_port)})

@@ -74,9 +74,7 @@ def run(cluster, results, keystone):
 
 def main():
     if not browser.PROGRAM:
-        print("test_ui_keystone: Chromium is not installed (tools/install-deps --test): nothing was tested")
-        print("test_ui_keystone: 1 passed, 0 failed")
-        return 0
+        lib.skip_rest("Chromium is not installed (tools/install-deps --test)")
     with RealKeystone() as keystone:
         keystone.service_user()
         return lib.run_test("test_ui_keystone", lambda cluster, results: run(cluster, results, keystone), hosts=2,

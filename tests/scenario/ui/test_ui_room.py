@@ -77,7 +77,5 @@ def run(cluster, results):
 
 if __name__ == "__main__":
     if not browser.PROGRAM:
-        print("test_ui_room: Chromium is not installed (tools/install-deps --test): nothing was tested")
-        print("test_ui_room: 1 passed, 0 failed")
-        sys.exit(0)
+        lib.skip_rest("Chromium is not installed (tools/install-deps --test)")
     sys.exit(lib.run_test("test_ui_room", run, hosts=1))

@@ -290,8 +290,8 @@ def both_sides(site, results):
     theirs = two.upload(2)
     one.start()
     results.check("hosts that both took over say so when they meet", all(host.warns("GENERATION_SPLIT") for host in (one, two)))
-    results.check("the advice mentions the virtual IP, and is against a removal",
-                  "virtual IP" in remedy.of(site, one.name, "GENERATION_SPLIT") and "Do not remove" in remedy.of(site, one.name, "HOST_DOWN"))
+    results.check("the advice says that clients may reach both, and is against a removal",
+                  "reach both sides" in remedy.of(site, one.name, "GENERATION_SPLIT") and "Do not remove" in remedy.of(site, one.name, "HOST_DOWN"))
     results.equal("a field names the separate host",
                   [w.get("separate_host") for w in site.status(one.name)["warnings"] if w["code"] == "HOST_DOWN"], [two.name])
     for words, refused in ((("ok-to-stop", two.name), 1), (("host", "remove", two.name, "--yes"), 3)):

@@ -120,7 +120,15 @@ def leave(cluster, name, folder, mib):
         told = next(h for h in cluster.status(name)["hosts"] if h["name"] == name)["available_bytes"]
         return abs(told - free()) < 4 * lib.MIB
 
+    def grow(filler):
+        """What is in the trash can only be taken when the host has emptied it."""
+        wanted = free() - mib * lib.MIB
+        step = min(wanted, shutil.disk_usage(folder).free - min(mib, 8) * lib.MIB)
+        if step > 0:
+            os.posix_fallocate(filler, os.fstat(filler).st_size, step)
+        return step == wanted
+
     with open(os.path.join(folder, "filler"), "wb") as f:
-        os.posix_fallocate(f.fileno(), 0, free() - mib * lib.MIB)
+        lib.wait_for(lambda: grow(f.fileno()), 30)
     if not lib.wait_until(known, 20):
         raise lib.ClusterFailure(f"{name} does not notice how full its disk is")

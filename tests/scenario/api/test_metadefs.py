@@ -474,7 +474,7 @@ def verbs(glance, admin, results):
 def stock_openstack(cluster, results):
     code, out, _ = lib.openstack(cluster, cluster.names()[0], "help", "image", "metadef", "namespace", "create")
     if code != 0 or "metadef" not in out:
-        results.note("this openstack command knows no metadata definitions")
+        results.skip("this openstack command knows no metadata definitions")
         return
 
     def good(*words, shows=None):

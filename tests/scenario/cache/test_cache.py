@@ -181,6 +181,8 @@ def body(cluster, results):
     other, _ = upload(cluster, results, others[0], "other")
     if clients.version_of("python3-glanceclient"):
         glance(cluster, results, third, image, other)
+    else:
+        results.skip("python3-glanceclient is not installed")
 
 
 if __name__ == "__main__":

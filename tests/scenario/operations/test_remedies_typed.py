@@ -271,7 +271,7 @@ def removed_host(site, results):
     remedy.follow(site, results, "use another one, or run", removed() and three.command("image", "list")[1], "host3")
     back("after a stale list")
     three.stop()
-    one.must("host", "remove", "host3", "--force", "--yes")
+    lib.wait_for(lambda: one.command("host", "remove", "host3", "--force", "--yes")[0] == 0, 30, 0.5)  # until its last report is too old
     remedy.follow(site, results, "removed from the cluster: run", logged(damage_log(three).start(), "removed from the cluster: run"), "host3")
     back("after a refused rejoin")
     three.kill()

@@ -29,7 +29,7 @@ def in_browser(cluster, results, b, disk, path, checksum):
     began = time.monotonic()
     page.press("Go on")
     me.check("the page says that there is no room", page.wait("/No host has room for more data/.test(document.querySelector('.up .note')?.innerText)", 30))
-    results.check("within 10 s", *busy.in_time(began, 10))
+    results.timely("within 10 s", *busy.in_time(began, 10))
     me.sees("Waits for room; it goes on by itself")
     me.picture("upload-no-room", narrow=True)
     empty(disk)
@@ -51,8 +51,8 @@ def by_command(cluster, results, disk, path, checksum):
     began = time.monotonic()
     refused = run(60)
     soon, took = busy.in_time(began, 10)
-    results.check("the command says within 10 s that there is no room", refused.returncode != 0 and "room" in refused.stdout and soon,
-                  f"{took}, {refused.returncode}: {refused.stdout}")
+    results.timely("the command says within 10 s that there is no room", soon, f"{took}, {refused.returncode}: {refused.stdout}",
+                   right=refused.returncode != 0 and "room" in refused.stdout)
     empty(disk)
     results.check("when there is room, the same command uploads the file", lib.wait_until(lambda: run(200).returncode == 0, 60, 1))
     results.equal("with the same data", image_named(cluster, "crowded-too")["checksum"], checksum)

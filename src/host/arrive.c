@@ -6,6 +6,7 @@
  * hosts.json has the hosts to tell, from the reply to the request to join. */
 #include "tessera/host/arrive.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/generation.h"
 #include "tessera/cluster/probes.h"
 
 enum {
@@ -26,6 +28,9 @@ struct arrive {
     struct local_host *h;
     json_t *hosts;
     size_t at; /* the host to tell next */
+    /* A follower has just named it, so it is told first. It may have moved, or be new. */
+    struct generation_contact leader;
+    pthread_mutex_t leader_lock; /* only the control thread changes it */
     struct timer timer;
     struct peer_call call;
     char *text; /* of the call; NULL: none is on its way */
@@ -46,10 +51,16 @@ static void on_announced(struct peer_call *call, int status, struct peer_bytes h
                          struct peer_bytes body)
 {
     struct arrive *a = call->arg;
-    (void)head, (void)body;
+    (void)body;
     free(a->text);
     a->text = NULL;
-    a->at += status != 0; /* that host does not lead, or does not answer */
+    if (status != 0) { /* that host does not lead, or does not answer */
+        json_auto_t *refusal = head.size > 0 ? json_parse(head.data, head.size) : NULL;
+        a->at += a->leader.id == 0;
+        pthread_mutex_lock(&a->leader_lock);
+        generation_contact_parse(json_obj(refusal, "leader_contact"), &a->leader);
+        pthread_mutex_unlock(&a->leader_lock);
+    }
 }
 
 static void tell(struct arrive *a)
@@ -63,7 +74,7 @@ static void tell(struct arrive *a)
                   h->addresses.peer_address, "raft_address", h->addresses.raft_address);
     a->text = tsr_need(head != NULL ? json_text(head, &size) : NULL);
     a->call = (struct peer_call){
-        .host_id = (uint64_t)json_int(host, "id", 0),
+        .host_id = a->leader.id != 0 ? a->leader.id : (uint64_t)json_int(host, "id", 0),
         .type = PEER_CONTROL,
         .head = {a->text, size},
         .timeout_ms = TELL_TIMEOUT_MS,
@@ -104,6 +115,7 @@ void arrive_prepare(struct local_host *h)
     }
     struct arrive *a = tsr_need(calloc(1, sizeof(*a)));
     *a = (struct arrive){.h = h, .hosts = hosts, .since_ms = loop_now_ms(h->env.control)};
+    pthread_mutex_init(&a->leader_lock, NULL);
     timer_init(&a->timer, h->env.control, on_timer);
     h->arrive = a;
 }
@@ -121,12 +133,25 @@ void arrive_free(struct local_host *h)
     if (h->arrive != NULL) {
         timer_stop(&h->arrive->timer);
         json_decref(h->arrive->hosts);
+        pthread_mutex_destroy(&h->arrive->leader_lock);
         free(h->arrive);
     }
 }
 
+static bool leader_address(struct arrive *a, uint64_t host_id, char *out, size_t size)
+{
+    pthread_mutex_lock(&a->leader_lock);
+    bool known =
+        host_id != 0 && a->leader.id == host_id && str_copy(out, size, a->leader.peer_address);
+    pthread_mutex_unlock(&a->leader_lock);
+    return known;
+}
+
 bool arrive_address(const struct local_host *h, uint64_t host_id, char *out, size_t size)
 {
+    if (h->arrive != NULL && leader_address(h->arrive, host_id, out, size)) {
+        return true;
+    }
     const json_t *hosts = h->arrive != NULL ? h->arrive->hosts : NULL;
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *host = json_array_get(hosts, i);

@@ -237,13 +237,33 @@ def recovered_host_moves(site, results):
     heals(results, [hosts[0], hosts[1].start(), hosts[2].start()], new)
 
 
+def make_leader(host):
+    lib.wait_for(lambda: "is already the leader" in host.command("leader", "transfer", host.name)[1], 60, 0.5)
+
+
+def leader_is_new(site, results):
+    """One host has joined with a wrong address, and another one has lost its log. Neither has heard of the present leader."""
+    one, _, three = site.cluster(3)
+    unheard = site.machine(advertise_address="127.0.0.99").start()
+    assert unheard.call("POST", "/v1/join-cluster", {"token": one.must("cluster", "token", "create")}).status < 300
+    unheard.kill(), three.stop()
+    new = site.machine().start()
+    new.join(one)
+    make_leader(new)
+    image = new.upload(1)
+    move(unheard, "127.0.0.1").start()
+    results.check("a host with a corrected address arrives", unheard.ready() and unheard.serves(image))
+    shutil.rmtree(three.data / "raft")
+    results.check("a host without its log rejoins", three.start().ready() and three.serves(image))
+
+
 def leader_has_moved(site, results):
     """The third host is off meanwhile, and loses its log. Only the follower can tell it where the leader is."""
     one, two, three = site.cluster(3)
     three.stop()
     move(one.kill(), "127.0.0.26").start().ready()
-    lib.wait_for(lambda: "is already the leader" in two.command("leader", "transfer", one.name)[1], 60, 0.5)
-    shutil.rmtree(os.path.join(three.data, "raft"))
+    make_leader(one)
+    shutil.rmtree(three.data / "raft")
     results.check("a host without its log rejoins", machines.await_voters(one, two, three.start()) and three.serves(one.upload(1)))
 
 
@@ -258,7 +278,7 @@ def both_move(site, results):
 SHORT = (unchanged, changed, good_host_runs, survivor_moves, leader_has_moved)
 LONG = (unchanged_after_more_boots, longer_and_cut, while_running, good_host_runs_out_of_reach, nobody_votes, both_go_back,
         before_the_second_host, before_the_witness, older_host_goes_back, older_host_goes_back_and_gets_ahead,
-        older_host_goes_back_and_boots_twice, older_host_stays, recovered_host_moves, both_move, only_expires_data)
+        older_host_goes_back_and_boots_twice, older_host_stays, recovered_host_moves, both_move, only_expires_data, leader_is_new)
 
 if __name__ == "__main__":
     named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]

@@ -33,11 +33,13 @@ def story(results, hosts, packages):
     shell("systemctl start tessera-backup; systemctl start tessera-backup; tessera backup verify '/srv/my backups'")
     results.equal("the unit keeps two backups, with secrets",
                   shell("for f in '/srv/my backups'/*.backup; do tessera backup show \"$f\" | grep -c '^secrets  *yes'; done").split(), ["1", "1"])
+    results.equal("its settings have the further retention", shell(". /etc/tessera/backup.conf; echo $KEEP_DAILY $KEEP_WEEKLY $KEEP_MONTHLY"), "1 1 1")
     results.equal("the status expects the next one", [(run["subject"], run["every_seconds"], run["error"]) for run in status()["runs"]],
                   [("/srv/my backups", 3600, None)])
     results.equal("the verification has its timer", shell("systemctl show -P ActiveState tessera-backup-verify.timer"), "active")
+    results.check("with the chosen time", "Sun *-*-* 04:11:00" in shell("systemctl show -P TimersCalendar tessera-backup-verify.timer"))
     shell("systemctl start tessera-backup-verify")
-    results.equal("and the status expects it weekly", [run["every_seconds"] for run in status()["runs"] if run["kind"] == "verify"], [7 * 86400])
+    results.equal("and the status expects the next one", [run["every_seconds"] for run in status()["runs"] if run["kind"] == "verify"], [8 * 86400])
     drop_in = re.search(r"```ini\n(.*?)```", "\n".join(manual.sections("offsite.md")["After each backup"]), re.S)[1]
     shell(f"cd /etc/systemd/system; mkdir -p tessera-backup.service.d; echo {shlex.quote(drop_in)} >tessera-backup.service.d/offsite.conf;"
           "touch /etc/tessera/restic.env; systemctl daemon-reload")

@@ -7,7 +7,9 @@ peer_listen = 127.0.0.1:8293
 raft_listen = 127.0.0.1:8294
 """
 BACKUP_VARIABLES = {"tessera_backup_directory": "/srv/my backups", "tessera_backup_keep": 2, "tessera_backup_every": "1h",
-                    "tessera_backup_calendar": "*:07", "tessera_backup_options": "--with-secrets --quiet"}
+                    "tessera_backup_calendar": "*:07", "tessera_backup_options": "--with-secrets --quiet",
+                    "tessera_backup_keep_daily": 1, "tessera_backup_keep_weekly": 1, "tessera_backup_keep_monthly": 1,
+                    "tessera_backup_verify_calendar": "Sun 04:11", "tessera_backup_verify_every": "8d"}
 MIRROR_PASSWORD = "a long password"
 
 

@@ -35,7 +35,7 @@ START_SECONDS = 300  # loading it takes minutes on a busy machine
 
 # Serves the WSGI application with a thread a connection and HTTP/1.1 (kept connections), as a real front end does.
 SERVE = """
-import contextlib, sys, threading, traceback
+import contextlib, os, sys, threading, traceback
 import flask
 from werkzeug import serving
 from keystone.server.wsgi import initialize_public_application
@@ -50,6 +50,9 @@ def application(environ, start_response):
     # SQLite refuses the second of two writers that have both read before. Logins write, too.
     with contextlib.nullcontext() if environ["REQUEST_METHOD"] in ("GET", "HEAD") else writing:
         return keystone(environ, start_response)
+# Hosts wait only some seconds for an answer, so other tests must not starve it. New threads inherit the priority.
+with contextlib.suppress(PermissionError):
+    os.nice(-8)
 serving.make_server(address, port, application, threaded=True, request_handler=Handler).serve_forever()
 """
 

@@ -28,7 +28,7 @@ struct arrive {
     struct local_host *h;
     json_t *hosts;
     size_t at; /* the host to tell next */
-    /* A follower has just named it, so it is told first. It may have moved, or be new. */
+    /* The leader that a follower has named. This host calls it next, as @hosts may be outdated. */
     struct generation_contact leader;
     pthread_mutex_t leader_lock; /* only the control thread changes it */
     struct timer timer;

@@ -29,6 +29,14 @@ def advises_survivor(cluster, name):
     return "SURVIVOR_OFF" in {note["code"] for note in cluster.status(name)["notes"]}
 
 
+def await_room(cluster, name):
+    """A host measures its room for images every two seconds, so it may get its vote back before it reports that room."""
+    def reported():
+        status = cluster.status(name)
+        return status["service"]["upload"]["answer"] == "yes" and all(host["available_bytes"] > BODY.size for host in status["hosts"])
+    lib.wait_for(reported, 30, 0.2)
+
+
 def get(cluster, path, token):
     with lib.Client(cluster, "host2") as client:
         return client.call("GET", path, token=token)
@@ -72,6 +80,7 @@ def restart(cluster, results, folders, case):
             empty(folders[disk])
         results.check("with room it gets its vote back", lib.wait_until(lambda: voters(cluster) == cluster.names(), 40, 0.2))
         results.check("its local socket works", lib.wait_until(lambda: remedy.on(cluster, "host2", "status").returncode == 0, 30))
+        await_room(cluster, "host1")
         new, before = client.create("new").json()["id"], cluster.status("host2")
         results.equal("an upload works", client.upload(new, lib.Body(2, 1000)).status, 204)
         results.check("the host stores its replica", lib.wait_until(lambda: manifests(cluster.status("host2")) > manifests(before), 90, 0.5))
@@ -114,7 +123,7 @@ def every_host(cluster, results):
             empty(folder)
         results.check("with room both vote", lib.wait_until(lambda: voters(cluster) == cluster.names() and cluster.await_ready(), 60, 0.2))
         with lib.Client(cluster, "host2") as client:
-            lib.wait_for(lambda: cluster.status("host2")["service"]["upload"]["answer"] == "yes", 30, 0.2)
+            await_room(cluster, "host2")
             results.equal("an upload works", client.upload(client.create("new").json()["id"], lib.Body(2, 1000)).status, 204)
 
 

@@ -104,6 +104,9 @@ static struct service_answer explain_upload(const struct service_facts *f)
     if (f->only_deaf_hosts) {
         return no("clients get to a host whose consensus port is blocked");
     }
+    if (f->commits_stall) {
+        return no("too few voters store changes: read the status on each of them");
+    }
     if (f->metadata_full) {
         return no("the metadata store has no room for new images");
     }

@@ -49,7 +49,8 @@ struct service_facts {
     bool full_host_in_use;                  /* clients get to a host that cannot commit */
     bool hung_host_in_use;                  /* clients get to a host whose disk hangs */
     bool deaf_host_in_use, only_deaf_hosts; /* clients get to a deaf host; and to no other one */
-    bool commits_hang; /* the disks of too many voters do, or those of all such hosts */
+    bool commits_hang;  /* the disks of too many voters do, or those of all such hosts */
+    bool commits_stall; /* entries wait in the log, whatever the cause */
     uint64_t images, images_unavailable;
     bool images_unknown; /* some may be unavailable, but they are not counted yet */
     bool images_denied;  /* some are only on hosts that may not open all of their files */

@@ -22,6 +22,7 @@
 enum {
     UPDATE_EVERY_MS = 2000,
     START_MS = 10000,      /* a host that starts or joins may need this long for its first quorum */
+    STALLED_MS = 8000,     /* a change that has waited so long is about to be refused */
     WRITE_REPLICAS = 2,    /* the setting's default, if the options do not have it */
     ROOM_PLENTY = 1 << 30, /* there is enough room while images of this size can be uploaded */
 };
@@ -31,6 +32,7 @@ struct service_watch {
     enum quorum quorum;
     bool had_quorum;
     uint64_t updated_ms, called_ms;
+    uint64_t committed, waits_since_ms; /* since when an entry waits behind that index, or 0 */
     /* what the log said last */
     enum service_level logged[SERVICE_ACTIONS];
     bool logged_no_quorum;
@@ -117,6 +119,25 @@ static void read_images(struct cluster *c, const struct live_tolerance *live,
     }
 }
 
+/* A voter that stores nothing still answers the leader, so the quorum holds. Its report would give
+ * the cause, but a firewall may keep that away. Then only the log shows that changes wait. */
+static bool commits_stall(struct cluster *c)
+{
+    struct service_watch *watch = c->status->service_watch;
+    struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
+    consensus_status(c->o.consensus, st);
+    uint64_t committed = st->applied_index + st->behind, now = cluster_now(c);
+    bool follows_log = st->ready && !st->log_full && !st->store_full && !st->installing;
+    if (!follows_log || committed >= st->last_index || committed != watch->committed) {
+        watch->waits_since_ms = 0;
+    } else if (watch->waits_since_ms == 0) {
+        watch->waits_since_ms = now;
+    }
+    watch->committed = committed;
+    free(st);
+    return watch->waits_since_ms != 0 && now - watch->waits_since_ms >= STALLED_MS;
+}
+
 static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
                                        const struct live_tolerance *live, const struct hosts *hosts,
                                        const json_t *warnings)
@@ -133,6 +154,7 @@ static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
         .superseded = health.superseded,
         .room = room.state,
         .skips_host = tolerance_flawed(t, FLAW_SKIPPED) != 0,
+        .commits_stall = commits_stall(c),
         .metadata_full = metadata_space_refuses(c),
         .metadata_awaited = t->count == 0,
         .hosts = host_set_size(image_hosts_up(c, t)),
@@ -140,7 +162,7 @@ static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
         .data_lost = count_warnings(warnings, WARNING_DATA_LOST) > 0,
     };
     if (facts.address == ADDRESS_NONE) {
-        facts.full_host_in_use = (t->image_hosts & t->up & ~t->writable) != 0;
+        facts.full_host_in_use = (image_hosts_up(c, t) & ~t->writable) != 0;
     } else if (facts.address == ADDRESS_HELD) {
         facts.full_host_in_use = health_cannot(c, c->o.self).commit;
     }

@@ -117,8 +117,8 @@ def lose(site, clients):
     """In the middle of the drain of host2, host1 dies for good. A new host takes its place; then the drain ends, and host2 goes, too."""
     setting = manual.command("settings.md", "tessera config set NAME VALUE")
     site.type("host3", setting, {"NAME": "replicas", "VALUE": "2"})  # else every host has every image, and nothing moves
+    lib.wait_for(lambda: all(len(row["replicas"]) == 2 for row in site.tessera("host3", "replica", "list")), 120, 1)
     site.type("host3", setting, {"NAME": "repair_mib_per_second", "VALUE": "2"})
-    lib.wait_for(lambda: all(len(row["replicas"]) == 2 for row in site.tessera("host3", "replica", "list")), 30, 0.3)
     before = images_left(site, "host3", "host2")
     drain = threading.Thread(target=retire, args=(site, "host3", "host2"))
     drain.start()

@@ -235,7 +235,7 @@ static void answered(struct fence_call *call)
     struct pair *p = container_of(call, struct pair, fencing.question);
     struct cluster_op *op = p->fencing.asker;
     p->fencing.asking = false;
-    if (!call->skipped) {
+    if (!call->skipped && !atomic_load(&call->canceled)) {
         take_answer(p, call);
     } else if (op != NULL && !p->c->closing) {
         ask_status(p, 0);
@@ -282,6 +282,8 @@ void fence_op_status(struct cluster_op *op)
     } else if (p->fencing.asker != NULL) {
         op_fail(op, TSR_EBUSY, "fence_hook is being tried already.");
     } else {
+        /* A call that is under way may have read the options before the operator changed them. */
+        atomic_store(&p->fencing.question.canceled, true);
         p->fencing.asker = op;
         ask_status(p, 0);
     }

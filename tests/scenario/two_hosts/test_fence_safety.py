@@ -102,6 +102,15 @@ def fabric_agent(lab, results):
     results.check("nor does the doctor", "FENCE_HOOK_FAILS" in said and "while the host runs" in said)
 
 
+def broken_during_a_call(lab, results):
+    """The hosts try a changed hook by themselves. That call has begun before the fault, so it cannot answer the operator's question."""
+    lab.write("", '#!/bin/sh\n[ ! -e "$0.fails" ] || exit 1\ntouch "$0.asks.$TESSERA_FENCE_HOST"\nsleep 1.5\n')
+    lib.wait_for(lambda: os.path.exists(lab.agent + ".asks.host2"), 60, 0.02)
+    lab.write(".fails", "")
+    said = remedy.on(lab, "host1", "doctor", "--config", os.path.join(lab.members[0].folder, "tesserad.conf")).stdout
+    results.check("the doctor tries the hook as it is now", "FENCE_HOOK_FAILS" in said, said.partition("\n")[0])
+
+
 def run_case(case):
     results = lib.Results(f"fence_safety, {case.__name__}")
     with Lab(2) as lab:
@@ -119,7 +128,7 @@ def main():
         results.skip(why)
         return results.close()
     children = []
-    for case in (false_off, cable_out, direct_cable, fabric_agent):  # they mostly wait, each in its own namespace
+    for case in (false_off, cable_out, direct_cable, fabric_agent, broken_during_a_call):  # they mostly wait, each in its own namespace
         if (pid := os.fork()) == 0:
             raise SystemExit(run_case(case))
         children.append(pid)

@@ -11,7 +11,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
-enum { PING_MS = 1000, LISTEN_MS = 10 };
+enum { PING_MS = 1000, LISTEN_MS = 10, ANSWER_COUNTS_MS = 5000 };
 
 struct host_roll_call {
     struct cluster_op *op;
@@ -26,8 +26,9 @@ struct host_roll_call {
 };
 
 struct roll_calls {
-    struct host_notes missed_ms; /* when each host last missed a roll call; 0: it answered */
-    uint64_t listened_ms;        /* the last roll call wanted answers to heartbeats from then on */
+    struct host_notes missed_ms;   /* when each host last missed a roll call; 0: it answered */
+    struct host_notes answered_ms; /* when each host last answered one without a quorum */
+    uint64_t listened_ms; /* the last roll call wanted answers to heartbeats from then on */
 };
 
 static uint64_t *missed_ms(struct cluster *c, const struct host_seen *host)
@@ -137,6 +138,7 @@ static void pinged_without_quorum(struct cluster *c, void *arg, int status, json
     (void)result;
     if (seen != NULL && !c->leader) {
         *missed_ms(c, seen) = status != 0 ? cluster_now(c) : 0;
+        *host_note(&c->probes->roll_calls->answered_ms, seen) = status == 0 ? cluster_now(c) : 0;
     }
 }
 
@@ -149,6 +151,13 @@ void roll_call_without_quorum(struct cluster *c)
                          (void *)(uintptr_t)host);
         }
     }
+}
+
+bool roll_call_answered(struct cluster *c, uint64_t host)
+{
+    const struct host_seen *seen = health_seen(c, host);
+    uint64_t at_ms = seen != NULL ? *host_note(&c->probes->roll_calls->answered_ms, seen) : 0;
+    return at_ms != 0 && cluster_now(c) - at_ms < ANSWER_COUNTS_MS;
 }
 
 bool roll_call_unheard(struct cluster *c, uint64_t host)

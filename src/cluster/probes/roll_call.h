@@ -14,6 +14,8 @@ bool roll_call_missed(struct cluster *c, uint64_t host);
 bool roll_call_unheard(struct cluster *c, uint64_t host);
 /* Asks the other hosts while no leader does. roll_call_missed has the outcome a moment later. */
 void roll_call_without_quorum(struct cluster *c);
+/* Whether @host has just answered such a call, at its data port. */
+bool roll_call_answered(struct cluster *c, uint64_t host);
 
 struct roll_calls *roll_calls_new(void); /* release it with free() */
 

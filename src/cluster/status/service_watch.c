@@ -94,24 +94,31 @@ static uint64_t image_hosts_up(struct cluster *c, const struct tolerance *t)
 }
 
 /* Without a quorum nobody records that a host is down, and the ports of one that hangs still
- * accept. So its replicas count only while it answers this host. */
+ * accept. So its replicas count only while it answers this host. A host that answers at its data
+ * port may be a source although its API is blocked, but nothing shows that its disks work. */
 static void read_images(struct cluster *c, const struct live_tolerance *live,
                         struct service_facts *facts)
 {
     struct tolerance t = live->t;
+    uint64_t possible = 0;
     t.serving |= health_cannot(c, c->o.self).serve ? 0 : image_hosts_up(c, &t) & ~t.up;
     for (size_t i = 0; i < t.count && facts->quorum == QUORUM_LOST; i++) {
         if (roll_call_missed(c, t.hosts[i].id)) {
             t.serving &= ~host_set_of(i);
+        } else if (roll_call_answered(c, t.hosts[i].id) &&
+                   fitness_allows(DUTY_SOURCE, t.hosts[i].flaws)) {
+            possible |= host_set_of(i) & ~t.serving;
         }
     }
     facts->images_unknown = !live->counted && (t.serving & ~t.hiding) != t.image_hosts;
     for (size_t i = 0; i < t.group_count; i++) {
         uint64_t holders = t.groups[i].whole & t.serving;
         facts->images += t.groups[i].count;
-        if ((tolerance_lacks(&t, &t.groups[i]) & LACK_HOST) != 0) {
+        bool lacks_host = (tolerance_lacks(&t, &t.groups[i]) & LACK_HOST) != 0;
+        bool hidden = facts->quorum != QUORUM_HELD && holders != 0 && (holders & ~t.hiding) == 0;
+        if (lacks_host && (t.groups[i].whole & possible) == 0) {
             facts->images_unavailable += t.groups[i].count;
-        } else if (facts->quorum != QUORUM_HELD && holders != 0 && (holders & ~t.hiding) == 0) {
+        } else if (lacks_host || hidden) {
             facts->images_unknown = true; /* nobody can record what was on a failed disk */
         } else if (holders != 0 && (holders & ~t.denied) == 0) {
             facts->images_denied = true;

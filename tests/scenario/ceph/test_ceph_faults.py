@@ -102,6 +102,7 @@ def half_done(story, results, command, pool):
     results.equal("a snapshot that is deleted while it is read back can be undeleted", (command.sync().returncode, command.hash(image)), (0, sha512(data)))
     command.delete(image)
 
+    assert settles(command, pool, set())  # a removal beside the upload would spring the next trap too early
     image = story.post(data)
     command.trap("export*", '$real "$@"; rm $here/trap; echo "kill -9 \\$PPID; exit 1" >$here/trap; exit 0')
     command.sync()

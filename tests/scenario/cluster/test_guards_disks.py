@@ -195,10 +195,29 @@ def down_after_its_disk(site, results):
     image = stored(three, 1)
     disk.unmount()
     struck(one, three, image)
+    reported(one, three)
     three.kill()
     until("the planner gives the host up", lambda: one.ready() and set(records(one, image)) - {"host3"})
     results.check("the record still names the host", "host3" in records(one, image), str(records(one, image)))
     refused(results, "the removal", one, ("host", "remove", "host3", "--yes"), image[0], "--lose-images")
+
+
+def back_with_its_disk(site, results):
+    """No leader knows of the failed disk, so the host leaves the image's record. Its replica is still the only one."""
+    one, two, three = site.cluster(3, **ONE_COPY, repair_after_ms="1s")
+    disk = Disk(three, "d1").alone()
+    image = stored(three, 1)
+    disk.unmount()
+    struck(one, three, image)
+    for host in (three, one, two):
+        host.kill()
+    one.start(), two.start()
+    until("the host leaves the record", lambda: one.ready() and "host3" not in records(one, image))
+    three.start()
+    until("the host is back", three.ready)
+    disk.mount()
+    results.check("the image gets a replica again", lib.wait_until(lambda: "present" in records(one, image).values(), 120, 0.5), str(records(one, image)))
+    results.check("and is served", one.call("GET", f"/v2/images/{image[0]}/file").data == image[1])
 
 
 def rotted_elsewhere(site, results):
@@ -345,7 +364,7 @@ def unmounting(story):
 
 def main():
     stories = [read_only_disk, unmounted_disk, rotted_elsewhere, pieces]
-    slow = [drained_pieces, second_disk, given_up_host, down_after_its_disk, forgotten_by_a_restore, failing_disk, hung_disk]
+    slow = [drained_pieces, second_disk, given_up_host, down_after_its_disk, back_with_its_disk, forgotten_by_a_restore, failing_disk, hung_disk]
     debian.own_mounts()
     chosen = [story for story in stories + slow if story.__name__ in sys.argv[1:]] or stories + (slow if lib.LONG else [])
     return machines.run("guards of failed disks", *map(unmounting, chosen))

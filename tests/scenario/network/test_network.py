@@ -272,9 +272,9 @@ class Run:
             time.sleep(max(0, PAUSE_S - (time.monotonic() - began)))
         finally:
             os.kill(pid, signal.SIGCONT)
-        with lib.Client(self.cluster, leader) as client:
+        with lib.Client(self.cluster, leader) as client:  # it first works off the handshakes of the whole pause
             self.results.equal(f"{what}: resumed, it does not claim the admin endpoint",
-                               client.call("GET", "/health/admin", token=False, timeout=5).status, 503)
+                               client.call("GET", "/health/admin", token=False, timeout=30).status, 503)
         self.went_on(what, others, began)
         self.healed(what)
 

@@ -10,6 +10,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
 #include "cluster/members/hosts.h"
+#include "cluster/probes/client_network.h"
 #include "cluster/probes/private.h"
 #include "cluster/probes/reach.h"
 #include "cluster/state.h"
@@ -49,7 +50,8 @@ static bool has_a_say(struct cluster *c, const struct host *host)
            (!c->leader || health_fresh(c, host->id));
 }
 
-bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_t host)
+/* @silent: no neighbour answers @host, which counts if no other image host can try it. */
+static bool is_missed(struct cluster *c, const struct hosts *hosts, uint64_t host, bool silent)
 {
     bool tried = false, alone = true;
     if (api_reached_by_clients(c, host)) {
@@ -74,7 +76,12 @@ bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_
     /* A firewall that has cost this host its quorum may drop clients too, and nobody can tell it.
      */
     bool shut_in = host == c->o.self && !state_ready(c) && reach_is_filtered(c, REACH_DATA);
-    return alone ? was_missed(c, host) || shut_in : tried;
+    return alone ? was_missed(c, host) || shut_in || silent : tried;
+}
+
+bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_t host)
+{
+    return is_missed(c, hosts, host, client_network_is_silent(c, host));
 }
 
 /* Only clients of the virtual IP are noticed, so without one nothing would end that memory. */
@@ -100,7 +107,7 @@ void api_reached_report(struct cluster *c, json_t *report)
     hosts_auto_t *hosts = NULL;
     if ((was_missed(c, self) || health_report(c, self)->verdicts[VERDICT_UNCONFIRMED]) &&
         hosts_read(c, &hosts) == 0) {
-        remember(c, api_reached_by_nobody(c, hosts, self));
+        remember(c, is_missed(c, hosts, self, false)); /* neighbours can be asked again */
     }
     if (was_missed(c, self)) {
         json_set_bool(report, "api_was_missed", true);

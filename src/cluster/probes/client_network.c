@@ -17,6 +17,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
 #include "cluster/probes/private.h"
+#include "cluster/state.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -199,4 +200,12 @@ enum client_network_state client_network_of(const struct host_report *report)
         return CLIENT_NETWORK_UNKNOWN;
     }
     return json_is_true(answers) ? CLIENT_NETWORK_ANSWERS : CLIENT_NETWORK_SILENT;
+}
+
+bool client_network_is_silent(struct cluster *c, uint64_t host)
+{
+    if (host == c->o.self) {
+        return c->probes->client_network->state == CLIENT_NETWORK_SILENT;
+    }
+    return state_ready(c) && client_network_of(health_report(c, host)) == CLIENT_NETWORK_SILENT;
 }

@@ -12,9 +12,11 @@ enum client_network_state {
 };
 
 struct client_network *client_network_new(void); /* release it with free() */
-/* Every host, with each report. @in_doubt: it fails to reach the API of a host that is up. */
+/* Every host, with each report. @in_doubt: nothing else shows that it is on that network. */
 void client_network_tick(struct cluster *c, bool in_doubt);
 void client_network_report(struct cluster *c, json_t *report);
 enum client_network_state client_network_of(const struct host_report *report);
+/* Whether no neighbour answers @host. Without a quorum, that is only known of this host. */
+bool client_network_is_silent(struct cluster *c, uint64_t host);
 
 #endif

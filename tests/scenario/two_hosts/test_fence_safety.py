@@ -111,6 +111,26 @@ def broken_during_a_call(lab, results):
     results.check("the doctor tries the hook as it is now", "FENCE_HOOK_FAILS" in said, said.partition("\n")[0])
 
 
+def survivor_without_vlan(lab, results):
+    """After a takeover, no other host can try the survivor's API. No client comes either."""
+    def says(answer, seconds):
+        return lib.wait_until(lambda: (lab.status(one.name) or {}).get("service", {}).get("address", {}).get("answer") == answer, seconds, 0.3)
+
+    one, two = lab.members
+    arm(lab)
+    two.process.kill()
+    cables(two, "down", "c")
+    lib.wait_for(lambda: any(takeovers(lab)) and (lab.status(one.name) or {}).get("ready") and says("yes", 1), 90, 0.2)
+    with lib.Client(lab, one.name) as client:  # this machine becomes its neighbour
+        client.call("GET", "/healthcheck", token=False)
+    results.check("an idle survivor has no doubt about its address", says("yes", 30) and not says("partly", 20))
+    netlab.run("ip", "link", "add", "name", "other", "arp", "off", "up", "type", "bridge")
+    netlab.run("ip", "link", "set", f"c{one.number}", netlab.BRIDGE, "other")
+    results.check("it notices that it has lost the clients' VLAN", says("partly", 60))
+    netlab.run("ip", "link", "set", f"c{one.number}", netlab.BRIDGE, "clients")
+    results.check("and that the VLAN is back", says("yes", 60))
+
+
 def run_case(case):
     results = lib.Results(f"fence_safety, {case.__name__}")
     with Lab(2) as lab:
@@ -128,7 +148,7 @@ def main():
         results.skip(why)
         return results.close()
     children = []
-    for case in (false_off, cable_out, direct_cable, fabric_agent, broken_during_a_call):  # they mostly wait, each in its own namespace
+    for case in (false_off, cable_out, direct_cable, fabric_agent, broken_during_a_call, survivor_without_vlan):  # they mostly wait
         if (pid := os.fork()) == 0:
             raise SystemExit(run_case(case))
         children.append(pid)

@@ -275,11 +275,20 @@ bool fault_may_hurt(struct sim_host *h)
            copies_survive(w, h->n, false);
 }
 
+/* A host that was rolled back may catch up, and still be refused by a follower that remembers it.
+ */
+static bool may_be_refused(const struct sim_host *h)
+{
+    enum { ALL_HAVE_MET_MS = 3000 };
+    return h->went_back && world_ms(h->w) - h->started_ms < ALL_HAVE_MET_MS;
+}
+
 /* Is the host that was hurt whole again? Looked at from time to time. */
 static void look_at_damage(void *arg)
 {
     struct world *w = arg;
-    if (w->damaged != 0 && !w->hosts[w->damaged].fragile && fault_all_run(w) &&
+    if (w->damaged != 0 && !w->hosts[w->damaged].fragile &&
+        !may_be_refused(&w->hosts[w->damaged]) && fault_all_run(w) &&
         (w->kind == RUN_BLIND_SPOTS ? check_formed(w) : check_settled(w))) {
         world_note(w, "host %u is whole again", w->damaged);
         w->hosts[w->damaged].rotten = false;

@@ -25,11 +25,19 @@ static int address_find(struct virtual_ip_net *net, const struct network *ip, co
                                    : 0;
 }
 
-/* The only other machine that the hosts know on the clients' network. */
 static struct network router(void)
 {
     struct network ip;
     tsr_assert(network_parse("192.0.2.1", &ip));
+    return ip;
+}
+
+enum { NEIGHBOURS = 3 }; /* the router and two clients */
+
+static struct network neighbour(unsigned number)
+{
+    struct network ip = router();
+    ip.bytes[NETWORK_ADDRESS - 2] ^= (uint8_t)number;
     return ip;
 }
 
@@ -38,9 +46,11 @@ static size_t address_neighbours(struct virtual_ip_net *net, const struct networ
                                  size_t room)
 {
     (void)net, (void)ip, (void)place;
-    tsr_assert(room > 0);
-    *out = router();
-    return 1;
+    tsr_assert(room >= NEIGHBOURS);
+    for (unsigned i = 0; i < NEIGHBOURS; i++) {
+        out[i] = neighbour(i);
+    }
+    return NEIGHBOURS;
 }
 
 static int address_probe(struct virtual_ip_net *net, const struct network *ip,
@@ -48,10 +58,12 @@ static int address_probe(struct virtual_ip_net *net, const struct network *ip,
                          const struct virtual_ip_question *question, struct err *err)
 {
     struct sim_host *h = host_of(net);
-    struct network other_machine = router();
     (void)place;
-    if (memcmp(ip->bytes, other_machine.bytes, sizeof(ip->bytes)) == 0) {
-        return address_on_network(h) ? err_set(err, TSR_EEXIST, "the router has it") : 0;
+    for (unsigned i = 0; i < NEIGHBOURS; i++) {
+        struct network other_machine = neighbour(i);
+        if (memcmp(ip->bytes, other_machine.bytes, sizeof(ip->bytes)) == 0) {
+            return address_on_network(h) ? err_set(err, TSR_EEXIST, "a neighbour has it") : 0;
+        }
     }
     bool outranked =
         address_here(h) && question->rank != VIRTUAL_IP_ONLOOKER && h->ip_demand > question->rank;

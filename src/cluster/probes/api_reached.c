@@ -81,7 +81,7 @@ static bool is_missed(struct cluster *c, const struct hosts *hosts, uint64_t hos
 
 bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_t host)
 {
-    return is_missed(c, hosts, host, client_network_is_silent(c, host));
+    return is_missed(c, hosts, host, host == c->o.self && client_network_seems_lost(c));
 }
 
 /* Only clients of the virtual IP are noticed, so without one nothing would end that memory. */

@@ -17,12 +17,12 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
 #include "cluster/probes/private.h"
-#include "cluster/state.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
 enum {
-    KNOWN_MAX = 4,                  /* of this host's own neighbours */
+    LISTED_MAX = 32,                /* of the kernel's neighbours */
+    KNOWN_MAX = 4,                  /* of these, that are asked in one round */
     CANDIDATES_MAX = 2 * KNOWN_MAX, /* with those of other hosts */
     QUESTIONS = 2,                  /* to one neighbour in its turn */
     MISSES_MIN = 2,
@@ -36,6 +36,10 @@ struct client_network {
     unsigned turn, misses; /* the turn passes on only after a miss */
     struct network known[KNOWN_MAX];
     size_t known_count;
+    size_t listed; /* the length of the kernel's list */
+    size_t first; /* where `known` begins in it; that moves on after each round without an answer */
+    size_t round_misses;
+    size_t silent; /* how many of that list are in such rounds, since an answer */
 };
 
 struct question {
@@ -44,10 +48,11 @@ struct question {
     struct endpoint_options o; /* a copy, because the settings may change meanwhile */
     bool has_whom;
     struct network whom;
+    size_t first;
     /* the outcome */
     bool can_ask, answered;
     struct network known[KNOWN_MAX];
-    size_t known_count, candidate_count;
+    size_t known_count, candidate_count, listed;
 };
 
 struct client_network *client_network_new(void)
@@ -59,13 +64,18 @@ struct client_network *client_network_new(void)
 /* The kernel also knows the virtual IP, from virtual_probe.c, but that is no further machine. */
 static void list_known(struct question *q, const struct virtual_ip_place *at)
 {
-    struct network all[KNOWN_MAX + 1];
+    struct network all[LISTED_MAX];
     size_t count = q->o.net->ops->neighbours(q->o.net, &q->o.ips[0], at, all, array_len(all));
-    for (size_t i = 0; i < count && q->known_count < KNOWN_MAX; i++) {
+    size_t others = 0;
+    for (size_t i = 0; i < count; i++) {
         if (memcmp(all[i].bytes, q->o.ips[0].bytes, NETWORK_ADDRESS) != 0) {
-            q->known[q->known_count++] = all[i];
+            all[others++] = all[i];
         }
     }
+    for (size_t i = 0; i < others && i < KNOWN_MAX; i++) {
+        q->known[q->known_count++] = all[((others > KNOWN_MAX ? q->first : 0) + i) % others];
+    }
+    q->listed = others;
 }
 
 static void question_run(struct work *work)
@@ -83,10 +93,24 @@ static void question_run(struct work *work)
     }
 }
 
+/* A round has one question to spare, because its first one still goes to the round before. */
+static void count_round(struct client_network *n, const struct question *q)
+{
+    if (q->answered || q->listed > n->listed) {
+        n->round_misses = n->silent = 0;
+    } else if (q->has_whom && ++n->round_misses > q->candidate_count) {
+        n->round_misses = 0;
+        n->first += KNOWN_MAX;
+        n->silent += KNOWN_MAX;
+    }
+    n->listed = q->listed;
+}
+
 static void take_outcome(struct client_network *n, const struct question *q)
 {
     memcpy(n->known, q->known, sizeof(n->known));
     n->known_count = q->known_count;
+    count_round(n, q);
     if (!q->can_ask) {
         n->state = CLIENT_NETWORK_UNKNOWN;
     } else if (q->answered) {
@@ -167,6 +191,7 @@ void client_network_tick(struct cluster *c, bool in_doubt)
                            .c = c,
                            .o = *o,
                            .has_whom = count > 0,
+                           .first = n->first,
                            .candidate_count = count};
     if (count > 0) {
         q->whom = candidates[n->turn % count];
@@ -202,10 +227,16 @@ enum client_network_state client_network_of(const struct host_report *report)
     return json_is_true(answers) ? CLIENT_NETWORK_ANSWERS : CLIENT_NETWORK_SILENT;
 }
 
-bool client_network_is_silent(struct cluster *c, uint64_t host)
+/* Hosts that are off stay in the kernel's list, so their silence alone means nothing. With IPv6,
+ * each may also be there with its link-local address. */
+bool client_network_seems_lost(struct cluster *c)
 {
-    if (host == c->o.self) {
-        return c->probes->client_network->state == CLIENT_NETWORK_SILENT;
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    const struct client_network *n = c->probes->client_network;
+    const struct endpoint_options *o = endpoint_network(c->o.endpoint);
+    if (o == NULL || n->state != CLIENT_NETWORK_SILENT || n->silent < n->listed) {
+        return false;
     }
-    return state_ready(c) && client_network_of(health_report(c, host)) == CLIENT_NETWORK_SILENT;
+    size_t machines = virtual_ip_v4(&o->ips[0]) ? n->listed : (n->listed + 1) / 2;
+    return machines >= cluster_load_get(c->o.load, hosts);
 }

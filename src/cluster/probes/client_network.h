@@ -16,7 +16,7 @@ struct client_network *client_network_new(void); /* release it with free() */
 void client_network_tick(struct cluster *c, bool in_doubt);
 void client_network_report(struct cluster *c, json_t *report);
 enum client_network_state client_network_of(const struct host_report *report);
-/* Whether no neighbour answers @host. Without a quorum, that is only known of this host. */
-bool client_network_is_silent(struct cluster *c, uint64_t host);
+/* Whether no neighbour answers this host, although they are more than the other hosts. */
+bool client_network_seems_lost(struct cluster *c);
 
 #endif

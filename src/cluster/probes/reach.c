@@ -200,13 +200,14 @@ static bool is_idle_survivor(struct cluster *c)
         api_reached_by_clients(c, c->o.self)) {
         return false;
     }
-    size_t count = cluster_load_get(c->o.load, hosts);
+    size_t count = cluster_load_get(c->o.load, hosts), others = 0, away = 0;
     for (const struct placement_host *h = hosts; h < hosts + count; h++) {
-        if (h->id != c->o.self && h->image_role && h->up && !reach_missed(c, h->id)) {
-            return false;
+        if (h->id != c->o.self && h->image_role) {
+            others++;
+            away += !h->up || reach_missed(c, h->id);
         }
     }
-    return count > 1;
+    return others > 0 && away == others;
 }
 
 void reach_probe(struct cluster *c)

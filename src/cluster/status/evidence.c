@@ -11,6 +11,7 @@
 #include "cluster/fitness/flaws.h"
 #include "cluster/lease.h"
 #include "cluster/probes/api_reached.h"
+#include "cluster/probes/client_network.h"
 #include "cluster/probes/data_path.h"
 #include "cluster/probes/reach.h"
 #include "tessera/model/warning.h"
@@ -42,9 +43,13 @@ void evidence_warnings(struct cluster *c, json_t *list, const struct hosts *host
         "host %s has the virtual IP, but no other host can connect to its API, and no client has "
         "lately",
         holder->name);
-    json_set_str(warning, "remedy",
-                 "Check the clients' network at each host, because the fault may be at either "
-                 "end. If it is at this one, run `tessera admin-endpoint move`.");
+    bool lost = holder->id == c->o.self && client_network_seems_lost(c);
+    json_set_str(
+        warning, "remedy",
+        lost ? "No machine on the clients' network answers this host, so check its VLAN. If "
+               "another image host runs, use `tessera admin-endpoint move` meanwhile."
+             : "Check the clients' network at each host, because the fault may be at either "
+               "end. If it is at this one, run `tessera admin-endpoint move`.");
 }
 
 /* --- from one entry host -------------------------------------------------------------------- */

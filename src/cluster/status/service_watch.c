@@ -135,9 +135,9 @@ static bool commits_stall(struct cluster *c)
     consensus_status(c->o.consensus, st);
     uint64_t committed = st->applied_index + st->behind, now = cluster_now(c);
     bool follows_log = st->ready && !st->log_full && !st->store_full && !st->installing;
-    if (!follows_log || committed >= st->last_index || committed != watch->committed) {
+    if (!follows_log || committed >= st->last_index) {
         watch->waits_since_ms = 0;
-    } else if (watch->waits_since_ms == 0) {
+    } else if (watch->waits_since_ms == 0 || committed != watch->committed) {
         watch->waits_since_ms = now;
     }
     watch->committed = committed;

@@ -6,7 +6,7 @@ import tempfile
 
 import lib
 from lib import netlab, remedy
-from lib.pair_lab import Lab
+from lib.pair_lab import IP4, Lab
 
 SLOW = True
 
@@ -121,14 +121,18 @@ def survivor_without_vlan(lab, results):
     two.process.kill()
     cables(two, "down", "c")
     lib.wait_for(lambda: any(takeovers(lab)) and (lab.status(one.name) or {}).get("ready") and says("yes", 1), 90, 0.2)
+    one.inside("ip", "neigh", "flush", "dev", "clients")
+    results.check("the silence of the dead host is no sign of a lost VLAN", not says("partly", 15))
     with lib.Client(lab, one.name) as client:  # this machine becomes its neighbour
         client.call("GET", "/healthcheck", token=False)
-    results.check("an idle survivor has no doubt about its address", says("yes", 30) and not says("partly", 20))
+    results.check("an idle survivor has no doubt about its address", says("yes", 30) and not says("partly", 10))
     netlab.run("ip", "link", "add", "name", "other", "arp", "off", "up", "type", "bridge")
     netlab.run("ip", "link", "set", f"c{one.number}", netlab.BRIDGE, "other")
     results.check("it notices that it has lost the clients' VLAN", says("partly", 60))
+    for gone in range(200, 208):
+        one.inside("ip", "neigh", "add", f"{IP4.rpartition('.')[0]}.{gone}", "lladdr", f"02:00:00:00:00:{gone:x}", "nud", "stale", "dev", "clients")
     netlab.run("ip", "link", "set", f"c{one.number}", netlab.BRIDGE, "clients")
-    results.check("and that the VLAN is back", says("yes", 60))
+    results.check("and that it is back, although most neighbours are gone", says("yes", 120))
 
 
 def run_case(case):

@@ -25,6 +25,7 @@
 #include "cluster/report.h"
 #include "cluster/send.h"
 #include "cluster/probes/api_reached.h"
+#include "cluster/probes/client_network.h"
 #include "cluster/probes/reach.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -410,7 +411,8 @@ static bool lets_turn_pass(const struct pair *p)
     if (f->back_ms != 0 && cluster_now(p->c) - f->back_ms < MARGIN_MS) {
         return true; /* the hosts are probably about to meet */
     }
-    if (f->turn == 0 && is_first(p) && p->other.fences && seems_shut_in(p)) {
+    if (f->turn == 0 && is_first(p) && p->other.fences &&
+        (seems_shut_in(p) || client_network_seems_lost(p->c))) {
         return true;
     }
     return f->turn == 0 && f->worst_link >= (is_first(p) ? LINK_LOST_PEER : LINK_LOST_CLIENTS);
@@ -447,9 +449,10 @@ static void take_turn(struct pair *p, uint64_t silent_ms)
     if (passes) {
         log_warn("cluster",
                  "this host %s, so it waits another %llu s before it switches the other host off",
-                 f->worst_link != LINK_LOST_NONE ? "lost a network link"
-                 : seems_shut_in(p)              ? "seems to be behind a firewall"
-                                                 : "gets answers again",
+                 f->worst_link != LINK_LOST_NONE   ? "lost a network link"
+                 : client_network_seems_lost(p->c) ? "seems to have lost the clients' VLAN"
+                 : seems_shut_in(p)                ? "seems to be behind a firewall"
+                                                   : "gets answers again",
                  (unsigned long long)((due_ms(p) > silent_ms ? due_ms(p) - silent_ms : 0) / 1000));
     } else if (!late) { /* otherwise the call could reach into the other host's turn */
         f->calling = true;

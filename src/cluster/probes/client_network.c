@@ -124,6 +124,11 @@ static void take_outcome(struct client_network *n, const struct question *q)
     }
 }
 
+static bool all_are_silent(const struct client_network *n)
+{
+    return n->state == CLIENT_NETWORK_SILENT && n->silent >= n->listed;
+}
+
 static void question_done(struct work *work)
 {
     struct question *q = container_of(work, struct question, work);
@@ -133,7 +138,7 @@ static void question_done(struct work *work)
     n->asking = false;
     if (n->in_doubt) {
         take_outcome(n, q);
-        bool settled = q->answered || !q->can_ask || n->state == CLIENT_NETWORK_SILENT;
+        bool settled = q->answered || !q->can_ask || all_are_silent(n);
         n->next_ms = cluster_now(c) + (settled ? AGAIN_MS : 0);
     }
     free(q);
@@ -234,7 +239,7 @@ bool client_network_seems_lost(struct cluster *c)
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     const struct client_network *n = c->probes->client_network;
     const struct endpoint_options *o = endpoint_network(c->o.endpoint);
-    if (o == NULL || n->state != CLIENT_NETWORK_SILENT || n->silent < n->listed) {
+    if (o == NULL || !all_are_silent(n)) {
         return false;
     }
     size_t machines = virtual_ip_v4(&o->ips[0]) ? n->listed : (n->listed + 1) / 2;

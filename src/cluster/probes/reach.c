@@ -190,17 +190,18 @@ static bool misses_an_api(struct cluster *c)
     return false;
 }
 
-/* The last image host has the virtual IP, and no other one can try it. While no client comes, only
- * its neighbours show whether it is still on their network. */
-static bool is_idle_survivor(struct cluster *c)
+/* No other image host can try this one, so only its neighbours show whether it is still on their
+ * network. That matters if it has the virtual IP and no client comes, or before it fences. */
+static bool is_unproven_survivor(struct cluster *c)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     enum address_state address = endpoint_seen(c->o.endpoint);
-    if ((address != ADDRESS_HELD && address != ADDRESS_BORROWED) ||
-        api_reached_by_clients(c, c->o.self)) {
+    size_t count = cluster_load_get(c->o.load, hosts), others = 0, away = 0;
+    bool holds = address == ADDRESS_HELD || address == ADDRESS_BORROWED;
+    bool may_fence = count == 2 && !state_ready(c);
+    if (!may_fence && (!holds || api_reached_by_clients(c, c->o.self))) {
         return false;
     }
-    size_t count = cluster_load_get(c->o.load, hosts), others = 0, away = 0;
     for (const struct placement_host *h = hosts; h < hosts + count; h++) {
         if (h->id != c->o.self && h->image_role) {
             others++;
@@ -214,7 +215,8 @@ void reach_probe(struct cluster *c)
 {
     struct reach *reach = c->probes->reach;
     uint64_t now = cluster_now(c);
-    client_network_tick(c, misses_an_api(c) || virtual_probe_in_doubt(c) || is_idle_survivor(c));
+    client_network_tick(c,
+                        misses_an_api(c) || virtual_probe_in_doubt(c) || is_unproven_survivor(c));
     if (!state_ready(c) && state_contact_ms(c) != 0 && now - state_contact_ms(c) >= MISSED_MS) {
         reach->apart_ms = now;
     }

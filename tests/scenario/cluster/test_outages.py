@@ -116,9 +116,7 @@ def large_packets_lost(lab):
 
 
 def client_vlan_lost(lab):
-    """The port moves to a bridge of its own. This machine, which plays the clients, must not answer ARP there."""
-    netlab.run("ip", "link", "add", "name", "other", "arp", "off", "up", "type", "bridge")
-    netlab.run("ip", "link", "set", f"c{lab.member(lab.victim).number}", netlab.BRIDGE, "other")
+    lab.lose_client_vlan(lab.victim)
 
 
 def api_port_dropped(lab):

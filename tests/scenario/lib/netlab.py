@@ -290,6 +290,11 @@ class NetCluster(lib.Cluster):
     def client_port(self, name, up):
         run("ip", "link", "set", f"c{self.member(name).number}", "up" if up else "down")
 
+    def lose_client_vlan(self, name):
+        """The port moves to a bridge of its own. This machine, which plays the clients, must not answer ARP there."""
+        run("ip", "link", "add", "name", "other", "arp", "off", "up", "type", "bridge")
+        run("ip", "link", "set", f"c{self.member(name).number}", BRIDGE, "other")
+
     def relay(self, seed, delay_s, twice=0.0, lost=0.0):
         """From now on, a Relay carries what the hosts say to each other, until heal()."""
         ports = [f"p{member.number}" for member in self.members]

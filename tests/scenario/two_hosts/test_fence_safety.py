@@ -111,6 +111,21 @@ def broken_during_a_call(lab, results):
     results.check("the doctor tries the hook as it is now", "FENCE_HOOK_FAILS" in said, said.partition("\n")[0])
 
 
+def become_neighbour(lab, member):
+    with lib.Client(lab, member.name) as client:
+        client.call("GET", "/healthcheck", token=False)
+
+
+def both_vlans_lost(lab, results):
+    one, two = lab.members
+    arm(lab, one, two)
+    become_neighbour(lab, one)
+    lab.lose_client_vlan(one.name)
+    netlab.run("ip", "link", "set", f"p{one.number}", "no" + netlab.BRIDGE)
+    lib.wait_for(lambda: any(takeovers(lab)), 90, 0.2)
+    results.equal("the healthy host switches off the one that only has its carrier left", (fenced(lab), takeovers(lab)), ([one.name], [0, 1]))
+
+
 def survivor_without_vlan(lab, results):
     """After a takeover, no other host can try the survivor's API. No client comes either."""
     def says(answer, seconds):
@@ -123,11 +138,9 @@ def survivor_without_vlan(lab, results):
     lib.wait_for(lambda: any(takeovers(lab)) and (lab.status(one.name) or {}).get("ready") and says("yes", 1), 90, 0.2)
     one.inside("ip", "neigh", "flush", "dev", "clients")
     results.check("the silence of the dead host is no sign of a lost VLAN", not says("partly", 15))
-    with lib.Client(lab, one.name) as client:  # this machine becomes its neighbour
-        client.call("GET", "/healthcheck", token=False)
+    become_neighbour(lab, one)
     results.check("an idle survivor has no doubt about its address", says("yes", 30) and not says("partly", 10))
-    netlab.run("ip", "link", "add", "name", "other", "arp", "off", "up", "type", "bridge")
-    netlab.run("ip", "link", "set", f"c{one.number}", netlab.BRIDGE, "other")
+    lab.lose_client_vlan(one.name)
     results.check("it notices that it has lost the clients' VLAN", says("partly", 60))
     for gone in range(200, 208):
         one.inside("ip", "neigh", "add", f"{IP4.rpartition('.')[0]}.{gone}", "lladdr", f"02:00:00:00:00:{gone:x}", "nud", "stale", "dev", "clients")
@@ -152,7 +165,7 @@ def main():
         results.skip(why)
         return results.close()
     children = []
-    for case in (false_off, cable_out, direct_cable, fabric_agent, broken_during_a_call, survivor_without_vlan):  # they mostly wait
+    for case in (false_off, cable_out, direct_cable, fabric_agent, broken_during_a_call, both_vlans_lost, survivor_without_vlan):  # they mostly wait
         if (pid := os.fork()) == 0:
             raise SystemExit(run_case(case))
         children.append(pid)

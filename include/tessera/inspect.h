@@ -91,6 +91,8 @@ struct inspect_verdict {
     uint64_t missing_bytes;
     /* It certainly lacks its end. Of a raw disk that is never certain. */
     bool cut_off;
+    /* It ends within its last cluster or grain. A whole disk may, and so does one cut there. */
+    bool may_go_on;
     /* QEMU cannot open the disk, so no release of Nova or Cinder can use it. inspect_nova says why.
      */
     bool unreadable;

@@ -15,6 +15,7 @@ struct outcome {
     const struct member *first;
     struct sums joined, unpacked;
     bool has_tables, cut_short; /* its own tables say where it ends; it ends before that */
+    bool may_go_on;             /* as in inspect_verdict */
     struct err flaw;            /* why the inspection refuses data that shows its format */
 };
 
@@ -261,7 +262,7 @@ static bool end_is_certain(const struct contents *c, const struct outcome *o,
                            const struct ovf_file *file, const struct member *last, uint64_t full)
 {
     return file->size >= 0 || last->size < full || o->first->compression != UNPACK_NONE ||
-           o->has_tables || ova_manifest_algos(&c->manifest, &last->name) != 0;
+           (o->has_tables && !o->may_go_on) || ova_manifest_algos(&c->manifest, &last->name) != 0;
 }
 
 /* *@first_out stays NULL if the file has no chunks. */
@@ -616,6 +617,7 @@ static struct outcome finish_disk(struct contents *c)
     bool shows_format = strcmp(inspect_disk_format(d->inspect), "raw") != 0;
     if (rv == 0) {
         o.has_tables = shows_format;
+        o.may_go_on = inspect_verdict(d->inspect)->may_go_on;
         o.cut_short = inspect_verdict(d->inspect)->missing_bytes > 0;
     } else if (shows_format) {
         o.flaw = why;

@@ -25,6 +25,13 @@ static void expect(struct inspect_extent *e, uint64_t offset, uint64_t least, ui
     }
 }
 
+static void expect_compressed(struct inspect_extent *e, uint64_t offset, uint64_t most)
+{
+    if (offset < PLACE_MAX && offset + most > e->compressed_end) {
+        e->compressed_end = offset + most;
+    }
+}
+
 /* --- the tables that are still to come: a heap by offset ------------------------------------ */
 
 static void table_add(struct inspect *i, uint64_t offset, uint64_t count, uint32_t width,
@@ -129,7 +136,10 @@ static void qcow2_l2_entry(struct inspect *i, const uint8_t *entry)
     uint64_t value = inspect_be(entry, 8), bits = inspect_be(i->head + 20, 4);
     bool compressed = (value >> 62 & 1) != 0, zeros = (value & 1) != 0;
     if (compressed) {
-        expect(&i->extent, value & ((UINT64_C(1) << (70 - bits)) - 1), 1, 1);
+        uint64_t offset = value & ((UINT64_C(1) << (70 - bits)) - 1);
+        uint64_t sectors = 1 + (value >> (70 - bits) & ((UINT64_C(1) << (bits - 8)) - 1));
+        expect(&i->extent, offset, 1, 1);
+        expect_compressed(&i->extent, offset - offset % INSPECT_SECTOR, sectors * INSPECT_SECTOR);
     } else if (!zeros) {
         qcow2_cluster(i, entry);
     }
@@ -170,6 +180,8 @@ static void vmdk_grain(struct inspect *i, const uint8_t *entry)
     uint64_t sector = inspect_le(entry, 4);
     if (sector > 1) { /* 1 stands for zeros */
         expect(&i->extent, sector * INSPECT_SECTOR, 1, i->extent.unit);
+        expect_compressed(&i->extent, sector * INSPECT_SECTOR,
+                          inspect_le(i->head + 20, 8) * INSPECT_SECTOR);
     }
 }
 
@@ -355,6 +367,7 @@ void inspect_extent_finish(struct inspect *i, uint64_t size)
         expect_last_block(e, e->last_block, e->unit, i->virtual_size);
     }
     i->verdict.cut_off = e->least > size;
+    i->verdict.may_go_on = e->usual > size || e->compressed_end > size;
     if (i->verdict.cut_off || (e->least == 0 && e->usual > size)) {
         i->verdict.missing_bytes = e->usual - size;
     }

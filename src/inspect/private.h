@@ -90,6 +90,7 @@ struct inspect_table {
 struct inspect_extent {
     uint64_t least;               /* a shorter image is certainly cut off */
     uint64_t usual;               /* where the last thing that the tables name ends */
+    uint64_t compressed_end;      /* where the farthest compressed cluster or grain may end */
     uint64_t unit;                /* the size of a cluster, grain or block */
     uint64_t last_block;          /* vhdx: the offset of the farthest block */
     uint64_t at;                  /* the bytes before this have gone by */

@@ -301,9 +301,21 @@ def other_archives(d, folder):
         "a hole of 2 GiB beside the disk": Case(sparse_tar("swap", 2 << 30, b"\1" * 512) + tar(qcow2), None, "too much besides")}
 
 
+def last_chunks(d, folder):
+    """Neither a size nor a manifest says whether another chunk follows, so the disk's own tables must."""
+    def in_one_chunk(data):
+        return tar(("vm.ovf", ovf(("d", {"chunkSize": len(data)}))), *chunks("d", data, len(data)))
+
+    cases = {}
+    for what, disk in (("qcow2", d["qcow2"]), ("compressed qcow2", Disk(converted(folder, "qcow2", "-c"), "qcow2")), ("vmdk", d["vmdk"])):
+        cases[f"a {what} that fills its last chunk"] = Case(in_one_chunk(disk.data), disk, None, UEFI)
+        cases[f"a {what} without the end of its last cluster"] = Case(in_one_chunk(disk.data.rstrip(b"\0")[:-9]), None, "is the last chunk")
+    return cases
+
+
 def table(disks, folder):
     return {**appliances(disks), **described_disks(disks), **checksum_lists(disks), **second_disks(disks), **no_disks(disks),
-            **split_disks(disks), **other_archives(disks, folder)}
+            **split_disks(disks), **last_chunks(disks, folder), **other_archives(disks, folder)}
 
 
 class Appliance:

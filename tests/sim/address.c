@@ -173,8 +173,15 @@ void address_make(struct sim_host *h)
     h->ip_pool = sim_pool_new(h->w->sim, h->n, 1, 20, 3000);
 }
 
+static bool resumes_as_survivor(const struct sim_host *h, uint64_t at_ms)
+{
+    enum { FIRST_PROBE_MS = 500 };
+    return h->ip_rank == VIRTUAL_IP_SURVIVOR && at_ms < h->started_ms + FIRST_PROBE_MS;
+}
+
 /* The last resort does not know when the others are about to set the address. So both may ask at
- * the same moment and hear nobody, but then it must yield. */
+ * the same moment and hear nobody, but then it must yield. Nor do two survivors that restart
+ * together. */
 void check_address(struct world *w)
 {
     struct sim_host *first = NULL;
@@ -186,8 +193,10 @@ void check_address(struct world *w)
             continue;
         }
         h->ip_shared_ms = h->ip_shared_ms != 0 ? h->ip_shared_ms : world_ms(w);
-        bool yields =
-            h->ip_rank == VIRTUAL_IP_LAST_RESORT || first->ip_rank == VIRTUAL_IP_LAST_RESORT;
+        bool yields = h->ip_rank == VIRTUAL_IP_LAST_RESORT ||
+                      first->ip_rank == VIRTUAL_IP_LAST_RESORT ||
+                      (resumes_as_survivor(h, h->ip_shared_ms) &&
+                       resumes_as_survivor(first, h->ip_shared_ms));
         if (!yields || world_ms(w) - h->ip_shared_ms > YIELD_MS) {
             world_fail(w, "hosts %u and %u both have the virtual IP", first->n, n);
         }

@@ -108,6 +108,26 @@ void story_address_ranks(struct world *w)
     story_expect(w, address_here(higher) && !address_here(lower));
 }
 
+/* The hosts cannot talk, so each is the survivor. They restart at the same moment, and both may
+ * find the address free. Soon exactly one has it, and keeps it. */
+void story_two_survivors(struct world *w)
+{
+    struct sim_host *one = begin(w), *other = other_of(one);
+    net_cut(w, 1, 2, true);
+    net_cut(w, 2, 1, true);
+    world_for(w, 10000);
+    host_crash(other, SIM_FS_KILL);
+    interrupt(one, GAP_KILL, 5000);
+    host_start(other);
+    world_for(w, 8000);
+    story_expect(w, survivor_serves(one->cluster) && survivor_serves(other->cluster));
+    struct sim_host *keeper = address_here(one) ? one : other;
+    for (unsigned waited = 0; waited < GAP_MS; waited += LOOK_MS) {
+        story_expect(w, address_here(keeper) && !address_here(other_of(keeper)));
+        world_for(w, LOOK_MS);
+    }
+}
+
 static void note_end(void *ended)
 {
     *(bool *)ended = true;

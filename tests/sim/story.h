@@ -77,6 +77,7 @@ void story_warn_of_address(const struct sim_host *h, json_t *warnings);
 /* stories_survivor.c */
 void story_survivor_gaps(struct world *w);
 void story_address_ranks(struct world *w);
+void story_two_survivors(struct world *w);
 void story_only_copy(struct world *w);
 void story_restarts_in_turn(struct world *w);
 

@@ -217,7 +217,9 @@ static void job_done(struct work *work)
     }
     bool reported =
         (e->h.taken >= TAKEN_REPORTED) != (taken >= TAKEN_REPORTED) || e->h.trouble != trouble;
-    if (reported && e->changed != NULL && !e->closing) {
+    /* Otherwise the leader could move the role to a host whose loan is over. */
+    bool gave_back = e->job == HOLDING_DROP && e->status == 0 && holding_is_borrower(&e->h);
+    if ((reported || gave_back) && e->changed != NULL && !e->closing) {
         e->changed(e->changed_arg);
     }
     endpoint_step(e);

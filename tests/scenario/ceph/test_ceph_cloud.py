@@ -221,7 +221,8 @@ def qcow2(site, results):
     image, before = site.stack.image(MEBIBYTES), site.traffic()
     server = site.nova.create(image)
     results.equal("a qcow2 boots from a copy", (site.nova.boots(server), site.parent(f"vms/{server}_disk"), image in site.pool()), (1, None, False))
-    results.check("its download is counted", site.traffic() - before > MEBIBYTES * lib.MIB)
+    passed = site.traffic() - before  # a cache gets the first chunk compressed, which saves up to 1 MiB
+    results.check("its download is counted", passed > (MEBIBYTES - 1) * lib.MIB, f"{passed} bytes")
     snapshot = site.snapshot("the snapshot of a copy", server)
     site.nova.delete(server)
     site.nova.delete(site.clones("that snapshot boots as a clone", site.nova.create(snapshot), snapshot, 2))

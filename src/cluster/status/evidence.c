@@ -44,10 +44,13 @@ void evidence_warnings(struct cluster *c, json_t *list, const struct hosts *host
         "lately",
         holder->name);
     bool lost = holder->id == c->o.self && client_network_seems_lost(c);
+    hosts_each(other, hosts) { /* the address could move there */
+        lost = lost && (other == holder || other->role != HOST_IMAGE || other->state != HOST_UP);
+    }
     json_set_str(
         warning, "remedy",
-        lost ? "No machine on the clients' network answers this host, so check its VLAN. If "
-               "another image host runs, use `tessera admin-endpoint move` meanwhile."
+        lost ? "No machine on the clients' network answers this host. Check its VLAN, or "
+               "bring another image host back."
              : "Check the clients' network at each host, because the fault may be at either "
                "end. If it is at this one, run `tessera admin-endpoint move`.");
 }

@@ -39,7 +39,7 @@ struct client_network {
     size_t listed; /* the length of the kernel's list */
     size_t first; /* where `known` begins in it; that moves on after each round without an answer */
     size_t round_misses;
-    size_t silent; /* how many of that list are in such rounds, since an answer */
+    size_t silent; /* how many of them were asked in vain since the last answer */
 };
 
 struct question {

@@ -14,6 +14,7 @@
 #include "cluster/probes/client_network.h"
 #include "cluster/probes/data_path.h"
 #include "cluster/probes/reach.h"
+#include "cluster/state.h"
 #include "tessera/model/warning.h"
 #include "tessera/cluster/tolerance.h"
 
@@ -45,7 +46,8 @@ void evidence_warnings(struct cluster *c, json_t *list, const struct hosts *host
         holder->name);
     bool lost = holder->id == c->o.self && client_network_seems_lost(c);
     hosts_each(other, hosts) { /* the address could move there */
-        lost = lost && (other == holder || other->role != HOST_IMAGE || other->state != HOST_UP);
+        bool is_up = other != holder && other->role == HOST_IMAGE && other->state == HOST_UP;
+        lost = lost && !(is_up && state_ready(c));
     }
     json_set_str(
         warning, "remedy",

@@ -40,6 +40,7 @@ struct virtual_ip_place {
     bool link_scope; /* ARP on the interface ignores addresses with the scope "host" */
     bool ethernet;   /* neighbours there remember addresses for a while */
     uint8_t mac[MAC_BYTES];
+    struct network own; /* the interface's other address in the network; zero if `alone` */
 };
 
 /* Both ends of a TCP connection, like "10.0.0.10:9292". */
@@ -61,6 +62,9 @@ struct virtual_ip_question {
     uint16_t port;  /* a host with the address accepts TCP connections there; 0: unknown */
     enum virtual_ip_rank rank; /* of the host that asks */
     bool demands;              /* a host that answers shall yield if its rank is lower */
+    /* The address is a neighbour's, and this host does not want it. A machine that boots would
+     * give up its address if it heard a probe for duplicates (RFC 4862, 5.4.3, and RFC 5227). */
+    bool ordinary;
 };
 
 struct virtual_ip_net;

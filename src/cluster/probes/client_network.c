@@ -17,6 +17,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
 #include "cluster/probes/private.h"
+#include "cluster/state.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -82,7 +83,7 @@ static void question_run(struct work *work)
 {
     struct question *q = container_of(work, struct question, work);
     struct virtual_ip_net *net = q->o.net;
-    const struct virtual_ip_question question = {.times = QUESTIONS};
+    const struct virtual_ip_question question = {.times = QUESTIONS, .ordinary = true};
     struct virtual_ip_place at;
     struct err err = {0};
     q->can_ask = net->ops->find(net, &q->o.ips[0], q->o.interface, &at, &err) == 0 && at.ethernet;
@@ -140,6 +141,10 @@ static void question_done(struct work *work)
         take_outcome(n, q);
         bool settled = q->answered || !q->can_ask || all_are_silent(n);
         n->next_ms = cluster_now(c) + (settled ? AGAIN_MS : 0);
+        /* Without a quorum this host may soon fence, so the next question waits for no tick. */
+        if (!settled && q->has_whom && !c->closing && !state_ready(c)) {
+            client_network_tick(c, true);
+        }
     }
     free(q);
     cluster_unpend(c);
@@ -165,6 +170,9 @@ static size_t list_candidates(struct cluster *c, struct network out[CANDIDATES_M
         add_candidate(out, &count, &n->known[i]);
     }
     for (size_t i = 0; i < health_count(c); i++) {
+        if (health_at(c, i)->id == c->o.self) {
+            continue; /* its report may still name those of the round before */
+        }
         const json_t *named = json_arr(health_at(c, i)->report.json, "neighbours");
         for (size_t k = 0; k < json_array_size(named); k++) {
             const char *text = json_string_value(json_array_get(named, k));

@@ -197,7 +197,12 @@ static bool listen_for(struct asking *a, int64_t ms, const uint8_t *awaited)
 static bool is_answered(struct asking *a, const uint8_t *to, const uint8_t *candidate)
 {
     struct neighbours_packet p;
-    neighbours_write_check(&p, a->ip, a->place->mac, to);
+    if (a->question->ordinary && virtual_ip_v4(a->ip)) { /* the check of IPv6 is ordinary anyway */
+        neighbours_write_request(&p, a->ip, a->place);
+        memcpy(p.to, to, MAC_BYTES);
+    } else {
+        neighbours_write_check(&p, a->ip, a->place->mac, to);
+    }
     return !wire_send(a->fd, &p, a->place) || listen_for(a, WAIT_MS, candidate);
 }
 
@@ -266,7 +271,11 @@ static int ask_all(struct asking *a, struct err *err)
 {
     struct neighbours_packet p;
     size_t refuted = 0;
-    neighbours_write_question(&p, a->ip, a->place->mac);
+    if (a->question->ordinary) {
+        neighbours_write_request(&p, a->ip, a->place);
+    } else {
+        neighbours_write_question(&p, a->ip, a->place->mac);
+    }
     for (unsigned asked = 0; asked < a->question->times; asked++) {
         if (!wire_send(a->fd, &p, a->place)) {
             return wire_failed(a->place, err);

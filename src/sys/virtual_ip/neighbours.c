@@ -107,16 +107,23 @@ void neighbours_write_claim(struct neighbours_packet *out, const struct network 
     }
 }
 
+/* For the solicited-node group of @ip (RFC 4291, 2.7.1). */
+static void solicit_group(struct neighbours_packet *out, const struct network *ip,
+                          const uint8_t *source, const uint8_t *mac)
+{
+    uint8_t group[NETWORK_ADDRESS] = {0xff, 2, [11] = 1, [12] = 0xff};
+    memcpy(group + 13, ip->bytes + 13, 3);
+    nd_write(out, SOLICITATION, source, group, ip->bytes, mac);
+}
+
 void neighbours_write_question(struct neighbours_packet *out, const struct network *ip,
                                const uint8_t mac[MAC_BYTES])
 {
     static const uint8_t nobody[NETWORK_ADDRESS];
-    uint8_t group[NETWORK_ADDRESS] = {0xff, 2, [11] = 1, [12] = 0xff};
     if (virtual_ip_v4(ip)) {
         arp_write(out, mac, nobody, ip->bytes + V4_AT);
     } else {
-        memcpy(group + 13, ip->bytes + 13, 3);
-        nd_write(out, SOLICITATION, nobody, group, ip->bytes, NULL);
+        solicit_group(out, ip, nobody, NULL);
     }
 }
 
@@ -128,6 +135,18 @@ static void link_local_of(const uint8_t mac[MAC_BYTES], uint8_t out[NETWORK_ADDR
     memcpy(out + 8, mac, 3);
     memcpy(out + 13, mac + 3, 3);
     out[8] ^= 2;
+}
+
+void neighbours_write_request(struct neighbours_packet *out, const struct network *ip,
+                              const struct virtual_ip_place *place)
+{
+    uint8_t source[NETWORK_ADDRESS];
+    if (virtual_ip_v4(ip)) {
+        arp_write(out, place->mac, place->own.bytes + V4_AT, ip->bytes + V4_AT);
+    } else {
+        link_local_of(place->mac, source);
+        solicit_group(out, ip, source, place->mac);
+    }
 }
 
 void neighbours_write_check(struct neighbours_packet *out, const struct network *ip,

@@ -23,6 +23,9 @@ void neighbours_write_question(struct neighbours_packet *out, const struct netwo
 /* Builds the same question for the machine at @to alone. Pure. */
 void neighbours_write_check(struct neighbours_packet *out, const struct network *ip,
                             const uint8_t mac[MAC_BYTES], const uint8_t to[MAC_BYTES]);
+/* Builds "Who has @ip?" as the kernel asks it, from an address of @place. Pure. */
+void neighbours_write_request(struct neighbours_packet *out, const struct network *ip,
+                              const struct virtual_ip_place *place);
 /* Builds "A host of @rank wants @ip", for the machine at @to. Only Tessera understands it. Pure. */
 void neighbours_write_demand(struct neighbours_packet *out, const struct network *ip,
                              const uint8_t mac[MAC_BYTES], const uint8_t to[MAC_BYTES],

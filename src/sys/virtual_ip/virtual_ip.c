@@ -45,9 +45,10 @@ void virtual_ip_text(const struct network *ip, char out[VIRTUAL_IP_TEXT])
 
 struct scan {
     const struct network *ip;
-    int only;      /* the interface to use; 0: any */
-    int neighbour; /* an interface that has another address of the same network */
-    bool has_v4;   /* the interface to use has another IPv4 address */
+    int only;           /* the interface to use; 0: any */
+    int neighbour;      /* an interface that has another address of the same network */
+    struct network own; /* that address */
+    bool has_v4;        /* the interface to use has another IPv4 address */
     /* the address itself, as we and as somebody else set it; index 0: it is not there */
     struct rtnl_address ours, foreign;
 };
@@ -67,6 +68,7 @@ static void scan_address(void *arg, const struct rtnl_address *a)
         s->has_v4 = s->has_v4 || virtual_ip_v4(&a->ip);
         if (s->neighbour == 0 && network_has(s->ip, a->ip.bytes)) {
             s->neighbour = a->index;
+            s->own = a->ip;
         }
     }
 }
@@ -207,6 +209,7 @@ static int system_find(struct virtual_ip_net *net, const struct network *ip, con
     /* The address stays on its interface while the host's own one is away, as DHCP may cause. */
     place.index = only != 0 ? only : s.neighbour != 0 ? s.neighbour : s.ours.index;
     place.alone = s.neighbour == 0;
+    place.own = s.own;
     if (place.index == 0 || if_indextoname((unsigned)place.index, place.interface) == NULL) {
         return no_interface(ip, err);
     }

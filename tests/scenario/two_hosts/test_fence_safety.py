@@ -116,9 +116,15 @@ def become_neighbour(lab, member):
         client.call("GET", "/healthcheck", token=False)
 
 
+def add_gone_neighbours(member, count):
+    for gone in range(200, 200 + count):
+        member.inside("ip", "neigh", "add", f"{IP4.rpartition('.')[0]}.{gone}", "lladdr", f"02:00:00:00:00:{gone:x}", "nud", "stale", "dev", "clients")
+
+
 def both_vlans_lost(lab, results):
     one, two = lab.members
     arm(lab, one, two)
+    add_gone_neighbours(one, 24)
     become_neighbour(lab, one)
     lab.lose_client_vlan(one.name)
     netlab.run("ip", "link", "set", f"p{one.number}", "no" + netlab.BRIDGE)
@@ -142,8 +148,7 @@ def survivor_without_vlan(lab, results):
     results.check("an idle survivor has no doubt about its address", says("yes", 30) and not says("partly", 10))
     lab.lose_client_vlan(one.name)
     results.check("it notices that it has lost the clients' VLAN", says("partly", 60))
-    for gone in range(200, 208):
-        one.inside("ip", "neigh", "add", f"{IP4.rpartition('.')[0]}.{gone}", "lladdr", f"02:00:00:00:00:{gone:x}", "nud", "stale", "dev", "clients")
+    add_gone_neighbours(one, 8)
     netlab.run("ip", "link", "set", f"c{one.number}", netlab.BRIDGE, "clients")
     results.check("and that it is back, although most neighbours are gone", says("yes", 120))
 

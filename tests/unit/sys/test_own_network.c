@@ -373,6 +373,40 @@ static void an_address_of_a_neighbour_is_not_taken(void **state)
     }
 }
 
+static void a_neighbour_that_boots_keeps_its_address(void **state)
+{
+    (void)state;
+    const struct virtual_ip_question brief = {.times = 8, .ordinary = true};
+    const struct virtual_ip_question patient = {.times = 100, .ordinary = true};
+    struct virtual_ip_net *net = virtual_ip_system();
+    struct network address = network_of("fd09::50/64"), booting = network_of("fd09::71/64");
+    struct network running = network_of("fd09::70/64");
+    struct virtual_ip_place place;
+    struct err err = {0};
+    if (!ready) {
+        skip();
+    }
+    check_int(system("echo 100 >/proc/sys/net/ipv6/conf/b/dad_transmits"), 0);
+    ip("addr add fd09::71/128 dev b");
+    check_ok(net->ops->find(net, &address, "a", &place, &err));
+    check_code(net->ops->probe(net, &running, &place, &patient, &err), TSR_EEXIST);
+    check_ok(net->ops->probe(net, &booting, &place, &brief, &err));
+    check(!ip_says("addr show dev b", "dadfailed"));
+    time_t end = time(NULL) + PATIENCE_S; /* a probe for duplicates does take it away */
+    while (!ip_says("addr show dev b", "dadfailed")) {
+        check(time(NULL) < end);
+        check_ok(net->ops->probe(net, &booting, &place, ASK(1), &err));
+    }
+    ip("addr del fd09::71/128 dev b");
+    check_int(system("echo 1 >/proc/sys/net/ipv6/conf/b/dad_transmits"), 0);
+
+    struct neighbours_packet request; /* Linux has no such check for IPv4 */
+    struct network own = network_of("10.9.0.1"), other = network_of("10.9.0.71/24");
+    check_ok(net->ops->find(net, &other, "a", &place, &err));
+    neighbours_write_request(&request, &other, &place);
+    check(neighbours_read_claim(request.bytes, request.size, &own));
+}
+
 /* Interface b is in the same network, and answers ARP for the addresses of a. */
 static void the_own_address_is_no_conflict(void **state)
 {
@@ -483,6 +517,7 @@ int main(void)
         cmocka_unit_test(an_address_of_somebody_else_is_left_alone),
         cmocka_unit_test(the_last_of_many_addresses_is_found),
         cmocka_unit_test(an_address_of_a_neighbour_is_not_taken),
+        cmocka_unit_test(a_neighbour_that_boots_keeps_its_address),
         cmocka_unit_test(the_own_address_is_no_conflict),
         cmocka_unit_test(neighbours_hear_where_an_address_is_now),
         cmocka_unit_test(the_interface_of_the_default_route_is_known),

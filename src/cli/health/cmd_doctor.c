@@ -20,6 +20,7 @@
 #include "tessera/model/installed.h"
 #include "tessera/model/reason.h"
 #include "tessera/model/warning_causes.h"
+#include "tessera/model/warning_codes.h"
 
 void doctor_find(struct doctor *d, const char *code, const char *remedy, const char *fmt, ...)
 {
@@ -293,6 +294,18 @@ static void read_status_after(struct doctor *d, enum hook_trial trial, json_t **
     }
 }
 
+static bool is_removed(const json_t *status)
+{
+    const json_t *warnings = json_arr(status, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const char *code = json_str_or(json_array_get(warnings, i), "code", "");
+        if (strcmp(code, WARNING_HOST_REMOVED) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int examine(struct doctor *d)
 {
     json_auto_t *status = NULL;
@@ -309,7 +322,9 @@ static int examine(struct doctor *d)
     if (cmd_status_is_cache(status)) {
         check_cluster(d, status);
     } else if (http == 200) {
-        read_status_after(d, two_hosts_check_fence(d), &status);
+        if (!is_removed(status)) { /* such a host fences nobody, and refuses the trial */
+            read_status_after(d, two_hosts_check_fence(d), &status);
+        }
         check_cluster(d, status);
         if (d->cli->url == NULL) {
             doctor_address(d, self_of(status));

@@ -6,6 +6,7 @@
 static const char keystone_fails[] = "new tokens cannot be checked with Keystone";
 static const char disk_hangs[] = "requests may wait for a disk that hangs";
 static const char no_image_host[] = "no image host is up";
+static const char removed[] = "this host was removed from the cluster";
 static const char no_metadata[] = "this host has not received the cluster's metadata yet";
 
 static struct service_answer yes(const char *reason)
@@ -29,6 +30,9 @@ static struct service_answer explain_login(const struct service_facts *f)
     if (f->metadata_awaited && !f->keystone) {
         return no(no_metadata);
     }
+    if (f->removed && !f->keystone) {
+        return no(removed);
+    }
     if (alone && !f->stale.logins) {
         return no(f->stale.why);
     }
@@ -49,13 +53,16 @@ static struct service_answer explain_download(const struct service_facts *f)
         return no(no_metadata);
     }
     if (alone && !f->stale.public_images) {
-        return no(f->stale.why);
+        return no(f->removed ? removed : f->stale.why);
     }
     if (f->hosts == 0) {
         return no(no_image_host);
     }
     if (f->images_unavailable > 0 && f->images_unavailable == f->images) {
         return no("all images are on hosts or disks that cannot be read");
+    }
+    if (f->removed) {
+        return partly("this host was removed from the cluster, and may refuse any image");
     }
     if (alone && !f->stale.private_images) {
         return partly("only public images are served, because there has been no quorum for longer "

@@ -9,6 +9,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
 #include "cluster/internal.h"
+#include "cluster/probes/belonging.h"
 #include "cluster/state.h"
 #include "cluster/status/evidence.h"
 #include "cluster/status/metadata_space.h"
@@ -159,6 +160,7 @@ static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
         .keystone = c->o.stale.keystone,
         .address = endpoint_address(c),
         .superseded = health.superseded,
+        .removed = belonging_removed(c),
         .room = room.state,
         .skips_host = tolerance_flawed(t, FLAW_SKIPPED) != 0,
         .commits_stall = commits_stall(c),

@@ -260,12 +260,16 @@ def removed_host(site, results):
         remedy.join_again(site, results, "host3", "host1")
         well(results, what, hosts, image)
 
-    remedy.follow(site, results, "or has the disk of an earlier", removed(), "host3")
+    warning, service = removed(), three.status()["service"]
+    results.equal("a removed host promises nothing", [action for action in ("login", "download", "upload") if service[action]["answer"] == "yes"], [])
+    remedy.follow(site, results, "or has the disk of an earlier", warning, "host3")
     back("after the warning's text")
     remedy.follow(site, results, "or came back with the disk of", removed() and three.log(), "host3")
     back("after the log")
     removed()
     said = lib.wait_until(lambda: "use this one" in (text := three.call("POST", "/v2/images", {}).json()["error"]["message"]) and text, 40, 0.5)
+    _, findings = three.command("doctor")
+    results.check("its doctor blames no hook", "HOST_REMOVED" in findings and "FENCE_HOOK_FAILS" not in findings, findings.partition("\n")[0])
     remedy.follow(site, results, "To use this one again", said or "", "host3")
     back("after a refused change")
     remedy.follow(site, results, "use another one, or run", removed() and three.command("image", "list")[1], "host3")

@@ -86,13 +86,24 @@ static const char *last_reason(void)
     return text != NULL ? text : "no reason given";
 }
 
+/* OpenSSL parses a certificate's extensions at its first use, which would be in the handshakes of
+ * several threads. The thread sanitizer cannot see how the library orders those. */
+static X509 *parsed(X509 *cert)
+{
+    (void)ERR_set_mark();
+    (void)X509_get_extension_flags(cert);
+    (void)ERR_pop_to_mark();
+    return cert;
+}
+
 /* All certificates behind the first. */
 static int issuers_set(SSL_CTX *ctx, const char *cert_pem)
 {
     STACK_OF(X509) *chain = NULL;
     int status = trust_read(cert_pem, &chain);
     for (int i = 1; status == 0 && i < sk_X509_num(chain); i++) {
-        status = SSL_CTX_add1_chain_cert(ctx, sk_X509_value(chain, i)) == 1 ? 0 : TSR_ENOMEM;
+        status =
+            SSL_CTX_add1_chain_cert(ctx, parsed(sk_X509_value(chain, i))) == 1 ? 0 : TSR_ENOMEM;
     }
     sk_X509_pop_free(chain, X509_free);
     return status;
@@ -108,7 +119,7 @@ static int identity_set(SSL_CTX *ctx, const char *cert_pem, const char *key_pem,
     if (key == NULL) {
         goto out; /* @err has it */
     }
-    if (SSL_CTX_use_certificate(ctx, cert) != 1) {
+    if (SSL_CTX_use_certificate(ctx, parsed(cert)) != 1) {
         err_set(err, status, "the certificate cannot be used: %s", last_reason());
         goto out;
     }
@@ -131,7 +142,7 @@ static int authorities_set(SSL_CTX *ctx, const char *ca_pem, bool server, struct
     STACK_OF(X509) *certs = NULL;
     int status = trust_read(ca_pem, &certs);
     for (int i = 0; status == 0 && i < sk_X509_num(certs); i++) {
-        X509 *cert = sk_X509_value(certs, i);
+        X509 *cert = parsed(sk_X509_value(certs, i));
         if (X509_STORE_add_cert(store, cert) != 1 ||
             (server && SSL_CTX_add_client_CA(ctx, cert) != 1)) {
             status = TSR_ENOMEM;

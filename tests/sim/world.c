@@ -16,6 +16,7 @@ enum {
     FORM_MS = 60000,
     HEAL_MS = 150000, /* a seal that nobody answers is waited for two minutes */
     CHAOS_MAX_MS = 240000,
+    CHAOS_IMAGES_MAX = SIM_IMAGES_MAX * 3 / 4, /* the checks at the end create the others */
     LOOK_MS = 50,
     SETTLED_LOOK_MS = 200, /* looks at every image on every host */
     OPS_MIN = 520,
@@ -434,7 +435,7 @@ void world_run(struct world *w, const struct choices *choices, uint64_t chaos_ms
     uint64_t begin = world_ms(w);
     while (world_ms(w) - begin < chaos_ms ||
            ((w->ops_done < OPS_MIN || faults_seen(w) < FAULTS_MIN) &&
-            world_ms(w) - begin < CHAOS_MAX_MS)) {
+            world_ms(w) - begin < CHAOS_MAX_MS && w->image_count < CHAOS_IMAGES_MAX)) {
         world_for(w, 100);
     }
     heal(w);

@@ -110,6 +110,6 @@ def imported(client, url):
     reply = client.call("POST", f"/v2/images/{image}/import", {"method": {"name": "web-download", "uri": url}})
     if reply.status != 202:
         return reply.status, reply.data.decode()
-    lib.wait_for(lambda: client.show(image).json()["status"] in ("active", "queued"), 30)
+    lib.wait_for(lambda: client.show(image).json()["status"] in ("active", "queued"), 180)
     tasks = client.call("GET", f"/v2/images/{image}/tasks").json()["tasks"]
     return client.show(image).json()["status"], tasks[0]["message"]

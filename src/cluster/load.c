@@ -14,7 +14,7 @@ struct cluster_load {
     atomic_uint sequence; /* odd while being written */
     atomic_size_t count;
     atomic_int know[ABILITY_COUNT]; /* enum hosts_know */
-    atomic_llong claimed;
+    _Atomic int64_t claimed;
     atomic_bool packing;
     _Atomic uint64_t
         unanswered[CLUSTER_HOSTS_MAX];         /* hosts may share an entry: the last one wins */

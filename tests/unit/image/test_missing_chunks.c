@@ -176,7 +176,7 @@ static void chunks_arrive_in_any_order_and_clients_leave_at_any_time(void **stat
 {
     (void)state;
     for (unsigned data = TEXT_IMAGES - 6; data < TEXT_IMAGES + 6; data++) {
-        struct upload_ids u;
+        struct upload_ids u = {0};
         int missing[PIECES] = {ALL, ALL, ALL};
         dice = data;
         as_records = data % 2 == 0;
@@ -200,7 +200,7 @@ static void chunks_arrive_in_any_order_and_clients_leave_at_any_time(void **stat
 
 static void an_abandoned_upload_expires_with_its_partial_pieces(void **state)
 {
-    struct upload_ids u;
+    struct upload_ids u = {0};
     (void)state;
     for (unsigned host = 1; host <= HOSTS; host++) {
         s.hosts[host].life_ms = 1000 * 1000;
@@ -216,7 +216,7 @@ static void an_abandoned_upload_expires_with_its_partial_pieces(void **state)
 
 static void an_upload_needs_able_hosts_and_equal_chunks(void **state)
 {
-    struct upload_ids u;
+    struct upload_ids u = {0};
     (void)state;
     check_int(begin_upload(&u, HOSTS_LACK, TEST_CHUNK), TSR_ECONFLICT);
     check_int(begin_upload(&u, HOSTS_UNHEARD, TEST_CHUNK), TSR_ECONFLICT);
@@ -248,7 +248,7 @@ static json_t *store_image(struct upload_ids *u, struct part *whole)
 
 static void only_what_no_host_has_is_missing(void **state)
 {
-    struct upload_ids u;
+    struct upload_ids u = {0};
     struct part whole;
     json_auto_t *record = store_image(&u, &whole);
     const struct image_chunks_options o = {.record = record};
@@ -273,7 +273,7 @@ static void only_what_no_host_has_is_missing(void **state)
 
 static void wrong_bodies_heal_nothing(void **state)
 {
-    struct upload_ids u;
+    struct upload_ids u = {0};
     struct part whole, other;
     json_auto_t *record = store_image(&u, &whole);
     const struct image_chunks_options o = {.record = record};

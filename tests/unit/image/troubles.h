@@ -194,11 +194,16 @@ static inline void troubles_expect(bool good, const char *what, const char *deta
 }
 
 /* A step that began at @from_ms takes @usual_ms if all is well. A failed disk costs next to no
- * time, and a dead host the time until it is recorded as down. */
+ * time, and a dead host the time until it is recorded as down. If all hosts but one of several are
+ * in trouble, a hung one is called back as the last spare, or cannot be done without. It then gets
+ * the minute of WRITER_CALL_MS. */
 static inline void troubles_expect_soon(uint64_t from_ms, uint64_t usual_ms)
 {
     uint64_t most = usual_ms + 2500 + (troubles_count(DEAD) > 0 ? 10000U : 0) +
                     troubles_count(HUNG) * 25000 + troubles_count(SLOW) * 100000;
+    if (troubles.count > 2 && troubles_count(WELL) == 1 && troubles_count(HUNG) > 0) {
+        most += 35000;
+    }
     troubles_expect(troubles_now() - from_ms <= most, "it took too long", "");
 }
 

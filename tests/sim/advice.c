@@ -59,8 +59,8 @@ static bool mentions(const json_t *warning, const char *words)
 static bool take_over(struct sim_host *h, const json_t *warning)
 {
     struct world *w = h->w;
-    struct sim_host *other = &w->hosts[3 - h->n];
-    if (!w->pair || !strike_is_off(other) || !mentions(warning, "`tessera cluster takeover")) {
+    struct sim_host *other = w->pair ? &w->hosts[3 - h->n] : NULL;
+    if (other == NULL || !strike_is_off(other) || !mentions(warning, "`tessera cluster takeover")) {
         return false;
     }
     bool loss = mentions(warning, "--accept-loss");

@@ -73,8 +73,9 @@ static void answer(struct visit *v, int status, const struct err *err)
 
 static void download_ends(struct visit *v, int status, const struct err *err)
 {
+    struct err why = err != NULL ? *err : (struct err){0}; /* it belongs to the download */
     image_download_close(v->download);
-    answer(v, status, err);
+    answer(v, status, &why);
 }
 
 static void download_piece(void *arg, int status, const struct replica_piece *piece)

@@ -64,6 +64,9 @@ endfunction()
 
 # A test that hangs ends then. A sanitizer or a busy machine makes a program some ten times slower.
 set(TSR_TEST_SECONDS 600)
+if(TSR_SANITIZE)
+    set(TSR_TEST_SECONDS 2400) # both together
+endif()
 
 set(TSR_THREADED_LAYERS sys http archive)
 add_custom_target(threaded_tests)

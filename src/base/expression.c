@@ -6,7 +6,9 @@
 #include "tessera/base/expression.h"
 
 #include <ctype.h>
+#include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "tessera/base/str.h"
@@ -206,4 +208,81 @@ bool expression_floats(const char *text)
         at = at != NULL ? at + 1 : NULL;
     }
     return false;
+}
+
+/* --- the time that regcomp takes ------------------------------------------------------------ */
+
+enum { WAYS_MAX = 20000, GROUPS_MAX = 1024 };
+
+/* In how many ways the parts of an open group match the empty text. */
+struct empty_ways {
+    uint64_t alternatives; /* those before the last | */
+    uint64_t branch;       /* the parts since then, without the last one */
+    uint64_t run;          /* those of them behind the last that needs a character */
+    uint64_t last;
+};
+
+static uint64_t capped(uint64_t ways)
+{
+    return ways > WAYS_MAX ? WAYS_MAX + 1 : ways;
+}
+
+static void add_part(struct empty_ways *g, uint64_t ways)
+{
+    g->branch = capped(g->branch * g->last);
+    g->run = g->last == 0 ? 1 : capped(g->run * g->last);
+    g->last = ways;
+}
+
+/* Applies the quantifier at @at to *@ways, and returns its last character. */
+static const char *repeat_part(const char *at, uint64_t *ways, bool *loops)
+{
+    unsigned long least = *at == '+', most = least + 1;
+    bool endless = *at != '?';
+    if (*at == '{') {
+        char *end;
+        most = least = strtoul(at + 1, &end, 10);
+        endless = str_starts(end, ",}");
+        if (*end == ',') {
+            most = strtoul(end + 1, &end, 10) + (endless ? least + 1 : 0);
+        }
+        at = *end == '}' ? end : at;
+    }
+    uint64_t sum = 0, power = 1;
+    for (unsigned long times = 0; times <= most && times <= WAYS_MAX; times++) {
+        sum += times >= least ? power : 0;
+        power = capped(power * *ways);
+    }
+    *loops = *loops || (endless && *ways > 0);
+    *ways = capped(sum);
+    return at;
+}
+
+bool expression_explodes(const char *text)
+{
+    static const struct empty_ways opened = {.branch = 1, .run = 1, .last = 1};
+    struct empty_ways groups[GROUPS_MAX] = {opened}, *g = groups;
+    struct writer nowhere = {0};
+    struct err err = {0};
+    bool loops = false, many = false;
+    for (const char *at = text; at != NULL && *at != '\0';) {
+        uint64_t whole = capped(g->alternatives + g->branch * g->last);
+        if (*at == '(' && g < groups + GROUPS_MAX - 1) {
+            *++g = opened;
+        } else if (*at == ')' && g > groups) {
+            add_part(--g, whole);
+        } else if (*at == '|') {
+            *g = opened;
+            g->alternatives = whole;
+        } else if (strchr("*+?{", *at) != NULL) {
+            at = repeat_part(at, &g->last, &loops);
+        } else {
+            bool anchor = *at == '\\' ? strchr("AZbB<>`'", at[1]) : strchr("^$", *at);
+            add_part(g, anchor);
+        }
+        many = many || g->run * g->last > WAYS_MAX;
+        at = read_part(at, &nowhere, &err);
+        at = at != NULL ? at + 1 : NULL;
+    }
+    return loops && many;
 }

@@ -181,6 +181,10 @@ static int section_begin(struct property_rules *r, char *line, struct err *err)
     if (repeats_too_much(line + 1)) {
         return err_set(err, TSR_EINVAL, "%.80s: more than twelve repeats (* + ? {})", line + 1);
     }
+    if (expression_explodes(line + 1)) {
+        return err_set(err, TSR_EINVAL, "%.80s: too many repeats of a part that may be empty",
+                       line + 1);
+    }
     if (regcomp(&s->expression, anchored, REG_EXTENDED) != 0) {
         return err_set(err, TSR_EINVAL, "%.80s is not a regular expression", line + 1);
     }

@@ -83,5 +83,27 @@ static void what_has_no_equivalent_is_refused_by_name(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(expressions_match_the_names_that_they_match_in_glance),
+static void only_repeats_that_would_not_compile_in_time_are_refused(void **state)
+{
+    (void)state;
+    static const char *const endless[] = {"a*+++++",        "x((((((?:a*))+)+)+)+)+y",
+                                          "(a|)+++++",      "(||||||||)+++",
+                                          "((a*|b*)*){12}", "(a?){1,}{1,}{1,}++"};
+    static const char *const quick[] = {"(a*)+",       "a*+++",      "a++++++++",
+                                        "(a*|b*){20}", "(a?){100}*", "^x_(.*|[a-z]*_?)+$",
+                                        "[*+++++]",    "a*\\+++++"};
+    struct err err = {0};
+    for (size_t i = 0; i < array_len(endless); i++) {
+        check(rules_of(endless[i], &err) == NULL);
+        check(strstr(err.msg, "a part that may be empty") != NULL);
+    }
+    for (size_t i = 0; i < array_len(quick); i++) {
+        struct property_rules *rules = rules_of(quick[i], &err);
+        check_str(rules != NULL ? "" : err.msg, "");
+        property_rules_free(rules);
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(only_repeats_that_would_not_compile_in_time_are_refused),
+          cmocka_unit_test(expressions_match_the_names_that_they_match_in_glance),
           cmocka_unit_test(what_has_no_equivalent_is_refused_by_name))

@@ -15,6 +15,9 @@ if(lib_sources)
     add_library(tsr_test STATIC ${lib_sources})
     target_include_directories(tsr_test PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/lib)
     target_link_libraries(tsr_test PUBLIC tessera_flags tsr_archive ${CMOCKA_LIBRARY})
+    if(TSR_FUZZ) # only GCC defines this, and without it lib/heap.c would replace the sanitizer's malloc
+        target_compile_definitions(tsr_test PRIVATE __SANITIZE_ADDRESS__)
+    endif()
 endif()
 
 # Optimizing a test takes longer than it saves, and without it all builds give the same warnings.

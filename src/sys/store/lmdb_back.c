@@ -232,8 +232,9 @@ static int note_down(struct settling *s, struct lmdb_synced *synced)
     }
     int rv = lmdb_synced_write(synced, &s->note);
     if (rv == TSR_ENOSPC && s->known) {
-        /* the disk is full, and the file system never writes in place */
-        rv = 0;
+        /* The disk is full, and the file system never writes in place. The slot that a killed
+         * process wrote last must still become durable, before commits reuse older trees' pages. */
+        rv = fdatasync(synced->fd) == 0 ? 0 : failed();
     }
     if (rv == 0) {
         rv = lmdb_path(mark, s->path, "clean");

@@ -65,6 +65,7 @@ enum { PULL_WAITS_MS = 60 * 1000 };
 struct reports {
     bool sending;                /* this host's last report has not been answered yet */
     uint64_t sent_ms;            /* when that was sent */
+    uint64_t answered_ms;        /* when a leader last passed the reports on to this host */
     struct host_notes pulled_ms; /* leader: when it last asked each host for a report */
     struct report_table sent;    /* leader */
     struct report_table_copy received;
@@ -281,6 +282,7 @@ static void take_table(struct cluster *c, json_t *table)
 
 static void take_answer(struct cluster *c, json_t *answer, uint64_t waited_ms)
 {
+    c->reports->answered_ms = cluster_now(c);
     take_reports(c, json_obj(answer, "reports"));
     take_table(c, answer);
     state_publish_flaws(c);
@@ -345,7 +347,7 @@ static bool waits_to_lead(struct cluster *c)
     return !c->leader && cluster_leader_host(c) == c->o.self;
 }
 
-/* No leader is at work. The report is kept for the status, but nothing is concluded from it. */
+/* No leader takes the report. It is kept for the status, but nothing is concluded from it. */
 static void keep_report(struct cluster *c, uint64_t from, json_t *report)
 {
     struct host_seen *s = health_seen(c, from);
@@ -354,10 +356,18 @@ static void keep_report(struct cluster *c, uint64_t from, json_t *report)
     }
 }
 
+/* A follower's status has its own report from the leader, like those of the others. If a firewall
+ * blocks only the data port, it still has a leader, but would never learn of its own faults. */
+static bool no_leader_passes_back(struct cluster *c)
+{
+    bool unanswered = !c->leader && cluster_now(c) - c->reports->answered_ms >= c->o.suspect_ms;
+    return unanswered || waits_to_lead(c) || cluster_leader_host(c) == 0;
+}
+
 void report_send(struct cluster *c)
 {
     json_auto_t *report = make_report(c);
-    if (waits_to_lead(c) || cluster_leader_host(c) == 0) { /* no leader passes it back */
+    if (no_leader_passes_back(c)) {
         keep_report(c, c->o.self, report);
     }
     if (c->leader) {

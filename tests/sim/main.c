@@ -360,6 +360,9 @@ static int hunt(const struct options *o)
             fprintf(stderr, "seed %llu FAILED: two runs differ\n", (unsigned long long)r.seed);
             continue;
         }
+        if (o->all_count && !counts(&r)) {
+            show(&r);
+        }
         add(&r);
     }
     bool good = totals.failed == 0 && totals.runs > 0;

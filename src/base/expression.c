@@ -214,6 +214,26 @@ bool expression_floats(const char *text)
 
 enum { WAYS_MAX = 20000, GROUPS_MAX = 1024 };
 
+/* With nested repeats, regcomp may need unlimited memory or time. This counts them as if all were
+ * nested. */
+static bool repeats_too_much(const char *expression)
+{
+    enum { TIMES_MAX = 1 << 12 };
+    unsigned long times = 1;
+    for (const char *at = expression; *at != '\0' && times <= TIMES_MAX; at++) {
+        if (strchr("*+?", *at) != NULL) {
+            times *= 2;
+        } else if (*at == '{') {
+            char *end;
+            unsigned long low = strtoul(at + 1, &end, 10);
+            unsigned long high = *end == ',' ? strtoul(end + 1, NULL, 10) : 0;
+            unsigned long most = high > low ? high : low + 1;
+            times *= most < TIMES_MAX ? most : TIMES_MAX + 1;
+        }
+    }
+    return times > TIMES_MAX;
+}
+
 /* In how many ways the parts of an open group match the empty text. */
 struct empty_ways {
     uint64_t alternatives; /* those before the last | */
@@ -258,7 +278,9 @@ static const char *repeat_part(const char *at, uint64_t *ways, bool *loops)
     return at;
 }
 
-bool expression_explodes(const char *text)
+/* If @text repeats a part that may be empty, as in (a*)+, regcomp follows each way to match the
+ * empty text, and their number can grow exponentially. */
+static bool repeats_empty_too_much(const char *text)
 {
     static const struct empty_ways opened = {.branch = 1, .run = 1, .last = 1};
     struct empty_ways groups[GROUPS_MAX] = {opened}, *g = groups;
@@ -285,4 +307,15 @@ bool expression_explodes(const char *text)
         at = at != NULL ? at + 1 : NULL;
     }
     return loops && many;
+}
+
+int expression_check_cost(const char *text, struct err *err)
+{
+    if (repeats_too_much(text)) {
+        return err_set(err, TSR_EINVAL, "more than twelve repeats (* + ? {})");
+    }
+    if (repeats_empty_too_much(text)) {
+        return err_set(err, TSR_EINVAL, "too many repeats of a part that may be empty");
+    }
+    return 0;
 }

@@ -143,26 +143,6 @@ void property_rules_doubts(const struct property_rules *rules, rules_doubt_cb te
 
 /* --- reading -------------------------------------------------------------------------------- */
 
-/* With nested repeats, regcomp may need unlimited memory or time. This counts them as if all were
- * nested. */
-static bool repeats_too_much(const char *expression)
-{
-    enum { TIMES_MAX = 1 << 12 };
-    unsigned long times = 1;
-    for (const char *at = expression; *at != '\0' && times <= TIMES_MAX; at++) {
-        if (strchr("*+?", *at) != NULL) {
-            times *= 2;
-        } else if (*at == '{') {
-            char *end;
-            unsigned long low = strtoul(at + 1, &end, 10);
-            unsigned long high = *end == ',' ? strtoul(end + 1, NULL, 10) : 0;
-            unsigned long most = high > low ? high : low + 1;
-            times *= most < TIMES_MAX ? most : TIMES_MAX + 1;
-        }
-    }
-    return times > TIMES_MAX;
-}
-
 static int section_begin(struct property_rules *r, char *line, struct err *err)
 {
     size_t n = strlen(line);
@@ -174,17 +154,11 @@ static int section_begin(struct property_rules *r, char *line, struct err *err)
     struct section *s = &r->items[r->count++];
     char posix[2 * LINE_SIZE], anchored[2 * LINE_SIZE + 8];
     struct err why = {0};
-    if (expression_posix(line + 1, posix, sizeof(posix), &why) != 0) {
+    if (expression_posix(line + 1, posix, sizeof(posix), &why) != 0 ||
+        expression_check_cost(line + 1, &why) != 0) {
         return err_set(err, TSR_EINVAL, "%.80s: %.120s", line + 1, why.msg);
     }
     (void)snprintf(anchored, sizeof(anchored), "^(%s)", posix);
-    if (repeats_too_much(line + 1)) {
-        return err_set(err, TSR_EINVAL, "%.80s: more than twelve repeats (* + ? {})", line + 1);
-    }
-    if (expression_explodes(line + 1)) {
-        return err_set(err, TSR_EINVAL, "%.80s: too many repeats of a part that may be empty",
-                       line + 1);
-    }
     if (regcomp(&s->expression, anchored, REG_EXTENDED) != 0) {
         return err_set(err, TSR_EINVAL, "%.80s is not a regular expression", line + 1);
     }

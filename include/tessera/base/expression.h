@@ -11,8 +11,7 @@
 int expression_posix(const char *text, char *out, size_t size, struct err *err);
 /* Whether a search, as Glance makes it, can find @text in names that do not begin with it. */
 bool expression_floats(const char *text);
-/* Whether regcomp would take too long. If @text repeats a part that may be empty, as in (a*)+,
- * regcomp follows each way to match the empty text, and their number can grow exponentially. */
-bool expression_explodes(const char *text);
+/* TSR_EINVAL: regcomp would need too much time or memory for @text. */
+int expression_check_cost(const char *text, struct err *err);
 
 #endif

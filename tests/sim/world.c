@@ -14,8 +14,8 @@
 
 enum {
     FORM_MS = 60000,
-    HEAL_MS = 150000, /* a seal that nobody answers is waited for two minutes */
-    CHAOS_MAX_MS = 240000,
+    HEAL_MS = 150000,      /* a seal that nobody answers is waited for two minutes */
+    CHAOS_MAX_MS = 600000, /* two hosts may lack a quorum for most of this time */
     CHAOS_IMAGES_MAX = SIM_IMAGES_MAX * 3 / 4, /* the checks at the end create the others */
     LOOK_MS = 50,
     SETTLED_LOOK_MS = 200, /* looks at every image on every host */

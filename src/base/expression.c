@@ -98,7 +98,7 @@ static const char *read_set(const char *at, struct writer *w, struct err *err)
     at += s.negated;
     s.bracket = *at == ']';
     at += s.bracket;
-    for (; *at != ']'; at++) {
+    for (; *at != ']' || s.w.used > s.w.size; at++) {
         const char *end = *at == '[' && at[1] == ':' ? strstr(at, ":]") : NULL;
         if (*at == '\0' || s.w.used + 16 > s.w.size) {
             (void)err_set(err, TSR_EINVAL, *at == '\0' ? "a [ has no ]" : "a [...] is too long");
@@ -161,22 +161,6 @@ static const char *read_part(const char *at, struct writer *w, struct err *err)
         put_char(w, c);
     }
     return c != '\0' ? at + 1 : at;
-}
-
-int expression_posix(const char *text, char *out, size_t size, struct err *err)
-{
-    struct writer w = {.out = out, .size = size - 1};
-    for (const char *at = text; *at != '\0'; at++) {
-        at = read_part(at, &w, err);
-        if (at == NULL) {
-            return TSR_EINVAL;
-        }
-    }
-    if (w.used > w.size) {
-        return err_set(err, TSR_EINVAL, "the expression is too long");
-    }
-    out[w.used] = '\0';
-    return 0;
 }
 
 static bool reaches_start(const char *at)
@@ -309,7 +293,7 @@ static bool repeats_empty_too_much(const char *text)
     return loops && many;
 }
 
-int expression_check_cost(const char *text, struct err *err)
+static int check_cost(const char *text, struct err *err)
 {
     if (repeats_too_much(text)) {
         return err_set(err, TSR_EINVAL, "more than twelve repeats (* + ? {})");
@@ -318,4 +302,22 @@ int expression_check_cost(const char *text, struct err *err)
         return err_set(err, TSR_EINVAL, "too many repeats of a part that may be empty");
     }
     return 0;
+}
+
+/* --- the whole expression ------------------------------------------------------------------- */
+
+int expression_posix(const char *text, char *out, size_t size, struct err *err)
+{
+    struct writer w = {.out = out, .size = size - 1};
+    for (const char *at = text; *at != '\0'; at++) {
+        at = read_part(at, &w, err);
+        if (at == NULL) {
+            return TSR_EINVAL;
+        }
+    }
+    if (w.used > w.size) {
+        return err_set(err, TSR_EINVAL, "the expression is too long");
+    }
+    out[w.used] = '\0';
+    return check_cost(text, err);
 }

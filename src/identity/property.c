@@ -154,8 +154,7 @@ static int section_begin(struct property_rules *r, char *line, struct err *err)
     struct section *s = &r->items[r->count++];
     char posix[2 * LINE_SIZE], anchored[2 * LINE_SIZE + 8];
     struct err why = {0};
-    if (expression_posix(line + 1, posix, sizeof(posix), &why) != 0 ||
-        expression_check_cost(line + 1, &why) != 0) {
+    if (expression_posix(line + 1, posix, sizeof(posix), &why) != 0) {
         return err_set(err, TSR_EINVAL, "%.80s: %.120s", line + 1, why.msg);
     }
     (void)snprintf(anchored, sizeof(anchored), "^(%s)", posix);

@@ -7,11 +7,10 @@
 
 #include "tessera/base/err.h"
 
-/* Writes @text as regcomp reads it. TSR_EINVAL: regcomp has nothing like it. */
+/* Writes @text as regcomp reads it. TSR_EINVAL: regcomp has nothing like it, or would need too much
+ * time or memory. */
 int expression_posix(const char *text, char *out, size_t size, struct err *err);
 /* Whether a search, as Glance makes it, can find @text in names that do not begin with it. */
 bool expression_floats(const char *text);
-/* TSR_EINVAL: regcomp would need too much time or memory for @text. */
-int expression_check_cost(const char *text, struct err *err);
 
 #endif

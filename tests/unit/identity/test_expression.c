@@ -8,7 +8,7 @@
 static struct property_rules *rules_of(const char *expression, struct err *err)
 {
     struct property_rules *rules = NULL;
-    char text[400];
+    char text[2200];
     (void)snprintf(text, sizeof(text),
                    "[%s]\ncreate = @\nread = @\nupdate = @\ndelete = @\n"
                    "[.*]\ncreate = !\nread = !\nupdate = !\ndelete = !\n",
@@ -104,6 +104,19 @@ static void only_repeats_that_would_not_compile_in_time_are_refused(void **state
     }
 }
 
-TEST_MAIN(cmocka_unit_test(only_repeats_that_would_not_compile_in_time_are_refused),
+static void a_class_whose_name_exceeds_the_room_for_a_set_is_refused(void **state)
+{
+    (void)state;
+    for (int length = 1020; length < 2000; length++) {
+        char expression[2048];
+        struct err err = {0};
+        (void)snprintf(expression, sizeof(expression), "[[:%0*d:]]", length, 0);
+        check(rules_of(expression, &err) == NULL);
+        check(strstr(err.msg, "is too long") != NULL);
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(a_class_whose_name_exceeds_the_room_for_a_set_is_refused),
+          cmocka_unit_test(only_repeats_that_would_not_compile_in_time_are_refused),
           cmocka_unit_test(expressions_match_the_names_that_they_match_in_glance),
           cmocka_unit_test(what_has_no_equivalent_is_refused_by_name))

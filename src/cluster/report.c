@@ -65,7 +65,7 @@ enum { PULL_WAITS_MS = 60 * 1000 };
 struct reports {
     bool sending;                /* this host's last report has not been answered yet */
     uint64_t sent_ms;            /* when that was sent */
-    uint64_t answered_ms;        /* when a leader last passed the reports on to this host */
+    uint64_t waits_since_ms;     /* for the table of the leader that it follows; 0: it does not */
     struct host_notes pulled_ms; /* leader: when it last asked each host for a report */
     struct report_table sent;    /* leader */
     struct report_table_copy received;
@@ -282,7 +282,7 @@ static void take_table(struct cluster *c, json_t *table)
 
 static void take_answer(struct cluster *c, json_t *answer, uint64_t waited_ms)
 {
-    c->reports->answered_ms = cluster_now(c);
+    c->reports->waits_since_ms = 0;
     take_reports(c, json_obj(answer, "reports"));
     take_table(c, answer);
     state_publish_flaws(c);
@@ -356,19 +356,39 @@ static void keep_report(struct cluster *c, uint64_t from, json_t *report)
     }
 }
 
-/* A follower's status has its own report from the leader, like those of the others. If a firewall
- * blocks only the data port, it still has a leader, but would never learn of its own faults. */
-static bool no_leader_passes_back(struct cluster *c)
+uint64_t report_unanswered_ms(struct cluster *c)
 {
-    bool unanswered = !c->leader && cluster_now(c) - c->reports->answered_ms >= c->o.suspect_ms;
-    return unanswered || waits_to_lead(c) || cluster_leader_host(c) == 0;
+    return c->reports->waits_since_ms != 0 ? cluster_now(c) - c->reports->waits_since_ms : 0;
+}
+
+/* A follower's status has its own report from the leader, like those of the others. If a firewall
+ * blocks only the data port, it still has a leader, but would never learn of its own faults. That
+ * leader's verdicts stand, because it has not taken them back. */
+static void keep_unanswered(struct cluster *c, json_t *report)
+{
+    const struct host_report *before = health_report(c, c->o.self);
+    json_auto_t *copy = tsr_need(json_copy(report));
+    struct host_report judged = host_report_decode(copy);
+    for (enum verdict verdict = 0; verdict < VERDICT_COUNT; verdict++) {
+        if (before->verdicts[verdict]) {
+            host_report_judge(&judged, verdict, true);
+        }
+    }
+    keep_report(c, c->o.self, copy);
 }
 
 void report_send(struct cluster *c)
 {
     json_auto_t *report = make_report(c);
-    if (no_leader_passes_back(c)) {
+    if (waits_to_lead(c) || cluster_leader_host(c) == 0) { /* no leader passes it back */
+        c->reports->waits_since_ms = 0;
         keep_report(c, c->o.self, report);
+    } else if (c->leader) {
+        c->reports->waits_since_ms = 0;
+    } else if (c->reports->waits_since_ms == 0) {
+        c->reports->waits_since_ms = cluster_now(c);
+    } else if (report_unanswered_ms(c) >= c->o.suspect_ms) {
+        keep_unanswered(c, report);
     }
     if (c->leader) {
         note_report(c, c->o.self, report);

@@ -12,5 +12,7 @@ void reports_free(struct reports *reports);
 void report_send(struct cluster *c);         /* every host, every REPORT_EVERY_MS */
 void report_received(struct cluster_op *op); /* leader */
 void report_pull(struct cluster *c);         /* leader: asks hosts whose reports do not arrive */
+/* For how long this host has followed a leader without getting the reports of the others. */
+uint64_t report_unanswered_ms(struct cluster *c);
 
 #endif

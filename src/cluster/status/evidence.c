@@ -13,7 +13,7 @@
 #include "cluster/probes/api_reached.h"
 #include "cluster/probes/client_network.h"
 #include "cluster/probes/data_path.h"
-#include "cluster/probes/reach.h"
+#include "cluster/report.h"
 #include "cluster/state.h"
 #include "tessera/model/warning.h"
 #include "tessera/cluster/tolerance.h"
@@ -123,24 +123,6 @@ static bool is_entry(struct cluster *c, const struct host *host, const struct ho
     return host->role == HOST_IMAGE && (host->state == HOST_UP || host->id == c->o.self);
 }
 
-/* Reports travel over the data port. A host that counts as down because it cannot connect to that
- * port has only old reports of the others, and they prove nothing about uploads there. */
-static bool is_cut_off(struct cluster *c, const struct hosts *hosts)
-{
-    const struct host *self = hosts_by_id(hosts, c->o.self);
-    if (self == NULL || self->state != HOST_DOWN) {
-        return false;
-    }
-    bool hears_none = true;
-    hosts_each(host, hosts) {
-        if (host->state == HOST_UP && reach_port_missed(c, host->id, REACH_DATA)) {
-            return true;
-        }
-        hears_none = hears_none && host->state != HOST_UP;
-    }
-    return hears_none;
-}
-
 /* The voters that are up may be a majority only with those that would never store an entry. */
 static bool majority_hangs(const struct tolerance *t)
 {
@@ -176,9 +158,8 @@ void evidence_read(struct cluster *c, const struct hosts *hosts, const struct to
     facts->proven[SERVICE_LOGIN] = level_of(no_logins, entries);
     facts->proven[SERVICE_DOWNLOAD] = all_images ? SERVICE_YES : SERVICE_PARTLY;
     facts->proven[SERVICE_UPLOAD] = level_of(no_uploads, entries);
-    if (no_uploads == 0 && is_cut_off(c, hosts)) {
-        facts->proven[SERVICE_UPLOAD] = SERVICE_PARTLY;
-    }
+    /* Reports travel over the data port, so a host can lose them and keep its quorum. */
+    facts->reports_outdated = report_unanswered_ms(c) >= c->o.down_ms;
     /* The hosts that have tried may be the ones that are cut off, so this is no certain no. */
     facts->proven[SERVICE_ADDRESS] = holder != NULL && api_reached_by_nobody(c, hosts, holder->id)
                                          ? SERVICE_PARTLY

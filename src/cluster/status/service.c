@@ -204,6 +204,20 @@ static void limit_by_address(struct service *service, const struct service_facts
     }
 }
 
+/* Old reports prove nothing about other hosts. The holder of the virtual IP needs them only to
+ * answer for uploads. */
+static void limit_by_reports(struct service *service, const struct service_facts *facts)
+{
+    bool outdated = facts->reports_outdated && facts->quorum == QUORUM_HELD;
+    for (size_t i = 0; i < SERVICE_ACTIONS && outdated; i++) {
+        bool knows_itself = facts->address == ADDRESS_HELD && i != SERVICE_UPLOAD;
+        if (service->answers[i].level == SERVICE_YES && !knows_itself) {
+            service->answers[i] =
+                partly("this host gets no reports of the others: read the status on one of them");
+        }
+    }
+}
+
 struct service service_assess(const struct service_facts *facts)
 {
     struct service service = {{
@@ -219,6 +233,7 @@ struct service service_assess(const struct service_facts *facts)
         }
     }
     limit_by_address(&service, facts);
+    limit_by_reports(&service, facts);
     return service;
 }
 

@@ -232,7 +232,35 @@ static void one_unreached_voter_is_no_reason_to_hand_over(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(a_hung_disk_turns_clients_away_only_beside_a_better_host),
+static void a_follower_whose_reports_get_no_answer_says_what_it_knows(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    w.report_answer = "{'hosts':[],'reports':{'1':{'unreachable':true}}}";
+    leads(false);
+    passes(DOWN_MS + 2000);
+    check_str(answer("login"), "yes");
+
+    w.report_code = TSR_ETIMEOUT;
+    passes(DOWN_MS + 2000);
+    check_str(answer("login"), "partly");
+    w.group.log_full = true;
+    passes(1000);
+    check(strstr(warning("DISK_FULL"), "host1") != NULL);
+    check(strstr(warning("API_UNREACHABLE"), "host1") != NULL); /* the leader's last verdict */
+    check(json_object_get(w.report, "unreachable") == NULL);
+
+    w.group.log_full = false;
+    w.report_code = 0;
+    w.report_answer = "{'hosts':[],'reports':{'1':{}}}";
+    passes(2000);
+    check_str(answer("login"), "yes");
+    check_str(warning("API_UNREACHABLE"), "");
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(a_follower_whose_reports_get_no_answer_says_what_it_knows),
+          cmocka_unit_test(a_hung_disk_turns_clients_away_only_beside_a_better_host),
           cmocka_unit_test(the_endpoint_leaves_a_host_that_reaches_no_other),
           cmocka_unit_test(real_image_data_counts_as_an_answered_probe),
           cmocka_unit_test(an_upload_needs_a_majority_whose_disks_take_writes),

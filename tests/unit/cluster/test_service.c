@@ -41,6 +41,9 @@ static void each_fault_changes_its_own_answers(void **state)
     check_str(ANSWERS(.metadata_full = true), "yyny");
     check_str(ANSWERS(.metadata_awaited = true), "nnnp");
     check_str(ANSWERS(.metadata_awaited = true, .keystone = true), "ynnp");
+    check_str(ANSWERS(.reports_outdated = true, .address = ADDRESS_ELSEWHERE), "pppp");
+    check_str(ANSWERS(.reports_outdated = true, .address = ADDRESS_HELD), "yypy");
+    check_str(ANSWERS(.reports_outdated = true, .room = ROOM_NONE), "ppnp");
     check_str(ANSWERS(.full_host_in_use = true), "pppy");
     check_str(ANSWERS(.full_host_in_use = true, .keystone = true), "yppy");
     check_str(ANSWERS(.images_unavailable = 4), "ypyy");

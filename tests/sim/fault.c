@@ -554,9 +554,9 @@ static bool belongs(const struct world *w, unsigned fault)
 static void choose_opening(struct world *w)
 {
     unsigned at = choice_draw(w->seed, "opening", 19);
-    static const enum sim_fault rare[] = {FAULT_log_gone,   FAULT_log_rot,      FAULT_log_lost,
-                                          FAULT_log_astray, FAULT_wipe_surplus, FAULT_demote,
-                                          FAULT_wipe,       FAULT_wipe_surplus};
+    static const enum sim_fault rare[] = {
+        FAULT_log_gone, FAULT_log_rot, FAULT_log_lost,     FAULT_log_astray, FAULT_wipe_surplus,
+        FAULT_demote,   FAULT_wipe,    FAULT_wipe_surplus, FAULT_replace,    FAULT_blob_error};
     if (w->kind == RUN_ORDINARY && w->only == 0 && at < array_len(rare)) {
         w->fault = rare[at];
         w->fault_opens = true;

@@ -23,6 +23,7 @@ enum {
     KEYSTONE_WAIT_MS = 80000, /* from the last success; the fault may cost clients 90 s */
     STUCK_MS = 60000,
     SLOWER_TIMES = 4,
+    CATCH_UP_ENTRIES = 100, /* a voter gets so many within the time of a handover */
     LOG_WAITS = FLAW_SLOW_LOG | FLAW_SYSTEM_DISK_HANGS,
     STALLS_CHANGES = LOG_WAITS | FLAW_NO_COMMIT | FLAW_CUT_OFF,
 };
@@ -320,4 +321,19 @@ struct move_choice move_choice_next(const struct move_view *view, struct move_me
         }
     }
     return choice;
+}
+
+uint64_t move_choice_next_leader(const struct move_view *view)
+{
+    const struct rule *r = &rules[RULE_LEADER_REMOVED]; /* that leader has no choice either */
+    const struct move_host *best = NULL;
+    unsigned worst_rank = 0;
+    for (const struct move_host *h = view->hosts; h < view->hosts + view->count; h++) {
+        if (h->voter && h->id != view->leader &&
+            h->log_index + CATCH_UP_ENTRIES >= view->commit_index) {
+            best = best == NULL || is_better(r, h, best) ? h : best;
+            worst_rank = rank_of(r, h) > worst_rank ? rank_of(r, h) : worst_rank;
+        }
+    }
+    return best != NULL && rank_of(r, best) < worst_rank ? best->id : 0;
 }

@@ -80,5 +80,8 @@ struct move_choice {
 
 /* The order of the hosts does not matter. */
 struct move_choice move_choice_next(const struct move_view *view, struct move_memory *memory);
+/* The voter to which the leader hands over when it stops, or is asked to. 0: none of them is fitter
+ * than another. */
+uint64_t move_choice_next_leader(const struct move_view *view);
 
 #endif

@@ -267,6 +267,27 @@ static void hand_over(struct cluster *c, const struct host *to, const struct mov
     }
 }
 
+uint64_t moves_next_leader(struct cluster *c)
+{
+    hosts_auto_t *records = NULL;
+    if (hosts_read(c, &records) != 0) {
+        return 0;
+    }
+    struct move_host hosts[CLUSTER_HOSTS_MAX + MEMBERS_MAX];
+    struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
+    consensus_status(c->o.consensus, st);
+    const struct move_view view = {.hosts = hosts,
+                                   .count = describe(c, st, records, hosts),
+                                   .leader = c->o.self,
+                                   .commit_index = st->commit_index};
+    free(st);
+    const struct host *next = hosts_by_id(records, move_choice_next_leader(&view));
+    /* Heartbeats show sooner than reports that a host has just failed. */
+    return next != NULL && consensus_hears(c->o.consensus, next->raft_id, c->o.election_ms)
+               ? next->raft_id
+               : 0;
+}
+
 void moves_duty(struct cluster *c)
 {
     struct moves *moves = c->moves;

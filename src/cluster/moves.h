@@ -8,6 +8,8 @@
 struct moves *moves_new(void);           /* release it with free() */
 void moves_on_leader(struct cluster *c); /* this host has just become the leader */
 void moves_duty(struct cluster *c);
+/* Leader: the Raft id for a handover that names no host; 0: any voter will do. */
+uint64_t moves_next_leader(struct cluster *c);
 /* Whether the silence of other hosts is probably this leader's own fault, so that it is about to
  * hand over. */
 bool moves_is_cut_off(struct cluster *c);

@@ -9,6 +9,7 @@
 #include "cluster/internal.h"
 #include "cluster/lease.h"
 #include "cluster/members/pair.h"
+#include "cluster/moves.h"
 #include "cluster/report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -69,7 +70,8 @@ static void on_transferred(void *arg, int status)
 
 static void give_leadership(struct step_down *d)
 {
-    if (!d->c->leader || consensus_transfer(d->c->o.consensus, 0, on_transferred, d) != 0) {
+    if (!d->c->leader ||
+        consensus_transfer(d->c->o.consensus, moves_next_leader(d->c), on_transferred, d) != 0) {
         wait_while(d, pair_awaits_handover, step_down_end); /* never inside the call */
     }
 }

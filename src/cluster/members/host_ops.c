@@ -19,6 +19,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
 #include "cluster/members/private.h"
+#include "cluster/moves.h"
 #include "cluster/placement/guard.h"
 #include "cluster/placement/last_replica.h"
 #include "cluster/placement/planner.h"
@@ -113,7 +114,8 @@ void host_op_transfer(struct cluster_op *op)
         }
     }
     cluster_pend(c);
-    int rv = consensus_transfer(c->o.consensus, to, transferred, op);
+    int rv =
+        consensus_transfer(c->o.consensus, to != 0 ? to : moves_next_leader(c), transferred, op);
     if (rv != 0) {
         op_fail(op, rv,
                 rv == TSR_ENOENT ? "that host does not vote, so it cannot lead"
@@ -464,7 +466,7 @@ static void step(struct departure *d)
     } else if (holder && d->role != HOST_IMAGE) {
         move_endpoint(d);
     } else if (d->host == c->o.self && d->role == HOST_NO_ROLE) {
-        int rv = consensus_transfer(c->o.consensus, 0, handed_over, d);
+        int rv = consensus_transfer(c->o.consensus, moves_next_leader(c), handed_over, d);
         if (rv != 0) {
             again(d, rv, "this host is the leader, and no other can take over");
         }

@@ -423,7 +423,29 @@ static void transfers_get_what_a_fault_with_keystone_leaves_of_its_limit(void **
     check_int(round_after(0).step, CHOICE_ADDRESS);
 }
 
+static void a_leader_that_leaves_prefers_the_fitter_voter(void **state)
+{
+    (void)state;
+    static const unsigned flaws[] = {FLAW_CLOSED,   FLAW_WITNESS,           FLAW_NO_COMMIT,
+                                     FLAW_STOPPING, FLAW_SYSTEM_DISK_HANGS, FLAW_SLOW_LOG,
+                                     FLAW_DAMAGED};
+    for (size_t i = 0; i < 2 * array_len(flaws); i++) {
+        struct move_host *flawed = &hosts[1 + i % 2], *well = &hosts[2 - i % 2];
+        begin(3, 1);
+        check_int(move_choice_next_leader(&view), 0);
+        flawed->flaws = flaws[i / 2];
+        flawed->log_index = ++view.commit_index; /* it was the first to store the last grant */
+        check_int(move_choice_next_leader(&view), well->id);
+        well->voter = false;
+        check_int(move_choice_next_leader(&view), 0);
+        well->voter = true;
+        flawed->log_index = view.commit_index += 5000;
+        check_int(move_choice_next_leader(&view), 0);
+    }
+}
+
 TEST_MAIN(
+    cmocka_unit_test(a_leader_that_leaves_prefers_the_fitter_voter),
     cmocka_unit_test(transfers_get_what_a_fault_with_keystone_leaves_of_its_limit),
 
     cmocka_unit_test(each_move_helps_and_none_is_undone),

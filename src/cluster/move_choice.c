@@ -329,8 +329,8 @@ uint64_t move_choice_next_leader(const struct move_view *view)
     const struct move_host *best = NULL;
     unsigned worst_rank = 0;
     for (const struct move_host *h = view->hosts; h < view->hosts + view->count; h++) {
-        if (h->voter && h->id != view->leader &&
-            h->log_index + CATCH_UP_ENTRIES >= view->commit_index) {
+        uint64_t may_lack = (h->flaws & FLAW_SLOW_LOG) != 0 ? 0 : CATCH_UP_ENTRIES;
+        if (h->voter && h->id != view->leader && h->log_index + may_lack >= view->commit_index) {
             best = best == NULL || is_better(r, h, best) ? h : best;
             worst_rank = rank_of(r, h) > worst_rank ? rank_of(r, h) : worst_rank;
         }

@@ -283,7 +283,7 @@ uint64_t moves_next_leader(struct cluster *c)
     free(st);
     const struct host *next = hosts_by_id(records, move_choice_next_leader(&view));
     /* Heartbeats show sooner than reports that a host has just failed. */
-    return next != NULL && consensus_hears(c->o.consensus, next->raft_id, c->o.election_ms)
+    return next != NULL && consensus_unanswered_ms(c->o.consensus, next->id) < c->o.election_ms
                ? next->raft_id
                : 0;
 }

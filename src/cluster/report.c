@@ -381,7 +381,9 @@ void report_send(struct cluster *c)
 {
     json_auto_t *report = make_report(c);
     if (waits_to_lead(c) || cluster_leader_host(c) == 0) { /* no leader passes it back */
-        c->reports->waits_since_ms = 0;
+        if (report_unanswered_ms(c) < c->o.down_ms) { /* an election renews no outdated report */
+            c->reports->waits_since_ms = 0;
+        }
         keep_report(c, c->o.self, report);
     } else if (c->leader) {
         c->reports->waits_since_ms = 0;

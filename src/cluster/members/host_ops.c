@@ -83,7 +83,7 @@ static void transferred(void *arg, int status)
     cluster_unpend(c);
 }
 
-/* Args: host (name), or none for the one whose log goes furthest. */
+/* Args: host (name), or none for the fittest voter. */
 void host_op_transfer(struct cluster_op *op)
 {
     struct cluster *c = op->c;

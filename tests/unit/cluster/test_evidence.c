@@ -251,6 +251,11 @@ static void a_follower_whose_reports_get_no_answer_says_what_it_knows(void **sta
     check(json_object_get(w.report, "unreachable") == NULL);
 
     w.group.log_full = false;
+    w.group.leader = 0;
+    passes(1000);
+    leads(false);
+    passes(1000);
+    check_str(answer("login"), "partly");
     w.report_code = 0;
     w.report_answer = "{'hosts':[],'reports':{'1':{}}}";
     passes(2000);

@@ -325,7 +325,7 @@ static void leadership_goes_to_the_host_that_is_named(void **state)
     check_str(last.why, "the other host did not take over in time; this host still leads");
     ask("leader.transfer", "{'key':{'id':'000102030405060708090a0b0c0d0e0f','fp':'f'}}");
     sim_run_for(w.sim, 10);
-    check_int(w.transfer_to, 0);
+    check_int(w.transfer_to, 2 << 16 | 1); /* host3 is still silent */
     handed_over_as(0);
     check_ok(answered(100));
     check_int(applied("batch"), 1); /* which keeps the key */

@@ -439,6 +439,9 @@ static void a_leader_that_leaves_prefers_the_fitter_voter(void **state)
         well->voter = false;
         check_int(move_choice_next_leader(&view), 0);
         well->voter = true;
+        well->flaws = FLAW_SLOW_LOG; /* it would not get the grant in time */
+        check_int(move_choice_next_leader(&view), 0);
+        well->flaws = 0;
         flawed->log_index = view.commit_index += 5000;
         check_int(move_choice_next_leader(&view), 0);
     }

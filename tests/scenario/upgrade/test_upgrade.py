@@ -2,6 +2,7 @@
 the other hosts fails, all hosts apply the log to the same result, and all data is whole.
 
 Each release is built from the project's history into build/releases/COMMIT. VERSION=969bfc7d tests only that one."""
+import contextlib
 import functools
 import os
 import subprocess
@@ -58,7 +59,8 @@ def definitions(cluster, results, when):
         with lib.Client(cluster, name, "admin") as client:
             reply = client.call("POST", f"{path}/tags/{when.replace(' ', '-')}-{name}")
             results.equal(f"{when}: {name} answers a new tag", reply.status, 201)
-    lib.wait_for(lambda: len({cluster.status(n)["applied"] for n in cluster.names()}) == 1, 10)
+    with_tags = max(cluster.status(n)["applied"] for n in cluster.names())  # the load goes on, so the hosts are seldom level
+    lib.wait_for(lambda: all(cluster.status(n)["applied"] >= with_tags for n in cluster.names()), 10)
     for name in cluster.names():
         with lib.Client(cluster, name, "admin") as client:
             found.append(client.call("GET", path).json())
@@ -87,21 +89,20 @@ def body(version, old, cluster, results):
         space = {"namespace": "Upgraded", "objects": [{"name": "kept"}]}
     with lib.Client(cluster, "host1", "admin") as client:
         results.equal("metadata definitions of the old release", client.call("POST", DEFINITIONS, space).status, 201)
-    load = Load(cluster, image)
-    for name in cluster.names():
-        results.check(f"{name} is upgraded", replace_program(cluster, load, name, lib.BIN))
-        results.equal("and all hosts agree", versions_apart(cluster), [])
-        definitions(cluster, results, f"with a new {name}")
-    time.sleep(2)  # every host hears of it
-    shown = definitions(cluster, results, "with new hosts")
-    results.equal("nothing of them is lost", (len(shown["tags"]), [o["name"] for o in shown["objects"]]), (12, ["kept"]))
-    results.check("host2 goes back to the old release", replace_program(cluster, load, "host2", old))
-    results.equal("and all hosts agree again", versions_apart(cluster), [])
-    config = cluster.host("host1")["config_file"]
-    results.check("an operator learns that it is older", lib.wait_until(lambda: f"host host2 runs version {version}" in subprocess.run(
-        [os.path.join(lib.BIN, "tessera"), "doctor", "--config", config], stdout=subprocess.PIPE, text=True, check=False).stdout, 20))
-    results.check("and forward again", replace_program(cluster, load, "host2", lib.BIN))
-    load.close()
+    with contextlib.closing(Load(cluster, image)) as load:
+        for name in cluster.names():
+            results.check(f"{name} is upgraded", replace_program(cluster, load, name, lib.BIN))
+            results.equal("and all hosts agree", versions_apart(cluster), [])
+            definitions(cluster, results, f"with a new {name}")
+        time.sleep(2)  # every host hears of it
+        shown = definitions(cluster, results, "with new hosts")
+        results.equal("nothing of them is lost", (len(shown["tags"]), [o["name"] for o in shown["objects"]]), (12, ["kept"]))
+        results.check("host2 goes back to the old release", replace_program(cluster, load, "host2", old))
+        results.equal("and all hosts agree again", versions_apart(cluster), [])
+        config = cluster.host("host1")["config_file"]
+        results.check("an operator learns that it is older", lib.wait_until(lambda: f"host host2 runs version {version}" in subprocess.run(
+            [os.path.join(lib.BIN, "tessera"), "doctor", "--config", config], stdout=subprocess.PIPE, text=True, check=False).stdout, 20))
+        results.check("and forward again", replace_program(cluster, load, "host2", lib.BIN))
     results.equal("no request through the other hosts failed", load.errors[:5], [])
     results.equal("and all hosts agree at the end", versions_apart(cluster), [])
     whole(cluster, results, "after the upgrade", [image, *load.done[-50:]])

@@ -93,6 +93,9 @@ def work(number):
 
 
 def main():
+    config = connect().config  # the SDK registers its metrics at their first use, without a lock
+    config.get_prometheus_counter()
+    config.get_prometheus_histogram()
     threads = [threading.Thread(target=work, args=(number,)) for number in range(int(sys.argv[1]))]
     for thread in threads:
         thread.start()

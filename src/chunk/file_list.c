@@ -140,7 +140,7 @@ void file_list_free(struct file_list *s)
 
 static bool insert(struct file_list_row *row, size_t at, const struct file_list_item *item)
 {
-    if (row->count == row->capacity) {
+    if (row->items == NULL || row->count == row->capacity) {
         size_t capacity = row->capacity + row->capacity / 2 + 4;
         struct file_list_item *items = realloc(row->items, capacity * sizeof(*item));
         if (items == NULL) {

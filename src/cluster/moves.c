@@ -296,7 +296,7 @@ void moves_duty(struct cluster *c)
     if (!read || records->record_count == 0) { /* or the cluster is not formed yet */
         return;
     }
-    struct move_host hosts[CLUSTER_HOSTS_MAX + MEMBERS_MAX];
+    struct move_host hosts[CLUSTER_HOSTS_MAX + MEMBERS_MAX] = {0};
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
     consensus_status(c->o.consensus, st);
     struct move_view view = {.hosts = hosts,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/err.h"
@@ -209,6 +210,7 @@ int stream_verify(struct stream_reader *s)
     s->digest = digest_new(DIGEST_SHA256);
     int rv = s->digest == NULL ? TSR_ENOMEM : read_header(s, &at);
     while (rv == 0 && (rv = stream_next(s, &record)) == 1) {
+        tsr_assert(record.key.data != NULL);
         bool longer = record.key.size > last_size;
         int order = memcmp(record.key.data, last, longer ? last_size : record.key.size);
         bool sorted =

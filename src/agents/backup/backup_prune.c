@@ -76,6 +76,7 @@ static void gather(struct history *h, size_t newest)
 
 static void apply_retention(struct history *h, const struct retention *retention)
 {
+    tsr_assert(h->count > 0); /* the newest one */
     struct retention_backup *states = tsr_need(calloc(h->count, sizeof(*states)));
     for (size_t i = 0; i < h->count; i++) {
         states[i] = h->backups[i].state;

@@ -103,7 +103,7 @@ static bool ask_next(struct ask *a)
     size_t size = 0;
     free(a->text);
     a->text = json_text(a->request, &size);
-    if (a->text == NULL || a->tried == a->host_count) {
+    if (a->text == NULL || a->tried >= a->host_count) {
         return false;
     }
     (void)json_object_del(a->request, "have"); /* that copy may be evicted before the next try */

@@ -162,7 +162,7 @@ static void note_write(struct cache *c, const struct turn *t)
     } else if (t->status != 0) {
         write_end(t->write, "The cache's disk cannot be written.");
     } else {
-        if (t->write->blob != NULL) {
+        if (t->write->chunk != NULL) {
             t->write->blob->verified = t->verified;
             c->disk.no_room_until_ms = 0;
         }

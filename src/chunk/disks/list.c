@@ -85,7 +85,7 @@ int disk_paths_apart(const char *data_dir, const char *path, const char *other, 
 
 int disks_check_paths(const char *data_dir, const char *const *paths, size_t count, struct err *err)
 {
-    char path[DISK_PATH];
+    char path[DISK_PATH] = "";
     for (size_t i = 0; i < count; i++) {
         int rv = disk_path_clean(data_dir, paths[i], path, err);
         if (rv != 0) {

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -124,6 +125,7 @@ json_t *user_file_json(const char *path, size_t size_max, struct err *err)
     if (rv != 0) {
         (void)err_set(err, rv, "%s", err_text(rv));
     } else if (text_clean(text.data, text.size, TEXT_SECRET, err) == 0) {
+        tsr_assert(text.data != NULL);
         value = json_parse(text.data, strlen(text.data));
         if (value == NULL) {
             struct err why = {0};

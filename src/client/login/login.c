@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/model/old_text.h"
 #include "tessera/base/scoped.h"
@@ -291,6 +292,7 @@ int login_service_url(const struct login *l, const char *const *types, char *out
 {
     const json_t *service;
     const char *url = NULL;
+    tsr_assert(types[0] != NULL);
     for (size_t i = 0; url == NULL && types[i] != NULL; i++) {
         url = login_override(l->cloud, types[i]);
     }

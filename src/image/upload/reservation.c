@@ -169,7 +169,7 @@ static void ask(struct reservation *r, uint64_t ahead)
 
 bool reservation_need(struct reservation *r, uint64_t size)
 {
-    if (r->ctx != NULL && !r->limited && loop_now_ms(r->ctx->loop) - r->looked_ms >= LOOK_MS) {
+    if (!r->limited && r->ctx != NULL && loop_now_ms(r->ctx->loop) - r->looked_ms >= LOOK_MS) {
         look_for_limit(r);
     }
     r->need = size;

@@ -20,7 +20,7 @@ CUT = (keystoneauth1.exceptions.ConnectFailure, keystoneauth1.exceptions.Service
        ConnectionError)
 # The SDK sends an upload once more when its connection broke: with what is left of the body, which is refused. The
 # first one may be under way yet, have been cut off, or have been whole.
-REPEATED = ("transition from saving to saving", "only the rest of its data", "transition from active to saving")
+REPEATED = ("transition from saving to saving", "only the rest of its data", "empty rest of a body", "transition from active to saving")
 printing = threading.Lock()
 stopping = threading.Event()
 

@@ -286,8 +286,10 @@ static bool all_pair_events_seen(void)
 {
     bool all = true;
     for (unsigned i = 0; i < PAIR_COUNT; i++) {
-        printf("  %-14s %6llu\n", sim_pair_names[i], (unsigned long long)totals.pair_events[i]);
-        all = all && totals.pair_events[i] * 20 >= totals.pair_runs;
+        bool rare = totals.pair_events[i] * 20 < totals.pair_runs;
+        printf("  %-14s %6llu%s\n", sim_pair_names[i], (unsigned long long)totals.pair_events[i],
+               rare ? ", too rare for --all-kinds" : "");
+        all = all && !rare;
     }
     return all;
 }

@@ -15,6 +15,7 @@
 
 enum {
     FENCE_WORKS_MS = 1500,
+    UNRELIABLE_MS = 30000,
     LOOK_MS = 300,
     OPERATOR_MS = 13000, /* an operator's takeover has ended by then */
     STOPPED_MS = 16000,  /* the manual asks for a minute, but this must be enough */
@@ -466,4 +467,15 @@ void pair_promises(struct world *w)
     world_for(w, 1000);
     promise_after_crash(w, &w->hosts[1 + world_below(w, 2)]);
     come_to_rest(w);
+}
+
+/* During the chaos, other faults seldom leave a host in peace until it fences. */
+void pair_fence_unreliably(struct world *w)
+{
+    come_to_rest(w);
+    world_note(w, "the link breaks, and the fence device is unreliable");
+    w->calm = w->promising = false;
+    net_cut(w, 1, 2, true);
+    net_cut(w, 2, 1, true);
+    world_for(w, UNRELIABLE_MS);
 }

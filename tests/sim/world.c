@@ -452,6 +452,11 @@ void world_run(struct world *w, const struct choices *choices, uint64_t chaos_ms
         lasting_run(w);
         settle(w);
     }
+    if (w->pair && w->hooks != 0) {
+        pair_fence_unreliably(w);
+        heal(w);
+        settle(w);
+    }
     if (!w->rolled_back) {
         history_check(w);
     }

@@ -575,7 +575,8 @@ void pair_describe(struct sim_host *h, struct pair_options *options); /* its fen
 void pair_listen_in(struct sim_host *h); /* checks the takeovers of its process */
 void pair_stop(struct sim_host *h);      /* in order; the process ends a little later */
 void pair_faults_start(struct world *w);
-void pair_promises(struct world *w); /* on a cluster that has come to rest */
+void pair_promises(struct world *w);         /* on a cluster that has come to rest */
+void pair_fence_unreliably(struct world *w); /* the caller heals the cluster afterwards */
 
 /* address.c */
 void address_make(struct sim_host *h);

@@ -27,6 +27,12 @@ struct replicator_stats {
  * growing pauses. It also fetches and keeps pinned images (chunk.h), within ctx->pin_limits and
  * without recording them. */
 int replicator_new(struct replica_ctx *ctx, struct meta *meta, struct replicator **out);
+/* Repairs ask a host last if @is_good says no. Without a judge, all hosts are equal. */
+struct source_judge {
+    bool (*is_good)(void *arg, uint64_t host);
+    void *arg;
+};
+void replicator_set_judge(struct replicator *r, struct source_judge judge);
 /* How many bytes a second repairs may use on this host; 0 = no limit, which is the default. Applies
  * to repairs that begin later. Any thread. */
 void replicator_set_rate(struct replicator *r, uint64_t bytes_per_second);

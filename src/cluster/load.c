@@ -6,6 +6,7 @@
 
 #include "tessera/base/need.h"
 #include "tessera/cluster.h"
+#include "tessera/cluster/sources.h"
 
 /* An entry of `unanswered` is a time, followed by the id of its host in this many bits. */
 enum { HOST_BITS = 16 };
@@ -178,6 +179,8 @@ json_t *cluster_stored_command(struct cluster_load *load, const struct chunk_id 
                               (json_int_t)data->measured.n));
 }
 
+enum { RANK_UNFIT = 3, RANK_UNKNOWN };
+
 /* Lower is better: this host; up and in the same zone; up elsewhere; not up or unable to serve. */
 static int read_rank(const struct placement_host *hosts, size_t count, uint64_t self,
                      const char *zone, uint64_t id)
@@ -189,10 +192,17 @@ static int read_rank(const struct placement_host *hosts, size_t count, uint64_t 
         /* cluster_load_get filled them word by word. NOLINTNEXTLINE(clang-analyzer-core.*) */
         if (hosts[i].id == id) {
             int by_zone = strcmp(hosts[i].zone, zone) == 0 ? 1 : 2;
-            return fitness_rank(DUTY_SOURCE, fitness_flaws(&hosts[i])) == 0 ? by_zone : 3;
+            return fitness_rank(DUTY_SOURCE, fitness_flaws(&hosts[i])) == 0 ? by_zone : RANK_UNFIT;
         }
     }
-    return 4;
+    return RANK_UNKNOWN;
+}
+
+bool cluster_is_good_source(struct cluster_load *load, uint64_t host)
+{
+    struct placement_host known[CLUSTER_HOSTS_MAX];
+    size_t count = cluster_load_get(load, known);
+    return read_rank(known, count, 0, "", host) < RANK_UNFIT;
 }
 
 void cluster_read_order(struct cluster_load *load, uint64_t self, const char *zone, uint64_t *hosts,

@@ -16,6 +16,7 @@
 #include "tessera/base/share.h"
 #include "tessera/base/version.h"
 #include "tessera/cluster/probes.h"
+#include "tessera/cluster/sources.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/host/arrive.h"
 #include "tessera/host/fork.h"
@@ -262,6 +263,11 @@ static int open_services(struct local_host *h, struct err *err)
     return takeover_open(h, err);
 }
 
+static bool is_good_source(void *load, uint64_t host)
+{
+    return cluster_is_good_source(load, host);
+}
+
 /* All of it but the scrubber runs on the first worker's loop. */
 static int open_background_work(struct local_host *h)
 {
@@ -272,10 +278,13 @@ static int open_background_work(struct local_host *h)
         return rv;
     }
     rv = replicator_new(&first->replica, h->meta, &h->replicator);
+    if (rv != 0) {
+        return rv;
+    }
+    replicator_set_judge(h->replicator, (struct source_judge){is_good_source, h->load});
     h->replicator_seen = h->replicator;
-    return rv != 0 ? rv
-                   : scrubber_new(h->env.control, h->chunks, h->meta, h->files.me.host_id, SCRUB_MS,
-                                  &h->scrubber);
+    return scrubber_new(h->env.control, h->chunks, h->meta, h->files.me.host_id, SCRUB_MS,
+                        &h->scrubber);
 }
 
 /* --- the start ------------------------------------------------------------------------------ */

@@ -129,6 +129,7 @@ struct audit {
 struct replicator {
     struct replica_ctx *ctx;
     struct meta *meta;
+    struct source_judge judge;
     struct meta_watch watch;
     struct timer timer;
     struct task task; /* starts the next slice */

@@ -21,10 +21,8 @@
 #include "repair/repair_state.h"
 #include "repair/wanted.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/hosts.h"
 #include "tessera/base/log.h"
 #include "tessera/base/map.h"
-#include "tessera/base/scoped.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/packing.h"
 
@@ -383,19 +381,13 @@ static void has_cb(struct chunk_manifest_has *req, int status)
     }
 }
 
-/* A call to a host that is down waits for the next attempt to connect, or for a timeout. So such a
- * host is asked last, or else each of its images would wait for that. */
-static void postpone_down_sources(struct repair *r)
+/* A call to a host that is down or behind a firewall waits for a timeout. So such a host is asked
+ * last, or else each of its images would wait for that. */
+static void postpone_poor_sources(struct repair *r)
 {
-    meta_view_auto_t *view = NULL;
-    if (meta_view_open(r->o.meta, &view) != 0) {
-        return;
-    }
-    for (size_t i = 0; i < r->sources.count; i++) {
-        json_auto_t *host = NULL;
-        if (meta_host_get(view, r->sources.hosts[i].id, &host) == 0 && hosts_down_or_left(host)) {
-            r->sources.hosts[i].failed = 1;
-        }
+    const struct source_judge *judge = &r->o.judge;
+    for (size_t i = 0; i < r->sources.count && judge->is_good != NULL; i++) {
+        r->sources.hosts[i].failed = !judge->is_good(judge->arg, r->sources.hosts[i].id);
     }
 }
 
@@ -413,7 +405,7 @@ int repair_start(const struct repair_options *options, struct repair **out)
     r->o.hosts = NULL; /* the array is only valid during the call */
     sources_init(&r->sources, options->ctx->self, options->hosts, options->host_count);
     r->sources.others = options->others < r->sources.count ? options->others : r->sources.count;
-    postpone_down_sources(r);
+    postpone_poor_sources(r);
     loop_random(r->o.ctx->loop, r->session, sizeof r->session);
     /* no record names this session */
     memcpy(r->session, options->ctx->boot, sizeof options->ctx->boot);

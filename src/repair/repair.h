@@ -26,6 +26,7 @@ struct repair_options {
     struct stored_bytes stored; /* of that image's record */
     const uint64_t *hosts;      /* hosts that should have the data, in order of preference */
     size_t host_count;
+    struct source_judge judge;
     size_t others;             /* how many of the last hosts may only have some of it by chance */
     bool recorded;             /* the log says that the replica is present here */
     bool pinned;               /* kept on request, so the log is not told that it is present */

@@ -290,6 +290,7 @@ void replicator_start_jobs(struct replicator *r)
             .stored = job->stored,
             .hosts = job->hosts,
             .host_count = job->host_count,
+            .judge = r->judge,
             .others = job->others,
             .recorded = job->recorded,
             .pinned = job->pinned,
@@ -512,6 +513,11 @@ static void changed_cb(struct meta_watch *watch, unsigned kinds)
 }
 
 /* --- life ----------------------------------------------------------------------------------- */
+
+void replicator_set_judge(struct replicator *r, struct source_judge judge)
+{
+    r->judge = judge;
+}
 
 int replicator_new(struct replica_ctx *ctx, struct meta *meta, struct replicator **out)
 {

@@ -142,6 +142,12 @@ static void no_upload_ends_while_the_records_cannot_be_read(void **state)
     upload_abort(&u);
 }
 
+static bool is_not_host_1(void *arg, uint64_t host)
+{
+    (void)arg;
+    return host != 1;
+}
+
 /* Each call in vain would cost each image of that host a wait. */
 static void a_source_that_is_down_is_asked_last(void **state)
 {
@@ -151,16 +157,16 @@ static void a_source_that_is_down_is_asked_last(void **state)
     saving(2);
     struct chunk_id first = cluster_store(&c, 1, 1, image_size, two, 2);
     struct chunk_id second = cluster_store(&c, 1, 2, image_size, two, 2);
-    command("{'op':'host.state','id':1,'state':'down'}");
     sim_peers_down(c.peers, 1, true);
     start(3);
+    replicator_set_judge(replicators[3], (struct source_judge){.is_good = is_not_host_1});
     activate(1, &first, "[1,2]", "[1,2,3]");
     virtual_sleep(&c.v, 5000);
     check(whole(3, &first, 1));
     sim_peers_stats(c.peers, &calls);
     check_int(calls.refused + calls.lost, 0);
 
-    sim_peers_down(c.peers, 1, false); /* the records do not know that yet */
+    sim_peers_down(c.peers, 1, false); /* the judge does not know that yet */
     sim_peers_down(c.peers, 2, true);
     activate(2, &second, "[1,2]", "[1,2,3]");
     virtual_sleep(&c.v, 60000);

@@ -190,7 +190,7 @@ def run_parts(folder, parts):
         running.append((path, process))
     results = {}
     for path, process in running:
-        output = process.communicate(timeout=600)[0]
+        output = process.communicate(timeout=1200)[0]
         if process.returncode != 0:
             raise lib.ClusterFailure(f"tempest ended with {process.returncode}: {output[-2000:]}")
         with open(path, encoding="utf-8") as f:

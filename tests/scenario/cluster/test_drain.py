@@ -62,7 +62,7 @@ def drains(cluster, results, images):
     """host4 is emptied; meanwhile the leader is killed, and another host after that."""
     code, out, _ = tessera(cluster, "host1", "ok-to-stop", "host4")
     results.check("with three replicas any host may stop", code == 0 and "may be stopped" in out, out)
-    results.equal("repair gets a limit", tessera(cluster, "host1", "config", "set", "repair_mib_per_second", "2")[0], 0)
+    results.equal("repair gets a limit", tessera(cluster, "host1", "config", "set", "repair_mib_per_second", "1")[0], 0)
     answer = []
     drain = threading.Thread(target=lambda: answer.extend(tessera(cluster, "host4", "drain", "host4", "--yes", timeout=180)))
     drain.start()

@@ -21,6 +21,7 @@ from lib.ui_uploads import choose_files
 SLOW = True
 MANY = 240  # more than one page of the API that the page reads at first
 SETTINGS = {"import_addresses_allowed": "127.0.0.1/32", "down_ms": "3s", "suspect_ms": "1s"}
+LOGGED_OUT = threading.Event()  # an import that failed before the logout would open its form again
 ROWS = ".list tbody:not(.gap) tr:not(.bone)"
 BAD_NAME = "<img src=x onerror=alert(1)>"
 LONG_NAME = "x" * 255
@@ -35,6 +36,8 @@ class Source(http.server.BaseHTTPRequestHandler):
         pass
 
     def do_GET(self):
+        if self.path == "/held.raw":
+            LOGGED_OUT.wait(120)
         if "missing" in self.path:
             self.send_error(404)
             return
@@ -682,12 +685,13 @@ def flow_logout(b, cluster, results, port):
     me.log_in_as("admin")
     page = me.page
     page.press("Import from URL")
-    import_url(page, f"http://127.0.0.1:{port}/missing.raw", "left alone")
+    import_url(page, f"http://127.0.0.1:{port}/held.raw", "left alone")
     me.check("an import begins", page.wait("!document.querySelector('dialog')"))
     page.js("document.querySelector('.who summary').focus()")
     page.key("Enter")
     page.press("Log out")
     page.wait("!!document.querySelector('input[name=user]')")
+    LOGGED_OUT.set()
     time.sleep(2)
     page.js("performance.clearResourceTimings()")
     time.sleep(4)

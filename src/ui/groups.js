@@ -1,12 +1,18 @@
-// The rows of the list of images. The snapshots and backups of one server fold into a row that opens.
+// The rows of the list of images. A series of snapshots or backups of one server folds into a row that opens.
 import { filter, filtered, found, kindOf, order } from './list.js';
 import { update } from './ui.js';
 
 const opened = new Map(); // a group's key -> whether the user has opened or closed it
 let last = { images: null, filter: '', rows: [] };
 
-/** Any project can write a server's ID into its images, so the owner is a part of the key. */
-const keyOf = (image) => (kindOf(image) !== 'images' && image.instance_uuid ? JSON.stringify([image.owner, image.instance_uuid]) : image.id);
+/** Such as "-17", "_2027-01-02T03:00Z" or " 2 Jan 2027". */
+const DATE_OR_NUMBER = /[-_.:/+ ]*(?:\b(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[-, ]+){0,2}\d+(?:T\d+)?(?:Z\b)?/g;
+
+/** What everybody can use is a template, which people look for by its name. */
+const mayFold = (image) => kindOf(image) !== 'images' && image.instance_uuid && !['public', 'community'].includes(image.visibility);
+
+/** A closed row stands for all of its images, so what it says must be true of each. Any project can write a server's ID into its own. */
+const keyOf = (image) => (mayFold(image) ? JSON.stringify([image.owner, image.instance_uuid, kindOf(image), image.visibility, (image.name ?? '').replace(DATE_OR_NUMBER, '')]) : image.id);
 
 const olderFirst = (a, b) => Date.parse(a.created_at) - Date.parse(b.created_at);
 
@@ -32,9 +38,11 @@ export function listRows() {
   if (JSON.stringify(filter) !== last.filter) {
     opened.clear();
   }
-  const byKey = new Map(images.map((image) => [keyOf(image), []]));
-  images.forEach((image) => byKey.get(keyOf(image)).push(image));
-  const oneServerFound = filtered() && [...byKey.values()].filter((some) => some.length > 1).length === 1;
+  const keys = images.map(keyOf);
+  const byKey = new Map(keys.map((key) => [key, []]));
+  images.forEach((image, n) => byKey.get(keys[n]).push(image));
+  const servers = new Set([...byKey.values()].filter((some) => some.length > 1).map(([image]) => image.instance_uuid));
+  const oneServerFound = filtered() && servers.size === 1;
   last = { images, filter: JSON.stringify(filter), rows: [...byKey].flatMap(([key, some]) => rowsOfGroup(key, some, oneServerFound)) };
   return last.rows;
 }

@@ -2,10 +2,11 @@
 import { Failure, call, directory, each, isAdmin, lastTask, patch, projectName, session, site } from './api.js';
 import { ask, attempt, bytes, copyButton, count, dayAndHour, fail, html, labelled, menu, nothing, open, problem, say, span, update } from './ui.js';
 import { actions, copiesOf, mayRetry, states, tiles, visibilityOf } from './images.js';
-import { conditionOf, filter, find, forget, isShelved, kindOf, nameOf, now, ownerOf, readAbout, refresh, totalSize } from './list.js';
+import { conditionOf, filter, find, forget, isShelved, isVolumeSnapshot, kindOf, nameOf, now, ownerOf, readAbout, readDelay, refresh } from './list.js';
 import { may, mayBe, mayNow } from './rights.js';
 import { FORMATS, retryImport } from './add.js';
 import { novaWarnings } from './nova.js';
+import { checkUnchanged, listOf, previewOf } from './preview.js';
 import { links, projectId, share } from './share.js';
 import { importReport } from './unpack.js';
 
@@ -38,20 +39,9 @@ async function all(images, change, text) {
   }
 }
 
-/** On a phone, a long list would push the question out of the window. */
-const names = (images, most = innerWidth > 620 ? 12 : 4) => html`<ul>${images.slice(0, most).map((i) => html`<li><b>${nameOf(i)}</b> <span class="mut">${[dayAndHour(i.created_at), i.size && bytes(i.size), isAdmin() && ownerOf(i)].filter(Boolean).join(', ')}</span></li>`)}</ul>
-  ${images.length > most ? html`<p>and ${images.length - most} more</p>` : nothing}`;
 const what = (images) => (images.length === 1 ? nameOf(images[0]) : count(images.length, 'image'));
 
 // ---- deleting ---------------------------------------------------------------------------------
-
-/** The list of names is cut short, so this says whose all of them are. */
-function totals(images) {
-  const owners = new Map();
-  images.forEach((i) => owners.set(i.owner, (owners.get(i.owner) ?? 0) + 1));
-  const whose = [...owners].map(([id, n]) => `${count(n, 'image')} of ${id ? projectName(id) : 'no project'}`).join(', ');
-  return images.length > 1 ? html`<p><b>${bytes(totalSize(images))} in all</b>${isAdmin() ? `: ${whose}` : ''}.</p>` : nothing;
-}
 
 const sharedWarning = (images) =>
   now.sharesBlocks && images.some((i) => i.instance_uuid) ? html`<p>Snapshots of one server share their blocks, so only those that no other snapshot uses become free.</p>` : nothing;
@@ -75,18 +65,30 @@ const novaNotAsked = (images) =>
   html`<p>Nova was not asked whether servers use ${images.length === 1 ? 'it' : 'them'}. ${isAdmin() ? 'Find' : 'An administrator can find'} that out with
     <code>tessera image ${images.length === 1 ? `servers ${images[0].id}` : `list --unused${filter.list === 'deleted' ? ' --deleted' : ''}`}</code>.</p>`;
 
-const shelvedWarning = (image) =>
-  isShelved(image) ? html`<div class="note er"><p>This is probably the only disk of a shelved server, which cannot be unshelved without it. Nova deletes it when the server is unshelved or deleted.</p></div>` : nothing;
+function serverWarning(image) {
+  const text = isShelved(image)
+    ? 'This is probably the only disk of a shelved server, which cannot be unshelved without it. Nova deletes it when the server is unshelved or deleted.'
+    : isVolumeSnapshot(image) && 'This is the snapshot of a server on volumes, and not a template. Its data stays in Cinder, as snapshots of those volumes.';
+  return text ? html`<div class="note er"><p>${text}</p></div>` : nothing;
+}
 
-/** Asks question(images, remark) about a selection, without what is protected or a shelved server's disk. */
+const snapshotsLeftOut = (n) => count(n, 'snapshot is left out, because it', 'snapshots are left out, because each');
+
+/** What the deletion of a selection leaves out, and how it says so. Whoever chooses the kind Images means templates. */
+const SPARED = [
+  { fits: (i) => i.protected, why: (n) => `${count(n, 'protected image is', 'protected images are')} not deleted.` },
+  { fits: isShelved, why: (n) => `${snapshotsLeftOut(n)} is the only disk of a shelved server. If that server is gone, use the menu of the snapshot’s row.` },
+  { fits: (i) => filter.kind === 'images' && isVolumeSnapshot(i), why: (n) => `${snapshotsLeftOut(n)} belongs to a server on volumes, and is not a template. To delete such a snapshot, select it under All.` },
+];
+
+/** Asks question(images, remark) about a selection, without what is spared. */
 function askSparing(selected, question) {
-  const unprotected = selected.filter((i) => !i.protected);
-  const shelved = unprotected.filter(isShelved);
-  const images = unprotected.filter((i) => !isShelved(i));
-  const kept = selected.length - unprotected.length;
-  const remark = html`${kept ? html`<p>${count(kept, 'protected image is', 'protected images are')} not deleted.</p>` : nothing}
-    ${shelved.length ? html`<div class="note"><p>${count(shelved.length, 'snapshot is left out, because it', 'snapshots are left out, because each')} is the only disk of a shelved server:
-      ${shelved.slice(0, 5).map(nameOf).join(', ')}${shelved.length > 5 ? ' and others' : ''}. If that server is gone, use the menu of the snapshot’s row.</p></div>` : nothing}`;
+  const ruleFor = (image) => SPARED.find((rule) => rule.fits(image));
+  const images = selected.filter((i) => !ruleFor(i));
+  const remark = SPARED.map((rule) => {
+    const spared = selected.filter((i) => ruleFor(i) === rule);
+    return spared.length ? html`<div class="note spared"><p>${rule.why(spared.length)}</p>${listOf(spared, 'Images that are left out')}</div>` : nothing;
+  });
   if (images.length) {
     question(images, remark);
   } else {
@@ -94,53 +96,78 @@ function askSparing(selected, question) {
   }
 }
 
-async function deleteAll(images, path, text) {
+async function deleteAll(images, deleteOne, text) {
   const { list } = filter;
   const gone = [];
-  const one = (i) => call('DELETE', `${path}/${i.id}`).then(() => gone.push(i.id), (error) => (error.status === 404 ? gone.push(i.id) : Promise.reject(error)));
+  const one = (i) => deleteOne(i).then(() => gone.push(i.id), (error) => (error.status === 404 ? gone.push(i.id) : Promise.reject(error)));
   await all(images, one, text).finally(() => list === filter.list && forget(gone));
   if (images.some((i) => location.hash === `#/images/${i.id}`)) {
     location.hash = '#/images';
   }
 }
 
+/** The question has promised that the images can be undeleted for so long. */
+async function checkDelay(promised) {
+  await readDelay();
+  if (now.deleteDelay < promised) {
+    throw new Failure(`Deleted images are no longer kept for ${span(promised)}, so nothing was deleted.`, { help: 'Cancel, and decide again.' });
+  }
+}
+
 function askToDelete(images, remark, then = () => {}) {
-  const undoable = now.deleteDelay > 0 && images.every((i) => ['active', 'deactivated'].includes(i.status));
+  const delay = now.deleteDelay;
+  const undoable = delay > 0 && images.every((i) => ['active', 'deactivated'].includes(i.status));
   const it = images.length === 1 ? 'it' : 'them';
-  const fate = undoable ? `You can undelete ${it} for ${span(now.deleteDelay)}. Until then,` : 'The data is lost on all hosts, and';
+  const fate = undoable ? `You can undelete ${it} for ${span(delay)}. Until then,` : 'The data is lost on all hosts, and';
   const freed = freedSpace(images, undoable);
+  const preview = previewOf(images);
   ask({
     title: `Delete ${what(images)}?`,
-    text: () => html`${remark}<p>${fate} no new VM can start from ${it}. ${images.some(isShelved) ? '' : 'VMs keep running, but cannot be rebuilt or rescued from a deleted image.'}</p>${novaNotAsked(images)}${totals(images)}${freed()}${names(images)}`,
+    text: () => html`${remark}<p>${fate} no new VM can start from ${it}. ${images.some(isShelved) ? '' : 'VMs keep running, but cannot be rebuilt or rescued from a deleted image.'}</p>${novaNotAsked(images)}${freed()}${preview}`,
     yes: 'Delete',
     bad: true,
-    run: () => deleteAll(images, '/v2/images', 'deleted').then(then),
+    run: async () => {
+      if (undoable) {
+        await checkDelay(delay);
+      }
+      await deleteAll(images, (i) => checkUnchanged(i).then(() => call('DELETE', `/v2/images/${i.id}`)), 'deleted');
+      then();
+    },
   });
 }
 
 function askToPurge(images, remark, then = () => {}) {
   const freed = freedSpace(images, false);
+  const preview = previewOf(images);
   ask({
     title: `Purge ${what(images)}?`,
-    text: () => html`${remark}<p>The data is lost on all hosts, and can no longer be undeleted.</p>${novaNotAsked(images)}${totals(images)}${freed()}${names(images)}`,
+    text: () => html`${remark}<p>The data is lost on all hosts, and can no longer be undeleted.</p>${novaNotAsked(images)}${freed()}${preview}`,
     yes: 'Purge',
     bad: true,
-    run: () => deleteAll(images, '/v1/deleted-images', 'purged').then(then),
+    run: () => deleteAll(images, (i) => call('DELETE', `/v1/deleted-images/${i.id}`), 'purged').then(then),
   });
 }
 
-export const remove = (image) => askToDelete([image], shelvedWarning(image));
-export const purge = (image) => askToPurge([image], shelvedWarning(image));
+export const remove = (image) => askToDelete([image], serverWarning(image));
+export const purge = (image) => askToPurge([image], serverWarning(image));
 export const removeSelected = (selected, then) => askSparing(selected, (images, remark) => askToDelete(images, remark, then));
 export const purgeSelected = (selected, then) => askSparing(selected, (images, remark) => askToPurge(images, remark, then));
-export const undelete = (images, then = () => {}) => attempt(() => all(images, (i) => call('POST', `/v1/deleted-images/${i.id}/undelete`, { ms: 20000 }), 'undeleted').then(then));
+
+export function undelete(images, then = () => {}) {
+  const run = () => all(images, (i) => call('POST', `/v1/deleted-images/${i.id}/undelete`, { ms: 20000 }), 'undeleted').then(then);
+  if (images.length === 1) {
+    attempt(run);
+  } else {
+    ask({ title: `Undelete ${what(images)}?`, text: html`<p>Whoever could use them before can use them again.</p>${previewOf(images)}`, yes: 'Undelete', run });
+  }
+}
 
 // ---- other changes ----------------------------------------------------------------------------
 
 export function deactivate(images, then = () => {}) {
   ask({
     title: `Deactivate ${what(images)}?`,
-    text: html`<p>No new VM can start from it, and nobody but administrators can download it. Running VMs are not affected. You can reactivate it at any time.</p>${images.length > 1 ? names(images) : nothing}`,
+    text: html`<p>No new VM can start from it, and nobody but administrators can download it. Running VMs are not affected. You can reactivate it at any time.</p>${images.length > 1 ? previewOf(images) : nothing}`,
     yes: 'Deactivate',
     run: () => all(images, (i) => call('POST', `/v2/images/${i.id}/actions/deactivate`), 'deactivated').then(then),
   });
@@ -158,13 +185,16 @@ const audiences = {
   public: 'Public: in everybody’s list',
 };
 
+/** If the images differ, nothing is chosen at first. Otherwise a stray Enter would give all of them the visibility of one. */
 export function visibility(images, then = () => {}) {
-  let wanted = images[0].visibility;
+  const preview = previewOf(images);
+  const choice = ([value, words]) =>
+    mayBe(value, images) ? html`<p><label><input type="radio" name="wanted" value=${value} required ?checked=${images.every((i) => i.visibility === value)} /> ${words}</label></p>` : nothing;
   ask({
     title: `Who may use ${what(images)}?`,
-    text: () => html`${Object.entries(audiences).filter(([v]) => mayBe(v, images)).map(([v, word]) => html`<p><label><input type="radio" name="v" ?checked=${v === wanted} @change=${() => (wanted = v)} /> ${word}</label></p>`)}`,
+    text: () => html`${Object.entries(audiences).map(choice)}${preview}`,
     yes: 'Change',
-    run: () => all(images, (i) => set(i.id, 'visibility', wanted), 'changed').then(then),
+    run: ({ wanted }) => all(images, (i) => checkUnchanged(i, { visibility: wanted }).then(() => set(i.id, 'visibility', wanted)), 'changed').then(then),
   });
 }
 

@@ -1,6 +1,6 @@
 // The list of images: search, filters, marked rows, and the uploads above it.
 import { call, every, frozen, health, isAdmin, lacking, places, projectName, session } from './api.js';
-import { NO_FILTER, about, conditionOf, dateOf, filter, filtered, found, isDeleted, isShelved, kindOf, marked, nameOf, now, order, ownerOf, refresh, searchAll, setFilter, sums, totalSize } from './list.js';
+import { NO_FILTER, about, conditionOf, dateOf, filter, filtered, found, isDeleted, isShelved, kindOf, marked, nameOf, nounOf, now, order, ownerOf, refresh, searchAll, setFilter, sums, totalSize } from './list.js';
 import { ask, bones, bytes, count, day, dayAndHour, html, menu, nothing, number, of, options, problem, render, span, update } from './ui.js';
 import { imagesInRows, listRows, toggleGroup } from './groups.js';
 import { may, mayAny, mayNow, memberCount } from './rights.js';
@@ -102,7 +102,7 @@ const markable = (image) => isAdmin() || image.owner === session?.project?.id;
 const chosen = () => found().filter((i) => marked.has(i.id));
 const unmark = () => (marked.clear(), update());
 
-const visibilities = { private: 'Private', shared: 'Shareable', community: 'Community', public: 'Public' };
+export const visibilities = { private: 'Private', shared: 'Shareable', community: 'Community', public: 'Public' };
 
 /** The API calls every new image `shared`, which only means that it can have members. */
 export function visibilityOf(image) {
@@ -116,7 +116,7 @@ function markedBar() {
   return html`<div class="marked" role="region" aria-label="Selected images">
     <b>${number(marked.size)} selected, ${bytes(totalSize(images))}</b>
     ${showsDeleted()
-      ? [button('delete_image', 'Undelete', 'undelete'), button('delete_image', 'Purge…', 'purgeSelected')]
+      ? [button('delete_image', images.length > 1 ? 'Undelete…' : 'Undelete', 'undelete'), button('delete_image', 'Purge…', 'purgeSelected')]
       : [images.every((i) => i.protected) ? nothing : button('delete_image', 'Delete…', 'removeSelected'), button('modify_image', 'Visibility…', 'visibility'), button('deactivate', 'Deactivate…', 'deactivate')]}
     <button class="link" @click=${unmark}>Clear selection</button>
     ${marked.size === 1 ? html`<span class="mut">Hold Shift to select a range</span>` : nothing}
@@ -206,8 +206,7 @@ function boxFor(images, label) {
 function groupRow(group, n) {
   const { images, newest } = group;
   const name = nameOf(newest);
-  const backups = images.filter((i) => kindOf(i) === 'backups').length;
-  const amount = [backups && count(backups, 'backup'), backups < images.length && count(images.length - backups, 'snapshot')].filter(Boolean).join(' and ');
+  const amount = count(images.length, nounOf(newest));
   const server = newest.instance_name ?? `VM ${String(newest.instance_uuid).slice(0, 8)}`;
   const unusual = images.find((i) => stateOf(i) !== states.active) ?? newest; // a closed row must not hide a failed night
   const [word, shape] = stateOf(unusual);
@@ -219,7 +218,7 @@ function groupRow(group, n) {
       ><small>${alike < images.length ? html`<span class=${`st phone ${shape}`}>${state}</span>` : nothing}${amount}, newest ${span((Date.now() - Date.parse(newest.created_at)) / 1000)} ago</small></th>
     <td class="few"><span class=${`st ${shape}`}>${state}</span></td>
     ${isAdmin() ? html`<td class="less cut" title=${projectName(newest.owner)}>${projectName(newest.owner)}</td>` : nothing}
-    <td class="less"></td>
+    <td class="less">${visibilities[newest.visibility]}</td>
     <td class="less"></td>
     <td class="num few">${bytes(totalSize(images))}</td>
     ${isAdmin() ? html`<td class="less"></td>` : nothing}

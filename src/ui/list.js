@@ -37,6 +37,9 @@ export function conditionOf(image) {
 export const kindOf = (image) => (image.image_type === 'snapshot' ? 'snapshots' : image.image_type === 'backup' ? 'backups' : 'images');
 /** Nova keeps the only disk of a shelved server as a snapshot, which differs from others by its name alone. */
 export const isShelved = (image) => kindOf(image) === 'snapshots' && !!image.name?.endsWith('-shelved');
+/** The snapshot of a server on volumes has no data, and only points to snapshots in Cinder. Nova does not mark it, so its kind is that of a template. */
+export const isVolumeSnapshot = (image) => kindOf(image) === 'images' && !!image.block_device_mapping && !image.size;
+export const nounOf = (image) => (isVolumeSnapshot(image) ? 'volume-backed snapshot' : { images: 'image', snapshots: 'snapshot', backups: 'backup' }[kindOf(image)]);
 export const isDeleted = (image) => image.status === 'deleted';
 /** An image's age counts from this. */
 export const dateOf = (image) => (isDeleted(image) ? image.deleted_at : image.created_at);
@@ -156,7 +159,7 @@ async function readChanges() {
   const newest = now.list.reduce((a, i) => (i.updated_at > a ? i.updated_at : a), '');
   const { found } = await pages(`${listPath()}&updated_at=gte:${newest}`);
   const known = new Map(now.list.map((i) => [i.id, i]));
-  if (gone.size || found.some((i) => known.get(i.id)?.updated_at !== i.updated_at)) {
+  if (gone.size || found.some((i) => JSON.stringify(known.get(i.id)) !== JSON.stringify(i))) { // the time has whole seconds, so it may be the same
     const fresh = found.filter((i) => !gone.has(i.id));
     found.forEach((i) => gone.add(i.id));
     setList([...fresh, ...now.list.filter((i) => !gone.has(i.id))]);
@@ -186,7 +189,7 @@ export async function readAbout(image) {
   return reply;
 }
 
-const readDelay = () => call('GET', '/v1/deleted-images?limit=1', { quiet: true }).then((page) => Object.assign(now, { deleteDelay: page.delete_delay, sharesBlocks: page.snapshots_share_blocks, hasDeleted: page.deleted_images.length > 0 }));
+export const readDelay = () => call('GET', '/v1/deleted-images?limit=1', { quiet: true }).then((page) => Object.assign(now, { deleteDelay: page.delete_delay, sharesBlocks: page.snapshots_share_blocks, hasDeleted: page.deleted_images.length > 0 }));
 
 /** The quota, the owners' names, and whether images can be undeleted. The list works without them, so a failure keeps what was read before. */
 const readContext = () => Promise.allSettled([readDirectory(), readDelay(), session?.project && call('GET', '/v2/info/usage').then((reply) => (now.usage = reply.usage))]);
@@ -252,6 +255,9 @@ export function about(image) {
   if (kindOf(image) !== 'images') {
     const kind = isShelved(image) ? 'Shelved disk' : kindOf(image) === 'backups' ? 'Backup' : 'Snapshot';
     return image.instance_name || image.instance_uuid ? `${kind} of ${image.instance_name ?? `VM ${image.instance_uuid}`}` : kind;
+  }
+  if (isVolumeSnapshot(image)) {
+    return 'Snapshot of a server on volumes';
   }
   const flaw = image.tessera_missing_bytes > 0 ? 'Its end is missing' : image.tessera_data_is && `Not a raw disk: the data is ${image.tessera_data_is}`;
   return flaw || (image.tessera_unbootable && `May not boot: ${image.tessera_unbootable}`) || image.description || system(image) || (image.disk_format === 'iso' ? 'Installer' : '');

@@ -50,6 +50,17 @@ class Person:
     def sees(self, text, seconds=15):
         return self.check(f"sees “{text}”", self.page.sees(text, seconds))
 
+    def click(self, name, within="body"):
+        """Waits for the control whose name begins so, and clicks it."""
+        controls = f"[...document.querySelectorAll('{within} :is(a, button, input, label, summary)')]"
+        control = f"{controls}.find((c) => !c.disabled && (c.ariaLabel ?? c.innerText).trim().startsWith({json.dumps(name)}))"
+        if not self.page.wait(f"((it) => it && !it.click())({control})", 60):
+            raise browser.BrowserFailure(f"there is no “{name}” in: {self.page.text()[-1500:]}")
+
+    def app(self, expression):
+        """The value of an expression in which `app` is the page's first module. With app.refresh(), a test need not wait for the page's timer."""
+        return self.page.js(f"import(document.querySelector('script').src).then((app) => {expression})")
+
     def has_focus(self, name):
         return self.check(f"the focus is on “{name}”", self.page.wait(f"{browser.FOCUS}.startsWith({json.dumps(name)})", 5), str(self.page.js(browser.FOCUS)))
 

@@ -24,7 +24,7 @@ static bool is_accepted(int rv, struct err *err)
     return rv == 0;
 }
 
-static void check_page(const json_t *page, const char *marker)
+static void check_page(const json_t *page)
 {
     const json_t *servers = json_arr(page, "servers");
     fuzz_check(servers != NULL);
@@ -34,18 +34,17 @@ static void check_page(const json_t *page, const char *marker)
         const json_t *image = json_object_get(json_array_get(servers, i), "image");
         fuzz_check(json_is_string(image) ? json_string_length(image) == 0 : !has(image, "id", ""));
     }
-    fuzz_check((marker[0] != '\0') == any_has(json_arr(page, "servers_links"), "rel", "next"));
-    fuzz_check(strpbrk(marker, "&#") == NULL); /* which would narrow the next request */
+    fuzz_check(nova_reply_has_next(page) ==
+               any_has(json_arr(page, "servers_links"), "rel", "next"));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     json_auto_t *reply = size > 0 ? json_parse((const char *)data, size) : NULL;
     const json_t *server = json_obj(reply, "server"), *services = json_arr(reply, "services");
-    char marker[NOVA_MARKER_TEXT];
     struct err err = {0};
-    if (is_accepted(nova_reply_page(reply, "Nova", marker, &err), &err)) {
-        check_page(reply, marker);
+    if (is_accepted(nova_reply_page(reply, "Nova", &err), &err)) {
+        check_page(reply);
     }
     if (is_accepted(nova_reply_services(reply, "Nova", &err), &err)) {
         fuzz_check(services != NULL && !any_has(services, "status", "UNKNOWN"));

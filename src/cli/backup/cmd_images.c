@@ -7,7 +7,6 @@
 #include "agents/backup/backup_order.h"
 #include "agents/backup/backup_survey.h"
 #include "cli/backup/commands.h"
-#include "cli/image/images.h"
 #include "cli/image/short_id.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
@@ -115,8 +114,8 @@ static json_t *list_with_owners(const struct contents *c)
     return list;
 }
 
-/* A script may take the last column for DATA, so it gets the times on standard error. */
-static void print_images(const struct cli *cli, const json_t *list)
+/* A script may take the last column for DATA, so only a terminal gets the times. */
+static void print_images(const json_t *list)
 {
     enum { OTHER_COLUMNS = 77 };
     static const char *const titles[] = {"ID",      "NAME",  "OWNER", "VISIBILITY?\?",
@@ -141,9 +140,6 @@ static void print_images(const struct cli *cli, const json_t *list)
         table_row(t, cells);
     }
     table_print(t);
-    if (!terminal) {
-        images_tell_times(cli, list);
-    }
 }
 
 int cmd_backup_images(struct cli *cli)
@@ -170,6 +166,6 @@ int cmd_backup_images(struct cli *cli)
     if (!cli->quiet) {
         (void)printf("Images in %s:\n", shown);
     }
-    print_images(cli, list);
+    print_images(list);
     return CLI_OK;
 }

@@ -126,9 +126,6 @@ static void print_deleted(struct cli *cli, const json_t *entries)
         table_row(t, cells);
     }
     table_print(t);
-    if (!terminal) {
-        images_tell_times(cli, images);
-    }
 }
 
 /* A project may not look up another one, but learns the name of one that offers an image. */

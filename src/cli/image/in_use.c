@@ -20,6 +20,7 @@ void in_use_free(struct in_use *use)
     json_decref(use->servers);
     json_decref(use->shelved);
     json_decref(use->images);
+    json_decref(use->on_volumes);
 }
 
 /* An id may have been typed in capitals. */
@@ -76,6 +77,9 @@ static void note_server(void *arg, const json_t *server)
     note_server_part(use, server, "OS-EXT-SRV-ATTR:ramdisk_id", "ramdisk");
     note_server_part(use, server, "OS-EXT-SRV-ATTR:kernel_id", "kernel");
     note(use->servers, json_str(json_obj(server, "image"), "id"), server, "image");
+    if (nova_reply_is_on_volume(server)) {
+        (void)json_set_bool(use->on_volumes, json_str(server, "id"), true);
+    }
     if (nova_reply_is_shelved(server)) {
         note(use->shelved, json_str(server, "id"), server, "shelved disk");
     }
@@ -100,6 +104,15 @@ static int note_image(struct cli *cli, json_t *image, void *arg)
     return note_parts(cli, image, arg);
 }
 
+static void say_uncounted(size_t servers)
+{
+    (void)fprintf(stderr,
+                  "tessera: %zu %s not counted, because Nova does not tell which image a volume "
+                  "was made from. "
+                  "Such a server runs without its image, but cannot be rebuilt from it.\n",
+                  servers, servers == 1 ? "server on a volume was" : "servers on volumes were");
+}
+
 bool in_use_ask(struct cli *cli, struct in_use *use)
 {
     if (use->known || use->why.code != 0) {
@@ -108,6 +121,7 @@ bool in_use_ask(struct cli *cli, struct in_use *use)
     use->servers = tsr_need(json_object());
     use->shelved = tsr_need(json_object());
     use->images = tsr_need(json_object());
+    use->on_volumes = tsr_need(json_object());
     if (nova_each_server(cli, note_server, use, &use->why) != 0) {
         return false;
     }
@@ -116,6 +130,8 @@ bool in_use_ask(struct cli *cli, struct in_use *use)
                  deleted_each(cli, note_parts, use) == CLI_OK;
     if (!use->known) {
         (void)err_set(&use->why, TSR_EUNAVAILABLE, "the list of all images cannot be read");
+    } else if (json_object_size(use->on_volumes) > 0) {
+        say_uncounted(json_object_size(use->on_volumes));
     }
     return use->known;
 }
@@ -147,9 +163,8 @@ json_t *in_use_shelved_disks(struct cli *cli, struct in_use *use, const json_t *
             (void)json_set_bool(servers, server, json_obj(use->shelved, server) != NULL);
         }
     }
-    int rv =
-        json_object_size(servers) > 0 && !use->known ? nova_find_shelved(cli, servers, &err) : 0;
-    if (rv != 0 && rv != TSR_ENOENT) {
+    int rv = json_object_size(servers) > 0 ? nova_find_shelved(cli, servers, &err) : 0;
+    if (rv != 0 && rv != TSR_ENOENT && !use->known) {
         char_auto_t *why = print_safe(err.msg);
         (void)fprintf(
             stderr, "tessera: the disk of a shelved server may be selected if it was renamed: %s\n",

@@ -18,6 +18,11 @@ enum kind kind_of_image(const json_t *image)
     return kind != KIND_COUNT ? kind : KIND_IMAGE;
 }
 
+bool kind_is_volume_snapshot(const json_t *image)
+{
+    return json_str(image, "block_device_mapping") != NULL && json_int(image, "size", 0) == 0;
+}
+
 bool kind_is_shelved(const json_t *image)
 {
     const char *ending = strrchr(json_str_or(image, "name", ""), '-');

@@ -195,27 +195,48 @@ static void visit_page(struct listing *l, const json_t *servers)
     show_progress(l);
 }
 
-static int read_list(struct listing *l, const char *first, struct err *err)
+static int read_page(struct listing *l, const char *list, const char *marker, json_t **out,
+                     struct err *err)
 {
-    json_auto_t *asked = tsr_need(json_object());
-    char path[2 * NOVA_MARKER_TEXT], marker[NOVA_MARKER_TEXT];
-    (void)str_copy(path, sizeof(path), first);
-    for (;;) {
+    buf_auto_t path = {0};
+    (void)buf_append_str(&path, list);
+    if (marker != NULL) {
+        (void)buf_append_str(&path, "&marker=");
+        (void)percent_encode(&path, marker, false);
+    }
+    int rv = get(&l->caller, tsr_need(path.failed ? NULL : path.data), PAGE_MS, out, err);
+    return rv == 0 ? nova_reply_page(*out, l->caller.name, err) : rv;
+}
+
+/* For a moment of each boot, Nova has the server twice: as a request, and in its cell. It drops one
+ * of them from the page, which is then short and has no link to the next one. So only an empty page
+ * ends the list, or one that ends with the second copy of the server at which it began. */
+static int read_list(struct listing *l, const char *list, struct err *err)
+{
+    json_auto_t *markers = tsr_need(json_object());
+    for (const json_t *marker = NULL;;) {
         json_auto_t *page = NULL;
-        int rv = get(&l->caller, path, PAGE_MS, &page, err);
-        if (rv != 0 || (rv = nova_reply_page(page, l->caller.name, marker, err)) != 0) {
+        int rv = read_page(l, list, json_str(marker, "id"), &page, err);
+        if (rv != 0) {
             return rv;
         }
-        visit_page(l, json_arr(page, "servers"));
-        if (marker[0] == '\0') {
+        json_t *servers = json_arr(page, "servers");
+        visit_page(l, servers);
+        json_t *last = json_array_get(servers, json_array_size(servers) - 1);
+        const json_t *earlier = json_obj(markers, json_str_or(last, "id", ""));
+        bool second_copy =
+            earlier == marker && strcmp(json_str_or(marker, "status", ""), "BUILD") == 0;
+        if ((last == NULL || second_copy) && !nova_reply_has_next(page)) {
             return 0;
         }
-        if (json_bool(asked, marker, false)) {
+        if (last == NULL || earlier != NULL) {
             return err_set(err, TSR_EUNAVAILABLE, "%s repeats a page of its servers",
                            l->caller.name);
         }
-        (void)json_set_bool(asked, marker, true);
-        (void)snprintf(path, sizeof(path), "%s&marker=%s", first, marker);
+        if (json_object_set(markers, json_str(last, "id"), last) != 0) {
+            tsr_out_of_memory();
+        }
+        marker = last;
     }
 }
 
@@ -353,7 +374,9 @@ int nova_find_shelved(const struct cli *cli, json_t *servers, struct err *err)
     }
     rv = look_up_everywhere(cli, regions, wanted, count, err);
     for (size_t i = 0; i < count; i++) {
-        (void)json_set_bool(servers, wanted[i].id, wanted[i].shelved);
+        if (wanted[i].shelved) {
+            (void)json_set_bool(servers, wanted[i].id, true);
+        }
     }
     free(wanted);
     return rv;

@@ -36,43 +36,28 @@ int nova_reply_services(const json_t *reply, const char *name, struct err *err)
     return services != NULL ? 0 : unreadable(name, err);
 }
 
-/* The rest of the link is of no use, because its host can be wrong behind a proxy. */
-static bool copy_marker(const char *link, char out[NOVA_MARKER_TEXT])
+bool nova_reply_has_next(const json_t *reply)
 {
-    const char *at = strchr(link, '?');
-    while (at != NULL && !str_starts(at + 1, "marker=")) {
-        at = strchr(at + 1, '&');
-    }
-    const char *marker = at != NULL ? at + strlen("&marker=") : "";
-    size_t length = strcspn(marker, "&#");
-    if (length == 0 || length >= NOVA_MARKER_TEXT) {
-        return false;
-    }
-    memcpy(out, marker, length);
-    out[length] = '\0';
-    return true;
-}
-
-static bool read_links(const json_t *links, char marker_out[NOVA_MARKER_TEXT])
-{
+    const json_t *links = json_object_get(reply, "servers_links");
     for (size_t i = 0; i < json_array_size(links); i++) {
-        const json_t *link = json_array_get(links, i);
-        if (strcmp(json_str_or(link, "rel", ""), "next") == 0) {
-            return copy_marker(json_str_or(link, "href", ""), marker_out);
+        if (strcmp(json_str_or(json_array_get(links, i), "rel", ""), "next") == 0) {
+            return true;
         }
     }
-    return links == NULL || json_is_null(links) || json_is_array(links);
+    return false;
 }
 
-int nova_reply_page(const json_t *reply, const char *name, char marker_out[NOVA_MARKER_TEXT],
-                    struct err *err)
+bool nova_reply_is_on_volume(const json_t *server)
+{
+    return strcmp(json_str_or(server, "image", "?"), "") == 0;
+}
+
+int nova_reply_page(const json_t *reply, const char *name, struct err *err)
 {
     const json_t *servers = json_arr(reply, "servers");
-    marker_out[0] = '\0';
     for (size_t i = 0; i < json_array_size(servers); i++) {
         const json_t *server = json_array_get(servers, i);
-        bool on_volume = strcmp(json_str_or(server, "image", "?"), "") == 0;
-        if (!on_volume && !has_text(json_obj(server, "image"), "id")) {
+        if (!nova_reply_is_on_volume(server) && !has_text(json_obj(server, "image"), "id")) {
             return err_set(err, TSR_EUNAVAILABLE,
                            "%s does not tell the image of server %s, whose cell may be down", name,
                            json_str_or(server, "id", "?"));
@@ -81,7 +66,8 @@ int nova_reply_page(const json_t *reply, const char *name, char marker_out[NOVA_
             return unreadable(name, err);
         }
     }
-    bool whole = servers != NULL && read_links(json_object_get(reply, "servers_links"), marker_out);
+    const json_t *links = json_object_get(reply, "servers_links");
+    bool whole = servers != NULL && (links == NULL || json_is_null(links) || json_is_array(links));
     return whole ? 0 : unreadable(name, err);
 }
 

@@ -8,14 +8,14 @@
 #include "tessera/base/err.h"
 #include "tessera/base/json.h"
 
-enum { NOVA_MARKER_TEXT = 256 };
-
 /* GET /os-services. 0: no cell is down. */
 int nova_reply_services(const json_t *reply, const char *name, struct err *err);
-/* GET /servers/detail. 0: each of its `servers` has an id, a status, and an image or a volume.
- * @marker_out is that of the next page, as a URL has it, or "" if this is the last one. */
-int nova_reply_page(const json_t *reply, const char *name, char marker_out[NOVA_MARKER_TEXT],
-                    struct err *err);
+/* GET /servers/detail. 0: each of its `servers` has an id, a status, and an image or a volume. */
+int nova_reply_page(const json_t *reply, const char *name, struct err *err);
+/* Whether the page links to another one. More may follow even if it does not. */
+bool nova_reply_has_next(const json_t *reply);
+/* Nova does not tell which image such a server's volume was made from. */
+bool nova_reply_is_on_volume(const json_t *server);
 /* GET /servers/ID. 0: its `server` tells whether it is shelved. */
 int nova_reply_server(const json_t *reply, const char *name, struct err *err);
 /* Also true while it is being shelved. */

@@ -73,6 +73,10 @@ static const char *why_left_out(struct cli *cli, const struct filter *f, const j
         return "it is probably the only disk of a shelved server. If that server is gone, give the "
                "ID in place of the filter";
     }
+    if (f->kind != NULL && kind_named(f->kind) == KIND_IMAGE && kind_is_volume_snapshot(image)) {
+        return "it is the snapshot of a server on a volume, and not a template. To take it, give "
+               "the ID in place of the filter";
+    }
     return !f->deleted && json_bool(image, "protected", false) ? "it is protected" : NULL;
 }
 

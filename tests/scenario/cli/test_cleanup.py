@@ -110,6 +110,7 @@ def purging(results, admin):
     mistakes(admin, "purge")
     admin("tessera image purge --older-than 1h --yes; tessera image purge --owner demo --dry-run")
     results.equal("the usage shows what is kept", usage(admin)[0], ("demo", 3, 18, 17, 0, 46))
+    results.equal("in a pipe, their list writes nothing to standard error", admin.run("tessera image list --deleted").stderr, "")
     admin("tessera image purge --kind snapshot --older-than 0s --yes")
     results.equal("a purge leaves other kinds, and the disk of a shelved server", kept(admin), ["erp-shelved", "nightly"])
 
@@ -120,7 +121,8 @@ def night_from_a_backup(results, admin, image, made):
     results.check("whose id extracts that night", image in admin(f"tessera backup extract saved {row.split()[0]} night"))
     done = admin.run("tessera backup images saved")
     results.check("a script gets the whole id, and the data last", re.search(f"^{image} .* present$", done.stdout, re.M))
-    results.check("and the time on standard error", f"{image}  created {made}" in done.stderr)
+    results.check("and no line for each image on standard error", image not in done.stderr, done.stderr)
+    results.check("JSON has the time", made in admin("tessera backup images saved --json"))
 
 
 def which_night(results, admin, client, local):
@@ -138,7 +140,7 @@ def which_night(results, admin, client, local):
         results.equal(f"`{words}` tells the backups apart in 80 columns", [made for made in times if made in said], times)
     done = admin.run("tessera image list --deleted --name web-nightly")
     results.check("a script's list still ends in the owner", done.stdout.endswith(" admin\n"))
-    results.check("and has the times on standard error", times[0] in done.stderr)
+    results.check("and JSON has the times", times[0] in admin("tessera image list --deleted --name web-nightly --json"))
     for _ in range(2):
         add(client, "the-nightly-backup-of-a-server-with-a-long-name", 1)
     results.check("a long name that repeats does not displace the time", "CREATED" in admin("COLUMNS=80 tessera image list"))

@@ -53,6 +53,28 @@ def known(results, admin):
         results.check(f"`{words}` names the server, as text", "web" in said and "\x1b" not in said)
 
 
+def booting(results, admin, nova):
+    servers = nova.servers
+    nova.servers = {region: [] for region in servers}
+    nova.add("new", lib.new_id(), "BUILD")
+    done = admin.run("tessera image servers idle")
+    results.equal("the list ends while the only server boots", (done.returncode, done.stderr), (0, ""))
+    for region in servers:
+        nova.servers[region] += servers[region]
+    results.equal("a short page without a link does not end it", admin.names("--unused"), UNUSED)
+    nova.fault = lambda path: "detail" in path and (200, {"servers": []})
+    selected = json.loads(admin("tessera image delete --unused --kind snapshot --dry-run --json"))
+    results.equal("a shelved server that the list lacks keeps its disk", sorted(i["name"] for i in selected), ["odd", "old", "running"])
+    nova.servers, nova.fault = servers, lambda path: None
+
+
+def on_volumes(results, admin, _):
+    for words in ("servers idle", "list --unused --json", "delete --unused --dry-run", "purge --unused --yes --quiet"):
+        done = admin.run(f"tessera image {words}")
+        results.equal(f"`{words}` says once, on standard error, which servers it cannot judge",
+                      (done.returncode, done.stderr.count("3 servers on volumes were not counted"), "volume" in done.stdout), (0, 1, False))
+
+
 def unknown(results, admin, nova):
     before, looks = admin.names(), itertools.count()
     endless = {"servers": [], "servers_links": [{"rel": "next", "href": "?marker=1"}]}
@@ -65,6 +87,7 @@ def unknown(results, admin, nova):
             (4, "understood", lambda path: "SOFT" in path and (200, "a proxy's page")),
             (4, "understood", lambda path: "detail" in path and (200, {"servers": [{"id": "x", "image": ""}]})),
             (4, "understood", lambda path: "detail" in path and (200, {"servers": [], "servers_links": {"rel": "next"}})),
+            (4, "repeats a page", lambda path: "detail" in path and (200, {"servers": nova.servers["west"][:1]})),
             (4, "repeats a page", lambda path: "detail" in path and (200, endless))):
         nova.fault = fault
         for words in ("list --unused", "delete --unused --yes", "purge --unused --yes", "servers idle"):
@@ -127,11 +150,11 @@ def many(results, admin, nova):
         nova.add(f"server{n}", "")
     nova.asked.clear()
     done = admin.run("tessera image delete --unused --dry-run")
-    results.equal("ten thousand servers cost one pass", sum("east/public/servers" in path for path in nova.asked), 1 + 11 + 1)
+    results.equal("ten thousand servers cost one pass", sum("east/public/servers" in path for path in nova.asked), 2 + 12 + 2)
     results.check("with progress", done.stderr.count("servers so far") == 5)
     nova.servers = {"east": []}
     for n in range(2000):
-        nova.add(f"server{n}", "", "SOFT_DELETED")
+        nova.add(f"server{n}", lib.new_id(), "SOFT_DELETED")
     results.equal("which counts a soft-deleted server once", admin.run("tessera image list --unused").stderr, "tessera: asking Nova: 2000 servers so far\n")
 
 
@@ -148,7 +171,7 @@ def body(cluster, results):
         plain.refused(f"{local} --unused --yes", 3, "login")
         results.check("at the socket they say that it was not asked", "Nova was not asked" in declined(plain, f"{local} idle"))
         known(results, admin)
-        for step in (unknown, scripts, doubts, hidden_kernels, many):
+        for step in (booting, on_volumes, unknown, scripts, doubts, hidden_kernels, many):
             step(results, admin, nova)
 
 

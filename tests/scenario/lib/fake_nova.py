@@ -45,8 +45,9 @@ class FakeNova(http.server.ThreadingHTTPServer):
         if what != "servers/detail":
             return next(((200, {"server": s}) for s in self.servers[region] if what == f"servers/{s['id']}"), (404, {"itemNotFound": {}}))
         servers = [s for s in self.servers[region] if "all_tenants" in query and (s["status"] == "SOFT_DELETED") == ("deleted" in query)]
+        servers = [s for s in servers if s["status"] == "BUILD"] + servers  # as requests, and in their cell
         start = [s["id"] for s in servers].index(query["marker"]) + 1 if "marker" in query else 0
-        page = servers[start:start + self.page]
+        page = list({s["id"]: s for s in servers[start:start + self.page]}.values())
         links = [{"rel": "next", "href": f"{self.url}/behind-a-proxy?marker={page[-1]['id']}&all_tenants=1"}] if len(page) == self.page else []
         return 200, {"servers": page, "servers_links": links}
 

@@ -67,7 +67,7 @@ class LoopDriver(driver.VolumeDriver):
     def nothing(self, *_, **__):
         pass
 
-    check_for_setup_error = create_export = ensure_export = remove_export = nothing
+    check_for_setup_error = create_export = ensure_export = remove_export = create_snapshot = nothing
 
     def _update_volume_stats(self):
         self._stats = {"volume_backend_name": "loop1", "vendor_name": "test", "driver_version": self.VERSION, "storage_protocol": "local",

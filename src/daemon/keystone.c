@@ -40,7 +40,8 @@ static int client_open(struct daemon *d, struct err *err)
 {
     struct keystone_options o = {.loop = d->control, .free_pool = thread_pool_free};
     int rv = 0;
-    if (thread_pool_new("keystone", (unsigned)d->cfg.keystone_threads, &d->keystone_pool) != 0 ||
+    o.threads = (unsigned)d->cfg.keystone_threads;
+    if (thread_pool_new("keystone", o.threads + 1, &d->keystone_pool) != 0 ||
         thread_pool_new("keystone-ui", KEYSTONE_RELAY_THREADS, &o.relay_pool) != 0 ||
         thread_pool_new("keystone-duty", KEYSTONE_DUTY_THREADS, &o.duty_pool) != 0) {
         rv = err_set(err, TSR_ENOMEM, "cannot start threads");
@@ -137,6 +138,11 @@ void keystone_warn(void *daemon, json_t *warnings)
         warning_add_detail(
             warnings,
             (struct warning){.code = w.code, .host = d->host.files.me.name, .detail = text});
+    }
+    if (d->keystone != NULL && keystone_is_overloaded(d->keystone, text, sizeof(text))) {
+        warning_add_detail(warnings, (struct warning){.code = WARNING_KEYSTONE_OVERLOADED,
+                                                      .host = d->host.files.me.name,
+                                                      .detail = text});
     }
     if (d->keystone_limits != NULL &&
         keystone_limits_trouble(d->keystone_limits, text, sizeof(text))) {

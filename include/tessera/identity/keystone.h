@@ -35,7 +35,9 @@ struct keystone_options {
     const char *username, *password_file, *user_domain, *project, *project_domain;
     const char *appcred_id, *appcred_secret_file;
     uint64_t cache_ms, timeout_ms; /* timeout: for a whole check, including waiting */
-    uint64_t allow_expired_ms;     /* how long after its end a token is accepted from a service */
+    unsigned
+        threads; /* so many tokens are checked at once, or all if it is 0; a probe needs one more */
+    uint64_t allow_expired_ms; /* how long after its end a token is accepted from a service */
 };
 /* TSR_EINVAL (the URL is wrong, or a secret's file cannot be read or is open to everybody),
  * TSR_ENOMEM. */
@@ -66,7 +68,7 @@ struct keystone_check {
     unsigned lookups;
     uint64_t serial; /* of the last answer that came before it began */
 };
-/* 0: the token is valid. TSR_EUNAUTHORIZED: it is not. TSR_EBUSY: too many checks are waiting.
+/* 0: the token is valid. TSR_EUNAUTHORIZED: it is not. TSR_EBUSY: it could not end in time.
  * These come at once, without cb. TSR_EAGAIN: Keystone is being asked, and cb gets one of these
  * results or TSR_EUNAVAILABLE (no answer, a useless one, or Keystone refuses the service user). */
 int keystone_check(struct keystone *k, struct keystone_check *check);
@@ -74,9 +76,12 @@ int keystone_check(struct keystone *k, struct keystone_check *check);
 /* Whether Keystone works for the service user. False after one of its calls has failed, until the
  * next one succeeds. @text has the reason. */
 bool keystone_works(struct keystone *k, char *text, size_t size);
-/* Keeps that answer current while no client sends a new token. Call it every few seconds, and not
- * after keystone_stop. It asks Keystone only if nothing else has lately, and never repeats a login
- * that Keystone has refused. */
+/* Whether checks were refused within the last minute, because more came than Keystone manages. That
+ * is no fault of this host. */
+bool keystone_is_overloaded(struct keystone *k, char *text, size_t size);
+/* Keeps keystone_works current while no client sends a new token. Call it every few seconds, and
+ * not after keystone_stop. It asks Keystone only if nothing else has lately, and never repeats a
+ * login that Keystone has refused. */
 void keystone_probe(struct keystone *k);
 /* The same, if the last success should be seconds old instead of a minute. */
 void keystone_probe_often(struct keystone *k);

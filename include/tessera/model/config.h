@@ -136,9 +136,9 @@ struct err;
       "File with the application credential's secret in its first line (mode 0600 or 0640).") \
     X(keystone_cache_ms, DURATION, "5min", CONFIG_SECOND, CONFIG_DAY, "time", FILES, RESTART, \
       "How long a valid answer from Keystone is cached. A revoked token can work that much longer.") \
-    X(keystone_timeout_ms, DURATION, "5s", 100, CONFIG_MINUTE, "time", FILES, RESTART, \
-      "How long a request waits for Keystone to check its token before it is answered with 503.") \
-    X(keystone_threads, INT, "8", 1, 64, "threads", HOST, RESTART, \
+    X(keystone_timeout_ms, DURATION, "15s", 100, CONFIG_MINUTE, "time", FILES, RESTART, \
+      "How long a request waits for Keystone to check its token before it is answered with 503. If the queue is so long that it would wait longer, it gets that answer at once.") \
+    X(keystone_threads, INT, "32", 1, 64, "threads", HOST, RESTART, \
       "How many tokens may be checked with Keystone at a time.") \
     X(keystone_limits, BOOL, "no", 0, 0, "", FILES, RESTART, \
       "Take the quotas of projects from Keystone's unified limits, once a minute. keystone_username then needs the role reader on the system.") \
@@ -293,7 +293,7 @@ struct err;
     X(stale_rights_max, DURATION, "5min", 0, 3650 * CONFIG_DAY, "time", ACCESS, LIVE, \
       "How long a host without a quorum relies on the access rights that it knows. After that it serves public images only. It accepts no logins. With survivor_serves, the survivor of two hosts does accept them, and has this limit only if you set it.") \
     X(verify_reads, CHOICE, "cached", 0, 16, "cached|always", CLUSTER, RESTART, \
-      "cached: a chunk that was verified within 24 hours and has not changed since is checked only by its CRC32C. always: each chunk is hashed each time.") \
+      "When a host checks a stored chunk against its SHA-256. cached: before it sends the chunk to a client, unless it has verified the unchanged file within 24 hours. always: whenever it reads the file, also for another host or a cache. The guarantee on damage in docs/guarantees.md has the details.") \
     X(election_ms, DURATION, "500ms", 50, CONFIG_MINUTE, "time", FILES, RESTART, \
       "How long a follower hears nothing from the leader before it stands for election.") \
     X(heartbeat_ms, DURATION, "50ms", 5, 10 * CONFIG_SECOND, "time", FILES, RESTART, \

@@ -275,6 +275,12 @@
       "Check Keystone and the `keystone_` settings: see docs/keystone.md. After a refusal, a "     \
       "host tries again at once when its password changes, or its settings are reloaded.",         \
       "Check Keystone", "tessera doctor")                                                          \
+    X(KEYSTONE_OVERLOADED, WARNING,                                                                \
+      "Keystone answers, but more new tokens arrive than it checks in time. Some requests with "   \
+      "such tokens have got 503 in the last minute.",                                              \
+      "Give Keystone more workers, or let clients reuse their tokens. If Keystone has capacity "   \
+      "to spare, raise `keystone_threads`.",                                                       \
+      "Relieve Keystone", "tessera doctor")                                                        \
     X(CATALOG_DIFFERS, WARNING,                                                                    \
       "Keystone's catalog no longer has the URLs that were last registered, so clients may use "   \
       "another image service. The text names the endpoints.",                                      \

@@ -18,6 +18,7 @@ enum {
     REPLY_MAX = 1 << 20,
     LARGE_REPLY_MAX = 256 << 20, /* over 600,000 limits; it only ends a reply that has no end */
     TELL_AGAIN_MS = 60000,
+    OVERLOAD_SHOWN_MS = 60000,
 };
 
 uint64_t keystone_deadline(struct keystone *k)
@@ -85,6 +86,34 @@ bool keystone_works(struct keystone *k, char *text, size_t size)
     }
     pthread_mutex_unlock(&k->lock);
     return works;
+}
+
+void keystone_note_overload(struct keystone *k)
+{
+    k->overloaded_until_ms = loop_now_ms(k->o.loop) + OVERLOAD_SHOWN_MS;
+}
+
+bool keystone_is_overloaded(struct keystone *k, char *text, size_t size)
+{
+    pthread_mutex_lock(&k->lock);
+    bool overloaded = k->works && loop_now_ms(k->o.loop) < k->overloaded_until_ms;
+    (void)snprintf(text, size,
+                   "requests were refused in the last minute, because more new tokens arrived than "
+                   "Keystone could check in time. A check takes %.1f s, and up to %zu run at once",
+                   (double)k->pace.usual_ms / 1000, k->pace.window);
+    pthread_mutex_unlock(&k->lock);
+    return overloaded;
+}
+
+static bool is_lost_to_overload(struct keystone *k, const struct keystone_request *q)
+{
+    pthread_mutex_lock(&k->lock);
+    bool overload = keystone_pace_timed_out(&k->pace, q->waited, loop_now_ms(k->o.loop));
+    if (overload) {
+        keystone_note_overload(k);
+    }
+    pthread_mutex_unlock(&k->lock);
+    return overload;
 }
 
 /* A failure that Keystone or the operator must mend, not the client. */
@@ -202,6 +231,9 @@ static int call_once(struct keystone *k, const struct keystone_request *q, const
     struct err why = {0};
     char text[ERR_MSG_SIZE];
     int rv = exchange(k, q, token, reply, &why);
+    if (rv == TSR_ETIMEOUT && q->for_client && is_lost_to_overload(k, q)) {
+        return err_set(err, TSR_EUNAVAILABLE, "Keystone is overloaded");
+    }
     if (rv != 0) {
         (void)snprintf(text, sizeof(text), "Keystone cannot be reached: %.180s", why.msg);
         return unavailable(k, q, err, text);

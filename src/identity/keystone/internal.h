@@ -19,7 +19,7 @@ enum {
     KEYSTONE_BAD_MAX = 2048,
     KEYSTONE_BAD_MS = 10000,
     KEYSTONE_WAITING_MAX = 1024,
-    KEYSTONE_SESSIONS_MAX = 16,
+    KEYSTONE_SESSIONS_MAX = 32,
 };
 
 /* --- keystone/token.c: what Keystone says of a token. Pure ---------------------------------- */
@@ -60,6 +60,23 @@ const struct known_token *keystone_cache_get(struct known_tokens *known, const u
 /* Takes @token and frees it later. A token with the same digest is replaced. */
 void keystone_cache_put(struct known_tokens *known, struct known_token *token);
 void keystone_cache_token_free(struct known_token *token);
+
+/* --- keystone/pace.c: how many look-ups Keystone manages. Pure, under keystone->lock -------- */
+
+struct keystone_pace {
+    uint64_t timeout_ms;
+    size_t threads;
+    size_t window; /* so many look-ups may run at once; from 1 to `threads` */
+    uint64_t usual_ms, answered_ms;
+};
+/* How long an answer takes at present. 0: that is unknown. */
+uint64_t keystone_pace_usual_ms(const struct keystone_pace *p, uint64_t now_ms);
+/* Whether a new look-up can end in time behind so many that run or wait. */
+bool keystone_pace_admits(const struct keystone_pace *p, size_t ahead, uint64_t now_ms);
+void keystone_pace_answered(struct keystone_pace *p, uint64_t took_ms, uint64_t now_ms);
+/* Returns whether an overload explains the time-out. @waited: the look-up has spent a part of its
+ * time in the queue. */
+bool keystone_pace_timed_out(struct keystone_pace *p, bool waited, uint64_t now_ms);
 
 /* --- keystone/client.c: calls with the service user's token. Blocking ----------------------- */
 
@@ -107,7 +124,11 @@ struct keystone {
     pthread_mutex_t lock;
     struct known_tokens known;
     struct map flights; /* digest -> struct flight */
-    size_t waiting;
+    struct list queue;  /* the flights that have no thread yet, oldest first */
+    size_t running;     /* the other flights */
+    size_t waiting;     /* the checks on all flights */
+    struct keystone_pace pace;
+    uint64_t overloaded_until_ms;
     struct list relays; /* those under way (relay.c) */
     struct http_client_session *sessions[KEYSTONE_SESSIONS_MAX];
     size_t session_count;
@@ -134,6 +155,7 @@ struct keystone_request {
     bool own_subject;          /* the token of the call is its subject too */
     json_t *body;              /* borrowed; NULL = none */
     bool for_client;           /* a client waits for it, and not only a duty of the host */
+    bool waited;               /* it has spent a part of its time in the queue */
     bool aside;                /* its failure does not show that tokens cannot be checked */
     bool large;                /* the reply grows with the cloud */
     uint64_t deadline_ms;
@@ -147,6 +169,8 @@ int keystone_call(struct keystone *k, const struct keystone_request *request,
                   struct http_client_reply *reply, struct err *err);
 uint64_t keystone_deadline(struct keystone *k);
 void keystone_note(struct keystone *k, bool works, const char *text);
+/* A check was refused or has timed out although Keystone answers. Under the lock. */
+void keystone_note_overload(struct keystone *k);
 /* Notes a failure that a probe must not repeat: the service user's secret or rights are wrong. */
 void keystone_note_refusal(struct keystone *k, const char *text);
 /* Has Keystone check the service user's own token. 0: it does check tokens. Otherwise the failure

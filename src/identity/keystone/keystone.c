@@ -7,8 +7,8 @@
  * answer is remembered, and all waiting checks are decided again under the same lock, which may put
  * them on another flight. Failures are not remembered, so the next check asks again.
  *
- * If a flight has waited for a thread as long as a check may take, it fails without asking. So when
- * Keystone hangs, the queue is never longer than one time-out. */
+ * Flights queue for the threads, and pace.c says how many may. One that can no longer end in time
+ * fails without asking. So when Keystone hangs, the queue is never longer than one time-out. */
 #include "tessera/identity/keystone.h"
 
 #include <stdio.h>
@@ -32,6 +32,8 @@ struct flight {
     uint8_t digest[32];
     bool expired; /* also accept it after its end */
     uint64_t deadline_ms;
+    bool waited;
+    struct list link; /* in the queue */
     struct list waiters;
     char token[];
 };
@@ -81,6 +83,10 @@ int keystone_new(const struct keystone_options *options, struct keystone **out, 
     keystone_cache_init(&k->known);
     map_init(&k->flights);
     list_init(&k->relays);
+    list_init(&k->queue);
+    size_t threads = options->threads != 0 ? options->threads : KEYSTONE_WAITING_MAX;
+    k->pace = (struct keystone_pace){
+        .timeout_ms = options->timeout_ms, .threads = threads, .window = threads};
     *out = k;
     return 0;
 }
@@ -206,6 +212,15 @@ static int decide(struct keystone_check *c, enum lookup *need)
 
 static void flight_run(struct work *work);
 
+/* Under the lock. */
+static void start_flights(struct keystone *k)
+{
+    while (k->running < k->pace.window && !list_empty(&k->queue)) {
+        k->running++;
+        pool_submit(k->o.pool, &container_of(list_pop(&k->queue), struct flight, link)->work);
+    }
+}
+
 /* Joins the flight that looks @need up, or starts one. 0, TSR_EBUSY or TSR_ENOMEM. Under the
  * lock. */
 static int board(struct keystone *k, struct keystone_check *c, enum lookup need)
@@ -214,7 +229,12 @@ static int board(struct keystone *k, struct keystone_check *c, enum lookup need)
     uint8_t digest[32];
     digest_token(token, need == LOOKUP_EXPIRED, digest);
     struct flight *f = map_get(&k->flights, digest, sizeof(digest));
-    if (k->waiting >= KEYSTONE_WAITING_MAX || atomic_load(&k->stopping)) {
+    if (atomic_load(&k->stopping)) {
+        return TSR_EBUSY;
+    }
+    if (k->waiting >= KEYSTONE_WAITING_MAX ||
+        (f == NULL && !keystone_pace_admits(&k->pace, k->flights.count, loop_now_ms(k->o.loop)))) {
+        keystone_note_overload(k);
         return TSR_EBUSY;
     }
     if (f == NULL) {
@@ -231,7 +251,9 @@ static int board(struct keystone *k, struct keystone_check *c, enum lookup need)
         memcpy(f->digest, digest, sizeof(digest));
         memcpy(f->token, token, size);
         list_init(&f->waiters);
-        pool_submit(k->o.pool, &f->work);
+        f->waited = k->flights.count > k->pace.window;
+        list_push(&k->queue, &f->link);
+        start_flights(k);
     }
     list_push(&f->waiters, &c->link);
     c->lookups++;
@@ -320,6 +342,7 @@ static int ask_token(const struct flight *f, struct known_token *out)
         .path = f->expired ? "/auth/tokens?nocatalog&allow_expired=1" : "/auth/tokens?nocatalog",
         .subject = f->token,
         .for_client = true,
+        .waited = f->waited,
         .deadline_ms = f->deadline_ms,
     };
     int rv = keystone_call(f->k, &q, &reply, NULL);
@@ -388,17 +411,36 @@ static void land(struct keystone *k, struct keystone_check *c, int status)
     check_done(c, status);
 }
 
+/* Keystone has become slower since the flight was admitted. Its call would only add to the load. */
+static bool is_too_late(const struct flight *f, uint64_t now_ms)
+{
+    struct keystone *k = f->k;
+    pthread_mutex_lock(&k->lock);
+    uint64_t usual_ms = keystone_pace_usual_ms(&k->pace, now_ms);
+    bool late = f->waited && usual_ms > 0 && now_ms + usual_ms > f->deadline_ms;
+    if (late) {
+        keystone_note_overload(k);
+    }
+    pthread_mutex_unlock(&k->lock);
+    return late;
+}
+
 static void flight_run(struct work *work)
 {
     struct flight *f = container_of(work, struct flight, work);
     struct keystone *k = f->k;
-    int status = 0;
-    struct known_token *token = ask(f, &status);
+    int status = TSR_EBUSY;
+    uint64_t began_ms = loop_now_ms(k->o.loop);
+    struct known_token *token = is_too_late(f, began_ms) ? NULL : ask(f, &status);
     pthread_mutex_lock(&k->lock);
     (void)map_del(&k->flights, f->digest, sizeof(f->digest));
     if (token != NULL) {
+        uint64_t now_ms = loop_now_ms(k->o.loop);
+        keystone_pace_answered(&k->pace, now_ms - began_ms, now_ms);
         keystone_cache_put(&k->known, token);
     }
+    k->running--;
+    start_flights(k);
     struct list *node;
     while ((node = list_pop(&f->waiters)) != NULL) {
         land(k, container_of(node, struct keystone_check, link), status);

@@ -13,7 +13,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 
-enum { IDLE_MS = 60000, OFTEN_MS = 5000, CLIENT_COUNTS_MS = 10000 };
+enum { IDLE_MS = 60000, SHORT_TIMEOUT_MS = 5000, OFTEN_MS = 5000, CLIENT_COUNTS_MS = 10000 };
 
 /* The checks of clients may fail while probes succeed, as when a directory of users hangs. That is
  * no fault of this host, but the warning stays while clients meet it. */
@@ -51,9 +51,11 @@ static void probe_if_due(struct keystone *k, uint64_t idle_ms)
     }
 }
 
+/* A host that cannot reach Keystone is demoted after three time-outs, which must fit into 90 s
+ * together with this pause. */
 void keystone_probe(struct keystone *k)
 {
-    probe_if_due(k, IDLE_MS);
+    probe_if_due(k, k->o.timeout_ms > SHORT_TIMEOUT_MS ? IDLE_MS / 2 : IDLE_MS);
 }
 
 void keystone_probe_often(struct keystone *k)

@@ -14,8 +14,8 @@ from lib import blame, clients
 from lib.real_keystone import ADMIN_PASSWORD, KeystoneFailure, RealKeystone
 
 SLOW = True
-CACHE_S = 12
-TIMEOUT_S = 6  # Keystone itself needs some seconds on a busy machine
+TIMEOUT_S = 15  # the default of keystone_timeout_ms
+CACHE_S = 2 * TIMEOUT_S
 SLACK_S = 4  # a busy machine
 
 
@@ -287,7 +287,7 @@ def test_outage(stage, known, what, fresh):
                   f"{sorted({s for s, _, _ in unknown})}, longest {max(t for _, t, _ in unknown):.1f} s")
     results.check(f"{what}: meanwhile {len(answers)} requests with the cached token, none refused",
                   answers and all(s == 200 for s, _ in answers), str({s for s, _ in answers}))
-    results.check(f"{what}: none of them waited for the others", max(t for _, t in answers) < TIMEOUT_S,
+    results.check(f"{what}: none of them waited for the others", max(t for _, t in answers) < TIMEOUT_S / 2.5,
                   f"longest {max(t for _, t in answers):.2f} s")
     blame.only(stage.cluster, results, what, names, "KEYSTONE_UNREACHABLE")
 
@@ -300,8 +300,7 @@ def test_f35(stage):
     keystone.pause()
     test_outage(stage, known, "Keystone hangs", fresh)
     keystone.resume()
-    results.check("when it goes on, tokens are checked again", lib.wait_until(
-        lambda: all(stage.status(n, fresh[0]) == 200 for n in names), 20))
+    results.equal("when it goes on, tokens are checked again", {stage.status(n, fresh[0]) for n in names}, {200})
     results.check("the status is silent again", lib.wait_until(
         lambda: "KEYSTONE_UNREACHABLE" not in warnings(stage, names[0]), 40), str(warnings(stage, names[0])))
     known = stage.token()
@@ -360,7 +359,7 @@ def run_parts(stage):
 def main():
     with RealKeystone() as keystone:
         keystone.service_user()
-        settings = keystone.settings(keystone_cache_ms=f"{CACHE_S}s", keystone_timeout_ms=f"{TIMEOUT_S}s")
+        settings = keystone.settings(keystone_cache_ms=f"{CACHE_S}s")
         return lib.run_test("keystone", lambda cluster, results: test(cluster, keystone, results), settings=settings)
 
 

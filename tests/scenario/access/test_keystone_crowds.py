@@ -1,11 +1,12 @@
-"""Calls that hang in Keystone hold up no other kind of call. The host has one thread for the checks of tokens, so that any work which
-takes it would show."""
+"""Calls that hang in Keystone hold up no other kind of call. An overload costs only the requests that are too many.
+The host usually has one thread for the checks of tokens, so that any work which takes it would show."""
 import concurrent.futures
 import contextlib
 import http.client
 import json
 import pathlib
 import threading
+import time
 
 import lib
 from lib import machines
@@ -21,7 +22,7 @@ def start_host(site, keystone, **settings):
     secret.write_text("secret\n", encoding="utf-8")
     keystone.tokens["new"] = token_body()
     host, = site.cluster(1, identity="keystone", keystone_url=keystone.url, keystone_username="tessera", keystone_password_file=secret,
-                         keystone_threads=1, keystone_timeout_ms="1min", api_listen_plain=api, **settings)
+                         api_listen_plain=api, **{"keystone_threads": 1, "keystone_timeout_ms": "1min", **settings})
 
     def call(method, path, body=None, token=""):
         with contextlib.closing(http.client.HTTPConnection(api, timeout=30)) as connection:
@@ -79,5 +80,34 @@ def lists_hang(site, results):
             over.set()
 
 
+def overload(site, results, workers, threads):
+    """Keystone has so many workers, which need half a second for a token. Twenty new tokens arrive in a second, and eight can be checked."""
+    with FakeKeystone() as keystone, concurrent.futures.ThreadPoolExecutor(150) as pool, concurrent.futures.ThreadPoolExecutor(workers) as checking:
+        def ask(token):
+            keystone.tokens[token], began = token_body(), time.monotonic()
+            return call("GET", "/v2/images", token=token), time.monotonic() - began
+
+        host, call = start_host(site, keystone, keystone_threads=threads, keystone_timeout_ms="5s")
+        keystone.validate = lambda _: checking.submit(time.sleep, 0.5).result()
+        calls, began = [], time.monotonic()
+        for n in range(700):
+            time.sleep(max(0, began + n / 20 - time.monotonic()))
+            calls.append(pool.submit(ask, f"job{n}"))
+        results.equal("the status names the overload, and no outage", [code for code in host.warnings() if "KEYSTONE" in code], ["KEYSTONE_OVERLOADED"])
+        results.equal("the host stays healthy", call("GET", "/health/ready"), 200)
+        last = [each.result() for each in calls[-200:]]
+        served, refusals = sum(status == 200 for status, _ in last), sorted(seconds for status, seconds in last if status == 503)
+        results.check("most of the 80 that can be checked in the last ten seconds are served", served >= 50, str(served))
+        results.check("most others are refused at once", served + len(refusals) == 200 and refusals[len(refusals) // 2] < 1, f"{refusals[len(refusals) // 2]:.2f} s")
+
+
+def too_few_threads(site, results):
+    overload(site, results, workers=64, threads=4)
+
+
+def too_few_workers_in_keystone(site, results):
+    overload(site, results, workers=4, threads=64)
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("keystone_crowds", logins_hang_in_a_directory, lists_hang))
+    raise SystemExit(machines.run("keystone_crowds", logins_hang_in_a_directory, lists_hang, too_few_threads, too_few_workers_in_keystone))

@@ -50,9 +50,6 @@ def application(environ, start_response):
     # SQLite refuses the second of two writers that have both read before. Logins write, too.
     with contextlib.nullcontext() if environ["REQUEST_METHOD"] in ("GET", "HEAD") else writing:
         return keystone(environ, start_response)
-# Hosts wait only some seconds for an answer, so other tests must not starve it. New threads inherit the priority.
-with contextlib.suppress(PermissionError):
-    os.nice(-8)
 serving.make_server(address, port, application, threaded=True, request_handler=Handler).serve_forever()
 """
 

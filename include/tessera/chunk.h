@@ -154,20 +154,24 @@ struct chunk_get {
     struct chunk_id id;
     void *buffer; /* at least chunk_bytes */
     bool verify;  /* hash it even if it was verified before */
-    /* The caller hashes the bytes itself, so they are not verified here. If they are wrong, it
-     * reads them again with `verify`, which moves a bad copy to the quarantine. */
+    /* The caller hashes the bytes itself if `unverified` says so. If they are wrong, it reads them
+     * again with `verify`, which moves a bad copy to the quarantine. */
     bool caller_hashes;
+    bool receiver_hashes; /* the same for another machine; `verify_always` overrides it */
     /* The caller may set one of these two, which matter if the chunk is stored packed. */
     struct chunk_frame *frame_out; /* gets the frame as well */
     bool takes_frame;              /* the buffer gets the frame instead of the plain bytes */
     /* out */
     size_t size_out;       /* of the plain chunk */
     size_t frame_size_out; /* not 0: the buffer has a frame */
+    bool unverified;       /* the hash was due, and was left to the caller or the receiver */
     /* private */
     struct chunk_place place; /* of the file that was read, which is closed again */
     bool hashes;
 };
 void chunk_get(struct chunks *c, struct chunk_get *req);
+/* The caller has hashed the bytes of that finished get, and they were right. Any thread. */
+void chunk_get_verified(struct chunks *c, const struct chunk_get *req);
 
 /* Opens a verified chunk as a file range whose pages are in memory, for sendfile. Fails like
  * chunk_get, and with TSR_ENOTSUP if it is stored packed or there is no file descriptor. `place`
@@ -180,6 +184,7 @@ struct chunk_open {
     bool only_looks; /* read nothing, and answer TSR_ENOTSUP for any file that is there */
     /* out */
     struct chunk_place place; /* return it with chunk_release */
+    bool hash_due;            /* the file had not been verified lately */
 };
 void chunk_open(struct chunks *c, struct chunk_open *req);
 void chunk_release(struct chunks *c, struct chunk_place *place); /* any thread */

@@ -88,6 +88,9 @@ struct peer_call {
     bool sent_zstd;              /* for the callback: the frame was sent */
     bool takes_zstd;    /* the reply's body may then be a frame; only for a call without a body */
     bool reply_is_zstd; /* for the callback: it is one */
+    /* The caller hashes the chunk that it asks for, so the peer need not. After a mismatch it must
+     * ask again without this, so that the peer finds its damaged copy. */
+    bool caller_hashes;
     /* Memory of the caller, or NULL. A reply's body of exactly `reply_size` bytes, or a shorter
      * frame, may be received there. After a failure its content is undefined. */
     void *reply_memory;
@@ -139,6 +142,7 @@ struct peer_request {
     bool is_zstd;       /* `body` is a zstd frame */
     bool takes_zstd;    /* the reply's body may be one (peer/chunk_reply.h) */
     bool reply_is_zstd; /* the handler sets this if it is */
+    bool caller_hashes; /* as in peer_call */
     struct loop *loop;
     void (*reply)(struct peer_request *req, int code, struct peer_bytes head,
                   struct peer_bytes body);

@@ -207,6 +207,12 @@ void replica_reader_in_memory(struct replica_reader *r);
  * replica_reader_in_memory it comes as both, if it was stored or sent as a frame. Call it right
  * after opening. */
 void replica_reader_with_frames(struct replica_reader *r);
+/* This host is not meant to keep the data, so the reader neither delays the drop of a replica here
+ * nor repairs it. Call it right after opening. */
+void replica_reader_as_guest(struct replica_reader *r);
+/* The replicas may have moved since the reader was opened. Returns whether any of @hosts is new to
+ * it. A piece that has failed may then be asked for again. */
+bool replica_reader_add_sources(struct replica_reader *r, const uint64_t *hosts, size_t count);
 /* Says for which image and request the data is read, for the logs of the hosts from which it comes.
  * Call it right after opening. */
 void replica_reader_trace(struct replica_reader *r, const char *image, const char *request);

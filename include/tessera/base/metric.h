@@ -29,6 +29,7 @@ struct buf;
     X(downloads_total, COUNTER, "Image downloads completed")                                      \
     X(downloads_failed_total, COUNTER, "Image downloads cut short")                               \
     X(downloads_active, GAUGE, "Image downloads under way")                                       \
+    X(download_wait_seconds_total, MILLISECONDS, "Time that downloads waited for a chunk")        \
     X(chunks_written_total, COUNTER, "Chunks stored on this host")                                \
     X(chunks_read_total, COUNTER, "Chunks read from this host's disks")                           \
     X(chunks_bad_total, COUNTER, "Chunks found damaged and quarantined")                          \

@@ -114,6 +114,7 @@ struct host_report {
     /* the network */
     bool endpoint_unfit; /* also if it does not say, because it lacks the setting or is older */
     bool serving;        /* transfers at the virtual IP are making progress */
+    bool light_load;     /* its downloads would gain nothing if moves paused */
     bool keystone_fails; /* it could not check the last token */
     json_t *endpoint, *unreached, *unreached_ports;
 

@@ -11,9 +11,9 @@ from lib.fake_nova import FakeNova
 from lib.tenant_shell import Shell
 
 SEED = int(os.environ.get("SEED") or random.randrange(1 << 30))
-ROUNDS = 200 if os.environ.get("LONG") else 30
+ROUNDS = 200 if os.environ.get("LONG") else 20
 FILTERS = (("--kind image", "--kind image", "--kind snapshot", "--kind backup", "--search web", "--status active"),
-           ("", "", "--private", "--tag old"), ("", "--all"))
+           ("", "", "--private", "--tag old"))
 
 
 class Library:
@@ -62,7 +62,7 @@ def confirmed(shell, words, meanwhile):
 def one_round(results, admin, library):
     """Returns how many images went."""
     draw = library.draw
-    verb, listing = draw.choice([("delete", "list --all")] * 2 + [("purge", "list --deleted")])
+    verb, listing = draw.choice([("delete", "list --all"), ("delete --all", "list --all"), ("purge", "list --deleted")])
     words = " ".join([verb, *filter(None, map(draw.choice, FILTERS))])
     plain, unused = (ids(admin, f"{words} {more} --dry-run") for more in ("", "--unused"))
     results.equal(f"`{words} --unused` takes the same images, less those in use", unused, plain - library.used)

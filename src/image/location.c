@@ -113,12 +113,20 @@ static int invalid(struct err *err, const char *why)
     return err_set(err, TSR_EINVAL, "Invalid location: %s", why);
 }
 
-int location_check_scheme(const char *url, struct err *err)
+static bool is_volume(const json_t *entry)
 {
-    return strncasecmp(url, "cinder://", strlen("cinder://")) != 0
-               ? 0
-               : err_set(err, TSR_EFORBIDDEN,
-                         "A volume cannot be the location of an image. Upload its data instead.");
+    return strncasecmp(json_str_or(entry, "url", ""), "cinder://", strlen("cinder://")) == 0;
+}
+
+int location_check_scheme(const json_t *value, struct err *err)
+{
+    bool volume = is_volume(value);
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        volume = volume || is_volume(json_array_get(value, i));
+    }
+    return volume ? err_set(err, TSR_EINVAL,
+                            "A volume cannot be the location of an image. Upload its data instead.")
+                  : 0;
 }
 
 /* The part of an entry that is stored. */
@@ -257,10 +265,6 @@ static int check_change(const json_t *image, const char *verb, const char *place
         const char *url = json_str_or(value, "url", "");
         if (url[0] == '\0' || utf8_length(url) > URL_MAX) {
             return invalid(err, "a URL has 1 to 255 characters.");
-        }
-        rv = location_check_scheme(url, err);
-        if (rv != 0) {
-            return rv;
         }
         rv = check_validation(image, value, err);
         if (rv != 0) {

@@ -13,8 +13,10 @@ int location_change(const struct image_limits *limits, const json_t *image, cons
                     const char *place, const json_t *value, json_t **list_out, json_t **source_out,
                     struct err *err);
 
-/* TSR_EFORBIDDEN for a cinder:// URL. Cinder then deletes its clone and uploads the data. */
-int location_check_scheme(const char *url, struct err *err);
+/* TSR_EINVAL if @value, an entry or a list of them, has a cinder:// URL. After 400, Cinder deletes
+ * its clone and uploads the data. After 403 it fails and leaves the clone behind, so this check
+ * comes before the rules on who may set locations. */
+int location_check_scheme(const json_t *value, struct err *err);
 
 /* Fetches the data of @source into the image. Answers like an import, but only when it is over, or
  * after 20 seconds; 0 does not say which. */

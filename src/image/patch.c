@@ -218,14 +218,18 @@ static int change_locations(struct patch *p, const json_t *op)
 {
     const char *verb = json_str_or(op, "op", "");
     json_t *list = NULL;
+    int rv = location_check_scheme(json_object_get(op, "value"), p->err);
+    if (rv != 0) {
+        return rv;
+    }
     if (!p->limits->shown.locations) {
         return err_blame(p->err, "show_multiple_locations",
                          err_set(p->err, TSR_EFORBIDDEN,
                                  "It's not allowed to %s locations if locations are invisible.",
                                  verb));
     }
-    int rv = policy_image(p->caller, is(verb, "remove") ? ACT_STORE_DELETE : ACT_LOCATIONS_PATCH,
-                          p->record, false, p->err);
+    rv = policy_image(p->caller, is(verb, "remove") ? ACT_STORE_DELETE : ACT_LOCATIONS_PATCH,
+                      p->record, false, p->err);
     if (rv != 0) {
         return rv;
     }

@@ -45,8 +45,8 @@ row("the data is kept", "member", "GET /v2/images/<id>/file", 200, given="queued
 patch("data that does not come at once: the image as it is", add("/locations/-", {"url": "http://<silent>/x", "metadata": {}}), 200,
       has={"status": "importing", "locations": []})
 FAILED = {"status": "queued", "size": None, "checksum": None, "locations": []}
-patch("a volume is 403, so that Cinder uploads it", add("/locations/-", {"url": "cinder://store/1234", "metadata": {}}), 403, then=FAILED)
-row("also when it is posted", "admin", "POST /v2/images/<id>/locations", 403, given="queued", body={"url": "cinder://store/1234"})
+patch("a volume is 400, so that Cinder uploads it", add("/locations/-", {"url": "cinder://store/1234", "metadata": {}}), 400, then=FAILED)
+row("also when it is posted", "admin", "POST /v2/images/<id>/locations", 400, given="queued", body={"url": "cinder://store/1234"})
 for what, location in (
         ("of another scheme", {"url": "gopher://h/x", "metadata": {}}), ("in a file", {"url": "file:///etc/passwd", "metadata": {}}),
         ("at a forbidden address", {"url": "http://127.0.0.1/x", "metadata": {}}),

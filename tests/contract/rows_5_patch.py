@@ -203,6 +203,11 @@ patch("add /locations/- is 403", add("/locations/-", ENTRY), 403, has=INVISIBLE)
 patch("add /locations/0 is 403", add("/locations/0", ENTRY), 403)
 patch("replace /locations is 403", set_("/locations", []), 403, has=INVISIBLE)
 patch("replace /locations with an entry is 403", set_("/locations", [ENTRY]), 403)
+VOLUME = {"url": "cinder://1234", "metadata": {}}
+UPLOAD_IT = {"error/message": like("Upload its data instead")}
+patch("a volume is 400, so that Cinder uploads it", add("/locations/-", VOLUME), 400, has=UPLOAD_IT)
+patch("a volume in a list is 400", set_("/locations", [ENTRY, VOLUME]), 400, has=UPLOAD_IT)
+row("a volume that is posted is 400", "member", "POST /v2/images/<id>/locations", 400, given="queued", body={"url": VOLUME["url"]}, has=UPLOAD_IT)
 patch("add /locations is 400", add("/locations", [ENTRY]), 400)
 patch("remove /locations is 400", remove("/locations"), 400)
 patch("an entry without url is 400", add("/locations/-", {"metadata": {}}), 400)

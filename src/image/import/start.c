@@ -275,7 +275,7 @@ void image_location_add(struct image_ctx *ctx, const struct image_import_options
     int rv = url[0] != 0 ? import_validation_parse(validation, &digests, &err)
                          : err_set(&err, TSR_EINVAL, "A location needs a 'url'.");
     if (rv == 0) {
-        rv = location_check_scheme(url, &err);
+        rv = location_check_scheme(o.body, &err);
     }
     if (rv != 0) {
         change_answer(ctx, rv, NULL, &err, o.cb, o.arg);

@@ -48,6 +48,9 @@ class LoopDriver(driver.VolumeDriver):
         with open(self.path(volume), "xb") as f:
             f.truncate(volume.size << 30)
 
+    def create_cloned_volume(self, volume, src_vref):
+        subprocess.run(["cp", "--sparse=always", self.path(src_vref), self.path(volume)], check=True)
+
     def delete_volume(self, volume):
         os.unlink(self.path(volume))
 

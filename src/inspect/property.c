@@ -33,6 +33,7 @@ static const struct {
     {"hw_floppy_bus", BUSES, NULL},
     {"hw_input_bus", "usb, virtio", NULL},
     {"hw_maxphysaddr_mode", "passthrough, emulate", NULL},
+    {"hw_mem_encryption_model", "amd-sev, amd-sev-es, amd-sev-snp", NULL},
     {"hw_pci_numa_affinity_policy", "required, legacy, preferred, socket", NULL},
     {"hw_pointer_model", "usbtablet", NULL},
     {"hw_rescue_bus", BUSES, NULL},
@@ -40,8 +41,10 @@ static const struct {
     {"hw_rng_model", "virtio", NULL},
     {"hw_scsi_model", "virtio-scsi, buslogic, ibmvscsi, lsilogic, lsisas1068, lsisas1078, vmpvscsi",
      "lsilogicsas, paravirtual"},
+    {"hw_sound_model", "virtio, ich9, ich6, ac97, es1370, sb16, pcspk, usb", NULL},
     {"hw_tpm_model", "tpm-tis, tpm-crb", NULL},
     {"hw_tpm_version", "1.2, 2.0", NULL},
+    {"hw_usb_model", "qemu-xhci, nec-xhci, none", NULL},
     {"hw_video_model", "virtio, vga, cirrus, qxl, vmvga, xen, gop, bochs, none", NULL},
     {"hw_vif_model",
      "virtio, e1000, e1000e, igb, rtl8139, vmxnet3, vmxnet, pcnet, ne2k_pci, netfront, spapr-vlan, "
@@ -68,7 +71,7 @@ static const char numbers[] = "hw_cpu_cores, hw_cpu_sockets, hw_cpu_threads, hw_
                               "hw_cpu_max_sockets, hw_cpu_max_threads, hw_device_id, "
                               "hw_numa_nodes, hw_serial_port_count, hw_video_ram, "
                               "hw_maxphysaddr_bits, img_compression_level, img_version, "
-                              "vmware_image_version";
+                              "hw_redirected_usb_ports, vmware_image_version";
 
 static bool lists(const char *list, const char *word, bool any_case)
 {

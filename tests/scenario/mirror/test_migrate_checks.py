@@ -3,6 +3,7 @@ so that its records can disagree with its data, and its list with its images."""
 import hashlib
 import http.server
 import json
+import time
 
 import lib
 from lib.importing import serve
@@ -14,7 +15,8 @@ MD5 = hashlib.md5(DATA).hexdigest()
 
 
 class Glance(http.server.BaseHTTPRequestHandler):
-    """An image is its record, its `data`, whether that comes with a `length`, whether it is `listed`, and the `status` of a GET."""
+    """An image is its record, its `data`, whether that comes with a `length`, whether it is `listed`, and the `status` of a GET.
+    One with a function `send` answers for its data itself."""
 
     images = {}
     knows_deleted = True
@@ -41,6 +43,8 @@ class Glance(http.server.BaseHTTPRequestHandler):
             self.answer(200, {"namespaces": []})
         elif not image:
             self.answer(404, {})
+        elif parts[2:] == ["file"] and "send" in image:
+            image["send"](self)
         elif parts[2:] == ["file"]:
             self.answer(200, image["data"], image["length"])
         else:
@@ -53,6 +57,60 @@ def add(name, data, length=True, **fields):
               "created_at": "2020-01-01T00:00:00Z", "updated_at": "2020-01-01T00:00:00Z", **fields}
     Glance.images[record["id"]] = {"record": record, "data": data, "length": length, "listed": True, "status": 200}
     return Glance.images[record["id"]]
+
+
+class BrokenLink:
+    """Sends DATA, but each of the first @cuts replies ends after STEP bytes. `asked` has the offsets of the copy's requests.
+    @ranges: what the server does with one. @cut: what happens instead of an end."""
+    STEP = 9000
+
+    def __init__(self, cuts, ranges="serves", cut="ends"):
+        self.cuts, self.ranges, self.cut, self.asked = cuts, ranges, cut, []
+
+    def __call__(self, request):
+        first, _, last = request.headers.get("Range", "bytes=0-").removeprefix("bytes=").partition("-")
+        if last:  # the inspection before the copy
+            request.answer(200, DATA)
+            return
+        self.asked.append(int(first))
+        start = 0 if self.ranges == "ignores" else int(first)
+        if start and self.ranges == "refuses":
+            request.answer(400, {})
+            return
+        rest = (NEARLY if start and self.ranges == "garbles" else DATA)[start:]
+        request.send_response(206 if start else 200)
+        request.send_header("Content-Length", str(len(rest)))
+        if start:
+            request.send_header("Content-Range", f"bytes {start - (self.ranges == 'shifts')}-{len(DATA) - 1}/{len(DATA)}")
+        if self.ranges == "announces":
+            request.send_header("Accept-Ranges", "bytes")
+        request.end_headers()
+        request.wfile.write(rest[:self.STEP])
+        if self.cut == "pauses":
+            time.sleep(7)
+        if len(self.asked) > self.cuts:
+            request.wfile.write(rest[self.STEP:])
+        elif self.cut == "hangs":
+            request.rfile.read()
+
+
+def broken_links(cluster, results, config, state):
+    step = BrokenLink.STEP
+    cases = (("after each of many cuts, only the rest is fetched", BrokenLink(99), MD5, list(range(0, len(DATA), step))),
+             ("a silent connection is replaced", BrokenLink(1, "announces", "hangs"), MD5, [0, step]),
+             ("a pause of a source without ranges is waited out", BrokenLink(0, "refuses", "pauses"), MD5, [0]),
+             ("a source that ignores the range", BrokenLink(1, "ignores"), MD5, [0, step]),
+             ("a source that refuses it", BrokenLink(1, "refuses"), MD5, [0, step, 0]),
+             ("a source that sends another part", BrokenLink(1, "shifts"), MD5, [0, step, 0]),
+             ("a source that sends a wrong rest", BrokenLink(1, "garbles"), MD5, [0, step, 0]),
+             ("parts that no checksum could verify are not joined", BrokenLink(1, "garbles"), None, [0, 0]))
+    Glance.images.clear()
+    for what, link, checksum, _ in cases:
+        add(what, DATA, size=len(DATA), checksum=checksum)["send"] = link
+    migrate(cluster, config)
+    for (what, link, _, offsets), image in zip(cases, Glance.images.values()):
+        results.equal(f"{what}: the requests", link.asked, offsets)
+        results.equal(f"{what}: the copy", state(image), ("active", MD5))
 
 
 def body(cluster, results):
@@ -111,6 +169,7 @@ def body(cluster, results):
         migrate(cluster, config)
         results.equal("an empty image can be queued again", client.call("POST", f"/v1/images/{empty}/requeue", {"size": 0}).status, 204)
         results.check("an event says so", lib.wait_until(lambda: "queued again" in json.dumps(client.call("GET", "/v1/events").json()), 30))
+        broken_links(cluster, results, config, state)
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/model/old_text.h"
 #include "tessera/client/retry.h"
+#include "tessera/client/sources.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/http_resume.h"
 
@@ -23,7 +24,8 @@ enum {
 
 /* The transfer of one image, with two threads. One receives data and writes it into a pipe. The
  * other reads the pipe and sends. The last byte enters the pipe only when all data is known to be
- * right, and the sender ends its request only then. */
+ * right, and the sender ends its request only then. If the source's connection breaks, the
+ * receiver asks for the rest while the sender's request waits. */
 struct flow {
     struct site_link *from;
     const char *id;
@@ -32,7 +34,10 @@ struct flow {
     int64_t size, taken; /* size -1: Glance does not know it */
     struct checksum_state sum;
     struct http_resume body;
-    atomic_bool checked; /* all data has arrived, and is right */
+    struct sources sources; /* only says how long to try, because data_get chooses the server */
+    bool resumed;           /* Glance has answered a request for the rest with a part */
+    int refused;            /* the code with which take_piece has ended the transfer */
+    atomic_bool checked;    /* all data has arrived, and is right */
     char last;
     int status; /* of the receiver: 0, or a code with @err */
     bool again; /* another attempt may succeed */
@@ -63,7 +68,7 @@ static int get_from(const struct site_link *source, size_t server, const char *i
     if (status == 204) {
         (void)err_set(err, TSR_ENOENT, "Glance at %.120s has no data of it (HTTP 204)",
                       link.site->servers[server].url);
-    } else if (status != 200) {
+    } else if (status != 200 && status != 206) {
         site_refusal(link.site, &reply, err);
     }
     http_client_reply_free(&reply);
@@ -91,6 +96,12 @@ static int attempt_body(void *arg, const void *data, size_t size)
     return a->request->write_body(a->request->arg, data, size);
 }
 
+static bool attempt_stop(void *arg)
+{
+    const struct attempt *a = arg;
+    return a->request->stop != NULL && a->request->stop(a->request->arg);
+}
+
 /* A server behind a firewall would cost a timeout for each image, so it is skipped for a while. */
 static int attempt_at(const struct site_link *source, size_t number, const char *id,
                       struct attempt *a, struct err *err)
@@ -102,6 +113,7 @@ static int attempt_at(const struct site_link *source, size_t number, const char 
     }
     watched.head = attempt_head;
     watched.write_body = attempt_body;
+    watched.stop = attempt_stop;
     watched.arg = a;
     int status = get_from(source, number, id, &watched, err);
     if (status == TSR_ETIMEOUT && !a->begun) {
@@ -159,21 +171,14 @@ static int write_all(int fd, struct iovec *parts, int count)
 static void take_head(void *arg, const struct http_client_reply *reply)
 {
     struct flow *f = arg;
-    if (reply->status == 200) {
-        (void)http_resume_head(&f->body, reply, NULL); /* data_check compares the lengths */
-    }
+    (void)http_resume_head(&f->body, reply, NULL); /* http_resume_body refuses a wrong reply */
+    f->resumed = f->resumed || reply->status == 206;
 }
 
 /* Writes the byte that was held back before, then all but the last byte. */
-static int take_piece(void *arg, const void *data, size_t size)
+static int pass_on(struct flow *f, const void *data, size_t size)
 {
-    struct flow *f = arg;
     char before = f->last;
-    size_t skip = 0;
-    int rv = http_resume_body(&f->body, data, size, &skip, NULL);
-    if (rv != 0 || size == 0) {
-        return rv;
-    }
     if (f->size >= 0 && f->body.got > f->size) {
         return TSR_ETOOBIG;
     }
@@ -182,6 +187,18 @@ static int take_piece(void *arg, const void *data, size_t size)
     f->last = ((const char *)data)[size - 1];
     checksum_add(&f->sum, data, size);
     return write_all(f->out, parts, 2);
+}
+
+static int take_piece(void *arg, const void *data, size_t size)
+{
+    struct flow *f = arg;
+    size_t skip = 0;
+    f->refused = http_resume_body(&f->body, data, size, &skip, NULL);
+    if (f->refused == 0 && size > skip) {
+        f->refused = pass_on(f, (const char *)data + skip, size - skip);
+    }
+    sources_heard(&f->sources, size > skip, clock_now_ms());
+    return f->refused;
 }
 
 int data_check(struct checksum_state *sum, bool framed, struct err *err)
@@ -204,26 +221,78 @@ int data_check(struct checksum_state *sum, bool framed, struct err *err)
     return 0;
 }
 
-static int receive(struct flow *f)
+static bool can_resume(const struct flow *f)
 {
-    struct http_client_request request = {
-        .head = take_head, .write_body = take_piece, .arg = f, .read_size = -1};
-    http_resume_init(&f->body, -1, false);
+    return f->refused == 0 && f->body.got > 0 && f->body.got < f->size && !f->body.whole &&
+           http_resume_possible(&f->body);
+}
+
+/* Glance refuses ranges for data in Ceph, Swift and S3. Leaving a connection that only pauses would
+ * lose all of that data, so the source must have shown that it serves ranges. */
+static bool is_silent(void *arg)
+{
+    struct flow *f = arg;
+    return sources_silent(&f->sources, clock_now_ms()) && can_resume(f) &&
+           (f->body.ranges || f->resumed);
+}
+
+/* Asks for the data that is missing. Returns as data_get. */
+static int get_rest(struct flow *f)
+{
+    const char *headers[HTTP_RESUME_HEADERS];
+    struct http_client_request request = {.head = take_head,
+                                          .write_body = take_piece,
+                                          .stop = is_silent,
+                                          .arg = f,
+                                          .headers = headers,
+                                          .header_count = http_resume_ask(&f->body, headers),
+                                          .read_size = -1};
+    (void)sources_begin(&f->sources, clock_now_ms());
     /* Glance answers 204 for an empty image, too, so no other server is asked for that. */
     int status = f->size == 0 ? get_from(f->from, 0, f->id, &request, &f->err)
                               : data_get(f->from, f->id, &request, &f->err);
     http_resume_end(&f->body, status < 0 ? status : 0);
+    return status == TSR_ECANCELED && f->refused == 0
+               ? err_set(&f->err, TSR_ETIMEOUT, "Glance has stopped sending its data")
+               : status;
+}
+
+/* Waits for the next attempt. Returns false if there is none. */
+static bool continues(struct flow *f, int status)
+{
+    bool may_pass = status < 0 || (status >= 500 && !retry_is_busy(status));
+    if (!can_resume(f) || (!may_pass && status != 200 && status != 206)) {
+        return false;
+    }
+    /* A connection that has brought data is always followed by another, however long it hung. */
+    bool silence = status == TSR_ETIMEOUT && !f->sources.has_data;
+    int pause_ms = sources_next(&f->sources, silence, clock_now_ms());
+    if (pause_ms > 0) {
+        retry_pause(pause_ms);
+    }
+    return pause_ms >= 0;
+}
+
+static int receive(struct flow *f)
+{
+    http_resume_init(&f->body, -1, f->sum.digest != NULL); /* data_check compares the lengths */
+    sources_init(&f->sources, "", clock_now_ms());
+    int status = get_rest(f);
+    while (continues(f, status)) {
+        status = get_rest(f);
+        f->again = true; /* if the rest is refused or wrong, all data at once may still come */
+    }
     if (status == TSR_ETOOBIG && f->size >= 0 && f->body.got > f->size) {
         return err_set(&f->err, TSR_EINVAL,
                        "Glance has more data than the %lld bytes that it reports",
                        (long long)f->size);
     }
-    if (status == 200 || (status == 204 && f->size == 0)) {
+    if (status == 200 || status == 206 || (status == 204 && f->size == 0)) {
         return data_check(&f->sum, f->body.whole, &f->err);
     }
     /* After a timeout it has less data than it says. A busy Glance was asked again already. */
     f->again = status < 0 ? status != TSR_ETIMEOUT
-                          : status == 401 || (status >= 500 && !retry_is_busy(status));
+                          : f->again || status == 401 || (status >= 500 && !retry_is_busy(status));
     return f->err.code;
 }
 

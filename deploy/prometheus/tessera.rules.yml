@@ -57,9 +57,22 @@ groups:
           summary: Downloads of some images fail, because all of their hosts are down.
           description: Start one of the hosts that `tessera status` names.
 
-      # With several clusters, this needs one copy for each: absent(tessera_applied_index{cluster="NAME"}).
+      # 1 for a host that answers, and 0 for one that once did and is still a target. A dead host has no metrics that show what it is,
+      # so the rule remembers it through its own results. Looking back a week bridges the times when Prometheus itself is down.
+      - record: tessera:host_up
+        expr: >-
+          group by (cluster, job, instance) (tessera_applied_index)
+          or 0 * group by (cluster, job, instance) (
+            up and on (cluster, job, instance) (last_over_time(tessera:host_up[1w]) or last_over_time(tessera_applied_index[1w])))
+
+      # The second part finds a cluster that has never answered, in a job whose other targets are all hosts of Tessera.
+      # The third part is for a Prometheus that knows no host at all.
       - alert: TesseraGone
-        expr: absent(tessera_applied_index)
+        expr: >-
+          max by (cluster, job) (tessera:host_up) == 0
+          or (max by (cluster, job) (up{cluster!=""}) == 0 and on (job) tessera:host_up
+            unless on (job) (up == 1 unless on (cluster, job, instance) tessera:host_up))
+          or on () absent(tessera_applied_index)
         for: 2m
         labels:
           severity: critical

@@ -58,9 +58,56 @@ tests:
         eval_time: 14m
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations:
+            exp_annotations: &gone
               summary: No host of the image library reports metrics.
               description: Run `systemctl status tesserad` on the hosts. If it runs there, check how Prometheus gets the metrics.
+
+  - name: a site loses one host and then the other, its mirror dies too, and the site's targets are removed
+    interval: 1m
+    input_series:
+      - {series: 'tessera_applied_index{cluster="main", job="t", instance="a"}', values: 7x4 stale}
+      - {series: 'up{cluster="main", job="t", instance="a"}', values: 1x4 0x34 stale}
+      - {series: 'tessera_applied_index{cluster="main", job="t", instance="b"}', values: 7x14 stale}
+      - {series: 'up{cluster="main", job="t", instance="b"}', values: 1x14 0x24 stale}
+      - {series: 'up{cluster="main", job="t", instance="cache"}', values: 1x50}
+      - {series: 'tessera_applied_index{cluster="mirror", job="t", instance="c"}', values: 7x29 stale}
+      - {series: 'up{cluster="mirror", job="t", instance="c"}', values: 1x29 0x20}
+      - {series: 'up{cluster="database", job="t", instance="d"}', values: 0x50}
+    alert_rule_test:
+      - {alertname: TesseraGone, eval_time: 14m}
+      - alertname: TesseraGone
+        eval_time: 18m
+        exp_alerts:
+          - {exp_labels: {severity: critical, cluster: main, job: t}, exp_annotations: *gone}
+      - alertname: TesseraGone
+        eval_time: 35m
+        exp_alerts:
+          - {exp_labels: {severity: critical, cluster: main, job: t}, exp_annotations: *gone}
+          - {exp_labels: {severity: critical, cluster: mirror, job: t}, exp_annotations: *gone}
+      - alertname: TesseraGone
+        eval_time: 45m
+        exp_alerts:
+          - {exp_labels: {severity: critical, cluster: mirror, job: t}, exp_annotations: *gone}
+
+  - name: one cluster has never answered, and one with a job of its own is dead until it returns
+    interval: 1m
+    input_series:
+      - {series: 'tessera_applied_index{cluster="mirror", job="t", instance="a"}', values: 7x30}
+      - {series: 'up{cluster="mirror", job="t", instance="a"}', values: 1x30}
+      - {series: 'up{cluster="main", job="t", instance="b"}', values: 0x30}
+      - {series: 'up{cluster="main", job="node", instance="b"}', values: 0x30}
+      - {series: 'tessera_applied_index{job="east", instance="c"}', values: 7 stale _x18 7x10}
+      - {series: 'up{job="east", instance="c"}', values: 1 0x18 1x10}
+    alert_rule_test:
+      - alertname: TesseraGone
+        eval_time: 15m
+        exp_alerts:
+          - {exp_labels: {severity: critical, cluster: main, job: t}, exp_annotations: *gone}
+          - {exp_labels: {severity: critical, job: east}, exp_annotations: *gone}
+      - alertname: TesseraGone
+        eval_time: 21m
+        exp_alerts:
+          - {exp_labels: {severity: critical, cluster: main, job: t}, exp_annotations: *gone}
 
   - name: an image is lost, a disk is nearly full, another is missing, and a clock is wrong for hours
     interval: 1m

@@ -1,5 +1,6 @@
 """deploy/prometheus and deploy/grafana with a real Prometheus on loopback. It gets the metrics of three hosts as docs/monitoring.md
-says. A host is killed: its alert fires, and no other. Every query of the dashboard has an answer."""
+says. A host is killed: its alert fires, and no other. Every query of the dashboard has an answer.
+Of two clusters, each is judged by itself."""
 import contextlib
 import http.client
 import json
@@ -106,6 +107,38 @@ def scraped_cluster(site, results):
     results.check("the port answers without a quorum", lib.wait_until(lambda: re.search(r'code="NO_QUORUM".* 1\n', ask(targets[0])[1]), 60, 0.5))
 
 
+def two_clusters(site, results):
+    port = lib.free_port_base(3)
+    targets = {"main": f"127.0.0.1:{port + 1}", "mirror": f"127.0.0.1:{port + 2}"}
+    main, _ = [site.cluster(1, host_metrics_listen=target)[0] for target in targets.values()]
+    rules = pathlib.Path(DEPLOY, "prometheus", "tessera.rules.yml").read_text(encoding="utf-8")
+    assert "[1w]" in rules
+    pathlib.Path(site.dir, "rules").write_text(rules.replace("for: 2m", "for: 2s").replace("[1w]", "[20s]"), encoding="utf-8")
+    job = {"job_name": "images", "static_configs": [{"targets": [target], "labels": {"cluster": name}} for name, target in targets.items()]}
+    pathlib.Path(site.dir, "prometheus.yml").write_text(f"{HASTE}rule_files: [rules]\nscrape_configs: {json.dumps([job])}\n", encoding="utf-8")
+    prometheus, panels = Prometheus(port), dict(dashboard())
+
+    def shown(query):
+        return {(row["metric"].get("cluster"), row["value"][1]) for row in prometheus.get("query", query=query)["result"]}
+
+    def expect(what, query, *rows):
+        results.check(what, lib.wait_until(lambda: shown(query) == set(rows), 60, 0.5), str(shown(query)))
+
+    critical = 'ALERTS{severity="critical", alertstate="firing"}'
+    with running(site.dir, "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data", f"--web.listen-address=127.0.0.1:{port}"):
+        expect("both clusters answer", "tessera:host_up", ("main", "1"), ("mirror", "1"))
+        for title, query in dashboard():
+            results.check(f"the dashboard keeps them apart: {title}", lib.wait_until(lambda q=query: set(dict(shown(q))) == set(targets), 30, 0.5))
+        main.kill()
+        expect("a dead site raises an alert beside its mirror", critical, ("main", "1"))
+        expect("its last metrics become older than the rules look back", "group by (cluster) (last_over_time(tessera_applied_index[25s]))", ("mirror", "1"))
+        expect("the alert lasts", critical, ("main", "1"))
+        expect("the dashboard says no for it", panels["What clients can do"], ("main", "0"), ("mirror", "1"))
+        expect("and counts no host", panels["Hosts that answer"], ("main", "0"), ("mirror", "1"))
+        main.start()
+        expect("the alert ends when the site is back", critical)
+
+
 def busy_port(site, results):
     port = lib.free_port_base(1)
     address = f"127.0.0.1:{port}"
@@ -123,4 +156,4 @@ def busy_port(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("prometheus", scraped_cluster, busy_port))
+    raise SystemExit(machines.run("prometheus", scraped_cluster, two_clusters, busy_port))

@@ -1679,6 +1679,7 @@ paths:
                 outcome: {type: string, enum: [started, good, failed]}
                 error: {type: string, maxLength: 255, description: The cause. Only a failed run has it.}
                 every_ms: {type: integer, minimum: 0, description: The timer's interval. 0 is a run by hand.}
+                machine: {type: string, maxLength: 255, description: 'Where it ran, so that a good run elsewhere does not hide its failure. Over the local socket, the name of that host counts.'}
                 own_line: {type: boolean, description: A run by hand does not share its line with other subjects.}
                 one_line: {type: boolean, description: 'The kind has one subject at a time, so a new subject replaces the last.'}
                 took_ms: {type: integer, minimum: 0}

@@ -76,7 +76,7 @@ static json_t *counts_json(const struct run_report *run)
 static void send_report(struct connection *conn, const struct run_report *run, const char *outcome,
                         json_t *body)
 {
-    char subject[1024];
+    char subject[1024], machine[TEXT_MAX + 1] = "";
     json_auto_t *answer = NULL;
     struct connection call = *conn;
     bool url = strstr(run->subject, "://") != NULL;
@@ -87,6 +87,9 @@ static void send_report(struct connection *conn, const struct run_report *run, c
     json_object_set_new(
         body, "subject",
         short_text(url ? redact_url(run->subject, subject, sizeof(subject)) : run->subject));
+    if (gethostname(machine, TEXT_MAX) == 0) {
+        json_object_set_new(body, "machine", short_text(machine));
+    }
     json_set_int(body, "every_ms", run->every_ms);
     json_set_bool(body, "own_line", run->own_line);
     json_set_bool(body, "one_line", run->one_line);

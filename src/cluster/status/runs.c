@@ -14,7 +14,7 @@
 #include "tessera/model/warning.h"
 
 enum { WORD_MAX = 32, TEXT_MAX = 255, FACTS_MAX = 16, ID_TEXT = WORD_MAX + 16, US = 1000000 };
-enum { REASONS_MAX = 16, NEWER_MAX = 1000 };
+enum { REASONS_MAX = 16, FAILURES_MAX = 16, NEWER_MAX = 1000 };
 static const int64_t year_ms = INT64_C(366) * 24 * 3600 * 1000;
 
 /* --- a report ------------------------------------------------------------------------------- */
@@ -125,6 +125,9 @@ static int check_report(const json_t *report, struct err *err)
         return err_set(err, TSR_EINVAL,
                        "A failed run, and no other, has an error of at most %d bytes.", TEXT_MAX);
     }
+    if (json_object_get(report, "machine") != NULL && !is_line(json_str(report, "machine"))) {
+        return err_set(err, TSR_EINVAL, "machine must be a name of at most %d bytes.", TEXT_MAX);
+    }
     if (!is_duration(report, "every_ms") || !is_duration(report, "took_ms")) {
         return err_set(err, TSR_EINVAL, "every_ms and took_ms must be between 0 and a year.");
     }
@@ -185,10 +188,63 @@ static json_t *facts_after(const json_t *entry, const json_t *report)
     return facts;
 }
 
+/* A stored number that is out of range counts as absent. */
+static int64_t bounded(const json_t *entry, const char *key, int64_t max)
+{
+    int64_t value = json_int(entry, key, 0);
+    return value > 0 && value <= max ? value : 0;
+}
+
+/* Two machines may back up to disks of their own at the same path, and so share an entry. The
+ * success of one then says nothing about the other. So the entry remembers who has failed, until
+ * that machine succeeds, or is silent for so long that its schedule must have moved. */
+static void note_failures(json_t *entry, const json_t *report, int64_t now_us)
+{
+    /* The subject of a kind with one line is the cluster's, at which its hosts take turns. */
+    const char *machine = json_bool(report, "one_line", false) ? NULL : json_str(report, "machine");
+    /* A host of version 0.9 ends a failure by removing only the error. */
+    json_t *before = json_str(entry, "error") != NULL ? json_obj(entry, "failures") : NULL;
+    json_t *failures = tsr_need(json_object()), *failure, *own = NULL;
+    const char *name;
+    json_object_foreach(before, name, failure)
+    {
+        int64_t silence_us = bounded(failure, "every_ms", year_ms) * 1000 * 3 / 2;
+        if (machine != NULL && strcmp(name, machine) == 0) {
+            own = failure;
+        } else if (!has_outcome(report, "good") ||
+                   json_int(failure, "heard_at", 0) > now_us - silence_us) {
+            json_object_set(failures, name, failure);
+        }
+    }
+    const char *error = json_str(has_outcome(report, "started") ? own : report, "error");
+    bool by_hand = json_int(report, "every_ms", 0) == 0;
+    int64_t every_ms = json_int(by_hand && own != NULL ? own : entry, "every_ms", 0);
+    if (machine != NULL && error != NULL && every_ms > 0 &&
+        json_object_size(failures) < FAILURES_MAX) {
+        json_object_set_new(failures, machine,
+                            json_pack("{s:s,s:I,s:I}", "error", error, "every_ms",
+                                      (json_int_t)every_ms, "heard_at", (json_int_t)now_us));
+    }
+    json_object_set_new(entry, "failures", failures);
+}
+
+/* After a good run. The cause goes into `error`, so that hosts of all versions warn of it. */
+static void keep_other_failure(json_t *entry)
+{
+    void *first = json_object_iter(json_obj(entry, "failures"));
+    if (first != NULL) {
+        const char *cause = json_str_or(json_object_iter_value(first), "error", "");
+        json_object_set_new(entry, "error",
+                            json_sprintf("%s (on %s)", cause, json_object_iter_key(first)));
+        json_object_del(json_obj(entry, "facts"), "host_id"); /* the warning would blame it */
+    }
+}
+
 static void note_report(json_t *entry, const json_t *report, int64_t now_us)
 {
     if (!json_equal(json_object_get(entry, "subject"), json_object_get(report, "subject"))) {
         json_object_del(entry, "good_at"); /* these say nothing about this subject */
+        json_object_del(entry, "failures");
         json_object_del(entry, "unprotected");
     }
     json_set_str(entry, "kind", json_str(report, "kind"));
@@ -196,6 +252,7 @@ static void note_report(json_t *entry, const json_t *report, int64_t now_us)
     if (json_int(report, "every_ms", 0) > 0) {
         json_set_int(entry, "every_ms", json_int(report, "every_ms", 0));
     }
+    note_failures(entry, report, now_us);
     if (has_outcome(report, "started")) {
         json_set_int(entry, "since", json_int(entry, "since", now_us));
         return;
@@ -207,6 +264,7 @@ static void note_report(json_t *entry, const json_t *report, int64_t now_us)
     if (has_outcome(report, "good")) {
         json_set_int(entry, "good_at", began_us);
         json_object_del(entry, "unprotected");
+        keep_other_failure(entry);
     }
     /* A run that failed before it could count has protected nothing, so the last counts stay. */
     if (json_arr(report, "unprotected") != NULL) {
@@ -315,13 +373,6 @@ void runs_count_newer(struct meta_view *view, json_t *entries)
 }
 
 /* --- the status ----------------------------------------------------------------------------- */
-
-/* A stored number that is out of range counts as absent. */
-static int64_t bounded(const json_t *entry, const char *key, int64_t max)
-{
-    int64_t value = json_int(entry, key, 0);
-    return value > 0 && value <= max ? value : 0;
-}
 
 static json_t *time_or_null(int64_t us)
 {

@@ -1,9 +1,10 @@
 """docs/monitoring.md, timed commands: every host shows the last good run, and warns of a failed or overdue one."""
 import os
+import socket
 import subprocess
 
 import lib
-from lib import blame, machines, remedy
+from lib import blame, machines, releases, remedy
 
 SUBJECT = '/srv/"back\\ups'
 
@@ -68,5 +69,40 @@ def backups(site, results):
     results.check("a good run by hand ends the warning", "RUN_FAILED" not in host.warnings() and (folder, 86400, True, False) in runs())
 
 
+def same_path_on_two_hosts(site, results):
+    one, two = site.cluster(2)
+    folder = os.path.join(site.dir, "backups")
+    timed = ("backup", "create", folder, "--data", "--every", "24h")
+    results.equal("a host's backup fails without its disk", two.command(*timed)[0], 1)
+    one.must(*timed, "--init")
+    results.check("the other host's good backup leaves the warning, which names the first", "(on host2)" in one.warnings().get("RUN_FAILED", ""), str(one.warnings()))
+    results.equal("the metric has one series", samples(one, "tessera_run_failed"), ["1"])
+    two.must("backup", "create", folder, "--data")
+    results.check("a good run by hand on that host ends it", "RUN_FAILED" not in two.warnings())
+
+
+def over_the_network(site, results):
+    host = site.machine().start()
+    (host.dir / "password").write_text("a-password-for-a-test\n")
+    host.must("cluster", "init", "--admin-password-file", str(host.dir / "password"))
+    login = {"OS_AUTH_URL": f"https://127.0.0.1:{host.ports[0]}/identity/v3", "OS_CACERT": host.data / "certs" / "ca.pem", "OS_PASSWORD": "a-password-for-a-test",
+             "OS_USERNAME": "admin", "OS_PROJECT_NAME": "admin", "OS_USER_DOMAIN_NAME": "Default", "OS_PROJECT_DOMAIN_NAME": "Default"}
+    timed = ("backup", "create", os.path.join(site.dir, "backups"), "--data", "--every", "24h")
+    failed = subprocess.run([os.path.join(lib.BIN, "tessera"), *timed], env=login, capture_output=True, text=True, timeout=60, check=False)
+    host.must(*timed, "--init")
+    results.check("a machine that is no host is remembered by its own name", f"(on {socket.gethostname()})" in host.warnings().get("RUN_FAILED", ""), failed.stderr)
+
+
+def beside_an_older_host(site, results):
+    one, two, old = site.cluster(3, releases.release("0.9.0"))
+    for host in (one, two):
+        lib.wait_for(host.stop().start().ready, 60)
+    one.settle()
+    results.equal("two new hosts report", [report(two, "failed", error="full", every_ms=3600_000), report(one, "good")], [204, 204])
+    results.check("the older host warns, too", lib.wait_until(lambda: "full (on host2)" in old.warnings().get("RUN_FAILED", ""), 30))
+    results.equal("it takes a report itself", [report(old, "good", machine="host2"), report(one, "good")], [204, 204])
+    results.check("a failure that it has ended does not come back", "RUN_FAILED" not in one.warnings())
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("runs", reports, backups))
+    raise SystemExit(machines.run("runs", reports, backups, same_path_on_two_hosts, over_the_network, beside_an_older_host))

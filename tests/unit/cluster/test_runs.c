@@ -1,6 +1,7 @@
 /* Reports of timed commands, and what the status makes of them. */
 #include "test.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "tessera/cluster/runs.h"
@@ -77,6 +78,67 @@ static void another_subject_hides_no_failure(void **state)
     check_warning(entries, start_us, "RUN_FAILED");
     check_ok(report(entries, "/a", "good", 0, start_us));
     check_warning(entries, start_us, "");
+}
+
+static void report_from(json_t *entries, const char *machine, const char *outcome, int every_ms,
+                        int64_t now_us)
+{
+    json_auto_t *body = json_pack("{s:s,s:s,s:s*,s:s,s:i,s:s*}", "kind", "backup", "subject", "/a",
+                                  "machine", machine, "outcome", outcome, "every_ms", every_ms,
+                                  "error", outcome[0] == 'f' ? "full" : NULL);
+    check_ok(send_json(entries, body, now_us));
+}
+
+/* Three machines with different intervals report in a random order. */
+static void a_failure_lasts_until_its_machine_succeeds_or_falls_silent(void **state)
+{
+    static const char *const names[] = {"a", "b", "c"};
+    static const char *const outcomes[] = {"good", "failed", "started"};
+    json_auto_t *entries = json_array();
+    int64_t now_us = start_us, heard_us[3] = {0};
+    bool failed[3] = {false};
+    unsigned seed = 1;
+    (void)state;
+    for (int step = 0; step < 3000; step++) {
+        int who = rand_r(&seed) % 3;
+        const char *outcome = outcomes[rand_r(&seed) % 3];
+        now_us += rand_r(&seed) % 4 * hour_us / 2;
+        report_from(entries, names[who], outcome, (who + 1) * HOUR_MS, now_us);
+        heard_us[who] = now_us;
+        failed[who] = failed[who] || outcome[0] == 'f';
+        for (int i = 0; i < 3 && outcome[0] == 'g'; i++) {
+            failed[i] = failed[i] && i != who && now_us - heard_us[i] < (i + 1) * hour_us * 3 / 2;
+        }
+        check_int(json_array_size(entries), 1);
+        check_int(json_str(json_array_get(entries, 0), "error") != NULL,
+                  failed[0] || failed[1] || failed[2]);
+    }
+}
+
+static void any_success_ends_a_failure_without_a_machine_or_a_schedule(void **state)
+{
+    json_auto_t *entries = json_array();
+    (void)state;
+    report_from(entries, "a", "failed", 0, start_us);
+    report_from(entries, "b", "good", 0, start_us);
+    check_warning(entries, start_us, "");
+    report_from(entries, NULL, "failed", HOUR_MS, start_us);
+    report_from(entries, "b", "good", HOUR_MS, start_us);
+    check_warning(entries, start_us, "");
+}
+
+/* A job in a container may have another name each time. */
+static void remembered_failures_are_limited(void **state)
+{
+    json_auto_t *entries = json_array();
+    (void)state;
+    for (int i = 0; i < 40; i++) {
+        char name[] = {(char)('0' + i), '\0'};
+        report_from(entries, name, "failed", HOUR_MS, start_us + i * hour_us);
+    }
+    check_int(json_object_size(json_obj(json_array_get(entries, 0), "failures")), 16);
+    report_from(entries, "other", "good", HOUR_MS, start_us + 41 * hour_us);
+    check_warning(entries, start_us + 41 * hour_us, "");
 }
 
 static void a_kind_with_one_line_forgets_its_former_subject(void **state)
@@ -205,7 +267,8 @@ static void bad_reports_are_refused(void **state)
         "{\"kind\":\"Back up\"}",   "{\"kind\":\"\"}",         "{\"subject\":\"a\\nb\"}",
         "{\"subject\":7}",          "{\"outcome\":\"fine\"}",  "{\"outcome\":\"failed\"}",
         "{\"error\":\"x\"}",        "{\"every_ms\":-1}",       "{\"took_ms\":9223372036854775807}",
-        "{\"facts\":{\"a\":\"\"}}", "{\"facts\":{\"a b\":1}}", "{\"facts\":[]}"};
+        "{\"facts\":{\"a\":\"\"}}", "{\"facts\":{\"a b\":1}}", "{\"facts\":[]}",
+        "{\"machine\":7}"};
     json_auto_t *entries = json_array();
     (void)state;
     for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
@@ -220,6 +283,9 @@ static void bad_reports_are_refused(void **state)
 TEST_MAIN(cmocka_unit_test(runs_that_only_start_become_overdue),
           cmocka_unit_test(another_subject_hides_no_failure),
           cmocka_unit_test(a_kind_with_one_line_forgets_its_former_subject),
+          cmocka_unit_test(a_failure_lasts_until_its_machine_succeeds_or_falls_silent),
+          cmocka_unit_test(any_success_ends_a_failure_without_a_machine_or_a_schedule),
+          cmocka_unit_test(remembered_failures_are_limited),
           cmocka_unit_test(runs_by_hand_leave_one_entry),
           cmocka_unit_test(a_good_run_counts_only_for_its_subject),
           cmocka_unit_test(a_good_time_belongs_to_its_subject),

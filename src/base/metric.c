@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
+#include "tessera/base/metric_family.h"
 #include "tessera/base/prometheus.h"
 
 static atomic_int_least64_t values[METRIC_COUNT];
@@ -40,8 +41,7 @@ static int render_row(struct buf *out, const struct row *row, long long value)
 {
     const struct prometheus_label labels[] = {{row->label, row->label_value}, {0}};
     if (row->help != NULL) {
-        (void)prometheus_family(out, row->name, row->kind == KIND_GAUGE ? "gauge" : "counter",
-                                row->help);
+        (void)metric_family_begin(out, row->name);
     }
     if (row->kind == KIND_MILLISECONDS) {
         return prometheus_sample(out, row->name, labels, "%lld.%03lld", value / 1000, value % 1000);

@@ -6,12 +6,6 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/err.h"
 
-int prometheus_family(struct buf *out, const char *name, const char *type, const char *help)
-{
-    (void)buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
-    return out->failed ? TSR_ENOMEM : 0;
-}
-
 static void append_escaped(struct buf *out, const char *value)
 {
     for (const char *at = value; *at != '\0'; at++) {

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
+#include "tessera/base/metric_family.h"
 #include "tessera/base/prometheus.h"
 
 #define METRIC "tessera_request_duration_seconds"
@@ -75,8 +76,7 @@ int request_time_render(struct buf *out)
         REQUEST_KINDS(X)
 #undef X
     };
-    int rv = prometheus_family(out, METRIC, "histogram",
-                               "Time from the head of a request to the end of its answer");
+    int rv = metric_family_begin(out, METRIC);
     for (size_t i = 0; i < REQUEST_KIND_COUNT && rv == 0; i++) {
         rv = render_kind(out, (enum request_kind)i, names[i]);
     }

@@ -1,5 +1,5 @@
 /* tesserad: one program a host.  tesserad --config FILE [--recover [INDEX]] | --check-config |
- * --sample-config | --systemd-drop-in | --version | --help */
+ * --sample-config | --list-metrics | --systemd-drop-in | --version | --help */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +17,7 @@
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/fips.h"
 #include "tessera/base/log.h"
+#include "tessera/base/metric_family.h"
 #include "tessera/base/version.h"
 #include "tessera/sys/inherited.h"
 #include "tessera/sys/output.h"
@@ -35,16 +36,17 @@ static const char usage[] =
     "they\n"
     "                                  name, without starting; exit code 0 or 78\n"
     "       tesserad --sample-config   print all settings with their defaults\n"
+    "       tesserad --list-metrics    print all metrics with their meanings\n"
     "       tesserad [--config FILE] --systemd-drop-in\n"
     "                                  print what the settings need of the systemd unit\n"
     "       tesserad --version\n"
     "Settings: FILE, else /etc/tessera/tesserad.conf if it exists. See docs/settings.md.\n";
 
-static int print_sample(void)
+static int print_text(int (*make)(struct buf *out))
 {
     struct buf text;
     buf_init(&text);
-    int rv = config_print_sample(&text);
+    int rv = make(&text);
     if (rv == 0) {
         (void)fputs(text.data, stdout);
     }
@@ -238,17 +240,25 @@ static int recover_host(struct daemon *d, const char *index)
     return recover_run(d, index);
 }
 
-int main(int argc, char **argv)
+static void prepare_process(void)
 {
-    const char *config = NULL, *index = NULL;
-    bool recover = false, check = false, drop_in = false;
     inherited_files();
     (void)log_find_journal("/run/systemd/journal/socket");
     json_memory_or_end();
     memory_limit_arenas();
+}
+
+int main(int argc, char **argv)
+{
+    const char *config = NULL, *index = NULL;
+    bool recover = false, check = false, drop_in = false;
+    prepare_process();
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--sample-config") == 0) {
-            return print_sample();
+            return print_text(config_print_sample);
+        }
+        if (strcmp(argv[i], "--list-metrics") == 0) {
+            return print_text(metric_family_list);
         }
         if (strcmp(argv[i], "--version") == 0) {
             (void)printf("tesserad %s\n", tsr_version);

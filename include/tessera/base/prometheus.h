@@ -1,4 +1,4 @@
-/* Writes Prometheus' text format. Both functions return TSR_ENOMEM if this or an earlier append to
+/* Writes a sample in Prometheus' text format. It returns TSR_ENOMEM if this or an earlier append to
  * @out has failed, so it is enough to check the last call. Thread: any. */
 #ifndef TESSERA_BASE_PROMETHEUS_H
 #define TESSERA_BASE_PROMETHEUS_H
@@ -11,8 +11,6 @@ struct prometheus_label {
     const char *name, *value;
 };
 
-/* The lines before the samples of a metric. @type: "counter", "gauge" or "histogram". */
-int prometheus_family(struct buf *out, const char *name, const char *type, const char *help);
 /* @labels is NULL, or ends with one that has no name. Their values may be any text. @fmt prints the
  * number. */
 int prometheus_sample(struct buf *out, const char *name, const struct prometheus_label *labels,

@@ -2,19 +2,16 @@
 
 #include "cluster/members/hosts.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/metric_family.h"
 #include "tessera/base/prometheus.h"
 
 static const struct family {
-    const char *name, *type, *key, *help;
+    const char *name, *key;
 } families[] = {
-    {"tessera_disk_usable", "gauge", "usable", "1 if the disk can be read and written"},
-    {"tessera_disk_draining", "gauge", "drain", "1 if the disk is being drained, or is drained"},
-    {"tessera_disk_size_bytes", "gauge", "total_bytes", "Size of the disk's file system"},
-    {"tessera_disk_free_bytes", "gauge", "free_bytes", "Free space of the disk's file system"},
-    {"tessera_disk_trash_bytes", "gauge", "trash_bytes", "Trash on the disk, which counts as free"},
-    {"tessera_disk_chunks", "gauge", "chunks", "Chunks on the disk"},
-    {"tessera_disk_errors_total", "counter", "errors", "Operations that failed on the disk"},
-    {"tessera_disk_scrub_percent", "gauge", "scrub_percent", "Progress of the present scrub"},
+    {"tessera_disk_usable", "usable"},           {"tessera_disk_draining", "drain"},
+    {"tessera_disk_size_bytes", "total_bytes"},  {"tessera_disk_free_bytes", "free_bytes"},
+    {"tessera_disk_trash_bytes", "trash_bytes"}, {"tessera_disk_chunks", "chunks"},
+    {"tessera_disk_errors_total", "errors"},     {"tessera_disk_scrub_percent", "scrub_percent"},
 };
 
 /* An unknown value is left out. */
@@ -37,7 +34,7 @@ int disk_metric_render(const json_t *status, struct buf *out)
     int rv = 0;
     for (size_t i = 0; i < array_len(families) && rv == 0; i++) {
         const struct family *f = &families[i];
-        rv = prometheus_family(out, f->name, f->type, f->help);
+        rv = metric_family_begin(out, f->name);
         for (size_t k = 0; k < json_array_size(disks) && rv == 0; k++) {
             rv = render_sample(f, json_array_get(disks, k), out);
         }

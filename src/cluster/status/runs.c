@@ -7,6 +7,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/metric_family.h"
 #include "tessera/base/prometheus.h"
 #include "tessera/base/str.h"
 #include "tessera/meta.h"
@@ -510,15 +511,15 @@ static void put_samples(struct buf *out, const char *metric, const json_t *run, 
 
 int runs_metric_render(const json_t *runs, struct buf *out)
 {
-    static const char *const gauges[][3] = {
-        {"tessera_run_age_seconds", "age_seconds", "Time since the last good run began"},
-        {"tessera_run_failed", "error", "1 if the last run has failed"},
-        {"tessera_run_overdue", "overdue", "1 if no run has ended in time"},
-        {"tessera_run_fact", "facts", "Numbers that the last run has reported"},
-        {"tessera_run_unprotected_images", "unprotected", "Images that have no current copy"},
+    static const char *const gauges[][2] = {
+        {"tessera_run_age_seconds", "age_seconds"},
+        {"tessera_run_failed", "error"},
+        {"tessera_run_overdue", "overdue"},
+        {"tessera_run_fact", "facts"},
+        {"tessera_run_unprotected_images", "unprotected"},
     };
     for (size_t g = 0; g < array_len(gauges) && json_array_size(runs) > 0; g++) {
-        (void)prometheus_family(out, gauges[g][0], "gauge", gauges[g][2]);
+        (void)metric_family_begin(out, gauges[g][0]);
         for (size_t i = 0; i < json_array_size(runs); i++) {
             put_samples(out, gauges[g][0], json_array_get(runs, i), gauges[g][1]);
         }

@@ -5,6 +5,7 @@
 #include "cluster/status/service.h"
 #include "cluster/status/warning_advice.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/metric_family.h"
 #include "tessera/base/prometheus.h"
 
 #define SEVERITY_TEXT_WARNING "warning"
@@ -33,26 +34,17 @@ static size_t row_of(const char *code)
 static int render_gauges(const json_t *status, struct buf *out)
 {
     static const struct {
-        const char *name, *help, *part, *object, *key;
+        const char *name, *part, *object, *key;
     } gauges[] = {
-        {"tessera_survives_host_loss", "1 if any one host can fail now without harm", "tolerance",
-         NULL, "any_host"},
-        {"tessera_survives_zone_loss", "1 if any one zone can fail now without harm", "tolerance",
-         NULL, "any_zone"},
-        {"tessera_images_unavailable", "Images that no host serves", "tolerance", "images",
-         "unavailable"},
-        {"tessera_images_few_replicas", "Images that lack replicas which no host can make",
-         "tolerance", "images", "few_replicas"},
-        {"tessera_images_few_zones", "Images in too few zones", "tolerance", "images", "few_zones"},
-        {"tessera_capacity_bytes",
-         "The size of the images that the disks can hold with their replicas", "capacity", NULL,
-         "total_bytes"},
-        {"tessera_capacity_free_bytes", "The part of the capacity that is left", "capacity", NULL,
-         "free_bytes"},
-        {"tessera_deleted_images", "Deleted images that can still be undeleted", "deleted_images",
-         NULL, "count"},
-        {"tessera_deleted_images_bytes", "The size of those images", "deleted_images", NULL,
-         "bytes"},
+        {"tessera_survives_host_loss", "tolerance", NULL, "any_host"},
+        {"tessera_survives_zone_loss", "tolerance", NULL, "any_zone"},
+        {"tessera_images_unavailable", "tolerance", "images", "unavailable"},
+        {"tessera_images_few_replicas", "tolerance", "images", "few_replicas"},
+        {"tessera_images_few_zones", "tolerance", "images", "few_zones"},
+        {"tessera_capacity_bytes", "capacity", NULL, "total_bytes"},
+        {"tessera_capacity_free_bytes", "capacity", NULL, "free_bytes"},
+        {"tessera_deleted_images", "deleted_images", NULL, "count"},
+        {"tessera_deleted_images_bytes", "deleted_images", NULL, "bytes"},
     };
     int rv = 0;
     for (size_t i = 0; i < array_len(gauges) && rv == 0; i++) {
@@ -60,7 +52,7 @@ static int render_gauges(const json_t *status, struct buf *out)
         const json_t *in = gauges[i].object != NULL ? json_obj(part, gauges[i].object) : part;
         const json_t *value = json_object_get(in, gauges[i].key);
         if (json_is_boolean(value) || json_is_integer(value)) {
-            (void)prometheus_family(out, gauges[i].name, "gauge", gauges[i].help);
+            (void)metric_family_begin(out, gauges[i].name);
             rv = prometheus_sample(out, gauges[i].name, NULL, "%lld",
                                    json_is_true(value) ? 1 : (long long)json_integer_value(value));
         }
@@ -73,8 +65,7 @@ static int render_service(const json_t *service, struct buf *out)
     if (service == NULL) {
         return 0;
     }
-    int rv = prometheus_family(out, "tessera_service", "gauge",
-                               "Whether clients can do this: 1 yes, 0.5 partly, 0 no");
+    int rv = metric_family_begin(out, "tessera_service");
     for (enum service_action action = 0; action < SERVICE_ACTIONS && rv == 0; action++) {
         const char *name = service_action_name(action), *value = "0";
         const char *answer = json_str_or(json_obj(service, name), "answer", "");
@@ -96,8 +87,7 @@ int warning_metric_render(const json_t *status, struct buf *out)
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         counts[row_of(json_str_or(json_array_get(warnings, i), "code", ""))]++;
     }
-    int rv = prometheus_family(out, "tessera_warnings", "gauge",
-                               "Warnings of the cluster, as this host sees it");
+    int rv = metric_family_begin(out, "tessera_warnings");
     for (size_t i = 0; i < ROW_COUNT && rv == 0; i++) {
         const struct prometheus_label labels[] = {
             {"code", rows[i].code}, {"severity", rows[i].severity}, {0}};

@@ -2,26 +2,15 @@
 #include <string.h>
 
 #include "daemon/cache/role.h"
-#include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/metric.h"
+#include "tessera/base/metric_family.h"
 #include "tessera/base/prometheus.h"
 #include "tessera/base/scoped.h"
-#include "tessera/base/str.h"
 
-/* The metrics of hosts are left out, because their alerts would take a cache for a host. */
 static bool is_of_a_cache(const char *line)
 {
-    static const char *const prefixes[] = {"tessera_cache_",    "tessera_downloads_",
-                                           "tessera_requests_", "tessera_connections",
-                                           "tessera_client_",   "tessera_peer_"};
-    const char *name = line[0] == '#' ? line + strlen("# HELP ") : line;
-    for (size_t i = 0; i < array_len(prefixes); i++) {
-        if (str_starts(name, prefixes[i])) {
-            return true;
-        }
-    }
-    return false;
+    return metric_family_on_caches(line[0] == '#' ? line + strlen("# HELP ") : line);
 }
 
 static int render(const struct cache_role *r, struct buf *out)
@@ -36,10 +25,9 @@ static int render(const struct cache_role *r, struct buf *out)
         return rv;
     }
     json_auto_t *troubles = r->cache != NULL && !r->stopping ? role_troubles(r, false) : NULL;
-    (void)prometheus_family(out, "tessera_cache_ready", "gauge",
-                            "1 while an image host takes this cache's reports");
+    (void)metric_family_begin(out, "tessera_cache_ready");
     (void)prometheus_sample(out, "tessera_cache_ready", NULL, "%d", role_is_ready(r));
-    (void)prometheus_family(out, "tessera_cache_troubles", "gauge", "Troubles that this cache has");
+    (void)metric_family_begin(out, "tessera_cache_troubles");
     return prometheus_sample(out, "tessera_cache_troubles", NULL, "%zu", json_array_size(troubles));
 }
 

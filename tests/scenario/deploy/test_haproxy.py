@@ -1,8 +1,12 @@
 """deploy/haproxy/haproxy.cfg, with a real HAProxy in front of three hosts: slow uploads, lost hosts, a lost majority, links."""
+import os
+import pathlib
 import re
+import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 
 import lib
@@ -16,6 +20,20 @@ def slowly(body, seconds):
     for piece in body.pieces():
         yield piece
         time.sleep(seconds / (body.size / body.PIECE))
+
+
+def no_host_passes_its_checks(cluster, results, proxy, name):
+    """The only host that is alive stalls for longer than the proxy usually waits for a connection."""
+    log, pid = pathlib.Path(proxy.folder, "log"), cluster.host(name)["pid"]
+    known = len(log.read_text())
+    lib.pause(pid)
+    try:
+        lib.wait_for(lambda: "readers has no server available" in log.read_text()[known:], 30, 0.2)
+    finally:
+        threading.Timer(5, os.kill, (pid, signal.SIGCONT)).start()
+    with proxy.client(cluster, name) as client:
+        results.equal("a request waits for a host that is only slow", client.call("GET", "/versions", token=False).status, 200)
+    results.equal("and not for a dead one", set(re.findall(r"reachable/(\w+) is DOWN", log.read_text())), set(cluster.names()) - {name})
 
 
 def test(cluster, results):
@@ -54,6 +72,7 @@ def test(cluster, results):
         time.sleep(3)  # two checks of the proxy take the last writer out
         with proxy.client(cluster, names[0]) as client:
             results.equal("a login still gets to a host, which judges it", client.call("POST", "/identity/v3/auth/tokens", {}, token=False).status, 400)
+        no_host_passes_its_checks(cluster, results, proxy, names[0])
 
 
 if __name__ == "__main__":

@@ -2575,6 +2575,10 @@ paths:
                   upload_failure:
                     type: [string, 'null']
                     description: Why the last upload to a queued image failed. Only its owner and administrators get it.
+                  former_members:
+                    type: array
+                    items: {type: string}
+                    description: The projects that get the image back if its visibility becomes shared again. Only its owner and administrators get them.
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         default: {$ref: '#/components/responses/Failure'}
@@ -3486,6 +3490,36 @@ paths:
                     description: For each of these images whose visibility is shared, the number of its members that the caller sees.
                     additionalProperties: {type: integer}
         '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/image-faults:
+    get:
+      operationId: listImageFaults
+      tags: [Images]
+      summary: List the images whose data is lost, or whose last upload failed
+      description: It names only images that the caller sees. Only an image's owner and administrators learn of a failed upload, for the newest 1,000 such images and as many hidden ones.
+      x-access: user
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [images, more_lost]
+                properties:
+                  images:
+                    type: array
+                    items:
+                      type: object
+                      required: [id, fault]
+                      properties:
+                        id: {type: string}
+                        fault: {type: string, enum: [data_lost, upload_failed]}
+                  more_lost:
+                    type: boolean
+                    description: The hosts have lost the data of more images than they can name.
         '401': {$ref: '#/components/responses/Unauthorized'}
         default: {$ref: '#/components/responses/Failure'}
 

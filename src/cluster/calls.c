@@ -35,6 +35,7 @@
 #include "cluster/status/removal_check.h"
 #include "cluster/probes/roll_call.h"
 #include "cluster/status/history.h"
+#include "cluster/status/lost_data.h"
 #include "cluster/status/service_watch.h"
 #include "cluster/status/space_source.h"
 #include "cluster/status/space_taken.h"
@@ -67,6 +68,7 @@ static const struct method {
     {"backlog", backlog_op_cluster, OWN},
     {"host.backlog", backlog_op_host, 0},
     {"service", service_watch_op, OWN},
+    {"images.lost", lost_op_images, OWN},
     {"host.list", status_op_hosts, 0},
     {"host.remove", host_op_remove, ON_LEADER | HEARD | ROLL_CALL},
     {"host.role", host_op_role, ON_LEADER | HEARD},

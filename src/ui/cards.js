@@ -53,7 +53,8 @@ function specialCase(w, split) {
   return null;
 }
 
-export function card(w, s) {
+/** `alike`: further warnings that need the same remedy. */
+export function card(w, s, alike = []) {
   const host = s.hosts.find((h) => h.name === w.host); // hosts of older versions name none
   const split = /_DOWN$/.test(w.code) && host && runsSeparately(host, s);
   const [, usualTitle = 'Look into this warning', command = doctor] = table.find((row) => row[0] === w.code) ?? []; // a code of a later version
@@ -72,6 +73,7 @@ export function card(w, s) {
     <h3>${title.split('%s').join(w.host ?? 'the host')}</h3>
     <p>${takeover ? withCode(text) : text} ${withCode(w.remedy ?? 'Look at the log of the host.')}</p>
     ${after ? html`<p class="mut">Until then, ${after.text}.</p>` : nothing}
+    ${alike.length ? html`<ul class="preview" tabindex="0" aria-label="More of the same">${alike.map((other) => html`<li>${cap(other.text)}.</li>`)}</ul>` : nothing}
     <div class="do">
       ${line ? html`<code class="cmd">${line}</code>${copyButton(line, 'command')}` : nothing}
       ${word ? html`${line ? html`<span class="sp"></span>` : nothing}<button class="btn sm" @click=${run}>${word}</button>` : nothing}
@@ -82,8 +84,9 @@ export function card(w, s) {
 /** What merely follows from a host that is down stands on its card. */
 const follows = (w, s) => w.code === 'QUORUM_AT_RISK' && s.warnings.some((x) => /_DOWN$/.test(x.code));
 
-/** The hosts have put the causes first. */
-export const cards = (s) =>
-  s.warnings.length
-    ? s.warnings.filter((w) => !follows(w, s)).map((w) => card(w, s))
-    : html`<p class="mut">Nothing to do.</p>`;
+/** The hosts have put the causes first. Lost images share one card, because dozens of them would push the hosts out of sight. */
+export function cards(s) {
+  const [lost, ...alsoLost] = s.warnings.filter((w) => w.code === 'DATA_LOST');
+  const shown = s.warnings.filter((w) => !follows(w, s) && !alsoLost.includes(w));
+  return shown.length ? shown.map((w) => card(w, s, w === lost ? alsoLost : [])) : html`<p class="mut">Nothing to do.</p>`;
+}

@@ -1,5 +1,5 @@
 // Is the library healthy, and if not, what is to be done? One sentence, the hosts' answers, a card for each
-// warning, what happened, the hosts, and where the images are.
+// warning, the hosts, what happened, and where the images are.
 import { HOME, call, cutOff, every, health, homeIsKnown, hosts, isAdmin, lost, places, readPlaces, refreshHealth, takesChanges, trouble, unreached } from './api.js';
 import { cacheTable, readCaches } from './caches.js';
 import { cards, start as startHosts } from './cards.js';
@@ -133,11 +133,13 @@ const roles = (h, s) =>
 /** What an operator has begun with a host that is up. */
 const restOf = (h) => (up(h) && h.drain ? ['run', 'Draining'] : up(h) && h.maintenance ? ['off', 'In maintenance'] : null);
 
+const addressOf = (h) => h.api_url?.replace(/^\w+:\/\//, '');
+
 function hostRow(h, s) {
   const away = span((Date.now() - Date.parse(h.state_since)) / 1000);
   const state = restOf(h) ?? { up: ['ok', 'Up'], down: ['bad', `Down for ${away}`], suspect: ['wa', 'Does not answer'] }[h.state] ?? ['off', h.state];
   return html`<tr>
-    <th scope="row"><b>${h.name}</b></th>
+    <th scope="row"><b>${h.name}</b><small>${addressOf(h)}</small></th>
     <td><span class=${`st ${state[0]}`}>${state[1]}</span></td>
     <td data-label="Role">${roles(h, s)}</td>
     <td data-label="Disk used">${h.total_bytes > 0 ? hostSpace(h, s) : '–'}</td>
@@ -182,6 +184,14 @@ function heard(s) {
   return html`<p>As ${s?.answered_by ?? 'a host'} saw it ${old < 5 ? 'just now' : `${span(old)} ago`}.</p>`;
 }
 
+/** The checklist is long and may stay open for good, so it stands below the hosts. */
+function whatNeedsDoing(s) {
+  if (s.warnings.length || !(unreached.length || unfinished(s))) {
+    return cards(s);
+  }
+  return unfinished(s) ? html`<p class="mut">The setup has ${count(s.setup.filter((line) => !line.done).length, 'open step')}, listed below the hosts.</p>` : nothing;
+}
+
 function memberView() {
   const fine = health.service ? 'The library works.' : 'Asking the hosts';
   return html`<div class="lead"><h1>${trouble()?.sentence ?? fine}</h1>
@@ -208,8 +218,10 @@ export function view() {
   if (!s) {
     return html`${problem(health.error, refreshHealth)}<div class="lead"><h1>Asking the hosts</h1></div>${hostTable(null)}`;
   }
-  return html`<div class="lead"><h1 role="status">${sentence(s)}</h1>${heard(s)}</div>
+  return html`<div class="lead"><div role="status"><h1>${sentence(s)}</h1></div>${heard(s)}</div>
     ${answerList([...answers(), ['Lose one more host', canLose(s)]])}
-    <div class="two"><section><h2>To do</h2>${s.warnings.length || !(unreached.length || unfinished(s)) ? cards(s) : nothing}${strangers()}${notes(s)}${deleted(s.deleted_images)}${s.ceph ? ceph(s.ceph) : nothing}${checklist(s)}${clusterSpace(s)}${charts()}</section><section><h2>Events ${newest ? html`<a class="link" href="#/activity">See all</a>` : nothing}</h2>${events(s)}</section></div>
-    ${hostTable(s)}${diskTable(s)}${cacheTable()}${map(s)}${newest ? care(s) : nothing}`;
+    <section class="sec"><h2>To do</h2>${whatNeedsDoing(s)}${strangers()}${notes(s)}</section>
+    ${hostTable(s)}${diskTable(s)}
+    <div class="two sec"><section>${checklist(s)}${clusterSpace(s)}${deleted(s.deleted_images)}${s.ceph ? ceph(s.ceph) : nothing}${charts()}</section><section><h2>Events ${newest ? html`<a class="link" href="#/activity">See all</a>` : nothing}</h2>${events(s)}</section></div>
+    ${cacheTable()}${map(s)}${newest ? care(s) : nothing}`;
 }

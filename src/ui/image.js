@@ -1,6 +1,6 @@
 // One image: the panel beside the list, and what can be done to images.
 import { Failure, call, directory, each, isAdmin, lastTask, patch, projectName, session, site } from './api.js';
-import { ask, attempt, bytes, copyButton, count, dayAndHour, fail, html, labelled, menu, nothing, open, problem, say, span, update } from './ui.js';
+import { ask, attempt, breakable, bytes, copyButton, count, dayAndHour, fail, html, labelled, menu, nothing, open, problem, say, span, update } from './ui.js';
 import { actions, copiesOf, mayRetry, states, tiles, visibilityOf } from './images.js';
 import { conditionOf, filter, find, forget, isShelved, isVolumeSnapshot, kindOf, nameOf, now, ownerOf, readAbout, readDelay, refresh } from './list.js';
 import { may, mayBe, mayNow } from './rights.js';
@@ -189,7 +189,7 @@ const audiences = {
 export function visibility(images, then = () => {}) {
   const preview = previewOf(images);
   const choice = ([value, words]) =>
-    mayBe(value, images) ? html`<p><label><input type="radio" name="wanted" value=${value} required ?checked=${images.every((i) => i.visibility === value)} /> ${words}</label></p>` : nothing;
+    mayBe(value, images) ? html`<p><label><input type="radio" name="wanted" value=${value} required ?checked=${images.every((i) => i.visibility === value)} /> ${words}${value === 'shared' ? ', or chose earlier' : ''}</label></p>` : nothing;
   ask({
     title: `Who may use ${what(images)}?`,
     text: () => html`${Object.entries(audiences).map(choice)}${preview}`,
@@ -271,7 +271,7 @@ function edit(image) {
     };
     const minimum = (label, key) => labelled(label, html`<input type="number" min="0" max="2147483647" placeholder="None" .value=${form[key] || ''} @input=${(e) => (form[key] = e.target.value)} />`);
     const put = (row, column) => (event) => ((row[column] = event.target.value), update());
-    return html`<form @submit=${submit}><header><h1>Edit ${nameOf(image)}</h1></header>
+    return html`<form @submit=${submit}><header><h1>Edit ${breakable(nameOf(image))}</h1></header>
       <div class="in">
         ${problem(form.error)}
         <label class="fld"><span>Name</span><input pattern=".{0,255}" title="Up to 255 characters" .value=${form.name} @input=${(e) => (form.name = e.target.value)} /></label>
@@ -336,7 +336,7 @@ async function load(id) {
 
 /** The list tells when the image was changed or deleted elsewhere. */
 function isOld(id) {
-  const stampOf = (image) => image && `${image.updated_at} ${image.status}`; // the time has whole seconds
+  const stampOf = (image) => image && `${image.updated_at} ${conditionOf(image)}`; // the time has whole seconds
   const stamp = stampOf(find(id));
   const old = stamp !== shown.stamp && stamp !== stampOf(shown.image);
   shown.stamp = stamp;
@@ -353,7 +353,7 @@ const facts = (i) => html`<dl class="facts">
   ${fact('Owner', owner(i))}
   ${fact('Format', [i.disk_format, i.container_format !== 'bare' && i.container_format].filter(Boolean).join(' in '))} ${fact('Size', i.size !== null && bytes(i.size))}
   ${fact('Virtual size', i.virtual_size && bytes(i.virtual_size))}${fact('Minimum disk', i.min_disk ? `${i.min_disk} GiB` : '')}${fact('Minimum RAM', i.min_ram ? `${i.min_ram} MiB` : '')}
-  ${fact('Replicas', copiesOf(i.id) && html`${tiles(i.id)} ${Object.keys(copiesOf(i.id)).join(', ')}`)} ${fact('VM', i.instance_uuid && html`<span class="mono">${i.instance_uuid}</span>`)}
+  ${fact('Replicas', copiesOf(i.id) && html`${tiles(i)} ${Object.keys(copiesOf(i.id)).join(', ')}`)} ${fact('VM', i.instance_uuid && html`<span class="mono">${i.instance_uuid}</span>`)}
   ${fact('Ceph', shown.ceph?.id === i.id && inCeph(shown.ceph))}
   ${fact('Created', dayAndHour(i.created_at))}${fact('Changed', dayAndHour(i.updated_at))}${fact('Hidden', i.os_hidden && 'Lists leave it out')}${fact('Protected', i.protected && 'It cannot be deleted')} ${fact('MD5', i.checksum && code(i.checksum, 'MD5'))}
   ${fact(i.os_hash_algo?.toUpperCase() ?? '', i.os_hash_value && code(i.os_hash_value, 'hash'))}
@@ -367,6 +367,7 @@ function formatButton(i) {
 }
 
 const flaws = (i) => [
+  conditionOf(i) === 'data_lost' && html`<div class="note er"><p>No host has all of this image’s data, so downloads fail. An administrator can restore it from a backup.${kindOf(i) === 'images' ? ' Uploading the same file as another image mends it too.' : ''}</p></div>`,
   i.tessera_data_is && html`<div class="note er"><p>The data is ${i.tessera_data_is}, and not a raw disk. No guest can boot it.</p>${formatButton(i)}</div>`,
   i.tessera_missing_bytes > 0 && html`<div class="note er"><p>The data is shorter than its own tables say: at least ${bytes(Number(i.tessera_missing_bytes))} are missing at its end.</p></div>`,
   i.tessera_unbootable && html`<div class="note er"><p>The image may not boot: ${i.tessera_unbootable}.</p></div>`,
@@ -379,7 +380,7 @@ const panelWarnings = novaWarnings();
 function details(i) {
   const properties = propertiesOf(i);
   const report = kindOf(i) === 'images' && importReport(i); // Nova copies the properties of the VM's image
-  return html`<h1 dir="auto">${nameOf(i)}</h1>
+  return html`<h1 dir="auto">${breakable(nameOf(i))}</h1>
     <div class="do">
       ${i.status === 'active' && may('download_image', i) ? html`<button class="btn pri" @click=${() => download(i)}>Download</button>` : nothing}
       ${i.status === 'active' && mayNow('download_image', i) ? html`<button class="btn" @click=${() => links(i)}>Link…</button>` : nothing}
@@ -391,7 +392,7 @@ function details(i) {
     ${i.status === 'queued' && shown.failure ? html`<div class="note er"><p>${shown.failure}</p></div>` : nothing}${flaws(i)}${panelWarnings(properties)}${facts(i)}
     ${report ? html`<section><h2>Import</h2>${report}</section>` : nothing}
     ${i.tags.length ? html`<section><h2>Tags</h2>${i.tags.map((t) => html`<span class="tag">${t}</span>`)}</section>` : nothing}
-    ${properties.length ? html`<section><h2>Properties</h2><dl class="facts props">${properties.map(([k, v]) => html`<dt>${k}</dt><dd>${asText(v)}</dd>`)}</dl></section>` : nothing}
+    ${properties.length ? html`<section><h2>Properties</h2><dl class="facts props">${properties.map(([k, v]) => html`<dt>${breakable(k)}</dt><dd>${asText(v)}</dd>`)}</dl></section>` : nothing}
     ${shown.members.length ? html`<section><h2>Shared with</h2>${shown.members.map((m) => html`<span class="tag">${projectName(m.member_id)}: ${m.status}</span>`)}</section>` : nothing}`;
 }
 

@@ -1,7 +1,7 @@
 // The list of images: search, filters, marked rows, and the uploads above it.
 import { call, every, frozen, health, isAdmin, lacking, places, projectName, session } from './api.js';
 import { NO_FILTER, about, conditionOf, dateOf, filter, filtered, found, isDeleted, isShelved, kindOf, marked, nameOf, nounOf, now, order, ownerOf, refresh, searchAll, setFilter, sums, totalSize } from './list.js';
-import { ask, bones, bytes, count, day, dayAndHour, html, menu, nothing, number, of, options, problem, render, span, update } from './ui.js';
+import { ask, bones, breakable, bytes, count, day, dayAndHour, html, menu, nothing, number, of, options, problem, render, span, update } from './ui.js';
 import { imagesInRows, listRows, toggleGroup } from './groups.js';
 import { may, mayAny, mayNow, memberCount } from './rights.js';
 import { findBroken, jobs, onDone, uploads } from './upload.js';
@@ -28,12 +28,35 @@ export const states = {
   importing: ['Importing', 'run'],
   deactivated: ['Deactivated', 'off'],
   killed: ['Failed', 'bad'],
+  upload_failed: ['Upload failed', 'bad'],
+  data_lost: ['Data lost', 'bad'],
   mislabelled: ['Wrong format', 'wa'],
   unbootable: ['May not boot', 'wa'],
   truncated: ['Truncated', 'wa'],
   pending_delete: ['Being deleted', 'off'],
 };
-const stateOf = (image) => (image.status === 'queued' && jobs.some((j) => j.image === image.id) ? states.saving : (states[conditionOf(image)] ?? [isDeleted(image) ? 'Deleted' : image.status, 'off']));
+
+/** An image is queued while its pieces arrive, so this page knows more about its own uploads. */
+function stateOf(image) {
+  const job = image.status === 'queued' && jobs.find((j) => j.image === image.id);
+  if (job) {
+    return job.state === 'failed' ? states.upload_failed : states.saving;
+  }
+  return states[conditionOf(image)] ?? [isDeleted(image) ? 'Deleted' : image.status, 'off'];
+}
+
+const WORST_FIRST = ['bad', 'wa', 'run', 'off', 'ok'];
+
+/** [text, shape] of each state that a closed row shows. A night that is being uploaded must not hide a failed one, nor that a lost one. */
+function statesOfGroup(images) {
+  const all = images.map(stateOf);
+  const shape = WORST_FIRST.find((worst) => all.some((state) => state[1] === worst));
+  const words = all.filter((state) => state[1] === shape).map(([word]) => word);
+  return [...new Set(words)].sort().slice(0, 2).map((word) => { // the row has room for two
+    const alike = words.filter((other) => other === word).length;
+    return [alike < images.length ? `${word}: ${number(alike)}` : word, shape];
+  });
+}
 
 /** Which rows are in the window, or near it. */
 function look() {
@@ -142,17 +165,19 @@ const sharedNotes = () =>
 // ---- the table --------------------------------------------------------------------------------
 
 /** One tile for each replica that the image should have: filled if it is there, and hatched if its host is away. */
-export function tiles(id) {
+export function tiles(image) {
+  const { id } = image;
   const own = copiesOf(id);
   const hosts = health.status?.hosts ?? [];
   if (!own || !hosts.length) {
     return nothing;
   }
   const holders = hosts.filter((h) => own[h.name]);
-  const remark = (h) => (own[h.name] !== 'present' ? ' (missing)' : h.state === 'up' ? '' : ' (down)');
+  const isWhole = (h) => own[h.name] === 'present' && conditionOf(image) !== 'data_lost';
+  const remark = (h) => (!isWhole(h) ? ' (missing)' : h.state === 'up' ? '' : ' (down)');
   const told = [...holders.map((h) => h.name + remark(h)), ...(lacking.has(id) ? ['too few'] : [])];
   return html`<span class="tiles" role="img" aria-label=${holders.length ? `replicas on ${told.join(', ')}` : 'no replicas'} title=${told.join(', ')}
-    >${holders.map((h) => html`<i class=${own[h.name] !== 'present' ? 'no' : h.state === 'up' ? 'yes' : 'away'}></i>`)}${lacking.has(id) && holders.every((h) => own[h.name] === 'present') ? html`<i class="no"></i>` : nothing}</span
+    >${holders.map((h) => html`<i class=${!isWhole(h) ? 'no' : h.state === 'up' ? 'yes' : 'away'}></i>`)}${lacking.has(id) && holders.every(isWhole) ? html`<i class="no"></i>` : nothing}</span
   >`;
 }
 
@@ -178,19 +203,22 @@ function toggle(id, event) {
   update();
 }
 
+const END = 14; // letters
+const END_LENGTHS = Array.from({ length: 21 }, (_, n) => n + 2).sort((a, b) => Math.abs(a - END) - Math.abs(b - END)); // the best one first
 const letters = Intl.Segmenter && new Intl.Segmenter();
 
 /** A name that is too long loses its middle, because versions and dates are at its end. */
 function cutInMiddle(name) {
-  const END = 14;
   if (name.length <= 2 * END) {
-    return name;
+    return breakable(name);
   }
   const parts = letters ? Array.from(letters.segment(name), (s) => s.segment) : [...name];
-  const gap = parts.slice(-END - 2, -END / 2).findIndex((c) => ' -_'.includes(c));
-  const end = parts.slice(gap < 0 ? -END : gap - END - 1); // it begins with a whole word, if one begins nearby
+  // On a phone the end may get a line of its own, but only if it can begin with a whole word.
+  const afterGap = (gaps) => END_LENGTHS.find((length) => gaps.includes(parts.at(-length - 1)));
+  const whole = afterGap([' ', '-', '_']) ?? afterGap(['.', '/']);
+  const end = parts.slice(-(whole ?? END));
   const ems = end.reduce((sum, c) => sum + (c > '\u2e7f' ? 1.3 : /[mwMW@%]/.test(c) ? 1 : /\p{Lu}/u.test(c) ? 0.78 : 0.64), 0); // at most
-  return html`<span class="start" .style=${`--end:${ems}em`}>${parts.slice(0, -end.length).join('')}</span><span class="end">${end.join('')}</span>`;
+  return html`<span class=${whole ? 'start words' : 'start'} .style=${`--end:${ems}em`}>${parts.slice(0, -end.length).join('')}</span><span class="end">${end.join('')}</span>`;
 }
 
 /** A box for those of the images that the user may select. */
@@ -208,15 +236,12 @@ function groupRow(group, n) {
   const name = nameOf(newest);
   const amount = count(images.length, nounOf(newest));
   const server = newest.instance_name ?? `VM ${String(newest.instance_uuid).slice(0, 8)}`;
-  const unusual = images.find((i) => stateOf(i) !== states.active) ?? newest; // a closed row must not hide a failed night
-  const [word, shape] = stateOf(unusual);
-  const alike = images.filter((i) => stateOf(i)[0] === word).length;
-  const state = alike < images.length ? `${word}: ${number(alike)}` : word;
+  const badges = statesOfGroup(images);
   return html`<tr class="group" aria-rowindex=${n + 2}>
     <td class="ck">${boxFor(images, `Select ${amount} of ${name}`)}</td>
-    <th scope="row" title=${`${name}, VM ${newest.instance_uuid}`} @click=${() => toggleGroup(group)}><button aria-expanded=${group.open} aria-label=${`${name}, ${amount}`}><bdi>${name}</bdi> <bdi class="mut">${server}</bdi></button
-      ><small>${alike < images.length ? html`<span class=${`st phone ${shape}`}>${state}</span>` : nothing}${amount}, newest ${span((Date.now() - Date.parse(newest.created_at)) / 1000)} ago</small></th>
-    <td class="few"><span class=${`st ${shape}`}>${state}</span></td>
+    <th scope="row" title=${`${name}, VM ${newest.instance_uuid}`} @click=${() => toggleGroup(group)}><div><button aria-expanded=${group.open} aria-label=${`${name}, ${amount}`}><bdi>${name}</bdi></button> <bdi class="mut">${server}</bdi></div
+      ><small>${badges.map(([text, shape]) => (shape === 'ok' ? nothing : html`<span class=${`st phone ${shape}`}>${text}</span>`))}</small><small>${amount}, newest ${span((Date.now() - Date.parse(newest.created_at)) / 1000)} ago</small></th>
+    <td class="few">${badges.map(([text, shape]) => html`<span class=${`st ${shape}`}>${text}</span>`)}</td>
     ${isAdmin() ? html`<td class="less cut" title=${projectName(newest.owner)}>${projectName(newest.owner)}</td>` : nothing}
     <td class="less">${visibilities[newest.visibility]}</td>
     <td class="less"></td>
@@ -248,7 +273,7 @@ function row({ image, inGroup }, n) {
     <td class="less">${visibilityOf(image)}</td>
     <td class="mono less">${image.disk_format ?? ''}</td>
     <td class="num few">${sizeOf(image)}</td>
-    ${isAdmin() ? html`<td class="less">${tiles(image.id)}</td>` : nothing}
+    ${isAdmin() ? html`<td class="less">${tiles(image)}</td>` : nothing}
     <td class="num mut few">${dayAndHour(dateOf(image))}</td>
     <td class="act">${actions(image).length ? menu(`Actions for ${label}`, () => actions(image)) : nothing}</td>
   </tr>`;
@@ -454,6 +479,7 @@ export function view(id) {
       ${buttons()}</div>
     ${now.error?.status || (now.error && !now.list) ? problem(now.error, refresh) : nothing}
     ${mayAdd() ? nothing : html`<div class="note"><p>On this project you may see images, ${may('download_image') ? 'and download them, ' : ''}but not add any. To upload and change them, ask an administrator for the role “member”.</p></div>`}
+    ${now.moreLost ? html`<div class="note er"><p>The hosts have lost the data of more images than they can name. Some that are shown as ready may be among them.</p></div>` : nothing}
     ${quotaLine()}${sharedNotes()}${uploads()}${body()}${side(id)}`;
 }
 

@@ -11,22 +11,25 @@ const DAY_MS = 86400000;
 const SOON = 20000; // ms after which it is, when so much happened that deletions were not heard of
 
 /** list: null before the first data; owners: names of projects that share images with this one; more: there are more than are held here; reading: the rest of the list is on its way. */
-export const now = { list: null, more: false, reading: false, error: null, shared: [], owners: new Map(), tasks: {}, usage: null, deleteDelay: 0, hasDeleted: false, sharesBlocks: false };
+export const now = { list: null, more: false, reading: false, error: null, shared: [], owners: new Map(), tasks: {}, usage: null, deleteDelay: 0, hasDeleted: false, sharesBlocks: false, moreLost: false };
 export const marked = new Set();
 
 let dueAt = 0; // when all is to be read again
 let event = null; // the newest event that was heard of; null: this host tells none
 let version = 0; // of the list
+let faults = new Map(); // an image's ID -> what is wrong with it although its record does not say so
 
 /** The Image API has three lists. The page holds one of them at a time, or the deleted images. */
 const LISTS = { '': '', hidden: '&visibility=all&os_hidden=true', community: '&visibility=community' };
 const listPath = () => `/v2/images?limit=${FIRST}${LISTS[filter.list]}`;
 
-/** The status, with two cases that the API only tells by properties: an import has failed, or no guest can boot the data. */
+/** The status, with the cases that it hides: an import or an upload has failed, the data is lost, or no guest can boot it. */
 export function conditionOf(image) {
   if (image.status === 'queued' && image.os_glance_failed_import) {
     return 'killed';
   }
+  if (image.status === 'queued' && faults.get(image.id) === 'upload_failed') return 'upload_failed';
+  if (faults.get(image.id) === 'data_lost') return 'data_lost';
   if (image.status !== 'active') return image.status;
   if (image.tessera_data_is) return 'mislabelled';
   if (image.tessera_missing_bytes > 0) return 'truncated';
@@ -166,6 +169,20 @@ async function readChanges() {
   }
 }
 
+/** Without an answer, what was said before stays. Hosts of an earlier version lack the call. */
+async function readFaults() {
+  const reply = await call('GET', '/v1/image-faults', { quiet: true }).catch(() => null);
+  if (!reply) {
+    return;
+  }
+  now.moreLost = reply.more_lost;
+  if (reply.images.length !== faults.size || reply.images.some(({ id, fault }) => faults.get(id) !== fault)) {
+    faults = new Map(reply.images.map(({ id, fault }) => [id, fault]));
+    setList(now.list); // filters and the order may depend on them
+  }
+  update();
+}
+
 async function readTasks() {
   const busy = (now.list ?? []).filter((i) => i.status === 'importing').slice(0, 8);
   const tasks = await Promise.all(busy.map((i) => lastTask(i.id)));
@@ -204,6 +221,7 @@ export async function refresh() {
       await (filter.list === 'deleted' ? readKept() : !now.list || now.list.length <= FIRST || Date.now() > dueAt ? readAll() : readChanges());
       now.error = null;
       update();
+      await readFaults();
       now.shared = await readShared();
       await readContext();
       await readTasks();

@@ -1,6 +1,6 @@
 // What a question shows of the images that it is about, and the check that they are still the same when it is answered.
 import { Failure, call, isAdmin } from './api.js';
-import { bytes, count, dayAndHour, html, nothing, render } from './ui.js';
+import { breakable, bytes, count, dayAndHour, html, nothing, render } from './ui.js';
 import { visibilities } from './images.js';
 import { nameOf, nounOf, ownerOf, totalSize } from './list.js';
 
@@ -10,7 +10,7 @@ const factsOf = (image) => [`${audienceOf(image)} ${nounOf(image)}`, dayAndHour(
 /** Every one of the images, in a box that scrolls. There may be thousands, so it is drawn once, and not with each update. */
 export function listOf(images, label) {
   const box = Object.assign(document.createElement('ul'), { className: 'preview', tabIndex: 0, ariaLabel: label });
-  render(images.map((image) => html`<li title=${image.id}><b dir="auto">${nameOf(image)}</b> <span class="mut">${factsOf(image)}</span></li>`), box);
+  render(images.map((image) => html`<li title=${image.id}><b dir="auto">${breakable(nameOf(image))}</b> <span class="mut">${factsOf(image)}</span></li>`), box);
   return box;
 }
 

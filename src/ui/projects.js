@@ -1,6 +1,6 @@
 // Projects with their quotas and what they use. A member sees the own one.
 import { Failure, call, directory, each, every, frozen, isAdmin, projectName, readDirectory, session } from './api.js';
-import { ask, bones, bytes, copyButton, count, html, labelled, menu, nothing, number, problem, say, update } from './ui.js';
+import { ask, bones, breakable, bytes, copyButton, count, html, labelled, menu, nothing, number, problem, say, update } from './ui.js';
 import { NO_FILTER, setFilter, sums } from './list.js';
 import { change } from './users.js';
 
@@ -131,7 +131,7 @@ const imagesLink = (p) =>
   isAdmin() && p.usage?.images ? html` · <a class="link" href="#/images" aria-label=${`Show the images of ${p.name}`} @click=${() => setFilter({ ...NO_FILTER, list: '', owner: p.id })}>Images</a>` : nothing;
 
 const row = (p) => html`<tr>
-  <th scope="row"><b title=${p.name}>${p.name}</b><small>${p.id === 'default' ? 'For projects without their own' : html`ID <span class="mono">${p.id}</span> ${copyButton(p.id, `ID of ${p.name}`, 'link')}${imagesLink(p)}`}</small></th>
+  <th scope="row"><b title=${p.name}>${breakable(p.name)}</b><small>${p.id === 'default' ? 'For projects without their own' : html`ID <span class="mono">${p.id}</span> ${copyButton(p.id, `ID of ${p.name}`, 'link')}${imagesLink(p)}`}</small></th>
   ${isAdmin() ? spaceTaken(p) : nothing}${Object.keys(LIMITS).map((key) => use(p, key))}
   <td class="act">${mayChange() ? html`<span class="acts"><button class="btn sm" aria-label=${`Quota of ${p.name}`} @click=${() => edit(p)}>Quota…</button>${more(p)}</span>` : nothing}</td>
 </tr>`;

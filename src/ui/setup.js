@@ -33,4 +33,4 @@ const row = (line) => html`<li>
 
 /** Hosts of older versions have no list. */
 export const unfinished = (s) => !!s.setup?.some((line) => !line.done);
-export const checklist = (s) => (unfinished(s) ? html`<section class="card setup"><h3>Finish the setup</h3><ul>${s.setup.map(row)}</ul></section>` : nothing);
+export const checklist = (s) => (unfinished(s) ? html`<section class="card setup"><h2>Finish the setup</h2><ul>${s.setup.map(row)}</ul></section>` : nothing);

@@ -1,7 +1,7 @@
 // Giving an image to others: to a project as a member, or to any tool as a link.
 import { Failure, call, directory, myProjects, patch, readDirectory } from './api.js';
-import { command, copyButton, fail, html, labelled, moment, nothing, open, options, problem, update } from './ui.js';
-import { nameOf, refresh } from './list.js';
+import { breakable, command, copyButton, fail, html, labelled, moment, nothing, open, options, problem, update } from './ui.js';
+import { nameOf, readAbout, refresh } from './list.js';
 import { mayNow, membersChanged } from './rights.js';
 
 // ---- members ----------------------------------------------------------------------------------
@@ -22,9 +22,11 @@ export function projectId(typed, known) {
 }
 
 export async function share(image) {
-  const form = { error: null, members: [], projects: [] };
+  const form = { error: null, members: [], former: [], projects: [] };
   const read = async () => {
     try {
+      image = await call('GET', `/v2/images/${image.id}`);
+      form.former = image.visibility === 'shared' ? [] : ((await readAbout(image)).former_members ?? []);
       form.members = image.visibility === 'shared' ? (await call('GET', `/v2/images/${image.id}/members`)).members : [];
       await readDirectory();
       form.projects = directory.projects.size ? [...directory.projects.values()] : await myProjects().catch(() => []);
@@ -47,7 +49,11 @@ export async function share(image) {
   };
   const add = run(async (element) => {
     const typed = element.member.value.trim();
+    const told = form.former;
     await first; // the names of projects
+    if (form.former.length > told.length) {
+      throw new Failure('Other projects would get the image too.', { help: 'They are named below. Press Share again if you agree.' });
+    }
     const member = projectId(typed, form.projects);
     if (member === image.owner) {
       throw new Failure('That project owns the image.');
@@ -62,10 +68,11 @@ export async function share(image) {
   const words = { pending: 'not answered yet', accepted: 'accepted', rejected: 'hidden' };
   const first = read();
   open(
-    (close) => html`<header><h1>Share ${nameOf(image)}</h1></header>
+    (close) => html`<header><h1>Share ${breakable(nameOf(image))}</h1></header>
       <div class="in">
         ${problem(form.error)}
         ${['public', 'community'].includes(image.visibility) ? html`<p>Everybody can use it already. Sharing makes it visible to the chosen projects alone.</p>` : nothing}
+        ${form.former.length ? html`<div class="note"><p>It was shared before. If you share it again, these projects get it back too: ${form.former.map(project).join(', ')}.</p></div>` : nothing}
         <form class="inline" @submit=${add}>
           ${labelled('Project', html`<input name="member" list="projects" required autocomplete="off" placeholder=${directory.projects.size ? 'Name or ID' : 'ID of the other project'} />`)}<button class="btn pri">Share</button>
           <datalist id="projects">${form.projects.filter((p) => p.id !== image.owner).map((p) => html`<option value=${p.name}></option>`)}</datalist>
@@ -116,7 +123,7 @@ export function links(image) {
     <button class="btn sm" ?disabled=${form.busy} @click=${() => revoke(link)}>Revoke</button></div>`;
   run();
   open(
-    (close) => html`<header><h1>Links to ${nameOf(image)}</h1></header>
+    (close) => html`<header><h1>Links to ${breakable(nameOf(image))}</h1></header>
       <div class="in">${problem(form.error)}
         <p>Anybody who has a link can download this image without logging in. Use one for tools that only take a URL, such as Proxmox, iPXE or a BMC.</p>
         <form class="inline" @submit=${create}>${labelled('Valid for', html`<select name="seconds">${options(LIVES, 3600)}</select>`)}<button class="btn pri" ?disabled=${form.busy}>Create link</button></form>

@@ -125,6 +125,9 @@ export function decoded(address) {
   }
 }
 
+/** Browsers wrap a name at its spaces and hyphens, and otherwise inside a word. This lets them wrap at other separators too. */
+export const breakable = (name) => name.split(/(?<=_|[./](?=\p{L}))/u).map((part, n) => (n ? html`<wbr />${part}` : part));
+
 export const cap = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 // ---- messages ---------------------------------------------------------------------------------
@@ -266,7 +269,7 @@ export function ask({ title, text, yes, no = 'Cancel', bad = false, run }) {
       update();
     };
     return html`<form @submit=${go}>
-      <header><h1>${title}</h1></header>
+      <header><h1>${breakable(title)}</h1></header>
       <div class="in">${problem(form.error)}${typeof text === 'function' ? text() : text}</div>
       <footer>
         <span class="sp"></span><button type="button" class="btn" ?autofocus=${bad} @click=${close}>${no}</button>

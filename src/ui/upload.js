@@ -245,7 +245,7 @@ async function discardPacked(job) {
   }
 }
 
-/** What was sent stays if another client uses the upload. */
+/** What was sent stays if another client uses the upload, or if the image has been completed, perhaps in another tab. */
 async function discardPlain(job) {
   if (job.error?.foreign) {
     remember(job.upload, undefined);
@@ -255,14 +255,19 @@ async function discardPlain(job) {
     await call('DELETE', `/v1/uploads/${job.upload}`).catch(() => {});
     remember(job.upload, undefined);
   }
-  if (job.image) {
+  const image = job.image && (await call('GET', `/v2/images/${job.image}`).catch(() => null));
+  if (['active', 'deactivated'].includes(image?.status)) {
+    say(`${job.fields.name} is complete by now, so it was not deleted`);
+  } else if (image) {
     await call('DELETE', `/v2/images/${job.image}`).catch(() => {});
   }
 }
 
 /** Takes the job off the page, and deletes what was sent. */
 async function drop(job) {
-  jobs.splice(jobs.indexOf(job), 1);
+  if (jobs.includes(job)) { // it may have ended behind the question
+    jobs.splice(jobs.indexOf(job), 1);
+  }
   job.dropped = true;
   stopJob(job);
   update();

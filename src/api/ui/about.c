@@ -75,11 +75,46 @@ static int add_upload_failure(const struct caller *caller, const json_t *image, 
     return why != NULL ? json_set_str(out, "upload_failure", why) : 0;
 }
 
+static int check_right(struct meta_view *view, const struct caller *caller, const char *id,
+                       enum image_action action)
+{
+    struct err refusal = {0};
+    json_auto_t *image = NULL;
+    return image_find(view, caller, id, action, &image, &refusal);
+}
+
+/* An image that is no longer shared keeps its members, but the Image API does not list them. They
+ * get it back as soon as it is shared with anybody. */
+static int add_former_members(struct meta_view *view, const struct caller *caller,
+                              const json_t *image, json_t *out)
+{
+    if (is(json_str(image, "visibility"), "shared") ||
+        !(owns(caller, image) || caller_is_admin(caller))) {
+        return 0;
+    }
+    const char *id = json_str_or(image, "id", "");
+    int rv = check_right(view, caller, id, ACT_MEMBER_LIST);
+    if (rv != 0 || (rv = check_right(view, caller, id, ACT_MEMBER_GET)) != 0) {
+        return rv == TSR_EFORBIDDEN || rv == TSR_ENOENT ? 0 : rv;
+    }
+    json_auto_t *members = NULL;
+    rv = meta_member_list(view, id, &members);
+    for (size_t i = 0; rv == 0 && i < json_array_size(members); i++) {
+        json_t *project = json_object_get(json_array_get(members, i), "member_id");
+        rv = json_array_append(json_arr(out, "former_members"), project) == 0 ? 0 : TSR_ENOMEM;
+    }
+    return rv;
+}
+
 static int describe(const struct api_req *r, struct meta_view *view, json_t *out, struct err *err)
 {
     json_auto_t *image = NULL;
     int rv = image_read(r, view, r->args[0], ACT_SHOW, &image, err);
     if (rv != 0 || (rv = add_owner_name(view, image, out)) != 0) {
+        return rv;
+    }
+    rv = add_former_members(view, &r->caller, image, out);
+    if (rv != 0) {
         return rv;
     }
     rv = add_import_failure(view, &r->caller, image, out);
@@ -89,7 +124,8 @@ static int describe(const struct api_req *r, struct meta_view *view, json_t *out
 void about_image(struct api_req *r)
 {
     struct err err = {0};
-    json_auto_t *out = json_pack("{s:n,s:n,s:n}", "owner_name", "import_failure", "upload_failure");
+    json_auto_t *out = json_pack("{s:n,s:n,s:n,s:[]}", "owner_name", "import_failure",
+                                 "upload_failure", "former_members");
     struct meta_view *view = api_view(r);
     if (view == NULL) {
         return;

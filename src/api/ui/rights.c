@@ -9,6 +9,7 @@
 
 #include "api/face.h"
 #include "api/ui/about.h"
+#include "api/ui/faults.h"
 #include "api/ui/properties.h"
 #include "tessera/base/id.h"
 #include "tessera/image.h"
@@ -78,6 +79,7 @@ static void rights(struct api_req *r)
 const struct api_route api_rights_routes[] = {
     {HTTP_METHOD_GET, "/v1/rights", rights, API_READ | API_NO_BODY},
     {HTTP_METHOD_GET, "/v1/images/{}/about", about_image, API_READ | API_NO_BODY},
+    {HTTP_METHOD_GET, "/v1/image-faults", faults_list, API_READ | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/properties/check", properties_check, API_JSON},
     {0},
 };

@@ -35,7 +35,7 @@ void status_parts_free(struct status_parts *parts)
     space_taken_free(parts->space_taken);
     free(parts->service_watch);
     free(parts->service_tokens);
-    free(parts->lost_data);
+    lost_data_free(parts->lost_data);
     free(parts->metadata_space);
     free(parts);
 }

@@ -4,9 +4,10 @@ After some known cases, it tries random libraries and selections. SEED repeats a
 """
 import random
 import sys
+import tempfile
 
 import lib
-from lib import browser
+from lib import browser, ui_uploads
 from lib.ui_person import Person
 
 SERVERS = ["5e3a1c70-41aa-4c1e-9a77-0c2f6e8a4410", "9b1d2f44-07c3-4e55-8d21-6a0e3c7b5f92"]
@@ -121,6 +122,37 @@ def changed_meanwhile(me, library):
     answer(me, "Cancel")
 
 
+def shared_before(me, library):
+    image, partner = library.add("contract", visibility="shared"), "a" * 32
+    assert library.client.call("POST", f"/v2/images/{image}/members", {"member": partner}).status == 200
+    library.set(image, "visibility", "community")
+    with lib.Client(me.cluster, "host1", "demo") as stranger:
+        me.results.equal("other projects do not learn who had the image", stranger.call("GET", f"/v1/images/{image}/about").json()["former_members"], [])
+    library.set(image, "visibility", "private")
+    show(me, "contract")
+    me.click("Actions for contract")
+    me.click("Share…")
+    me.sees(f"these projects get it back too: {partner}", 60)
+    answer(me, "Done")
+
+
+def upload_ends_behind_the_question(me, library):
+    before = library.states()
+    me.page.js("""((real) => {
+      const released = new Promise((resolve) => (window.release = resolve));
+      window.fetch = (url, init) => (url.endsWith('/seal') ? released.then(() => real(url, init)) : real(url, init));
+    })(window.fetch)""")
+    with tempfile.NamedTemporaryFile(suffix=".img") as file:
+        ui_uploads.write_file(file.name, 8192)
+        ui_uploads.choose_files(me.page, file.name)
+        answer(me, "Upload")
+        me.click("Cancel", ".up")
+        me.page.js("release()")
+        me.sees("is ready", 60)
+    answer(me, "Cancel the upload")
+    me.results.equal("an image that is complete by then stays", [state["status"] for image, state in library.states().items() if image not in before], ["active"])
+
+
 def add_series(library, rng):
     fields = rng.choice([{}, ON_VOLUMES, *({"image_type": kind, "instance_uuid": server} for kind in ("backup", "snapshot") for server in SERVERS)])
     name, visibility = rng.choice(["web-nightly-{}", "web-nightly", "web{}-shelved", "db-{}", "<b>{}"]), rng.choice(VISIBILITIES)
@@ -183,7 +215,7 @@ def run(cluster, results):
     with lib.Client(cluster, "host1") as admin, browser.Browser() as b:
         me = Person(b, cluster, results)
         me.log_in_as("admin")
-        for step in (folding, server_on_volumes, changed_meanwhile, random_rounds):
+        for step in (folding, server_on_volumes, changed_meanwhile, shared_before, upload_ends_behind_the_question, random_rounds):
             step(me, Library(admin))
         me.close()
 

@@ -3,7 +3,8 @@
  *
  * The holder renews the lease with the leader every LEASE_RENEW_MS. It acts as the admin endpoint
  * only until LEASE_VALID_MS after it SENT the last renewal that was answered. Nobody sets the clock
- * that measures this, and it keeps running while the machine sleeps.
+ * that measures this, and it keeps running while the machine sleeps. On a slow link several
+ * renewals are under way at once, so that answers still arrive every LEASE_RENEW_MS.
  *
  * The leader answers a renewal only after a majority has confirmed that it still leads. It grants
  * the next epoch only when LEASE_EXPIRY_MS have passed since its last answer. A new leader counts
@@ -38,6 +39,7 @@
 #include "cluster/fitness/judge.h"
 #include "cluster/health.h"
 #include "cluster/lease.h"
+#include "cluster/lease_delay.h"
 #include "cluster/lease_private.h"
 #include "cluster/members/duplicate_process.h"
 #include "cluster/members/hosts.h"
@@ -174,14 +176,18 @@ static void lease_extend(struct cluster *c, const struct renewal *r)
 {
     struct lease *lease = c->lease;
     tsr_assert(r->epoch > lease->released_epoch && r->sent_ms <= cluster_now(c));
-    if (r->epoch == lease->epoch && r->sent_ms < lease->sent_ms) {
+    if ((r->epoch == lease->epoch && r->sent_ms < lease->sent_ms) ||
+        cluster_now(c) - r->sent_ms >= LEASE_ANSWER_MS) {
         return;
     }
     lease->sent_ms = r->sent_ms;
     lease->epoch = r->epoch;
     atomic_store(&lease->until_ms, r->sent_ms + LEASE_VALID_MS);
     atomic_store(&lease->held, lease_held(c));
-    if (lease_held(c)) {
+    /* A lease that keeps ending would replace the loan, and then take the address with it. */
+    bool keeps_loan =
+        endpoint_seen(c->o.endpoint) == ADDRESS_BORROWED && lease_delay_has_gaps(c, c->o.self);
+    if (lease_held(c) && !keeps_loan) {
         endpoint_renewed(c->o.endpoint, r->epoch, r->sent_ms, r->handed_over);
     }
 }
@@ -195,7 +201,13 @@ static void renewal_answered(struct cluster *c, void *arg, int status, json_t *r
     }
     /* The answers of an old and a new leader may overtake each other. */
     if (status == 0 && r->epoch > lease->released_epoch && r->sent_ms >= lease->granted_ms) {
+        /* The first answer of an epoch never finds a lease. */
+        if (r->epoch == lease->granted_epoch &&
+            (!lease_held(c) || endpoint_ran_out(c->o.endpoint))) {
+            lease_delay_note_gap(c);
+        }
         lease->granted_ms = r->sent_ms;
+        lease->granted_epoch = r->epoch;
         r->handed_over = r->handed_over && json_bool(result, "prompt", false);
         lease_extend(c, r);
     }
@@ -242,6 +254,7 @@ void lease_renew(struct cluster *c)
 {
     struct lease *lease = c->lease;
     endpoint_follow(c);
+    lease_delay_measure(c);
     json_auto_t *endpoint = lease_record(c);
     uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
     uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
@@ -256,8 +269,9 @@ void lease_renew(struct cluster *c)
     if (epoch == lease->epoch && pair_keeps_endpoint(c, lease->granted_ms)) {
         lease_extend(c, &now);
     }
-    if (lease->renewing && leader == lease->asked) {
-        return;
+    if (lease->renewing && leader == lease->asked &&
+        now.sent_ms - lease->asked_ms < LEASE_RENEW_MS / 2) {
+        return; /* endpoint/follow.c asks out of turn, and much more often */
     }
     lease->asked = leader;
     lease->asked_ms = now.sent_ms;
@@ -271,8 +285,7 @@ void lease_renew(struct cluster *c)
     json_t *args = json_pack("{s:I}", "epoch", (json_int_t)epoch);
     duplicate_process_tell(c, args);
     if (leader != c->o.self) {
-        cluster_peer(c, leader, PEER_LEASE, args, LEASE_VALID_MS - LEASE_RENEW_MS, renewal_answered,
-                     r);
+        cluster_peer(c, leader, PEER_LEASE, args, LEASE_EXPIRY_MS, renewal_answered, r);
         return;
     }
     struct cluster_op *op = tsr_need(calloc(1, sizeof(*op)));
@@ -336,6 +349,7 @@ void lease_answered(struct cluster *c, const json_t *answer)
 
 void lease_report(struct cluster *c, json_t *report)
 {
+    lease_delay_report(c, report);
     if (lease_held(c)) {
         json_set_bool(report, "has_lease", true);
     }
@@ -423,6 +437,7 @@ void lease_on_renew(struct cluster_op *op)
     f->op = op;
     f->term = c->leader_term;
     f->read.confirm_only = knows_all_grants(c, f->term);
+    f->read.timeout_ms = LEASE_EXPIRY_MS; /* a slow majority must not cost the holder its role */
     f->read.cb = confirm_cb;
     f->read.arg = f;
     cluster_pend(c);

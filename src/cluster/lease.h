@@ -11,6 +11,8 @@ enum {
     /* The holder acts as the admin endpoint for this long after it has sent a renewal that was
        answered. */
     LEASE_VALID_MS = 2000,
+    /* A later answer extends nothing, because the virtual IP could not be set any more. */
+    LEASE_ANSWER_MS = 1500,
     /* The leader grants the role again when it has answered no renewal for this long. */
     LEASE_EXPIRY_MS = 3000,
     /* A move would cut the holder's transfers, so it gets this long to come back if it had any. */

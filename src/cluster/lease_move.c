@@ -16,6 +16,7 @@
 #include "cluster/lease_private.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
+#include "cluster/moves.h"
 #include "cluster/probes/mute_partner.h"
 #include "cluster/send.h"
 #include "tessera/base/assert.h"
@@ -162,31 +163,12 @@ void lease_move_asking(struct cluster *c, const char *to, enum move_cause cause)
     lease_move(op, cause);
 }
 
-/* The leader would undo a move to a host with these flaws at once, if the holder is healthy.
- * Running transfers would then be cut for nothing. Returns what is wrong with that host, or NULL.
- */
-static const char *why_it_would_return(struct cluster *c, unsigned flaws, uint64_t holder)
-{
-    unsigned held = judge_flaws(c, holder) & ~(unsigned)FLAW_DOWN;
-    if (holder == 0 || !health_fresh(c, holder) || (held & FLAW_STOPPING) != 0 ||
-        fitness_rank(DUTY_HOLD_ADDRESS, held) != 0) {
-        return NULL;
-    }
-    if ((flaws & FLAW_MAINTENANCE) != 0) {
-        return "is in maintenance";
-    }
-    if ((flaws & FLAW_NO_ADDRESS) != 0) {
-        return "cannot take the virtual IP";
-    }
-    return (flaws & FLAW_NO_KEYSTONE) != 0 ? fitness_describe(FLAW_KEYSTONE_FAILS) : NULL;
-}
-
 /* The host that @op names, or else the best one. 0: there is none. */
 static uint64_t target_of(const struct cluster_op *op, const struct hosts *hosts, uint64_t holder)
 {
     const char *name = json_str(op->args, "host");
     if (name == NULL) {
-        return judge_pick_holder(op->c, holder);
+        return moves_next_holder(op->c, hosts, holder);
     }
     const struct host *named = hosts_by_name(hosts, name);
     return named != NULL ? named->id : 0;
@@ -237,7 +219,9 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
         op_fail(op, TSR_EUNAVAILABLE, "that host does not answer at the consensus port");
         return 0;
     }
-    const char *why = op->done != moved_away ? why_it_would_return(c, flaws, holder) : NULL;
+    /* A move that the leader undoes would cut the running transfers for nothing. */
+    bool is_wish = op->done != moved_away && !json_bool(op->args, "stops", false);
+    const char *why = is_wish ? moves_objection(c, hosts, to) : NULL;
     if (why != NULL) {
         op_fail(op, TSR_ECONFLICT, "host %s %s, so the admin endpoint would come back",
                 hosts_name(hosts, to), why);
@@ -274,7 +258,7 @@ void lease_move(struct cluster_op *op, enum move_cause cause)
     cluster_peer(c, holder, PEER_CONTROL,
                  json_pack("{s:s,s:{s:I}}", "method", "endpoint.release", "args", "epoch",
                            (json_int_t)epoch),
-                 1000 + VIRTUAL_IP_GRACE_MS, released, m);
+                 LEASE_ANSWER_MS + VIRTUAL_IP_GRACE_MS, released, m);
 }
 
 void lease_op_move(struct cluster_op *op)

@@ -1,4 +1,4 @@
-/* What lease.c and lease_move.c share. */
+/* What lease.c, lease_delay.c and lease_move.c share. */
 #ifndef CLUSTER_LEASE_PRIVATE_H
 #define CLUSTER_LEASE_PRIVATE_H
 
@@ -10,8 +10,14 @@ struct lease {
     bool renewing;            /* that renewal is on its way */
     uint64_t sent_ms, epoch;  /* of the last renewal that extended the lease; 0: there was none */
     uint64_t granted_ms;      /* as sent_ms, without renewals that one of two voters gave itself */
+    uint64_t granted_epoch;   /* of that renewal */
     uint64_t released_epoch;  /* this host has given that epoch back, and never uses it again */
     int64_t followed; /* the last request from lease_answer that it has carried out; 0: none */
+
+    /* lease_delay.c */
+    uint64_t pinged_ms;                  /* when this host last pinged the voters */
+    uint64_t measured_ms, round_trip_ms; /* when a majority last answered, or 0; and how soon */
+    uint64_t first_gap_ms, last_gap_ms;  /* of the latest series of gaps in its lease */
 
     /* On the leader. */
     const struct move *asking; /* this move asks for the role through lease_answer; or NULL */

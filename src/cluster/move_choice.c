@@ -21,6 +21,8 @@ enum {
     DEAF_WAIT_MS = 3000,      /* for one that is found within 5 s, and may cost them 10 s */
     FROZEN_MS = 12000,        /* a log write that takes so long is more than a few slow syncs */
     KEYSTONE_WAIT_MS = 80000, /* from the last success; the fault may cost clients 90 s */
+    DELAY_LASTS_MS = 8000,    /* longer than a burst of traffic fills a link's queue */
+    DELAY_WAIT_MS = 40000, /* for a delay, which is found within 15 s and may cost clients 60 s */
     STUCK_MS = 60000,
     SLOWER_TIMES = 4,
     CATCH_UP_ENTRIES = 100, /* a voter gets so many within the time of a handover */
@@ -39,7 +41,7 @@ enum proof {
  * so those flaws need not last here. */
 static const struct rule {
     enum duty duty;
-    unsigned flaw;               /* of the host that has the duty; RULE_BORROWER needs none */
+    unsigned flaw;               /* of the host that has the duty; 0: see applies_to */
     unsigned lasts_ms, waits_ms; /* the second applies while the move would cost clients */
     enum proof proof;
     enum move_cause cause;
@@ -59,27 +61,31 @@ static const struct rule {
                              .why = "the store of this host is damaged"},
     [RULE_LEADER_CLOSED] = {DUTY_LEAD, FLAW_CLOSED, SHORT_WAIT_MS, 0, BY_TRIAL,
                             .why = "no other host can send to this one's data port"},
+    [RULE_LEADER_DELAYED] = {DUTY_LEAD, 0, DELAY_LASTS_MS, 0, BY_NOTHING,
+                             .why = "this host's messages take much longer than those of others"},
     [RULE_BORROWER] = {DUTY_HOLD_ADDRESS, .proof = BY_NOTHING, .cause = MOVE_BORROWED},
     [RULE_HOLDER_NO_ADDRESS] = {DUTY_HOLD_ADDRESS, FLAW_NO_ADDRESS, 0, SHORT_WAIT_MS, BY_TRIAL,
-                                .cause = MOVE_NO_ADDRESS},
+                                .cause = MOVE_NO_ADDRESS, .why = "cannot take the virtual IP"},
     [RULE_HOLDER_UNREACHABLE] = {DUTY_HOLD_ADDRESS, FLAW_UNREACHABLE, 0, 0, BY_TRIAL,
-                                 .cause = MOVE_OUT_OF_REACH},
-    [RULE_HOLDER_HALTED] = {DUTY_HOLD_ADDRESS, FLAW_HALTED, 0, 0, BY_TRIAL,
-                            .cause = MOVE_NO_COMMIT},
+                                 .cause = MOVE_OUT_OF_REACH, .why = "cannot be reached at its API"},
+    [RULE_HOLDER_HALTED] = {DUTY_HOLD_ADDRESS, FLAW_HALTED, 0, 0, BY_TRIAL, .cause = MOVE_NO_COMMIT,
+                            .why = "has a failed system disk"},
     [RULE_HOLDER_FULL] = {DUTY_HOLD_ADDRESS, FLAW_NO_COMMIT, MOMENT_MS, SHORT_WAIT_MS, BY_TRIAL,
-                          .cause = MOVE_NO_COMMIT},
+                          .cause = MOVE_NO_COMMIT, .why = "cannot write changes"},
     [RULE_HOLDER_DEAF] = {DUTY_HOLD_ADDRESS, FLAW_DEAF, 0, DEAF_WAIT_MS, BY_TRIAL,
-                          .cause = MOVE_DEAF},
+                          .cause = MOVE_DEAF, .why = "has a blocked consensus port"},
     [RULE_HOLDER_HANGS] = {DUTY_HOLD_ADDRESS, FLAWS_DISK_HANGS, HANG_LASTS_MS, LONG_WAIT_MS,
-                           BY_TRIAL, .cause = MOVE_HUNG_DISK},
+                           BY_TRIAL, .cause = MOVE_HUNG_DISK, .why = "has a disk that hangs"},
     [RULE_HOLDER_ISOLATED] = {DUTY_HOLD_ADDRESS, FLAW_ISOLATED, 0, LONG_WAIT_MS, BY_TRIAL,
-                              .cause = MOVE_ISOLATED},
+                              .cause = MOVE_ISOLATED, .why = "cannot send image data to others"},
     [RULE_HOLDER_NO_KEYSTONE] = {DUTY_HOLD_ADDRESS, FLAW_NO_KEYSTONE, 0, 0, BY_TRIAL,
-                                 .cause = MOVE_NO_KEYSTONE},
+                                 .cause = MOVE_NO_KEYSTONE, .why = "cannot use Keystone"},
+    [RULE_HOLDER_DELAYED] = {DUTY_HOLD_ADDRESS, 0, LONG_WAIT_MS, DELAY_WAIT_MS, BY_TRIAL,
+                             .cause = MOVE_DELAYED, .why = "answers too slowly"},
     [RULE_HOLDER_IN_MAINTENANCE] = {DUTY_HOLD_ADDRESS, FLAW_MAINTENANCE, 0, 0, BY_NOTHING,
-                                    .cause = MOVE_MAINTENANCE},
+                                    .cause = MOVE_MAINTENANCE, .why = "is in maintenance"},
     [RULE_HOLDER_DRAINED] = {DUTY_HOLD_ADDRESS, FLAW_DRAINED, 0, 0, BY_NOTHING,
-                             .cause = MOVE_MAINTENANCE},
+                             .cause = MOVE_MAINTENANCE, .why = "is drained"},
     [RULE_LEADER_GIVES_VOTE] = {DUTY_LEAD, MOVE_GIVES_VOTE, 0, 0, BY_NOTHING,
                                 .why = "this host is about to give its vote away"},
     [RULE_LEADER_WITNESS] = {DUTY_LEAD, FLAW_WITNESS, 0, 0, BY_TRIAL,
@@ -101,11 +107,39 @@ static const struct move_host *find(const struct move_view *v, uint64_t id)
     return NULL;
 }
 
+static bool is_about_delay(const struct rule *r)
+{
+    return is(r, RULE_LEADER_DELAYED) || is(r, RULE_HOLDER_DELAYED);
+}
+
+static bool is_delayed(enum duty duty, const struct move_host *h)
+{
+    return h->delay >= (duty == DUTY_LEAD ? DELAY_TOO_LONG_TO_LEAD : DELAY_TOO_LONG_TO_HOLD);
+}
+
+static bool applies_to(const struct rule *r, const struct move_host *h)
+{
+    if (is_about_delay(r)) {
+        return is_delayed(r->duty, h);
+    }
+    return is(r, RULE_BORROWER) || (h->flaws & r->flaw) != 0;
+}
+
+/* The ranks of fitness.c are doubled here, to make room for a delay. That is worse than a slow log
+ * or a drain, which have the first rank there, and better than any other flaw. */
+enum { DELAY_RANK = 3 };
+
+static unsigned rank_of_flaws(const struct rule *r, unsigned flaws)
+{
+    return 2 * fitness_rank(r->duty, flaws);
+}
+
 /* The silence of the others is the fault of a leader that is cut off. */
 static unsigned rank_of(const struct rule *r, const struct move_host *h)
 {
     unsigned excused = is(r, RULE_LEADER_CUT_OFF) && h->only_votes ? FLAW_UNHEARD : 0;
-    return fitness_rank(r->duty, h->flaws & ~excused);
+    unsigned rank = rank_of_flaws(r, h->flaws & ~excused);
+    return is_delayed(r->duty, h) && rank < DELAY_RANK ? DELAY_RANK : rank;
 }
 
 static bool is_much_faster(const struct move_host *h, const struct move_host *than)
@@ -117,7 +151,10 @@ static bool is_much_faster(const struct move_host *h, const struct move_host *th
  * than one that cannot commit, although it would never be given the address. */
 static unsigned rank_to_beat(const struct rule *r)
 {
-    return fitness_rank(r->duty, is(r, RULE_HOLDER_DEAF) ? FLAW_NO_COMMIT : r->flaw);
+    if (is_about_delay(r)) {
+        return DELAY_RANK;
+    }
+    return rank_of_flaws(r, is(r, RULE_HOLDER_DEAF) ? FLAW_NO_COMMIT : r->flaw);
 }
 
 /* A host that has just failed with Keystone is not demoted yet. But it is no remedy for that fault,
@@ -126,7 +163,7 @@ static bool would_lack_keystone(const struct rule *r, const struct move_host *fr
                                 const struct move_host *to)
 {
     return (to->flaws & FLAW_KEYSTONE_FAILS) != 0 &&
-           rank_to_beat(r) <= fitness_rank(r->duty, FLAW_NO_KEYSTONE) &&
+           rank_to_beat(r) <= rank_of_flaws(r, FLAW_NO_KEYSTONE) &&
            (is(r, RULE_HOLDER_NO_KEYSTONE) || (from->flaws & FLAW_KEYSTONE_FAILS) == 0);
 }
 
@@ -161,8 +198,10 @@ static bool would_help(const struct move_view *v, const struct rule *r,
         return fitness_allows(DUTY_COMMIT, to->flaws) && (to->flaws & FLAW_STOPPING) == 0 &&
                could_renew(v, to);
     }
+    /* While changes keep coming, a delayed leader always has some answers still to get. */
+    uint64_t may_lack = is(r, RULE_LEADER_DELAYED) ? CATCH_UP_ENTRIES : 0;
     return to->voter && (!is(r, RULE_LEADER_SLOW) || is_much_faster(to, from)) &&
-           to->log_index >= v->commit_index;
+           to->log_index + may_lack >= v->commit_index;
 }
 
 static bool is_better(const struct rule *r, const struct move_host *a, const struct move_host *b)
@@ -217,7 +256,7 @@ static bool majority_can_commit(const struct move_view *v, const struct rule *r,
 static bool has_case(const struct move_view *v, const struct rule *r, const struct move_host *from,
                      uint64_t *to_out)
 {
-    if (from == NULL || (!is(r, RULE_BORROWER) && (from->flaws & r->flaw) == 0)) {
+    if (from == NULL || !applies_to(r, from)) {
         return false;
     }
     *to_out = successor(v, r, from);
@@ -232,6 +271,9 @@ static bool costs_clients(const struct move_view *v, const struct rule *r,
      * for its clients until then. */
     if (r->duty == DUTY_LEAD) {
         return v->virtual_ip && from->id == v->holder;
+    }
+    if (is(r, RULE_HOLDER_DELAYED)) { /* its transfers often stand still for a moment */
+        return from->serving || from->transfers;
     }
     /* Transfers stand still while a link is down, but they outlast one that only blinks. */
     return from->serving || (is(r, RULE_HOLDER_NO_ADDRESS) && k->was_serving);
@@ -286,6 +328,17 @@ static bool awaits_finish(const struct move_view *v, const struct rule *r)
     return is(r, RULE_HOLDER_DRAINED) && v->virtual_ip && v->finished != v->holder;
 }
 
+static struct move_choice move_by(enum move_rule rule, uint64_t to)
+{
+    const struct rule *r = &rules[rule];
+    return (struct move_choice){.step = r->duty == DUTY_LEAD ? CHOICE_LEADERSHIP : CHOICE_ADDRESS,
+                                .rule = rule,
+                                .to = to,
+                                .flaw = r->flaw,
+                                .cause = r->cause,
+                                .why = r->why};
+}
+
 struct move_choice move_choice_next(const struct move_view *view, struct move_memory *memory)
 {
     struct move_choice choice = {.step = CHOICE_NOTHING};
@@ -312,15 +365,23 @@ struct move_choice move_choice_next(const struct move_view *view, struct move_me
         } else if (due && awaits_finish(view, r)) {
             choice.finish_transfers = true;
         } else if (due && !awaits_report(view, r, from)) {
-            choice = (struct move_choice){.step = leads ? CHOICE_LEADERSHIP : CHOICE_ADDRESS,
-                                          .rule = i,
-                                          .to = to,
-                                          .flaw = r->flaw,
-                                          .cause = r->cause,
-                                          .why = r->why};
+            choice = move_by(i, to);
         }
     }
     return choice;
+}
+
+/* A borrower would yield to the new holder, so its rule does not count. */
+struct move_choice move_choice_after(const struct move_view *view, uint64_t holder)
+{
+    for (enum move_rule i = 0; i < MOVE_RULES; i++) {
+        uint64_t to = 0;
+        if (rules[i].duty == DUTY_HOLD_ADDRESS && i != RULE_BORROWER &&
+            has_case(view, &rules[i], find(view, holder), &to)) {
+            return move_by(i, to);
+        }
+    }
+    return (struct move_choice){.step = CHOICE_NOTHING};
 }
 
 uint64_t move_choice_next_leader(const struct move_view *view)

@@ -18,6 +18,7 @@ enum move_rule {
     RULE_LEADER_REMOVED,
     RULE_LEADER_DAMAGED,
     RULE_LEADER_CLOSED,
+    RULE_LEADER_DELAYED,
     RULE_BORROWER,
     RULE_HOLDER_NO_ADDRESS,
     RULE_HOLDER_UNREACHABLE,
@@ -27,6 +28,7 @@ enum move_rule {
     RULE_HOLDER_HANGS,
     RULE_HOLDER_ISOLATED,
     RULE_HOLDER_NO_KEYSTONE,
+    RULE_HOLDER_DELAYED,
     RULE_HOLDER_IN_MAINTENANCE,
     RULE_HOLDER_DRAINED,
     RULE_LEADER_GIVES_VOTE,
@@ -34,9 +36,13 @@ enum move_rule {
     MOVE_RULES
 };
 
+/* A host's delay, if it is much longer than that of others. Each value includes the one before. */
+enum move_delay { DELAY_NONE, DELAY_TOO_LONG_TO_LEAD, DELAY_TOO_LONG_TO_HOLD };
+
 struct move_host {
     uint64_t id;
     unsigned flaws;
+    enum move_delay delay;
     uint64_t report_ms; /* when its last report came */
     bool serving;       /* its transfers at the virtual IP make progress */
     bool transfers;     /* it has any there, even if they stand still */
@@ -75,11 +81,13 @@ struct move_choice {
     uint64_t to;           /* for the leadership, 0 is any voter */
     unsigned flaw;         /* for which it moves */
     enum move_cause cause; /* for the address */
-    const char *why;       /* for the leadership */
+    const char *why;       /* a sentence for the leadership; for the address, as "is drained" */
 };
 
 /* The order of the hosts does not matter. */
 struct move_choice move_choice_next(const struct move_view *view, struct move_memory *memory);
+/* The move that would follow sooner or later if the address went to @holder, or CHOICE_NOTHING. */
+struct move_choice move_choice_after(const struct move_view *view, uint64_t holder);
 /* The voter to which the leader hands over when it stops, or is asked to. 0: none of them is fitter
  * than another. */
 uint64_t move_choice_next_leader(const struct move_view *view);

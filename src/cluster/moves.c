@@ -16,10 +16,12 @@
 #include "cluster/abilities.h"
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/endpoint/finish.h"
+#include "cluster/fitness/judge.h"
 #include "cluster/fitness/verdicts.h"
 #include "cluster/health.h"
 #include "cluster/leading.h"
 #include "cluster/lease.h"
+#include "cluster/lease_delay.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/membership.h"
 #include "cluster/members/pair.h"
@@ -47,7 +49,8 @@ struct moves {
     uint64_t finishing; /* the holder that has been asked to wait, and has not answered; 0: none */
     uint64_t finished;  /* for the next round only, as in struct move_view */
     bool has_transfers; /* according to its last answer */
-    unsigned hands_over_for; /* the flaw; 0: no handover runs */
+    bool hands_over;
+    unsigned hands_over_for; /* the flaw */
     uint64_t handover_next_ms, cut_off_next_ms;
 };
 
@@ -137,6 +140,7 @@ static size_t describe(struct cluster *c, const struct consensus_status *st,
                                     .transfers = has_transfers(health_report(c, id)),
                                     .borrows = endpoint_borrowed_by(c, id),
                                     .succeeds = id == successor,
+                                    .delay = lease_delay_of(c, id),
                                     .keystone_age_ms = verdicts_keystone_age_ms(c, id),
                                     .sync_ms = (uint64_t)health_report(c, id)->sync_ms};
         out[i].flaws |= verdicts_suspicions(c, records, id); /* a new leader has no verdicts */
@@ -179,6 +183,30 @@ static void describe_mute_pair(struct cluster *c, const struct hosts *records,
         self->flaws |= FLAW_UNREACHABLE;
         other->flaws &= ~(unsigned)(FLAW_DOWN | FLAW_UNHEARD);
     }
+}
+
+/* The view points to @hosts. */
+static struct move_view view_of(struct cluster *c, const struct hosts *records,
+                                struct move_host hosts[CLUSTER_HOSTS_MAX + MEMBERS_MAX])
+{
+    const struct moves *moves = c->moves;
+    struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
+    consensus_status(c->o.consensus, st);
+    struct move_view view = {.hosts = hosts,
+                             .count = describe(c, st, records, hosts),
+                             .leader = c->o.self,
+                             .holder = lease_holder(c),
+                             .commit_index = st->commit_index,
+                             .now_ms = cluster_now(c),
+                             .proven_ms = moves->proven_ms,
+                             .finished = moves->finished,
+                             .virtual_ip = endpoint_in_use(c->o.endpoint),
+                             .address_moves = lease_is_moving(c),
+                             .leadership_moves = moves->hands_over,
+                             .keeps_lead = membership_is_changing(c) ||
+                                           cluster_now(c) < moves->handover_next_ms};
+    free(st);
+    return view;
 }
 
 /* --- what it does --------------------------------------------------------------------------- */
@@ -245,7 +273,7 @@ static void handed_over(void *arg, int status)
     } else if (c->moves->hands_over_for == FLAW_CUT_OFF) {
         c->moves->cut_off_next_ms = cluster_now(c) + CUT_OFF_PAUSE_MS;
     }
-    c->moves->hands_over_for = 0;
+    c->moves->hands_over = false;
     cluster_unpend(c);
 }
 
@@ -253,13 +281,14 @@ static void handed_over(void *arg, int status)
 static void hand_over(struct cluster *c, const struct host *to, const struct move_choice *choice)
 {
     struct moves *moves = c->moves;
-    tsr_assert(moves->hands_over_for == 0 && !membership_is_changing(c));
+    tsr_assert(!moves->hands_over && !membership_is_changing(c));
     bool slow = choice->flaw == FLAW_SLOW_LOG;
     if (choice->flaw != MOVE_GIVES_VOTE) { /* the handover of a vote cannot wait so long */
         moves->handover_next_ms =
             cluster_now(c) + (slow ? HANDOVER_SLOW_PAUSE_MS : HANDOVER_PAUSE_MS);
     }
     if (consensus_transfer(c->o.consensus, to != NULL ? to->raft_id : 0, handed_over, c) == 0) {
+        moves->hands_over = true;
         moves->hands_over_for = choice->flaw;
         cluster_pend(c);
         log_info("cluster", "leadership moved to %s: %s", to != NULL ? to->name : "another voter",
@@ -274,18 +303,31 @@ uint64_t moves_next_leader(struct cluster *c)
         return 0;
     }
     struct move_host hosts[CLUSTER_HOSTS_MAX + MEMBERS_MAX];
-    struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
-    consensus_status(c->o.consensus, st);
-    const struct move_view view = {.hosts = hosts,
-                                   .count = describe(c, st, records, hosts),
-                                   .leader = c->o.self,
-                                   .commit_index = st->commit_index};
-    free(st);
+    const struct move_view view = view_of(c, records, hosts);
     const struct host *next = hosts_by_id(records, move_choice_next_leader(&view));
     /* Heartbeats show sooner than reports that a host has just failed. */
     return next != NULL && consensus_unanswered_ms(c->o.consensus, next->id) < c->o.election_ms
                ? next->raft_id
                : 0;
+}
+
+uint64_t moves_next_holder(struct cluster *c, const struct hosts *records, uint64_t holder)
+{
+    struct move_host hosts[CLUSTER_HOSTS_MAX + MEMBERS_MAX];
+    const struct move_view view = view_of(c, records, hosts);
+    uint64_t picked = judge_pick_holder(c, holder);
+    for (size_t i = 0; i < view.count; i++) { /* it shall not go back there */
+        hosts[i].flaws |= hosts[i].id == holder ? FLAW_STOPPING : 0;
+    }
+    struct move_choice then = move_choice_after(&view, picked);
+    return then.step == CHOICE_ADDRESS ? then.to : picked;
+}
+
+const char *moves_objection(struct cluster *c, const struct hosts *records, uint64_t host)
+{
+    struct move_host hosts[CLUSTER_HOSTS_MAX + MEMBERS_MAX];
+    const struct move_view view = view_of(c, records, hosts);
+    return move_choice_after(&view, host).why;
 }
 
 void moves_duty(struct cluster *c)
@@ -297,22 +339,7 @@ void moves_duty(struct cluster *c)
         return;
     }
     struct move_host hosts[CLUSTER_HOSTS_MAX + MEMBERS_MAX] = {0};
-    struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
-    consensus_status(c->o.consensus, st);
-    struct move_view view = {.hosts = hosts,
-                             .count = describe(c, st, records, hosts),
-                             .leader = c->o.self,
-                             .holder = lease_holder(c),
-                             .commit_index = st->commit_index,
-                             .now_ms = cluster_now(c),
-                             .proven_ms = moves->proven_ms,
-                             .finished = moves->finished,
-                             .virtual_ip = endpoint_in_use(c->o.endpoint),
-                             .address_moves = lease_is_moving(c),
-                             .leadership_moves = moves->hands_over_for != 0,
-                             .keeps_lead = membership_is_changing(c) ||
-                                           cluster_now(c) < moves->handover_next_ms};
-    free(st);
+    const struct move_view view = view_of(c, records, hosts);
     describe_mute_pair(c, records, hosts);
     struct move_choice choice = move_choice_next(&view, &moves->memory);
     moves->finished = 0;

@@ -86,11 +86,11 @@ static int run_job(struct loan_world *w, struct loan_host *host)
     if (h->job != HOLDING_SET) {
         return 0;
     }
-    if (w->now_ms >= h->set_for_ms + HOLDING_FRESH_MS) {
+    if (w->now_ms >= holding_set_deadline(h)) {
         return TSR_ETIMEOUT;
     }
     tsr_assert(host->heard_nobody);
-    host->until_ms = w->now_ms + LIFE_MS;
+    host->until_ms = w->now_ms + holding_life_s(h->set_for_ms, w->now_ms) * UINT64_C(1000);
     w->announcer = h->announces ? host : w->announcer;
     return 0;
 }

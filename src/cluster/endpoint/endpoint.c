@@ -59,6 +59,7 @@ struct endpoint {
     enum holding_job job;
     /* the address is set before the first time, and gone by the second */
     uint64_t until_ms, end_ms;
+    uint64_t sent_ms;     /* of the renewal that allows it */
     uint64_t grace_ms;    /* a drop waits for running requests until then */
     uint64_t announce_ms; /* it is announced only before then, while it is certainly set */
     bool reset;
@@ -81,10 +82,11 @@ static int ip_set(struct endpoint *e, const struct network *ip, const struct vir
                   struct err *err)
 {
     struct virtual_ip_net *net = e->o.net;
-    if (loop_now_ms(e->o.loop) >= e->until_ms) {
+    uint64_t now = loop_now_ms(e->o.loop);
+    if (now >= e->until_ms) {
         return TSR_ETIMEOUT;
     }
-    int rv = net->ops->set(net, ip, at, HOLDING_LIFE_S, err);
+    int rv = net->ops->set(net, ip, at, holding_life_s(e->sent_ms, now), err);
     if (rv == 0 && loop_now_ms(e->o.loop) >= e->end_ms) {
         (void)net->ops->withdraw(net, ip, NULL);
         return TSR_ETIMEOUT;
@@ -155,16 +157,20 @@ static void job_run(struct work *work)
 
 static void endpoint_step(struct endpoint *e);
 
-/* Renewals that come late keep the lease alive, but not the address. */
+bool endpoint_ran_out(const struct endpoint *e)
+{
+    return e != NULL && e->h.address == HOLDING_ON && !holding_is_borrower(&e->h) &&
+           loop_now_ms(e->o.loop) >= e->h.kept_ms;
+}
+
 static void note_run_out(struct endpoint *e)
 {
-    bool ran_out = e->h.address == HOLDING_ON && !holding_is_borrower(&e->h) &&
-                   loop_now_ms(e->o.loop) >= e->h.kept_ms;
+    bool ran_out = endpoint_ran_out(e);
     if (ran_out && !e->ran_out) {
         log_warn("cluster",
                  "the virtual IP has expired on this host, because renewals of its role take more "
                  "than %d ms: look for an overloaded host or a slow network",
-                 HOLDING_FRESH_MS);
+                 LEASE_ANSWER_MS);
     } else if (!ran_out && e->ran_out && e->h.address == HOLDING_ON) {
         log_info("cluster", "the virtual IP is set on this host again");
     }
@@ -228,7 +234,8 @@ static void job_done(struct work *work)
 static void job_start(struct endpoint *e, enum holding_job job)
 {
     e->job = job;
-    e->until_ms = e->h.sent_ms + HOLDING_FRESH_MS;
+    e->sent_ms = e->h.sent_ms;
+    e->until_ms = holding_set_deadline(&e->h);
     e->end_ms = e->h.sent_ms + LEASE_VALID_MS;
     e->grace_ms = holding_grace_end(&e->h, loop_now_ms(e->o.loop));
     uint64_t kept_ms = job == HOLDING_SET ? e->end_ms : e->h.kept_ms;

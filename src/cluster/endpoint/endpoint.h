@@ -29,7 +29,8 @@ enum address_state {
     ADDRESS_HELD,     /* by this host */
     ADDRESS_BORROWED, /* by this host */
     ADDRESS_ELSEWHERE,
-    ADDRESS_UNKNOWN, /* this host cannot ask its neighbours, or does not reach the holder */
+    ADDRESS_UNKNOWN,  /* this host cannot ask its neighbours, or does not reach the holder */
+    ADDRESS_UNSTEADY, /* the holder keeps losing it, because its renewals are late */
     ADDRESS_GONE,
 };
 
@@ -38,6 +39,7 @@ struct endpoint_record {
     struct meta *meta; /* NULL: it has not begun */
     struct meta_watch watch;
     uint64_t holder, changed_ms;
+    uint64_t missing_ms; /* since when this host has the role without the address; 0: it has not */
     struct timer again;
     struct cluster *c;
 };
@@ -63,6 +65,8 @@ bool endpoint_has_transfers(const struct endpoint *e, uint64_t age_ms);
 bool endpoint_had_transfers(const struct endpoint *e, uint64_t host);
 /* What this host's own interface and its last question to the neighbours show. */
 enum address_state endpoint_seen(const struct endpoint *e);
+/* Whether this host has the lease, but was too late to set the address again. */
+bool endpoint_ran_out(const struct endpoint *e);
 /* Gives up @epoch for good. @cb runs when this host no longer has the address, which may be inside
  * this call. */
 void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg), void *arg);
@@ -76,8 +80,8 @@ void endpoint_probe(struct endpoint *e, const struct config_list *new_ips, endpo
 /* Another host's report has arrived, directly or through the leader. */
 void endpoint_heard(struct endpoint *e, uint64_t host, const json_t *report);
 
-/* report.c: {unfit, borrowed, transfers, text, hook, clients}, for the host's report to the leader.
- * The texts say what is wrong. */
+/* report.c: {unfit, missing, unsteady, borrowed, transfers, text, hook, clients}, for the host's
+ * report to the leader. The texts say what is wrong. */
 json_t *endpoint_trouble(const struct endpoint *e); /* NULL without a virtual IP */
 void endpoint_report(struct cluster *c, json_t *report);
 /* Like endpoint_seen, but with a quorum it also uses the holder's report. */

@@ -11,8 +11,9 @@ enum {
     LAST_RESORT_MS = 15000, /* every failover is quicker */
     LINGER_MS = 8000, /* after the hosts have met, the leader can try two moves in this time */
     RETRY_MS = 300,   /* after a job has failed, while clients wait */
-    TAKEN_QUICK = 5,  /* so often in a row, the previous holder may still have it for a moment */
-    STEADY_SETS = 4,  /* after so many in a row, a link that blinked is trusted again */
+    LATE_LIFE_MS = HOLDING_LATE_LIFE_S * 1000,
+    TAKEN_QUICK = 5, /* so often in a row, the previous holder may still have it for a moment */
+    STEADY_SETS = 4, /* after so many in a row, a link that blinked is trusted again */
     /* The hosts may have just met. A borrower with transfers then keeps the address until it gets
      * the role. The holder's quick probes give it the time to notice that, and demand nothing. */
     TAKEN_DEMAND = TAKEN_QUICK - 1,
@@ -20,6 +21,8 @@ enum {
 
 _Static_assert(LEASE_EXPIRY_MS >= (HOLDING_LIFE_S + 1) * 1000,
                "the kernel checks for expired addresses once a second");
+_Static_assert(LEASE_ANSWER_MS + LATE_LIFE_MS <= HOLDING_FRESH_MS + HOLDING_LIFE_S * 1000,
+               "an address that is set late must not expire later");
 _Static_assert(LAST_HOLDER_MS > LEASE_EXPIRY_MS + HOLDING_FRESH_MS,
                "a grantee that does not ask first must come before any loan");
 
@@ -303,6 +306,43 @@ static bool connections_are_lost(const struct holding *h, uint64_t now_ms)
            now_ms >= h->kept_ms + HOLDING_KEEP_MS;
 }
 
+/* A loan needs no answer, so it is late only after a pause, in which another host may have taken
+ * the address. That is also possible if the neighbours have not been asked. */
+uint64_t holding_set_deadline(const struct holding *h)
+{
+    bool may_be_late = h->right == HOLDING_LEASE && was_found_free(h);
+    return h->sent_ms + (may_be_late ? (uint64_t)LEASE_ANSWER_MS : (uint64_t)HOLDING_FRESH_MS);
+}
+
+unsigned holding_life_s(uint64_t sent_ms, uint64_t now_ms)
+{
+    return now_ms < sent_ms + HOLDING_FRESH_MS ? HOLDING_LIFE_S : HOLDING_LATE_LIFE_S;
+}
+
+/* The address is set after each renewal. If it has only got the short lifetime, it is set once
+ * more, so that it lasts as long as the lease. UINT64_MAX: not before the next renewal. */
+static uint64_t next_set_ms(const struct holding *h, uint64_t now_ms)
+{
+    uint64_t end_ms = h->sent_ms + LEASE_VALID_MS;
+    if (now_ms >= holding_set_deadline(h)) {
+        return UINT64_MAX;
+    }
+    if (h->set_for_ms != h->sent_ms) {
+        return now_ms;
+    }
+    return h->kept_ms < end_ms ? end_ms - LATE_LIFE_MS : UINT64_MAX;
+}
+
+/* The running set may reach the kernel late, and its short lifetime then replaces a longer one. */
+static void allow_for_short_life(struct holding *h)
+{
+    uint64_t late_ms = h->set_for_ms + HOLDING_FRESH_MS;
+    uint64_t until_ms = (h->set_began_ms > late_ms ? h->set_began_ms : late_ms) + LATE_LIFE_MS;
+    if (!holding_is_borrower(h) && until_ms < h->kept_ms) {
+        h->kept_ms = until_ms;
+    }
+}
+
 /* Chooses the next job, and when it is due. */
 static enum holding_job choose(const struct holding *h, uint64_t now_ms, uint64_t *at_out)
 {
@@ -316,11 +356,13 @@ static enum holding_job choose(const struct holding *h, uint64_t now_ms, uint64_
         *at_out = h->look_ms;
         return held || role_is_elsewhere(h) ? HOLDING_LOOK : HOLDING_WATCH;
     }
-    if (!holding_may_be_set(h) && !was_found_free(h) && !is_free(h)) {
+    bool asks_later = (holding_may_be_set(h) || is_free(h)) && now_ms < holding_set_deadline(h);
+    if (h->address != HOLDING_ON && !was_found_free(h) && !asks_later) {
         *at_out = h->probe_ms;
         return HOLDING_PROBE;
     }
-    if (h->set_for_ms != h->sent_ms && now_ms < h->sent_ms + HOLDING_FRESH_MS) {
+    uint64_t set_ms = next_set_ms(h, now_ms);
+    if (set_ms <= now_ms) {
         *at_out = now_ms;
         return HOLDING_SET;
     }
@@ -328,11 +370,11 @@ static enum holding_job choose(const struct holding *h, uint64_t now_ms, uint64_
         *at_out = now_ms;
         return HOLDING_PROBE;
     }
-    *at_out = h->sent_ms + LEASE_VALID_MS; /* the lease is over then, unless it was renewed */
+    *at_out = set_ms != UINT64_MAX ? set_ms : h->sent_ms + LEASE_VALID_MS; /* the lease ends */
     return HOLDING_IDLE;
 }
 
-static void set_begins(struct holding *h)
+static void set_begins(struct holding *h, uint64_t now_ms)
 {
     enum holding_clearance clearance = was_found_free(h) ? HOLDING_CLEARED : HOLDING_UNPROBED;
     sm_move(clearance_states, h->clearance, clearance);
@@ -340,7 +382,9 @@ static void set_begins(struct holding *h)
         sm_move(address_states, h->address, HOLDING_SETTING);
     }
     h->set_for_ms = h->sent_ms;
+    h->set_began_ms = now_ms;
     h->set_epoch = h->epoch;
+    allow_for_short_life(h);
 }
 
 /* Later announcements follow an unanswered probe, or they could take another machine's clients. */
@@ -352,7 +396,7 @@ static void job_begins(struct holding *h, enum holding_job job, uint64_t now_ms)
                                       : job == HOLDING_PROBE && h->address == HOLDING_ON &&
                                             now_ms >= h->announce_ms;
     if (job == HOLDING_SET) {
-        set_begins(h);
+        set_begins(h, now_ms);
     } else if (job == HOLDING_DROP && holding_may_be_set(h)) {
         sm_move(address_states, h->address, HOLDING_DROPPING);
         h->unanswered_ms = 0;
@@ -472,6 +516,9 @@ static void set_done(struct holding *h, uint64_t now_ms, int status)
         h->sets++;
         h->link_losses = h->sets < STEADY_SETS ? h->link_losses : 0;
         h->kept_ms = h->set_for_ms + HOLDING_LIFE_S * UINT64_C(1000);
+        if (holding_life_s(h->set_for_ms, now_ms) != HOLDING_LIFE_S) {
+            allow_for_short_life(h);
+        }
         h->gone_ms = now_ms + LEASE_EXPIRY_MS;
     }
 }

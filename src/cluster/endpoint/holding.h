@@ -13,7 +13,8 @@
  *    │                       └─ back, and nobody answers ─┐          ▼
  *    └─ it is elsewhere, or time is up: connections reset ┴──── withdrawn
  *
- * Invariant: the address is only set within HOLDING_FRESH_MS of a renewal of the lease or loan. */
+ * Invariant: the lifetime of the address ends at most HOLDING_FRESH_MS + HOLDING_LIFE_S after a
+ * renewal of the lease or loan was sent. */
 #ifndef CLUSTER_ENDPOINT_HOLDING_H
 #define CLUSTER_ENDPOINT_HOLDING_H
 
@@ -25,8 +26,9 @@
 enum {
     /* the kernel removes the address after so many seconds, unless it is set again */
     HOLDING_LIFE_S = 2,
-    HOLDING_FRESH_MS = 500, /* the address is only set within this time after a renewal was sent */
-    HOLDING_LOOK_MS = 1000, /* between the looks or questions of a host without the lease */
+    HOLDING_FRESH_MS = 500,   /* it gets that lifetime only so soon after a renewal was sent */
+    HOLDING_LATE_LIFE_S = 1,  /* and this one afterwards; the kernel counts in whole seconds */
+    HOLDING_LOOK_MS = 1000,   /* between the looks or questions of a host without the lease */
     HOLDING_REPEAT_MS = 2000, /* between the holder's questions, and between announcements */
     HOLDING_KEEP_MS = 30000,  /* connections wait so long for the address to return */
     HOLDING_QUESTIONS = 3, /* so often neighbours are asked whether one of them has the address */
@@ -109,6 +111,7 @@ struct holding {
     bool outdated;                       /* the settings name another one, or the process ends */
     unsigned taken;                      /* how often in a row another machine had it */
     uint64_t set_for_ms;                 /* the renewal (its sent_ms) after which it was last set */
+    uint64_t set_began_ms;               /* when that job began */
     uint64_t set_epoch;                  /* the epoch in which it was last set */
     uint64_t kept_ms;                    /* until then the kernel certainly keeps it */
     uint64_t gone_ms;                    /* by then the kernel has certainly removed it */
@@ -143,6 +146,10 @@ bool holding_is_unfit(const struct holding *h);
 bool holding_awaits_role(const struct holding *h, uint64_t now_ms);
 /* How the job that runs now asks the neighbours. The port is left to the caller. */
 struct virtual_ip_question holding_question(const struct holding *h);
+/* Before which time a set that begins now must reach the kernel. */
+uint64_t holding_set_deadline(const struct holding *h);
+/* The lifetime for an address that is set at @now_ms, after a renewal that was sent at @sent_ms. */
+unsigned holding_life_s(uint64_t sent_ms, uint64_t now_ms);
 /* Until when a drop that begins now may wait for running requests; 0: not at all. */
 uint64_t holding_grace_end(const struct holding *h, uint64_t now_ms);
 /* Begins the next job. HOLDING_IDLE: there is nothing to do for *wait_out ms, or until something

@@ -20,6 +20,7 @@ static const struct {
     [MOVE_ISOLATED] = {REASONS("moved because the holder cannot send image data to others")},
     [MOVE_DEAF] = {REASONS("moved because the holder's consensus port is blocked")},
     [MOVE_NO_KEYSTONE] = {REASONS("moved because the holder cannot use Keystone")},
+    [MOVE_DELAYED] = {REASONS("moved because the holder answers too slowly")},
 };
 
 const char *move_cause_reason(enum move_cause cause, bool handed_over)

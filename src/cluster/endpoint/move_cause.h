@@ -20,6 +20,7 @@ enum move_cause {
     MOVE_ISOLATED,
     MOVE_DEAF,
     MOVE_NO_KEYSTONE,
+    MOVE_DELAYED,
     MOVE_CAUSE_COUNT
 };
 

@@ -4,12 +4,37 @@
 #include "cluster/health.h"
 #include "cluster/internal.h"
 #include "cluster/lease.h"
+#include "cluster/lease_delay.h"
 #include "cluster/members/hosts.h"
 #include "cluster/state.h"
 #include "cluster/probes/reach.h"
 #include "cluster/probes/virtual_probe.h"
 #include "tessera/cluster/superseded.h"
 #include "tessera/model/warning.h"
+
+static bool is_unsteady(struct cluster *c)
+{
+    enum address_state seen = endpoint_seen(c->o.endpoint);
+    return seen != ADDRESS_NONE && seen != ADDRESS_BORROWED && lease_delay_has_gaps(c, c->o.self);
+}
+
+/* The others see a holder that renews its lease, and would conclude that it has the address. A new
+ * holder needs a moment to set it. */
+static void report_absence(struct cluster *c, json_t *trouble)
+{
+    struct endpoint_record *r = endpoint_record(c->o.endpoint);
+    if (lease_holder(c) != c->o.self || endpoint_on(c->o.endpoint) ||
+        endpoint_seen(c->o.endpoint) == ADDRESS_BORROWED) {
+        r->missing_ms = 0;
+    } else if (r->missing_ms == 0) {
+        r->missing_ms = cluster_now(c);
+    } else if (cluster_now(c) - r->missing_ms >= LEASE_EXPIRY_MS) {
+        json_set_bool(trouble, "missing", true);
+    }
+    if (is_unsteady(c)) {
+        json_set_bool(trouble, "unsteady", true);
+    }
+}
 
 void endpoint_report(struct cluster *c, json_t *report)
 {
@@ -27,6 +52,7 @@ void endpoint_report(struct cluster *c, json_t *report)
                      "firewall and its security group");
     }
     if (trouble != NULL) {
+        report_absence(c, trouble);
         json_object_set_new(report, "endpoint", trouble);
     }
 }
@@ -56,8 +82,11 @@ static enum address_state reported_by_holder(struct cluster *c)
     }
     const struct host_report *report = health_report(c, holder);
     if (endpoint_unfit(c, holder) || json_str(report->endpoint, "text") != NULL ||
-        reach_cut(c, holder)) {
+        json_bool(report->endpoint, "missing", false) || reach_cut(c, holder)) {
         return ADDRESS_GONE;
+    }
+    if (json_bool(report->endpoint, "unsteady", false)) {
+        return ADDRESS_UNSTEADY;
     }
     /* With current reports, status/evidence.c knows whether anybody else reaches the holder. */
     bool unknown = !state_ready(c) && reach_missed(c, holder) && !report->serving;
@@ -67,6 +96,9 @@ static enum address_state reported_by_holder(struct cluster *c)
 enum address_state endpoint_address(struct cluster *c)
 {
     enum address_state seen = endpoint_seen(c->o.endpoint);
+    if (seen == ADDRESS_HELD && is_unsteady(c)) {
+        return ADDRESS_UNSTEADY;
+    }
     if (seen == ADDRESS_NONE || seen == ADDRESS_HELD || seen == ADDRESS_BORROWED) {
         return seen;
     }
@@ -94,13 +126,16 @@ bool endpoint_stops_soon(struct cluster *c, uint64_t host)
 
 void endpoint_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
-    (void)c;
     hosts_each(host, hosts) {
         const json_t *reported = host->report.endpoint;
         const char *text = json_str(reported, "text"), *hook = json_str(reported, "hook");
         const char *name = host->name;
         if (host->role != HOST_IMAGE || !json_is_object(reported)) {
             continue;
+        }
+        if (text == NULL && lease_delay_has_gaps(c, host->id)) {
+            text = "reliably, because the renewals of its lease take too long: look for a slow "
+                   "network or an overloaded host";
         }
         if (text != NULL) {
             warning_add(

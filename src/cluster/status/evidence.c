@@ -27,7 +27,8 @@ static const struct host *holder_of(struct cluster *c, const struct hosts *hosts
     if (address == ADDRESS_HELD || address == ADDRESS_BORROWED) {
         return hosts_by_id(hosts, c->o.self);
     }
-    return address == ADDRESS_ELSEWHERE ? hosts_by_id(hosts, lease_holder(c)) : NULL;
+    bool is_known = address == ADDRESS_ELSEWHERE || address == ADDRESS_UNSTEADY;
+    return is_known ? hosts_by_id(hosts, lease_holder(c)) : NULL;
 }
 
 void evidence_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)

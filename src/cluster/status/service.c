@@ -158,6 +158,9 @@ static struct service_answer explain_address(const struct service_facts *f)
     case ADDRESS_UNKNOWN:
         return partly(
             "this host lacks the virtual IP, and cannot tell whether another one serves it");
+    case ADDRESS_UNSTEADY:
+        return partly(
+            "the virtual IP keeps expiring, because the hosts answer each other too slowly");
     case ADDRESS_GONE:
         return no("no working host has the virtual IP");
     case ADDRESS_NONE:

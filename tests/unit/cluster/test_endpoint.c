@@ -301,7 +301,7 @@ static void count_lines(void *arg, enum log_level level, const char *line)
     counts[1] += strstr(line, "set on this host again") != NULL;
 }
 
-static void late_renewals_keep_the_role_and_not_the_address(void **state)
+static void late_renewals_keep_the_address_up_to_a_limit(void **state)
 {
     (void)state;
     unsigned counts[2] = {0};
@@ -310,9 +310,15 @@ static void late_renewals_keep_the_role_and_not_the_address(void **state)
     start();
     holds(1, 3000);
     check(endpoint_on(e) && counts[0] == 0);
+    for (unsigned late_ms = 0; late_ms < LEASE_ANSWER_MS - 50; late_ms += 25) {
+        endpoint_renewed(e, 1, loop_now_ms(loop) - late_ms, false);
+        sim_run_for(sim, LEASE_RENEW_MS);
+        check_int(there(), IPS);
+        check(endpoint_on(e));
+    }
     for (unsigned i = 0; i < 10; i++) {
-        sim_run_for(sim, HOLDING_FRESH_MS);
-        endpoint_renewed(e, 1, loop_now_ms(loop) - HOLDING_FRESH_MS, false);
+        endpoint_renewed(e, 1, loop_now_ms(loop) - LEASE_ANSWER_MS, false);
+        sim_run_for(sim, LEASE_RENEW_MS - 100);
     }
     check_int(there(), 0);
     check(!endpoint_on(e));
@@ -790,7 +796,7 @@ TEST_MAIN(cmocka_unit_test(connections_end_only_when_the_address_is_elsewhere_or
           cmocka_unit_test(a_host_that_gets_the_address_back_reminds_its_own_clients),
           cmocka_unit_test(the_clients_of_other_hosts_are_remembered_through_a_restart),
           cmocka_unit_test(requests_get_a_grace_only_within_the_lease),
-          cmocka_unit_test(late_renewals_keep_the_role_and_not_the_address),
+          cmocka_unit_test(late_renewals_keep_the_address_up_to_a_limit),
           cmocka_unit_test(no_address_outlives_its_lease),
           cmocka_unit_test(a_process_that_stood_still_takes_the_address_off),
           cmocka_unit_test(who_gives_the_role_back_is_told_when_the_address_is_gone),

@@ -83,13 +83,31 @@ static void an_answer_that_took_too_long_does_not_set_it(void **state)
     does(HOLDING_PROBE, 0);
     does(HOLDING_SET, 0);
     uint64_t sent = now + 500;
-    now = sent + HOLDING_FRESH_MS;
+    now = sent + LEASE_ANSWER_MS;
     h.sent_ms = sent;
+    does(HOLDING_PROBE, 0);
     check_int(next(&wait), HOLDING_IDLE);
-    check_int(wait, LEASE_VALID_MS - HOLDING_FRESH_MS);
+    check_int(wait, LEASE_VALID_MS - LEASE_ANSWER_MS);
     now = sent + LEASE_VALID_MS;
     does(HOLDING_DROP, 0);
     check_int(h.address, HOLDING_WITHDRAWN);
+}
+
+static void after_a_late_answer_it_is_asked_for_and_set_twice(void **state)
+{
+    (void)state;
+    uint64_t wait;
+    begin();
+    renewed(1, true);
+    now += 600;
+    does(HOLDING_PROBE, 0); /* although it was handed over */
+    does(HOLDING_SET, 0);
+    check_int(h.kept_ms, now + 1000);
+    check_int(next(&wait), HOLDING_IDLE);
+    now += wait;
+    does(HOLDING_SET, 0);
+    check_int(h.kept_ms, h.sent_ms + LEASE_VALID_MS);
+    check_int(next(NULL), HOLDING_IDLE);
 }
 
 static void it_is_dropped_at_once_when_it_is_given_back(void **state)
@@ -462,7 +480,10 @@ static void any_order_of_calls_takes_only_allowed_transitions_and_all_of_them(vo
             note_transition(&right, before.right, h.right);
             note_transition(&clearance, before.clearance, h.clearance);
             if (before.job == HOLDING_IDLE && h.job == HOLDING_SET) {
-                check(holding_held(&h, now) && now < h.sent_ms + HOLDING_FRESH_MS);
+                check(holding_held(&h, now));
+                check(now + holding_life_s(h.sent_ms, now) * UINT64_C(1000) < h.sent_ms + 2500);
+                check(now < h.sent_ms + HOLDING_FRESH_MS ||
+                      (h.right == HOLDING_LEASE && h.clearance == HOLDING_CLEARED));
                 check(h.clearance == HOLDING_CLEARED || h.handed_over ||
                       holding_may_be_set(&before));
             }
@@ -483,6 +504,7 @@ TEST_MAIN(cmocka_unit_test(any_order_of_calls_takes_only_allowed_transitions_and
           cmocka_unit_test(a_host_without_the_role_only_looks),
           cmocka_unit_test(the_address_is_asked_for_then_set_with_each_renewal),
           cmocka_unit_test(an_answer_that_took_too_long_does_not_set_it),
+          cmocka_unit_test(after_a_late_answer_it_is_asked_for_and_set_twice),
           cmocka_unit_test(it_is_dropped_at_once_when_it_is_given_back),
           cmocka_unit_test(an_address_that_was_handed_over_is_set_at_once_and_asked_for_later),
           cmocka_unit_test(without_a_link_the_address_goes_and_comes_back),

@@ -3,9 +3,11 @@
 #include "../meta/fixture.h"
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/leading.h"
+#include "cluster/lease_delay.h"
 #include "cluster/lease_private.h"
 #include "cluster/members/duplicate_process.h"
 #include "cluster/members/pair.h"
+#include "cluster/moves.h"
 #include "cluster/probes/data_path.h"
 #include "cluster/probes/hearing.h"
 #include "cluster/probes/mute_partner.h"
@@ -266,8 +268,31 @@ void endpoint_put_address(struct cluster *cluster, json_t *record, const struct 
 
 void consensus_status(struct consensus *consensus, struct consensus_status *out)
 {
-    (void)consensus, (void)out;
-    fail_msg("all hosts can commit, so nobody counts the voters");
+    (void)consensus;
+    out->member_count = 0; /* so nobody is pinged */
+}
+
+size_t health_count(struct cluster *cluster)
+{
+    (void)cluster;
+    return 0;
+}
+
+struct host_seen *health_at(struct cluster *cluster, size_t index)
+{
+    return health_seen(cluster, index);
+}
+
+uint64_t moves_next_holder(struct cluster *cluster, const struct hosts *records, uint64_t holder)
+{
+    (void)cluster, (void)records, (void)holder;
+    return 0;
+}
+
+const char *moves_objection(struct cluster *cluster, const struct hosts *records, uint64_t host)
+{
+    (void)cluster, (void)records, (void)host;
+    return NULL;
 }
 
 bool endpoint_unfit(struct cluster *cluster, uint64_t host)
@@ -435,6 +460,33 @@ static void a_flapping_holder_is_renewed_only_if_no_other_host_can_serve(void **
     store_close(&s);
 }
 
+static void renewal_takes(uint64_t ms)
+{
+    lease_renew(&c);
+    now_ms += ms;
+    answer_call(0);
+}
+
+static void only_a_series_of_gaps_counts_against_the_holder(void **state)
+{
+    (void)state;
+    open_cluster(SELF, OTHER);
+    for (unsigned i = 0; i < 100; i++) {
+        now_ms += i % 10 == 0 ? 3000 : 0; /* a stall now and then */
+        renewal_takes(LEASE_RENEW_MS);
+        check(!lease_delay_has_gaps(&c, SELF));
+    }
+    for (unsigned i = 0; i < 6; i++) {
+        renewal_takes(LEASE_ANSWER_MS);
+    }
+    check(lease_delay_has_gaps(&c, SELF));
+    for (unsigned i = 0; i < 12; i++) {
+        renewal_takes(LEASE_RENEW_MS);
+    }
+    check(!lease_delay_has_gaps(&c, SELF));
+    store_close(&s);
+}
+
 static void a_lease_ends_with_its_epoch(void **state)
 {
     (void)state;
@@ -597,7 +649,8 @@ static void without_a_grant_there_is_nothing_to_show_or_to_renew(void **state)
     (void)state;
     store_open(&s);
     add_hosts(&s, 2);
-    c = (struct cluster){.o = {.loop = &loop, .meta = s.m, .self = SELF}, .leader = true};
+    c = (struct cluster){
+        .o = {.loop = &loop, .meta = s.m, .self = SELF}, .leader = true, .lease = &lease};
     struct cluster_op *op = calloc(1, sizeof(*op));
     *op = (struct cluster_op){.c = &c, .args = json_object(), .from = SELF};
     lease_op_show(op);
@@ -619,6 +672,7 @@ int main(void)
         cmocka_unit_test(a_renewal_does_not_wait_for_the_answer_of_a_former_leader),
         cmocka_unit_test(a_renewal_waits_for_the_store_only_if_a_grant_may_be_unapplied),
         cmocka_unit_test(a_flapping_holder_is_renewed_only_if_no_other_host_can_serve),
+        cmocka_unit_test(only_a_series_of_gaps_counts_against_the_holder),
         cmocka_unit_test(a_lease_ends_with_its_epoch),
         cmocka_unit_test(a_leader_answers_only_what_a_majority_confirmed),
         cmocka_unit_test(a_leader_grants_only_what_surely_ended),

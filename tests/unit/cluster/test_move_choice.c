@@ -1,6 +1,8 @@
 /* Which voluntary move the leader chooses, and when. */
 #include "cluster/move_choice.h"
 
+#include <stdlib.h>
+
 #include "tessera/base/assert.h"
 #include "test.h"
 
@@ -122,6 +124,50 @@ static void each_move_helps_and_none_is_undone(void **state)
 {
     (void)state;
     each_cluster(moves_help_and_end);
+}
+
+static void is_foreseen_and_ends(void)
+{
+    for (size_t i = 0; i < view.count; i++) {
+        static unsigned seed = 1;
+        hosts[i].delay = (enum move_delay)(rand_r(&seed) % 3);
+    }
+    view.keeps_lead = true;
+    (void)round_after(ROUND_MS);
+    view.now_ms += 20000;
+    view.proven_ms = view.now_ms; /* or a rule that needs no trial would come first */
+    struct move_choice foreseen = move_choice_after(&view, view.holder), choice = round_after(0);
+    check_int(foreseen.step, choice.step);
+    check_int(foreseen.to, choice.to);
+    check((foreseen.why != NULL) == (choice.step == CHOICE_ADDRESS));
+    view.keeps_lead = false;
+    for (unsigned moves = 0; (choice = in_the_end()).to != 0; moves++) {
+        check(moves < 3);
+        *(choice.step == CHOICE_ADDRESS ? &view.holder : &view.leader) = choice.to;
+    }
+}
+
+static void an_operator_is_refused_exactly_the_moves_that_would_be_undone(void **state)
+{
+    (void)state;
+    each_cluster(is_foreseen_and_ends);
+}
+
+static void a_delayed_host_gives_the_lead_away_long_before_the_address(void **state)
+{
+    (void)state;
+    begin(3, 1);
+    hosts[0].delay = DELAY_TOO_LONG_TO_HOLD;
+    hosts[0].transfers = true;
+    hosts[1].delay = DELAY_TOO_LONG_TO_LEAD;
+    check_int(moves_after(), 8000);
+    check_int(round_after(0).rule, RULE_LEADER_DELAYED);
+    check_int(round_after(0).to, 3);
+    view.leader = 3;
+    memory = (struct move_memory){0};
+    check_int(moves_after(), 40000);
+    view.holder = 2;
+    check_int(moves_after(), -1);
 }
 
 static void nothing_moves_out_of_turn(void)
@@ -451,6 +497,8 @@ TEST_MAIN(
     cmocka_unit_test(a_leader_that_leaves_prefers_the_fitter_voter),
     cmocka_unit_test(transfers_get_what_a_fault_with_keystone_leaves_of_its_limit),
 
+    cmocka_unit_test(an_operator_is_refused_exactly_the_moves_that_would_be_undone),
+    cmocka_unit_test(a_delayed_host_gives_the_lead_away_long_before_the_address),
     cmocka_unit_test(each_move_helps_and_none_is_undone),
     cmocka_unit_test(a_move_needs_a_commit_and_waits_for_the_one_before),
     cmocka_unit_test(the_order_of_the_hosts_changes_nothing),

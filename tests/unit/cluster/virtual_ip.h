@@ -97,7 +97,7 @@ static inline int kernel_set(struct virtual_ip_net *net, const struct network *i
 {
     (void)net;
     check_int(place->index, 7);
-    check_int(seconds, 2);
+    check(seconds == 1 || seconds == 2);
     kernel.sets++;
     int rv = answers(ip, kernel.set_status, err);
     if (rv == 0) {

@@ -24,7 +24,7 @@ struct host {
     uint64_t id;
     unsigned slot;
     uint64_t life; /* counts restarts; messages for an earlier life are dropped */
-    uint64_t sent;
+    uint64_t sent, delay_ms;
     bool there, down;
     bool deaf;         /* it makes calls, but nothing listens at its port */
     uint32_t protocol; /* only hosts with the same one can connect */
@@ -179,6 +179,7 @@ static enum fate fate_of(struct host *from, struct host *to, enum kind kind, siz
     }
     uint64_t spread = peers->delay_max_ms - peers->delay_min_ms;
     *delay_ms = peers->delay_min_ms + (spread ? chance[1] % (spread + 1) : 0);
+    *delay_ms += from != to ? from->delay_ms + to->delay_ms : 0;
     pthread_mutex_unlock(&peers->mutex);
     return fate;
 }
@@ -652,6 +653,15 @@ void sim_peers_delay(struct sim_peers *peers, uint64_t min_ms, uint64_t max_ms)
     pthread_mutex_lock(&peers->mutex);
     peers->delay_min_ms = min_ms;
     peers->delay_max_ms = max_ms;
+    pthread_mutex_unlock(&peers->mutex);
+}
+
+void sim_peers_delay_host(struct sim_peers *peers, uint64_t host_id, uint64_t ms)
+{
+    pthread_mutex_lock(&peers->mutex);
+    struct host *host = host_find(peers, host_id);
+    tsr_assert(host);
+    host->delay_ms = ms;
     pthread_mutex_unlock(&peers->mutex);
 }
 

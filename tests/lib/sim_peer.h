@@ -28,6 +28,8 @@ struct peer_net *sim_peers_net(struct sim_peers *peers, uint64_t host_id);
 
 /* How long each message takes, evenly distributed. Default 0. */
 void sim_peers_delay(struct sim_peers *peers, uint64_t min_ms, uint64_t max_ms);
+/* Messages between this host and others take @ms longer. */
+void sim_peers_delay_host(struct sim_peers *peers, uint64_t host_id, uint64_t ms);
 /* How many of 1000 messages (requests and replies) are lost. */
 void sim_peers_loss(struct sim_peers *peers, unsigned per_mille);
 /* Image data passes each direction between two hosts at this rate, one message after the other.

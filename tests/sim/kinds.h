@@ -119,6 +119,7 @@ static inline bool fault_is_blind_spot(unsigned fault)
     X(images_full, 2)    /* all disks of a host's images */                              \
     X(images_away, 2)    /* they are not mounted */                                      \
     X(images_fail, 2)    /* each call on them fails */                                   \
+    X(delay, 6)          /* on its link to the others; only with a virtual IP */         \
     X(only_voter, 8)     /* of two hosts dies, while the other one is in maintenance */  \
     X(shortage, 60)      /* small hosts have hardly any room; only with unequal hosts */
 enum sim_lasting {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "delays.h"
 #include "fault.h"
 #include "promise.h"
 #include "strikes.h"
@@ -120,8 +121,10 @@ static bool is_possible(const struct world *w, enum sim_lasting fault)
     if (fault == LASTING_link_down || fault == LASTING_vlan_lost) {
         return w->two_networks;
     }
-    return fault == LASTING_shortage ? w->reserve_bytes != 0
-                                     : fault != LASTING_api_port || address_in_use(w);
+    if (fault == LASTING_api_port || fault == LASTING_delay) {
+        return address_in_use(w);
+    }
+    return fault != LASTING_shortage || w->reserve_bytes != 0;
 }
 
 static enum sim_lasting choose_fault(struct world *w)
@@ -222,6 +225,8 @@ void lasting_run(struct world *w)
         check_shortage(w);
         (void)check_status_agrees(w);
         check_approved_stop(w, NULL);
+    } else if (fault == LASTING_delay) {
+        delays_strike_and_check(h);
     } else {
         strike_and_check(h, fault);
     }

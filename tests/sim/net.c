@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "delays.h"
 #include "tessera/base/digest.h"
 #include "tessera/consensus.h"
 #include "world.h"
@@ -184,8 +185,8 @@ static void net_send(struct consensus_net *net, uint64_t to_id, const char *addr
     }
     struct packet *p = packet_new(w, from->n, to, data, size);
     uint64_t now = sim_now_ns(w->sim) / 1000;
-    uint64_t at = sent_us(w, from->n, to, size) + w->delay_min_us +
-                  world_below(w, w->delay_max_us - w->delay_min_us + 1);
+    uint64_t at = sent_us(w, from->n, to, size) + delays_between(from->n, to) * 1000 +
+                  w->delay_min_us + world_below(w, w->delay_max_us - w->delay_min_us + 1);
     /* The clock has nanoseconds, so two messages that are due in the same microsecond can change
      * places. On a thin link, a heartbeat would often overtake the append that it waits behind. */
     uint64_t soonest = w->arrives_us[from->n][to] + (w->log_bytes_per_ms != 0 ? 1 : 0);

@@ -1,7 +1,8 @@
 /* One row of the outage table. Every second a new client tries to log in, to download and to upload
  * at the virtual IP. The longest time without a success must be within the manual's limit. A slow
  * download and a slow upload run through the fault, and the manual says which of them must finish.
- * In the end the status must agree with what clients get. */
+ * After the promised time no request may be refused or get an outdated answer, and the status must
+ * agree with what clients get. */
 #include "outage.h"
 
 #include <stdio.h>
@@ -21,6 +22,7 @@ enum {
     STEADY_MS = 5000, /* a column works again if it had three successes in this time */
     TRY_EVERY_MS = 1000,
     TRIES_AT_ONCE = 3,
+    STRICT_ROUNDS = 5,
     HOOK_DOWNLOAD_MS = 25000, /* it outlasts the hook, and ends in time for the takeover */
     COLUMNS = VISIT_UPLOAD + 1,
     STORIES_MAX = 400,
@@ -203,6 +205,54 @@ static void strike_and_watch(struct watch *watch, struct sim_host *victim)
     watch->over = true;
 }
 
+/* --- after the promised time ---------------------------------------------------------------- */
+
+/* The holder always knows its own changes, so this image is uploaded at another host. */
+static void check_answer_is_current(struct world *w, const struct sim_host *victim)
+{
+    for (struct sim_host *h = w->hosts + 1; h <= w->hosts + w->host_count; h++) {
+        if (h == victim || h == address_reached(w) || h->witness || !host_runs(h)) {
+            continue;
+        }
+        struct visit *upload = visit_start(w, h, VISIT_UPLOAD, NULL);
+        if (!visit_await(w, upload)) {
+            continue; /* the manual promises only the virtual IP */
+        }
+        struct visit *v = visit_start(w, NULL, VISIT_DOWNLOAD, upload->image);
+        if (!visit_await(w, v)) {
+            world_fail(w,
+                       "the answer about an upload that host %u has acknowledged is outdated: %s",
+                       h->n, v->why);
+        }
+    }
+}
+
+/* A success now and then keeps the waits short, but Nova repeats no request. The longest limit of
+ * the row counts, because a move or a takeover for the sake of uploads also interrupts reads. */
+static void check_nothing_fails(const struct watch *watch, const struct sim_host *victim)
+{
+    struct world *w = watch->w;
+    bool has_passed = watch->s->outage->kind == OUTAGE_EVENT;
+    for (const struct column *c = watch->columns; c < watch->columns + COLUMNS; c++) {
+        uint64_t due_ms = watch->began_ms + c->limit_ms;
+        world_for(w, due_ms > world_ms(w) ? due_ms - world_ms(w) : 0);
+    }
+    for (unsigned round = 0; round < STRICT_ROUNDS; round++) {
+        for (enum visit_kind kind = 0; kind <= VISIT_UPLOAD; kind++) {
+            bool promised = has_passed || watch->columns[kind].limit_ms != 0;
+            struct visit *v = promised ? visit_start(w, NULL, kind, watch->image) : NULL;
+            if (v != NULL && !visit_await(w, v)) {
+                world_fail(w, "a new %s fails after the time that guarantees.md promises: %s",
+                           column_names[kind], v->why);
+            }
+        }
+        world_for(w, TRY_EVERY_MS);
+    }
+    if (has_passed || watch->columns[VISIT_UPLOAD].limit_ms != 0) {
+        check_answer_is_current(w, victim);
+    }
+}
+
 /* --- the story ------------------------------------------------------------------------------ */
 
 static bool is_whole(struct world *w)
@@ -252,6 +302,7 @@ static void check_afterwards(struct watch *watch, struct sim_host *victim)
         story_expect(w, world_wait(w, upload_works, TRY_EVERY_MS, STEP_MS / 2));
         story_expect(w, address_reached(w) == &w->hosts[1] && pair_fence_calls(w) == 0);
     }
+    check_nothing_fails(watch, victim);
     (void)check_status_agrees(w);
     if (uploads->limit_ms != 0) {
         story_expect(w, visit_await(w, visit_start(w, NULL, VISIT_DOWNLOAD, uploads->image)));

@@ -1,6 +1,7 @@
 /* What happens in each row of the outage table. */
 #include <string.h>
 
+#include "delays.h"
 #include "fault.h"
 #include "guarantees.h"
 #include "outage.h"
@@ -166,6 +167,11 @@ static void live_migration(struct sim_host *h)
     cut_peers(h, h->vlan_lost = true);
     world_for(h->w, 3000);
     cut_peers(h, h->vlan_lost = false);
+}
+
+static void slow_network(struct sim_host *h)
+{
+    delays_grow(h->w, NULL, 300);
 }
 
 static void backup_on_san(struct sim_host *h)
@@ -394,6 +400,8 @@ const struct outage outages[] = {
           "Two hosts have lost each other, and the link with the virtual IP flaps."),
     EVENT(live_migration, OUTAGE_ALL, OUTAGE_EITHER,
           "A host stalls for three seconds, as in a live migration."),
+    EVENT(slow_network, OUTAGE_ALL, OUTAGE_EITHER,
+          "Round trips between the hosts take 0.3 seconds."),
     EVENT(backup_on_san, OUTAGE_ALL, OUTAGE_EITHER,
           "A backup freezes a host's disk for six seconds."),
     EVENT(paused_san, OUTAGE_ALL, OUTAGE_HOLDER, "The disks of all hosts stall for 30 seconds."),

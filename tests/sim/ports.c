@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "delays.h"
 #include "strikes.h"
 #include "tessera/cluster/probes.h"
 #include "tessera/host/meet.h"
@@ -88,7 +89,9 @@ static void attempt_knocks(struct timer *timer)
     struct attempt *a = container_of(timer, struct attempt, timer);
     enum port_answer answer = a->to != NULL ? knock(a->from, a->to, a->port) : PORT_SILENT;
     uint64_t left_ms = a->resent ? TIMEOUT_MS - RESEND_MS : TIMEOUT_MS;
-    uint64_t takes_ms = answer == PORT_SILENT ? UINT64_MAX : round_trip_ms(a->from->w);
+    uint64_t takes_ms = answer == PORT_SILENT
+                            ? UINT64_MAX
+                            : round_trip_ms(a->from->w) + 2 * delays_between(a->from->n, a->to->n);
     if (answer == PORT_SILENT && !a->resent) {
         a->resent = true;
         timer_start(timer, RESEND_MS);

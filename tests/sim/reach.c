@@ -1,6 +1,7 @@
 /* When each host really ran and could be reached, whatever the leader believed. */
 #include <string.h>
 
+#include "delays.h"
 #include "world.h"
 
 enum {
@@ -17,9 +18,9 @@ void reach_note(struct world *w)
         bool runs = host_runs(h) && !h->leaving && h->paused_until_ms <= w->last_check_ms;
         bool heard = runs && w->delay_max_us < SLOW_US;
         for (unsigned b = 1; b <= w->host_count; b++) {
-            if (a != b &&
-                (w->cut[a][b] || w->cut[b][a] || w->loss_per_mille > 0 || w->size_max[a] != 0 ||
-                 w->size_max[b] != 0 || net_blocked(w, a, b) || pair_apart(w, a, b))) {
+            if (a != b && (w->cut[a][b] || w->cut[b][a] || w->loss_per_mille > 0 ||
+                           w->size_max[a] != 0 || w->size_max[b] != 0 || net_blocked(w, a, b) ||
+                           pair_apart(w, a, b) || delays_between(a, b) * 1000 >= SLOW_US)) {
                 w->cut_ms[a][b] = now;
                 heard = false;
             }

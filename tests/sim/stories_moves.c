@@ -1,6 +1,7 @@
 /* Stories for the rules of cluster/move_choice.c that no row of the outage table fires. Each gives
  * a host the flaw, and expects the duty to leave it. */
 #include "cluster/members/pair.h"
+#include "delays.h"
 #include "fault.h"
 #include "meta/view.h"
 #include "story.h"
@@ -33,6 +34,8 @@ static void flag_holder(struct world *w, const char *method, const char *flag)
     flawed = address_reached(w);
     story_order(flawed, method, json_pack("{s:s,s:b}", "host", flawed->name, flag, 1));
     story_expect(w, world_wait(w, another_holds, LOOK_MS, MOVE_MS));
+    int back = story_ask(flawed, "endpoint.move", json_pack("{s:s}", "host", flawed->name));
+    story_expect(w, back == TSR_ECONFLICT); /* the leader would undo it */
 }
 
 static void holder_in_maintenance(struct world *w)
@@ -178,5 +181,5 @@ const struct story *story_of_move(size_t at)
         MOVE(slow_leader, .hosts = 3),
         MOVE(witness_leads, .hosts = 3, .prepare = add_witness),
     };
-    return at < array_len(stories) ? &stories[at] : NULL;
+    return at < array_len(stories) ? &stories[at] : story_of_delay(at - array_len(stories));
 }

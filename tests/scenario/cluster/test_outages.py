@@ -26,8 +26,8 @@ from lib.outage_half_broken import (address_changed, check_is_demoted, check_is_
                                     haproxy_consensus_port, haproxy_data_port, keystone_is_down, keystone_route_lost, good_host_maintained,
                                     own_api_port_both_ways, own_ports_both_ways, reboot_into_firewall, strict_copies, virtual_ip_dropped,
                                     virtual_ip_for_clients)
-from lib.outage_lab import (COLUMNS, Lab, check_promised, check_status, check_transfers, crash, download, hang, login, longest_waits, put, reads, snapshot,
-                            promised_wait, start_transfers, table_of, works)
+from lib.outage_lab import (COLUMNS, Lab, check_nothing_fails, check_promised, check_status, check_transfers, crash, download, hang, login, longest_waits, put, reads,
+                            snapshot, promised_wait, start_transfers, table_of, works)
 from lib.vip_watch import Watch
 
 LONG_ONLY = True  # in CI, the simulator tells the same table as stories
@@ -161,6 +161,7 @@ def strike(lab, fault):
     cell = table_of(corner)[{**FAULTS, **HIDDEN_FAULTS}[fault]][column]
     start_transfers(lab, {"both may fail": "none", "downloads finish": "download", "both finish": "both"}[cell])
     fault(lab)
+    lab.struck = time.monotonic()
     if lab.layout == "hook" and lab.must_survive == ("download",):  # it outlasts the hook, and ends in time for the takeover
         ending = threading.Timer(25, lab.transfers["download"].hurry.set)
         ending.daemon = True
@@ -200,6 +201,7 @@ def fault_row(lab, results, fault):
     check_cells(lab, results, limits, waits)
     check_transfers(lab, results)
     check_status(lab, results, {"address": ["yes"], **{COLUMNS[column]: ["yes" if wait else "no"] for column, wait in waits.items()}})
+    check_nothing_fails(lab, results, limits)
     if fault is cut_from_hosts and lab.count > 2:
         check_cache_keeps_away(lab, results)
     results.equal("each acknowledged upload can be read", [image for image, digest in list(lab.images) if not reads(lab, image, digest)], [])
@@ -421,6 +423,7 @@ def hidden_fault_row(lab, results, fault):
         check_fencing(lab, results)
     else:
         check_status_agrees(lab, results)
+        check_nothing_fails(lab, results, limits)
         check_cause_is_named(lab, results, fault)
 
 
@@ -565,7 +568,7 @@ ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("hold
         *itertools.product(LAYOUTS, (fault.__name__ for fault in HIDDEN_FAULTS if fault not in SHUT_IN), ("holder", "other")),
         *itertools.product(("witness", "three"), (fault.__name__ for fault in SHUT_IN), ("holder", "other")),
         *itertools.product(["two"], (fault.__name__ for fault in SECOND_FAULTS), ("holder", "other")),
-        *itertools.product(LAYOUTS, ("links_blink", "live_migration", "backup_on_san"), ("holder", "other")),
+        *itertools.product(LAYOUTS, ("links_blink", "live_migration", "slow_network", "backup_on_san"), ("holder", "other")),
         *itertools.product(LAYOUTS, ("paused_san", "slow_san", "holder_on_busy_san", "clients_switch_reboots", "busy_image_disk", "first_name_server_down"), ["holder"]),
         *itertools.product(("two", "hook"), ("one_corrected_clock", "suspended_clock"), ["holder"]),
         *itertools.product(["two"], ["haproxy_before_survivor"], ("holder", "other")),

@@ -22,7 +22,7 @@ class Lab(vip_transfers.LargeImage, pair_lab.Lab):
         self.layout, self.fault, self.victim = layout, fault, "host1" if victim == "holder" else "host2"
         self.witnesses = ["host3"] if layout == "witness" else []
         self.started, self.images = contextlib.ExitStack(), []
-        self.system_disk = self.image_disk = self.cache = self.keystone = self.proxy = self.context = None
+        self.system_disk = self.image_disk = self.cache = self.keystone = self.proxy = self.context = self.struck = None
         self.storm, self.name_servers = [], []
         self.shared_disks, self.transfers, self.must_survive = {}, {}, ()
 
@@ -272,3 +272,25 @@ def check_promised(results, limits, waits):
     for column, wait in waits.items():
         if limits[column]:
             results.timely(f"a {column.__name__} works within {limits[column]} s", wait and wait <= limits[column], str(wait), right=wait)
+
+
+def outdated_answers(lab):
+    """The hosts whose acknowledged change is missing at the virtual IP right afterwards."""
+    def create(name):
+        with lib.Client(lab, name) as client:
+            return client.create("news", timeout=TRY_SECONDS).json()["id"]
+
+    def is_shown(image):
+        with lab.client() as client:
+            return client.call("GET", f"/v2/images/{image}", timeout=TRY_SECONDS).status == 200
+
+    return [name for name in lab.names() if name != lab.victim and (image := works(create, name)) and not works(is_shown, image)]
+
+
+def check_nothing_fails(lab, results, limits):
+    """A success now and then keeps the waits short, but Nova repeats no request."""
+    promised = [column for column in COLUMNS if limits[column]]
+    time.sleep(max(0, lab.struck + max(limit or 0 for limit in limits.values()) - time.monotonic()))
+    results.equal("after the promised time, no request is refused", [column.__name__ for column in promised * 5 if not works(column, lab)], [])
+    if put in promised:
+        results.equal("and no answer is outdated", outdated_answers(lab), [])

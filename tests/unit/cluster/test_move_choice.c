@@ -141,9 +141,13 @@ static void is_foreseen_and_ends(void)
     check_int(foreseen.to, choice.to);
     check((foreseen.why != NULL) == (choice.step == CHOICE_ADDRESS));
     view.keeps_lead = false;
-    for (unsigned moves = 0; (choice = in_the_end()).to != 0; moves++) {
-        check(moves < 3);
-        *(choice.step == CHOICE_ADDRESS ? &view.holder : &view.leader) = choice.to;
+    bool has_left[2][HOSTS + 1] = {{false}}; /* the leadership, and the address */
+    while ((choice = in_the_end()).to != 0) {
+        bool address = choice.step == CHOICE_ADDRESS;
+        uint64_t *role = address ? &view.holder : &view.leader;
+        has_left[address][*role] = true;
+        check(!has_left[address][choice.to]);
+        *role = choice.to;
     }
 }
 

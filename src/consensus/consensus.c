@@ -227,11 +227,6 @@ static void host_raft_timer(struct timer *timer)
     }
 }
 
-bool host_leaderless(struct consensus *c)
-{
-    return core_leader(c->core) == 0 && host_now(c) - c->leader_ms >= LEADERLESS_MS;
-}
-
 static void host_tick(struct timer *timer)
 {
     struct consensus *c = container_of(timer, struct consensus, tick_timer);
@@ -239,9 +234,7 @@ static void host_tick(struct timer *timer)
         return;
     }
     timer_start(&c->tick_timer, TICK_MS);
-    if (core_leader(c->core) != 0) {
-        c->leader_ms = host_now(c);
-    }
+    patience_tick(c);
     disk_full_tick(c);
     submit_tick(c);
     snapshot_send_tick(c);
@@ -320,7 +313,7 @@ int consensus_start(struct consensus *c)
         return rv;
     }
     c->started = true;
-    c->leader_ms = host_now(c);
+    patience_start(c);
     disk_full_log(c, disklog_spare(c->log)); /* opening has tried to make one */
     timer_start(&c->tick_timer, TICK_MS);
     host_pump_later(c);
@@ -481,6 +474,7 @@ void consensus_disconnected(struct consensus *c, uint64_t from)
 void consensus_peer_ended(struct consensus *c, uint64_t id)
 {
     if (!c->closing && !c->fatal && c->started) {
+        contact_note_end(c, id);
         core_leader_ended(c->core, host_now(c), id);
         host_pump(c);
     }

@@ -6,7 +6,7 @@
 #include "consensus/host.h"
 #include "tessera/base/raft_id.h"
 
-void contact_note(struct consensus *c, uint64_t from, const struct message *m)
+static struct contact *find_or_add(struct consensus *c, uint64_t from)
 {
     struct contact *chosen = &c->contacts[0];
     for (size_t i = 1; i < MEMBERS_MAX && chosen->member != from; i++) {
@@ -18,7 +18,19 @@ void contact_note(struct consensus *c, uint64_t from, const struct message *m)
     if (chosen->member != from) {
         *chosen = (struct contact){.member = from};
     }
+    return chosen;
+}
+
+void contact_note_end(struct consensus *c, uint64_t member)
+{
+    find_or_add(c, member)->ended = true;
+}
+
+void contact_note(struct consensus *c, uint64_t from, const struct message *m)
+{
+    struct contact *chosen = find_or_add(c, from);
     chosen->heard_ms = host_now(c);
+    chosen->ended = false;
     if (m->kind == MESSAGE_APPEND_RESULT || m->kind == MESSAGE_CONFIRM_REPLY ||
         m->kind == MESSAGE_SNAP_ACK) {
         chosen->answered_ms = chosen->heard_ms;
@@ -40,7 +52,19 @@ static const struct contact *contact_of(const struct consensus *c, uint64_t memb
 bool consensus_hears(struct consensus *c, uint64_t member, uint64_t within_ms)
 {
     const struct contact *contact = contact_of(c, member);
-    return contact != NULL && host_now(c) - contact->heard_ms < within_ms;
+    return contact != NULL && contact->heard_ms != 0 && host_now(c) - contact->heard_ms < within_ms;
+}
+
+bool consensus_has_ended(struct consensus *c, uint64_t host)
+{
+    const struct conf *conf = core_conf(c->core);
+    for (unsigned i = 0; i < conf->count; i++) {
+        if (raft_id_host(conf->members[i].id) == host) {
+            const struct contact *contact = contact_of(c, conf->members[i].id);
+            return contact != NULL && contact->ended;
+        }
+    }
+    return false;
 }
 
 static uint64_t unanswered_ms(struct consensus *c, uint64_t member)

@@ -6,6 +6,7 @@
  *   applier.c           the state machine
  *   submit.c propose.c  commands of this host; a leader's batches
  *   read_index.c        linearizable reads
+ *   patience.c          how long requests wait
  *   member.c            membership, transfer of leadership
  *   snapshot.c          the snapshot marker, cutting the log
  *   snapshot_send.c     sends the whole state to a follower
@@ -46,6 +47,10 @@ enum {
     READS_MAX = 10000,
     RESEND_MS = 1000,
     LEADERLESS_MS = 4000, /* after this time without a leader, requests do not wait for one */
+    STALL_MAX_MS = 12000, /* a host or a disk that stands still for longer counts as broken */
+    CATCH_UP_MS = 8000,   /* how long a read waits for slow disks and links */
+    CHANGE_TIMEOUT_MS = 10000,
+    CHANGE_PATIENCE_MS = 50000, /* in total, while there is progress */
     STREAMS_MAX = 8,
     STREAM_WINDOW = 1024 * 1024,
     TRAILING_BYTES = 16 * 1024 * 1024,
@@ -108,7 +113,10 @@ struct reads {
     struct list waiting; /* the index is known, but not applied yet */
     struct list failed;
     unsigned count;
-    uint64_t lacked; /* the highest index for which a read has waited in vain */
+    uint64_t lacked;   /* the highest index for which a read has waited in vain */
+    bool unanswered;   /* a read has got no index in CATCH_UP_MS, and none has got one since */
+    uint64_t applied;  /* at the last tick */
+    uint64_t moved_ms; /* when that last grew, or no read lacked anything (patience_now) */
     /* the question to the leader */
     uint64_t ask_seq, ask_to, ask_ms; /* ask_to 0: there is no open question */
     /* while leading: one round */
@@ -122,6 +130,16 @@ struct reads {
         bool in_round;
     } asks[MEMBERS_MAX];
     unsigned ask_count;
+};
+
+/* patience.c */
+struct patience {
+    uint64_t tick_ms;
+    uint64_t interrupted_ms; /* when this host last had no leader, or woke from a pause */
+    uint64_t paused_ms;      /* the sum of all pauses */
+    /* These two are times of patience_now. */
+    uint64_t progress_ms; /* the last sign of a quorum, or of work towards one */
+    uint64_t hope_ms;     /* when a leader was last known, or such work went on */
 };
 
 /* member.c */
@@ -251,7 +269,9 @@ struct contact {
     uint64_t member, heard_ms;
     uint64_t answered_ms,
         appended_ms; /* its last answer to this leader; its last append. 0: none */
+    bool ended;      /* since it was last heard, its port has refused a connection */
 };
+void contact_note_end(struct consensus *c, uint64_t member);
 void contact_note(struct consensus *c, uint64_t from, const struct message *m);
 /* The voter that should lead next; 0: libraft may choose. */
 uint64_t contact_successor(struct consensus *c);
@@ -298,7 +318,7 @@ struct consensus {
     struct rollback rollback;
     struct apart apart;
     uint64_t ticks;
-    uint64_t leader_ms; /* when a leader was last known, or when this host opened */
+    struct patience patience;
     struct contact contacts[MEMBERS_MAX];
 };
 
@@ -307,8 +327,6 @@ int host_open_disk(struct consensus *c, struct err *err);
 
 /* consensus.c */
 uint64_t host_now(struct consensus *c);
-/* No leader has been known for long, so a majority is missing, and waiting helps nobody. */
-bool host_leaderless(struct consensus *c);
 void host_stop(struct consensus *c, int code); /* host_fatal without a report */
 void host_fatal(struct consensus *c, int code, const char *reason);
 /* Checks the core's result. False: the error is final. */
@@ -321,6 +339,15 @@ void job_start(struct consensus *c, struct job *job, struct pool *pool,
 /* Like a crash: frees all memory, writes nothing and calls nobody. No job may be running. For the
  * simulator. */
 void consensus_abandon(struct consensus *c);
+
+/* patience.c */
+void patience_start(struct consensus *c);
+void patience_tick(struct consensus *c);
+uint64_t patience_now(struct consensus *c); /* a clock that stands while this process is paused */
+/* Whether this host has lately had no leader or was paused, or now waits for its own disk. */
+bool patience_was_held_up(struct consensus *c, uint64_t within_ms);
+/* No leader has been known for long, so a majority is missing, and waiting helps nobody. */
+bool patience_is_over(struct consensus *c, bool for_change);
 
 /* disk_full.c */
 bool disk_full_now(const struct consensus *c);

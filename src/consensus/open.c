@@ -9,8 +9,9 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/log.h"
 
-/* the first segment holds little; others have the usual size */
-enum { BOOTSTRAP_SEGMENT = 64 * 1024 };
+/* The first segment is as small as can be. A second one of the usual size costs several syncs, and
+ * so is made while the cluster forms, before clients would wait for it. */
+enum { BOOTSTRAP_SEGMENT = 8 * 1024 };
 
 static void core_send(void *arg, uint64_t to, const struct message *m)
 {

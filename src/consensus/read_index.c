@@ -8,15 +8,22 @@
  * There is one round at a time, and reads that arrive meanwhile join the next one. A host that does
  * not lead has one open question to the leader, and later reads join the next question. Each tick
  * sends lost messages again, and after any change of leader everything starts over. No clock is
- * involved. */
+ * involved.
+ *
+ * The caller of a read that fails may give its client outdated data. So a read's timeout counts
+ * only silence (patience.c). While there is progress, it waits up to CATCH_UP_MS for the index, and
+ * as long again until that is applied. If nothing at all comes of such waits, the link or the disk
+ * is broken rather than slow, and reads get only their own timeout until it works again. */
 #include <string.h>
 
 #include "consensus/host.h"
 
 struct read_private {
     struct list link;
-    struct consensus *c;
-    uint64_t deadline_ms, index;
+    uint64_t began_ms; /* a time of patience_now, like the next */
+    uint64_t
+        step_ms; /* since when it waits for the leader's answer, or for the index to be applied */
+    uint64_t index;
     int status;
 };
 _Static_assert(sizeof(struct read_private) <= sizeof(((struct consensus_read *)0)->state),
@@ -40,14 +47,20 @@ static void read_finish(struct consensus *c, struct consensus_read *req, int sta
     req->cb(req, status);
 }
 
+/* A caller that waits as long as for a change has no outdated answer to fall back on. */
+static bool precedes_change(const struct consensus_read *req)
+{
+    return req->timeout_ms >= CHANGE_TIMEOUT_MS;
+}
+
 void consensus_read_index(struct consensus *c, struct consensus_read *req)
 {
     struct read_private *p = private_of(req);
     memset(p, 0, sizeof *p);
-    p->c = c;
-    p->deadline_ms = host_now(c) + (req->timeout_ms ? req->timeout_ms : 1000);
+    p->began_ms = p->step_ms = patience_now(c);
     c->reads.count++;
-    if (c->closing || c->fatal || c->reads.count > READS_MAX || host_leaderless(c)) {
+    if (c->closing || c->fatal || c->reads.count > READS_MAX ||
+        patience_is_over(c, precedes_change(req))) {
         p->status = c->reads.count > READS_MAX ? TSR_EBUSY
                     : c->closing               ? TSR_ECANCELED
                                                : TSR_ENOQUORUM;
@@ -77,8 +90,11 @@ static void read_settle(struct consensus *c, uint64_t index)
     struct list *link;
     struct list again;
     list_init(&again);
+    c->reads.unanswered = c->reads.unanswered && index == 0;
     while ((link = list_pop(&c->reads.asked))) {
-        private_of(read_of(link))->index = index;
+        struct read_private *p = private_of(read_of(link));
+        p->index = index;
+        p->step_ms = index ? patience_now(c) : p->step_ms;
         list_push(index ? &c->reads.waiting : &again, link);
     }
     list_splice(&again, &c->reads.fresh);
@@ -311,14 +327,51 @@ void read_pump(struct consensus *c)
     }
 }
 
-static void read_expire(struct consensus *c, struct list *from, uint64_t now)
+static bool awaits_index(struct consensus *c, struct consensus_read *req, uint64_t timeout_ms)
+{
+    struct read_private *p = private_of(req);
+    uint64_t now = patience_now(c);
+    if (precedes_change(req) && core_leader(c->core) == 0) {
+        p->step_ms = now; /* the next leader gets its own time */
+        return now - p->began_ms < CHANGE_PATIENCE_MS;
+    }
+    if (now - p->step_ms >= CATCH_UP_MS) {
+        c->reads.unanswered = true;
+        return false;
+    }
+    return now - c->patience.progress_ms < timeout_ms &&
+           (precedes_change(req) || !c->reads.unanswered);
+}
+
+static bool awaits_apply(struct consensus *c, struct consensus_read *req)
+{
+    struct read_private *p = private_of(req);
+    uint64_t now = patience_now(c);
+    bool in_time = precedes_change(req) ? now - p->began_ms < CHANGE_PATIENCE_MS
+                                        : now - p->step_ms < CATCH_UP_MS;
+    return in_time && now - c->reads.moved_ms < STALL_MAX_MS;
+}
+
+/* A confirmation renews a lease, and a late one is of no use. */
+static bool waits_on(struct consensus *c, struct consensus_read *req)
+{
+    const struct read_private *p = private_of(req);
+    uint64_t timeout_ms = req->timeout_ms != 0 ? req->timeout_ms : 1000;
+    if (patience_is_over(c, precedes_change(req))) {
+        return false;
+    }
+    bool may_succeed = !req->confirm_only && !disk_full_now(c) &&
+                       (p->index != 0 ? awaits_apply(c, req) : awaits_index(c, req, timeout_ms));
+    return may_succeed || patience_now(c) - p->began_ms < timeout_ms;
+}
+
+static void read_expire(struct consensus *c, struct list *from)
 {
     int status = core_leader(c->core) ? TSR_ETIMEOUT : TSR_ENOQUORUM;
-    bool hopeless = host_leaderless(c);
     list_each(link, from)
     {
         struct read_private *p = private_of(read_of(link));
-        if (hopeless || p->deadline_ms <= now) {
+        if (!waits_on(c, read_of(link))) {
             p->status = status;
             c->reads.lacked = p->index > c->reads.lacked ? p->index : c->reads.lacked;
             list_remove(link);
@@ -337,9 +390,14 @@ void read_tick(struct consensus *c)
     if (r->ask_to && now - r->ask_ms >= 2 * TICK_MS) {
         ask_send(c);
     }
-    read_expire(c, &r->fresh, now);
-    read_expire(c, &r->asked, now);
-    read_expire(c, &r->waiting, now);
+    bool lags = !list_empty(&r->waiting) || (r->lacked > c->applied && core_leader(c->core) != 0);
+    if (!lags || r->applied != c->applied) {
+        r->applied = c->applied;
+        r->moved_ms = patience_now(c);
+    }
+    read_expire(c, &r->fresh);
+    read_expire(c, &r->asked);
+    read_expire(c, &r->waiting);
     read_failed(c);
 }
 

@@ -8,6 +8,7 @@
  *
  * A request ends at its deadline, whatever its proposal does. A request without a deadline of its
  * own keeps waiting while the leader answers and entries are applied, because its turn will come.
+ * It also waits on after an election or a pause of this process (patience.c).
  * The proposal ends with its last request. If it has left this host by then, it may still be
  * applied. The request is told so (`unsettled`), and the proposal is remembered for a while, for
  * requests with the same id. */
@@ -23,8 +24,6 @@
 
 enum {
     REFUSED_MS = 100,
-    SUBMIT_TIMEOUT_MS = 10000,
-    SUBMIT_PATIENCE_MS = 50000, /* in total, while there is progress */
     STRAY_MS = 120000,
     RESEND_BYTES_PER_MS = 256, /* long commands wait longer before they are sent again */
 };
@@ -115,19 +114,21 @@ static bool reaches_leader(struct consensus *c, const struct proposal *p)
 {
     uint64_t leader = core_leader(c->core);
     return leader != 0 && (leader == c->options.self || p->state == PROPOSAL_ACCEPTED ||
-                           host_now(c) - c->submits.answered_ms < SUBMIT_TIMEOUT_MS);
+                           host_now(c) - c->submits.answered_ms < CHANGE_TIMEOUT_MS);
 }
 
 /* Whether the request should keep waiting, because its turn will come. */
 static bool submit_waits_on(struct consensus *c, struct submit_private *p)
 {
-    if (submit_of(&p->link)->timeout_ms != 0 || !reaches_leader(c, p->proposal) ||
-        c->applied == p->applied || p->waited_ms + SUBMIT_TIMEOUT_MS >= SUBMIT_PATIENCE_MS) {
+    bool moves = reaches_leader(c, p->proposal) && c->applied != p->applied;
+    bool may_come = moves || patience_was_held_up(c, CHANGE_TIMEOUT_MS);
+    if (submit_of(&p->link)->timeout_ms != 0 || !may_come ||
+        p->waited_ms + CHANGE_TIMEOUT_MS >= CHANGE_PATIENCE_MS) {
         return false;
     }
-    p->waited_ms += SUBMIT_TIMEOUT_MS;
+    p->waited_ms += CHANGE_TIMEOUT_MS;
     p->applied = c->applied;
-    timer_start(&p->timer, SUBMIT_TIMEOUT_MS);
+    timer_start(&p->timer, CHANGE_TIMEOUT_MS);
     return true;
 }
 
@@ -221,7 +222,7 @@ void consensus_submit(struct consensus *c, struct consensus_submit *req)
         list_push(&c->submits.failed, &p->link);
     } else {
         list_push(&p->proposal->requests, &p->link);
-        timer_start(&p->timer, req->timeout_ms ? req->timeout_ms : SUBMIT_TIMEOUT_MS);
+        timer_start(&p->timer, req->timeout_ms ? req->timeout_ms : CHANGE_TIMEOUT_MS);
     }
     host_pump_later(c);
 }
@@ -467,7 +468,7 @@ void submit_pump(struct consensus *c)
 void submit_tick(struct consensus *c)
 {
     uint64_t now = host_now(c);
-    if (host_leaderless(c)) {
+    if (patience_is_over(c, true)) {
         submit_refuse(c, TSR_ENOQUORUM);
         return;
     }

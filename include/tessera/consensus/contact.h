@@ -7,6 +7,9 @@
 /* Whether a message of @member has arrived within the last @within_ms. On the leader, each member
  * that runs answers every heartbeat. */
 bool consensus_hears(struct consensus *c, uint64_t member, uint64_t within_ms);
+/* Whether the process on @host is known to have ended: its connection has closed, its port has then
+ * refused a new one, and it was not heard since. A machine without power gives no such sign. */
+bool consensus_has_ended(struct consensus *c, uint64_t host);
 /* On the leader: how long ago the member on @host last answered it. An answer shows that messages
  * pass in both directions. UINT64_MAX: it never has. 0 also if no answer is expected, because this
  * host does not lead, or @host is this one or no member. */

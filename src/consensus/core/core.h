@@ -135,6 +135,8 @@ uint64_t core_trailing_first(const struct core *core, uint64_t index);
 uint64_t core_timeout_due(const struct core *core); /* when core_timeout is; may be in the past */
 /* When this host last was writing a vote, got one, or was asked for one; 0 = never. */
 uint64_t core_voting_ms(const struct core *core);
+/* Until when the election in which this host has voted may take; 0 = there is none. */
+uint64_t core_votes_due_ms(const struct core *core);
 uint64_t core_match(const struct core *core, uint64_t id);
 /* When there was last proof of a quorum (on the leader) or of a leader. */
 uint64_t core_contact_ms(const struct core *core);

@@ -119,6 +119,11 @@ uint64_t core_voting_ms(const struct core *core)
     return core->vote_wanted ? core->now_ms : core->election.progress_ms;
 }
 
+uint64_t core_votes_due_ms(const struct core *core)
+{
+    return core->election.due_ms;
+}
+
 uint64_t core_match(const struct core *core, uint64_t id)
 {
     raft_index match = 0;

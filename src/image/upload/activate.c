@@ -12,7 +12,6 @@
 #include "tessera/cluster.h"
 
 enum {
-    ATTEMPT_MS = 4000,          /* one attempt, if a client waits */
     DEADLINE_MS = 60000,        /* all attempts, if the majority is slow */
     QUORUM_DEADLINE_MS = 12000, /* if there is no majority */
     UNKNOWN_PAUSE_MS = 2000,    /* the longest pause between attempts whose outcome is unknown */
@@ -165,11 +164,8 @@ static void send_command(struct timer *timer)
     }
     reservation_end(&p->reservation);
     p->asked_ms = p->asked_ms != 0 ? p->asked_ms : loop_now_ms(p->ctx->loop);
-    p->submit = (struct meta_submit){.loop = p->ctx->loop,
-                                     .command = command_new(p),
-                                     .timeout_ms = p->activation.patient ? 0 : ATTEMPT_MS,
-                                     .cb = answered,
-                                     .arg = p};
+    p->submit = (struct meta_submit){
+        .loop = p->ctx->loop, .command = command_new(p), .cb = answered, .arg = p};
     memcpy(p->submit.id, p->command, COMMAND_ID_SIZE);
     p->holds++;
     meta_submit(p->ctx->meta, &p->submit);

@@ -267,7 +267,7 @@ static void a_marker_that_finds_no_room_is_tried_again(void **state)
     static struct fs_ops quota;
     struct cluster *w = cluster_new(41, 1);
     host_crash(w, 1, SIM_FS_KILL);
-    w->snapshot_entries = 40;
+    w->snapshot_entries = 20;
     w->snapshot_trailing = 5;
     host_start(w, 1);
     check(cluster_wait(w, has_leader, 1000));
@@ -275,7 +275,7 @@ static void a_marker_that_finds_no_room_is_tried_again(void **state)
     quota.space = much_space;
     w->hosts[1].fs->ops = &quota;
     no_room(&w->hosts[1]);
-    submits(w, 1, 60);
+    submits(w, 1, 30);
     all_ok(w);
     check_int(w->hosts[1].fatal, 0);
     check_int(status_of(&w->hosts[1]).snapshot_index, 0);

@@ -277,7 +277,7 @@ static void reads_end_in_time_wherever_they_are(void **state)
                 answers_2(w, 1, question, true, consensus_applied(w->hosts[2].c) + 100);
             }
         }
-        sim_run_for(w->sim, 990);
+        sim_run_for(w->sim, CATCH_UP_MS - 10);
         check_int(w->ended, 0);
         if (closes) {
             consensus_close(w->hosts[2].c, set_flag, &closed);

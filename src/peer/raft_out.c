@@ -17,6 +17,7 @@ enum {
     QUEUE_MAX = 16 * 1024 * 1024,
     KEPT_MAX = 64 * 1024,
     CONNECT_MS = 1000,
+    CONNECT_SLOW_MS = 2000, /* after a timeout, because TCP and TLS need two round trips */
     BACKOFF_MIN_MS = 50,
     BACKOFF_MAX_MS = 500,
     STALL_EVERY_MS = 250,
@@ -284,8 +285,9 @@ static void out_connect(struct raft_out *o)
     o->opened_ms = 0;
     if (address[0]) {
         o->state = OUT_CONNECTING;
-        rv = conn_open(o->links->loop, address, o->links->client_tls, NULL, CONNECT_MS,
-                       out_connected_cb, o, &o->conn);
+        bool slow = o->misses > 0 && o->missed == TSR_ETIMEOUT;
+        rv = conn_open(o->links->loop, address, o->links->client_tls, NULL,
+                       slow ? CONNECT_SLOW_MS : CONNECT_MS, out_connected_cb, o, &o->conn);
     }
     if (rv != 0) {
         out_missed(o, rv);

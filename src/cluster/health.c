@@ -7,7 +7,8 @@
  *   fresh     it has reported within suspect_ms
  *   awaited   it has not, but this leader has been listening for less time than that
  *   suspect   it has been silent for longer, and gets no new data
- *   down      silent for down_ms: the log records that, and its uploads and imports are ended
+ *   down      silent for down_ms: the log records that
+ *   gone      down, and silent for 20 s or known to have ended: its uploads and imports are ended
  *   lost      silent for repair_after_ms: other hosts make new replicas of its images
  *
  * One report makes it fresh again, and the leader then records it as up. Silence counts only while
@@ -41,6 +42,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/hosts.h"
+#include "tessera/consensus/contact.h"
 
 static void clear(struct health *health)
 {
@@ -123,6 +125,7 @@ void health_forget_all(struct cluster *c)
 }
 
 enum {
+    GONE_MS = 20000, /* a host that was only stalled is back sooner, and its clients have waited */
     OUTAGE_MS = 60000,      /* a longer silence is no flap */
     LINK_FAILED_MS = 10000, /* a few probes in a row may happen to find a flapping link up */
 };
@@ -193,11 +196,21 @@ bool health_fresh(struct cluster *c, uint64_t id)
     return s != NULL && s->report_ms != 0 && cluster_now(c) - s->report_ms < c->o.suspect_ms;
 }
 
-bool health_stalled(struct cluster *c, uint64_t id)
+bool health_gone(struct cluster *c, const struct host *host)
 {
-    const struct host_seen *s = health_seen(c, id);
-    return id != c->o.self && s != NULL && s->unable_ms != 0 &&
-           s->report_ms - s->unable_ms > c->o.down_ms;
+    if (host->state == HOST_LEFT) {
+        return true;
+    }
+    const struct host_seen *s = health_seen(c, host->id);
+    if (s == NULL || host->id == c->o.self) {
+        return false;
+    }
+    if (s->unable_ms != 0 && s->report_ms - s->unable_ms > c->o.down_ms) {
+        return true;
+    }
+    uint64_t silence_ms = leading_silence_ms(c, s);
+    return host->state != HOST_UP && silence_ms > c->o.down_ms &&
+           (silence_ms > GONE_MS || consensus_has_ended(c->o.consensus, host->id));
 }
 
 bool health_stops(struct cluster *c, uint64_t id)
@@ -280,17 +293,13 @@ static void set_state(struct cluster *c, struct host_seen *s, const struct host 
     planner_want(c);
 }
 
-/* Records the host as up or down if its reports say something else than its record. Returns whether
- * the uploads that it was receiving will never finish, so that the caller ends them. */
-static bool assess(struct cluster *c, const struct host *host)
+/* Records the host as up or down if its reports say something else than its record. */
+static void assess(struct cluster *c, const struct host *host)
 {
-    if (host->state == HOST_LEFT) {
-        return true; /* it may have been removed with an upload on its way */
-    }
     uint64_t id = host->id;
-    struct host_seen *s = health_seen(c, id);
+    struct host_seen *s = host->state != HOST_LEFT ? health_seen(c, id) : NULL;
     if (s == NULL) {
-        return false;
+        return;
     }
     bool silent = id != c->o.self && leading_silence_ms(c, s) > c->o.down_ms;
     bool up = host->state == HOST_UP;
@@ -303,7 +312,6 @@ static bool assess(struct cluster *c, const struct host *host)
     if (health_fresh(c, id)) {
         addresses_update(c, s, host);
     }
-    return (!up && silent) || health_stalled(c, id);
 }
 
 void health_duty(struct cluster *c)
@@ -314,7 +322,8 @@ void health_duty(struct cluster *c)
     }
     json_auto_t *gone = json_array();
     hosts_each_record(host, hosts) {
-        if (assess(c, host)) {
+        assess(c, host);
+        if (health_gone(c, host)) {
             json_array_append_new(gone, json_integer((json_int_t)host->id));
         }
     }

@@ -52,9 +52,9 @@ static inline const struct host_report *health_report(struct cluster *c, uint64_
 }
 /* What a host has last said that it cannot do. This host needs no leader to know that of itself. */
 struct host_work health_cannot(struct cluster *c, uint64_t id);
-/* Leader: another host has been unable to commit for as long as a silent one takes to count as
- * down. It will not finish its uploads and imports. */
-bool health_stalled(struct cluster *c, uint64_t id);
+/* Leader: the host will not finish its uploads and imports. It has left, has been down for longer
+ * than a stall lasts, or has been unable to commit for down_ms. */
+bool health_gone(struct cluster *c, const struct host *host);
 /* Leader: its links keep going down, and have not been of use for down_ms. */
 bool health_flaps(struct cluster *c, uint64_t id);
 bool health_fresh(struct cluster *c, uint64_t id); /* reported within suspect_ms (self: always) */

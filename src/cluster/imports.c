@@ -1,7 +1,7 @@
 /* An import runs on one host, and nobody is waiting for it on a connection. If that host dies, the
  * image would stay in `importing` for ever. So once a second the leader checks all running imports.
  *
- * An import whose host is down, left or unknown is assigned to another host with the next epoch,
+ * An import whose host is gone or unknown is assigned to another host with the next epoch,
  * once. That host claims it and starts over. If that host is lost, too, the import fails, and the
  * image returns to `queued` with a message. Staged data that nobody imported in time, and tasks
  * that ended two days ago, are deleted.
@@ -24,7 +24,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/base/hosts.h"
+#include "tessera/cluster/host.h"
 #include "tessera/model/image_status.h"
 #include "tessera/meta.h"
 #include "tessera/sys/expiry.h"
@@ -96,9 +96,13 @@ static uint64_t runner_choose(const struct placement_host *hosts, size_t count, 
  * evidence of that, so the import then stays where it is. */
 static bool cannot_run(struct cluster *c, struct meta_view *view, uint64_t id)
 {
-    json_auto_t *host = NULL;
-    return meta_host_get(view, id, &host) == TSR_ENOENT || hosts_down_or_left(host) ||
-           health_stalled(c, id);
+    json_auto_t *record = NULL;
+    int rv = meta_host_get(view, id, &record);
+    if (rv != 0) {
+        return rv == TSR_ENOENT;
+    }
+    struct host host = host_decode(record);
+    return health_gone(c, &host) || (host.state == HOST_DOWN && health_flaps(c, id));
 }
 
 static void lost_import(struct cluster *c, const json_t *image, const struct placement_host *hosts,

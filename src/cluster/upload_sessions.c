@@ -1,8 +1,9 @@
 /* While an image receives data, its record has a session that names the receiving host, and no
- * other upload can begin. That host ends the session, unless it dies first. Two others then do it
+ * other upload can begin. That host ends the session, unless it dies first. Others then do it
  * in its place:
  *
- *   the leader         when the host is down, or has been unable to commit for as long
+ *   the leader         when the host is gone (health.c)
+ *   any host           when the host is down, and the data comes again (image/upload/reclaim.h)
  *   the host itself    after a restart, which may be too quick for the leader to notice
  *
  * Invariant: a host ends one session of its previous process at a time, and searches again only

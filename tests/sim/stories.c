@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "stories_takeover.h"
+#include "stories_busy.h"
 #include "story.h"
 
 static json_t *naming(const struct sim_host *h)
@@ -236,6 +237,13 @@ static const struct story stories[] = {
      .hosts = 2,
      .fencing = true,
      .full_size = true},
+    {.name = "busy_of_two",
+     .tell = story_busy,
+     .prepare = story_busy_prepare,
+     .hosts = 2,
+     .upgraded = true,
+     .survivor = true},
+    {.name = "busy_of_three", .tell = story_busy, .prepare = story_busy_prepare, .hosts = 3},
     {.name = "thin_log_of_three", .tell = story_thin_log, .hosts = 3, .full_size = true},
     {.name = "thin_catch_up", .tell = story_thin_catch_up, .hosts = 3, .full_size = true},
 };

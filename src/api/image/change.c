@@ -1,7 +1,11 @@
 /* What precedes each change of an image: a read barrier, then the token and the Idempotency-Key
- * once more. */
+ * once more. New data may also have to wait for the abort of an earlier upload. */
+#include <stdlib.h>
+
 #include "api/image/face.h"
 #include "api/impossible.h"
+#include "image/upload/reclaim.h"
+#include "tessera/base/need.h"
 
 static void change_barrier_cb(struct meta_barrier *barrier, int status)
 {
@@ -20,6 +24,38 @@ static void change_barrier_cb(struct meta_barrier *barrier, int status)
     if (api_token_again(r) && !api_replay(r)) {
         step->run(r);
     }
+}
+
+struct abort_wait {
+    struct api_req *r;
+    api_fn again;
+};
+
+static void aborted(void *arg, int status, json_t *result, const struct err *err)
+{
+    struct abort_wait wait = *(struct abort_wait *)arg;
+    (void)result;
+    free(arg);
+    if (api_release(wait.r)) {
+        return;
+    }
+    if (status != 0) {
+        api_error(wait.r, status, err);
+    } else {
+        wait.again(wait.r);
+    }
+}
+
+bool image_awaits_abort(struct api_req *r, const char *id, api_fn again)
+{
+    struct abort_wait *wait = tsr_need(malloc(sizeof(*wait)));
+    *wait = (struct abort_wait){r, again};
+    if (!reclaim_image(r->o->image, &r->caller, id, aborted, wait)) {
+        free(wait);
+        return false;
+    }
+    api_hold(r);
+    return true;
 }
 
 void image_change(struct api_req *r, const struct image_step *step)

@@ -4,12 +4,16 @@
 
 #include "api/face.h"
 
-/* Before a change, this host waits until it knows everything that was answered before (at most 10
- * s, then 503). So its checks see what the client saw on another host. Then it calls @step->run. */
+/* Before a change, this host waits until it knows everything that was answered before (503 after
+ * 10 s without progress). So its checks see what the client saw on another host. Then it calls
+ * @step->run. */
 struct image_step {
     api_fn run;
 };
 void image_change(struct api_req *r, const struct image_step *step);
+/* For requests that bring data for image @id. True: an upload on a host that is down must be
+ * aborted first, and then @again is called. */
+bool image_awaits_abort(struct api_req *r, const char *id, api_fn again);
 /* Callbacks for services (image_cb): 204, or the refusal. */
 void image_empty_cb(void *arg, int status, json_t *result, const struct err *err);
 /* Sends the data of the image r->args[0], or the part that the request asks for. In file.c. */

@@ -136,7 +136,9 @@ static void upload_begin(struct api_req *r, bool stage, const struct image_store
 
 static void upload_run(struct api_req *r)
 {
-    upload_begin(r, false, NULL);
+    if (!image_awaits_abort(r, r->args[0], upload_run)) {
+        upload_begin(r, false, NULL);
+    }
 }
 
 void api_image_upload_stored(struct api_req *r, const struct image_stored_form *form)
@@ -146,7 +148,9 @@ void api_image_upload_stored(struct api_req *r, const struct image_stored_form *
 
 static void stage_run(struct api_req *r)
 {
-    upload_begin(r, true, NULL);
+    if (!image_awaits_abort(r, r->args[0], stage_run)) {
+        upload_begin(r, true, NULL);
+    }
 }
 
 /* A request that has neither a length nor chunks has no body (RFC 9112 section 6.3), whatever

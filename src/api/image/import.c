@@ -74,6 +74,12 @@ static void import_run(struct api_req *r)
     if (is_copy_to_ceph(r->body)) {
         api_ceph_note_service(r, TOKEN_OF_NOVA);
     }
+    /* These methods fetch the data, whereas glance-direct would need what is being staged. */
+    const char *method = json_str_or(json_obj(r->body, "method"), "name", "");
+    bool fetches = strcmp(method, "web-download") == 0 || strcmp(method, "glance-download") == 0;
+    if (fetches && image_awaits_abort(r, r->args[0], import_run)) {
+        return;
+    }
     api_hold(r);
     image_import_start(r->o->image, &options);
 }
@@ -111,6 +117,9 @@ static void location_run(struct api_req *r)
         .cb = accepted_cb,
         .arg = r,
     };
+    if (image_awaits_abort(r, r->args[0], location_run)) {
+        return;
+    }
     api_hold(r);
     image_location_add(r->o->image, &options);
 }

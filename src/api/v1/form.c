@@ -96,7 +96,7 @@ void form_put_stored(struct api_req *r)
     }
     if (rv != 0) {
         api_error(r, rv, &err);
-    } else {
+    } else if (!image_awaits_abort(r, r->args[0], form_put_stored)) {
         api_image_upload_stored(r, &form);
     }
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "api/image/face.h"
 #include "api/v1/form.h"
 #include "api/v1/refill.h"
 #include "tessera/base/str.h"
@@ -124,6 +125,9 @@ static void start_upload(struct api_req *r)
                            !form_take_sha512(&form, json_str(mapped, "sha512")))) {
         api_errorf(r, TSR_EINVAL,
                    "A stored form needs the image's sha512, and a size other than its own length.");
+        return;
+    }
+    if (image_awaits_abort(r, r->args[0], start_upload)) {
         return;
     }
     api_hold(r);

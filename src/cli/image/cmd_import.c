@@ -338,7 +338,7 @@ static json_t *try_image(struct cli *cli, const char *id)
  * `saving`, until the hosts have noticed that. */
 static json_t *find_existing(struct cli *cli, const char *id)
 {
-    enum { PAUSE_MS = 250, NOTICED_MS = 20000 };
+    enum { PAUSE_MS = 250, NOTICED_MS = 35000 };
     json_t *image = try_image(cli, id);
     for (unsigned ms = PAUSE_MS; ms < NOTICED_MS && image_status_in(image, IMAGE_SAVING);
          ms += PAUSE_MS) {

@@ -26,6 +26,12 @@ bool consensus_hears(struct consensus *consensus, uint64_t member, uint64_t with
     return w.hosts[member >> 16].still_votes;
 }
 
+bool consensus_has_ended(struct consensus *consensus, uint64_t host)
+{
+    (void)consensus;
+    return w.hosts[host].ended;
+}
+
 uint64_t consensus_unanswered_ms(struct consensus *consensus, uint64_t host)
 {
     (void)consensus;

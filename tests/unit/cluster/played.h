@@ -40,6 +40,7 @@ extern const uint8_t service_key[32];
 struct played_host {
     bool silent;       /* nothing comes from it, and nothing arrives there */
     bool unheard;      /* nothing comes from it but answers */
+    bool ended;        /* its port refuses connections */
     bool still_votes;  /* consensus hears it, whatever becomes of its reports */
     uint64_t deaf_ms;  /* since then it has answered no heartbeat; 0: it answers all */
     bool loses_data;   /* only calls with a body get no answer from it */

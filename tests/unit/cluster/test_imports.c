@@ -5,6 +5,8 @@
 #include "tessera/meta/directory.h"
 #include "tessera/sys/expiry.h"
 
+enum { GONE_MS = 20000 };
+
 static void import(unsigned n, unsigned host)
 {
     create(&w.s, uuid(n));
@@ -70,7 +72,7 @@ static void an_import_without_any_host_waits(void **state)
     w.transfer_refused = TSR_EBUSY;
     importing_on(3);
     w.hosts[2].silent = w.hosts[3].silent = true;
-    passes(DOWN_MS + 3000);
+    passes(GONE_MS + 3000);
     check_int(applied("import.assign") + applied("import.fail"), 0);
     w.hosts[2].silent = false;
     passes(2000);
@@ -93,7 +95,7 @@ static void an_import_goes_to_another_host_once(void **state)
     passes(3000);
     check_int(applied("import.assign"), 0);
     w.hosts[3].silent = true;
-    passes(SUSPECT_MS + 1000);
+    passes(GONE_MS - 1000);
     check_int(applied("import.assign"), 0); /* it may be back soon */
     passes(DOWN_MS);
     check_int(applied("import.assign"), 1);
@@ -105,7 +107,7 @@ static void an_import_goes_to_another_host_once(void **state)
     passes(5000);
     check_int(applied("import.assign"), 1);
     w.hosts[2].silent = true;
-    passes(DOWN_MS + 2000);
+    passes(GONE_MS + 2000);
     check_int(applied("import.assign"), 1);
     check_int(applied("import.fail"), 1);
     check_field(&w.s, uuid(1), "status", "\"queued\"");
@@ -126,7 +128,7 @@ static void uploads_end_with_the_host_that_received_them(void **state)
     w.hosts[2].silent = w.hosts[3].silent = true;
     passes(SUSPECT_MS + 500);
     check_int(applied("image.abort"), 0);
-    passes(DOWN_MS + 1000);
+    passes(GONE_MS);
     check_field(&w.s, uuid(1), "status", "\"saving\"");
     check_field(&w.s, uuid(2), "status", "\"queued\"");
     check_field(&w.s, uuid(3), "status", "\"queued\"");

@@ -226,12 +226,12 @@ static void a_host_that_cannot_commit_keeps_its_work_as_long_as_a_silent_one(voi
     service_open(3, 3);
     told(2, "'disk_full':'log'");
     passes(w.o.down_ms);
-    check(!health_stalled(w.c, 2));
+    check(!health_gone(w.c, &(struct host){.id = 2, .state = HOST_UP}));
     passes(1500);
-    check(health_stalled(w.c, 2));
+    check(health_gone(w.c, &(struct host){.id = 2, .state = HOST_UP}));
     told(2, "");
     passes(1000);
-    check(!health_stalled(w.c, 2));
+    check(!health_gone(w.c, &(struct host){.id = 2, .state = HOST_UP}));
     service_close();
 }
 

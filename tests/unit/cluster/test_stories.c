@@ -325,7 +325,7 @@ static void work_is_left_behind(void)
                  uuid(9), uuid(50)));
     passes(5000);
     step("it is there");
-    w.hosts[3].silent = true;
+    w.hosts[3].silent = w.hosts[3].ended = true;
     passes(DOWN_MS + 3000);
     step("it went");
     passes(w.o.stage_life_ms + 5000);

@@ -20,7 +20,7 @@ static const char *status_of(unsigned n)
     return text;
 }
 
-static void what_a_host_received_ends_when_it_is_down(void **state)
+static void what_a_host_received_ends_after_a_long_silence(void **state)
 {
     (void)state;
     service_open(4, 3);
@@ -31,7 +31,12 @@ static void what_a_host_received_ends_when_it_is_down(void **state)
     passes(20000);
     check_int(applied("image.abort"), 0);
     w.hosts[2].silent = true;
-    passes(DOWN_MS - 1000);
+    passes(19000);
+    check_str(json_str(command("host.state"), "state"), "down");
+    w.hosts[2].silent = false; /* it was only stalled */
+    passes(5000);
+    w.hosts[2].silent = true;
+    passes(19000);
     check_int(applied("image.abort"), 0); /* it may be back soon */
     passes(3000);
     check_int(applied("image.abort"), 2);
@@ -42,6 +47,20 @@ static void what_a_host_received_ends_when_it_is_down(void **state)
     check(json_bool(command("image.abort"), "cut", false));
     passes(20000);
     check_int(applied("image.abort"), 2);
+    service_close();
+}
+
+static void a_process_that_has_ended_is_not_waited_for(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    receives(1, 2, "aaaaaaaa", "upload");
+    w.hosts[2].ended = true; /* a firewall may reject the consensus port of a host that reports */
+    passes(30000);
+    check_str(status_of(1), "saving");
+    w.hosts[2].silent = true;
+    passes(DOWN_MS + 2000);
+    check_str(status_of(1), "queued");
     service_close();
 }
 
@@ -66,5 +85,6 @@ static void what_the_process_before_received_ends(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(what_a_host_received_ends_when_it_is_down),
+TEST_MAIN(cmocka_unit_test(what_a_host_received_ends_after_a_long_silence),
+          cmocka_unit_test(a_process_that_has_ended_is_not_waited_for),
           cmocka_unit_test(what_the_process_before_received_ends))

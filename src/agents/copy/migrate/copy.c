@@ -15,7 +15,7 @@
 #include "tessera/model/image_status.h"
 #include "tessera/sys/clock.h"
 
-enum { SENDING_MS = 20000, POLL_MS = 250, LISTED_MS = 600000 };
+enum { SENDING_MS = 35000, POLL_MS = 250, LISTED_MS = 600000 };
 enum { CLOCK_SKEW_US = 300 * 1000 * 1000 };
 enum { RESERVE_BYTES = 64 << 20 /* each host keeps them free */ };
 

@@ -186,6 +186,7 @@ static void decode_network(struct host_report *r, const json_t *json)
 {
     r->endpoint = json_obj(json, "endpoint");
     r->endpoint_unfit = json_bool(r->endpoint, "unfit", true);
+    r->light_load = json_bool(json, "light_load", false);
     r->serving = json_bool(json, "serving", false);
     r->keystone_fails = host_report_warns_of_keystone(r->notices, NULL);
     r->unreached = json_arr(json, "unreached");

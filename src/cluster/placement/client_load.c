@@ -1,6 +1,11 @@
 /* Tells this host's replicator when drains and rebalances should yield to downloads. The sources of
  * a move are other hosts, so the downloads of all hosts count. It also tells whose replicas cannot
- * be read. */
+ * be read.
+ *
+ * A download gains nothing from a pause if its client sets the pace. So each host reports whether
+ * its load is light: its downloads seldom wait for their chunks, and together they leave most of a
+ * link of 1 Gbit/s free. The downloads of such a host do not count. Hosts before 1.0.0 never say
+ * so. */
 #include <stdlib.h>
 
 #include "cluster/health.h"
@@ -8,15 +13,25 @@
 #include "cluster/internal.h"
 #include "cluster/placement/client_load.h"
 #include "cluster/placement/private.h"
+#include "tessera/base/metric.h"
 #include "tessera/base/need.h"
 #include "tessera/repair.h"
 
 enum {
     BUSY_BYTES = 8 * 1024 * 1024, /* sent to clients between two rounds of reports */
     YIELD_MS = 2000,              /* this bridges the gaps between downloads, and late reports */
+    LIGHT_BYTES_PER_S = 48 * 1024 * 1024,
+    LIGHT_WAIT_MS_PER_S = 400,
+};
+
+/* A leaky bucket, which tells a lasting excess from the burst with which each download begins. */
+struct bucket {
+    int64_t counter, level;
 };
 
 struct client_load {
+    struct bucket sent, waited; /* of this host's own downloads */
+    uint64_t measured_ms;
     struct host_notes bytes_out; /* what each host had sent to clients at the last tick */
     uint64_t yield_until_ms;
 };
@@ -24,7 +39,30 @@ struct client_load {
 struct client_load *client_load_new(void)
 {
     struct client_load *load = tsr_need(calloc(1, sizeof(*load)));
+    load->sent.counter = metric_get(METRIC_client_bytes_out_total);
+    load->waited.counter = metric_get(METRIC_download_wait_seconds_total);
     return load;
+}
+
+/* Adds what the counter has gained in @ms. True: it is half a second ahead of @per_second. */
+static bool exceeds(struct bucket *b, int64_t counter, int64_t per_second, int64_t ms)
+{
+    int64_t level = b->level + counter - b->counter - per_second / 100 * ms / 10;
+    b->counter = counter;
+    b->level = level < 0 ? 0 : level < per_second ? level : per_second;
+    return b->level > per_second / 2;
+}
+
+void client_load_report(struct cluster *c, json_t *report)
+{
+    struct client_load *load = c->placement->client_load;
+    int64_t ms = (int64_t)(cluster_now(c) - load->measured_ms);
+    load->measured_ms = cluster_now(c);
+    bool sends =
+        exceeds(&load->sent, metric_get(METRIC_client_bytes_out_total), LIGHT_BYTES_PER_S, ms);
+    bool waits = exceeds(&load->waited, metric_get(METRIC_download_wait_seconds_total),
+                         LIGHT_WAIT_MS_PER_S, ms);
+    json_set_bool(report, "light_load", !sends && !waits);
 }
 
 void client_load_tick(struct cluster *c)
@@ -41,10 +79,11 @@ void client_load_tick(struct cluster *c)
         if (s == NULL || !hosts[i].image_role) {
             continue;
         }
-        int64_t total = health_report(c, s->id)->bytes_out;
+        const struct host_report *report = health_report(c, s->id);
+        int64_t total = report->bytes_out;
         uint64_t *noted = host_note(&load->bytes_out, s);
         int64_t before = (int64_t)*noted;
-        if (before > 0 && total > before) {
+        if (before > 0 && total > before && !report->light_load) {
             int64_t growth = total - before;
             sent += growth < BUSY_BYTES ? growth : BUSY_BYTES;
         }

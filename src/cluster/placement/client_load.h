@@ -7,5 +7,6 @@
 
 struct client_load *client_load_new(void); /* release it with free() */
 void client_load_tick(struct cluster *c);  /* every host, after each round of reports */
+void client_load_report(struct cluster *c, json_t *report);
 
 #endif

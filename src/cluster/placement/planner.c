@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "cluster/leading.h"
+#include "cluster/placement/client_load.h"
 #include "cluster/placement/planner.h"
 #include "cluster/placement/private.h"
 #include "cluster/placement/refusals.h"
@@ -90,6 +91,7 @@ void planner_report(struct cluster *c, json_t *report)
 {
     uint64_t count = c->placement->planner->at_line_before;
     refusals_report(c, report);
+    client_load_report(c, report);
     if (c->leader && count > 0) {
         json_set_int(report, "replicas_at_line", (int64_t)count);
     }

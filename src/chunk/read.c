@@ -1,5 +1,5 @@
 /* Reading: every byte that leaves this host was hashed after it was written, and at most 24 hours
- * ago.
+ * ago. The exception is a chunk whose receiver hashes it, and such a read is no verification.
  *
  * We open the file and look up its stamp {inode, size, mtime, ctime}. If the stamp is among the
  * verified ones, we read the file or hand it out. Otherwise we read and hash it, and then note
@@ -399,10 +399,13 @@ static int read_into_buffer(struct chunks *c, struct chunk_get *get, struct chun
     get->size_out = place->size;
     get->frame_size_out = 0;
     int rv = read_whole(c, place, get->buffer, c->options.chunk_bytes);
-    get->hashes = !get->caller_hashes && (get->verify || !verified_is(c, &get->id, place));
-    if (rv == 0 && !place->packed && !get->caller_hashes) {
+    bool due = get->verify || !verified_is(c, &get->id, place);
+    bool delegates = get->caller_hashes || (get->receiver_hashes && !c->options.verify_always);
+    get->unverified = due && delegates && place->size > 0;
+    get->hashes = due && !get->unverified;
+    if (rv == 0 && !place->packed) {
         get->place.crc = crc32c(0, get->buffer, place->size);
-        get->hashes = get->hashes || !crc_is_unchanged(c, &get->id, &get->place);
+        get->hashes = get->hashes || (!due && !crc_is_unchanged(c, &get->id, &get->place));
     }
     return rv;
 }
@@ -434,6 +437,11 @@ void chunk_get(struct chunks *c, struct chunk_get *req)
     if (get_begin(c, req)) {
         disk_step(&req->base, get_run);
     }
+}
+
+void chunk_get_verified(struct chunks *c, const struct chunk_get *req)
+{
+    verified_note(c, &req->id, &req->place);
 }
 
 /* --- open: for sendfile --------------------------------------------------------------------- */
@@ -559,6 +567,7 @@ static int open_chunk(struct chunks *c, struct chunk_open *req)
         return rv;
     }
     bool verified = !req->verify && verified_is(c, &req->id, &place);
+    req->hash_due = !verified;
     bool sendable = place.fd >= 0 && !place.doubtful && !place.packed;
     if (!sendable || req->only_looks) {
         req->place = (struct chunk_place){.fd = sendable ? 0 : -1};

@@ -6,7 +6,9 @@
  *
  * The record does not name a host that lost sight of its replica and was replaced. So all other
  * hosts are asked before the data is called lost. If no replica is recorded as complete, a later
- * chunk is probably away, and a short trial reads ahead so that the client learns that in time. */
+ * chunk is probably away, and a short trial reads ahead so that the client learns that in time.
+ *
+ * Replicas can move during a download. So before it breaks off, it reads the record again. */
 #include "image/download.h"
 
 #include <stdio.h>
@@ -37,6 +39,7 @@ struct image_download {
     char image[UUID_TEXT + 1], request[128];
     bool want_files, no_files, with_frames, mapped;
     bool recorded;         /* a host is recorded to have a complete replica */
+    bool guest;            /* it does not keep a replica on this host from being dropped */
     bool all_asked;        /* `hosts` includes those that the record does not name */
     bool host_unasked;     /* one of those may have the data, and is not among them */
     uint64_t trial_end_ms; /* 0: the pieces are for the client */
@@ -56,6 +59,7 @@ struct image_download {
     /* Bytes that the caller was given, and those that it has passed on, as it asked for more. */
     int64_t given, sent;
     bool begun;
+    uint64_t asked_ms; /* for the present piece */
 };
 
 static bool has_data(const json_t *record)
@@ -150,6 +154,9 @@ static int reader_open(struct image_download *d)
                                  opened_cb, d, &d->reader);
     if (rv == 0) {
         replica_reader_trace(d->reader, d->image, d->request);
+    }
+    if (rv == 0 && d->guest) {
+        replica_reader_as_guest(d->reader);
     }
     if (rv == 0 && d->mapped) {
         replica_reader_through_map(d->reader);
@@ -249,6 +256,27 @@ bool download_has_replica(const json_t *record)
     return false;
 }
 
+/* The downloads of a popular image overlap without end. If each of them kept a replica that has
+ * moved elsewhere, a drain would never finish. */
+static bool is_placed_elsewhere(const struct image_download *d, const json_t *record)
+{
+    const json_t *placement = json_arr(record, "placement");
+    for (size_t i = 0; i < json_array_size(placement); i++) {
+        if ((uint64_t)json_integer_value(json_array_get(placement, i)) == d->ctx->self) {
+            return false;
+        }
+    }
+    return json_array_size(placement) > 0;
+}
+
+/* A pinned copy stays in any case. But while the record names it, a drain may be waiting. */
+static bool is_only_pinned(const struct image_download *d)
+{
+    struct chunks *chunks = d->ctx->replica->chunks;
+    return chunks != NULL && chunk_pin_exists(chunks, d->image) &&
+           !hosts_contain(d->hosts, d->host_count, d->ctx->self);
+}
+
 static int begin_reading(struct image_download *d, const json_t *record, const char *request)
 {
     const char *hex = json_str_or(record, "manifest", "");
@@ -260,6 +288,7 @@ static int begin_reading(struct image_download *d, const json_t *record, const c
     d->host_count = upload_hosts_holding(d->ctx, record, d->hosts);
     d->mapped = image_form_is_mapped(record);
     d->recorded = download_has_replica(record);
+    d->guest = is_placed_elsewhere(d, record) && !is_only_pinned(d);
     if (!d->recorded) {
         (void)add_other_hosts(d);
         d->trial_end_ms = loop_now_ms(d->ctx->loop) + TRIAL_MS;
@@ -335,9 +364,28 @@ void download_with_frames(struct image_download *d)
 
 /* --- reading -------------------------------------------------------------------------------- */
 
+/* Returns whether the record names a host by now that the reader did not know. */
+static bool follow_replicas(struct image_download *d)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *record = NULL;
+    uint64_t hosts[REPLICA_HOSTS_MAX];
+    if (meta_view_open(d->ctx->meta, &view) != 0 || meta_image_get(view, d->image, &record) != 0) {
+        return false;
+    }
+    size_t count = upload_hosts_holding(d->ctx, record, hosts);
+    return replica_reader_add_sources(d->reader, hosts, count);
+}
+
 static void piece_cb(void *arg, int status, const struct replica_piece *piece)
 {
     struct image_download *d = arg;
+    if (status != 0 && follow_replicas(d)) {
+        replica_reader_next(d->reader, piece_cb, d);
+        return;
+    }
+    metric_add(METRIC_download_wait_seconds_total,
+               (int64_t)(loop_now_ms(d->ctx->loop) - d->asked_ms));
     replica_piece_cb cb = d->piece_cb;
     d->piece_cb = NULL;
     if (status != 0) {
@@ -356,6 +404,7 @@ void image_download_next(struct image_download *d, replica_piece_cb cb, void *ar
     d->piece_cb = cb;
     d->begun = true;
     d->sent = d->given;
+    d->asked_ms = loop_now_ms(d->ctx->loop);
     if (d->reader != NULL && !d->have_first) {
         replica_reader_next(d->reader, piece_cb, d);
     } else {

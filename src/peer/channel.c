@@ -456,6 +456,7 @@ static int frame_prepare(struct call_entry *e)
     e->size = FRAME_HEADER + call->head.size + body.size;
     struct frame frame = {.type = (uint8_t)call->type,
                           .more = call->more && e->channel->takes_more,
+                          .caller_hashes = call->caller_hashes && e->channel->knows_hashes,
                           .call = e->number,
                           .head_size = call->head.size,
                           .zstd = zstd || (e->channel->knows_zstd && call->takes_zstd),
@@ -542,12 +543,13 @@ static void hello_cb(struct peer_call *call, int status, struct peer_bytes head,
     ch->packs = (bits & HELLO_PACKED) != 0;
     ch->takes_more = (bits & HELLO_MORE) != 0;
     ch->knows_zstd = (bits & HELLO_ZSTD) != 0;
+    ch->knows_hashes = (bits & HELLO_HASHES) != 0;
     pump(ch);
 }
 
 static void greet(struct channel *ch)
 {
-    ch->packs = ch->takes_more = ch->knows_zstd = false;
+    ch->packs = ch->takes_more = ch->knows_zstd = ch->knows_hashes = false;
     if (!ch->bulk || ch->greeting) { /* the end of the last HELLO is still to come, so do without */
         ch->greeting = false;
         return;

@@ -36,6 +36,7 @@ size_t frame_encode(const struct frame *f, uint8_t *out)
     unsigned flags = f->reply ? (unsigned)FRAME_FLAG_REPLY | (unsigned)-f->code : 0;
     flags |= packed ? (unsigned)FRAME_FLAG_PACKED : 0;
     flags |= f->more ? (unsigned)FRAME_FLAG_MORE : 0;
+    flags |= f->caller_hashes ? (unsigned)FRAME_FLAG_HASHES : 0;
     flags |= f->zstd ? (unsigned)FRAME_FLAG_ZSTD : 0;
     out[0] = FRAME_VERSION;
     out[1] = f->type;
@@ -62,7 +63,7 @@ int frame_decode(const uint8_t in[FRAME_HEADER], struct frame *out)
     bool packed = (flags & FRAME_FLAG_PACKED) != 0;
     unsigned known = (unsigned)FRAME_FLAG_PACKED | (unsigned)FRAME_FLAG_ZSTD |
                      (reply ? (unsigned)FRAME_FLAG_REPLY | (unsigned)FRAME_CODE_MASK
-                            : (unsigned)FRAME_FLAG_MORE);
+                            : (unsigned)FRAME_FLAG_MORE | (unsigned)FRAME_FLAG_HASHES);
     if (version != FRAME_VERSION || type == 0 || type >= PEER_CALL_MAX || (flags & ~known) != 0) {
         return TSR_EPROTO;
     }
@@ -76,7 +77,8 @@ int frame_decode(const uint8_t in[FRAME_HEADER], struct frame *out)
         .reply = reply,
         .zstd = (flags & FRAME_FLAG_ZSTD) != 0,
         .more = (flags & FRAME_FLAG_MORE) != 0,
-        .code = -(int)(flags & FRAME_CODE_MASK),
+        .caller_hashes = !reply && (flags & FRAME_FLAG_HASHES) != 0,
+        .code = reply ? -(int)(flags & FRAME_CODE_MASK) : 0,
         .call = call,
         .head_size = head,
         .body_size = packed ? 0 : body,

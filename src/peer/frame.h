@@ -10,7 +10,7 @@
  * Bit 14, in both, says that the body is packed (packed.h). The header then continues with the size
  * of the unpacked body: 16 body size u32 | 20 head | packed body.
  * Bit 12 says that the body is a zstd frame, or in a request without a body, that the reply's may
- * be.
+ * be. Bit 11 in a request for a chunk says that the caller hashes it.
  *
  * The code checks every header completely before it allocates anything for what follows. */
 #ifndef PEER_FRAME_H
@@ -31,6 +31,7 @@ enum {
     FRAME_FLAG_PACKED = 0x4000,
     FRAME_FLAG_MORE = 0x2000,
     FRAME_FLAG_ZSTD = 0x1000,
+    FRAME_FLAG_HASHES = 0x0800,
     FRAME_CODE_MASK = 0x0fff
 };
 
@@ -38,8 +39,8 @@ struct frame {
     uint8_t type;
     bool reply;
     bool zstd;
-    bool more; /* requests only */
-    int code;  /* replies: 0 or negative */
+    bool more, caller_hashes; /* requests only */
+    int code;                 /* replies: 0 or negative */
     uint32_t call;
     size_t head_size, body_size;
     size_t packed_size; /* size of a packed body on the wire; 0: it is not packed */
@@ -54,7 +55,7 @@ int frame_decode(const uint8_t in[FRAME_HEADER], struct frame *out);
 /* A client begins a connection for large bodies with a HELLO, whose head is a u32 of these bits.
  * The head of the reply has the bits that the server understands as well. A host that does not know
  * HELLO answers TSR_ENOTSUP, and understands none of them. */
-enum { HELLO_PACKED = 1, HELLO_MORE = 2, HELLO_ZSTD = 4, HELLO_SIZE = 4 };
+enum { HELLO_PACKED = 1, HELLO_MORE = 2, HELLO_ZSTD = 4, HELLO_HASHES = 8, HELLO_SIZE = 4 };
 void hello_encode(uint32_t bits, uint8_t out[HELLO_SIZE]);
 /* A later version may send more bytes. */
 uint32_t hello_decode(const void *head, size_t size);

@@ -420,6 +420,7 @@ static bool request_begin(struct link *l)
         .body.size = f->body_size,
         .is_zstd = f->zstd && f->body_size > 0,
         .takes_zstd = f->zstd && f->body_size == 0,
+        .caller_hashes = f->caller_hashes,
         .loop = l->server->loop,
         .reply = served_reply,
         .reply_owned = served_reply_owned,
@@ -446,7 +447,7 @@ static void answer_hello(struct link *l, struct served *s)
 {
     uint8_t head[HELLO_SIZE];
     l->packs = (hello_decode(s->req.head.data, s->req.head.size) & HELLO_PACKED) != 0;
-    hello_encode(HELLO_PACKED | HELLO_MORE | HELLO_ZSTD, head);
+    hello_encode(HELLO_PACKED | HELLO_MORE | HELLO_ZSTD | HELLO_HASHES, head);
     served_reply(&s->req, 0, (struct peer_bytes){head, sizeof(head)}, (struct peer_bytes){NULL, 0});
 }
 

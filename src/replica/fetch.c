@@ -5,7 +5,11 @@
  * unpacked and hashed on the cpu pool before anybody sees them. If a peer fails, is silent for 10
  * s, or sends other bytes, we count a failure and ask the next one. After all were asked, there is
  * a second round a second later. With FETCH_HEAL, good bytes are stored here before the caller gets
- * them. After a cancel the present step ends by itself and frees the fetch. */
+ * them. After a cancel the present step ends by itself and frees the fetch.
+ *
+ * We tell a peer that we hash the chunk, so it may send a damaged copy without noticing. If its
+ * bytes are wrong, we ask it once more without saying so. It then finds the damage and repairs it.
+ */
 #include "replica/fetch.h"
 
 #include <stdlib.h>
@@ -18,7 +22,7 @@
 #include "tessera/sys/compress.h"
 #include "tessera/sys/digest_work.h"
 
-enum { CHUNK_TIMEOUT_MS = 10 * 1000, ROUNDS = 2, ROUND_PAUSE_MS = 1000 };
+enum { CHUNK_TIMEOUT_MS = 10 * 1000, ROUNDS = 2, ROUND_PAUSE_MS = 1000, REFUSED_MS = 2000 };
 
 struct fetch {
     struct fetch_options o;
@@ -37,6 +41,7 @@ struct fetch {
     uint8_t session[SESSION_ID_SIZE]; /* of a repair */
     uint32_t tried;
     unsigned round;
+    uint64_t began_ms, round_began_ms;
     int host; /* index in sources */
     bool calling, canceled, heal;
     bool coming; /* it counts in sources->coming */
@@ -46,11 +51,22 @@ struct fetch {
 void sources_init(struct source_set *set, uint64_t self, const uint64_t *hosts, size_t host_count)
 {
     memset(set, 0, sizeof *set);
+    (void)sources_add(set, self, hosts, host_count);
+}
+
+bool sources_add(struct source_set *set, uint64_t self, const uint64_t *hosts, size_t host_count)
+{
+    size_t before = set->count;
     for (size_t i = 0; i < host_count && set->count < REPLICA_HOSTS_MAX; i++) {
-        if (hosts[i] != self) {
+        bool known = hosts[i] == self;
+        for (size_t at = 0; at < before; at++) {
+            known = known || set->hosts[at].id == hosts[i];
+        }
+        if (!known) {
             set->hosts[set->count++].id = hosts[i];
         }
     }
+    return set->count > before;
 }
 
 int sources_pick(const struct source_set *set, uint32_t *tried)
@@ -206,6 +222,14 @@ static void set_coming(struct fetch *f, bool coming)
     }
 }
 
+/* This chunk needs no digest, but a run of other chunks may have waited for it. */
+static void skip_hash(struct fetch *f)
+{
+    if (f->o.sources->coming == 0) {
+        digest_work_end_run(f->o.ctx->loop, (uintptr_t)f->o.sources);
+    }
+}
+
 static int unpack_reply(struct fetch *f)
 {
     f->frame = frame_memory_copy(f->o.buffer, f->frame_size);
@@ -251,6 +275,7 @@ static void hash(struct fetch *f, void (*done)(struct digest_work *work))
 
 /* --- peers ---------------------------------------------------------------------------------- */
 
+static void ask(struct fetch *f, bool hashes);
 static void ask_next(struct fetch *f);
 
 static void peer_hashed(struct digest_work *work)
@@ -266,6 +291,9 @@ static void peer_hashed(struct digest_work *work)
     if (f->unpack_status == TSR_ENOMEM) { /* that host may well have good bytes */
         search_note(&f->search, f->o.sources, f->host, TSR_ENOMEM);
         ask_next(f);
+    } else if (!verified && f->call.caller_hashes) {
+        drop_frame(f);
+        ask(f, false);
     } else if (!verified) {
         log_error("replica", "host sent wrong bytes host=%llu",
                   (unsigned long long)f->o.sources->hosts[f->host].id);
@@ -297,9 +325,7 @@ static void compared(struct work *work)
         hash(f, peer_hashed);
         return;
     }
-    if (f->o.sources->coming == 0) { /* a run of other chunks may have waited for this one */
-        digest_work_end_run(f->o.ctx->loop, (uintptr_t)f->o.sources);
-    }
+    skip_hash(f);
     finish(f, 0);
 }
 
@@ -315,6 +341,10 @@ static void call_cb(struct peer_call *call, int status, struct peer_bytes head,
     f->o.sources->hosts[f->host].inflight--;
     set_coming(f, false);
     if (status == 0 && (call->reply_is_zstd ? body.size >= f->o.size : body.size != f->o.size)) {
+        if (call->caller_hashes) {
+            ask(f, false);
+            return;
+        }
         status = TSR_EPROTO;
     }
     if (status != 0) {
@@ -339,7 +369,16 @@ static void next_round(struct timer *timer)
 {
     struct fetch *f = container_of(timer, struct fetch, timer);
     f->tried = 0;
+    f->round_began_ms = loop_now_ms(f->o.ctx->loop);
     ask_next(f);
+}
+
+/* A host that stalls completes no new connection. Such a call fails later than a refused one, but
+ * long before its timeout, and the host gets the rest of that time. */
+static bool may_have_stalled(const struct fetch *f)
+{
+    uint64_t now = loop_now_ms(f->o.ctx->loop);
+    return now - f->round_began_ms >= REFUSED_MS && now - f->began_ms < CHUNK_TIMEOUT_MS;
 }
 
 static void ask_next(struct fetch *f)
@@ -347,7 +386,8 @@ static void ask_next(struct fetch *f)
     drop_frame(f);
     f->host = sources_pick(f->o.sources, &f->tried);
     if (f->host < 0) {
-        if (f->search.unreachable && (f->o.flags & FETCH_ONCE) == 0 && ++f->round < ROUNDS) {
+        if (f->search.unreachable && (f->o.flags & FETCH_ONCE) == 0 &&
+            (++f->round < ROUNDS || may_have_stalled(f))) {
             timer_start(&f->timer, ROUND_PAUSE_MS);
         } else {
             finish(f, search_end(&f->search, f->o.ctx, f->o.sources));
@@ -358,12 +398,18 @@ static void ask_next(struct fetch *f)
         f->o.sources->hosts[f->host].trace_sent = true;
         trace_send(f->o.ctx, &f->o.sources->trace, f->o.sources->hosts[f->host].id, true);
     }
+    ask(f, f->o.proof.size == 0); /* a proven frame is only compared */
+}
+
+static void ask(struct fetch *f, bool hashes)
+{
     f->call = (struct peer_call){
         .host_id = f->o.sources->hosts[f->host].id,
         .type = PEER_CHUNK_GET,
         .head = {f->o.id.bytes, sizeof f->o.id.bytes},
         .timeout_ms = CHUNK_TIMEOUT_MS,
         .takes_zstd = true,
+        .caller_hashes = hashes,
         .reply_memory = f->o.buffer,
         .reply_size = f->o.size,
         .cb = call_cb,
@@ -387,6 +433,7 @@ static void here_hashed(struct digest_work *work)
         return;
     }
     if (chunk_id_equal(&f->actual, &f->o.id)) {
+        chunk_get_verified(f->o.ctx->chunks, &f->get);
         finish(f, 0);
     } else {
         read_here(f, false);
@@ -400,7 +447,7 @@ static void here_cb(struct chunk_get *req, int status)
         return;
     }
     set_coming(f, false);
-    if (status == 0 && req->caller_hashes) {
+    if (status == 0 && req->unverified) {
         if (req->size_out == f->o.size) {
             hash(f, here_hashed);
         } else {
@@ -410,6 +457,7 @@ static void here_cb(struct chunk_get *req, int status)
     }
     if (status == 0 && req->size_out == f->o.size) {
         f->encoded_size = req->frame_size_out;
+        skip_hash(f);
         finish(f, 0);
         return;
     }
@@ -421,13 +469,14 @@ static void here_cb(struct chunk_get *req, int status)
 
 static void read_here(struct fetch *f, bool hashed_in_run)
 {
+    bool again = f->get.unverified; /* the last read has brought wrong bytes */
     drop_frame(f);
     f->get = (struct chunk_get){.loop = f->o.ctx->loop,
                                 .cb = here_cb,
                                 .arg = f,
                                 .id = f->o.id,
                                 .buffer = f->o.buffer,
-                                .verify = (f->o.flags & FETCH_VERIFY) != 0,
+                                .verify = (f->o.flags & FETCH_VERIFY) != 0 || again,
                                 .caller_hashes = hashed_in_run,
                                 .takes_frame = (f->o.flags & FETCH_ENCODED) != 0,
                                 .frame_out = f->o.frame_out != NULL ? &f->frame : NULL};
@@ -449,11 +498,11 @@ struct fetch *fetch_start(const struct fetch_options *options)
         return NULL;
     }
     f->o = *options;
+    f->began_ms = f->round_began_ms = loop_now_ms(f->o.ctx->loop);
     f->search.hidden = (f->o.flags & FETCH_BLOCKED) != 0;
     timer_init(&f->timer, f->o.ctx->loop, next_round);
     if ((f->o.flags & FETCH_LOCAL) != 0 && f->o.ctx->chunks != NULL) {
-        bool many_to_hash = (f->o.flags & FETCH_VERIFY) != 0 && (f->o.flags & FETCH_MANY) != 0;
-        read_here(f, many_to_hash && digest_batch_is_on());
+        read_here(f, (f->o.flags & FETCH_MANY) != 0 && digest_batch_is_on());
     } else {
         f->heal = (f->o.flags & FETCH_HEAL) != 0;
         timer_init(&f->timer, f->o.ctx->loop, start_task); /* so that it never calls back at once */

@@ -25,6 +25,8 @@ struct source_set {
 };
 /* Leaves out @self, and hosts above the limit. */
 void sources_init(struct source_set *set, uint64_t self, const uint64_t *hosts, size_t host_count);
+/* The same for further hosts. Returns whether any of them was new. */
+bool sources_add(struct source_set *set, uint64_t self, const uint64_t *hosts, size_t host_count);
 /* Finds the best host whose bit in *tried is not set, and sets the bit; -1 = none is left. Prefers
  * the fewest failures, then the fewest calls under way, and then the order. */
 int sources_pick(const struct source_set *set, uint32_t *tried);

@@ -8,6 +8,8 @@
  *
  * The chunks of a mapped image are in no store, so they are always loaded, by map_chunk.c. Each
  * must be hashed, and a fast reader opens its slots in groups, so that they are hashed together.
+ * Stored chunks that were not verified lately must be hashed too. While memory is plentiful, a fast
+ * reader opens a whole run of them, early enough that its caller has chunks to send meanwhile.
  *
  * A slot that failed ends the reading there: everything before it was good, and nothing follows.
  * The reader can be closed at any time. Operations under way end by themselves and free it. */
@@ -22,6 +24,7 @@ enum {
     WINDOW = 5,
     WINDOW_SLOW = 2,
     GROUP_LEFT = 2, /* of the slots of one group, when the next is opened */
+    RUN_LEFT = 7,   /* likewise for a run */
     FAILURE_STALE_MS = 2000,
 };
 
@@ -49,14 +52,19 @@ bool reader_slot_is_whole(const struct read_slot *slot)
     return size == slot_chunk_size(slot);
 }
 
+static void end_hold(struct replica_reader *r)
+{
+    if (r->ctx->chunks != NULL && !r->stored.guest) {
+        chunk_manifest_release(r->ctx->chunks, &r->id);
+    }
+}
+
 static void maybe_free(struct replica_reader *r)
 {
     if (!r->closed || r->busy > 0 || r->task_posted) {
         return;
     }
-    if (r->ctx->chunks != NULL) {
-        chunk_manifest_release(r->ctx->chunks, &r->id);
-    }
+    end_hold(r);
     free(r);
 }
 
@@ -103,6 +111,7 @@ static void opened_cb(struct chunk_open *req, int status)
         chunk_release(r->ctx->chunks, &req->place);
         slot->file = false;
     }
+    r->hash_due = req->hash_due;
     slot->here = status == TSR_ENOTSUP;
     slot->sendable = slot->here && req->place.fd >= 0;
     slot->blocked = search_is_blocked(status);
@@ -129,12 +138,23 @@ static bool opens_groups(const struct replica_reader *r)
     return r->stored.mapped && (r->pace == PACE_FAST || r->in_memory) && digest_batch_is_on();
 }
 
-unsigned reader_window(const struct replica_reader *r)
+static bool opens_run(const struct replica_reader *r)
+{
+    return r->hash_due && r->pace == PACE_FAST && !r->with_frames && digest_batch_is_on() &&
+           r->slot_count <= RUN_LEFT && reader_memory_fits_run(r);
+}
+
+static unsigned usual_window(const struct replica_reader *r)
 {
     if ((r->in_memory && digest_batch_is_on()) || opens_groups(r)) {
         return DIGEST_BATCH;
     }
     return r->pace == PACE_SLOW ? WINDOW_SLOW : WINDOW;
+}
+
+unsigned reader_window(const struct replica_reader *r)
+{
+    return r->pace == PACE_FAST ? RUN_LEFT + DIGEST_BATCH : usual_window(r);
 }
 
 static void slot_start(struct read_slot *slot)
@@ -148,7 +168,11 @@ static void slot_start(struct read_slot *slot)
 
 static void fill(struct replica_reader *r)
 {
-    unsigned window = opens_groups(r) && r->slot_count > GROUP_LEFT ? 0 : reader_window(r);
+    bool run = opens_run(r);
+    unsigned window = run ? r->slot_count + DIGEST_BATCH : usual_window(r);
+    if (opens_groups(r) && r->slot_count > GROUP_LEFT) {
+        window = 0;
+    }
     while (r->slot_count < window && r->next_n < r->end_n) {
         struct read_slot *slot = calloc(1, sizeof *slot);
         if (slot == NULL) {
@@ -156,6 +180,7 @@ static void fill(struct replica_reader *r)
             break;
         }
         slot->r = r;
+        slot->in_run = run;
         slot->n = r->next_n++;
         slot->zero = chunk_id_is_zero(&r->manifest.chunks[slot->n]);
         list_push(&r->slots, &slot->node);
@@ -436,6 +461,21 @@ void replica_reader_in_memory(struct replica_reader *r)
 void replica_reader_with_frames(struct replica_reader *r)
 {
     r->with_frames = true;
+}
+
+void replica_reader_as_guest(struct replica_reader *r)
+{
+    end_hold(r);
+    r->stored.guest = true;
+}
+
+bool replica_reader_add_sources(struct replica_reader *r, const uint64_t *hosts, size_t count)
+{
+    bool added = sources_add(&r->sources, r->ctx->self, hosts, count);
+    if (added) {
+        forget_failures(r);
+    }
+    return added;
 }
 
 void replica_reader_trace(struct replica_reader *r, const char *image, const char *request)

@@ -47,6 +47,11 @@ static bool is_roomy(const struct replica_reader *r)
            !pinned(r, slow ? QUIET : CROWDED);
 }
 
+bool reader_memory_fits_run(const struct replica_reader *r)
+{
+    return r->shares && !bufpool_crowded(r->ctx->relay_buffers, 4) && !pinned(r, QUIET);
+}
+
 static bool is_patient(const struct read_slot *slot)
 {
     return slot->r->pace == PACE_SLOW || slot->r->in_memory || slot->dropped;
@@ -68,7 +73,8 @@ bool reader_memory_prefers_file(const struct read_slot *slot)
 {
     const struct replica_reader *r = slot->r;
     return !r->no_files && !gets_frame(slot) &&
-           (r->want_files || is_patient(slot) || !reader_slot_is_whole(slot) || !is_roomy(r));
+           ((r->want_files && !slot->in_run) || is_patient(slot) || !reader_slot_is_whole(slot) ||
+            !is_roomy(r));
 }
 
 /* --- giving back ---------------------------------------------------------------------------- */
@@ -195,6 +201,7 @@ static void *begin_load(struct read_slot *slot)
         .size = slot_chunk_size(slot),
         .flags = (slot->here ? FETCH_LOCAL : 0u) | (r->stored.here ? FETCH_HEAL : 0u) |
                  (r->in_memory ? FETCH_LOCAL | FETCH_VERIFY | FETCH_MANY : 0u) |
+                 (slot->in_run && slot->here ? FETCH_MANY : 0u) |
                  (slot->blocked ? FETCH_BLOCKED : 0u) | (slot->encoded ? FETCH_ENCODED : 0u),
         .buffer = slot->buffer,
         .frame_out =

@@ -31,6 +31,7 @@ struct read_slot {
     bool file, zero;
     bool here;     /* the chunk is in our store, which has not handed out a file */
     bool sendable; /* but it would */
+    bool in_run;   /* it was opened together with others, so that they are hashed as a batch */
     bool blocked;  /* our store could not tell whether it has the chunk */
 
     struct shared_use use;
@@ -50,7 +51,7 @@ enum reader_turn { TURN_NONE, TURN_WAITING, TURN_HELD };
 
 struct replica_reader {
     struct replica_ctx *ctx;
-    struct chunk_id id;       /* of the manifest, which is held here until the reader ends */
+    struct chunk_id id;       /* of the manifest, which a reader holds here unless it is a guest */
     struct manifest manifest; /* the plain one; borrowed from `stored` or from the supplier */
     bool have_manifest;
     uint64_t offset, end; /* of the range, once the size is known */
@@ -67,6 +68,7 @@ struct replica_reader {
     size_t given_size;
     uint64_t given_ms; /* since when the caller has not asked for more */
     enum reader_pace pace;
+    bool hash_due; /* for the last chunk that the store here was asked for */
 
     bool shares; /* it has entered ctx->shared_chunks */
     struct bufpool_waiter waiter;
@@ -126,6 +128,8 @@ void reader_memory_init(struct replica_reader *r);
 void reader_memory_begin(struct replica_reader *r);
 /* The reader is closed, and the slots that could be freed are gone. */
 void reader_memory_end(struct replica_reader *r);
+/* Whether a whole run of chunks can be loaded ahead without crowding other readers. */
+bool reader_memory_fits_run(const struct replica_reader *r);
 bool reader_memory_prefers_file(const struct read_slot *slot);
 /* Starts the loads that the caller's pace and the free memory allow. */
 void reader_memory_load(struct replica_reader *r);

@@ -277,8 +277,11 @@ static void serve_get(void *arg, struct peer_request *req)
     if (s == NULL) {
         return;
     }
-    s->get = (struct chunk_get){
-        .loop = req->loop, .cb = get_cb, .arg = s, .takes_frame = req->takes_zstd};
+    s->get = (struct chunk_get){.loop = req->loop,
+                                .cb = get_cb,
+                                .arg = s,
+                                .takes_frame = req->takes_zstd,
+                                .receiver_hashes = req->caller_hashes};
     memcpy(s->get.id.bytes, req->head.data, 32);
     timer_init(&s->timer, req->loop, get_again);
     get_start(s);

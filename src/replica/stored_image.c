@@ -43,7 +43,7 @@ static void got_manifest(void *arg, int status, const struct manifest *manifest,
 {
     struct stored_image *image = arg;
     image->manifest = manifest;
-    image->here = here;
+    image->here = here && !image->guest;
     if (status == 0 && manifest->chunk_bytes != image->ctx->chunk_bytes) {
         status = TSR_ECORRUPT; /* buffers have the cluster's chunk size */
     }

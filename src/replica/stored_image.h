@@ -16,6 +16,7 @@ struct stored_image {
     /* The image is being checked, so it takes no source that was loaded for another one. This too
      * may be set right after stored_image_open. */
     bool checked;
+    bool guest;  /* a replica here may go at any time; set right after stored_image_open */
     bool ranged; /* only a part is read, so its sources stay for the next range; set at any time */
     struct source_set *sources;        /* it stays the owner's */
     struct replica_supplier *supplier; /* or else this, together with `manifest` */
@@ -25,7 +26,7 @@ struct stored_image {
     /* valid from a good on_open on */
     const struct manifest *manifest;
     const struct image_map *map; /* NULL unless it is mapped */
-    bool here;                   /* this host has a replica */
+    bool here;                   /* this host has a replica, and keeps it */
 
     /* private */
     struct manifests_request *manifest_request, *map_request;

@@ -78,7 +78,7 @@ struct message {
     uint64_t from_life, to_life;
     uint64_t number, about, delay_ms;
     enum peer_call_type type;
-    bool more, is_zstd, takes_zstd;
+    bool more, is_zstd, takes_zstd, caller_hashes;
     int code;
     size_t head_size, body_size;
     uint64_t began_ms; /* of its call */
@@ -336,6 +336,7 @@ static void sim_call_start(struct peer_net *net, struct peer_call *call)
     m->item.head = copy_of(call->head);
     m->is_zstd = call->sent_zstd = peers->zstd && call->zstd_body.size > 0;
     m->takes_zstd = peers->zstd && call->takes_zstd;
+    m->caller_hashes = call->caller_hashes;
     m->item.body = copy_of(m->is_zstd ? call->zstd_body : call->body);
     m->head_size = call->head.size;
     m->body_size = m->is_zstd ? call->zstd_body.size : call->body.size;
@@ -418,6 +419,7 @@ static void request_arrives(struct message *m)
         .more = m->more,
         .is_zstd = m->is_zstd,
         .takes_zstd = m->takes_zstd,
+        .caller_hashes = m->caller_hashes,
         .loop = host->net.loop,
         .reply = sim_reply,
     };

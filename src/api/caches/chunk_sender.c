@@ -168,8 +168,11 @@ void chunk_sender_send(struct chunk_sender *s, struct replica_ctx *ctx, struct p
     slot->number = number;
     slot->rate = rate;
     slot->cpu_pool = ctx->cpu_pool;
-    slot->get = (struct chunk_get){
-        .loop = req->loop, .cb = chunk_arrived, .arg = slot, .takes_frame = req->takes_zstd};
+    slot->get = (struct chunk_get){.loop = req->loop,
+                                   .cb = chunk_arrived,
+                                   .arg = slot,
+                                   .takes_frame = req->takes_zstd,
+                                   .receiver_hashes = req->caller_hashes};
     slot->manifest = manifests_get(ctx, manifest, &slot->no_sources, manifest_arrived, slot);
     if (slot->manifest == NULL) {
         chosen(slot, TSR_ENOMEM);

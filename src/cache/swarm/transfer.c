@@ -211,10 +211,19 @@ void swarm_chunk_release(struct swarm_chunk *chunk)
     swarm_wake(fetch->swarm);
 }
 
+static void ask(struct transfer *t, struct source *source, bool hashes);
+
+/* A host that relies on our hash may send a damaged copy without noticing. When it is asked to
+ * check the chunk itself, it finds the damage and repairs it. */
 static void fail(struct transfer *t, int status)
 {
     struct source *source = swarm_source(t->fetch, t->call.host_id);
     if (source != NULL && !t->fetch->swarm->freed) {
+        if (status == TSR_ECORRUPT && t->call.caller_hashes && !t->fetch->closed) {
+            ask(t, source, false);
+            swarm_wake(t->fetch->swarm);
+            return;
+        }
         blame(t, source, status);
     }
     swarm_mark(t->fetch, t->chunk.number, 0, MARK_COMING);
@@ -297,6 +306,28 @@ static void replied(struct peer_call *call, int status, struct peer_bytes head,
     swarm_wake(swarm);
 }
 
+static void ask(struct transfer *t, struct source *source, bool hashes)
+{
+    struct swarm *swarm = t->fetch->swarm;
+    t->call = (struct peer_call){.host_id = source->id,
+                                 .type = PEER_CACHE_CHUNK,
+                                 .head = {t->head, sizeof t->head},
+                                 .timeout_ms = CALL_TIMEOUT_MS,
+                                 .takes_zstd = true,
+                                 .caller_hashes = hashes,
+                                 .cb = replied,
+                                 .arg = t};
+    t->calling = true;
+    t->given_up = false;
+    t->received = 0;
+    t->unpack_status = 0;
+    t->began_ms = t->heard_ms = loop_now_ms(swarm->loop);
+    swarm_charge(swarm, (int64_t)t->chunk.size);
+    source->open++;
+    swarm->calls++;
+    peer_call_start(swarm->o.net, &t->call);
+}
+
 bool swarm_transfer(struct swarm_fetch *fetch, const struct lead *lead, struct source *source)
 {
     struct swarm *swarm = fetch->swarm;
@@ -309,33 +340,19 @@ bool swarm_transfer(struct swarm_fetch *fetch, const struct lead *lead, struct s
     while (t->fetch != NULL) {
         t++;
     }
-    uint64_t now = loop_now_ms(swarm->loop);
     *t = (struct transfer){
         .chunk = {lead->number, buffer, manifest_chunk_size(manifest, lead->number),
                   peer_is_cache(source->id)},
         .fetch = fetch,
         .id = manifest->chunks[lead->number],
         .chunk_bytes = manifest->chunk_bytes,
-        .call = {.host_id = source->id,
-                 .type = PEER_CACHE_CHUNK,
-                 .head = {t->head, sizeof t->head},
-                 .timeout_ms = CALL_TIMEOUT_MS,
-                 .takes_zstd = true,
-                 .cb = replied,
-                 .arg = t},
-        .calling = true,
         .guessed = lead->guessed,
         .timeouts = source->error == TSR_ETIMEOUT ? source->failures : 0,
-        .began_ms = now,
-        .heard_ms = now,
     };
     cache_chunk_encode(&fetch->grant, lead->number, t->head);
     swarm_mark(fetch, lead->number, MARK_COMING, 0);
-    swarm_charge(swarm, (int64_t)t->chunk.size);
-    source->open++;
     fetch->transfers++;
     swarm->transfer_count++;
-    swarm->calls++;
-    peer_call_start(swarm->o.net, &t->call);
+    ask(t, source, !t->chunk.from_cache);
     return true;
 }

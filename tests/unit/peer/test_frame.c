@@ -57,7 +57,8 @@ static void a_bad_header_is_refused(void **state)
     check_code(decode_with(1, 0), TSR_EPROTO); /* type */
     check_code(decode_with(1, 32), TSR_EPROTO);
     check_code(decode_with(2, 1), TSR_EPROTO);    /* a code in a request */
-    check_code(decode_with(3, 0x08), TSR_EPROTO); /* no flag of a request */
+    check_code(decode_with(3, 0x04), TSR_EPROTO); /* no flag of a request */
+    check_code(decode_with(3, 0x08), 0);
     check_code(decode_with(3, 0x20), 0);
     check_code(decode_with(3, 0xa0), TSR_EPROTO); /* only a request announces more */
     check_code(decode_with(8, 13), TSR_EPROTO);   /* shorter than its head */

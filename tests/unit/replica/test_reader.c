@@ -250,6 +250,43 @@ static void nobody_there_is_told_from_nobody_has_it(void **state)
     check_code(cluster_read(&c, 1, &id, 1, 0, UINT64_MAX, far, 2, false, NULL), TSR_EUNAVAILABLE);
 }
 
+static struct {
+    struct peer_service usual;
+    struct peer_request *req;
+    struct timer timer;
+    uint64_t until_ms;
+} stall;
+
+static void handshake_fails(struct timer *timer)
+{
+    (void)timer;
+    peer_reply(stall.req, TSR_ECONNECT, (struct peer_bytes){0}, (struct peer_bytes){0});
+}
+
+static void stalling_get(void *arg, struct peer_request *req)
+{
+    (void)arg;
+    if (loop_now_ms(req->loop) + 3000 >= stall.until_ms) {
+        stall.usual.handlers[PEER_CHUNK_GET].fn(stall.usual.handlers[PEER_CHUNK_GET].arg, req);
+        return;
+    }
+    stall.req = req;
+    timer_start(&stall.timer, 3000);
+}
+
+static void the_only_source_may_stall_for_ten_seconds(void **state)
+{
+    (void)state;
+    struct chunk_id id = cluster_store(&c, 2, 1, TEST_CHUNK, far, 2);
+    stall.usual = c.services[far[0]];
+    c.services[far[0]].handlers[PEER_CHUNK_GET].fn = stalling_get;
+    timer_init(&stall.timer, &c.v.loop, handshake_fails);
+    stall.until_ms = loop_now_ms(&c.v.loop) + 10000;
+    check_ok(cluster_read(&c, 1, &id, 1, 0, UINT64_MAX, far, 1, false, NULL));
+    stall.until_ms = loop_now_ms(&c.v.loop) + 15000;
+    check_code(cluster_read(&c, 1, &id, 1, 0, UINT64_MAX, far, 1, false, NULL), TSR_EUNAVAILABLE);
+}
+
 static void closing_at_any_moment_gives_everything_back(void **state)
 {
     (void)state;
@@ -439,6 +476,7 @@ TEST_MAIN(cmocka_unit_test_setup_teardown(a_source_of_bad_frames_is_passed_over,
           CASE(a_bad_copy_here_is_replaced_within_the_request),
           CASE(a_bad_manifest_here_is_fetched_from_a_peer),
           CASE(nobody_there_is_told_from_nobody_has_it),
+          CASE(the_only_source_may_stall_for_ten_seconds),
           CASE(closing_at_any_moment_gives_everything_back), CASE(many_readers_share_few_buffers),
           CASE(readers_that_stall_give_their_memory_to_others),
           CASE(a_download_that_ends_between_two_rounds_leaves_no_memory_behind))

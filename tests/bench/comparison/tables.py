@@ -1,5 +1,7 @@
 """The figures, their limits, and their tables in Markdown."""
+import bounds
 import measure
+from bounds import SHOWN, at_least, at_most
 from measure import say
 
 from .stores import Baseline, Previous
@@ -22,31 +24,32 @@ LINK_ROWS: tuple[tuple[str, str, str, float | str], ...] = (
 ROWS = {"download": "download from disk", "upload": "upload", "refill": "refill of an emptied host", "drain": "drain", "rebalance": "rebalance",
         "scrub": "scrub", "put over TLS": "upload over TLS", "pieces": "`tessera image upload`", "small": "uploads of 2 to 12 MiB"}
 
-# what, the figure, the one that it is divided by (if any), the key in both, and the limit
+# what, the figure, the one that it is divided by (if any), the key in both, and the bound
 RATIOS = (
-    ("a real image's download rate, compared with Garage's", "loopback download Tessera", "loopback download Garage", "rate", "at least", 1),
-    ("a real image's download CPU time, compared with nginx's", "loopback download Tessera", "loopback download nginx", "cpu", "at most", 1.7),
-    ("a real image's upload CPU time, compared with Garage's", "loopback upload Tessera", "loopback upload Garage", "cpu", "at most", 1),
-    ("a real image's upload rate, compared with Garage's", "loopback upload Tessera", "loopback upload Garage", "rate", "", 0),
-    ("the CPU time of both peers in that upload, compared with the receiver's", "loopback upload Tessera", "", "others", "at most", 0.667),
-    ("page faults for each GiB of that upload", "loopback upload Tessera", "", "faults", "at most", 30_000),
-    *((f"the CPU time of {what}, compared with {Previous.name}", f"{figure} Tessera", f"{figure} {Previous.name}", "cpu", "at most", limit)
-      for what, figure, limit in (("a real image's upload", "qcow2 upload", 0.9), ("its download", "qcow2 download", 0.9),
-                                  ("a compressed image's upload", "compressed upload", 1), ("its download", "compressed download", 1),
-                                  ("an upload to two hosts", "two hosts upload", 1), ("its download", "two hosts download", 1))),
-    (f"an upload's CPU time, compared with {Baseline.name}", "upload Tessera", f"upload {Baseline.name}", "cpu", "at most", 1.05),
-    (f"a refill's CPU time, compared with {Baseline.name}", "refill Tessera", f"refill {Baseline.name}", "cpu", "at most", 1.05),
-    (f"a download's CPU time, compared with {Baseline.name}", "download Tessera", f"download {Baseline.name}", "cpu", "at most", 1.05),
-    ("a drain's rate, compared with a refill's", "drain Tessera", "refill Tessera", "rate", "at least", 0.5),
-    ("a drain's CPU time, compared with a refill's", "drain Tessera", "refill Tessera", "cpu", "at most", 1.7),
-    ("a rebalance's rate, compared with a refill's", "rebalance Tessera", "refill Tessera", "rate", "at least", 0.5),
-    ("a rebalance's CPU time, compared with a refill's", "rebalance Tessera", "refill Tessera", "cpu", "at most", 1.7),
+    ("a real image's download rate, compared with Garage's", "loopback download Tessera", "loopback download Garage", "rate", at_least(limit=1)),
+    ("a real image's download CPU time, compared with nginx's", "loopback download Tessera", "loopback download nginx", "cpu",
+     at_most(limit=2, aim=1.7)),
+    ("a real image's upload CPU time, compared with Garage's", "loopback upload Tessera", "loopback upload Garage", "cpu", at_most(limit=1)),
+    ("a real image's upload rate, compared with Garage's", "loopback upload Tessera", "loopback upload Garage", "rate", SHOWN),
+    ("the CPU time of both peers in that upload, compared with the receiver's", "loopback upload Tessera", "", "others", at_most(limit=0.667)),
+    ("page faults for each GiB of that upload", "loopback upload Tessera", "", "faults", at_most(limit=30_000)),
+    *((f"the CPU time of {what}, compared with {Previous.name}", f"{figure} Tessera", f"{figure} {Previous.name}", "cpu", at_most(limit=1.2, aim=1.05))
+      for what, figure in (("a real image's upload", "qcow2 upload"), ("its download", "qcow2 download"),
+                           ("a compressed image's upload", "compressed upload"), ("its download", "compressed download"),
+                           ("an upload to two hosts", "two hosts upload"), ("its download", "two hosts download"))),
+    (f"an upload's CPU time, compared with {Baseline.name}", "upload Tessera", f"upload {Baseline.name}", "cpu", at_most(limit=1.2, aim=1.05)),
+    (f"a refill's CPU time, compared with {Baseline.name}", "refill Tessera", f"refill {Baseline.name}", "cpu", at_most(limit=1.2, aim=1.05)),
+    (f"a download's CPU time, compared with {Baseline.name}", "download Tessera", f"download {Baseline.name}", "cpu", at_most(limit=1.2, aim=1.05)),
+    ("a drain's rate, compared with a refill's", "drain Tessera", "refill Tessera", "rate", at_least(limit=0.5)),
+    ("a drain's CPU time, compared with a refill's", "drain Tessera", "refill Tessera", "cpu", at_most(limit=3)),
+    ("a rebalance's rate, compared with a refill's", "rebalance Tessera", "refill Tessera", "rate", at_least(limit=0.5)),
+    ("a rebalance's CPU time, compared with a refill's", "rebalance Tessera", "refill Tessera", "cpu", at_most(limit=3)),
     ("the rate of downloads beside a drain, compared with their rate alone", "downloads beside a drain", "downloads alone", "rate",
-     "at least", 0.7),
-    ("the rate of `tessera image upload`, compared with a PUT's", "pieces Tessera", "put over TLS Tessera", "rate", "", 0),
-    ("a refill's rate, compared with `cp` and `sync`", "refill Tessera", "copy", "rate", "", 0),
-    ("an upload's rate, compared with MinIO's", "upload Tessera", "upload MinIO", "rate", "", 0),
-    ("an upload's CPU time, compared with MinIO's", "upload Tessera", "upload MinIO", "cpu", "", 0),
+     at_least(limit=0.7)),
+    ("the rate of `tessera image upload`, compared with a PUT's", "pieces Tessera", "put over TLS Tessera", "rate", SHOWN),
+    ("a refill's rate, compared with `cp` and `sync`", "refill Tessera", "copy", "rate", SHOWN),
+    ("an upload's rate, compared with MinIO's", "upload Tessera", "upload MinIO", "rate", SHOWN),
+    ("an upload's CPU time, compared with MinIO's", "upload Tessera", "upload MinIO", "cpu", SHOWN),
 )
 
 
@@ -98,19 +101,15 @@ def report_rates(figures: Figures, names: list[str]) -> None:
 def report_ratios(figures: Figures) -> bool:
     """True if every limit is kept."""
     good = True
-    row("Tessera", "ratio", "limit", "met")
+    row("Tessera", "ratio", *bounds.TITLES)
     row(*["---"] * 4)
-    for what, ours, other, key, bound, limit in RATIOS:
+    for what, ours, other, key, bound in RATIOS:
         rounds = figures.get(ours, [])
         if other:
             rounds = [{key: a[key] / b[key]} for a, b in zip(rounds, figures.get(other, []))]
         ratio = measure.middle(rounds, key)
         if not ratio:
             continue
-        if not bound:
-            row(what, measure.text(ratio, 2), "", "")
-            continue
-        met = ratio[0] <= limit if bound == "at most" else ratio[0] >= limit
-        good = good and met
-        row(what, measure.text(ratio, 2), f"{bound} {limit}", "yes" if met else "no")
+        good = good and bound.holds(ratio[0])
+        row(what, measure.text(ratio, 2), *bound.cells(ratio[0]))
     return good

@@ -3,9 +3,9 @@
  * be read.
  *
  * A download gains nothing from a pause if its client sets the pace. So each host reports whether
- * its load is light: its downloads seldom wait for their chunks, and together they leave most of a
- * link of 1 Gbit/s free. The downloads of such a host do not count. Hosts before 1.0.0 never say
- * so. */
+ * its load is light: its downloads are few, they seldom wait for their chunks, and together they
+ * leave most of a link of 1 Gbit/s free. The downloads of such a host do not count. Hosts
+ * before 1.0.0 never say so. */
 #include <stdlib.h>
 
 #include "cluster/health.h"
@@ -22,6 +22,8 @@ enum {
     YIELD_MS = 2000,              /* this bridges the gaps between downloads, and late reports */
     LIGHT_BYTES_PER_S = 48 * 1024 * 1024,
     LIGHT_WAIT_MS_PER_S = 400,
+    FEW_DOWNLOADS = 4, /* more of them may be slow because they fill a thinner link */
+    CROWD_BYTES_PER_S = 4 * 1024 * 1024,
 };
 
 /* A leaky bucket, which tells a lasting excess from the burst with which each download begins. */
@@ -58,8 +60,9 @@ void client_load_report(struct cluster *c, json_t *report)
     struct client_load *load = c->placement->client_load;
     int64_t ms = (int64_t)(cluster_now(c) - load->measured_ms);
     load->measured_ms = cluster_now(c);
-    bool sends =
-        exceeds(&load->sent, metric_get(METRIC_client_bytes_out_total), LIGHT_BYTES_PER_S, ms);
+    bool few = metric_get(METRIC_downloads_active) <= FEW_DOWNLOADS;
+    bool sends = exceeds(&load->sent, metric_get(METRIC_client_bytes_out_total),
+                         few ? LIGHT_BYTES_PER_S : CROWD_BYTES_PER_S, ms);
     bool waits = exceeds(&load->waited, metric_get(METRIC_download_wait_seconds_total),
                          LIGHT_WAIT_MS_PER_S, ms);
     json_set_bool(report, "light_load", !sends && !waits);

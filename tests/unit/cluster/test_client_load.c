@@ -86,6 +86,9 @@ static void a_load_is_light_while_its_clients_set_the_pace(void **state)
     check(light_reports(20, 10, 0) >= 18);
     check_int(light_reports(20, 10, 450), 0); /* a busy disk */
     check(light_reports(20, 10, 0) >= 18);
+    metric_add(METRIC_downloads_active, 8);
+    check_int(light_reports(20, 10, 0), 0); /* a crowd on a thin link */
+    metric_add(METRIC_downloads_active, -8);
     service_close();
 }
 

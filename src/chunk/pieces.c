@@ -50,15 +50,15 @@ static int count(struct index *ix, const struct chunk_id *id, int by)
 }
 
 /* Perhaps nobody needs the manifest any more, so the replicator checks it. */
-static int let_go(struct chunks *c, struct index *ix, const struct chunk_id *id, bool stray)
+static int let_go(struct chunks *c, struct index *ix, const struct chunk_id *id,
+                  const struct chunk_claim *claim)
 {
     int rv = count(ix, id, -1);
     sealed_note(c, id);
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv;
     }
-    return claims_add(ix, id,
-                      &(struct chunk_claim){.kind = stray ? CLAIM_STRAY_PIECE : CLAIM_PIECE});
+    return claims_add(ix, id, claim);
 }
 
 static int row_get(struct index *ix, const uint8_t key[PIECE_KEY], struct piece_row *row)
@@ -108,7 +108,7 @@ static int keep_step(struct chunk_req *req, void *txn)
     if (known) {
         struct chunk_id before;
         memcpy(before.bytes, old.manifest, sizeof(before.bytes));
-        rv = let_go(c, &ix, &before, false);
+        rv = let_go(c, &ix, &before, &(struct chunk_claim){.kind = CLAIM_PIECE});
         if (rv != 0) {
             return rv;
         }
@@ -156,6 +156,8 @@ static int drop_step(struct chunk_req *req, void *txn)
     struct chunk_pieces_drop *drop = pieces_drop_of(req);
     struct chunks *c = req->chunks;
     struct index ix = index_of(c, txn);
+    const struct chunk_claim claim = {.kind = drop->stray ? CLAIM_STRAY_PIECE : CLAIM_PIECE,
+                                      .index = drop->assembled ? CLAIM_PIECE_ASSEMBLED : 0};
     drop->dropped = 0;
     while (drop->dropped < DROP_SLICE) {
         uint8_t key[PIECE_KEY];
@@ -175,7 +177,7 @@ static int drop_step(struct chunk_req *req, void *txn)
         if (rv != 0) {
             return rv;
         }
-        rv = let_go(c, &ix, &manifest, drop->stray);
+        rv = let_go(c, &ix, &manifest, &claim);
         if (rv != 0) {
             return rv;
         }

@@ -138,7 +138,7 @@ static void dropped_cb(struct chunk_manifest_drop *req, int status)
         hex_encode(req->id.bytes, 32, hex);
         log_info("replica", "replica dropped manifest=%s reason=%s", hex, r->drop_reason);
         replicator_keeper_forget(r, &req->id);
-        if (req->reason == DROP_SURPLUS) {
+        if (r->manifest_state == MANIFEST_IN_USE) {
             replicator_note_dropping(r);
         }
         r->checks_dropped = true;
@@ -171,8 +171,10 @@ static void drop_marked(struct replicator *r)
     } reasons[] = {
         [MANIFEST_IN_USE] = {DROP_SURPLUS, "surplus"},
         [MANIFEST_DELETED] = {DROP_DELETED, "deleted"},
-        [MANIFEST_REMOVED] = {DROP_ENDED, "orphan-removed"},
+        /* It gets its time in the trash, even if its pieces have marked the chunks as deleted. */
+        [MANIFEST_REMOVED] = {DROP_SURPLUS, "orphan-removed"},
         [MANIFEST_ENDED] = {DROP_ENDED, "ended"},
+        [MANIFEST_ASSEMBLED] = {DROP_DELETED, "assembled"},
     };
     bool surplus = r->manifest_state == MANIFEST_IN_USE;
     tsr_assert(r->dropping && !r->closing);

@@ -289,6 +289,8 @@ static int judge(struct inquiry *q, const struct chunk_claim *claim, enum manife
     case CLAIM_UNDELETE:
         return judge_undelete(q, claim, out);
     case CLAIM_PIECE:
+        *out = claim->index == CLAIM_PIECE_ASSEMBLED ? MANIFEST_ASSEMBLED : MANIFEST_ENDED;
+        return 0;
     case CLAIM_COPY:
         *out = MANIFEST_ENDED;
         return 0;
@@ -360,7 +362,7 @@ static int plan_change(struct inquiry *q, const struct chunk_claim *claims,
 static int judge_all(struct inquiry *q, const struct chunk_claim *claims,
                      enum manifest_state *states, size_t count, struct manifest_reason *out)
 {
-    out->state = count == 0 ? MANIFEST_ORPHAN : MANIFEST_ENDED;
+    out->state = count == 0 ? MANIFEST_ORPHAN : MANIFEST_ASSEMBLED;
     for (size_t i = 0; i < count; i++) {
         int rv = judge(q, &claims[i], &states[i]);
         if (rv != 0) {

@@ -26,11 +26,16 @@ struct chunk_piece_keep {
 };
 void chunk_piece_keep(struct chunks *c, struct chunk_piece_keep *req);
 
+/* The `index` of a CLAIM_PIECE whose data has become an active image. Otherwise it is 0, also once
+ * another upload sends the same piece. Releases before 1.0.0 ignore it. */
+enum { CLAIM_PIECE_ASSEMBLED = 1 };
+
 /* The upload is over, and its pieces here are no longer needed. */
 struct chunk_pieces_drop {
     CHUNK_REQ_FIELDS(chunk_pieces_drop);
     uint8_t upload[SESSION_ID_SIZE];
-    bool stray; /* the log knows neither the upload nor its end, so the pieces become orphans */
+    bool stray;     /* the log knows neither the upload nor its end, so the pieces become orphans */
+    bool assembled; /* its image is active, so the pieces need no time in the trash */
     /* private */
     size_t dropped; /* in this slice */
 };

@@ -22,6 +22,7 @@ enum manifest_state {
     MANIFEST_DELETED,     /* a user has deleted its image */
     MANIFEST_REMOVED,     /* an operator has removed it as an orphan */
     MANIFEST_ENDED,       /* it was staged data, a piece, or a write that was never acknowledged */
+    MANIFEST_ASSEMBLED,   /* it was a piece, and its image has become active */
 };
 static inline bool manifest_state_is_orphan(enum manifest_state state)
 {

@@ -137,6 +137,7 @@ static void on_barrier(struct meta_barrier *barrier, int status)
         int ended = rv == TSR_ENOENT ? endings_of_upload(view, s->orphan) : rv;
         s->dropping = (ended == 0 || ended == TSR_ENOENT) && needs_no_pieces(rv == 0 ? &u : NULL);
         s->drop.stray = ended == TSR_ENOENT;
+        s->drop.assembled = rv == 0 && u.state == PIECES_COMPLETE && !u.stages;
         pieces_release(&u);
     }
     meta_view_close(view);

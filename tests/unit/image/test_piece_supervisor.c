@@ -170,6 +170,32 @@ static void pieces_of_an_unknown_upload_become_orphans(void **state)
     }
 }
 
+/* The second upload has the same pieces as the first, but is canceled. */
+static void only_the_pieces_of_an_active_image_skip_the_trash(void **state)
+{
+    (void)state;
+    world_hosts(&s.w, 1);
+    s.w.limits.write_replicas = s.w.limits.replicas = 1;
+    for (unsigned canceled = 0; canceled < 2; canceled++) {
+        struct upload_ids u = {0};
+        struct chunk_piece *pieces;
+        uint8_t upload[SESSION_ID_SIZE] = {0};
+        size_t count;
+        start(&u, 2 * PIECE);
+        check_ok(put(1, &u, 0, 1));
+        check_ok(put(1, &u, 1, 1));
+        virtual_sleep(&s.w.c.v, 5000);
+        check_ok(chunk_piece_next(s.w.c.envs[1].chunks, upload));
+        check_ok(chunk_pieces(s.w.c.envs[1].chunks, upload, &pieces, &count));
+        check_int(manifest_state_of(&pieces[0].manifest), MANIFEST_IN_USE);
+        check_ok(canceled ? end_it(&u) : seal(1, &u, NULL));
+        virtual_sleep(&s.w.c.v, 5000);
+        check_int(manifest_state_of(&pieces[0].manifest),
+                  canceled ? MANIFEST_ENDED : MANIFEST_ASSEMBLED);
+        free(pieces);
+    }
+}
+
 /* It counts there, and its users can go on with it or give it up. */
 static void an_upload_follows_its_image_to_another_project(void **state)
 {
@@ -582,6 +608,7 @@ TEST_MAIN(CASE(pieces_that_no_host_has_any_more_are_asked_for_again),
           CASE(uploads_are_read_again_only_if_they_have_changed),
           CASE(entries_that_nobody_can_go_on_with_end),
           CASE(pieces_of_an_unknown_upload_become_orphans),
+          CASE(only_the_pieces_of_an_active_image_skip_the_trash),
           CASE(pieces_that_are_away_for_a_moment_twice_are_not_lost),
           CASE(a_host_that_has_stopped_deletes_nothing),
           CASE(an_upload_follows_its_image_to_another_project),

@@ -9,7 +9,9 @@
 #include "tessera/http/send_hosts.h"
 
 enum { WRITE_BYTES = 256 << 10, REPLY_MAX = 1 << 20 };
-enum { PAUSE_MS = 500, TICK_MS = 1000, ATTEMPT_MIN_MS = 15000 };
+enum { PAUSE_MS = 500, TICK_MS = 1000 };
+/* A busy host may stall, wait for Keystone, and then for its log, before it answers. */
+enum { ANSWER_MS = 35000 };
 
 struct http_kept_reply {
     struct http_head head;
@@ -32,7 +34,8 @@ struct http_caller {
 
     struct upstream *upstream; /* NULL: no attempt runs */
     struct send_attempt attempt;
-    size_t offset; /* in the body */
+    size_t offset;     /* in the body */
+    uint64_t moved_ms; /* when the attempt began, or the server last took a part of the request */
     struct http_kept_reply *arriving;
 };
 
@@ -115,10 +118,13 @@ static void on_failed(void *arg, int status)
     }
 }
 
+/* A call that no other server may get gains nothing from giving up early. */
 static void on_silent(void *arg, uint64_t ms)
 {
-    (void)ms;
-    on_failed(arg, TSR_ETIMEOUT);
+    struct http_caller *c = arg;
+    if (!c->call.once || ms >= c->call.wait_ms) {
+        on_failed(c, TSR_ETIMEOUT);
+    }
 }
 
 static void on_data(void *arg, const char *data, size_t size)
@@ -166,6 +172,7 @@ static void send_more(void *arg)
 {
     struct http_caller *c = arg;
     size_t left = c->call.size - c->offset, n = left < WRITE_BYTES ? left : WRITE_BYTES;
+    c->moved_ms = now_ms(c);
     if (n > 0) {
         (void)buf_append(upstream_output(c->upstream), (const char *)c->call.body + c->offset, n);
         c->offset += n;
@@ -226,6 +233,7 @@ static void attempt(struct http_caller *c)
     const char *address = c->addresses[c->attempt.host];
     c->attempt.bytes = (int64_t)c->call.size;
     c->offset = 0;
+    c->moved_ms = now_ms(c);
     timer_start(&c->timer, TICK_MS);
     c->upstream = upstream_reuse(&c->idle, address, &events, c);
     if (c->upstream != NULL) {
@@ -243,7 +251,7 @@ static void on_timer(struct timer *timer)
     uint64_t now = now_ms(c);
     if (c->upstream == NULL) {
         attempt(c);
-    } else if (now >= c->deadline_ms && now - c->attempt.began_ms >= ATTEMPT_MIN_MS) {
+    } else if (now >= c->deadline_ms && now - c->moved_ms >= ANSWER_MS) {
         on_failed(c, TSR_ETIMEOUT);
     } else if (!c->call.once && c->call.size > 0 &&
                send_hosts_overdue(&c->choice, &c->attempt, now)) {

@@ -26,7 +26,7 @@ struct http_call {
     const char *head; /* the whole head of the request; it is copied */
     const void *body; /* must stay valid until the callback */
     size_t size;
-    uint64_t wait_ms; /* no round begins after this time, and no attempt lasts beyond it for long */
+    uint64_t wait_ms; /* no round begins after this time, and an attempt that stands still ends */
     bool once;        /* it is only repeated if it was not sent */
     bool new_route;   /* older servers answer 401 or 404, so these are failures too */
     /* @status: of the last reply, or 0 if there was none. It may begin a call or free the caller.

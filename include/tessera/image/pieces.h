@@ -37,6 +37,7 @@ struct pieces_host {
     struct chunks *chunks;     /* set by image_pieces_serve */
     bool offers_chunk_digests; /* the SHA-256 of a piece would cost this host a second pass */
     struct check_slot slots[IMAGE_CHECKS_MAX];
+    atomic_ullong moving_until_ms; /* a check has read data shortly before this time */
     struct piece_delay delays[CLUSTER_HOSTS_MAX]; /* by host id, modulo their number */
 };
 
@@ -91,7 +92,7 @@ struct image_piece_options {
     bool granted;   /* image_stream_extend has allowed it, so the caller needs no rights */
     uint32_t number;
     const char *sha256;     /* 64 hex digits that the piece's digest must have, or NULL */
-    const char *data;       /* which parts of the piece the body has (X-Tessera-Data); NULL: all */
+    const char *data;       /* what the body has (X-Tessera-Data); NULL: the piece as it is */
     int64_t content_length; /* -1: unknown */
     image_cb on_ready;      /* as in image_upload_options */
     void (*on_drain)(void *arg);

@@ -62,7 +62,7 @@ struct upload {
     struct buf filling, sending;
     uint32_t number; /* of the piece in `sending` */
     int64_t stored, checked;
-    uint64_t progress_ms;  /* when `checked` last changed */
+    uint64_t progress_ms;  /* when the check, or the queue in which it waits, last moved */
     struct digest *digest; /* over the digests of the stored pieces */
     char digest_hex[65];
     enum outcome outcome;
@@ -251,7 +251,8 @@ static void on_sealed(void *arg, int status)
     json_auto_t *shown = reply_json(u, status, 202);
     bool complete = strcmp(json_str_or(shown, "state", ""), "complete") == 0;
     int64_t checked = json_int(shown, "bytes_checked", u->checked);
-    u->progress_ms = checked != u->checked ? now : u->progress_ms;
+    bool moves = checked != u->checked || json_bool(shown, "queue_moves", false);
+    u->progress_ms = moves ? now : u->progress_ms;
     u->checked = checked;
     if (complete) {
         if (u->req != NULL) {

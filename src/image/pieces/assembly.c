@@ -292,7 +292,7 @@ static void on_data(void *arg, int status, const struct replica_piece *data)
         p->next++;
         advance(a);
     } else {
-        atomic_fetch_add(&p->slot->bytes, data->size);
+        check_slot_advance(a->slots, p->slot, data->size, loop_now_ms(a->ctx->loop));
         if (pass_on(p, data)) {
             replica_reader_next(p->reader, on_data, a);
         }

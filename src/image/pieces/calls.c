@@ -99,6 +99,18 @@ static void add_hosts(struct image_ctx *ctx, const struct piece_set *set, json_t
     meta_view_close(view);
 }
 
+/* A sealed upload may wait long for its turn. That is no sign of trouble while its host checks
+ * others. */
+static bool queue_moves(const struct pieces_upload *u, const struct piece_set *set)
+{
+    for (size_t i = 0; i < set->host_count; i++) {
+        if (set->hosts[i] == u->host) {
+            return (set->moving >> i & 1) != 0;
+        }
+    }
+    return false;
+}
+
 static json_t *render(const struct call *c, const struct piece_set *set)
 {
     const struct pieces_upload *u = &c->upload;
@@ -112,6 +124,9 @@ static json_t *render(const struct call *c, const struct piece_set *set)
                              complete ? json_array() : piece_set_ranges(set, -1), "bytes_checked",
                              (json_int_t)(complete ? u->size : checked));
     (void)json_object_update_new(out, more);
+    if (u->state == PIECES_CHECKING) {
+        (void)json_set_bool(out, "queue_moves", queue_moves(u, set));
+    }
     add_hosts(c->ctx, set, out);
     return out;
 }

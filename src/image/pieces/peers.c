@@ -2,7 +2,8 @@
  *
  *   a row       number u32, size u32, at u64, manifest 32, sha256 32
  *   PIECE_KEEP  upload 16, a row
- *   PIECE_LIST  upload 16, form u8, arguments  ->  head: bytes checked u64; body, by form:
+ *   PIECE_LIST  upload 16, form u8, arguments  ->  head: bytes checked u64, and since 1.0.0
+ *               whether the host's checks move u8; body, by form:
  *
  *     NONE                       nothing
  *     ALL                        all rows
@@ -63,6 +64,15 @@ static int list_local(struct chunks *chunks, const uint8_t *key, uint32_t first,
     }
     free(pieces);
     return rv == 0 && rows->failed ? TSR_ENOMEM : rv;
+}
+
+/* Appends the head of an answer to PIECE_LIST. */
+static int put_progress(struct pieces_host *host, struct loop *loop, const uint8_t *key,
+                        struct buf *out)
+{
+    buf_put_u64(out, check_progress(host, key));
+    buf_put_u8(out, check_queue_moves(host, loop_now_ms(loop)));
+    return out->failed ? TSR_ENOMEM : 0;
 }
 
 /* Appends a bitmap of at least one byte for @rows, which are in order. */
@@ -226,7 +236,7 @@ static int list_begin(struct piece_fanout *f, uint32_t first, uint32_t end)
     buf_auto_t checked = {0};
     f->set.found = calloc(end - first + 1, sizeof(*f->set.found)); /* the range may be empty */
     if (f->set.found == NULL ||
-        buf_put_u64(&checked, check_progress(ctx->pieces, f->upload.key)) != 0) {
+        put_progress(ctx->pieces, ctx->loop, f->upload.key, &checked) != 0) {
         return TSR_ENOMEM;
     }
     f->set.first = first;
@@ -413,7 +423,7 @@ static void serve_list(void *arg, struct peer_request *req)
     struct pieces_host *host = arg;
     buf_auto_t head = {0}, body = {0};
     int rv = answer_list(host->chunks, req->head, &body);
-    if (rv != 0 || (rv = buf_put_u64(&head, check_progress(host, req->head.data))) != 0) {
+    if (rv != 0 || (rv = put_progress(host, req->loop, req->head.data, &head)) != 0) {
         reply(req, rv);
         return;
     }

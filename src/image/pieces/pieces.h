@@ -165,6 +165,7 @@ struct piece_set {
     uint64_t hosts[CLUSTER_HOSTS_MAX]; /* the hosts that answered without an error */
     size_t host_count;
     uint64_t checked;          /* the bytes that the check has read */
+    uint64_t moving;           /* bits of `hosts`: their checks, of any upload, make progress */
     uint32_t first, count;     /* `first` is 0, except after pieces_list_range */
     struct piece_found *found; /* by number, from `first` on */
 };
@@ -253,6 +254,11 @@ struct check_slot *check_slot_acquire(struct check_slots *s, const uint8_t *key,
 /* The upload was sealed. @slot may be NULL, here and in check_slot_release. */
 void check_slot_sealed(struct check_slots *s, struct check_slot *slot);
 void check_slot_release(struct check_slots *s, struct check_slot *slot);
+/* The check in @slot has read @size more bytes. */
+void check_slot_advance(struct check_slots *s, struct check_slot *slot, size_t size,
+                        uint64_t now_ms);
+/* Whether any check on this host has read data in the last few seconds. Thread: any. */
+bool check_queue_moves(struct pieces_host *host, uint64_t now_ms);
 /* The bytes that this host has read for the upload @key. Thread: any. */
 uint64_t check_progress(struct pieces_host *host, const uint8_t *key);
 

@@ -16,6 +16,7 @@
 
 /* What a lone project gets, and what all can have ahead. */
 enum { LONE = 8, LONE_AHEAD = 4, AHEAD_MAX = IMAGE_CHECKS_MAX / 2 };
+enum { MOVING_MS = 5000 }; /* senders that wait ask much more often */
 
 struct check_slots {
     struct pieces_host *host;
@@ -101,6 +102,18 @@ void check_slot_release(struct check_slots *s, struct check_slot *slot)
         holder->used = false;
         atomic_store(&slot->id[0], 0);
     }
+}
+
+void check_slot_advance(struct check_slots *s, struct check_slot *slot, size_t size,
+                        uint64_t now_ms)
+{
+    atomic_fetch_add(&slot->bytes, size);
+    atomic_store(&s->host->moving_until_ms, now_ms + MOVING_MS);
+}
+
+bool check_queue_moves(struct pieces_host *host, uint64_t now_ms)
+{
+    return host != NULL && now_ms < atomic_load(&host->moving_until_ms);
 }
 
 uint64_t check_progress(struct pieces_host *host, const uint8_t *key)

@@ -57,6 +57,7 @@ int piece_set_add(struct piece_set *set, uint64_t id, struct peer_bytes head,
     }
     size_t host = set->host_count++;
     set->hosts[host] = id;
+    set->moving |= (uint64_t)(read_u8(&r) != 0) << host; /* 0 if the head ends before it */
     set->checked = checked > set->checked ? checked : set->checked;
     for (size_t at = 0; at < body.size; at += PIECE_ROW) {
         struct chunk_piece piece;

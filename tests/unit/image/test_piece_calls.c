@@ -46,7 +46,7 @@ static size_t ask_for(unsigned host, const struct upload_ids *u, bool all)
     head[PIECE_LIST_HEAD - 1] = all;
     peer_call_start(s.ctx[1].replica->peers, &call);
     check_ok(world_wait(&s.w, &l.answer));
-    check_int(l.head, 8);
+    check_int(l.head, 9);
     check_int(l.body % PIECE_ROW, 0);
     return l.body / PIECE_ROW;
 }
@@ -64,6 +64,44 @@ static void pieces_are_listed_for_who_wants_them(void **state)
         found += ask_for(host, &u, true);
     }
     check(found > 0 && found <= kept());
+}
+
+static void check_all_hosts_show(const struct upload_ids *u, bool moves)
+{
+    for (unsigned host = 1; host <= HOSTS; host++) {
+        json_auto_t *shown = show(host, u);
+        check_int(json_int(shown, "bytes_checked", -1), 0);
+        check_int(json_bool(shown, "queue_moves", !moves), moves);
+    }
+}
+
+/* Other checks have all slots. Only those on the upload's own host bring its turn closer. */
+static void a_waiting_upload_shows_whether_its_queue_moves(void **state)
+{
+    (void)state;
+    static const uint8_t other[SESSION_ID_SIZE] = "another upload";
+    struct upload_ids u = {0};
+    start(&u, PIECE);
+    check_ok(put(1, &u, 0, 1));
+    for (unsigned host = 1; host <= HOSTS; host++) {
+        while (check_slot_acquire(s.supervisors[host]->slots, other, s.w.owner.project_id, false) !=
+               NULL) {
+        }
+    }
+    check_ok(seal(1, &u, NULL));
+    for (unsigned host = 1; host <= HOSTS; host++) {
+        virtual_sleep(&s.w.c.v, 6000);
+        check_all_hosts_show(&u, false);
+        check_slot_advance(s.supervisors[host]->slots, s.hosts[host].slots, 1,
+                           loop_now_ms(s.w.ctx.loop));
+        check_all_hosts_show(&u, host == checking());
+    }
+    for (unsigned host = 1; host <= HOSTS; host++) {
+        for (struct check_slot *slot = s.hosts[host].slots; slot->id[0] != 0; slot++) {
+            check_slot_release(s.supervisors[host]->slots, slot);
+        }
+    }
+    check_str(settled(&u, NULL), "complete");
 }
 
 /* Such as a witness. */
@@ -155,6 +193,7 @@ static void an_outcome_waits_for_room_in_the_log(void **state)
 #define CASE(f) cmocka_unit_test_setup_teardown(f, site_open, site_close)
 
 TEST_MAIN(CASE(pieces_are_listed_for_who_wants_them),
+          CASE(a_waiting_upload_shows_whether_its_queue_moves),
           CASE(a_host_that_stores_no_data_has_no_pieces),
           CASE(who_asks_is_told_why_a_host_cannot_answer),
           CASE(an_outcome_that_is_refused_is_told_again_after_a_pause),

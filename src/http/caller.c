@@ -22,6 +22,7 @@ struct http_caller {
     struct http_caller_options o;
     struct list idle;
     struct send_hosts choice;
+    struct link_meter link;
     char addresses[SEND_HOSTS_MAX][HTTP_PROXY_ADDRESS]; /* of this round */
     struct timer timer; /* until the next attempt, or it watches the running one */
 
@@ -42,6 +43,16 @@ struct http_caller {
 static uint64_t now_ms(const struct http_caller *c)
 {
     return loop_now_ms(c->o.loop);
+}
+
+static void measure_link(struct http_caller *c)
+{
+    link_meter_read(&c->link, conn_socket(upstream_conn(c->upstream)));
+}
+
+const struct link_meter *http_caller_link(const struct http_caller *c)
+{
+    return &c->link;
 }
 
 /* --- replies -------------------------------------------------------------------------------- */
@@ -163,6 +174,7 @@ static void on_head(void *arg, struct http_head *head)
     struct http_caller *c = arg;
     c->arriving = tsr_need(calloc(1, sizeof(*c->arriving)));
     c->arriving->head = *head;
+    measure_link(c);
     on_data(c, "", 0);
 }
 
@@ -174,6 +186,7 @@ static void send_more(void *arg)
     size_t left = c->call.size - c->offset, n = left < WRITE_BYTES ? left : WRITE_BYTES;
     c->moved_ms = now_ms(c);
     if (n > 0) {
+        measure_link(c);
         (void)buf_append(upstream_output(c->upstream), (const char *)c->call.body + c->offset, n);
         c->offset += n;
     }
@@ -183,6 +196,7 @@ static void send_more(void *arg)
 static void send_request(struct http_caller *c)
 {
     c->sent++;
+    link_meter_restart(&c->link);
     (void)buf_append(upstream_output(c->upstream), c->head.data, c->head.size);
     send_more(c);
 }

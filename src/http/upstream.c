@@ -168,6 +168,11 @@ static void on_written(struct conn_write *write, int status)
     }
 }
 
+const struct conn *upstream_conn(const struct upstream *u)
+{
+    return u->conn;
+}
+
 struct buf *upstream_output(struct upstream *u)
 {
     return &u->output;

@@ -30,6 +30,7 @@ void upstream_close(struct upstream *u); /* NULL is fine */
 struct buf *upstream_output(struct upstream *u);
 void upstream_flush(struct upstream *u);
 void upstream_pause(struct upstream *u, bool paused);
+const struct conn *upstream_conn(const struct upstream *u);
 
 /* Keeps the connection in @idle after a complete exchange, until it ends or is too old. */
 void upstream_keep(struct upstream *u, struct list *idle);

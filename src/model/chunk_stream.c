@@ -23,14 +23,34 @@ bool chunk_stream_is_in(const struct http_client_reply *reply)
            strcmp(type, CHUNK_STREAM_TYPE) == 0;
 }
 
+int chunk_stream_read_head(const void *head, struct chunk_record *out)
+{
+    struct reader r = reader_of(head, CHUNK_STREAM_HEAD);
+    out->size = read_u32(&r);
+    out->encoded_size = read_u32(&r);
+    bool valid = out->size > 0 && out->size <= CHUNK_BYTES_MAX && out->encoded_size <= out->size;
+    return valid ? 0 : TSR_ECORRUPT;
+}
+
+int chunk_stream_unpack(struct chunk_record record, const void *encoded, void *out)
+{
+    if (record.encoded_size == 0) {
+        memset(out, 0, record.size);
+        return 0;
+    }
+    if (record.encoded_size == record.size) {
+        memcpy(out, encoded, record.size);
+        return 0;
+    }
+    return chunk_codec_unpack(encoded, record.encoded_size, out, record.size);
+}
+
 static int begin_record(struct chunk_stream *s)
 {
-    struct reader r = reader_of(s->head, sizeof(s->head));
-    s->size = read_u32(&r);
-    s->encoded_size = read_u32(&r);
     s->got = 0;
-    if (s->size == 0 || s->size > CHUNK_BYTES_MAX || s->encoded_size > s->size) {
-        return TSR_ECORRUPT;
+    int rv = chunk_stream_read_head(s->head, &s->record);
+    if (rv != 0) {
+        return rv;
     }
     if (s->frame == NULL) {
         s->frame = malloc(CHUNK_BYTES_MAX);
@@ -42,14 +62,11 @@ static int begin_record(struct chunk_stream *s)
 static int end_record(struct chunk_stream *s)
 {
     s->head_got = 0;
-    if (s->encoded_size == s->size) {
+    if (s->record.encoded_size == s->record.size) {
         return 0; /* its bytes were passed on as they came */
     }
-    if (s->encoded_size == 0) {
-        return s->write(s->arg, memset(s->plain, 0, s->size), s->size);
-    }
-    int rv = chunk_codec_unpack(s->frame, s->encoded_size, s->plain, s->size);
-    return rv != 0 ? rv : s->write(s->arg, s->plain, s->size);
+    int rv = chunk_stream_unpack(s->record, s->frame, s->plain);
+    return rv != 0 ? rv : s->write(s->arg, s->plain, s->record.size);
 }
 
 /* Takes bytes that all belong to the head, or all to the rest, of the present record. */
@@ -61,7 +78,7 @@ static int take(struct chunk_stream *s, const uint8_t *data, size_t size)
         return s->head_got == CHUNK_STREAM_HEAD ? begin_record(s) : 0;
     }
     s->got += size;
-    if (s->encoded_size == s->size) {
+    if (s->record.encoded_size == s->record.size) {
         return s->write(s->arg, data, size);
     }
     memcpy(s->frame + s->got - size, data, size);
@@ -73,10 +90,10 @@ int chunk_stream_feed(struct chunk_stream *s, const void *data, size_t size)
     int rv = 0;
     for (size_t at = 0, count; at < size && rv == 0; at += count) {
         size_t wanted = s->head_got < CHUNK_STREAM_HEAD ? CHUNK_STREAM_HEAD - s->head_got
-                                                        : s->encoded_size - s->got;
+                                                        : s->record.encoded_size - s->got;
         count = wanted < size - at ? wanted : size - at;
         rv = take(s, (const uint8_t *)data + at, count);
-        if (rv == 0 && s->head_got == CHUNK_STREAM_HEAD && s->got == s->encoded_size) {
+        if (rv == 0 && s->head_got == CHUNK_STREAM_HEAD && s->got == s->record.encoded_size) {
             rv = end_record(s);
         }
     }

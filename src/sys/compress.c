@@ -38,6 +38,18 @@ size_t compress_quickly(const void *data, size_t size, void *out)
     return ZSTD_isError(frame_size) ? 0 : frame_size;
 }
 
+size_t compress_with_checksum(const void *data, size_t size, void *out)
+{
+    ZSTD_CCtx *context = ZSTD_createCCtx();
+    bool ready =
+        context != NULL &&
+        !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, QUICK_LEVEL)) &&
+        !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1));
+    size_t frame_size = ready ? ZSTD_compress2(context, out, size, data, size) : 0;
+    (void)ZSTD_freeCCtx(context);
+    return ZSTD_isError(frame_size) ? 0 : frame_size;
+}
+
 int compress_unpack(const void *frame, size_t frame_size, void *out, size_t size)
 {
     if (frame_size == 0) {
@@ -60,9 +72,12 @@ int compress_check(const void *frame, size_t frame_size, const void *data, size_
     return rv == 0 && memcmp(unpacked.data, data, size) != 0 ? TSR_ECORRUPT : rv;
 }
 
+/* The library also knows formats from before the RFC, whose decoders no sender may reach. */
 bool compress_is_one_frame(const void *frame, size_t frame_size)
 {
-    return ZSTD_findFrameCompressedSize(frame, frame_size) == frame_size;
+    static const unsigned char magic[] = {0x28, 0xb5, 0x2f, 0xfd};
+    return frame_size > sizeof(magic) && memcmp(frame, magic, sizeof(magic)) == 0 &&
+           ZSTD_findFrameCompressedSize(frame, frame_size) == frame_size;
 }
 
 long compress_plain_size(const void *frame, size_t frame_size)

@@ -22,6 +22,8 @@ struct piece_data {
 /* Of the bytes from @from to before @to of a file. */
 void piece_data_find(const struct file_view *file, int64_t from, int64_t to,
                      struct piece_data *out);
+/* Whether a small sample of the parts can be compressed. */
+bool piece_data_shrinks(const struct file_view *file, const struct piece_data *d);
 /* Adds a part behind the others. Parts that touch become one. */
 void piece_data_add(struct piece_data *d, int64_t from, int64_t to);
 /* As if there were no zeros. */

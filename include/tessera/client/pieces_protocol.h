@@ -46,5 +46,8 @@ struct piece_head {
 void pieces_protocol_put(struct http_client_request *request, struct piece_head *head,
                          int64_t number, const char *sha256, const struct piece_data *data,
                          int64_t from);
+/* Adds to such a request without @data that its body has the piece's @size bytes as records. */
+void pieces_protocol_as_records(struct http_client_request *request, struct piece_head *head,
+                                int64_t size);
 
 #endif

@@ -7,6 +7,7 @@
 #define TESSERA_HTTP_CALLER_H
 
 #include "tessera/http/proxy.h"
+#include "tessera/sys/link_meter.h"
 
 struct http_caller;
 
@@ -43,6 +44,8 @@ void http_caller_start(struct http_caller *c, const struct http_call *call);
 void http_caller_cancel(struct http_caller *c);
 /* How often the last call was sent. */
 unsigned http_caller_sent(const struct http_caller *c);
+/* What the bodies of its calls have shown of the network. */
+const struct link_meter *http_caller_link(const struct http_caller *c);
 
 /* The last reply of a call. */
 struct http_kept_reply;

@@ -25,7 +25,8 @@ int image_stream_init(struct image_stream *s, const char *image, const char *gra
                       struct err *err);
 
 /* Begins the stream, unless it has begun. Of @put, it uses caller, content_length, size_header and
- * repeats. Result: {"id", "piece_bytes", "repeats"}. TSR_ECONFLICT also if only a PUT can do it. */
+ * repeats. Result: {"id", "piece_bytes", "repeats", "accepts_records"}. TSR_ECONFLICT also if only
+ * a PUT can do it. */
 void image_stream_begin(struct image_ctx *ctx, const struct image_stream *s,
                         const struct image_upload_options *put, image_cb cb, void *arg);
 /* Makes the upload ready for the piece @number of @size bytes, and restarts its life. With @size 0,

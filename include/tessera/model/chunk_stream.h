@@ -19,13 +19,22 @@
 enum { CHUNK_STREAM_HEAD = 8 };
 void chunk_stream_head(size_t size, size_t encoded_size, uint8_t out[CHUNK_STREAM_HEAD]);
 
+struct chunk_record {
+    size_t size, encoded_size;
+};
+/* TSR_ECORRUPT: no record has such sizes. */
+int chunk_stream_read_head(const void *head, struct chunk_record *out);
+/* Writes the plain bytes of a record to @out. TSR_ECORRUPT, TSR_ENOMEM. */
+int chunk_stream_unpack(struct chunk_record record, const void *encoded, void *out);
+
 /* Decodes a body. It begins as zeros, except for the first two. Thread: not that of a loop. */
 struct chunk_stream {
     int (*write)(void *arg, const void *data, size_t size); /* gets the plain bytes */
     void *arg;
     /* private */
     uint8_t head[CHUNK_STREAM_HEAD];
-    size_t head_got, size, encoded_size, got;
+    struct chunk_record record;
+    size_t head_got, got;
     uint8_t *frame, *plain;
 };
 /* Takes the next bytes of the body. Returns 0, the error of `write`, TSR_ECORRUPT or TSR_ENOMEM,

@@ -1,5 +1,5 @@
 /* One zstd frame (RFC 8878) in memory, as for a chunk. Packing and unpacking take milliseconds for
- * each megabyte. Thread: any except those of loops. */
+ * each megabyte. Thread: any, but a loop has time only for small frames. */
 #ifndef TESSERA_SYS_COMPRESS_H
 #define TESSERA_SYS_COMPRESS_H
 
@@ -11,6 +11,8 @@ int compress_frame(const void *data, size_t size, char **out, size_t *size_out);
 /* The same at the fastest ordinary level, into the @size bytes at @out. Returns the frame's size,
  * or 0 if it does not fit or there is no memory. */
 size_t compress_quickly(const void *data, size_t size, void *out);
+/* The same, and the frame ends with a checksum of @data, which unpacking verifies. */
+size_t compress_with_checksum(const void *data, size_t size, void *out);
 /* The largest frame that @size bytes can become. */
 size_t compress_bound(size_t size);
 /* TSR_ECORRUPT unless @frame unpacks to exactly @size bytes. It writes no more than those.

@@ -15,6 +15,7 @@
 #include "tessera/image/import.h"
 #include "tessera/image/pieces.h"
 #include "tessera/image/stream.h"
+#include "tessera/model/piece_records.h"
 
 /* --- JSON calls ----------------------------------------------------------------------------- */
 
@@ -383,9 +384,11 @@ static void stream_piece(struct api_req *r)
 {
     struct image_stream s;
     uint32_t number;
-    int64_t size = http_content_length(r->http);
-    if (size <= 0 || http_header(r->http, "X-Tessera-Data") != NULL) {
-        api_errorf(r, TSR_EINVAL, "A piece of a stream comes whole, with a Content-Length.");
+    const char *data = http_header(r->http, "X-Tessera-Data");
+    int64_t size = data != NULL ? piece_records_size(data) : http_content_length(r->http);
+    if (size <= 0) {
+        api_errorf(r, TSR_EINVAL,
+                   "A piece of a stream comes whole, with a Content-Length, or as records.");
     } else if (stream_of(r, &s) && piece_number(r, &number)) {
         api_hold(r);
         image_stream_extend(r->o->image, &s, number, size, stream_extended, r);

@@ -5,8 +5,10 @@
 
 #include "tessera/base/sparse.h"
 #include "tessera/client/pieces_data.h"
+#include "tessera/sys/chunk_codec.h"
 
 enum { FIRST = 4096, BLOCK_MIN = 64 * 1024 };
+enum { SLICES = 32, SLICE_BYTES = 1024 };
 
 /* Returns false also if the file cannot be read. The sender then meets the same error, and tells
  * the user. */
@@ -51,6 +53,30 @@ void piece_data_find(const struct file_view *file, int64_t from, int64_t to, str
             piece_data_add(out, at, end);
         }
     }
+}
+
+/* Where in the file the byte @at of all parts together is. */
+static int64_t offset_of(const struct piece_data *d, int64_t at)
+{
+    const struct piece_data_part *part = d->parts;
+    for (; at >= part->to - part->from; part++) {
+        at -= part->to - part->from;
+    }
+    return part->from + at;
+}
+
+/* The slices have varying distances, or they would all meet the same place of a disk's clusters. */
+bool piece_data_shrinks(const struct file_view *file, const struct piece_data *d)
+{
+    char sample[SLICES * SLICE_BYTES], frame[sizeof(sample)];
+    int64_t stride = d->bytes / SLICES;
+    size_t size = 0;
+    for (int64_t i = 0; i < SLICES && stride >= SLICE_BYTES; i++) {
+        int64_t at = offset_of(d, i * stride + i * 2654435761 % stride);
+        long n = file_view_read(file, sample + size, SLICE_BYTES, at);
+        size += n > 0 ? (size_t)n : 0;
+    }
+    return size > 0 && chunk_codec_pack(sample, size, frame) > 0;
 }
 
 void piece_data_all(int64_t from, int64_t to, struct piece_data *out)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tessera/model/piece_records.h"
 #include "tessera/sys/http_client.h"
 
 json_t *pieces_protocol_start(const struct pieces_start *start, char path_out[PIECES_PATH])
@@ -69,4 +70,11 @@ void pieces_protocol_put(struct http_client_request *request, struct piece_head 
         piece_data_header(data, from, head->data);
         head->lines[request->header_count++] = head->data;
     }
+}
+
+void pieces_protocol_as_records(struct http_client_request *request, struct piece_head *head,
+                                int64_t size)
+{
+    (void)snprintf(head->data, sizeof(head->data), PIECE_RECORDS_HEADER "%lld", (long long)size);
+    head->lines[request->header_count++] = head->data;
 }

@@ -2,7 +2,10 @@
  * hosts that send_hosts.h chooses. A host that does not answer is left out for the rest of the
  * round. A thread sends a piece elsewhere if its host was silent or slow, because a firewall or NAT
  * may hide all addresses but the user's own. Any other piece that did not arrive is missing in the
- * next round, and an expired token ends the round for a new login. */
+ * next round, and an expired token ends the round for a new login.
+ *
+ * On a slow link each thread compresses its piece while it sends it, so such a body has no length.
+ */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +20,7 @@
 #include "tessera/client/observer.h"
 #include "tessera/client/pieces_protocol.h"
 #include "tessera/http/send_hosts.h"
+#include "tessera/model/piece_records.h"
 #include "tessera/model/reason.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/loop.h"
@@ -31,7 +35,8 @@ enum {
 struct round {
     struct pieces *p;
     const char *hosts[SEND_HOSTS_MAX];
-    atomic_bool wants_zeros[SEND_HOSTS_MAX]; /* hosts of older versions */
+    atomic_bool wants_zeros[SEND_HOSTS_MAX];   /* hosts of older versions */
+    atomic_bool takes_records[SEND_HOSTS_MAX]; /* until the host or its proxy refuses them */
     unsigned host_count;
     struct send_hosts choice;
     uint32_t *missing;
@@ -60,7 +65,11 @@ struct sender {
     int64_t from, at, end;
     struct piece_data data; /* what of the piece is sent; the next part of it: */
     size_t part;
-    uint64_t moved_ms; /* when it last sent something */
+    bool as_records; /* instead, the body has the whole piece as records */
+    struct piece_encoder encoder;
+    struct link_meter link;
+    struct http_client_session *sessions[SEND_HOSTS_MAX]; /* by host; NULL: none yet */
+    uint64_t moved_ms;                                    /* when it last sent something */
     struct send_attempt attempt;
     bool stored, taken_back, unanswered; /* how the attempt has ended */
     size_t ahead_at, ahead_size;         /* what of `ahead` was sent, and what was read */
@@ -68,6 +77,45 @@ struct sender {
 };
 
 /* --- one piece ------------------------------------------------------------------------------ */
+
+/* Reads the next @size bytes of the file. */
+static long read_file(struct sender *s, char *out, size_t size)
+{
+    for (size_t got = 0; got < size;) {
+        long n = file_view_read(&s->round->p->file, out + got, size - got, s->at);
+        if (n <= 0) { /* 0: the file is shorter than it was */
+            atomic_store(&s->round->unreadable, n == 0 ? TSR_EEOF : (int)n);
+            return TSR_EIO;
+        }
+        s->at += n;
+        got += (size_t)n;
+    }
+    return (long)size;
+}
+
+static double allowance_of(const struct sender *s)
+{
+    struct round *r = s->round;
+    return piece_records_allowance(&s->link, send_limit_now(&r->p->limit, atomic_load(&r->passed)));
+}
+
+static long read_record(struct sender *s)
+{
+    char frame[PIECE_RECORD_MAX], *data = s->ahead + CHUNK_STREAM_HEAD;
+    size_t left = (size_t)(s->end - s->at), size = left < sizeof(frame) ? left : sizeof(frame);
+    long n = read_file(s, data, size);
+    if (n <= 0) {
+        return n;
+    }
+    s->encoder.allowance = allowance_of(s);
+    size_t encoded_size = piece_records_encode(&s->encoder, data, size, frame);
+    if (encoded_size < size) {
+        memcpy(data, frame, encoded_size);
+    }
+    chunk_stream_head(size, encoded_size, (uint8_t *)s->ahead);
+    s->attempt.bytes += (int64_t)encoded_size;
+    return (long)(CHUNK_STREAM_HEAD + encoded_size);
+}
 
 static long read_ahead(struct sender *s)
 {
@@ -77,12 +125,7 @@ static long read_ahead(struct sender *s)
     const struct piece_data_part *part = &s->data.parts[s->part];
     s->at = s->at < part->from ? part->from : s->at;
     size_t left = (size_t)(part->to - s->at);
-    long n = file_view_read(&s->round->p->file, s->ahead, AHEAD < left ? AHEAD : left, s->at);
-    if (n <= 0) { /* 0: the file is shorter than it was */
-        atomic_store(&s->round->unreadable, n == 0 ? TSR_EEOF : (int)n);
-        return TSR_EIO;
-    }
-    s->at += n;
+    long n = read_file(s, s->ahead, AHEAD < left ? AHEAD : left);
     s->part += s->at == part->to;
     return n;
 }
@@ -91,7 +134,7 @@ static long read_piece(void *arg, void *out, size_t size)
 {
     struct sender *s = arg;
     if (s->ahead_at == s->ahead_size) {
-        long got = read_ahead(s);
+        long got = s->as_records ? read_record(s) : read_ahead(s);
         if (got <= 0) {
             return got;
         }
@@ -111,7 +154,11 @@ static void sent_so_far(void *arg, int64_t sent, int64_t total, int64_t received
     (void)total;
     (void)received;
     (void)receive_total;
-    if (atomic_exchange(&s->sending, sent) != sent) {
+    if (sent > 0) {
+        link_meter_read(&s->link, http_client_session_socket(s->sessions[s->attempt.host]));
+    }
+    int64_t plain = s->as_records ? s->at - s->from : sent;
+    if (atomic_exchange(&s->sending, plain) != plain) {
         s->moved_ms = clock_now_ms();
     }
 }
@@ -120,10 +167,11 @@ static void sent_so_far(void *arg, int64_t sent, int64_t total, int64_t received
 static bool is_lost(void *arg)
 {
     struct sender *s = arg;
+    int64_t all = s->as_records ? s->end - s->from : s->data.bytes;
     s->taken_back =
         s->taken_back || send_hosts_overdue(&s->round->choice, &s->attempt, clock_now_ms());
     return s->taken_back || atomic_load(&s->round->changed) || interrupt_came() ||
-           (atomic_load(&s->sending) < s->data.bytes && clock_now_ms() - s->moved_ms > STALLED_MS);
+           (atomic_load(&s->sending) < all && clock_now_ms() - s->moved_ms > STALLED_MS);
 }
 
 /* An error that sending again does not help ends the upload. */
@@ -189,7 +237,17 @@ static void find_change(struct sender *s, unsigned host, json_t *answer)
     }
 }
 
-/* False: the host is too old for a piece without its zeros. */
+/* Whether a simpler body may fare better. An older host knows neither records nor, if it is very
+ * old, parts. A proxy may demand a length. A refusal for another reason will just be repeated. */
+static bool refuses_form(const struct sender *s, int status)
+{
+    if (s->as_records) {
+        return status == 400 || status == 411 || status == 415 || status == 501;
+    }
+    return status == 400 && s->data.bytes < s->end - s->from;
+}
+
+/* False: the form of the body was refused. */
 static bool take_reply(struct sender *s, const struct http_client_reply *reply, unsigned host)
 {
     struct round *r = s->round;
@@ -204,7 +262,7 @@ static bool take_reply(struct sender *s, const struct http_client_reply *reply, 
         atomic_fetch_add(&r->passed, s->data.bytes > r->piece_bytes / 2 ? 1 : 0);
     } else if (retry_is_timeout(reply->status) || (reply->status == 502 && !is_from_host(reply))) {
         note_broken(s, host, reply->status, "a proxy has ended the request");
-    } else if (reply->status == 400 && s->data.bytes < s->end - s->from) {
+    } else if (refuses_form(s, reply->status)) {
         understood = false;
     } else if (reply->status >= 500 || reply->status == 429 || reply->status == 404 ||
                is_full(reply)) {
@@ -216,12 +274,11 @@ static bool take_reply(struct sender *s, const struct http_client_reply *reply, 
     return understood;
 }
 
-/* Sends s->data. False: the host is too old for a piece without its zeros. */
-static bool send_data(struct sender *s, struct http_client_session *session, uint32_t number,
-                      unsigned host)
+/* Sends s->data, or records. False: that form was refused. */
+static bool send_data(struct sender *s, uint32_t number, unsigned host)
 {
     struct round *r = s->round;
-    bool whole = s->data.bytes == s->end - s->from, understood = true;
+    bool whole = s->as_records || s->data.bytes == s->end - s->from, understood = true;
     char url[800], path[PIECES_PATH];
     struct piece_head head;
     struct http_client_request req = {0};
@@ -229,14 +286,22 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
     struct err err = {0};
     s->at = s->from;
     s->part = s->ahead_at = s->ahead_size = 0;
-    s->attempt.bytes = s->data.bytes;
+    s->attempt.bytes = s->as_records ? 0 : s->data.bytes; /* records count as they are made */
+    s->encoder = (struct piece_encoder){0};
+    link_meter_restart(&s->link);
     (void)snprintf(url, sizeof(url), "%s%s", r->hosts[host],
                    pieces_protocol_path(r->p->id, "/pieces", path));
     pieces_protocol_put(&req, &head, number, s->sha256, whole ? NULL : &s->data, s->from);
-    req.session = session;
+    if (s->as_records) {
+        pieces_protocol_as_records(&req, &head, s->end - s->from);
+    }
+    if (s->sessions[host] == NULL) {
+        s->sessions[host] = http_client_session_new();
+    }
+    req.session = s->sessions[host];
     req.url = url;
     req.read_body = read_piece;
-    req.read_size = s->data.bytes;
+    req.read_size = s->as_records ? -1 : s->data.bytes;
     req.progress = sent_so_far;
     req.stop = is_lost;
     req.arg = s;
@@ -255,24 +320,36 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
     return understood;
 }
 
-static void send_piece(struct sender *s, struct http_client_session *session, uint32_t number,
-                       unsigned host)
+/* Chooses the shortest form that the host is not known to refuse. */
+static void choose_form(struct sender *s, unsigned host)
+{
+    struct round *r = s->round;
+    /* The search for zeros takes hundreds of reads, and an exported VMDK has next to none. */
+    bool dense = r->p->sums.data_bytes > r->p->size - r->p->size / 16;
+    if (dense || atomic_load(&r->wants_zeros[host])) {
+        piece_data_all(s->from, s->end, &s->data);
+    } else {
+        piece_data_find(&r->p->file, s->from, s->end, &s->data);
+    }
+    s->as_records = atomic_load(&r->takes_records[host]) && allowance_of(s) > 0 &&
+                    piece_data_shrinks(&r->p->file, &s->data);
+}
+
+static void send_piece(struct sender *s, uint32_t number, unsigned host)
 {
     struct round *r = s->round;
     s->from = (int64_t)number * r->piece_bytes;
     s->end = s->from + r->piece_bytes < r->p->size ? s->from + r->piece_bytes : r->p->size;
     piece_sums_text(&r->p->sums, number, s->sha256);
-    /* The search for zeros takes hundreds of reads, and an exported VMDK has next to none. */
-    bool dense = r->p->sums.data_bytes > r->p->size - r->p->size / 16;
-    if (!dense && !atomic_load(&r->wants_zeros[host])) {
-        piece_data_find(&r->p->file, s->from, s->end, &s->data);
-        if (send_data(s, session, number, host)) {
-            return;
+    choose_form(s, host);
+    while (!send_data(s, number, host)) {
+        if (s->as_records) {
+            atomic_store(&r->takes_records[host], false);
+        } else {
+            atomic_store(&r->wants_zeros[host], true);
         }
-        atomic_store(&r->wants_zeros[host], true);
+        choose_form(s, host);
     }
-    piece_data_all(s->from, s->end, &s->data);
-    (void)send_data(s, session, number, host);
 }
 
 static bool round_continues(struct round *r)
@@ -298,7 +375,6 @@ static void sender_run(struct work *work)
 {
     struct sender *s = container_of(work, struct sender, work);
     struct round *r = s->round;
-    struct http_client_session *session = http_client_session_new();
     size_t n = 0;
     while (await_turn(s) && round_continues(r)) {
         n = s->taken_back || s->unanswered ? n : atomic_fetch_add(&r->next, 1);
@@ -306,10 +382,12 @@ static void sender_run(struct work *work)
             break;
         }
         s->stored = s->taken_back = s->unanswered = false;
-        send_piece(s, session, r->missing[n], s->attempt.host);
+        send_piece(s, r->missing[n], s->attempt.host);
         send_hosts_end(&r->choice, &s->attempt, s->stored, clock_now_ms());
     }
-    http_client_session_free(session);
+    for (unsigned i = 0; i < r->host_count; i++) {
+        http_client_session_free(s->sessions[i]);
+    }
     atomic_fetch_add(&r->ended, 1);
 }
 
@@ -326,7 +404,7 @@ static int missing_of(struct round *r, const json_t *upload)
     return r->missing != NULL ? 0 : TSR_ENOMEM;
 }
 
-/* Over the local socket there is only this host. */
+/* Over the local socket there is only this host, and no link that compression could spare. */
 static void hosts_of(struct round *r, const json_t *upload)
 {
     json_t *url;
@@ -341,6 +419,9 @@ static void hosts_of(struct round *r, const json_t *upload)
         if (text != NULL && r->host_count < SEND_HOSTS_MAX && strcmp(text, r->hosts[0]) != 0) {
             r->hosts[r->host_count++] = text;
         }
+    }
+    for (i = 0; i < r->host_count; i++) {
+        atomic_store(&r->takes_records[i], json_bool(upload, "accepts_records", false));
     }
 }
 

@@ -55,6 +55,7 @@ struct cache_role {
     struct config reloaded;
     const struct config *cfg; /* the newest settings */
     struct pool *disk_pool, *cpu_pool, *identity_pool;
+    struct pool *encoder_pool; /* one thread for all uploads, as the other cores are the guests' */
 
     json_t *identity; /* certs/cache.json (docs/formats.md); NULL: it has not joined */
     json_t *stored;   /* what is on the disk */

@@ -13,6 +13,7 @@
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
 #include "tessera/sys/digest_pool.h"
+#include "tessera/sys/scheduling.h"
 #include "tessera/sys/signal.h"
 
 enum { CPU_THREADS = 2, PEER_BUFFER_BYTES = 32 << 20, REST_MS = 5000, LOCAL_DRAIN_MS = 1000 };
@@ -158,6 +159,7 @@ static void free_all(struct cache_role *r)
     thread_pool_free(r->identity_pool);
     thread_pool_free(r->disk_pool);
     thread_pool_free(r->cpu_pool);
+    thread_pool_free(r->encoder_pool);
     role_tls_close(r);
     records_free(&r->records);
     config_free(&r->reloaded);
@@ -223,6 +225,7 @@ static int open_joined(struct cache_role *r, struct err *err)
     if ((rv = thread_pool_new("disk", (unsigned)cfg->disk_threads, &r->disk_pool)) != 0 ||
         (rv = thread_pool_new("cpu", cpu_threads, &r->cpu_pool)) != 0 ||
         (rv = thread_pool_add_digest_threads(r->cpu_pool)) != 0 ||
+        (rv = thread_pool_new_batch("encoder", 1, &r->encoder_pool)) != 0 ||
         (rv = role_tls_open(r, r->identity, cfg, err)) != 0 ||
         (rv = peer_client_new(r->loop, r->client_tls, r->cluster_id, role_peer_address, r,
                               &r->peers)) != 0 ||

@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "daemon/cache/upload_notes.h"
+#include "daemon/cache/upload_piece.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
@@ -29,10 +30,10 @@
 #include "tessera/base/str.h"
 #include "tessera/http/caller.h"
 #include "tessera/image/stream.h"
+#include "tessera/model/piece_records.h"
 
 enum { UPLOADS_MAX = 16 }; /* that hold memory; more are passed on */
 enum { POLL_MS = 200, RENEW_MS = 20000, CLOSE_MS = 3000, END_WAIT_MS = 15 * 60 * 1000 };
-enum { SURPLUS_BYTES = 1 << 20 }; /* more than one read from the client brings */
 
 enum upload_state { BEGINNING, SENDING, SEALING, DROPPING, ENDING, EMPTY };
 
@@ -58,8 +59,8 @@ struct upload {
     bool repeats;            /* the client does (ADR 0009) */
     bool ended;              /* no more of the body will come */
     bool cut;                /* the client left before that */
-    size_t piece_bytes;
-    struct buf filling, sending;
+    bool sends_records;      /* the hosts take them, as far as is known */
+    struct upload_piece *filling, *sending;
     uint32_t number; /* of the piece in `sending` */
     int64_t stored, checked;
     uint64_t progress_ms;  /* when the check, or the queue in which it waits, last moved */
@@ -79,8 +80,8 @@ static void upload_free(struct upload *u)
     digest_free(u->digest);
     buf_free(&u->fields);
     buf_free(&u->first_fields);
-    buf_free(&u->filling);
-    buf_free(&u->sending);
+    upload_piece_free(&u->filling);
+    upload_piece_free(&u->sending);
     free(u);
     if (r->uploads.closed != NULL && list_empty(&r->uploads.list)) {
         timer_start(&r->uploads.timer, 0);
@@ -224,8 +225,8 @@ static void end_stream(struct upload *u)
 {
     u->state = ENDING;
     call_end(u, u->outcome == OUTCOME_EMPTY ? (uint64_t)u->role->cfg->cache_wait_ms : 0, on_ended);
-    buf_free(&u->filling);
-    buf_free(&u->sending);
+    upload_piece_free(&u->filling);
+    upload_piece_free(&u->sending);
 }
 
 /* The outcome is set. */
@@ -237,8 +238,8 @@ static void fail(struct upload *u)
     }
     u->state = DROPPING;
     timer_stop(&u->timer);
-    buf_free(&u->filling);
-    buf_free(&u->sending);
+    upload_piece_free(&u->filling);
+    upload_piece_free(&u->sending);
     http_body_resume(u->req);
 }
 
@@ -281,8 +282,8 @@ static void seal(struct upload *u)
     uint8_t sum[DIGEST_MAX];
     u->state = SEALING;
     u->progress_ms = loop_now_ms(u->role->loop);
-    buf_free(&u->filling);
-    buf_free(&u->sending);
+    upload_piece_free(&u->filling);
+    upload_piece_free(&u->sending);
     digest_final(u->digest, sum);
     hex_encode(sum, digest_size(DIGEST_SHA256), u->digest_hex);
     call_seal(u);
@@ -290,12 +291,27 @@ static void seal(struct upload *u)
 
 /* --- SENDING -------------------------------------------------------------------------------- */
 
-static void advance(struct upload *u);
+static void advance(void *arg);
+static void send_piece(struct upload *u);
+
+/* NULL: the piece is sent as it is. */
+static const struct buf *records_to_send(const struct upload *u)
+{
+    return u->sends_records ? upload_piece_records(u->sending) : NULL;
+}
 
 static void on_stored(void *arg, int status)
 {
     struct upload *u = arg;
     uint8_t sum[32];
+    if (status == 400 && records_to_send(u) != NULL) { /* as from a host of an older version */
+        log_info("cache",
+                 "a host has refused a compressed piece, so the rest of image=%s is sent as it is",
+                 u->image);
+        u->sends_records = false;
+        send_piece(u);
+        return;
+    }
     json_auto_t *result = reply_json(u, status, 200);
     const char *hex = json_str_or(result, "sha256", "");
     int rv = hex_decode(hex, strlen(hex), sum, sizeof(sum));
@@ -305,46 +321,55 @@ static void on_stored(void *arg, int status)
         return;
     }
     digest_update(u->digest, sum, sizeof(sum));
-    u->stored += (int64_t)u->sending.size;
+    u->stored += (int64_t)upload_piece_plain(u->sending)->size;
     u->number++;
-    buf_clear(&u->sending);
+    upload_piece_clear(u->sending);
     timer_start(&u->timer, RENEW_MS);
     advance(u);
 }
 
 static void send_piece(struct upload *u)
 {
-    char number[48];
-    struct buf empty = u->sending;
-    u->sending = u->filling;
-    u->filling = empty;
-    if (u->sending.size > u->piece_bytes) {
-        if (buf_append(&u->filling, u->sending.data + u->piece_bytes,
-                       u->sending.size - u->piece_bytes) != 0) {
-            tsr_out_of_memory();
-        }
-        u->sending.size = u->piece_bytes;
+    const struct buf *plain = upload_piece_plain(u->sending), *records = records_to_send(u);
+    const struct buf *body = records != NULL ? records : plain;
+    buf_auto_t fields = {0};
+    (void)buf_printf(&fields, "X-Tessera-Piece: %u\r\n", u->number);
+    if (records != NULL) {
+        (void)buf_printf(&fields, PIECE_RECORDS_HEADER "%zu\r\n", plain->size);
     }
-    (void)snprintf(number, sizeof(number), "X-Tessera-Piece: %u\r\n", u->number);
-    call(u, "PUT", "", number,
-         (struct http_call){.body = u->sending.data,
-                            .size = u->sending.size,
-                            .wait_ms = body_wait_ms(u),
-                            .cb = on_stored});
+    call(u, "PUT", "", tsr_need(fields.failed ? NULL : fields.data),
+         (struct http_call){
+             .body = body->data, .size = body->size, .wait_ms = body_wait_ms(u), .cb = on_stored});
 }
 
-static void advance(struct upload *u)
+/* Returns whether the next piece is ready. The first one is compressed on suspicion, and the second
+ * waits until that has shown how fast the link is. */
+static bool encode_next(struct upload *u, bool idle)
 {
-    bool idle = u->sending.size == 0;
-    if (idle && (u->filling.size >= u->piece_bytes || (u->ended && u->filling.size > 0))) {
+    const struct link_meter *link = http_caller_link(u->caller);
+    double allowance = u->sends_records ? piece_records_allowance(link, 1) : 0;
+    return (idle || u->number > 0 || link_meter_knows(link)) &&
+           upload_piece_encode(u->filling, allowance, u->ended);
+}
+
+static void advance(void *arg)
+{
+    struct upload *u = arg;
+    struct upload_piece *next = u->filling;
+    bool idle = upload_piece_plain(u->sending)->size == 0;
+    bool has_more = upload_piece_plain(next)->size > 0, all_stored = idle && u->ended && !has_more;
+    if (has_more && encode_next(u, idle) && idle) {
+        u->filling = u->sending;
+        u->sending = next;
+        upload_piece_pass_surplus(u->sending, u->filling);
         send_piece(u);
-    } else if (idle && u->ended && u->stored > 0) {
+    } else if (all_stored && u->stored > 0) {
         seal(u);
-    } else if (idle && u->ended) {
+    } else if (all_stored) {
         u->outcome = OUTCOME_EMPTY;
         end_stream(u);
     }
-    if (!u->ended && u->filling.size >= u->piece_bytes) {
+    if (!u->ended && upload_piece_is_full(u->filling)) {
         http_body_pause(u->req);
     } else if (!u->ended) {
         http_body_resume(u->req);
@@ -384,12 +409,7 @@ static void on_body(struct http_req *req, int status, const char *data, size_t s
         u->outcome = OUTCOME_BAD_BODY;
         end_stream(u);
     } else if (u->state == SENDING) {
-        size_t room = u->piece_bytes + SURPLUS_BYTES;
-        if (size > 0 &&
-            ((u->filling.size < room && buf_reserve(&u->filling, room - u->filling.size) != 0) ||
-             buf_append(&u->filling, data, size) != 0)) {
-            tsr_out_of_memory();
-        }
+        upload_piece_append(u->filling, data, size);
         advance(u);
     } else if (u->state == DROPPING && u->ended) {
         end_stream(u);
@@ -415,13 +435,16 @@ static void on_abort(struct http_req *req)
 static void on_begun(void *arg, int status)
 {
     struct upload *u = arg;
+    struct cache_role *r = u->role;
     unsigned sent = http_caller_sent(u->caller);
     json_auto_t *result = reply_json(u, status, 201);
     int64_t bytes = json_int(result, "piece_bytes", 0);
     u->repeats = json_bool(result, "repeats", false);
     if (u->req != NULL && bytes > 0 && bytes <= IMAGE_STREAM_PIECE_BYTES) {
         u->state = SENDING;
-        u->piece_bytes = (size_t)bytes;
+        u->sends_records = json_bool(result, "accepts_records", false);
+        u->filling = upload_piece_new(r->loop, r->encoder_pool, (size_t)bytes, advance, u);
+        u->sending = upload_piece_new(r->loop, r->encoder_pool, (size_t)bytes, advance, u);
         timer_start(&u->timer, RENEW_MS);
         http_body_stream(u->req, on_body);
         return;

@@ -57,10 +57,10 @@ struct body_decoder *body_decoder_new(struct replica_ctx *ctx, body_decoder_cb c
 /* A head with an impossible size counts as a whole record, which the decoder then refuses. */
 static size_t size_of_record(const struct buf *input)
 {
-    struct reader head = reader_of(input->data, input->size);
-    (void)read_u32(&head);
-    size_t encoded_size = read_u32(&head);
-    return CHUNK_STREAM_HEAD + (head.failed || encoded_size > CHUNK_BYTES_MAX ? 0 : encoded_size);
+    struct chunk_record record;
+    bool valid =
+        input->size >= CHUNK_STREAM_HEAD && chunk_stream_read_head(input->data, &record) == 0;
+    return CHUNK_STREAM_HEAD + (valid ? record.encoded_size : 0);
 }
 
 bool body_decoder_feed(struct body_decoder *d, const void *data, size_t size)

@@ -120,9 +120,9 @@ static json_t *render(const struct call *c, const struct piece_set *set)
         return json_pack("{s:s, s:s}", "id", u->id, "state", pieces_state_name(u->state));
     }
     json_t *out = pieces_render(u);
-    json_t *more = json_pack("{s:[], s:{}, s:o, s:I}", "hosts", "pieces", "missing",
+    json_t *more = json_pack("{s:[], s:{}, s:o, s:I, s:b}", "hosts", "pieces", "missing",
                              complete ? json_array() : piece_set_ranges(set, -1), "bytes_checked",
-                             (json_int_t)(complete ? u->size : checked));
+                             (json_int_t)(complete ? u->size : checked), "accepts_records", true);
     (void)json_object_update_new(out, more);
     if (u->state == PIECES_CHECKING) {
         (void)json_set_bool(out, "queue_moves", queue_moves(u, set));

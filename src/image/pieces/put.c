@@ -8,7 +8,9 @@
  * answer.
  *
  * If the body has only parts of the piece (holes.c), it waits in `rest` until the zeros before it
- * are written. They are written a little at a time, so that other requests have their turn. */
+ * are written. They are written a little at a time, so that other requests have their turn.
+ * Records (model/piece_records.h) wait there too, and are unpacked only as the pipeline takes them.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,12 +19,15 @@
 #include "image/upload/pipeline.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
+#include "tessera/model/piece_records.h"
 #include "tessera/model/reason.h"
 #include "tessera/base/str.h"
 
 enum { RENEW_PART = 24, ROOM_MS = 1000, REOPEN_AFTER_US = 15 * 1000 * 1000 };
 enum { REPORT_MS = 5000 }; /* until all hosts have heard that a disk is full */
-enum { ZEROS = 64 * 1024, ZEROS_A_TURN = 16 };
+enum { ZEROS = 64 * 1024, ZEROS_A_TURN = 16, RECORDS_A_TURN = 4 };
+
+enum body_form { BODY_WHOLE, BODY_PARTS, BODY_RECORDS };
 
 struct image_piece {
     struct image_ctx *ctx;
@@ -33,10 +38,11 @@ struct image_piece {
     struct pieces_upload upload;
     struct chunk_piece piece;
     uint32_t offset;          /* how much of the piece has arrived */
-    struct piece_parts parts; /* of a body without zeros; `bytes` is set for any body */
+    struct piece_parts parts; /* of a body without zeros; a whole one has only `bytes` */
     size_t part;              /* the next of these */
-    struct buf rest;          /* of the body, waiting for the zeros before it */
-    bool is_sparse, has_digest, sealed_again;
+    struct buf rest;          /* what has come of such a body, or of records, and is not written */
+    enum body_form form;
+    bool has_digest, sealed_again;
     uint8_t digest[32]; /* that the piece must have */
     struct upload_hosts hosts;
     uint64_t paused_ms; /* when the body last had to wait for the hosts; 0: it does not wait */
@@ -45,7 +51,7 @@ struct image_piece {
     struct room_wait room;
     uint64_t full_ms;    /* when the room ran out; 0: it did not */
     bool fits_elsewhere; /* sent again, the piece goes to other hosts */
-    struct timer timer;  /* to choose hosts again, or to write more zeros */
+    struct timer timer;  /* to choose hosts again, or to write more of `rest` */
     image_cb finish_cb;  /* not NULL: the whole body has arrived */
     void *finish_arg;
 };
@@ -186,7 +192,7 @@ static void on_sealed(void *arg)
 
 static int wrong_size(const struct image_piece *p, struct err *err)
 {
-    if (p->is_sparse) {
+    if (p->form == BODY_PARTS) {
         return err_set(err, TSR_EINVAL, "X-Tessera-Data describes a body of exactly %u bytes.",
                        p->parts.bytes);
     }
@@ -245,14 +251,51 @@ static bool write_sparse(struct image_piece *p)
     return false;
 }
 
+static bool fail_record(struct image_piece *p)
+{
+    struct err err = {0};
+    (void)err_set(
+        &err, TSR_EINVAL,
+        "Piece %u has a record at byte %u that is damaged, incomplete or of a wrong size.",
+        p->piece.number, p->offset);
+    pipeline_fail(p->pipeline, err.code, &err);
+    return false;
+}
+
+/* As write_sparse. */
+static bool write_records(struct image_piece *p)
+{
+    uint8_t plain[PIECE_RECORD_MAX];
+    for (unsigned turn = 0; turn < RECORDS_A_TURN; turn++) {
+        long size = piece_records_decode(&p->rest, p->piece.size - p->offset, plain);
+        if (size == TSR_ECORRUPT || (size == 0 && p->finish_cb != NULL && p->rest.size > 0)) {
+            return fail_record(p);
+        }
+        if (size <= 0) {
+            pipeline_fail(p->pipeline, (int)size, NULL);
+            return size == 0;
+        }
+        if (!write_bytes(p, plain, (size_t)size)) {
+            return false;
+        }
+    }
+    timer_start(&p->timer, 0);
+    return false;
+}
+
+static bool write_rest(struct image_piece *p)
+{
+    return p->form == BODY_RECORDS ? write_records(p) : write_sparse(p);
+}
+
 /* Continues after a pause, or at the end of the body. */
 static void resume(void *arg)
 {
     struct image_piece *p = arg;
-    if (!pipeline_ready(p->pipeline) && p->is_sparse) {
+    if (!pipeline_ready(p->pipeline) && p->form != BODY_WHOLE) {
         return; /* on_drain or on_fail follows */
     }
-    if (p->is_sparse && !write_sparse(p)) {
+    if (p->form != BODY_WHOLE && !write_rest(p)) {
         return;
     }
     time_hosts(p, p->finish_cb != NULL);
@@ -268,14 +311,14 @@ bool image_piece_write(struct image_piece *p, const void *data, size_t size)
     if (p->pipeline == NULL) {
         return false;
     }
-    if (!p->is_sparse) {
+    if (p->form == BODY_WHOLE) {
         return write_bytes(p, data, size);
     }
     if (buf_append(&p->rest, data, size) != 0) {
         pipeline_fail(p->pipeline, TSR_ENOMEM, NULL);
         return false;
     }
-    return write_sparse(p);
+    return write_rest(p);
 }
 
 void image_piece_finish(struct image_piece *p, image_cb cb, void *arg)
@@ -376,7 +419,7 @@ static void on_chosen(void *arg, int status, const struct upload_hosts *hosts,
     p->o.on_ready(p->o.arg, 0, NULL, NULL);
 }
 
-/* Chooses the hosts, or writes more zeros once they are chosen. */
+/* Chooses the hosts, or writes more of `rest` once they are chosen. */
 static void on_timer(struct timer *timer)
 {
     struct image_piece *p = container_of(timer, struct image_piece, timer);
@@ -416,6 +459,28 @@ int pieces_admit(struct image_ctx *ctx, const struct pieces_upload *u, uint32_t 
     return 0;
 }
 
+/* Finds out from X-Tessera-Data what the body has. */
+static int read_form(struct image_piece *p, struct err *err)
+{
+    int64_t size_of_records = piece_records_size(p->o.data);
+    if (size_of_records >= 0) {
+        p->form = BODY_RECORDS;
+        return size_of_records == p->piece.size ? 0 : wrong_size(p, err);
+    }
+    p->parts.bytes = p->piece.size;
+    p->form = p->o.data != NULL ? BODY_PARTS : BODY_WHOLE;
+    int rv = p->form == BODY_PARTS ? piece_parts_parse(p->o.data, p->piece.size, &p->parts) : 0;
+    if (rv == TSR_EINVAL) {
+        return err_set(err, rv,
+                       "X-Tessera-Data must have the parts of the piece that the body has, in "
+                       "order, like \"0-4095, 8192-12287\", or be \"none\" or \"records=SIZE\".");
+    }
+    if (rv == 0 && p->o.content_length >= 0 && p->o.content_length != p->parts.bytes) {
+        return wrong_size(p, err);
+    }
+    return rv;
+}
+
 static int check_request(struct image_piece *p, struct err *err)
 {
     if (p->upload.mapped) { /* the image's owner must not be able to write a map */
@@ -425,22 +490,11 @@ static int check_request(struct image_piece *p, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    p->parts.bytes = p->piece.size;
-    p->is_sparse = p->o.data != NULL;
-    rv = p->is_sparse ? piece_parts_parse(p->o.data, p->piece.size, &p->parts) : 0;
-    if (rv == TSR_EINVAL) {
-        return err_set(err, rv,
-                       "X-Tessera-Data must have the parts of the piece that the body has, in "
-                       "order, like \"0-4095, 8192-12287\", or be \"none\".");
-    }
-    if (rv == 0 && p->o.content_length >= 0 && p->o.content_length != p->parts.bytes) {
-        return wrong_size(p, err);
-    }
     p->has_digest = p->o.sha256 != NULL;
     if (p->has_digest && hex_decode(p->o.sha256, strlen(p->o.sha256), p->digest, 32) != 0) {
         return err_set(err, TSR_EINVAL, "X-Tessera-SHA256 has 64 hexadecimal digits.");
     }
-    return rv;
+    return read_form(p, err);
 }
 
 static int admit(struct image_piece *p)

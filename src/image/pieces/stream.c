@@ -172,10 +172,10 @@ void image_stream_begin(struct image_ctx *ctx, const struct image_stream *s,
         rv = prepare(ctx, s, image, put, &u, &err);
     }
     json_decref(image);
-    json_t *result = rv != 0
-                         ? NULL
-                         : tsr_need(json_pack("{s:s, s:I, s:b}", "id", u.id, "piece_bytes",
-                                              (json_int_t)u.piece_bytes, "repeats", put->repeats));
+    json_t *result = rv != 0 ? NULL
+                             : tsr_need(json_pack("{s:s, s:I, s:b, s:b}", "id", u.id, "piece_bytes",
+                                                  (json_int_t)u.piece_bytes, "repeats",
+                                                  put->repeats, "accepts_records", true));
     if (rv == 0 && is_new) {
         struct beginning *b = tsr_need(malloc(sizeof(*b)));
         *b = (struct beginning){.result = result, .cb = cb, .arg = arg};

@@ -19,6 +19,7 @@
 
 #include "sys/net/names.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/link_meter.h"
 #include "tessera/sys/net.h"
 
 /* --- addresses ------------------------------------------------------------------------------ */
@@ -137,6 +138,11 @@ int net_socket(int family, int *fd_out)
     }
     *fd_out = fd;
     return 0;
+}
+
+int conn_socket(const struct conn *c)
+{
+    return c->poll != NULL ? c->poll->fd : -1;
 }
 
 void conn_limit_unsent(struct conn *c, int bytes)

@@ -25,6 +25,7 @@
 #include "sys/keys/trust.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/sys/link_meter.h"
 
 enum {
     CLIENT_CONNECT_MS = 15000,
@@ -39,6 +40,11 @@ enum {
     /* Numbers, because old headers lack the first name and new ones deprecate the second. */
     OPTION_PROTOCOLS_STR = CURLOPTTYPE_STRINGPOINT + 318, /* since 7.85 */
     OPTION_PROTOCOLS = CURLOPTTYPE_LONG + 181,
+};
+
+struct http_client_session {
+    CURL *curl; /* its connections live longer than a call and its options */
+    int socket; /* of the newest one */
 };
 
 struct call {
@@ -187,6 +193,9 @@ static int socket_options_cb(void *arg, curl_socket_t fd, curlsocktype purpose)
     const int on = 1, seconds = KEEPALIVE_S, probes = KEEPALIVE_PROBES;
     unsigned ms = (unsigned)call->request->send_timeout_ms;
     (void)purpose;
+    if (call->request->session != NULL) {
+        call->request->session->socket = fd;
+    }
     (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof seconds);
@@ -531,10 +540,6 @@ static void explain(struct call *call, CURLcode result, char error[CURL_ERROR_SI
     }
 }
 
-struct http_client_session {
-    CURL *curl; /* its connections live longer than a call and its options */
-};
-
 static CURL *handle_new(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
@@ -549,12 +554,18 @@ struct http_client_session *http_client_session_new(void)
     if (session == NULL) {
         return NULL;
     }
+    session->socket = -1;
     session->curl = handle_new();
     if (session->curl == NULL) {
         free(session);
         return NULL;
     }
     return session;
+}
+
+int http_client_session_socket(const struct http_client_session *session)
+{
+    return session != NULL ? session->socket : -1;
 }
 
 void http_client_session_free(struct http_client_session *session)

@@ -43,10 +43,10 @@ def local(path, method, route, body=None):
 
 class Cache:
     """@prefix: a command that executes tesserad, such as `ip netns exec`. @address: where other caches reach it.
-    @activated: the test holds the API's socket, also while the cache does not run."""
+    @activated: the test holds the API's socket, also while the cache does not run. @programs: the folder of another release."""
 
-    def __init__(self, cluster, name, prefix=(), address="127.0.0.1", activated=False, **settings):
-        self.cluster, self.name, self.prefix = cluster, name, list(prefix)
+    def __init__(self, cluster, name, prefix=(), address="127.0.0.1", activated=False, programs=None, **settings):
+        self.cluster, self.name, self.prefix, self.programs = cluster, name, list(prefix), programs
         self.dir = os.path.join(cluster.dir, name)
         self.config_file, self.log_file, self.socket = (os.path.join(self.dir, f) for f in ("tesserad.conf", "tesserad.log", "admin.sock"))
         self.settings = {"role": "cache", "host_name": name, "data_dir": os.path.join(self.dir, "data"), "admin_socket": self.socket,
@@ -104,7 +104,7 @@ class Cache:
         passed = [self.listener.fileno()] if self.listener else []
         activate = [sys.executable, "-S", "-c", ACTIVATE, str(passed[0])] if passed else []
         with open(self.log_file, "ab") as log:
-            self.process = subprocess.Popen([*self.prefix, *activate, os.path.join(lib.BIN, "tesserad"), "--config", self.config_file],
+            self.process = subprocess.Popen([*self.prefix, *activate, os.path.join(self.programs or lib.BIN, "tesserad"), "--config", self.config_file],
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log, pass_fds=passed)
         self.pid = self.process.pid
         if not lib.wait_until(lambda: self.process.poll() is not None or self.metrics(), 60) or self.process.poll() is not None:

@@ -49,20 +49,33 @@ def token_of(host):
     return host.call("POST", "/identity/v3/auth/tokens", {"auth": auth}).headers["X-Subject-Token"]
 
 
-def get(host, at, path, headers):
+def request(host, at, method, path, body, headers):
     """The reply, as yet unread, of the host or cache @at."""
     token = token_of(host)
-    connection = http.client.HTTPSConnection("127.0.0.1", at.ports[0], timeout=60, context=ssl.create_default_context(cafile=host.data / "certs/ca.pem"))
-    connection.request("GET", path, headers={"X-Auth-Token": token, "Connection": "close", **headers})
+    connection = http.client.HTTPSConnection("127.0.0.1", at.ports[0], timeout=120, context=ssl.create_default_context(cafile=host.data / "certs/ca.pem"))
+    connection.request(method, path, body, {"X-Auth-Token": token, "Connection": "close", **headers})
     return connection.getresponse()
+
+
+def get(host, at, path, headers):
+    return request(host, at, "GET", path, None, headers)
+
+
+def put(host, at, image, data):
+    """Uploads as Nova does: without a length, and only once. @data: bytes, or an iterator of them. Returns @image."""
+    reply = request(host, at, "PUT", f"/v2/images/{image}/file", iter([data]) if isinstance(data, bytes) else data,
+                    {"Content-Type": "application/octet-stream", "User-Agent": "python-glanceclient"})
+    if reply.status != 204:
+        raise lib.ClusterFailure(f"{at.name} takes no upload: {reply.status} {reply.read()!r}")
+    return image
 
 
 def metric(host, name):
     return float(re.search(rf"^tessera_{re.escape(name)} (\S+)", host.call("GET", "/metrics").data.decode(), re.M)[1])
 
 
-def new_cache(site, host, programs):
-    cache = site.machine(role="cache", cache_free_min=0, cache_report_ms="1s").start(programs)
+def new_cache(site, host, programs, **settings):
+    cache = site.machine(role="cache", cache_free_min=0, cache_report_ms="1s", **settings).start(programs)
     lib.wait_for(lambda: host.command("cluster", "token", "create", "--role", "cache")[0] == 0, 30, 0.2)
     cache.must("cluster", "join", json.loads(host.must("cluster", "token", "create", "--role", "cache", "-o", "json"))["token"])
     lib.wait_for(lambda: get(host, cache, "/v2/images", {}).status == 200, 30, 0.2)

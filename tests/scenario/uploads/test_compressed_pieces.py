@@ -1,0 +1,147 @@
+"""On a slow link the command and the caches send pieces compressed, also through a proxy. Beside 0.9.0 they send what it understands."""
+import contextlib
+import functools
+import hashlib
+import os
+import pathlib
+import random
+import struct
+import subprocess
+
+import lib
+from lib import MIB, haproxy, machines, netlab, privileges, releases, upload_command
+from lib.compressible import CALM, first_host, metric, new_cache, put, remote
+
+SETTINGS = {**CALM, "chunk_bytes": "4MiB"}
+SIZE = 34 * MIB + 99  # two pieces for the command, and three for a cache
+TEXT = random.Random(1).randbytes(SIZE).translate(b"acgt" * 64)  # it shrinks to a third
+RECORD = 128 << 10
+
+
+@contextlib.contextmanager
+def slow_link(*ports):
+    """What is sent to these ports shares 100 Mbit/s."""
+    for words in ("qdisc add dev lo root handle 1: htb", "class add dev lo parent 1: classid 1:1 htb rate 100mbit quantum 65536",
+                  *(f"filter add dev lo parent 1: protocol ip u32 match ip dport {port} 0xffff flowid 1:1" for port in ports)):
+        netlab.run("tc", *words.split())
+    try:
+        yield
+    finally:
+        netlab.run("tc", "qdisc", "del", "dev", "lo", "root")
+
+
+def by_command(host, programs=lib.BIN):
+    def send(data):
+        path = pathlib.Path(host.site.dir, lib.new_id())
+        path.write_bytes(data)
+        return remote(host, programs, "image", "upload", path, "--disk-format", "raw", "--quiet").decode().strip()
+    return send
+
+
+def by_cache(host, programs=lib.BIN):
+    cache = new_cache(host.site, host, programs)
+    return lambda data: put(host, cache, host.create("snapshot"), data)
+
+
+def check_upload(results, what, hosts, send, data, share):
+    """@share: the least and the most bytes that @hosts may receive for each byte of the image."""
+    def received():
+        return sum(metric(host, "client_bytes_in_total") for host in hosts)
+
+    before = received()
+    image = hosts[0].call("GET", f"/v2/images/{send(data)}").json()
+    sent = (received() - before) / len(data)
+    results.check(what, image["checksum"] == hashlib.md5(data).hexdigest() and share[0] <= sent <= share[1], f"{image['status']}, {sent:.2f} of the bytes")
+
+
+def new_senders(site, results):
+    host = first_host(site, **SETTINGS)
+    noise = bytes(lib.Noise(1, SIZE))
+    thin = noise[:MIB] + bytes(SIZE - 2 * MIB) + noise[-MIB:]
+    for name, send in (("the command", by_command(host)), ("a cache", by_cache(host))):
+        check_upload(results, f"{name} leaves out zeros on any link", [host], send, thin, (0.05, 0.07))
+        with slow_link(host.ports[0]):
+            check_upload(results, f"{name} compresses on a slow link", [host], send, TEXT, (0.25, 0.45))
+            check_upload(results, f"{name} sends noise as it is", [host], send, noise, (1, 1.01))
+
+
+def older_senders(site, results):
+    host, older = first_host(site, **SETTINGS), releases.release("0.9.0")
+    check_upload(results, "an older command uploads", [host], by_command(host, older), TEXT, (1, 1.01))
+    check_upload(results, "an older cache uploads", [host], by_cache(host, older), TEXT, (1, 1.01))
+
+
+def older_hosts(site, results):
+    old = first_host(site, releases.release("0.9.0"), **SETTINGS)
+    check_upload(results, "the command sends an older host no records", [old], by_command(old), TEXT, (1, 1.01))
+    check_upload(results, "nor does a cache", [old], by_cache(old), TEXT, (1, 1.01))
+    new = site.machine(**SETTINGS).start()
+    new.join(old)
+    old.settle()
+    with slow_link(old.ports[0], new.ports[0]):
+        check_upload(results, "the command uploads to a mixed cluster", [new, old], by_command(new), TEXT, (0.3, 1.4))
+        for _ in range(2):  # each cache begins its streams at another host
+            check_upload(results, "and so does a cache", [new, old], by_cache(new), TEXT, (0.3, 1.4))
+    results.check("of which one was refused records", any("refused a compressed piece" in cache.log() for cache in site.machines[-2:]))
+
+
+def record(size, encoded=b""):
+    return struct.pack("<II", size, len(encoded)) + encoded
+
+
+def packed(data, stated=None):
+    return record(stated or len(data), subprocess.check_output(["zstd", "-c", f"--stream-size={len(data)}"], input=data))
+
+
+def bodies(site, results):
+    """All rules apply to the plain bytes."""
+    def send(body, size, **headers):
+        stream = f"/v1/images/{host.create('records')}/stream"
+        grant = {"X-Tessera-Grant": os.urandom(32).hex()}
+        lib.wait_for(lambda: host.call("POST", stream, headers=grant).status == 201, 30)
+        return host.call("PUT", stream, body, {**grant, "X-Tessera-Piece": "0", "X-Tessera-Data": f"records={size}", **headers})
+
+    host = first_host(site, image_size_cap="8MiB")
+    data = TEXT[:RECORD] + bytes(20 * RECORD) + b"end"
+    body = packed(TEXT[:RECORD]) + record(RECORD) * 20 + record(3, b"end")
+    results.equal("a piece has the digest of its plain bytes", send(body, len(data)).json(), {"sha256": hashlib.sha256(data).hexdigest()})
+    results.equal("which is compared", send(body, len(data), **{"X-Tessera-SHA256": hashlib.sha256(body).hexdigest()}).status, 400)
+    results.equal("their size counts", send(record(RECORD) * 65, 65 * RECORD).status, 413)
+    results.equal("and they are inspected", send(packed(b"\x1f\x8b\x08" + TEXT[3:RECORD]) + record(RECORD) * 31, 32 * RECORD).status, 415)
+    for what, wrong, size in (("no body", b"", 1), ("too few records", body[:-11], len(data)), ("half a record", body[:-1], len(data)),
+                              ("a byte after the end", body + b"x", len(data)), ("too many records", record(RECORD) * 9999, RECORD),
+                              ("a damaged frame", body[:99] + b"damage" + body[105:], len(data)), ("a large record", record(MIB), MIB),
+                              ("a frame that is larger than it says", packed(bytes(64 * MIB), RECORD), RECORD),
+                              ("tiny records", record(1) * 9999, 9999), ("a size that is none", body, "-1"), ("a huge piece", body, 1 << 31)):
+        results.equal(f"a host refuses {what}", send(wrong, size).status, 400)
+    results.check("and no request is left", lib.wait_until(lambda: metric(host, "uploads_active") == 0, 30))
+
+
+def behind_a_proxy(cluster, results):
+    """The command trusts only HAProxy's certificate, so all pieces go there."""
+    path = pathlib.Path(cluster.dir, "disk")
+    path.write_bytes(TEXT)
+    for what, rule, share in (("compressed", "", (0.25, 0.45)),
+                              ("plain if it demands a length", "    http-request deny deny_status 411 if METH_PUT !{ req.hdr(content-length) -m found }\n", (1, 1.01))):
+        folder = pathlib.Path(cluster.dir, lib.new_id())
+        folder.mkdir()
+        proxy = haproxy.Proxy(cluster, str(folder), patient=True)
+        config = pathlib.Path(proxy.config)
+        config.write_text(config.read_text(encoding="utf-8").replace("    default_backend", rule + "    default_backend"), encoding="utf-8")
+        with proxy, slow_link(proxy.port), lib.Client(cluster, "host1") as host:
+            lib.wait_for(functools.partial(proxy.answers, cluster, "host1", "/healthcheck", 200), 60)
+            url = f"https://127.0.0.1:{proxy.port}"
+            login = cluster.environment("host1", OS_AUTH_URL=url + "/identity/v3", OS_IMAGE_ENDPOINT_OVERRIDE=url, OS_CACERT=str(folder / "authority.pem"))
+            check_upload(results, f"pieces pass a proxy {what}", [host], functools.partial(run_upload, login, path), TEXT, share)
+
+
+def run_upload(login, path, _):
+    return upload_command.ended(upload_command.command(login, path, "--name", lib.new_id(), "--disk-format", "raw", "--quiet"))[1]
+
+
+if __name__ == "__main__":
+    privileges.require("namespaces")
+    netlab.unshare_network()
+    netlab.run("ip", "link", "set", "lo", "up")
+    raise SystemExit(machines.run("compressed_pieces", bodies, new_senders, older_senders, older_hosts)
+                     | lib.run_test("behind a proxy", behind_a_proxy, hosts=1))

@@ -63,14 +63,15 @@ class Site:
         return caches.Cache(self.cluster, "cache", self.at_client, self.client.peer_ip)
 
     @contextlib.contextmanager
-    def shaped(self) -> Iterator[None]:
+    def shaped(self, only: Sequence[netlab.NetHost] = ()) -> Iterator[None]:
+        """Limits the links of all machines, or @only of these."""
         bucket = ("root", "tbf", "rate", f"{self.mbit}mbit", "burst", "256kb", "latency")
-        for machine in self.machines:
+        for machine in only or self.machines:
             machine.inside("ip", "route", "replace", "10.77.1.0/24", "dev", "peers", "congctl", "cubic")
             machine.inside("tc", "qdisc", "add", "dev", "peers", *bucket, "100ms")
             netlab.run("tc", "qdisc", "add", "dev", f"p{machine.number}", *bucket, "40ms")
         yield
-        for machine in self.machines:
+        for machine in only or self.machines:
             machine.inside("tc", "qdisc", "del", "dev", "peers", "root")
             netlab.run("tc", "qdisc", "del", "dev", f"p{machine.number}", "root")
 

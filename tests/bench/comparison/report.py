@@ -9,8 +9,15 @@ from measure import MIB, Failure
 from . import chart
 from .real import Real
 
-BLOCK = re.compile(r"(?<=<!-- tests/bench/peers --publish writes the following\. -->\n).*?(?=<!-- end -->)", re.S)
 CHART = "docs/images/performance.svg"
+
+
+def page_with(path: pathlib.Path, options: str, block: str) -> str:
+    """The page's text, with @block in the place that is marked for these options of the benchmark."""
+    parts = re.split(rf"(?<=<!-- tests/bench/peers {options} writes the following\. -->\n).*?(?=<!-- end -->)", path.read_text(encoding="utf-8"), flags=re.S)
+    if len(parts) != 2:
+        raise Failure(f"the comments around the figures are missing in {path}")
+    return block.join(parts)
 
 
 class Report:
@@ -48,21 +55,16 @@ class Report:
                             for transfer in ("download", "upload")] for way, words in self.ways.items()], self.conditions())
 
     def readme(self) -> str:
-        (download, *_), (upload, *others), (space, *spaces) = (self.bars(*figure) for figure in (
-            ("link download", "rate"), ("link upload", "rate"), ("space", "mib")))
-        best = max(others, key=lambda bar: bar.median)
+        download, upload, space = (self.bars(*figure)[0].median for figure in (("link download", "rate"), ("link upload", "rate"), ("space", "mib")))
         return (f"![Downloads and uploads of a real image, beside Garage, MinIO, Glance and nginx]({CHART})\n\n"
-                f"* **Transfers:** {self.ways['link']}, a real image is downloaded at {download.median:,.0f} MB/s and uploaded at {upload.median:,.0f} MB/s. "
-                f"{best.name} uploads it at {best.median:,.0f} MB/s.\n"
-                f"* **Disk space:** three replicas of that {self.image} take {space.median:,.0f} MiB. "
-                + "The others need: " + ", ".join(f"{bar.name} {bar.median:,.0f} MiB" for bar in spaces) + ".\n")
+                f"* **Downloads:** {self.ways['link']}, a real image is downloaded at {download:,.0f} MB/s.\n"
+                f"* **Uploads:** that image is uploaded at {upload:,.0f} MB/s, which is the limit of the processors that the three hosts share.\n"
+                f"* **Disk space:** three replicas of that {self.image} take {space:,.0f} MiB.\n")
 
     def publish(self, root: str = lib.ROOT) -> None:
         pages = {pathlib.Path(root, "README.md"): self.readme(),
                  pathlib.Path(root, "docs", "performance.md"): self.table()}
-        parts = {path: BLOCK.split(path.read_text(encoding="utf-8")) for path in pages}
-        if unmarked := [str(path) for path in pages if len(parts[path]) != 2]:
-            raise Failure(f"the comments around the figures are missing in {' and '.join(unmarked)}")
+        texts = {path: page_with(path, "--publish", block) for path, block in pages.items()}
         pathlib.Path(root, CHART).write_text(self.svg(), encoding="utf-8")
-        for path, block in pages.items():
-            path.write_text(block.join(parts[path]), encoding="utf-8")
+        for path, text in texts.items():
+            path.write_text(text, encoding="utf-8")

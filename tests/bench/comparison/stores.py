@@ -23,7 +23,7 @@ from .system import START_SECONDS, curl, disk_bytes, once_started, run, temporar
 PACKAGES = {"garage": "garage", "minio": "minio-server", "nginx": "nginx"}  # by program
 LOCAL_ADDRESS = "192.0.2.1"  # MinIO refuses loopback addresses for its hosts; this one exists only in our namespace
 BASELINE = "0.6.0"  # the last release that neither compressed nor relayed chunks
-PREVIOUS = "0.8.0"  # the last one in which each host unpacked and hashed each chunk
+PREVIOUS = "0.9.0"
 
 
 class Place(NamedTuple):
@@ -73,7 +73,7 @@ class Store(abc.ABC):
 
 
 class Tessera(Store):
-    name = "Tessera"
+    name, bin = "Tessera", lib.BIN
     settings = ("It has its default settings. It stores three replicas, and answers an upload when at least two are synced. It computes "
                 "MD5 and SHA-512 of each image, and each host computes SHA-256 of each chunk. The hosts use TLS.")
 
@@ -108,11 +108,11 @@ class Tessera(Store):
         run(os.path.join(lib.BIN, "tessera"), "--socket", self.cluster.host("host1")["admin_socket"], *words)
 
     def remote_command(self, *words: str, through: Sequence[str] = ()) -> str:
-        return run(*through, os.path.join(lib.BIN, "tessera"), *words, env=self.cluster.environment("host1", OS_CACERT=self.ca))
+        return run(*through, os.path.join(self.bin, "tessera"), *words, env=self.cluster.environment("host1", OS_CACERT=self.ca))
 
-    def upload_in_pieces(self, source: str, through: Sequence[str] = ()) -> str:
+    def upload_in_pieces(self, source: str, through: Sequence[str] = (), disk_format: str = "raw") -> str:
         """Returns the image's id."""
-        return self.remote_command("image", "upload", source, "--name", lib.new_id(), "--disk-format", "raw", "--quiet", through=through).strip()
+        return self.remote_command("image", "upload", source, "--name", lib.new_id(), "--disk-format", disk_format, "--quiet", through=through).strip()
 
     def scrub(self, total: int) -> int:
         """Returns when each host has logged a scrub of @total bytes or more, with the bytes of all of them."""
@@ -168,7 +168,8 @@ class Baseline(Tessera):
     settings = "It has its default settings."
 
     def __init__(self, stack: contextlib.ExitStack, cluster: lib.Cluster | None = None) -> None:
-        self.programs = {"TESSERA_BIN": releases.release(self.release)}
+        self.bin = releases.release(self.release)
+        self.programs = {"TESSERA_BIN": self.bin}
         with mock.patch.dict(os.environ, self.programs):
             super().__init__(stack, cluster)
 

@@ -156,8 +156,8 @@ static int drop_step(struct chunk_req *req, void *txn)
     struct chunk_pieces_drop *drop = pieces_drop_of(req);
     struct chunks *c = req->chunks;
     struct index ix = index_of(c, txn);
-    const struct chunk_claim claim = {.kind = drop->stray ? CLAIM_STRAY_PIECE : CLAIM_PIECE,
-                                      .index = drop->assembled ? CLAIM_PIECE_ASSEMBLED : 0};
+    struct chunk_claim claim = {.kind = drop->stray ? CLAIM_STRAY_PIECE : CLAIM_PIECE};
+    claim.index = drop->assembled ? CLAIM_PIECE_ASSEMBLED : 0;
     drop->dropped = 0;
     while (drop->dropped < DROP_SLICE) {
         uint8_t key[PIECE_KEY];

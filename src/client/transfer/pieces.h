@@ -6,6 +6,8 @@
 #ifndef CLIENT_TRANSFER_PIECES_H
 #define CLIENT_TRANSFER_PIECES_H
 
+#include <stdatomic.h>
+
 #include "client/transfer/pieces_sums.h"
 #include "client/transfer/send_limit.h"
 #include "client/transfer/stall.h"
@@ -28,6 +30,8 @@ struct pieces {
                        signal (interrupt_catch) */
     unsigned looks; /* at its check */
     struct send_limit limit;
+    atomic_bool records_passed; /* a compressed piece was stored */
+    unsigned records_cuts;      /* rounds in which one was cut off */
     struct stall stall;
     struct piece_sums sums;
     bool verified; /* the caller has brought the sums, of bytes that have passed its checks */

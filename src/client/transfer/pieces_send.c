@@ -37,6 +37,7 @@ struct round {
     const char *hosts[SEND_HOSTS_MAX];
     atomic_bool wants_zeros[SEND_HOSTS_MAX];   /* hosts of older versions */
     atomic_bool takes_records[SEND_HOSTS_MAX]; /* until the host or its proxy refuses them */
+    atomic_bool records_cut;
     unsigned host_count;
     struct send_hosts choice;
     uint32_t *missing;
@@ -210,6 +211,10 @@ static void note_broken(struct sender *s, unsigned host, int code, const char *m
     json_auto_t *why = json_pack("{s:{s:s}}", "error", "message", message);
     leave_out(s->round, host, code < 0 ? code : TSR_EEOF, why);
     s->unanswered = true;
+    if (s->as_records && code != TSR_ECONNECT && code != TSR_EUNAUTHORIZED &&
+        code != TSR_ETIMEOUT) {
+        atomic_store(&s->round->records_cut, true);
+    }
     if (atomic_load(&s->sending) > 0) {
         atomic_store(&s->round->cut, code);
     }
@@ -257,6 +262,9 @@ static bool take_reply(struct sender *s, const struct http_client_reply *reply, 
         find_change(s, host, answer);
     } else if (reply->status == 200) {
         s->stored = true;
+        if (s->as_records) {
+            atomic_store(&r->p->records_passed, true);
+        }
         atomic_fetch_add(&r->sent, s->end - s->from);
         atomic_fetch_add(&r->stored, 1);
         atomic_fetch_add(&r->passed, s->data.bytes > r->piece_bytes / 2 ? 1 : 0);
@@ -404,6 +412,14 @@ static int missing_of(struct round *r, const json_t *upload)
     return r->missing != NULL ? 0 : TSR_ENOMEM;
 }
 
+/* A proxy that demands a length may just close the connection. One such round proves little, since
+ * the next may succeed with fewer pieces at once. */
+static bool records_may_pass(const struct pieces *p)
+{
+    return json_bool(p->upload, "accepts_records", false) &&
+           (p->records_cuts < 2 || atomic_load(&p->records_passed));
+}
+
 /* Over the local socket there is only this host, and no link that compression could spare. */
 static void hosts_of(struct round *r, const json_t *upload)
 {
@@ -421,7 +437,7 @@ static void hosts_of(struct round *r, const json_t *upload)
         }
     }
     for (i = 0; i < r->host_count; i++) {
-        atomic_store(&r->takes_records[i], json_bool(upload, "accepts_records", false));
+        atomic_store(&r->takes_records[i], records_may_pass(r->p));
     }
 }
 
@@ -522,6 +538,7 @@ int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out)
         stall_fails(&p->stall, trouble < 0 ? STALL_SILENT : answered,
                     json_str(json_obj(atomic_load(&r.why), "error"), "message"));
     }
+    p->records_cuts += atomic_load(&r.records_cut);
     p->limit.passed += atomic_load(&r.passed);
     if (atomic_load(&r.cut) != 0 && atomic_load(&r.stored) < r.missing_count &&
         round_continues(&r)) {

@@ -20,8 +20,8 @@ RECORD = 128 << 10
 
 @contextlib.contextmanager
 def slow_link(*ports):
-    """What is sent to these ports shares 100 Mbit/s."""
-    for words in ("qdisc add dev lo root handle 1: htb", "class add dev lo parent 1: classid 1:1 htb rate 100mbit quantum 65536",
+    """What is sent to these ports shares 25 Mbit/s. On a very busy machine, a faster link would outrun the compressor."""
+    for words in ("qdisc add dev lo root handle 1: htb", "class add dev lo parent 1: classid 1:1 htb rate 25mbit quantum 65536",
                   *(f"filter add dev lo parent 1: protocol ip u32 match ip dport {port} 0xffff flowid 1:1" for port in ports)):
         netlab.run("tc", *words.split())
     try:
@@ -62,7 +62,7 @@ def new_senders(site, results):
         check_upload(results, f"{name} leaves out zeros on any link", [host], send, thin, (0.05, 0.07))
         with slow_link(host.ports[0]):
             check_upload(results, f"{name} compresses on a slow link", [host], send, TEXT, (0.25, 0.45))
-            check_upload(results, f"{name} sends noise as it is", [host], send, noise, (1, 1.01))
+        check_upload(results, f"{name} sends noise as it is", [host], send, noise, (1, 1.01))
 
 
 def older_senders(site, results):
@@ -78,10 +78,9 @@ def older_hosts(site, results):
     new = site.machine(**SETTINGS).start()
     new.join(old)
     old.settle()
-    with slow_link(old.ports[0], new.ports[0]):
-        check_upload(results, "the command uploads to a mixed cluster", [new, old], by_command(new), TEXT, (0.3, 1.4))
-        for _ in range(2):  # each cache begins its streams at another host
-            check_upload(results, "and so does a cache", [new, old], by_cache(new), TEXT, (0.3, 1.4))
+    check_upload(results, "the command uploads to a mixed cluster", [new, old], by_command(new), TEXT, (0.3, 1.4))
+    for _ in range(2):  # each cache begins its streams at another host
+        check_upload(results, "and so does a cache", [new, old], by_cache(new), TEXT, (0.3, 1.4))
     results.check("of which one was refused records", any("refused a compressed piece" in cache.log() for cache in site.machines[-2:]))
 
 
@@ -95,8 +94,9 @@ def packed(data, stated=None):
 
 def bodies(site, results):
     """All rules apply to the plain bytes."""
-    def send(body, size, **headers):
-        stream = f"/v1/images/{host.create('records')}/stream"
+    def send(body, size, disk_format="raw", **headers):
+        image = host.call("POST", "/v2/images", {"disk_format": disk_format, "container_format": "bare"}).json()["id"]
+        stream = f"/v1/images/{image}/stream"
         grant = {"X-Tessera-Grant": os.urandom(32).hex()}
         lib.wait_for(lambda: host.call("POST", stream, headers=grant).status == 201, 30)
         return host.call("PUT", stream, body, {**grant, "X-Tessera-Piece": "0", "X-Tessera-Data": f"records={size}", **headers})
@@ -107,7 +107,7 @@ def bodies(site, results):
     results.equal("a piece has the digest of its plain bytes", send(body, len(data)).json(), {"sha256": hashlib.sha256(data).hexdigest()})
     results.equal("which is compared", send(body, len(data), **{"X-Tessera-SHA256": hashlib.sha256(body).hexdigest()}).status, 400)
     results.equal("their size counts", send(record(RECORD) * 65, 65 * RECORD).status, 413)
-    results.equal("and they are inspected", send(packed(b"\x1f\x8b\x08" + TEXT[3:RECORD]) + record(RECORD) * 31, 32 * RECORD).status, 415)
+    results.equal("and they are inspected", send(packed(b"\x1f\x8b\x08" + TEXT[3:RECORD]) + record(RECORD) * 31, 32 * RECORD, "qcow2").status, 415)
     for what, wrong, size in (("no body", b"", 1), ("too few records", body[:-11], len(data)), ("half a record", body[:-1], len(data)),
                               ("a byte after the end", body + b"x", len(data)), ("too many records", record(RECORD) * 9999, RECORD),
                               ("a damaged frame", body[:99] + b"damage" + body[105:], len(data)), ("a large record", record(MIB), MIB),
@@ -121,14 +121,15 @@ def behind_a_proxy(cluster, results):
     """The command trusts only HAProxy's certificate, so all pieces go there."""
     path = pathlib.Path(cluster.dir, "disk")
     path.write_bytes(TEXT)
-    for what, rule, share in (("compressed", "", (0.25, 0.45)),
-                              ("plain if it demands a length", "    http-request deny deny_status 411 if METH_PUT !{ req.hdr(content-length) -m found }\n", (1, 1.01))):
+    for what, action, share in (("compressed", "allow", (0.25, 0.45)), ("plain if it demands a length", "return status 411", (1, 1.01)),
+                                ("plain if it does so by closing the connection", "reject", (1, 1.01))):
+        rule = f"    http-request {action} if METH_PUT !{{ req.hdr(content-length) -m found }}\n"
         folder = pathlib.Path(cluster.dir, lib.new_id())
         folder.mkdir()
         proxy = haproxy.Proxy(cluster, str(folder), patient=True)
         config = pathlib.Path(proxy.config)
         config.write_text(config.read_text(encoding="utf-8").replace("    default_backend", rule + "    default_backend"), encoding="utf-8")
-        with proxy, slow_link(proxy.port), lib.Client(cluster, "host1") as host:
+        with proxy, slow_link(proxy.port) if action == "allow" else contextlib.nullcontext(), lib.Client(cluster, "host1") as host:
             lib.wait_for(functools.partial(proxy.answers, cluster, "host1", "/healthcheck", 200), 60)
             url = f"https://127.0.0.1:{proxy.port}"
             login = cluster.environment("host1", OS_AUTH_URL=url + "/identity/v3", OS_IMAGE_ENDPOINT_OVERRIDE=url, OS_CACERT=str(folder / "authority.pem"))

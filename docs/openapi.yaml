@@ -3152,7 +3152,7 @@ paths:
         schema: {type: string}
       - name: X-Tessera-Data
         in: header
-        description: The byte ranges that the body has, or none. The rest is zero.
+        description: The byte ranges that the body has, or none. The rest is zero. With records=SIZE, the body has the whole piece of SIZE bytes, compressed (docs/reference/api.md).
         schema: {type: string}
       requestBody: {required: true, content: {application/octet-stream: {}}}
       responses:
@@ -3254,6 +3254,7 @@ paths:
                   id: {type: string}
                   piece_bytes: {type: integer}
                   repeats: {type: boolean, description: The User-Agent is that of a client that repeats broken requests.}
+                  accepts_records: {type: boolean, description: This host takes compressed pieces.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -3270,6 +3271,7 @@ paths:
       parameters:
       - {name: X-Tessera-Grant, in: header, required: true, schema: {type: string}}
       - {name: X-Tessera-Piece, in: header, required: true, schema: {type: integer, minimum: 0}}
+      - {name: X-Tessera-Data, in: header, description: 'Only records=SIZE, as for putPiece.', schema: {type: string}}
       requestBody: {required: true, content: {application/octet-stream: {}}}
       responses:
         '200':
@@ -4537,6 +4539,8 @@ components:
         piece_bytes: {type: integer}
         piece_count: {type: integer}
         bytes_checked: {type: integer}
+        queue_moves: {type: boolean, description: 'In the state checking: its host has just checked data of this upload or of another one.'}
+        accepts_records: {type: boolean, description: This host takes compressed pieces.}
         error: {type: [string, 'null']}
         error_reason: {type: [string, 'null']}
         fingerprint: {type: [string, 'null']}

@@ -109,6 +109,9 @@ static void start(struct api_req *r)
         return;
     }
     flags |= accepts_chunk_digests(r) ? PIECES_CHUNK_DIGESTS : 0;
+    if (image_awaits_abort(r, image, start)) {
+        return;
+    }
     api_hold(r);
     image_pieces_start(r->o->image, &r->caller, image, json_integer_value(size), flags,
                        api_param(r, "fingerprint"), started_cb, r);
@@ -358,7 +361,7 @@ static void stream_begin(struct api_req *r)
     } else if (store != NULL && strcmp(store, r->o->store_id) != 0) {
         api_errorf(r, TSR_EINVAL,
                    "The store named by X-Image-Meta-Store does not exist, or is read-only.");
-    } else if (stream_of(r, &s)) {
+    } else if (stream_of(r, &s) && !image_awaits_abort(r, r->args[0], stream_begin)) {
         s.chunk_digests = accepts_chunk_digests(r);
         api_hold(r);
         image_stream_begin(r->o->image, &s, &put, started_cb, r);

@@ -28,6 +28,7 @@
 #include "image/pieces/pieces.h"
 #include "image/upload/ledger.h"
 #include "image/upload/pipeline.h"
+#include "image/upload/reclaim.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
@@ -170,6 +171,11 @@ static bool has_stale_session(const struct assembly *a)
     return rv == 0 ? saving : rv != TSR_ENOENT;
 }
 
+static void on_reclaimed(void *arg, int status, json_t *result, const struct err *err)
+{
+    (void)arg, (void)status, (void)result, (void)err; /* the next pass sees the outcome */
+}
+
 /* Nobody gives way for a pass ahead of the seal. */
 static bool waits_for_room(void *arg)
 {
@@ -193,6 +199,7 @@ static void fail(struct assembly *a, int status, const struct err *err)
                (status == TSR_ECONFLICT && has_stale_session(a)) ||
                (status == TSR_ENOSPC && waits_for_room(a))) {
         log_info("image", "the check of upload id=%s begins again: %s", a->upload.id, why.msg);
+        (void)reclaim_image(a->ctx, NULL, a->upload.image, on_reclaimed, NULL);
         retry(a);
     } else {
         record(a, (struct pieces_transition){.state = PIECES_FAILED, .error = &why});

@@ -87,6 +87,7 @@ foreach(layer IN LISTS TSR_LAYERS ITEMS client agents cli daemon)
         add_executable(${name} ${source})
         add_dependencies(${layer}_tests ${name})
         target_include_directories(${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/lib ${CMAKE_SOURCE_DIR}/src)
+        target_include_directories(${name} SYSTEM PRIVATE ${TSR_HEADERS_${layer}})
         if(TARGET tsr_test) # before the layers, which it may use
             target_link_libraries(${name} PRIVATE tsr_test)
         endif()

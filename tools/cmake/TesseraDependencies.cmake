@@ -12,7 +12,7 @@ pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive>=3.4)
 find_library(BZIP2_LIBRARY bz2 REQUIRED)
 find_library(LMDB_LIBRARY lmdb REQUIRED)
 
-# Debian 12 has llhttp only as C sources, in the package node-llhttp. Later systems have a library.
+# Debian 12 and Ubuntu 24.04 have llhttp only as C sources, in the package node-llhttp. Later systems have a library.
 find_library(LLHTTP_LIBRARY llhttp)
 if(NOT LLHTTP_LIBRARY)
     find_path(LLHTTP_SOURCES llhttp.c PATHS /usr/share/llhttp)
@@ -28,8 +28,21 @@ if(NOT LLHTTP_LIBRARY)
 endif()
 
 # libraft is the fork cowsql/raft. It is linked statically: its versions differ in layout under one soname.
-find_file(RAFT_HEADER raft.h REQUIRED)
-find_library(RAFT_LIBRARY libraft.a REQUIRED)
+# Where no package fits, tools/install-deps has built it. An earlier run may have put the system's version into the cache.
+set(built_raft ${CMAKE_SOURCE_DIR}/build/libraft)
+if(EXISTS ${built_raft}/lib/libraft.a AND NOT CMAKE_CROSSCOMPILING)
+    set(RAFT_HEADER ${built_raft}/include/raft.h)
+    set(RAFT_LIBRARY ${built_raft}/lib/libraft.a)
+else()
+    find_file(RAFT_HEADER raft.h)
+    find_library(RAFT_LIBRARY libraft.a)
+endif()
+if(NOT EXISTS ${RAFT_HEADER} OR NOT EXISTS ${RAFT_LIBRARY})
+    unset(RAFT_HEADER CACHE)
+    unset(RAFT_LIBRARY CACHE)
+    message(FATAL_ERROR "libraft 0.22 is needed as a static library; run tools/install-deps, or see docs/reference/dependencies.md")
+endif()
+get_filename_component(RAFT_HEADERS ${RAFT_HEADER} DIRECTORY)
 file(STRINGS ${RAFT_HEADER} raft_version_lines REGEX "#define RAFT_VERSION_(MINOR|RELEASE) ")
 string(REGEX REPLACE ".*RAFT_VERSION_MINOR ([0-9]+).*" "\\1" RAFT_MINOR "${raft_version_lines}")
 if(NOT RAFT_MINOR EQUAL 22)
@@ -60,3 +73,6 @@ set(TSR_DEPS_http ${LLHTTP_LIBRARY})
 set(TSR_DEPS_consensus ${RAFT_LIBRARY})
 set(TSR_DEPS_identity PkgConfig::YAML)
 set(TSR_DEPS_client PkgConfig::YAML)
+
+# Only that folder and its unit tests see these headers.
+set(TSR_HEADERS_consensus ${RAFT_HEADERS})

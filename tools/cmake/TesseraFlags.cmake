@@ -5,8 +5,15 @@ target_compile_definitions(tessera_flags INTERFACE _GNU_SOURCE)
 target_compile_options(tessera_flags INTERFACE
     -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes
     -Wformat=2 -Wvla -Wno-format-nonliteral -fno-strict-aliasing -g)
-if(TSR_WERROR)
+# Each version of GCC warns of other code. A warning that those of Debian 12 and 13 do not give must not stop a user's first build.
+if(TSR_WERROR AND CMAKE_C_COMPILER_ID STREQUAL GNU AND NOT CMAKE_C_COMPILER_VERSION MATCHES "^(12|14)[.]")
+    message(STATUS "Warnings are not errors with GCC ${CMAKE_C_COMPILER_VERSION}")
+elseif(TSR_WERROR)
     target_compile_options(tessera_flags INTERFACE -Werror)
+endif()
+option(TSR_RELATIVE_PATHS "Keep the path of the sources out of the programs (tools/package)" OFF)
+if(TSR_RELATIVE_PATHS)
+    add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}=.)
 endif()
 # mold links some 300 test programs in half the time that gold takes, and a third of what ld takes.
 # Version 1 makes some that cannot start.
@@ -32,7 +39,11 @@ if(TSR_SANITIZE)
     endif()
 else()
     target_compile_options(tessera_flags INTERFACE -fstack-protector-strong)
-    if(CMAKE_BUILD_TYPE STREQUAL "Release")
+    # Ubuntu's compiler defines level 3 by itself, and may warn of a second definition.
+    execute_process(COMMAND ${CMAKE_C_COMPILER} -O2 -dM -E -xc /dev/null OUTPUT_VARIABLE predefined)
+    if(CMAKE_BUILD_TYPE STREQUAL "Release" AND predefined MATCHES _FORTIFY_SOURCE)
+        target_compile_options(tessera_flags INTERFACE "SHELL:-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2")
+    elseif(CMAKE_BUILD_TYPE STREQUAL "Release")
         target_compile_definitions(tessera_flags INTERFACE _FORTIFY_SOURCE=2)
     endif()
 endif()

@@ -31,9 +31,8 @@ endforeach()
 set(BZIP2_LIBRARY ${static_BZIP2})
 set(LMDB_LIBRARY ${static_LMDB})
 
-foreach(package libraft-dev node-llhttp)
-    tessera_notice(${package} ${CMAKE_SYSROOT}/usr/share/doc/${package}/copyright)
-endforeach()
+tessera_notice(libraft-dev ${RAFT_HEADERS}/../share/doc/libraft-dev/copyright)
+tessera_notice(node-llhttp ${CMAKE_SYSROOT}/usr/share/doc/node-llhttp/copyright)
 tessera_notice(lit-html ${CMAKE_SOURCE_DIR}/src/ui/lit-html.LICENSE)
 foreach(licence LGPL-3 GPL-3) # libraft's notice refers to files that only Debian and Ubuntu have
     tessera_notice(${licence} /usr/share/common-licenses/${licence})

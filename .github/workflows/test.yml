@@ -35,3 +35,13 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           tools/test --ci
+
+  # The README's two commands, as a user with sudo types them.
+  ubuntu:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: tools/quickstart
+      - run: tools/dev-cluster down
+      - run: tools/test

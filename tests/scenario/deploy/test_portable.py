@@ -194,6 +194,7 @@ def arm64(results, folder):
 def from_source(results, folder):
     clone = f"{folder}/clone"
     run("git", "clone", "-q", f"file://{lib.ROOT}", clone)
+    run(f"{clone}/tools/install-deps")
     for words in (["-B", "build/install", "-DCMAKE_BUILD_TYPE=Release", f"-DCMAKE_INSTALL_PREFIX={folder}/prefix", "-DBUILD_TESTING=OFF"],
                   ["--build", "build/install", "--parallel", str(os.cpu_count())], ["--install", "build/install"]):
         run("cmake", *words, cwd=clone)

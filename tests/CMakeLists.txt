@@ -120,6 +120,9 @@ endforeach()
 target_link_options(unit_replica_test_threads PRIVATE
     "LINKER:--whole-archive,$<TARGET_FILE:tsr_replica>,$<TARGET_FILE:tsr_chunk>,--no-whole-archive")
 
+# This test covers the memory pools of all layers.
+target_link_libraries(unit_base_test_poison PRIVATE tsr_image)
+
 # These tests of engines also call their commands.
 target_link_libraries(unit_agents_test_backup_prune PRIVATE tsr_cli)
 target_link_libraries(unit_agents_test_volume_sync PRIVATE tsr_cli)

@@ -16,8 +16,12 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/err.h"
+#include "tessera/base/poison.h"
 
-enum { HUGE_PAGE = 2 * 1024 * 1024 };
+enum {
+    HUGE_PAGE = 2 * 1024 * 1024,
+    RED_ZONE = POISON_WORKS * 64 * 1024, /* behind a buffer, where the next one could begin */
+};
 
 struct bufpool {
     struct bufpool_options options;
@@ -30,12 +34,18 @@ struct bufpool {
 
 /* --- the cache ------------------------------------------------------------------------------ */
 
+/* The sanitizer would keep the poison for whatever is mapped at this address next. */
+static void unmap(void *memory, size_t bytes)
+{
+    unpoison(memory, bytes + RED_ZONE);
+    tsr_assert(munmap(memory, bytes + RED_ZONE) == 0);
+}
+
 static void *cache_take(struct buf_cache *c)
 {
     pthread_mutex_lock(&c->lock);
-    void *buffer = c->first;
+    void *buffer = poison_pop(&c->first, c->buffer_bytes);
     if (buffer != NULL) {
-        c->first = *(void **)buffer;
         c->count--;
         c->idle = c->idle < c->count ? c->idle : c->count;
     }
@@ -49,8 +59,7 @@ static bool cache_keep(struct buf_cache *c, void *buffer)
     pthread_mutex_lock(&c->lock);
     bool kept = c->count < c->count_max;
     if (kept) {
-        *(void **)buffer = c->first;
-        c->first = buffer;
+        poison_push(&c->first, buffer, c->buffer_bytes);
         c->count++;
     }
     pthread_mutex_unlock(&c->lock);
@@ -60,15 +69,16 @@ static bool cache_keep(struct buf_cache *c, void *buffer)
 /* With the lock. Unmaps all but the @keep buffers that were used last. */
 static void cache_trim(struct buf_cache *c, size_t keep)
 {
-    void **link = &c->first;
-    for (size_t i = 0; i < keep && *link != NULL; i++) {
-        link = *link;
+    void *kept = NULL;
+    size_t bytes = c->buffer_bytes;
+    for (size_t i = 0; i < keep && c->first != NULL; i++) {
+        poison_push(&kept, poison_pop(&c->first, bytes), bytes);
     }
-    while (*link != NULL) {
-        void *buffer = *link;
-        *link = *(void **)buffer;
-        c->count--;
-        tsr_assert(munmap(buffer, c->buffer_bytes) == 0);
+    for (; c->first != NULL; c->count--) {
+        unmap(poison_pop(&c->first, bytes), bytes);
+    }
+    while (kept != NULL) {
+        poison_push(&c->first, poison_pop(&kept, bytes), bytes);
     }
     c->idle = c->count;
 }
@@ -243,11 +253,11 @@ static void *map(size_t bytes)
 /* A fork during direct I/O can leave the data in the child's pages: see open(2). */
 static void *map_for_io(size_t bytes)
 {
-    void *memory = map(bytes);
+    void *memory = map(bytes + RED_ZONE);
     if (memory != NULL) {
         (void)madvise(memory, bytes, MADV_DONTFORK);
     }
-    return memory;
+    return poison_rest(memory, bytes, bytes + RED_ZONE);
 }
 
 void *buf_cache_get(struct buf_cache *c)
@@ -259,7 +269,7 @@ void *buf_cache_get(struct buf_cache *c)
 void buf_cache_put(struct buf_cache *c, void *buffer)
 {
     if (!cache_keep(c, buffer)) {
-        tsr_assert(munmap(buffer, c->buffer_bytes) == 0);
+        unmap(buffer, c->buffer_bytes);
     }
 }
 
@@ -277,7 +287,7 @@ void *buf_budget_map(struct buf_budget *budget, size_t bytes)
 
 void buf_budget_unmap(struct buf_budget *budget, void *memory, size_t bytes)
 {
-    tsr_assert(munmap(memory, bytes) == 0);
+    unmap(memory, bytes);
     budget_return(budget, NULL, bytes);
 }
 

@@ -4,6 +4,7 @@
 
 #include "tessera/base/bufpool.h"
 #include "tessera/base/digest_batch.h"
+#include "tessera/base/poison.h"
 #include "tessera/peer.h"
 #include "tessera/sys/frame_memory.h"
 
@@ -36,7 +37,7 @@ void *payload_get(struct payload_memory *m, size_t size)
     if (size < POOLED_FROM) {
         return malloc(size ? size : 1);
     }
-    return bufpool_get(m->pool);
+    return poison_rest(bufpool_get(m->pool), size, bufpool_buffer_bytes(m->pool));
 }
 
 void payload_put(struct payload_memory *m, void *data, size_t size)

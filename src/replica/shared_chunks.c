@@ -17,6 +17,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
 #include "tessera/base/map.h"
+#include "tessera/base/poison.h"
 #include "tessera/base/str.h"
 
 struct shared_chunk {
@@ -140,8 +141,7 @@ static void stop_idling(struct shared_chunks *all, struct shared_chunk *c)
 static void drop_memory(struct shared_chunks *all, struct shared_chunk *c)
 {
     if (c->data != NULL) {
-        *(void **)c->data = all->spare;
-        all->spare = c->data;
+        poison_push(&all->spare, c->data, all->buffer_bytes);
         c->data = NULL;
         list_remove(&c->queued);
     }
@@ -494,11 +494,7 @@ static void *take_spare(struct shared_chunks *all)
     if (all->spare == NULL && oldest(&all->idle_memory) != NULL) {
         forget(all, oldest(&all->idle_memory));
     }
-    void *buffer = all->spare;
-    if (buffer != NULL) {
-        all->spare = *(void **)buffer;
-    }
-    return buffer;
+    return poison_pop(&all->spare, all->buffer_bytes);
 }
 
 bool shared_chunks_fill(struct shared_chunks *all, struct shared_use *use, void **buffer,
@@ -620,8 +616,7 @@ struct shared_usage shared_chunks_usage(struct shared_chunks *all)
 static void unmap_spares(struct shared_chunks *all)
 {
     while (all->spare != NULL) {
-        void *buffer = all->spare;
-        all->spare = *(void **)buffer;
+        void *buffer = poison_pop(&all->spare, all->buffer_bytes);
         all->usage.held--;
         buf_budget_unmap(NULL, buffer, all->buffer_bytes);
     }

@@ -5,6 +5,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/bufpool.h"
+#include "tessera/base/poison.h"
 
 enum { POOLED_FROM = 256 << 10 };
 
@@ -29,7 +30,7 @@ struct chunk_frame frame_memory_get(size_t size)
 {
     struct buf_cache *cache = cache_for(size);
     void *data = cache != NULL ? buf_cache_get(cache) : malloc(size > 0 ? size : 1);
-    return (struct chunk_frame){data, size};
+    return (struct chunk_frame){poison_rest(data, size, frame_memory_cost(size)), size};
 }
 
 struct chunk_frame frame_memory_copy(const void *data, size_t size)

@@ -7,6 +7,7 @@
 #include "image/compare/step_buffers.h"
 
 #include "tessera/base/assert.h"
+#include "tessera/base/poison.h"
 #include "tessera/sys/turn.h"
 
 static struct bufpool *pool_of(const struct step_buffers *b)
@@ -30,12 +31,25 @@ bool step_buffers_scarce(const struct step_buffers *b)
     return bufpool_crowded(pool_of(b), 2) || step_buffers_wanted(b);
 }
 
+static void push_free(struct step_buffers *b, void *buffer)
+{
+    poison(buffer, bufpool_buffer_bytes(pool_of(b)));
+    b->free[b->free_count++] = buffer;
+}
+
+static void *pop_free(struct step_buffers *b)
+{
+    void *buffer = b->free[--b->free_count];
+    unpoison(buffer, bufpool_buffer_bytes(pool_of(b)));
+    return buffer;
+}
+
 /* False: @buffer is NULL. */
 static bool add(struct step_buffers *b, void *buffer)
 {
     if (buffer != NULL) {
         b->owned++;
-        b->free[b->free_count++] = buffer;
+        push_free(b, buffer);
     }
     return buffer != NULL;
 }
@@ -125,7 +139,7 @@ static bool grow(struct step_buffers *b)
 void *step_buffers_take(struct step_buffers *b)
 {
     tsr_assert(b->state == STEP_HELD);
-    return b->free_count > 0 || grow(b) ? b->free[--b->free_count] : NULL;
+    return b->free_count > 0 || grow(b) ? pop_free(b) : NULL;
 }
 
 void *step_buffers_take_ahead(struct step_buffers *b)
@@ -137,7 +151,7 @@ void step_buffers_give(struct step_buffers *b, uint8_t **buffer)
 {
     if (*buffer != NULL) {
         tsr_assert(b->free_count < b->owned);
-        b->free[b->free_count++] = *buffer;
+        push_free(b, *buffer);
         *buffer = NULL;
     }
 }
@@ -147,7 +161,7 @@ void step_buffers_trim(struct step_buffers *b, bool ahead)
     unsigned kept = b->state == STEP_NONE ? 0 : b->needed + ahead;
     while (b->state != STEP_AWAITS_POOL && b->owned > kept && b->free_count > 0) {
         b->owned--;
-        bufpool_put(pool_of(b), b->free[--b->free_count]);
+        bufpool_put(pool_of(b), pop_free(b));
     }
     if (b->state == STEP_NONE && b->owned == 0) {
         turn_leave(b->share);

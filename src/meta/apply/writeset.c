@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "tessera/base/digest.h"
+#include "tessera/base/poison.h"
 
 struct arena_block {
     struct arena_block *next;
@@ -11,7 +12,7 @@ struct arena_block {
     max_align_t data[];
 };
 
-enum { BLOCK_SIZE = 64 * 1024 };
+enum { BLOCK_SIZE = 64 * 1024, RED_ZONE = POISON_WORKS * sizeof(max_align_t) };
 
 void writeset_init(struct writeset *w, struct kv *kv, struct kv_txn *txn)
 {
@@ -47,6 +48,7 @@ void writeset_reset(struct writeset *w)
         free(b);
         b = next;
     }
+    poison(b->data, b->used);
     b->used = 0;
     w->blocks = b;
 }
@@ -62,6 +64,7 @@ static int fail(struct writeset *w, int rv)
 void *writeset_alloc(struct writeset *w, size_t size)
 {
     size_t need = (size + sizeof(max_align_t) - 1) / sizeof(max_align_t) * sizeof(max_align_t);
+    need += RED_ZONE;
     if (w->blocks == NULL || w->blocks->size - w->blocks->used < need) {
         size_t room = need > BLOCK_SIZE ? need : BLOCK_SIZE;
         struct arena_block *b = malloc(sizeof(*b) + room);
@@ -70,10 +73,12 @@ void *writeset_alloc(struct writeset *w, size_t size)
             return NULL;
         }
         *b = (struct arena_block){.next = w->blocks, .size = room};
+        poison(b->data, room);
         w->blocks = b;
     }
     void *p = (char *)w->blocks->data + w->blocks->used;
     w->blocks->used += need;
+    unpoison(p, size);
     return p;
 }
 

@@ -3,6 +3,7 @@
 
 #include <sys/mman.h>
 
+#include "tessera/base/poison.h"
 #include "tessera/sys/file_cache.h"
 #include "tessera/sys/frame_memory.h"
 
@@ -21,7 +22,7 @@ static void each_size_gets_what_it_costs(void **state)
         for (size_t near = size - 1; near <= size + 1; near++) {
             frame_auto_t frame = frame_memory_get(near);
             check(frame_memory_cost(near) >= near);
-            memset(frame.data, 1, frame_memory_cost(near));
+            memset(frame.data, 1, POISON_WORKS ? near : frame_memory_cost(near));
         }
     }
 }

@@ -144,13 +144,19 @@ void api_prefix_skip(const struct api_req *r)
     }
 }
 
+/* network_address does not read the port, so any text could reach the logs in its place. */
+static bool is_address(const char *text)
+{
+    uint8_t bytes[NETWORK_ADDRESS];
+    return text[strspn(text, "0123456789abcdefABCDEF.:[]")] == '\0' && network_address(text, bytes);
+}
+
 void api_client(const struct api_req *r, char out[API_CLIENT_TEXT])
 {
     char item[ITEM_MAX];
-    uint8_t bytes[NETWORK_ADDRESS];
     buf_auto_t list = list_of(r, "X-Forwarded-For");
     (void)str_copy(out, API_CLIENT_TEXT, conn_peer_address(http_conn(r->http)));
-    while (trusts(r, out) && take_last(&list, item) && network_address(item, bytes)) {
+    while (trusts(r, out) && take_last(&list, item) && is_address(item)) {
         (void)str_copy(out, API_CLIENT_TEXT, item);
     }
 }

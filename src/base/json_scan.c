@@ -164,7 +164,11 @@ static json_t *member_parse(const struct json_member *m)
 static int compare_key(const char *key, const struct json_member *m)
 {
     int c = strncmp(key, m->key, m->key_size);
-    return c != 0 ? c : key[m->key_size] != '\0';
+    if (c != 0) {
+        return c;
+    }
+    size_t size = strlen(key); /* it is the shorter one if damaged text has a 0 byte */
+    return (size > m->key_size) - (size < m->key_size);
 }
 
 json_t *json_parse_members(const char *text, size_t size, const char *const *keys)

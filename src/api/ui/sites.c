@@ -36,6 +36,13 @@ static void name_as_browsers(char *host, size_t room)
     }
 }
 
+/* An IPv6 address needs its closing bracket, and only a port may follow that. */
+static bool brackets_fit(const char *host)
+{
+    const char *end = strchr(host, ']');
+    return host[0] != '[' || (end != NULL && (end[1] == '\0' || end[1] == ':'));
+}
+
 /* The origin of a URL, "https://host:9292", as browsers write it. False: it has none, or would be
  * ambiguous in a header. */
 static bool origin_of(const char *url, char out[ORIGIN_SIZE])
@@ -52,7 +59,7 @@ static bool origin_of(const char *url, char out[ORIGIN_SIZE])
     if (size > tail && strcmp(out + size - tail, port) == 0) {
         out[size - tail] = '\0'; /* browsers leave out the default port */
     }
-    if (!http_host_valid(out + scheme)) {
+    if (!http_host_valid(out + scheme) || !brackets_fit(out + scheme)) {
         return false;
     }
     name_as_browsers(out + scheme, ORIGIN_SIZE - scheme);

@@ -6,8 +6,8 @@
 
 #include <raft.h>
 
-#if RAFT_VERSION_NUMBER < 2200 || RAFT_VERSION_NUMBER > 2201
-#error "libraft 0.22.0 or 0.22.1 is needed: other versions differ in layout and memory ownership"
+#if RAFT_VERSION_NUMBER != 2201
+#error "libraft 0.22.1 is needed: other versions differ in layout and memory ownership"
 #endif
 
 #endif

@@ -25,7 +25,9 @@ def build(commit, tree):
     require_history(commit)
     with subprocess.Popen([*GIT, "archive", commit], stdout=subprocess.PIPE) as source:
         subprocess.run(["tar", "-x", "-C", tree], stdin=source.stdout, check=True)
-    subprocess.run([os.path.join(tree, "tools", "build"), "release", *PROGRAMS], stdout=subprocess.DEVNULL, check=True)
+    raft = os.path.join(lib.ROOT, "build", "libraft")  # it is there if no package fits
+    paths = {"CMAKE_PREFIX_PATH": raft, "C_INCLUDE_PATH": f"{raft}/include"} if os.path.isdir(raft) else {}
+    subprocess.run([os.path.join(tree, "tools", "build"), "release", *PROGRAMS], env=os.environ | paths, stdout=subprocess.DEVNULL, check=True)
 
 
 def release(version):

@@ -86,7 +86,8 @@ def share_ccache(system):
         return ["env"]
     os.makedirs(system.path("/ccache"), exist_ok=True)
     subprocess.run(["mount", "--bind", cache, system.path("/ccache")], check=True)
-    return ["env", "CCACHE_DIR=/ccache", "CCACHE_BASEDIR=/source", "CCACHE_NOHASHDIR=1", "CCACHE_MAXSIZE=0"]
+    locale = [f"{name}={value}" for name, value in os.environ.items() if name.startswith(("LANG", "LC_"))]  # it is part of ccache's keys
+    return ["env", "-u", "LC_ALL", *locale, "CCACHE_DIR=/ccache", "CCACHE_BASEDIR=/source", "CCACHE_NOHASHDIR=1", "CCACHE_MAXSIZE=0"]
 
 
 def quickstart(system, results, variables):

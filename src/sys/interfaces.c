@@ -257,6 +257,38 @@ enum address_owner interfaces_owner(const char *address)
     return owner;
 }
 
+static int read_ipv4_setting(const char *name, const char *setting)
+{
+    char path[96];
+    (void)snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/%s", name, setting);
+    FILE *f = fopen(path, "re");
+    if (f == NULL) {
+        return 0;
+    }
+    int digit = fgetc(f);
+    (void)fclose(f);
+    return digit >= '0' && digit <= '9' ? digit - '0' : 0;
+}
+
+int interface_ipv4_setting(const char *name, const char *setting)
+{
+    int all = read_ipv4_setting("all", setting), own = read_ipv4_setting(name, setting);
+    return all > own ? all : own;
+}
+
+/* An operator who has added routes through a router there has thought of those clients. */
+bool interface_drops_routed(const char *name)
+{
+    enum { STRICT = 1 };
+    char usual[16];
+    bool has_router = false;
+    int index = (int)if_nametoindex(name);
+    default_route(usual);
+    return index != 0 && interface_ipv4_setting(name, "rp_filter") == STRICT && usual[0] != '\0' &&
+           strcmp(usual, name) != 0 && rtnl_has_router(index, &has_router, NULL) == 0 &&
+           !has_router;
+}
+
 bool interface_has_link(const char *name)
 {
     struct ifaddrs *all = NULL;

@@ -37,6 +37,11 @@ enum address_owner { ADDRESS_UNKNOWN, ADDRESS_OWN, ADDRESS_FOREIGN };
 enum address_owner interfaces_owner(const char *address);
 /* False: the interface is gone, is switched off, or has no carrier. */
 bool interface_has_link(const char *name);
+/* A setting in net.ipv4.conf for which the higher of `all` and the interface's own value counts. */
+int interface_ipv4_setting(const char *name, const char *setting);
+/* Whether a strict rp_filter drops what arrives there from other IPv4 networks, because the replies
+ * would take the default route through another interface. */
+bool interface_drops_routed(const char *name);
 
 /* Whether the interface belongs to guests of this machine: bridges and taps of hypervisors,
  * networks of containers. Other machines cannot reach them, and every machine has the same

@@ -153,6 +153,7 @@ static void check_cluster(struct doctor *d, const json_t *status)
         }
     }
     check_address(d, status);
+    doctor_virtual_probe(d, hosts);
     check_versions(d, hosts, self);
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *h = json_array_get(hosts, i);
@@ -328,6 +329,7 @@ static int examine(struct doctor *d)
         check_cluster(d, status);
         if (d->cli->url == NULL) {
             doctor_address(d, self_of(status));
+            doctor_reverse_path(d, self_of(status));
         }
         if (json_obj(status, "ceph") != NULL && d->cli->url == NULL) {
             ceph_check_for_doctor(d);

@@ -28,4 +28,9 @@ const char *doctor_reach(const char *address);
  */
 void doctor_address(struct doctor *d, const json_t *host);
 
+/* doctor_virtual_ip.c: whether the @hosts of a status can check the virtual IP, and whether this
+ * machine, which is @host there, would drop its clients. */
+void doctor_virtual_probe(struct doctor *d, const json_t *hosts);
+void doctor_reverse_path(struct doctor *d, const json_t *host);
+
 #endif

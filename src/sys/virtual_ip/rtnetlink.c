@@ -434,7 +434,7 @@ int rtnl_route_replies(const struct network *ip, int index, struct err *err)
 
 struct route_search {
     uint32_t index;
-    bool found;
+    bool found, has_router;
 };
 
 /* A route with several next hops names no single interface, and is left to the kernel's filter. */
@@ -443,22 +443,39 @@ static void route_listed(void *arg, const uint8_t *message, size_t size)
     struct route_search *search = arg;
     struct attributes a = {
         .message = message, .size = size, .pos = NLMSG_LENGTH(sizeof(struct rtmsg))};
-    bool counts = true;
+    bool counts = true, routed = false, ordinary = true;
     while (counts && attribute_next(&a)) {
         uint32_t number = attribute_number(&a);
         counts = a.type == RTA_TABLE ? number != RTNL_MARK && number != RT_TABLE_LOCAL
                                      : a.type != RTA_OIF || number == search->index;
+        routed = routed || a.type == RTA_GATEWAY || a.type == RTA_VIA || a.type == RTA_MULTIPATH;
+        ordinary = ordinary && a.type != RTA_DST && a.type != RTA_MULTIPATH &&
+                   (a.type != RTA_TABLE || number == RT_TABLE_MAIN);
     }
     search->found = search->found || counts;
+    search->has_router = search->has_router || (counts && routed && !ordinary);
+}
+
+static int search_routes(struct route_search *search, struct err *err)
+{
+    struct route_message m = {.head = head_of(sizeof(m.body), RTM_GETROUTE, NLM_F_DUMP),
+                              .body.route.rtm_family = AF_INET};
+    number_add(&m, RTA_OIF, search->index);
+    return list(&m, route_listed, search, "the machine's routes cannot be listed", err);
 }
 
 int rtnl_has_routes(int index, bool *out, struct err *err)
 {
     struct route_search search = {.index = (uint32_t)index};
-    struct route_message m = {.head = head_of(sizeof(m.body), RTM_GETROUTE, NLM_F_DUMP),
-                              .body.route.rtm_family = AF_INET};
-    number_add(&m, RTA_OIF, search.index);
-    int rv = list(&m, route_listed, &search, "the machine's routes cannot be listed", err);
+    int rv = search_routes(&search, err);
     *out = search.found;
+    return rv;
+}
+
+int rtnl_has_router(int index, bool *out, struct err *err)
+{
+    struct route_search search = {.index = (uint32_t)index};
+    int rv = search_routes(&search, err);
+    *out = search.has_router;
     return rv;
 }

@@ -53,6 +53,8 @@ int rtnl_change(const struct rtnl_address *a, const char *interface, struct err 
 int rtnl_route_replies(const struct network *ip, int index, struct err *err);
 /* Finds out whether somebody else's IPv4 routes lead through the interface. */
 int rtnl_has_routes(int index, bool *out, struct err *err);
+/* The same for routes through a router, other than the default routes of the main table. */
+int rtnl_has_router(int index, bool *out, struct err *err);
 
 /* Calls @each with every address of this machine. Returns TSR_EAGAIN if the addresses changed
  * meanwhile, so that some may be missing. */

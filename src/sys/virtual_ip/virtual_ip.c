@@ -16,6 +16,7 @@
 #include "sys/virtual_ip/moving.h"
 #include "sys/virtual_ip/rtnetlink.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/interfaces.h"
 #include "tessera/sys/transfers.h"
 
 enum {
@@ -156,25 +157,11 @@ static int no_interface(const struct network *ip, struct err *err)
 /* For which addresses ARP answers on an interface. These are values of the setting arp_ignore. */
 enum { ARP_ANY = 0, ARP_SAME_NETWORK = 2, ARP_NOT_HOST_SCOPE = 3 };
 
-static int arp_ignore_of(const char *interface)
-{
-    char path[96];
-    (void)snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/arp_ignore", interface);
-    FILE *f = fopen(path, "re");
-    if (f == NULL) {
-        return ARP_ANY;
-    }
-    int digit = fgetc(f);
-    (void)fclose(f);
-    return digit >= '0' && digit <= '9' ? digit - '0' : ARP_ANY;
-}
-
 /* When the last IPv4 address of an interface goes, the kernel deletes all routes through it. If
  * ours would be that address and there are such routes, the loopback interface gets it instead. */
 static int place_v4(const struct scan *s, struct virtual_ip_place *place, struct err *err)
 {
-    int all = arp_ignore_of("all"), own = arp_ignore_of(place->interface);
-    int arp = !place->ethernet ? ARP_ANY : all > own ? all : own;
+    int arp = place->ethernet ? interface_ipv4_setting(place->interface, "arp_ignore") : ARP_ANY;
     bool routes = s->ours.index == LOOPBACK; /* it stays there until it goes */
     int rv = routes || s->has_v4 || s->ours.index == place->index
                  ? 0

@@ -350,7 +350,6 @@ void cluster_on_leader(struct cluster *c, uint64_t term)
     lease_on_leader(c);
     c->lifecycle->minute_ms = 0;
     moves_on_leader(c);
-    verdicts_on_leader(c);
     health_forget_all(c);
     planner_want(c);
     timer_start(&c->lifecycle->duty_timer, 1);

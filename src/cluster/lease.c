@@ -538,6 +538,9 @@ void lease_duty(struct cluster *c)
         return;
     }
 #endif
+    if (judge_spares_holder(c, host)) {
+        return;
+    }
     uint64_t next = judge_pick_holder(c, host);
     if (next == 0) {
         /* there is no other host, so the holder gets a new epoch if it is alive */

@@ -296,8 +296,12 @@ static bool is_due(const struct move_view *v, const struct rule *r, const struct
                    const struct move_case *k)
 {
     uint64_t age_ms = v->now_ms - k->since_ms;
-    if (age_ms < r->lasts_ms || (costs_clients(v, r, from, k) && age_ms < r->waits_ms) ||
-        spares_transfers(v, r, from) || v->leadership_moves) {
+    /* Nobody can renew a lease at such a leader, and it cannot serve clients itself. */
+    bool urgent =
+        is(r, RULE_LEADER_CLOSED) && (from->flaws & FLAW_UNREACHABLE) != 0 && from->id != v->holder;
+    if ((age_ms < r->lasts_ms && !urgent) ||
+        (costs_clients(v, r, from, k) && age_ms < r->waits_ms) || spares_transfers(v, r, from) ||
+        v->leadership_moves) {
         return false;
     }
     if (r->duty == DUTY_HOLD_ADDRESS) {

@@ -20,6 +20,7 @@
 #include "cluster/clock/clock.h"
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/fitness/judge.h"
+#include "cluster/fitness/verdicts.h"
 #include "cluster/health.h"
 #include "cluster/host_notes.h"
 #include "cluster/internal.h"
@@ -284,6 +285,7 @@ static void take_answer(struct cluster *c, json_t *answer, uint64_t waited_ms)
 {
     c->reports->waits_since_ms = 0;
     take_reports(c, json_obj(answer, "reports"));
+    verdicts_remember(c);
     take_table(c, answer);
     state_publish_flaws(c);
     learn_lives(c, answer);
@@ -330,6 +332,9 @@ static void note_report(struct cluster *c, uint64_t from, json_t *report)
     bool was_unable = s->report.cannot.store;
     symptoms_note(c, &s->report, report);
     store_report(c, s, report);
+    if (s->report_ms == 0) {
+        verdicts_inherit(c, s);
+    }
     health_heard(c, s);
     hearing_judge(c, s);
     if (was_unable && !s->report.cannot.store) {

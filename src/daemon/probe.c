@@ -12,8 +12,6 @@
 #include "tessera/sys/firewall.h"
 #include "tessera/sys/net.h"
 
-enum { PROBE_TIMEOUT_MS = 1500 };
-
 struct probe {
     struct cluster *cluster;
     struct task task;
@@ -72,8 +70,8 @@ void probe_api(struct local_host *h, struct cluster *cluster, uint64_t host, con
     char address[300];
     *p = (struct probe){.cluster = cluster, .host = host};
     if (!address_of(api_url, address, sizeof(address)) ||
-        conn_open(d->control, address, NULL, NULL, PROBE_TIMEOUT_MS, probe_connected, p, &conn) !=
-            0) {
+        conn_open(d->control, address, NULL, NULL, cluster_probe_timeout_ms(host), probe_connected,
+                  p, &conn) != 0) {
         p->task.run = probe_failed; /* never inside the call */
         loop_post(d->control, &p->task);
     }

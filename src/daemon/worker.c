@@ -14,6 +14,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
+#include "tessera/sys/arrivals.h"
 
 /* --- upkeep --------------------------------------------------------------------------------- */
 
@@ -138,6 +139,7 @@ static int listen_all(struct worker *w, struct err *err)
 {
     struct daemon *d = w->d;
     const struct config *cfg = &d->cfg;
+    arrivals_watch(d->host.addresses.api_url + strlen("https://"));
     for (size_t i = 0; i < cfg->api_listen.count; i++) {
         int rv = http_server_listen(w->http, cfg->api_listen.items[i], d->api_tls, NULL, err);
         if (rv != 0) {

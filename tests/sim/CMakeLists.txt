@@ -6,8 +6,8 @@ target_link_libraries(sim PRIVATE tsr_test tessera_flags tsr_host)
 target_link_options(sim PRIVATE "LINKER:--wrap=json_loadb") # shortcut_json.c
 target_link_options(sim PRIVATE "LINKER:--wrap=fs_fd,--wrap=fs_close,--wrap=file_cache_has,--wrap=file_cache_forget") # descriptors.c
 set_source_files_properties(guarantees.c PROPERTIES COMPILE_DEFINITIONS SIM_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-# reactions.c listens in on the first of these, and visits.c answers the others for each host.
-foreach(wrapped move_choice_next transfers_list transfers_progress transfers_answered_within)
+# reactions.c listens in on the first of these, and visits.c and ports.c answer the others for each host.
+foreach(wrapped move_choice_next transfers_list transfers_progress transfers_answered_within arrivals_ages)
     target_link_options(sim PRIVATE "LINKER:--wrap=${wrapped}")
 endforeach()
 
@@ -39,6 +39,7 @@ set(firewalls api-in/data-in/consensus-in api-out/data-out/consensus-out api-bot
               api-in/data-in/consensus-open api-out/data-out/consensus-open api-open/data-both/consensus-open)
 list(JOIN firewalls , firewalls)
 sim_test(promise "" --story ${firewalls})
+sim_test(probes "" --story probe/)
 sim_test(same_seed_same_run "" --seeds 1..6 --twice --ms 2000)
 sim_test(every_firewall long --story promise/)
 sim_test(every_choice long --seeds 65..600 --all-count --all-kinds --all-pairs)

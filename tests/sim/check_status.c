@@ -6,6 +6,7 @@
 
 #include "copies.h"
 #include "owed.h"
+#include "ports.h"
 #include "strikes.h"
 #include "tessera/base/str.h"
 #include "visits.h"
@@ -64,7 +65,8 @@ static void sample_begin(struct sample *s, struct sim_host *h)
     struct sim_host *at = address_in_use(w) ? NULL : h;
     json_auto_t *images = records_images(h), *status = operator_ask(h, "status", NULL);
     *s = (struct sample){.h = h, .service = json_incref(json_obj(status, "service"))};
-    s->reached = !address_in_use(w) || address_reached(w) != NULL;
+    s->reached = !address_in_use(w) ||
+                 (address_reached(w) != NULL && ports_admit_client(address_reached(w), false));
     s->visits[s->count++] = visit_start(w, at, VISIT_LOGIN, NULL);
     s->visits[s->count++] = visit_start(w, at, VISIT_UPLOAD, NULL);
     start_downloads(s, at, images);

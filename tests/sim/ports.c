@@ -2,6 +2,8 @@
  * answers, so a paused process is reached. A machine without the process refuses at once, and one
  * without power says nothing. The hosts reach each other's API over the same links as the other
  * ports, unless the run has two networks. */
+#include "ports.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,21 +11,84 @@
 #include "strikes.h"
 #include "tessera/cluster/probes.h"
 #include "tessera/host/meet.h"
-#include "world.h"
+#include "tessera/sys/arrivals.h"
 
-enum { RESEND_MS = 1000, TIMEOUT_MS = 1500 }; /* of TCP's first packet; of the daemon's probe */
+enum { RESEND_MS = 1000, TIMEOUT_MS = 1500 }; /* of TCP's first packet; of the packet probe */
 
 enum port_answer { PORT_ACCEPTS, PORT_REFUSES, PORT_SILENT };
 
 struct attempt {
     struct sim_host *from, *to;
     enum sim_port port;
-    bool resent;
+    bool at_virtual_ip;
+    uint64_t waited_ms;
     struct cluster *cluster;
     uint64_t key;
     bool reached;
     struct timer timer;
 };
+
+static struct port_state {
+    struct port_obstacles obstacles;
+    unsigned life; /* of the process that has seen these handshakes */
+    uint64_t any_ms, virtual_ms;
+} states[SIM_HOSTS_MAX + 1];
+static struct world *the_world; /* NULL until the first handshake */
+
+struct port_obstacles *ports_obstacles(const struct sim_host *h)
+{
+    return &states[h->n].obstacles;
+}
+
+static bool drops_new(const struct sim_host *h, enum sim_port port, unsigned direction)
+{
+    return (firewall_directions(ports_obstacles(h)->stateful_rules, port) & direction) != 0;
+}
+
+static struct port_state *state_of(const struct sim_host *h)
+{
+    struct port_state *s = &states[h->n];
+    if (s->life != h->life) {
+        *s = (struct port_state){.obstacles = s->obstacles, .life = h->life};
+    }
+    return s;
+}
+
+static void note_handshake(const struct sim_host *h, bool at_virtual_ip)
+{
+    struct port_state *s = state_of(h);
+    the_world = h->w;
+    s->any_ms = world_ms(h->w);
+    s->virtual_ms = at_virtual_ip ? s->any_ms : s->virtual_ms;
+}
+
+bool ports_admit_client(const struct sim_host *h, bool at_virtual_ip)
+{
+    if (drops_new(h, SIM_PORT_API, BLOCK_IN) ||
+        (at_virtual_ip && ports_obstacles(h)->virtual_ip_drops_clients)) {
+        return false;
+    }
+    if (at_virtual_ip) { /* other visits take no network, like a command on that machine */
+        note_handshake(h, true);
+    }
+    return true;
+}
+
+static uint64_t age_of(uint64_t at_ms)
+{
+    return at_ms != 0 ? world_ms(the_world) - at_ms : ARRIVALS_LONG_AGO_MS;
+}
+
+struct arrival_ages __wrap_arrivals_ages(void);
+struct arrival_ages __wrap_arrivals_ages(void)
+{
+    const struct port_state *s =
+        the_world == NULL ? &states[0]
+                          : state_of(&the_world->hosts[sim_running_group(the_world->sim)]);
+    return s->obstacles.accept_queue_full
+               ? (struct arrival_ages){0}
+               : (struct arrival_ages){age_of(s->any_ms), age_of(s->virtual_ms)};
+}
 
 struct sim_host *ports_owner(struct world *w, const char *address)
 {
@@ -54,12 +119,18 @@ static bool packet_passes(const struct sim_host *from, const struct sim_host *to
            (w->loss_per_mille == 0 || world_below(w, 1000) >= w->loss_per_mille);
 }
 
+static bool is_blocked(const struct sim_host *from, const struct sim_host *to, enum sim_port port)
+{
+    return from->w->blocked[port][from->n][to->n] || drops_new(from, port, BLOCK_OUT) ||
+           drops_new(to, port, BLOCK_IN);
+}
+
 /* What becomes of the first packet of a connection. */
 static enum port_answer knock(const struct sim_host *from, const struct sim_host *to,
                               enum sim_port port)
 {
-    if (!to->has_power || from->w->blocked[port][from->n][to->n] ||
-        !packet_passes(from, to, port) || !packet_passes(to, from, port)) {
+    if (!to->has_power || is_blocked(from, to, port) || !packet_passes(from, to, port) ||
+        !packet_passes(to, from, port)) {
         return PORT_SILENT;
     }
     return to->up ? PORT_ACCEPTS : PORT_REFUSES;
@@ -75,7 +146,7 @@ static uint64_t round_trip_ms(struct world *w)
 static void attempt_ends(struct timer *timer)
 {
     struct attempt *a = container_of(timer, struct attempt, timer);
-    if (!a->reached && a->to != NULL && a->from->w->blocked[a->port][a->from->n][a->to->n] &&
+    if (!a->reached && a->to != NULL && is_blocked(a->from, a->to, a->port) &&
         firewall_is_noticed(a->from, a->port)) {
         cluster_probe_filtered(a->cluster, a->key);
     } else {
@@ -84,20 +155,35 @@ static void attempt_ends(struct timer *timer)
     free(a);
 }
 
+static bool is_obstructed(const struct attempt *a)
+{
+    const struct port_obstacles *o = ports_obstacles(a->to);
+    return a->port == SIM_PORT_API &&
+           (o->accept_queue_full || (a->at_virtual_ip && o->virtual_ip_drops_hosts) ||
+            (o->lost_percent != 0 && world_below(a->to->w, 100) < o->lost_percent));
+}
+
 static void attempt_knocks(struct timer *timer)
 {
     struct attempt *a = container_of(timer, struct attempt, timer);
-    enum port_answer answer = a->to != NULL ? knock(a->from, a->to, a->port) : PORT_SILENT;
-    uint64_t left_ms = a->resent ? TIMEOUT_MS - RESEND_MS : TIMEOUT_MS;
+    enum port_answer answer =
+        a->to != NULL && !is_obstructed(a) ? knock(a->from, a->to, a->port) : PORT_SILENT;
+    uint64_t left_ms = cluster_probe_timeout_ms(a->key) - a->waited_ms;
     uint64_t takes_ms = answer == PORT_SILENT
                             ? UINT64_MAX
                             : round_trip_ms(a->from->w) + 2 * delays_between(a->from->n, a->to->n);
-    if (answer == PORT_SILENT && !a->resent) {
-        a->resent = true;
-        timer_start(timer, RESEND_MS);
+    uint64_t resend_ms = a->waited_ms + RESEND_MS; /* the pause doubles each time */
+    if (answer == PORT_SILENT && resend_ms < left_ms) {
+        a->waited_ms += resend_ms;
+        timer_start(timer, resend_ms);
         return;
     }
+    bool at_api = answer == PORT_ACCEPTS && a->port == SIM_PORT_API;
+    takes_ms += at_api ? ports_obstacles(a->to)->queued_ms : 0;
     a->reached = answer == PORT_ACCEPTS && takes_ms < left_ms;
+    if (a->reached && at_api && a->to != a->from) {
+        note_handshake(a->to, a->at_virtual_ip);
+    }
     timer_init(timer, a->from->control, attempt_ends);
     timer_start(timer, takes_ms < left_ms ? takes_ms : left_ms);
 }
@@ -117,9 +203,10 @@ void ports_probe(struct sim_host *h, struct cluster *cluster, uint64_t key, cons
 {
     struct attempt *a = malloc(sizeof(*a)); /* left behind if the host dies */
     tsr_assert(a != NULL);
+    bool at_virtual_ip = strstr(url, SIM_VIRTUAL_IP) != NULL;
     *a = (struct attempt){.from = h,
-                          .to = strstr(url, SIM_VIRTUAL_IP) != NULL ? owner_of_virtual_ip(h->w)
-                                                                    : ports_owner(h->w, url),
+                          .to = at_virtual_ip ? owner_of_virtual_ip(h->w) : ports_owner(h->w, url),
+                          .at_virtual_ip = at_virtual_ip,
                           .port = port_of(url),
                           .cluster = cluster,
                           .key = key};

@@ -23,5 +23,6 @@ void promise_check(struct world *w, const struct promise *p);
 
 /* stories_promise.c: story number @at, or NULL behind the last one. */
 const struct story *story_of_promise(size_t at);
+const struct story *story_of_probe(size_t at); /* the same for stories_probes.c */
 
 #endif

@@ -1,13 +1,15 @@
 /* The promise of promise.h under every firewall of one host: each of its three ports is open, or
  * dropped for connections to it, from it, or both. A story's name has the layout, the victim and
  * the rules, as in "promise/witness/other/api-in/data-both/consensus-open". The seed chooses who
- * leads, and whether clients come before the limit. */
+ * leads, whether clients come before the limit, and whether the firewall keeps established
+ * connections, of which one is then a long upload. */
 #include <stdio.h>
 
 #include "lasting.h"
 #include "outage.h"
 #include "promise.h"
 #include "strikes.h"
+#include "visits.h"
 
 enum { LOOK_MS = 500, MENDED_MS = 120000 };
 
@@ -41,7 +43,13 @@ static void tell(struct world *w)
     outage_await_whole(w);
     choose_leader(w);
     promise_prepare(w, &promise);
-    strike_firewall(&w->hosts[s->victim], s->rules);
+    struct visit *upload = NULL;
+    if (choice_draw(w->seed, "stateful firewall", 3) == 0) {
+        upload = visit_start_slowly(w, VISIT_UPLOAD, NULL);
+        strike_stateful_firewall(&w->hosts[s->victim], s->rules);
+    } else {
+        strike_firewall(&w->hosts[s->victim], s->rules);
+    }
 
     /* Two voters lose their quorum with the consensus port. Only a takeover brings it back. */
     bool has_quorum = !w->pair || firewall_directions(s->rules, SIM_PORT_CONSENSUS) == 0;
@@ -51,6 +59,9 @@ static void tell(struct world *w)
     }
     if (has_quorum) {
         promise_check(w, &promise);
+    }
+    if (upload != NULL) {
+        (void)visit_await(w, upload); /* a move may have cut it */
     }
     (void)check_status_agrees(w);
     if (has_quorum) {

@@ -20,8 +20,8 @@ static bool is_meant(const struct story *story, const char *wish)
 /* Returns how many match, and sets *out to the one with number @wanted. */
 static size_t walk(const char *wish, size_t wanted, const struct story **out)
 {
-    static const struct story *(*const lists[])(size_t at) = {outage_story, story_of_move,
-                                                              story_of_start, story_of_promise};
+    static const struct story *(*const lists[])(size_t at) = {
+        outage_story, story_of_move, story_of_start, story_of_promise, story_of_probe};
     const struct story *story;
     size_t count = 0;
     for (size_t i = 0; story_find(wish, 0) == NULL && i < array_len(lists); i++) {

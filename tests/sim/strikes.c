@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "fault.h"
+#include "ports.h"
 
 enum { FOREVER_MS = 3600 * 1000 };
 
@@ -87,6 +88,18 @@ void strike_firewall(struct sim_host *h, unsigned rules)
     }
 }
 
+void strike_stateful_firewall(struct sim_host *h, unsigned rules)
+{
+    char text[FIREWALL_TEXT];
+    world_note(h->w, "host %u gets a stateful firewall: %s", h->n, firewall_describe(rules, text));
+    h->own_rules = ports_obstacles(h)->stateful_rules = rules;
+}
+
+void strike_close_api_to_new(struct sim_host *h)
+{
+    strike_stateful_firewall(h, BLOCK_IN << 2 * SIM_PORT_API);
+}
+
 bool strike_is_off(const struct sim_host *h)
 {
     return h->process == NULL || !h->has_power;
@@ -105,6 +118,7 @@ void mend_ports(struct sim_host *h)
 {
     h->api_closed = false;
     h->own_rules = 0;
+    *ports_obstacles(h) = (struct port_obstacles){0};
     for (enum sim_port port = 0; port < SIM_PORTS; port++) {
         net_firewall(h->w, port, h->n, 0);
     }

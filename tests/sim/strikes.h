@@ -21,6 +21,9 @@ enum { FIREWALL_INBOUND = BLOCK_IN | BLOCK_IN << 2 | BLOCK_IN << 4 };
 unsigned firewall_directions(unsigned rules, enum sim_port port);
 const char *firewall_describe(unsigned rules, char text[FIREWALL_TEXT]);
 void strike_firewall(struct sim_host *h, unsigned rules);
+/* Like most real ones, it drops only new connections. Those between the hosts are established. */
+void strike_stateful_firewall(struct sim_host *h, unsigned rules);
+void strike_close_api_to_new(struct sim_host *h);
 /* Whether that firewall runs on @h itself, and drops its connections to @port. Its kernel then
  * tells it so. In some random runs the firewall is in the network instead. */
 bool firewall_is_noticed(const struct sim_host *h, enum sim_port port);

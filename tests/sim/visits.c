@@ -11,6 +11,7 @@
 
 #include "cluster/internal.h"
 #include "descriptors.h"
+#include "ports.h"
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
 #include "tessera/model/image_form.h"
@@ -315,7 +316,7 @@ static struct visit *start(struct world *w, struct sim_host *h, struct visit wis
         visited = w;
         tick(w);
     }
-    if (v->h == NULL || !v->h->up || !is_connected(v)) {
+    if (v->h == NULL || !v->h->up || !is_connected(v) || !ports_admit_client(v->h, v->at_address)) {
         conclude(w, v, "no connection");
         return v;
     }

@@ -9,6 +9,15 @@
 
 struct cluster;
 
+/* The `host` of cluster_options.probe is a key, which may have this bit. Such a probe waits long
+ * enough for the queue of a full link. */
+#define PROBE_KEY_PATIENT ((uint64_t)1 << 55)
+
+static inline unsigned cluster_probe_timeout_ms(uint64_t key)
+{
+    return (key & PROBE_KEY_PATIENT) != 0 ? 5000 : 1500;
+}
+
 /* Ends a probe instead of cluster_probed, if this machine's own firewall has not let it out. */
 void cluster_probe_filtered(struct cluster *c, uint64_t host);
 

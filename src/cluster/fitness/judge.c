@@ -104,3 +104,10 @@ uint64_t judge_pick_holder(struct cluster *c, uint64_t avoid)
     }
     return best;
 }
+
+bool judge_spares_holder(struct cluster *c, uint64_t holder)
+{
+    return (judge_flaws(c, c->o.self) & FLAW_UNREACHABLE) != 0 && health_fresh(c, holder) &&
+           host_report_misses_port(health_report(c, holder), c->o.self, "data") &&
+           judge_pick_holder(c, holder) == c->o.self;
+}

@@ -13,5 +13,8 @@ bool judge_allows_skipping(struct cluster *c);
 unsigned judge_flaws(struct cluster *c, uint64_t host);
 /* Leader: the best host for the admin endpoint other than @avoid, or 0. */
 uint64_t judge_pick_holder(struct cluster *c, uint64_t avoid);
+/* Leader: whether @holder runs, and only this host's firewall keeps it from renewing its lease. If
+ * that also shuts clients out, the leadership must move, and not the address. */
+bool judge_spares_holder(struct cluster *c, uint64_t holder);
 
 #endif

@@ -6,16 +6,21 @@
  * one whose data does. It lacks Keystone if it goes on failing there after another has succeeded.
  *
  * Hosts notice a shared fault, and its end, seconds apart. So the reports must stay against a host
- * for a while, and one report in its favor ends the verdict. */
+ * for a while, and one report in its favor ends the verdict.
+ *
+ * A new leader may have to give the virtual IP away before that time has passed. So each host
+ * remembers the last verdicts, and begins with them if it is elected. */
 #include "cluster/fitness/verdicts.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "cluster/health.h"
 #include "cluster/host_notes.h"
 #include "cluster/members/hosts.h"
 #include "cluster/probes/api_reached.h"
 #include "cluster/probes/data_path.h"
+#include "cluster/probes/reach.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 
@@ -26,15 +31,16 @@ enum {
     /* A host has one probe at a time, so the second one has begun after the other host's success.
      */
     KEYSTONE_PROBES = 2,
-    INHERITED_MS = 30000, /* by then a new leader has evidence of its own */
+    INHERITED_MS = 30000, /* older verdicts are void, and a leader has its own evidence by then */
 };
 
 struct verdicts {
     struct host_notes unconfirmed_ms, isolated_ms, closed_ms, keystone_ms; /* see lasted_ms */
     struct host_notes keystone_limit; /* at so many failed probes a host is demoted; 0: none */
-    /* The hosts that the last leader had demoted because of Keystone. */
-    uint64_t inherited[CLUSTER_HOSTS_MAX], inherited_until_ms;
-    size_t inherited_count;
+    struct remembered {
+        uint64_t host, at_ms;
+        bool verdicts[VERDICT_COUNT];
+    } last[CLUSTER_HOSTS_MAX];
 };
 
 struct round {
@@ -71,10 +77,19 @@ static bool is_better_holder(const struct placement_host *h, enum flaw than)
 
 /* --- the network ---------------------------------------------------------------------------- */
 
+/* A verdict that stands need not wait again. */
+static bool upholds(const struct round *r, const struct host_seen *s, enum verdict verdict,
+                    bool seems)
+{
+    return s->report.verdicts[verdict] &&
+           ((seems && health_fresh(r->c, s->id)) || reach_awaits_evidence(r->c, s));
+}
+
 static bool is_unconfirmed(const struct round *r, const struct host_seen *s)
 {
-    return lasted_ms(r->c, &r->c->verdicts->unconfirmed_ms, s,
-                     api_reached_by_nobody(r->c, r->records, s->id)) >= UNCONFIRMED_MS;
+    bool seems = api_reached_by_nobody(r->c, r->records, s->id);
+    return lasted_ms(r->c, &r->c->verdicts->unconfirmed_ms, s, seems) >= UNCONFIRMED_MS ||
+           upholds(r, s, VERDICT_UNCONFIRMED, seems);
 }
 
 unsigned verdicts_suspicions(struct cluster *c, const struct hosts *records, uint64_t host)
@@ -99,7 +114,8 @@ static bool is_isolated(const struct round *r, const struct host *host, const st
     bool seems = host->role == HOST_IMAGE && host->state == HOST_UP &&
                  !data_path_reaches_any(r->c, r->records, host) && has_better_sender(r);
     return lasted_ms(r->c, &r->c->verdicts->isolated_ms, s, seems) >=
-           data_path_patience_ms(r->c, r->records, host);
+               data_path_patience_ms(r->c, r->records, host) ||
+           upholds(r, s, VERDICT_ISOLATED, seems);
 }
 
 /* Hosts that do not get through to the leader's consensus port either are the more likely cause, so
@@ -121,7 +137,9 @@ static bool seems_closed(const struct round *r, uint64_t host)
 
 static bool is_closed(const struct round *r, const struct host_seen *s)
 {
-    return lasted_ms(r->c, &r->c->verdicts->closed_ms, s, seems_closed(r, s->id)) >= CLOSED_MS;
+    bool seems = seems_closed(r, s->id);
+    return lasted_ms(r->c, &r->c->verdicts->closed_ms, s, seems) >= CLOSED_MS ||
+           upholds(r, s, VERDICT_CLOSED, seems);
 }
 
 uint64_t verdicts_closed_ms(struct cluster *c, uint64_t host)
@@ -171,25 +189,13 @@ static bool other_has_succeeded(const struct round *r, uint64_t failing, uint64_
     return false;
 }
 
-void verdicts_on_leader(struct cluster *c)
-{
-    struct verdicts *v = c->verdicts;
-    v->inherited_count = 0;
-    v->inherited_until_ms = cluster_now(c) + INHERITED_MS;
-    for (size_t i = 0; i < health_count(c); i++) {
-        if (health_at(c, i)->report.verdicts[VERDICT_NO_KEYSTONE]) {
-            v->inherited[v->inherited_count++] = health_at(c, i)->id;
-        }
-    }
-}
-
 /* An election must not send clients back to such a host. */
 static bool stays_demoted(const struct round *r, const struct host_seen *s)
 {
-    const struct verdicts *v = r->c->verdicts;
-    return s->report.keystone_fails && cluster_now(r->c) < v->inherited_until_ms &&
-           hosts_contain(v->inherited, v->inherited_count, s->id) &&
-           other_has_succeeded(r, s->id, INHERITED_MS);
+    bool is_new = cluster_now(r->c) - s->first_ms < INHERITED_MS;
+    return s->report.keystone_fails &&
+           upholds(r, s, VERDICT_NO_KEYSTONE,
+                   is_new && other_has_succeeded(r, s->id, INHERITED_MS));
 }
 
 static bool lacks_keystone(const struct round *r, const struct host_seen *s)
@@ -207,6 +213,53 @@ static bool lacks_keystone(const struct round *r, const struct host_seen *s)
         *limit = probes + KEYSTONE_PROBES;
     }
     return probes >= *limit;
+}
+
+/* --- a change of leader --------------------------------------------------------------------- */
+
+/* The entry of @host, or else the oldest one. */
+static struct remembered *entry_for(struct verdicts *v, uint64_t host)
+{
+    struct remembered *oldest = v->last;
+    for (struct remembered *one = v->last; one < v->last + array_len(v->last); one++) {
+        if (one->host == host) {
+            return one;
+        }
+        oldest = one->at_ms < oldest->at_ms ? one : oldest;
+    }
+    return oldest;
+}
+
+void verdicts_remember(struct cluster *c)
+{
+    for (size_t i = 0; i < health_count(c); i++) {
+        const struct host_seen *s = health_at(c, i);
+        /* Each report that a leader has judged has this key. */
+        if (json_object_get(s->report.json, "unreachable") != NULL) {
+            struct remembered *one = entry_for(c->verdicts, s->id);
+            *one = (struct remembered){.host = s->id, .at_ms = cluster_now(c)};
+            memcpy(one->verdicts, s->report.verdicts, sizeof(one->verdicts));
+        }
+    }
+}
+
+/* A host that counts as unreachable loses the address at once, so it gets no such verdict if it has
+ * just been reached. Whether a host is deaf depends on who leads. */
+void verdicts_inherit(struct cluster *c, struct host_seen *s)
+{
+    static const enum verdict inherited[] = {VERDICT_UNREACHABLE, VERDICT_UNCONFIRMED,
+                                             VERDICT_ISOLATED, VERDICT_CLOSED, VERDICT_NO_KEYSTONE};
+    const struct remembered *one = entry_for(c->verdicts, s->id);
+    uint64_t age_ms = cluster_now(c) - one->at_ms;
+    if (one->host != s->id || age_ms >= INHERITED_MS) {
+        return;
+    }
+    bool reached = api_reached_handshake_age_ms(s->report.json, UINT64_MAX) <= age_ms;
+    for (const enum verdict *v = inherited; v < inherited + array_len(inherited); v++) {
+        if (one->verdicts[*v] && !(reached && *v == VERDICT_UNREACHABLE)) {
+            host_report_judge(&s->report, *v, true);
+        }
+    }
 }
 
 /* --- a round -------------------------------------------------------------------------------- */
@@ -253,4 +306,5 @@ void verdicts_duty(struct cluster *c)
             assess(&r, host, s);
         }
     }
+    verdicts_remember(c);
 }

@@ -5,8 +5,13 @@
 
 #include "cluster/internal.h"
 
-struct verdicts *verdicts_new(void);        /* release it with free() */
-void verdicts_on_leader(struct cluster *c); /* before the last leader's reports are forgotten */
+struct host_seen;
+
+struct verdicts *verdicts_new(void); /* release it with free() */
+/* Every host: the reports now have the verdicts of the leader. */
+void verdicts_remember(struct cluster *c);
+/* Leader: @s holds the first report of that host in this term. */
+void verdicts_inherit(struct cluster *c, struct host_seen *s);
 void verdicts_duty(struct cluster *c);
 /* The flaws of which the reports accuse @host now, even if they have not lasted yet. They take no
  * duty from it, but it should not get a new one. */

@@ -13,12 +13,16 @@
 #include "cluster/probes/client_network.h"
 #include "cluster/probes/private.h"
 #include "cluster/probes/reach.h"
+#include "cluster/probes/virtual_probe.h"
 #include "cluster/state.h"
 #include "tessera/base/need.h"
+#include "tessera/sys/arrivals.h"
 #include "tessera/sys/transfers.h"
 
 enum { CLIENT_COUNTS_MS = 15000 }; /* for so long, a reply to a client proves the address */
-enum { TOLD_COUNTS_MS = 3000 };
+enum { TOLD_COUNTS_MS = 3000, JUST_NOW_MS = 1500 };
+
+static const char handshake_key[] = "handshake_age_ms";
 
 struct api_reached {
     bool was_missed;        /* by the last hosts that have tried to reach this one */
@@ -33,8 +37,17 @@ struct api_reached *api_reached_new(void)
 
 bool api_reached_by_clients(struct cluster *c, uint64_t host)
 {
-    return host == c->o.self ? transfers_answered_within(CLIENT_COUNTS_MS) || transfers_progress()
-                             : json_bool(health_report(c, host)->json, "clients_served", false);
+    if (host != c->o.self) {
+        return json_bool(health_report(c, host)->json, "clients_served", false);
+    }
+    return (transfers_answered_within(CLIENT_COUNTS_MS) || transfers_progress()) &&
+           arrivals_ages().any_ms < HANDSHAKE_COUNTS_MS;
+}
+
+uint64_t api_reached_handshake_age_ms(const json_t *report, uint64_t otherwise)
+{
+    int64_t age_ms = json_int(report, handshake_key, -1);
+    return age_ms >= 0 ? (uint64_t)age_ms : otherwise;
 }
 
 static bool was_missed(struct cluster *c, uint64_t host)
@@ -81,7 +94,8 @@ static bool is_missed(struct cluster *c, const struct hosts *hosts, uint64_t hos
 
 bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_t host)
 {
-    return is_missed(c, hosts, host, host == c->o.self && client_network_seems_lost(c));
+    return virtual_probe_is_unanswered(c, host) ||
+           is_missed(c, hosts, host, host == c->o.self && client_network_seems_lost(c));
 }
 
 /* Only clients of the virtual IP are noticed, so without one nothing would end that memory. */
@@ -112,6 +126,9 @@ void api_reached_report(struct cluster *c, json_t *report)
     if (was_missed(c, self)) {
         json_set_bool(report, "api_was_missed", true);
     }
+    /* Probes come every second, so the field of a healthy host stays 0, and is not sent again. */
+    uint64_t age_ms = arrivals_ages().any_ms;
+    json_set_int(report, handshake_key, age_ms < JUST_NOW_MS ? 0 : (int64_t)age_ms);
     if (api_reached_by_clients(c, self)) {
         json_set_bool(report, "clients_served", true);
     }

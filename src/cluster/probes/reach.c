@@ -5,8 +5,12 @@
  * least two hosts, and a majority of the reporters, cannot reach a host that still talks to the
  * leader, the leader believes them. Such a host tells load balancers so, and does not stay the
  * admin endpoint. If this would leave no host, the network between the hosts is at fault, and no
- * host is named. Neither is a host whose transfers make progress: a boot storm can fill its link so
- * that the probes fail, and moving the virtual IP would cut every one of them.
+ * host is named.
+ *
+ * A boot storm can fill a host's link so that the probes fail, and moving the virtual IP would cut
+ * every transfer. But transfers also go on behind a firewall that drops only new connections. The
+ * difference is that a full link lets a handshake through now and then. So transfers put the
+ * verdict off only for a while, and each handshake from another machine begins that time again.
  *
  * Two image hosts have only each other's word, and the fault may be that of the one that complains.
  * With a virtual IP the leader must still decide, so it looks for evidence that this one is well
@@ -114,7 +118,7 @@ static void end_probe(struct cluster *c, uint64_t key, bool reached, bool filter
         cluster_unpend(c);
         return;
     }
-    struct port_probe *r = probe_of(c, key);
+    struct port_probe *r = probe_of(c, key & ~PROBE_KEY_PATIENT);
     if (r != NULL) {
         r->pending = false;
         r->answered = reached;
@@ -135,15 +139,24 @@ void cluster_probe_filtered(struct cluster *c, uint64_t host)
     end_probe(c, host, false, true);
 }
 
+/* Whether its transfers make progress, and that still speaks for the host. */
+static bool serves_clients(const struct host_report *report)
+{
+    return report->serving && api_reached_handshake_age_ms(report->json, 0) < HANDSHAKE_COUNTS_MS;
+}
+
 static void probe(struct cluster *c, uint64_t key, const char *url)
 {
     struct port_probe *r = probe_of(c, key);
     if (r != NULL && url[0] == '\0') {
         r->answered = false;
     } else if (r != NULL && !r->pending) {
+        bool patient = r->port == REACH_API && r->misses >= PROBE_MISSES && state_ready(c) &&
+                       serves_clients(health_report(c, r->host)) &&
+                       reach_port_answered(c, r->host, REACH_DATA);
         r->pending = true;
         cluster_pend(c);
-        c->o.probe(c->o.arg, c, key, url);
+        c->o.probe(c->o.arg, c, patient ? key | PROBE_KEY_PATIENT : key, url);
     }
 }
 
@@ -226,12 +239,12 @@ void reach_probe(struct cluster *c)
     reach->probed_ms = now;
     bool ports = now - reach->ports_probed_ms >= PORTS_EVERY_MS;
     reach->ports_probed_ms = ports ? now : reach->ports_probed_ms;
-    if (ports) {
-        virtual_probe_tick(c);
-    }
     hosts_auto_t *hosts = NULL;
     if (hosts_read(c, &hosts) != 0) {
         return;
+    }
+    if (ports) {
+        virtual_probe_tick(c, hosts);
     }
     if (hosts->record_count > 0) {
         hosts_free(reach->contacts);
@@ -384,13 +397,9 @@ bool reach_report_blames(const json_t *report, uint64_t host)
            !has(json_arr(report, api_filtered_key), host);
 }
 
-/* Whether enough of the other hosts report that they cannot reach the API of @host, and its own
- * transfers do not prove them wrong. */
+/* Whether enough of the other hosts report that they cannot reach the API of @host. */
 static bool believed(struct cluster *c, uint64_t host)
 {
-    if (health_report(c, host)->serving) {
-        return false;
-    }
     unsigned reporters = 0, against = 0;
     for (size_t i = 0; i < health_count(c); i++) {
         const struct host_seen *s = health_at(c, i);
@@ -435,12 +444,13 @@ static uint64_t blame_lasts_ms(struct cluster *c, const struct hosts *hosts,
     uint64_t other_id = 0;
     const struct host_report *own = &s->report, *other = only_other(c, hosts, s->id, &other_id);
     if (endpoint_seen(c->o.endpoint) == ADDRESS_NONE || other == NULL || other->endpoint_unfit ||
-        !has(other->unreached, s->id) || own->serving) {
+        !has(other->unreached, s->id)) {
         return 0;
     }
-    /* If this host cannot try the other one, that may well be off the clients' network. */
+    /* If this host cannot try the other one, that may well be off the clients' network. A host that
+     * was found out earlier, perhaps by a third one that has failed since, is not believed. */
     bool doubts_other =
-        reach_report_blames(own->json, other_id) ||
+        (reach_report_blames(own->json, other_id) && !own->verdicts[VERDICT_UNREACHABLE]) ||
         (has(own->unreached, other_id) && client_network_of(other) == CLIENT_NETWORK_SILENT);
     if (reach_report_blames(other->json, s->id) && !doubts_other &&
         !json_bool(own->json, "clients_served", false)) {
@@ -449,6 +459,21 @@ static uint64_t blame_lasts_ms(struct cluster *c, const struct hosts *hosts,
     bool alone = client_network_of(own) == CLIENT_NETWORK_SILENT &&
                  client_network_of(other) == CLIENT_NETWORK_ANSWERS;
     return alone ? MISSED_MS : 0;
+}
+
+/* Whether another machine has lately connected to @s, at a time when the probes were failing. */
+static bool refutes_probes(struct cluster *c, const struct hosts *hosts, const struct host_seen *s)
+{
+    uint64_t other_id = 0, *since_ms = host_note(&c->probes->reach->missed_ms, s);
+    const struct host_report *other = only_other(c, hosts, s->id, &other_id);
+    bool missed = believed(c, s->id) || (other != NULL && has(other->unreached, s->id));
+    if (!missed || !health_fresh(c, s->id)) {
+        *since_ms = 0;
+        return false;
+    }
+    *since_ms = *since_ms != 0 ? *since_ms : cluster_now(c);
+    uint64_t age_ms = api_reached_handshake_age_ms(s->report.json, UINT64_MAX);
+    return age_ms < HANDSHAKE_COUNTS_MS && *since_ms + age_ms < s->report_ms;
 }
 
 /* When a host or a switch returns, the probes succeed again one by one, and for a moment some
@@ -461,17 +486,23 @@ static bool is_cut(struct cluster *c, const struct hosts *hosts, const struct ho
     uint64_t lasts_ms = !all_missed && believed(c, s->id) ? MISSED_MS
                         : host->role == HOST_IMAGE        ? blame_lasts_ms(c, hosts, s)
                                                           : 0;
-    if (lasts_ms == 0 || !health_fresh(c, s->id)) {
+    if (refutes_probes(c, hosts, s) || serves_clients(&s->report) || lasts_ms == 0 ||
+        !health_fresh(c, s->id)) {
         *since_ms = 0;
         return false;
     }
     *since_ms = *since_ms != 0 ? *since_ms : now;
-    return now - *since_ms >= lasts_ms;
+    return s->report.verdicts[VERDICT_UNREACHABLE] || now - *since_ms >= lasts_ms;
 }
 
 bool reach_cut(struct cluster *c, uint64_t host)
 {
     return health_report(c, host)->verdicts[VERDICT_UNREACHABLE];
+}
+
+bool reach_awaits_evidence(struct cluster *c, const struct host_seen *s)
+{
+    return cluster_now(c) - s->first_ms < MISSED_MS + PROBE_EVERY_MS;
 }
 
 void reach_duty(struct cluster *c)
@@ -482,7 +513,8 @@ void reach_duty(struct cluster *c)
     }
     unsigned image = hosts_with_role(hosts, HOST_IMAGE), cut = 0;
     hosts_each(h, hosts) {
-        cut += h->role == HOST_IMAGE && believed(c, h->id);
+        cut +=
+            h->role == HOST_IMAGE && believed(c, h->id) && !serves_clients(health_report(c, h->id));
     }
     hosts_each(h, hosts) {
         struct host_seen *s = health_seen(c, h->id);
@@ -490,9 +522,11 @@ void reach_duty(struct cluster *c)
             continue;
         }
         bool now = is_cut(c, hosts, h, s, cut >= image);
-        uint64_t *was_cut = host_note(&c->probes->reach->cut, s);
-        if (now != (*was_cut != 0)) {
-            *was_cut = now;
+        bool before = s->report.verdicts[VERDICT_UNREACHABLE];
+        if (before && reach_awaits_evidence(c, s)) {
+            continue;
+        }
+        if (now != before) {
             log_warn("cluster", "the API of host %s %s", h->name,
                      now ? "cannot be reached by the other hosts" : "is reachable again");
         }

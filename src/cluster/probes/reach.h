@@ -5,6 +5,8 @@
 
 #include "cluster/internal.h"
 
+struct host_seen;
+
 enum reach_port { REACH_API, REACH_DATA, REACH_CONSENSUS, REACH_PORTS };
 
 struct reach *reach_new(void);
@@ -15,6 +17,9 @@ void reach_report(struct cluster *c, json_t *report); /* every host */
 bool reach_missed(struct cluster *c, uint64_t host);
 /* leader: finds hosts that clients cannot reach */
 void reach_duty(struct cluster *c);
+/* Leader: whether it has listened so briefly that reports against @s may still be missing. Until
+ * then, the verdicts of the previous leader stand. */
+bool reach_awaits_evidence(struct cluster *c, const struct host_seen *s);
 bool reach_cut(struct cluster *c, uint64_t host); /* according to the leader */
 bool reach_port_missed(struct cluster *c, uint64_t host, enum reach_port port); /* by this host */
 /* Whether this host's own firewall keeps it from that port of some other host. */

@@ -25,8 +25,8 @@ struct reach {
     uint64_t apart_ms;         /* when it was last seen to have lost its quorum; 0: never */
     bool blocked;           /* another host says that it cannot connect to this one's consensus */
     struct hosts *contacts; /* the others, while this host has no records of them; or NULL */
-    struct host_notes cut;  /* leader: 1 if it has logged that clients cannot reach a host */
-    struct host_notes blamed_ms; /* leader: since when the reports are against a host */
+    struct host_notes missed_ms; /* leader: since when the probes of a host's API fail */
+    struct host_notes blamed_ms; /* leader: since when nothing speaks for that host either */
 };
 
 #endif

@@ -3,22 +3,29 @@
  * hosts also connect to that address, and report the result. A miss counts only while the holder's
  * own address answers, because reach.c judges everything else.
  *
- * If they all miss it and no client arrives, the holder says that it cannot take the address. That
- * cannot be tried again once the address has moved, so it says so for a fixed time.
+ * A network may also keep only the hosts from that address, and without clients that looks the
+ * same. So the hosts share what the probe is worth:
  *
- * A network may also keep only the hosts from that address. So if clients arrive although no probe
- * ever has, the holder ignores the misses from then on, and so do the hosts that hear of it.
+ *   unproven   no image host has got through on any holder; misses concern only the doctor
+ *   proven     one has. A holder at which nobody arrives for SILENT_MS says that it cannot take the
+ *              address. That cannot be tried again after the move, so it says so for a fixed time.
+ *   spent      a holder has said so, and further misses move nothing. A success proves the probe
+ *              again. A client that arrives in spite of the misses makes it unproven.
+ *
+ * The worth is the remainder of a number that only grows, so the highest one in any report is the
+ * latest. It lasts as long as any host runs.
  *
  * Invariant: at most one probe is under way. */
 #include "cluster/probes/virtual_probe.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
 #include "cluster/lease.h"
-#include "cluster/probes/api_reached.h"
+#include "cluster/members/hosts.h"
 #include "cluster/probes/client_network.h"
 #include "cluster/probes/private.h"
 #include "cluster/probes/reach.h"
@@ -26,25 +33,53 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/arrivals.h"
 
 enum {
-    MISSES = 10, /* they take longer than a reply to a client counts in api_reached.c */
+    MISSES = 10,
+    MISSES_MS = 20000, /* the time of that many probes */
+    NOTED_FAILURES = 3,
+    SILENT_MS = 40000,
     FAILED_MS = 10 * 60 * 1000,
 };
 
+enum worth { UNPROVEN, PROVEN, SPENT, WORTHS };
+
 static const char reached_key[] = "reached_virtual_ip_on", missed_key[] = "missed_virtual_ip_on";
 static const char useless_key[] = "virtual_ip_only_for_clients";
+static const char shared_key[] = "virtual_ip_probe";
 
 struct virtual_probe {
-    char url[128]; /* everything below is about this address */
+    char url[128]; /* everything below is about this address; it has no port, as those may differ */
+    int64_t step;  /* see worth_of */
     /* as another host than the holder */
-    uint64_t target, asked; /* the holder now, and when the probe under way began; 0: none */
-    unsigned misses;
+    uint64_t target, asked;    /* the holder now, and when the probe under way began; 0: none */
+    unsigned misses, failures; /* in a row; the second includes what its own firewall has dropped */
     bool reached;
     /* as the holder */
-    enum { PROBES_UNTRIED, PROBES_WORK, PROBES_USELESS } worth;
+    uint64_t missed_ms; /* since when the others report misses; 0: they do not */
+    bool unanswered;
     uint64_t failed_until_ms;
 };
+
+static enum worth worth_of(const struct virtual_probe *p)
+{
+    return (enum worth)(p->step % WORTHS);
+}
+
+static void advance_to(struct virtual_probe *p, enum worth worth)
+{
+    while (worth_of(p) != worth) {
+        p->step++;
+    }
+}
+
+/* ":9292" of a URL without a path, or "". */
+static const char *port_of(const char *url)
+{
+    const char *colon = strrchr(url, ':');
+    return colon != NULL ? colon : "";
+}
 
 struct virtual_probe *virtual_probe_new(void)
 {
@@ -58,92 +93,104 @@ void virtual_probe_ended(struct cluster *c, bool reached, bool filtered)
     if (p->asked == p->target) {
         p->reached = reached;
         p->misses = reached || filtered ? 0 : p->misses + 1;
+        p->failures = reached ? 0 : p->failures + 1;
     }
     p->asked = 0;
 }
 
-static void try_holder(struct cluster *c, struct virtual_probe *p)
+static void try_holder(struct cluster *c, struct virtual_probe *p, const struct host *holder)
 {
-    uint64_t holder = lease_holder(c);
-    bool tells = holder != c->o.self && state_ready(c) && endpoint_network(c->o.endpoint) != NULL &&
-                 reach_api_answered(c, holder);
-    if (!tells || p->target != holder) {
-        p->target = tells ? holder : 0;
-        p->misses = 0;
+    bool tells = holder != NULL && holder->id != c->o.self && state_ready(c) &&
+                 endpoint_network(c->o.endpoint) != NULL && reach_api_answered(c, holder->id);
+    if (!tells || p->target != holder->id) {
+        p->target = tells ? holder->id : 0;
+        p->misses = p->failures = 0;
         p->reached = false;
     }
-    if (p->target != 0 && p->asked == 0) {
+    if (tells && p->asked == 0) {
+        char url[sizeof(p->url) + 8];
+        (void)snprintf(url, sizeof(url), "%s%.6s", p->url, port_of(holder->api_url));
         p->asked = p->target;
         cluster_pend(c);
-        c->o.probe(c->o.arg, c, VIRTUAL_PROBE_KEY, endpoint_url(c->o.endpoint));
+        c->o.probe(c->o.arg, c, VIRTUAL_PROBE_KEY, url);
     }
 }
 
 bool virtual_probe_in_doubt(struct cluster *c)
 {
-    return c->probes->virtual_probe->misses >= MISSES / 2;
+    const struct virtual_probe *p = c->probes->virtual_probe;
+    return worth_of(p) != UNPROVEN && p->misses >= MISSES / 2;
 }
 
-struct reports_about_self {
-    bool reached, missed, useless;
-};
-
-/* The virtual IP may have a network of its own, which the other host may have lost. So a miss needs
- * the evidence that some machine there answers that host. */
-static struct reports_about_self read_reports(struct cluster *c)
+/* Learns what the probe is worth, and returns whether it fails on the present holder. The virtual
+ * IP may have a network of its own, which the other host may have lost. So a miss needs the
+ * evidence that some machine there answers that host. */
+static bool read_reports(struct cluster *c, struct virtual_probe *p, const struct hosts *hosts)
 {
-    struct reports_about_self said = {0};
-    struct placement_host hosts[CLUSTER_HOSTS_MAX];
-    size_t count = cluster_load_get(c->o.load, hosts);
-    for (const struct placement_host *h = hosts; h < hosts + count; h++) {
+    int64_t holder = (int64_t)lease_holder(c);
+    bool reached = false, missed = false;
+    hosts_each(h, hosts) {
         const struct host_report *report = health_report(c, h->id);
-        bool credible =
-            h->up && h->image_role && client_network_of(report) == CLIENT_NETWORK_ANSWERS;
-        said.reached = said.reached ||
-                       (h->up && (uint64_t)json_int(report->json, reached_key, 0) == c->o.self);
-        said.missed = said.missed ||
-                      (credible && (uint64_t)json_int(report->json, missed_key, 0) == c->o.self);
-        said.useless = said.useless || (h->up && strcmp(json_str_or(report->json, useless_key, "-"),
-                                                        c->probes->virtual_probe->url) == 0);
-    }
-    return said;
-}
-
-static void judge_self(struct cluster *c, struct virtual_probe *p, struct reports_about_self said)
-{
-    if (said.reached) {
-        p->worth = PROBES_WORK;
-        p->failed_until_ms = 0;
-    } else if (api_reached_by_clients(c, c->o.self)) {
-        p->worth = said.missed && p->worth == PROBES_UNTRIED ? PROBES_USELESS : p->worth;
-        p->failed_until_ms = 0;
-    } else if (said.missed && p->worth != PROBES_USELESS) {
-        if (!virtual_probe_has_failed(c)) {
-            log_warn("cluster", "other hosts reach this one, but not at the virtual IP");
+        const json_t *shared = json_obj(report->json, shared_key);
+        if (strcmp(json_str_or(shared, "url", p->url), p->url) != 0) {
+            continue;
         }
-        p->failed_until_ms = cluster_now(c) + FAILED_MS;
+        int64_t step = json_int(shared, "step", 0);
+        p->step = step > p->step && step < INT32_MAX ? step : p->step;
+        if (h->state == HOST_UP && h->role == HOST_IMAGE) {
+            reached = reached || json_int(report->json, reached_key, -1) == holder;
+            missed = missed || (json_int(report->json, missed_key, -1) == holder &&
+                                client_network_of(report) == CLIENT_NETWORK_ANSWERS);
+        }
+    }
+    /* A host that gets no answers to its reports has only old ones of the others. */
+    if (reached && (p->reached || arrivals_ages().virtual_ms < MISSES_MS)) {
+        advance_to(p, PROVEN);
+    }
+    return missed && !reached;
+}
+
+/* A probe that succeeds is an arrival too, even that of a witness. */
+static void judge_self(struct cluster *c, struct virtual_probe *p, bool missed)
+{
+    uint64_t now = cluster_now(c), silent_ms = arrivals_ages().virtual_ms;
+    p->missed_ms = !missed ? 0 : p->missed_ms != 0 ? p->missed_ms : now;
+    p->unanswered = missed && worth_of(p) != UNPROVEN && silent_ms >= SILENT_MS &&
+                    now - p->missed_ms >= SILENT_MS - MISSES_MS;
+    if (silent_ms < MISSES_MS) {
+        p->failed_until_ms = 0;
+        if (missed && worth_of(p) == SPENT) {
+            advance_to(p, UNPROVEN);
+        }
+    } else if (p->unanswered && worth_of(p) == PROVEN) {
+        log_warn("cluster", "other hosts reach this one, but no longer at the virtual IP");
+        advance_to(p, SPENT);
+        p->failed_until_ms = now + FAILED_MS;
+    } else if (p->unanswered && virtual_probe_has_failed(c)) { /* no host could take it yet */
+        p->failed_until_ms = now + FAILED_MS;
     }
 }
 
-void virtual_probe_tick(struct cluster *c)
+void virtual_probe_tick(struct cluster *c, const struct hosts *hosts)
 {
     struct virtual_probe *p = c->probes->virtual_probe;
-    if (strcmp(p->url, endpoint_url(c->o.endpoint)) != 0) {
+    char url[sizeof(p->url)];
+    (void)str_copy(url, sizeof(url), endpoint_url(c->o.endpoint));
+    url[strlen(url) - strlen(port_of(url))] = '\0';
+    if (strcmp(p->url, url) != 0) {
         *p = (struct virtual_probe){.asked = p->asked};
-        (void)str_copy(p->url, sizeof(p->url), endpoint_url(c->o.endpoint));
-        return; /* the reports are still about the old address */
+        (void)str_copy(p->url, sizeof(p->url), url);
     }
-    try_holder(c, p);
-    if (!state_ready(c)) {
-        return;
-    }
-    struct reports_about_self said = read_reports(c);
-    if (said.useless && p->worth == PROBES_UNTRIED) {
-        p->worth = PROBES_USELESS;
-        p->failed_until_ms = 0;
-    }
+    bool missed = state_ready(c) && read_reports(c, p, hosts);
+    try_holder(c, p, hosts_by_id(hosts, lease_holder(c)));
     if (endpoint_seen(c->o.endpoint) == ADDRESS_HELD) {
-        judge_self(c, p, said);
+        judge_self(c, p, missed);
+    } else {
+        p->missed_ms = 0;
+        p->unanswered = false;
+    }
+    if (worth_of(p) == UNPROVEN) {
+        p->failed_until_ms = 0;
     }
 }
 
@@ -153,9 +200,20 @@ void virtual_probe_report(struct cluster *c, json_t *report)
     if (p->reached || p->misses >= MISSES) {
         json_set_int(report, p->reached ? reached_key : missed_key, (int64_t)p->target);
     }
-    if (p->worth == PROBES_USELESS) {
-        json_set_str(report, useless_key, p->url);
+    /* This is for the doctor, and it makes a holder of 0.9.0 ignore the misses. */
+    if (worth_of(p) == UNPROVEN && p->failures >= NOTED_FAILURES) {
+        json_set_str(report, useless_key, endpoint_url(c->o.endpoint));
     }
+    if (p->url[0] != '\0') {
+        json_object_set_new(report, shared_key,
+                            json_pack("{s:s,s:I,s:b}", "url", p->url, "step", (json_int_t)p->step,
+                                      "unanswered", p->unanswered));
+    }
+}
+
+bool virtual_probe_is_unanswered(struct cluster *c, uint64_t host)
+{
+    return json_bool(json_obj(health_report(c, host)->json, shared_key), "unanswered", false);
 }
 
 bool virtual_probe_has_failed(struct cluster *c)

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "tessera/base/log.h"
+#include "tessera/sys/arrivals.h"
 
 enum {
     ACCEPT_TURN_MAX = 16,
@@ -146,6 +147,7 @@ static bool make_room(struct listener *l)
 static void accepted(struct listener *l, int fd)
 {
     int on = 1, idle = 30, interval = 10, count = 3;
+    arrivals_note(fd);
     if (!make_room(l)) {
         close(fd);
         return;

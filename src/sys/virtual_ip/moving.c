@@ -71,6 +71,14 @@ static bool bytes_of(const union conn_address *a, uint8_t out[NETWORK_ADDRESS])
     return a->any.sa_family == AF_INET || a->any.sa_family == AF_INET6;
 }
 
+unsigned moving_local_end(int fd, uint8_t address_out[NETWORK_ADDRESS])
+{
+    union conn_address local = {0};
+    socklen_t size = sizeof(local);
+    bool known = getsockname(fd, &local.any, &size) == 0 && bytes_of(&local, address_out);
+    return known ? ntohs(local.in4.sin_port) : 0; /* at the same place in IPv4 and IPv6 */
+}
+
 /* This clock keeps running while the machine sleeps, like that of the lease. */
 uint64_t moving_now_ms(void)
 {
@@ -94,6 +102,25 @@ void moving_listener_closes(struct moving_listener *l)
     pthread_mutex_lock(&lock);
     list_remove(&l->link);
     pthread_mutex_unlock(&lock);
+}
+
+/* For a listener, the kernel puts the length of its queue and the limit into these two fields. */
+bool moving_has_full_queue(unsigned port)
+{
+    bool full = false;
+    pthread_mutex_lock(&lock);
+    list_each(node, &listeners)
+    {
+        int fd = container_of(node, struct moving_listener, link)->fd;
+        uint8_t address[NETWORK_ADDRESS];
+        struct tcp_info info = {0};
+        socklen_t size = sizeof(info);
+        full =
+            full || (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+                     info.tcpi_unacked > info.tcpi_sacked && moving_local_end(fd, address) == port);
+    }
+    pthread_mutex_unlock(&lock);
+    return full;
 }
 
 /* The caller has the lock. */
@@ -154,10 +181,8 @@ static void prepare(int fd)
 
 void moving_accepted(struct moving_socket *s, int fd)
 {
-    union conn_address local = {0};
-    socklen_t size = sizeof(local);
     uint8_t bytes[NETWORK_ADDRESS];
-    if (addresses == NULL || getsockname(fd, &local.any, &size) != 0 || !bytes_of(&local, bytes)) {
+    if (addresses == NULL || moving_local_end(fd, bytes) == 0) {
         return;
     }
     pthread_mutex_lock(&lock);
@@ -232,6 +257,15 @@ static const struct moving_address *presence_set(const struct network *ip, enum 
     }
     pthread_mutex_unlock(&lock);
     return a;
+}
+
+bool moving_is_here(const uint8_t address[NETWORK_ADDRESS])
+{
+    pthread_mutex_lock(&lock);
+    const struct moving_address *a = address_find(address);
+    bool here = a != NULL && a->presence == ADDRESS_HERE;
+    pthread_mutex_unlock(&lock);
+    return here;
 }
 
 struct network moving_network(const struct moving_address *a)

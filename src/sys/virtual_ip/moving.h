@@ -56,6 +56,11 @@ void moving_remind(const struct network *ip, const struct virtual_ip_client *cli
  * "ip:port". */
 bool moving_syn_is_filtered(const char *from, const char *to);
 
+/* For arrivals.c. The first returns the port of a TCP socket, and 0 for any other. */
+unsigned moving_local_end(int fd, uint8_t address_out[NETWORK_ADDRESS]);
+bool moving_is_here(const uint8_t address[NETWORK_ADDRESS]);
+bool moving_has_full_queue(unsigned port); /* the accept queue of any listener there */
+
 /* For transfers.c. */
 uint64_t moving_now_ms(void);
 struct network moving_network(const struct moving_address *a);
@@ -68,5 +73,8 @@ void transfers_forget(struct moving_socket *s);
 void transfers_closes(struct moving_socket *s);
 void transfers_reset(void); /* the virtual IP is gone */
 bool transfers_diverting(void);
+/* False if the other end is on this machine, and so proves nothing about the network. */
+struct tcp_info;
+bool transfers_remote_info(int fd, struct tcp_info *out);
 
 #endif

@@ -156,8 +156,7 @@ void transfers_forget(struct moving_socket *s)
     }
 }
 
-/* False if the other end is on this machine, and so proves nothing about the network. */
-static bool read_remote_info(int fd, struct tcp_info *out)
+bool transfers_remote_info(int fd, struct tcp_info *out)
 {
     socklen_t size = sizeof(*out);
     return getsockopt(fd, IPPROTO_TCP, TCP_INFO, out, &size) == 0 && out->tcpi_pmtu < LOOPBACK_MTU;
@@ -173,7 +172,7 @@ void transfers_replied(struct moving_socket *s)
 {
     struct tcp_info info = {0};
     if (s->address != NULL && !transfers_answered_within(NOTE_EVERY_MS) &&
-        read_remote_info(s->fd, &info)) {
+        transfers_remote_info(s->fd, &info)) {
         atomic_store(&a_answered_ms, moving_now_ms());
     }
     if (s->transfer == NULL || s->address == NULL) {
@@ -249,7 +248,7 @@ size_t transfers_list(bool virtual_ip_only, struct transfer *out, size_t room)
 static bool socket_progresses(int fd, bool upload)
 {
     struct tcp_info info = {0};
-    if (!read_remote_info(fd, &info)) {
+    if (!transfers_remote_info(fd, &info)) {
         return false;
     }
     if (upload) {

@@ -24,10 +24,10 @@ from lib import blame, debian, loop_disk, netlab, remedy, small_disks, vip_trans
 from lib.outage_events import EVENTS, blink, event_row, haproxy_before_survivor
 from lib.outage_half_broken import (address_changed, check_is_demoted, check_is_skipped, check_stop_is_refused, downgrade_while_skipped, firewall,
                                     haproxy_consensus_port, haproxy_data_port, keystone_is_down, keystone_route_lost, good_host_maintained,
-                                    own_api_port_both_ways, own_ports_both_ways, reboot_into_firewall, strict_copies, virtual_ip_dropped,
-                                    virtual_ip_for_clients)
+                                    own_api_port_both_ways, own_ports_both_ways, reboot_into_firewall, strict_copies, virtual_ip_dropped)
 from lib.outage_lab import (COLUMNS, Lab, check_nothing_fails, check_promised, check_status, check_transfers, crash, download, hang, login, longest_waits, put, reads,
                             snapshot, promised_wait, start_transfers, table_of, works)
+from lib.outage_probes import PROBE_STORIES, api_closed_to_new
 from lib.vip_watch import Watch
 
 LONG_ONLY = True  # in CI, the simulator tells the same table as stories
@@ -140,7 +140,8 @@ def failed_only_disk(lab):
 DEAFNESS = (consensus_port_in, consensus_port_out, consensus_port_both)
 SHUT_IN = (firewall, address_changed)  # two hosts lose their quorum through these, as in the rows of DEAFNESS
 HIDDEN_FAULTS = {reboot_into_firewall: "reboots into an inbound firewall", keystone_route_lost: "cannot use Keystone",
-                 **dict.fromkeys(SHUT_IN, "gets such a firewall or another address while it runs"),
+                 **dict.fromkeys(SHUT_IN, "has all its ports closed by a firewall, or its IP address changed, while it runs"),
+                 api_closed_to_new: "has its API port closed to new connections only",
                  data_port_dropped: "has its data port dropped by a firewall", large_packets_lost: "loses large packets to and from the other hosts",
                  client_vlan_lost: "loses the clients' VLAN, and keeps its link", failed_only_disk: "has only one disk, which fails",
                  api_port_dropped: "has its API port dropped by a firewall", hung_image_disk: "has an image disk that hangs",
@@ -375,7 +376,7 @@ def check_cause_is_named(lab, results, fault):
             away = "that host's reports or replicas do not get through"
             blame.only(lab, results, "large packets get lost", [good], "LINK_FAILS",
                        besides=dict.fromkeys(("HOST_DOWN", "QUORUM_AT_RISK", "REPLICAS_LOW", "HOST_SLOW", "LEADER_FLAPPING"), away))
-    elif fault in (client_vlan_lost, api_port_dropped):
+    elif fault in (client_vlan_lost, api_port_dropped, api_closed_to_new):
         results.equal("the status names that host", warning_of(lab, good, "API_UNREACHABLE").get("host"), lab.victim)
         if lab.layout != "three":
             check_stop_is_refused(lab, results)
@@ -582,7 +583,8 @@ ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("hold
         ("two", "own_api_port_both_ways", "holder"), ("two", "own_api_port_both_ways", "other"), ("hook", "own_ports_both_ways", "holder"),
         ("witness", "downgrade_while_skipped", "other"), *itertools.product(("two", "witness"), ["good_host_maintained"], ["other"]),
         *itertools.product(("witness", "three"), ("haproxy_data_port", "haproxy_consensus_port"), ["other"]),
-        *itertools.product(("two", "witness", "three"), ["virtual_ip_dropped"], ["holder"]), ("two", "virtual_ip_for_clients", "holder"),
+        *itertools.product(("two", "witness", "three"), ["virtual_ip_dropped"], ["holder"]),
+        *((layout, story.__name__, "holder") for story, layouts in PROBE_STORIES.items() for layout in layouts),
         ("witness", "strict_copies", "other"),
         ("three", "unheard_follower", "holder"), ("three", "unheard_older_follower", "holder"), ("witness", "deaf_witness", "other"),
         ("two", "idle_failed_only_disk", "other"), ("two", "idle_failed_image_disk", "other"), ("two", "idle_hung_only_disk", "other")]
@@ -599,7 +601,7 @@ def run_row(lab, results):
     stories = (crash_in_maintenance, witness_dies_too, only_replica, crash_after_config_set, data_port_both_ways, outdated_password, disabled_trustor,
                api_ports_both_ways, keystone_is_down, idle_failed_only_disk, idle_failed_image_disk, idle_hung_only_disk, haproxy_before_survivor,
                links_keep_blinking, unheard_follower, unheard_older_follower, deaf_witness, own_api_port_both_ways, own_ports_both_ways,
-               downgrade_while_skipped, good_host_maintained, haproxy_data_port, haproxy_consensus_port, virtual_ip_dropped, virtual_ip_for_clients,
+               downgrade_while_skipped, good_host_maintained, haproxy_data_port, haproxy_consensus_port, virtual_ip_dropped, *PROBE_STORIES,
                strict_copies)
     case = next(case for case in (*FAULTS, *HIDDEN_FAULTS, *SECOND_FAULTS, *EVENTS, *stories) if case.__name__ == lab.fault)
     if case in FAULTS:

@@ -104,8 +104,14 @@ def good_host_maintained(lab, results):
     results.equal("the address has never gone to the host that clients do not reach", lease(), before)
 
 
+def await_virtual_probe(lab):
+    """The probe counts only after it has succeeded."""
+    lib.wait_for(lambda: all(host["report"]["virtual_ip_probe"]["step"] for host in lab.status("host1")["hosts"]), 30, 0.5)
+
+
 def virtual_ip_dropped(lab, results):
     """The holder's firewall allows only its own address."""
+    await_virtual_probe(lab)
     lab.member("host1").inside("iptables", "-w", "-A", "INPUT", "-d", IP4, "-j", "DROP")
     limits = dict.fromkeys(COLUMNS, 60)
     check_promised(results, limits, longest_waits(lab, limits))
@@ -113,15 +119,6 @@ def virtual_ip_dropped(lab, results):
     results.equal("the status names that host", warnings, [("VIRTUAL_IP_FAILS", "host1")])
     if lab.layout != "three":
         check_stop_is_refused(lab, results)
-
-
-def virtual_ip_for_clients(lab, results):
-    """Only clients may connect to the virtual IP. Once some have, the misses of the other host move nothing, also when clients stay away."""
-    lab.member("host2").inside("iptables", "-w", "-A", "INPUT", "-d", IP4, "-s", lab.member("host1").client_ip, "-j", "DROP")
-    lab.must("host1", "admin-endpoint", "move", "host2")
-    limits = dict.fromkeys(COLUMNS, 20)
-    check_promised(results, limits, longest_waits(lab, limits, 50))
-    results.check("the address stays", not lib.wait_until(lambda: lab.holder().name != "host2", 30, 1))
 
 
 def strict_copies(lab, results):

@@ -5,6 +5,7 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -13,6 +14,7 @@
 #include <uv.h>
 
 #include "tessera/base/log.h"
+#include "tessera/sys/arrivals.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/loop.h"
 #include "tessera/sys/net.h"
@@ -116,6 +118,36 @@ static void a_client_that_says_nothing_is_left_after_10_s(void **state)
     free(key);
 }
 
-TEST_MAIN(cmocka_unit_test(a_client_waits_until_there_are_descriptors_again),
+/* A connection keeps its place in the queue after its client has closed it. */
+static void a_full_accept_queue_counts_as_an_arrival_and_a_local_client_does_not(void **state)
+{
+    (void)state;
+    struct loop *loop = NULL;
+    struct listener *listener = NULL;
+    struct conn *conn = NULL;
+    char address[32];
+    check_ok(uv_loop_create("test", &loop));
+    check_ok(listener_open(loop, "127.0.0.1:0", NULL, on_accept, &conn, &listener, NULL));
+    (void)snprintf(address, sizeof(address), "127.0.0.1:%u", listener_port(listener));
+    arrivals_watch(address);
+    accepted = closed = false;
+    check_ok(close(connect_to(listener_port(listener))));
+    test_run_until(loop, &accepted, 60000);
+    conn_close(conn, on_close, NULL);
+    test_run_until(loop, &closed, 60000);
+
+    unsigned waiting = 0;
+    for (; arrivals_ages().any_ms == ARRIVALS_LONG_AGO_MS; waiting++) {
+        check_ok(close(connect_to(listener_port(listener))));
+    }
+    check(waiting > 100 && arrivals_ages().virtual_ms == 0);
+    arrivals_watch("127.0.0.1:1"); /* the queue of another port says nothing about the API */
+    check_int(arrivals_ages().any_ms, ARRIVALS_LONG_AGO_MS);
+    listener_close(listener);
+    uv_loop_free(loop);
+}
+
+TEST_MAIN(cmocka_unit_test(a_full_accept_queue_counts_as_an_arrival_and_a_local_client_does_not),
+          cmocka_unit_test(a_client_waits_until_there_are_descriptors_again),
           cmocka_unit_test(a_client_that_says_nothing_is_left_after_10_s),
           cmocka_unit_test(all_files_are_closed))

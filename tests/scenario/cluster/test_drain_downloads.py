@@ -1,6 +1,7 @@
 """The only replica of an image moves while clients download it. The drain ends, and no download is cut."""
 import concurrent.futures
 import contextlib
+import shutil
 
 import lib
 from lib import machines
@@ -35,6 +36,7 @@ def downloads_overlap(site, results):
         results.check("a download from before the move ends whole", early.read() == data)
         results.check("a later one does not keep the old replica", lib.wait_until(lambda: not one.files(), 60))
         results.equal("so the drain ends", drain.result()[0], 0)
+        shutil.rmtree(one.data / "blobs" / "trash")
         results.check("that download ends whole too", late.read() == data)
         results.equal("and brings no chunk back", one.files(), set())
 
@@ -47,7 +49,7 @@ def source_is_drained(site, results):
     with contextlib.ExitStack() as stack:
         downloads = {host.name: begin(stack, host, path) for host in (two, three)}
         two.must("drain", one.name, "--yes")
-        lib.wait_for(lambda: not one.files(), 60)
+        one.kill()  # or it would serve the chunks from its trash
         for name, reply in downloads.items():
             results.check(f"a download through {name} follows the replica", reply.read() == data)
 

@@ -7,7 +7,10 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
 
-enum { MANIFEST_TIMEOUT_MS = 10 * 1000 };
+enum {
+    MANIFEST_TIMEOUT_MS = 10 * 1000,
+    REFUSED_MS = 2000, /* a refusal comes sooner, even after the pause between two connections */
+};
 
 struct manifest_fetch {
     struct replica_ctx *ctx;
@@ -21,6 +24,8 @@ struct manifest_fetch {
     struct task task;
     struct manifest manifest;
     uint32_t tried;
+    uint32_t stalled; /* the sources that are asked again after all others */
+    uint64_t began_ms;
     int host, status;
     bool calling, canceled;
     struct search search;
@@ -89,6 +94,10 @@ static void answered_cb(struct peer_call *call, int status, struct peer_bytes he
         f->data = malloc(body.size > 0 ? body.size : 1);
         status = f->data != NULL ? 0 : TSR_ENOMEM;
     }
+    /* A host that stalls completes no new connection, so the call fails long before its timeout. */
+    if (status == TSR_ECONNECT && loop_now_ms(f->ctx->loop) - call->began_ms >= REFUSED_MS) {
+        f->stalled |= UINT32_C(1) << f->host;
+    }
     if (status != 0) {
         search_note(&f->search, f->sources, f->host, status);
         ask_next(f);
@@ -103,6 +112,11 @@ static void answered_cb(struct peer_call *call, int status, struct peer_bytes he
 static void ask_next(struct manifest_fetch *f)
 {
     f->host = sources_pick(f->sources, &f->tried);
+    if (f->host < 0 && loop_now_ms(f->ctx->loop) - f->began_ms < MANIFEST_TIMEOUT_MS - REFUSED_MS) {
+        f->tried &= ~f->stalled;
+        f->stalled = 0;
+        f->host = sources_pick(f->sources, &f->tried);
+    }
     if (f->host < 0) {
         int status = search_end(&f->search, f->ctx, f->sources);
         finish(f, status == TSR_EAGAIN ? TSR_EUNAVAILABLE : status, false);
@@ -153,6 +167,7 @@ struct manifest_fetch *manifest_fetch_start(struct replica_ctx *ctx, const struc
     }
     f->ctx = ctx;
     f->id = *id;
+    f->began_ms = loop_now_ms(ctx->loop);
     f->sources = sources;
     f->cb = cb;
     f->arg = arg;

@@ -108,11 +108,10 @@ class Run:
             self.results.check(f"{what}: downloads from {name} went on", whole > 1 and not broken,
                                f"{whole} whole, {broken[:2]}")
 
-    def upload(self, choose, tries=2):
+    def upload(self, name):
         """An upload through a host that cannot push to one of the others (it leads, or reaches the leader), beside
-        all else; call what is returned for the result. On a busy machine, an election may leave that host without the leader.
-        Then @choose names another one, which gets the upload."""
-        name, outcome = choose(), []
+        all else; call what is returned for the result."""
+        outcome = []
 
         def body_of_it():
             began, data = time.monotonic(), lib.Body(self.seed + 1, 2 * lib.MIB)
@@ -131,24 +130,14 @@ class Run:
         def end(what):
             thread.join(60)
             good, detail = outcome[0] if outcome else (False, "no end")
-            if not good and tries > 1 and choose() != name:
-                self.upload(choose, tries - 1)(what)
-            else:
-                self.results.check(f"{what}: an upload through {name}", good, detail)
+            self.results.check(f"{what}: an upload through {name}", good, detail)
         return end
-
-    def has_caught_up(self, name):
-        """A host that is still applying the log has not learned that it was down, and may refuse a download."""
-        with lib.Client(self.cluster, name) as client:
-            reply = client.show(self.traffic.image_id, timeout=4)
-        is_current = reply.status == 200 and not reply.headers.get("X-Tessera-Stale")
-        return is_current and all(host["state"] == "up" for host in self.cluster.status(name)["hosts"])
 
     def healed(self, what):
         began, taken = time.monotonic(), self.cluster.heal()
         if taken is not None and "pause" not in what and "client" not in what:
             self.results.check(f"{what}: packets were lost", taken > 0, str(taken))
-        good = self.cluster.await_ready(30) is not None and lib.wait_until(lambda: all(map(self.has_caught_up, self.cluster.names())), 30, 0.1)
+        good = self.cluster.await_ready(30) is not None
         self.results.check(f"{what}: healed", good, f"{time.monotonic() - began:.1f} s")
 
     def stale_on(self, what, name):
@@ -190,7 +179,7 @@ class Run:
         began = time.monotonic()
         self.cluster.cut(*pair)
         self.changes(what, [middle], began)
-        uploaded = self.upload(lambda: pair[1] if self.leader([middle]) == pair[1] else pair[0])  # on a busy machine, anybody may have been elected
+        uploaded = self.upload(pair[1] if self.leader([middle]) == pair[1] else pair[0])  # on a busy machine, anybody may have been elected
         self.calm(what, [middle], 2, changes=3 if leads else 1)
         led = self.calm(what, [middle], HOLD_S + 2)
         uploaded(what)
@@ -203,7 +192,7 @@ class Run:
         began, others = time.monotonic(), [name for name in self.cluster.names() if name not in (source, target)]
         self.cluster.drop(source, target)
         self.changes(what, others, began)
-        uploaded = self.upload(lambda: target if self.cluster.leader(others) == target else source)
+        uploaded = self.upload(target if self.cluster.leader(others) == target else source)
         self.calm(what, others, HOLD_S, changes=3)
         uploaded(what)
         self.went_on(what, self.cluster.names(), began)

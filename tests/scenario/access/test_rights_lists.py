@@ -139,6 +139,7 @@ class Stock:
             self.deleted[gone] = classified
             queued = self.create(f"queued-{classified}", classified)
             world.ask("member", "POST", "/v1/uploads", {"image": queued, "size": 10})
+            self.refused_upload(classified)
         world.patch(self.image("given-away", "no", "private"), owner=world.words["beta"])
         for classified in ("yes", "no"):
             world.ask("admin", "PUT", f"/v1/mirror/images/{self.create(f'mirrored-{classified}', classified)}",
@@ -173,6 +174,12 @@ class Stock:
         else:
             self.world.patch(image, visibility=visibility)
         return image
+
+    def refused_upload(self, classified):
+        image = self.create(f"refused-{classified}", classified)
+        self.world.patch(image, disk_format="qcow2")
+        with lib.Client(self.world.cluster, "host1") as admin:
+            assert admin.upload(image, lib.Noise(1, 8192)).status == 415
 
     def edit(self, fields):
         self.world.ask("admin", "PATCH", IMAGE.format(self.plain), [{"op": "add", "path": f"/{k}", "value": v} for k, v in fields.items()],
@@ -267,7 +274,7 @@ def check_shown(results, asker):
     changes = [e["text"].split(": ")[1] for e in events if e["kind"] == "image.updated" and e["object"]["id"] == asker.stock.plain]
     results.equal("changes of hidden properties are no events for it", changes, ["properties.", "memory needed."])
     failures = {e["object"]["name"]: "404" in e["text"] for e in events if e["kind"] == "image.upload_failed"}
-    results.equal("it sees why its own import failed, but not that of another project", failures, {"by-task": True, "not-fetched": False})
+    results.equal("it sees why its own import failed, but not that of another project", failures, {"by-task": True, "not-fetched": False, "refused-no": False})
     results.equal("it sees its jobs", sorted(job["subject"] for job in asker.items("/v1/jobs?all=true", "jobs")), ["by-task", "public-no", "shared-no"])
 
 
@@ -294,7 +301,7 @@ def scenario(cluster, results, url):
     cluster.tessera("host1", "config", "set", "delete_delay", "1d")
     world = rights_world.World(cluster, rights_tables.embedded(cluster), 1)
     stock, counts = Stock(world, url), {}
-    assert lib.wait_until(lambda: sum(e["kind"] == "image.upload_failed" for e in world.ask("admin", "GET", "/v1/events")["events"]) == 2, 60)
+    assert lib.wait_until(lambda: sum(e["kind"] == "image.upload_failed" for e in world.ask("admin", "GET", "/v1/events")["events"]) == 4, 60)  # two imports, two uploads
     for policy, text in POLICIES.items():
         configure(text)
         wrong = []

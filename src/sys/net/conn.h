@@ -102,7 +102,7 @@ struct conn {
 
     struct listener *listener; /* while its TLS handshake runs */
     struct list handshake_link;
-    uint8_t handshake_from;
+    uint8_t handshake_from, handshake_extensions;
     struct conn_places *places; /* one of them is taken until conn_close */
 
     conn_close_cb close_cb;

@@ -4,8 +4,8 @@
  * (with TLS) the accept callback runs. The kernel spreads connections over loops that listen on one
  * address (SO_REUSEPORT).
  *
- * A handshake that fails or takes longer than NET_HANDSHAKE_MS is closed, and the owner never sees
- * it. When there are too many, net/handshake.c decides which one ends. Without free file
+ * A handshake that fails, or waits NET_HANDSHAKE_MS for the client, is closed, and the owner never
+ * sees it. When there are too many, net/handshake.c decides which one ends. Without free file
  * descriptors, accepting pauses for ACCEPT_PAUSE_MS, and the log has one line for each pause.
  * Closing the listener closes connections in their handshake; accepted ones belong to their
  * owner. */
@@ -25,6 +25,7 @@ enum {
     ACCEPT_PAUSE_MS = 100,
     HANDSHAKES_MAX = 1024, /* at a time, for each listener */
     PLAIN_READS_MAX = 16,
+    HANDSHAKE_EXTENSIONS_MAX = 5,
 };
 
 struct listener {
@@ -104,9 +105,30 @@ void listener_handshake_done(struct conn *c, int status)
     l->cb(l, l->arg, c);
 }
 
+/* In a crowd, or after a stall, a handshake has mostly waited for this host. So the client's time
+ * counts from our last answer, and not at all while its message is unread. */
+static uint64_t handshake_time_left_ms(int fd)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof info;
+    char unread;
+    if (recv(fd, &unread, 1, MSG_PEEK | MSG_DONTWAIT) > 0) {
+        return NET_HANDSHAKE_MS;
+    }
+    bool answered = getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+                    info.tcpi_retransmits == 0 && info.tcpi_last_data_sent < NET_HANDSHAKE_MS;
+    return answered ? NET_HANDSHAKE_MS - info.tcpi_last_data_sent : 0;
+}
+
 static void handshake_timer_cb(struct timer *timer)
 {
-    listener_handshake_done(container_of(timer, struct conn, timer), TSR_ETIMEOUT);
+    struct conn *c = container_of(timer, struct conn, timer);
+    uint64_t left_ms = handshake_time_left_ms(c->poll->fd);
+    if (left_ms > 0 && c->handshake_extensions++ < HANDSHAKE_EXTENSIONS_MAX) {
+        timer_start(timer, left_ms);
+    } else {
+        listener_handshake_done(c, TSR_ETIMEOUT);
+    }
 }
 
 static void handshake_begin(struct listener *l, struct conn *c)

@@ -6,6 +6,8 @@ import re
 import signal
 import socket
 import ssl
+import threading
+import time
 import urllib.parse
 
 import lib
@@ -70,6 +72,18 @@ def begin_handshake(host):
     return silent
 
 
+def stalled_handshake(results, cluster, host):
+    """The host accepts the connection, and then stalls for longer than a client may."""
+    address = urllib.parse.urlsplit(host["api_url"])
+    with socket.create_connection((address.hostname, address.port), 60) as plain:
+        time.sleep(1)
+        lib.pause(host["pid"])
+        threading.Timer(11, os.kill, (host["pid"], signal.SIGCONT)).start()
+        with cluster.tls().wrap_socket(plain, server_hostname=address.hostname) as connection:
+            connection.sendall(b"GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n")
+            results.check("a handshake that has waited for the host does not time out", connection.recv(100).startswith(b"HTTP/1.1 200"))
+
+
 def silent_handshake(results, host):
     with begin_handshake(host):
         line = line_with(host["log_file"], "did not finish the TLS handshake")
@@ -123,6 +137,7 @@ def test(cluster, results):
         failed_logins(results, client, host["log_file"])
         handshakes(results, host)
         silent_handshake(results, host)
+        stalled_handshake(results, cluster, host)
         stuck_log(cluster, results, client, host)
 
 

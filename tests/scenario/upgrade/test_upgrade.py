@@ -1,5 +1,5 @@
-"""A cluster of each earlier release is upgraded host by host under load, then one host goes back and forward again: no request through
-the other hosts fails, all hosts apply the log to the same result, and all data is whole.
+"""A cluster of each earlier release is upgraded host by host under load, then one host goes back and forward again, or all for the last release.
+No request through the other hosts fails, all hosts apply the log to the same result, and all data is whole.
 
 Each release is built from the project's history into build/releases/COMMIT. VERSION=969bfc7d tests only that one."""
 import contextlib
@@ -9,7 +9,7 @@ import subprocess
 import time
 
 import lib
-from lib.releases import chosen_releases, release
+from lib.releases import RELEASES, chosen_releases, release
 from lib.workload import Load
 
 LONG_ONLY = True
@@ -103,6 +103,8 @@ def body(version, old, cluster, results):
         results.check("an operator learns that it is older", lib.wait_until(lambda: f"host host2 runs version {version}" in subprocess.run(
             [os.path.join(lib.BIN, "tessera"), "doctor", "--config", config], stdout=subprocess.PIPE, text=True, check=False).stdout, 20))
         results.check("and forward again", replace_program(cluster, load, "host2", lib.BIN))
+        for name in cluster.names() if version == list(RELEASES)[-1] else []:
+            results.check(f"{name} goes back for good", replace_program(cluster, load, name, old))
     results.equal("no request through the other hosts failed", load.errors[:5], [])
     results.equal("and all hosts agree at the end", versions_apart(cluster), [])
     whole(cluster, results, "after the upgrade", [image, *load.done[-50:]])

@@ -9,7 +9,7 @@ import threading
 import time
 
 import lib
-from lib import machines
+from lib import blame, machines
 from lib.fake_keystone import FakeKeystone, token_body
 
 CROWD = 16
@@ -93,7 +93,7 @@ def overload(site, results, workers, threads):
         for n in range(700):
             time.sleep(max(0, began + n / 20 - time.monotonic()))
             calls.append(pool.submit(ask, f"job{n}"))
-        results.equal("the status names the overload, and no outage", [code for code in host.warnings() if "KEYSTONE" in code], ["KEYSTONE_OVERLOADED"])
+        blame.only(site, results, "too many new tokens", [host.name], "KEYSTONE_OVERLOADED", besides={"FEW_IMAGE_HOSTS": "there is one host"})
         results.equal("the host stays healthy", call("GET", "/health/ready"), 200)
         last = [each.result() for each in calls[-200:]]
         served, refusals = sum(status == 200 for status, _ in last), sorted(seconds for status, seconds in last if status == 503)

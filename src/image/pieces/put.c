@@ -129,6 +129,8 @@ static void on_fail(void *arg, int status, const struct err *err)
     } else if (status == TSR_ENOSPC) {
         (void)err_set(&p->err, status, "%s room for more data.",
                       p->hosts.seals_min > 1 ? "Too few hosts have" : "No host has");
+    } else if (status == TSR_EMEDIA) {
+        pieces_note_refusal(p->ctx, &p->upload, err);
     }
     put_end(p, status);
 }

@@ -504,3 +504,13 @@ void pieces_submit(struct image_ctx *ctx, json_t *command)
 {
     change_submit(ctx, command, NULL, RESULT_NONE, ignore, NULL);
 }
+
+void pieces_note_refusal(struct image_ctx *ctx, const struct pieces_upload *u,
+                         const struct err *err)
+{
+    json_auto_t *command =
+        json_pack("{s:s, s:s, s:s}", "op", "image.abort", "id", u->image, "refusal", err->msg);
+    if (command != NULL && cluster_all_know(ctx->load, ABILITY_REFUSALS)) {
+        pieces_submit(ctx, json_incref(command));
+    }
+}

@@ -265,6 +265,9 @@ void image_stream_extend(struct image_ctx *ctx, const struct image_stream *s, ui
     int64_t life = expiry - loop_wall_us(ctx->loop);
     if (rv == 0 && size != 0) {
         rv = check_piece(ctx, &u, from, size, &err);
+        if (rv == TSR_ETOOBIG || rv == TSR_EINVAL) {
+            pieces_note_refusal(ctx, &u, &err);
+        }
     }
     if (rv == 0 && size > 0 && from + size > u.size) {
         json_t *command = quota_guard(ctx, u.image, from + size, pieces_grow(ctx, &u, from + size));
@@ -290,7 +293,9 @@ void image_stream_seal(struct image_ctx *ctx, const struct image_stream *s, int6
     if (rv != 0) {
         change_answer(ctx, rv, NULL, &err, cb, arg);
     } else if (size != u.size) {
-        change_answer(ctx, wrong_length(&u, size, &err), NULL, &err, cb, arg);
+        rv = wrong_length(&u, size, &err);
+        pieces_note_refusal(ctx, &u, &err);
+        change_answer(ctx, rv, NULL, &err, cb, arg);
     } else {
         pieces_seal_found(ctx, &u, digest, on_answer, waiter_new(cb, arg));
     }

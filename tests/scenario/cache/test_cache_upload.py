@@ -104,6 +104,12 @@ def same_replies(results, cache, direct):
     compare("the announced size", 204, headers={"X-OpenStack-Image-Size": str(len(DATA))})
     compare("less than announced", 400, headers={"X-OpenStack-Image-Size": str(len(DATA) + 1)})
     compare("more than announced", 400, headers={"X-OpenStack-Image-Size": str(len(DATA) - 1)})
+    for what, fields, size in (("a wrong format", {"disk_format": "qcow2"}, len(DATA)), ("too little data", {}, len(DATA) + 1)):
+        image = new_image(direct, **fields)
+        with cache.client() as through:
+            through.upload(image, DATA, chunked=True, headers={"X-OpenStack-Image-Size": str(size)})
+        results.check(f"after {what}, the image shows that its upload has failed", lib.wait_until(
+            lambda image=image: {"id": image, "fault": "upload_failed"} in direct.call("GET", "/v1/image-faults").json()["images"], 30))
 
 
 def quota(results, cache, direct):

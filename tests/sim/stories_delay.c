@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster/lease.h"
 #include "delays.h"
 #include "outage.h"
 #include "reactions.h"
@@ -25,23 +26,26 @@ static const struct delay {
     unsigned slow, leader; /* hosts; 0: all are slow */
     unsigned ms;
     enum outcome outcome;
-    bool starves;
+    enum { GROWS, JUMPS, STARVES } how;
 } delays[] = {
-    {"leader", OUTAGE_ALL, 2, 2, 300, NO_GAP, false},
-    {"leader", TRIPLES, 2, 2, 700, STAYS, false},
-    {"leader", TRIPLES, 2, 2, 1500, STAYS, false},
-    {"holder", OUTAGE_ALL, 1, 2, 650, NO_GAP, false},
-    {"holder", TRIPLES, 1, 2, 900, NO_GAP, false},
-    {"holder", PAIRS, 1, 2, 1700, NO_GAP, false},
-    {"holder", TRIPLES, 1, 2, 1700, MOVES, false},
-    {"leading_holder", OUTAGE_ALL, 1, 1, 650, NO_GAP, false},
-    {"leading_holder", TRIPLES, 1, 1, 1300, MOVES, false},
-    {"third", TRIPLES, 3, 2, 1500, NO_GAP, false},
-    {"all", TRIPLES, 0, 2, 400, NO_GAP, false},
-    {"all", TRIPLES, 0, 2, 600, IS_TOLD, false},
-    {"all", TRIPLES, 0, 2, 900, IS_TOLD, false},
-    {"starved_holder", OUTAGE_ALL, 1, 2, 400, NO_GAP, true},
-    {"starved_holder", TRIPLES, 1, 2, 2200, MOVES, true},
+    {"leader", OUTAGE_ALL, 2, 2, 300, NO_GAP, GROWS},
+    {"leader", TRIPLES, 2, 2, 700, STAYS, GROWS},
+    {"leader", TRIPLES, 2, 2, 1500, STAYS, GROWS},
+    {"holder", OUTAGE_ALL, 1, 2, 650, NO_GAP, GROWS},
+    {"holder", TRIPLES, 1, 2, 900, NO_GAP, GROWS},
+    {"holder", PAIRS, 1, 2, 1700, NO_GAP, GROWS},
+    {"holder", TRIPLES, 1, 2, 1700, MOVES, GROWS},
+    {"leading_holder", PAIRS, 1, 1, 650, NO_GAP, GROWS},
+    {"leading_holder", TRIPLES, 1, 1, 650, STAYS, GROWS},
+    {"leading_holder", TRIPLES, 1, 1, 1300, MOVES, GROWS},
+    {"sudden_holder", OUTAGE_ALL, 1, 2, 650, STAYS, JUMPS},
+    {"sudden_holder", PAIRS, 1, 2, 900, STAYS, JUMPS},
+    {"third", TRIPLES, 3, 2, 1500, NO_GAP, GROWS},
+    {"all", TRIPLES, 0, 2, 400, NO_GAP, GROWS},
+    {"all", TRIPLES, 0, 2, 600, IS_TOLD, GROWS},
+    {"all", TRIPLES, 0, 2, 900, IS_TOLD, GROWS},
+    {"starved_holder", OUTAGE_ALL, 1, 2, 400, NO_GAP, STARVES},
+    {"starved_holder", TRIPLES, 1, 2, 2200, MOVES, STARVES},
 };
 
 struct delay_story {
@@ -80,6 +84,7 @@ static void check_outcome(struct world *w, const struct delay *d)
         delays_check_address(w, WATCH_MS);
         story_expect(w, (address_reached(w)->n != 1) == (d->outcome == MOVES));
     }
+    story_expect(w, (lease_holder(w->hosts[2].cluster) != 1) == (d->outcome == MOVES));
     bool lead_moves = d->slow == d->leader && !w->pair;
     story_expect(w, (reactions_of_run()->times[RULE_LEADER_DELAYED] > 0) == lead_moves);
     story_expect(w, !lead_moves || host_leader(w) != &w->hosts[d->slow]);
@@ -100,13 +105,18 @@ static void tell(struct world *w)
     struct visit *download =
         d->outcome != MOVES ? visit_start_slowly(w, VISIT_DOWNLOAD, upload->image) : NULL;
     world_for(w, 2000);
-    if (d->starves) {
+    if (d->how == STARVES) {
         delays_starve(&w->hosts[d->slow], d->ms);
+    } else if (d->how == JUMPS) {
+        delays_set(&w->hosts[d->slow], d->ms);
     } else {
         delays_grow(w, d->slow != 0 ? &w->hosts[d->slow] : NULL, d->ms);
     }
     check_outcome(w, d);
     story_expect(w, download == NULL || visit_await(w, download));
+    if (d->ms <= 1000 && d->outcome != IS_TOLD) {
+        story_expect(w, visit_await(w, visit_start(w, NULL, VISIT_UPLOAD, NULL)));
+    }
 }
 
 const struct story *story_of_delay(size_t at)

@@ -1,4 +1,4 @@
-/* Gives an election the time that slow disks need.
+/* Gives an election the time that slow disks and links need.
  *
  * A candidate writes its vote before it asks for others, and each voter writes its own before it
  * answers. On a busy hard disk that takes longer than the election timeout, so the next round would
@@ -16,6 +16,7 @@
 
 enum {
     ALLOWANCE_MAX_MS = 8000,
+    ROUND_TRIP_MAX_MS = 2000,
     ROUNDS_FORGOTTEN_MS = 4 * ALLOWANCE_MAX_MS, /* without a vote: the majority was away */
 };
 
@@ -53,10 +54,28 @@ void election_note_message(struct core *core, const struct message *m)
     }
 }
 
+/* A leader steps down when no majority has answered for an election timeout. On a slow link its
+ * first heartbeats are still under way by then, and each successor would fare the same. So a new
+ * leader whose votes were slow to come waits that much longer for its first answers. */
+unsigned election_timeout_ms(const struct core *core)
+{
+    const struct election *e = &core->election;
+    unsigned usual_ms = core->options.election_ms;
+    bool waits = core->raft.state == RAFT_LEADER && e->votes_took_ms >= usual_ms / 2 &&
+                 core->now_ms < e->won_ms + e->votes_took_ms + usual_ms;
+    return waits ? usual_ms + (unsigned)e->votes_took_ms : usual_ms;
+}
+
 void election_settle(struct core *core)
 {
+    struct election *e = &core->election;
+    if (core->raft.state == RAFT_LEADER && e->rounds > 0) {
+        uint64_t took_ms = core->now_ms - e->voted_ms;
+        e->won_ms = core->now_ms;
+        e->votes_took_ms = took_ms < ROUND_TRIP_MAX_MS ? took_ms : ROUND_TRIP_MAX_MS;
+    }
     if (core_leader(core) != 0) {
-        core->election.rounds = 0;
-        core->election.due_ms = 0;
+        e->rounds = 0;
+        e->due_ms = 0;
     }
 }

@@ -202,9 +202,11 @@ static void give_timeout(struct core *core)
     guard_next_election(&core->raft, core->now_ms); /* R18 */
     struct raft_event re = {.type = RAFT_TIMEOUT};
     struct core_step step = {0};
+    core->raft.election_timeout = election_timeout_ms(core);
     if (core_step(core, &re, &step) != 0) {
         core_fail(core, TSR_EINTERNAL, "time-out step");
     }
+    core->raft.election_timeout = core->options.election_ms;
 }
 
 /* R9: reports only entries that are still in the log with the same term, that are new, and that no

@@ -37,6 +37,7 @@ struct election {
     uint64_t write_began_ms, voted_ms; /* when its last vote was decided, and when it was durable */
     uint64_t due_ms;                   /* it begins no new round before this */
     uint64_t progress_ms;
+    uint64_t won_ms, votes_took_ms; /* of the last election that it has won */
 };
 
 struct core {
@@ -129,6 +130,8 @@ int core_submit_entry(struct core *core, enum raft_entry_type type, struct paylo
 void election_vote_written(struct core *core);
 void election_note_message(struct core *core, const struct message *m);
 void election_settle(struct core *core); /* after each step */
+/* The election timeout for the next time-out event. */
+unsigned election_timeout_ms(const struct core *core);
 
 /* core/flow.c */
 void core_emit(struct core *core, uint64_t to, const struct message *m);

@@ -26,6 +26,7 @@ enum {
     SLOWER_TIMES = 2,
     /* Gaps are a series if they come at least this often, and have done so for this long. */
     SERIES_MS = 5000,
+    CALM_MS = 10000, /* ends a series; an overloaded host is often lucky for a few seconds */
 };
 
 static const char round_trip_key[] = "round_trip_ms";
@@ -81,11 +82,18 @@ void lease_delay_measure(struct cluster *c)
 
 /* --- gaps in the lease ---------------------------------------------------------------------- */
 
+static bool series_runs(const struct lease *lease, uint64_t now_ms)
+{
+    return lease->last_gap_ms - lease->first_gap_ms >= SERIES_MS &&
+           now_ms - lease->last_gap_ms <= CALM_MS;
+}
+
 void lease_delay_note_gap(struct cluster *c)
 {
     struct lease *lease = c->lease;
     uint64_t now = cluster_now(c);
-    if (lease->last_gap_ms == 0 || now - lease->last_gap_ms > SERIES_MS) {
+    if (lease->last_gap_ms == 0 ||
+        (now - lease->last_gap_ms > SERIES_MS && !series_runs(lease, now))) {
         lease->first_gap_ms = now;
     }
     lease->last_gap_ms = now;
@@ -93,15 +101,13 @@ void lease_delay_note_gap(struct cluster *c)
 
 bool lease_delay_has_gaps(struct cluster *c, uint64_t host)
 {
-    const struct lease *lease = c->lease;
     if (host != lease_holder(c)) {
         return false;
     }
     if (host != c->o.self) {
         return json_bool(health_report(c, host)->json, gaps_key, false);
     }
-    return lease->last_gap_ms - lease->first_gap_ms >= SERIES_MS &&
-           cluster_now(c) - lease->last_gap_ms <= SERIES_MS;
+    return series_runs(c->lease, cluster_now(c));
 }
 
 void lease_delay_report(struct cluster *c, json_t *report)

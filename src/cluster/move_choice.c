@@ -22,6 +22,7 @@ enum {
     FROZEN_MS = 12000,        /* a log write that takes so long is more than a few slow syncs */
     KEYSTONE_WAIT_MS = 80000, /* from the last success; the fault may cost clients 90 s */
     DELAY_LASTS_MS = 8000,    /* longer than a burst of traffic fills a link's queue */
+    GAPS_LAST_MS = 15000,  /* longer than a holder reports gaps that a former leader has caused */
     DELAY_WAIT_MS = 40000, /* for a delay, which is found within 15 s and may cost clients 60 s */
     STUCK_MS = 60000,
     SLOWER_TIMES = 4,
@@ -80,7 +81,7 @@ static const struct rule {
                               .cause = MOVE_ISOLATED, .why = "cannot send image data to others"},
     [RULE_HOLDER_NO_KEYSTONE] = {DUTY_HOLD_ADDRESS, FLAW_NO_KEYSTONE, 0, 0, BY_TRIAL,
                                  .cause = MOVE_NO_KEYSTONE, .why = "cannot use Keystone"},
-    [RULE_HOLDER_DELAYED] = {DUTY_HOLD_ADDRESS, 0, LONG_WAIT_MS, DELAY_WAIT_MS, BY_TRIAL,
+    [RULE_HOLDER_DELAYED] = {DUTY_HOLD_ADDRESS, 0, GAPS_LAST_MS, DELAY_WAIT_MS, BY_TRIAL,
                              .cause = MOVE_DELAYED, .why = "answers too slowly"},
     [RULE_HOLDER_IN_MAINTENANCE] = {DUTY_HOLD_ADDRESS, FLAW_MAINTENANCE, 0, 0, BY_NOTHING,
                                     .cause = MOVE_MAINTENANCE, .why = "is in maintenance"},

@@ -480,10 +480,10 @@ static void only_a_series_of_gaps_counts_against_the_holder(void **state)
         renewal_takes(LEASE_ANSWER_MS);
     }
     check(lease_delay_has_gaps(&c, SELF));
-    for (unsigned i = 0; i < 12; i++) {
+    for (unsigned i = 0; i < 30; i++) {
         renewal_takes(LEASE_RENEW_MS);
+        check_int(lease_delay_has_gaps(&c, SELF), i * LEASE_RENEW_MS <= 10000);
     }
-    check(!lease_delay_has_gaps(&c, SELF));
     store_close(&s);
 }
 

@@ -121,6 +121,13 @@ static void note_outvoted(const struct sim_host *leader, uint64_t term)
 
 static bool may_be_damaged(struct sim_host *h)
 {
+    /* A leader's first appends arrive before it has committed anything, and so before on_leader. */
+    for (struct sim_host *one = h->w->hosts + 1; one <= h->w->hosts + h->w->host_count; one++) {
+        if (one != h && one->up && core_state(one->consensus->core) == CONSENSUS_LEADER &&
+            one->led_term == 0) {
+            note_outvoted(one, core_term(one->consensus->core));
+        }
+    }
     return h->rotten || world_excuse(h->w, EXCUSE_rollback_stop, h->went_back) ||
            world_excuse(h->w, EXCUSE_two_histories, seen_of(h)->outvoted);
 }

@@ -29,6 +29,8 @@ def leader_crashes(lab):
 
 def slow_network(lab):
     lab.relay(1, (0.15, 0.15))
+    time.sleep(20)
+    lab.heal()
 
 
 def links_blink(lab):
@@ -195,7 +197,7 @@ EVENTS = {  # the row in the manual, and for how many seconds it lasts
     links_blink_again: ("The links of one of two hosts flap three times in a row.", 14),
     blink_while_apart: ("Two hosts have lost each other, and the link with the virtual IP flaps.", 16),
     live_migration: ("A host stalls for three seconds, as in a live migration.", 3),
-    slow_network: ("Round trips between the hosts take 0.3 seconds.", 10),
+    slow_network: ("Round trips between the hosts take 0.3 seconds.", 20),
     backup_on_san: ("A backup freezes a host's disk for six seconds.", 6), paused_san: ("The disks of all hosts stall for 30 seconds.", 30),
     slow_san: ("The disks of all hosts are slow.", 30), hosts_switch_reboots: ("The switch between the hosts reboots for 40 seconds.", 40),
     holder_on_busy_san: ("Another program makes syncs take one to three seconds on the host with the virtual IP.", 48),

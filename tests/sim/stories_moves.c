@@ -4,6 +4,7 @@
 #include "delays.h"
 #include "fault.h"
 #include "meta/view.h"
+#include "outage.h"
 #include "story.h"
 #include "story_choice.h"
 #include "strikes.h"
@@ -96,6 +97,21 @@ static void returning_holder(struct world *w)
     story_expect(w, visit_await(w, download));
 }
 
+/* The holder is back from a stall, but slow disks hold up the election that would renew its lease.
+ * The other host hears it meanwhile, and must not borrow the address. */
+static void waking_holder(struct world *w)
+{
+    outage_await_whole(w);
+    story_order(&w->hosts[1], "leader.transfer", json_pack("{s:s}", "host", w->hosts[2].name));
+    world_for(w, fault_between(w, 3000, 3500));
+    fault_sync_takes(&w->hosts[1], 150);
+    fault_sync_takes(&w->hosts[2], 150);
+    flawed = &w->hosts[1];
+    host_pause(flawed, 3800);
+    story_expect(w, !world_wait(w, another_holds, LOOK_MS / 10, 5800));
+    story_expect(w, world_wait(w, anybody_holds, LOOK_MS, MOVE_MS));
+}
+
 static void removed(struct meta_submit *req, int status, json_t *result, const struct err *err)
 {
     (void)result;
@@ -174,6 +190,7 @@ const struct story *story_of_move(size_t at)
         MOVE(drained_holder, .hosts = 4, .virtual_ip = true),
         MOVE(isolated_holder, .hosts = 3, .virtual_ip = true),
         MOVE(returning_holder, .hosts = 2, .virtual_ip = true, .survivor = true, .upgraded = true),
+        MOVE(waking_holder, .hosts = 2, .virtual_ip = true, .survivor = true, .upgraded = true),
         MOVE(cut_off_leader, .hosts = 3),
         MOVE(removed_leader, .hosts = 4),
         MOVE(hung_leader, .hosts = 3),

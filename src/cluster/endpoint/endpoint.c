@@ -225,7 +225,10 @@ static void job_done(struct work *work)
         (e->h.taken >= TAKEN_REPORTED) != (taken >= TAKEN_REPORTED) || e->h.trouble != trouble;
     /* Otherwise the leader could move the role to a host whose loan is over. */
     bool gave_back = e->job == HOLDING_DROP && e->status == 0 && holding_is_borrower(&e->h);
-    if ((reported || gave_back) && e->changed != NULL && !e->closing) {
+    /* The hosts may have met while this one was asking its neighbours. */
+    bool borrows_next = e->job == HOLDING_PROBE && e->status == 0 && e->h.right == HOLDING_LOAN &&
+                        !holding_may_be_set(&e->h);
+    if ((reported || gave_back || borrows_next) && e->changed != NULL && !e->closing) {
         e->changed(e->changed_arg);
     }
     endpoint_step(e);

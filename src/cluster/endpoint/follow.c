@@ -14,6 +14,8 @@
 #include "cluster/report.h"
 #include "cluster/state.h"
 #include "tessera/base/assert.h"
+#include "tessera/consensus/contact.h"
+#include "tessera/consensus/pair.h"
 
 enum { AGAIN_MS = 10 };
 
@@ -46,6 +48,16 @@ static void read_image_hosts(struct cluster *c, struct holding_facts *f)
     f->all_reclaim = reclaiming == others;
 }
 
+/* A partner that is heard again after a stall needs an election to get its lease back, so it gets
+ * the longer wait. That wait must end, because a firewall may let messages pass only one way. */
+static uint64_t patience_ms(struct cluster *c)
+{
+    struct consensus_pair pair;
+    consensus_pair(c->o.consensus, &pair);
+    bool heard = pair.other != 0 && consensus_hears(c->o.consensus, pair.other, LEASE_VALID_MS);
+    return heard ? LEASE_PATIENCE_MS : lease_patience_ms(c);
+}
+
 static void tell_facts(struct cluster *c)
 {
     struct endpoint *e = c->o.endpoint;
@@ -56,7 +68,7 @@ static void tell_facts(struct cluster *c)
     struct holding_facts facts = {.named = lease_holder(c) == c->o.self,
                                   .stopping = c->stopping,
                                   .silent_ms = cluster_now(c) - state_contact_ms(c),
-                                  .patience_ms = lease_patience_ms(c),
+                                  .patience_ms = patience_ms(c),
                                   .survivor = survivor_serves(c),
                                   .kept_rights = pair_kept_rights(c),
                                   .has_transfers = endpoint_has_transfers(e, 0)};
@@ -97,11 +109,12 @@ static void on_record(struct meta_watch *watch, unsigned kinds)
 }
 
 /* The leader moves the role away from a host that cannot take the address. So it should not have to
- * wait for the next report. */
+ * wait for the next report. A loan that is about to begin needs the present facts. */
 static void on_change(void *arg)
 {
     struct cluster *c = arg;
     if (!c->closing) {
+        tell_facts(c);
         report_send(c);
     }
 }

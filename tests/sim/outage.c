@@ -268,8 +268,11 @@ void outage_await_whole(struct world *w)
     story_expect(w, world_wait(w, is_whole, LOOK_MS, STEP_MS));
 }
 
-static void upload_image(struct world *w, struct visit *v, char id[UUID_TEXT + 1])
+void outage_upload(struct world *w, struct visit *v, char id[UUID_TEXT + 1])
 {
+    while (v->state == VISIT_OPEN && v->content == 0) { /* a slow one has yet to choose its size */
+        world_step(w);
+    }
     story_expect(w, visit_await(w, v));
     (void)str_copy(id, UUID_TEXT + 1, v->image);
 }
@@ -323,8 +326,8 @@ static void tell(struct world *w)
     watch = (struct watch){.w = w, .s = s};
     outage_rows_are_complete(w);
     outage_await_whole(w);
-    upload_image(w, visit_start(w, NULL, VISIT_UPLOAD, NULL), watch.image);
-    upload_image(w, visit_start_slowly(w, VISIT_UPLOAD, NULL), large);
+    outage_upload(w, visit_start(w, NULL, VISIT_UPLOAD, NULL), watch.image);
+    outage_upload(w, visit_start_slowly(w, VISIT_UPLOAD, NULL), large);
     story_settle(w);
     if (o->prepare != NULL) {
         o->prepare(victim);

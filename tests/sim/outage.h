@@ -5,6 +5,7 @@
 #define TESSERA_TESTS_SIM_OUTAGE_H
 
 #include "story.h"
+#include "visits.h"
 
 /* Sets of layouts and of victims, as bits. */
 enum {
@@ -45,5 +46,7 @@ const struct story *outage_story(size_t at);
 struct story outage_in_layout(unsigned layout, const char *name, void (*teller)(struct world *w));
 const char *outage_layout_name(unsigned layout);
 void outage_await_whole(struct world *w); /* host 1 has the address, and two hosts are in step */
+/* Lets the upload @v finish, and returns its image. One that began slowly is large. */
+void outage_upload(struct world *w, struct visit *v, char id[UUID_TEXT + 1]);
 
 #endif

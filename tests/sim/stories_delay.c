@@ -96,14 +96,14 @@ static void tell(struct world *w)
     const struct delay *d = container_of(w->story, struct delay_story, story)->delay;
     struct sim_host *leader = &w->hosts[d->leader];
     outage_await_whole(w);
-    struct visit *upload = visit_start_slowly(w, VISIT_UPLOAD, NULL);
-    story_expect(w, visit_await(w, upload));
+    char large[UUID_TEXT + 1];
+    outage_upload(w, visit_start_slowly(w, VISIT_UPLOAD, NULL), large);
     story_settle(w);
     if (host_leader(w) != leader) {
         story_order(leader, "leader.transfer", json_pack("{s:s}", "host", leader->name));
     }
     struct visit *download =
-        d->outcome != MOVES ? visit_start_slowly(w, VISIT_DOWNLOAD, upload->image) : NULL;
+        d->outcome != MOVES ? visit_start_slowly(w, VISIT_DOWNLOAD, large) : NULL;
     world_for(w, 2000);
     if (d->how == STARVES) {
         delays_starve(&w->hosts[d->slow], d->ms);
@@ -113,7 +113,8 @@ static void tell(struct world *w)
         delays_grow(w, d->slow != 0 ? &w->hosts[d->slow] : NULL, d->ms);
     }
     check_outcome(w, d);
-    story_expect(w, download == NULL || visit_await(w, download));
+    story_expect(w,
+                 download == NULL || (download->state == VISIT_OPEN && visit_await(w, download)));
     if (d->ms <= 1000 && d->outcome != IS_TOLD) {
         story_expect(w, visit_await(w, visit_start(w, NULL, VISIT_UPLOAD, NULL)));
     }

@@ -1,6 +1,7 @@
 /* The planner's walk, over a real store; the hosts, the log and the clock are played here. */
 #include "../meta/fixture.h"
 #include "cluster/leading.h"
+#include "cluster/placement/client_load.h"
 #include "cluster/placement/planner.h"
 #include "cluster/placement/private.h"
 #include "cluster/placement/refusals.h"
@@ -59,6 +60,12 @@ bool refusals_duty(struct cluster *c)
 {
     (void)c;
     return false;
+}
+
+void client_load_report(struct cluster *c, json_t *report)
+{
+    (void)c;
+    (void)report;
 }
 
 void refusals_report(struct cluster *c, json_t *report)

@@ -243,13 +243,14 @@ static void find_change(struct sender *s, unsigned host, json_t *answer)
 }
 
 /* Whether a simpler body may fare better. An older host knows neither records nor, if it is very
- * old, parts. A proxy may demand a length. A refusal for another reason will just be repeated. */
-static bool refuses_form(const struct sender *s, int status)
+ * old, parts. A proxy may demand a length, and say so with any status. A refusal for another reason
+ * will just be repeated. */
+static bool refuses_form(const struct sender *s, const struct http_client_reply *reply)
 {
     if (s->as_records) {
-        return status == 400 || status == 411 || status == 415 || status == 501;
+        return reply->status == 400 || reply->status == 411 || !is_from_host(reply);
     }
-    return status == 400 && s->data.bytes < s->end - s->from;
+    return reply->status == 400 && s->data.bytes < s->end - s->from;
 }
 
 /* False: the form of the body was refused. */
@@ -270,7 +271,7 @@ static bool take_reply(struct sender *s, const struct http_client_reply *reply, 
         atomic_fetch_add(&r->passed, s->data.bytes > r->piece_bytes / 2 ? 1 : 0);
     } else if (retry_is_timeout(reply->status) || (reply->status == 502 && !is_from_host(reply))) {
         note_broken(s, host, reply->status, "a proxy has ended the request");
-    } else if (refuses_form(s, reply->status)) {
+    } else if (refuses_form(s, reply)) {
         understood = false;
     } else if (reply->status >= 500 || reply->status == 429 || reply->status == 404 ||
                is_full(reply)) {

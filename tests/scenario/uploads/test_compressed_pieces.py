@@ -122,7 +122,7 @@ def behind_a_proxy(cluster, results):
     path = pathlib.Path(cluster.dir, "disk")
     path.write_bytes(TEXT)
     for what, action, share in (("compressed", "allow", (0.25, 0.45)), ("plain if it demands a length", "return status 411", (1, 1.01)),
-                                ("plain if it does so by closing the connection", "reject", (1, 1.01))):
+                                ("plain if it does so with 403", "deny", (1, 1.01)), ("plain if it does so by closing the connection", "reject", (1, 1.01))):
         rule = f"    http-request {action} if METH_PUT !{{ req.hdr(content-length) -m found }}\n"
         folder = pathlib.Path(cluster.dir, lib.new_id())
         folder.mkdir()

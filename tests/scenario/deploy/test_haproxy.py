@@ -30,7 +30,7 @@ def no_host_passes_its_checks(cluster, results, proxy, name):
     try:
         lib.wait_for(lambda: "readers has no server available" in log.read_text()[known:], 30, 0.2)
     finally:
-        threading.Timer(5, os.kill, (pid, signal.SIGCONT)).start()
+        threading.Timer(10, os.kill, (pid, signal.SIGCONT)).start()
     with proxy.client(cluster, name) as client:
         results.equal("a request waits for a host that is only slow", client.call("GET", "/versions", token=False).status, 200)
     results.equal("and not for a dead one", set(re.findall(r"reachable/(\w+) is DOWN", log.read_text())), set(cluster.names()) - {name})

@@ -33,7 +33,7 @@ class Proxy:
             assert old in text, f"{EXAMPLE} has no {old}"
             text = text.replace(old, new)
         if patient:
-            text = text.replace("timeout connect 3s", "timeout connect 60s").replace("inter 1s", "inter 60s")
+            text = text.replace("timeout connect 8s", "timeout connect 60s").replace("inter 1s", "inter 60s")
         self.config = os.path.join(folder, "haproxy.cfg")
         with open(self.config, "w", encoding="utf-8") as f:
             f.write(text)

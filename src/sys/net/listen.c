@@ -107,15 +107,17 @@ void listener_handshake_done(struct conn *c, int status)
 
 /* In a crowd, or after a stall, a handshake has mostly waited for this host. So the client's time
  * counts from our last answer, and not at all while its message is unread. */
-static uint64_t handshake_time_left_ms(int fd)
+static uint64_t handshake_time_left_ms(const struct conn *c)
 {
+    int fd = c->poll->fd;
     struct tcp_info info = {0};
     socklen_t size = sizeof info;
     char unread;
     if (recv(fd, &unread, 1, MSG_PEEK | MSG_DONTWAIT) > 0) {
         return NET_HANDSHAKE_MS;
     }
-    bool answered = getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+    bool answered = !SSL_in_before(c->ssl) &&
+                    getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
                     info.tcpi_retransmits == 0 && info.tcpi_last_data_sent < NET_HANDSHAKE_MS;
     return answered ? NET_HANDSHAKE_MS - info.tcpi_last_data_sent : 0;
 }
@@ -123,7 +125,7 @@ static uint64_t handshake_time_left_ms(int fd)
 static void handshake_timer_cb(struct timer *timer)
 {
     struct conn *c = container_of(timer, struct conn, timer);
-    uint64_t left_ms = handshake_time_left_ms(c->poll->fd);
+    uint64_t left_ms = handshake_time_left_ms(c);
     if (left_ms > 0 && c->handshake_extensions++ < HANDSHAKE_EXTENSIONS_MAX) {
         timer_start(timer, left_ms);
     } else {

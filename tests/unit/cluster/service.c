@@ -1,5 +1,7 @@
 #include "service.h"
 
+#include "tessera/cluster/probes.h"
+
 /* --- time ----------------------------------------------------------------------------------- */
 
 void passes(uint64_t ms)
@@ -89,12 +91,13 @@ void image_on(unsigned n, unsigned mib, const char *replicas)
 
 /* --- life ----------------------------------------------------------------------------------- */
 
-static void played_probe(void *arg, struct cluster *c, uint64_t host, const char *url)
+static void played_probe(void *arg, struct cluster *c, uint64_t key, const char *url)
 {
+    uint64_t host = key & ~PROBE_KEY_PATIENT;
     (void)arg;
     (void)url;
     w.probes++;
-    cluster_probed(c, host, host >= 64 || (w.unreached >> host & 1) == 0);
+    cluster_probed(c, key, host >= 64 || (w.unreached >> host & 1) == 0);
 }
 
 static void played_address(void *arg, uint64_t raft_id, const char *address)

@@ -1,6 +1,7 @@
 """A user at a page of the web UI, who looks at it, too: pictures are left in build/ui."""
 import json
 import os
+import re
 import ssl
 import subprocess
 
@@ -84,7 +85,10 @@ class Person:
 
     def close(self):
         """Nothing went wrong unseen, and nobody else was asked for anything."""
-        self.check("no error in the console, no report of the policy", not self.page.complaints, repr(self.page.complaints[:5]))
+        # If its own host is slow, the page also asks another one. That copy of the read before a deletion may arrive after the deletion.
+        late_copy = rf"status of 404 \(Not Found\) (?!{re.escape(self.page.js('location.origin'))}/)\S+/v2/images/[0-9a-f-]+$"
+        complaints = [text for text in self.page.complaints if not re.search(late_copy, text)]
+        self.check("no error in the console, no report of the policy", not complaints, repr(complaints[:5]))
         urls = self.page.js("performance.getEntriesByType('resource').map(e => e.name)")
         own = tuple(h["api_url"] for h in self.cluster.hosts())
         self.check("no request to anywhere else", all(u.startswith((*own, "blob:")) for u in urls), repr(urls[-5:]))

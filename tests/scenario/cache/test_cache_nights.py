@@ -7,6 +7,7 @@ import lib
 from lib import MIB, lost_chunks, machines, nights
 from lib.compressible import first_host, new_cache, put
 
+ALONE = True  # the queue of checks must move within a few seconds
 CHECKS = 8  # that one project can have at once
 PATIENCE = 2  # seconds
 

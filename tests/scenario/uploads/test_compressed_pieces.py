@@ -12,6 +12,7 @@ import lib
 from lib import MIB, haproxy, machines, netlab, privileges, releases, upload_command
 from lib.compressible import CALM, first_host, metric, new_cache, put, remote
 
+ALONE = True  # a sender that gets no processor rightly sends plain pieces
 SETTINGS = {**CALM, "chunk_bytes": "4MiB"}
 SIZE = 34 * MIB + 99  # two pieces for the command, and three for a cache
 TEXT = random.Random(1).randbytes(SIZE).translate(b"acgt" * 64)  # it shrinks to a third

@@ -61,7 +61,7 @@ def test_economy(stage):
     before = len(fake.connections)
     for token in [stage.new() for _ in range(12)]:
         stage.status(token)
-    results.check("connections are kept", before <= 9 and len(fake.connections) == before,
+    results.check("connections are kept", before <= len(tokens) + 1 and len(fake.connections) == before,
                   f"{before}, then {len(fake.connections)}")
     results.check("the cached token is not asked about again", stage.status(tokens[0]) == 200
                   and fake.asked(tokens[0]) == 1)

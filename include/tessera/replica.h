@@ -91,7 +91,8 @@ struct replica_writer_options {
     /* the hosts that should hold the data, including this one if it should */
     const uint64_t *hosts;
     size_t host_count;
-    size_t seals_min; /* fail early when fewer hosts than this can still succeed */
+    size_t seals_min;  /* fail early when fewer hosts than this can still succeed */
+    bool without_runs; /* no chunk waits to be hashed together with the next ones */
     /* for the logs of these hosts; NULL: unknown. Not needed after the call. */
     const char *image, *request;
     void (*on_drain)(void *arg); /* after write returned false: continue */

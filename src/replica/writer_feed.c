@@ -79,7 +79,8 @@ static bool is_fast_image(const struct replica_writer *w)
 
 bool writer_feed_in_runs(const struct replica_writer *w)
 {
-    return digest_batch_is_on() && (is_fast_image(w) || w->chain_count == 0);
+    return digest_batch_is_on() && !w->options.without_runs &&
+           (is_fast_image(w) || w->chain_count == 0);
 }
 
 /* Whether work on one of the writer's chunks must end before it may take another buffer. */

@@ -522,8 +522,11 @@ void image_piece_start(struct image_ctx *ctx, const struct image_piece_options *
     *out = p;
     timer_init(&p->timer, ctx->loop, on_timer);
     int rv = admit(p);
+    /* A stream's link is idle until this piece is stored, and records suggest that it is slow. */
+    bool link_waits = p->upload.streamed && p->form == BODY_RECORDS;
     const struct pipeline_options o = {.data = PIPELINE_PIECE,
                                        .chunk_digests = p->upload.chunk_digests,
+                                       .without_runs = link_waits,
                                        .image_id = rv == 0 ? p->upload.image : "",
                                        .project = rv == 0 ? p->upload.project : NULL,
                                        .request = options->caller->request_id,

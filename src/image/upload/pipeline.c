@@ -541,6 +541,7 @@ static int writer_open(struct pipeline *p)
     struct replica_writer_options w = {.hosts = p->hosts.ids,
                                        .host_count = p->hosts.count,
                                        .seals_min = p->hosts.seals_min,
+                                       .without_runs = p->o.without_runs,
                                        .image = p->id,
                                        .request = p->request[0] != '\0' ? p->request : NULL,
                                        .on_drain = writer_drained,

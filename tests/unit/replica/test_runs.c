@@ -2,6 +2,7 @@
  * Chunks travel at a limited rate here, so without runs each would be hashed alone. */
 #include "cluster.h"
 
+#include "replica/writer.h"
 #include "tessera/sys/digest_work.h"
 
 enum { CHUNKS = 64, SIZE = CHUNKS * TEST_CHUNK };
@@ -167,6 +168,31 @@ static void a_piece_is_one_batch_on_each_host(void **state)
     check_int(batched(), 2 * 6 * TEST_CHUNK);
 }
 
+/* How many chunks of an unfinished piece are still in memory a moment after they have come. */
+static size_t chunks_held_back(unsigned image, bool without_runs)
+{
+    struct upload u;
+    uint8_t chunk[TEST_CHUNK];
+    upload_open(&u, &c, 1, image, image, DIGEST_BATCH * TEST_CHUNK, three, 2, 2);
+    u.w->options.without_runs = without_runs;
+    replica_writer_digest_by_chunks(u.w);
+    loop_random(&c.v.loop, chunk, sizeof(chunk));
+    check(replica_writer_write(u.w, chunk, sizeof(chunk)));
+    virtual_sleep(&c.v, DIGEST_RUN_GAP_MS / 2);
+    size_t held = bufpool_in_use(c.ctx[1].upload_buffers);
+    upload_abort(&u);
+    virtual_sleep(&c.v, 1000);
+    return held;
+}
+
+static void without_runs_a_chunk_is_stored_before_the_next_comes(void **state)
+{
+    (void)state;
+    need_batches();
+    check_int(chunks_held_back(1, false), 1);
+    check_int(chunks_held_back(2, true), 0);
+}
+
 static uint64_t upload_ms(unsigned image, uint64_t size)
 {
     uint64_t began_ms = now_ms();
@@ -303,6 +329,8 @@ static void a_damaged_chunk_in_a_run_is_found_and_replaced(void **state)
 TEST_MAIN(with(a_run_is_hashed_when_its_last_chunk_comes), with(a_full_run_waits_for_no_more),
           with(a_run_ends_without_a_chunk_that_does_not_come), with(without_batches_no_chunk_waits),
           with(all_hosts_of_an_upload_hash_in_batches), with(a_piece_is_one_batch_on_each_host),
+          with(all_hosts_of_an_upload_hash_in_batches),
+          with(without_runs_a_chunk_is_stored_before_the_next_comes),
           with(no_upload_waits_for_a_chunk_after_its_last),
           with(no_host_waits_for_a_chunk_that_it_has), with(an_upload_can_be_aborted_within_a_run),
           with(an_upload_over_a_thin_link_keeps_its_hosts_and_its_pace),

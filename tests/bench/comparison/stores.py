@@ -349,6 +349,14 @@ class MinIO(Peer):
         for host in range(3):  # an upload would leave out a host that is still starting
             once_started(curl, *self.trusting, f"{self.scheme}://{self.address(host)}/minio/health/cluster")
         once_started(curl, *self.trusting, *self.signed, "-X", "PUT", self.bucket)
+        once_started(self.write_to_all_drives)
+
+    def write_to_all_drives(self) -> str:
+        """A host can call the cluster healthy before it writes to the other hosts' drives."""
+        said = curl(*self.trusting, *self.signed, "-T", __file__, f"{self.bucket}/probe")
+        if not all(os.path.exists(f"{self.data_dir(host)}/images/probe") for host in range(3)):
+            raise Failure("an object has not reached all drives")
+        return said
 
     def empty_last_host(self) -> None:
         self.stop(2)

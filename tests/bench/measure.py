@@ -219,6 +219,12 @@ def commit():
     return name
 
 
+def version() -> str:
+    """What a published table calls the programs that were measured."""
+    said = subprocess.run([os.path.join(lib.BIN, "tesserad"), "--version"], stdout=subprocess.PIPE, text=True, check=True).stdout
+    return f"{said.split()[1]} at commit {commit()}"
+
+
 def end_left(left):
     """Hosts of ours that the end of the cluster left behind: they would be in the next run's figures."""
     for pid, folder in left.items():

@@ -106,4 +106,4 @@ class Senders:
             worse = max(values) if bound.side == "at most" else min(values)
             rows.append([what, *(f"{value:.2f}" for value in values), bound.cells(worse)[-1]])
         return "\n".join([f"The qcow2 has {self.size / measure.MIB:,.0f} MiB, and the figures are medians of {rounds} round{'s' * (rounds > 1)}.",
-                          f"Three hosts and the sender share {measure.machine()}.", "", *("| " + " | ".join(row) + " |" for row in rows), ""])
+                          f"Three hosts and the sender run Tessera {measure.version()}, and share {measure.machine()}.", "", *("| " + " | ".join(row) + " |" for row in rows), ""])

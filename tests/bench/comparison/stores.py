@@ -84,7 +84,7 @@ class Tessera(Store):
         self.newest = "host3"
 
     def version(self) -> str:
-        return f"at commit {measure.commit()}"
+        return measure.version()
 
     def pids(self) -> list[int]:
         return [host["pid"] for host in self.cluster.hosts()]

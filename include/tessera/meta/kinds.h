@@ -83,7 +83,7 @@
     X(BACKUP, "backup", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, TOLD(tell_backup), \
       FIELDS("at secrets", "", "")) \
     X(RUN, "run", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, SILENT, \
-      FIELDS("kind every_ms since ended_at good_at counted_at facts", "subject error unprotected", "")) \
+      FIELDS("kind every_ms since ended_at good_at counted_at facts", "subject error failures unprotected", "")) \
     X(REGISTRATION, "registration", DIRECTORY, NEVER, DIR_ALONE, MATTERS, SILENT, \
       FIELDS("at", "urls others", "")) \
     X(CEPH, "ceph", TASKS, BY_ITS_MODULE, DIR_ALONE, MATTERS, SILENT, \

@@ -226,7 +226,11 @@ static void note_failures(json_t *entry, const json_t *report, int64_t now_us)
                             json_pack("{s:s,s:I,s:I}", "error", error, "every_ms",
                                       (json_int_t)every_ms, "heard_at", (json_int_t)now_us));
     }
+    bool none = json_object_size(failures) == 0;
     json_object_set_new(entry, "failures", failures);
+    if (none) { /* a host of version 0.9 would warn of an unknown field in each backup */
+        json_object_del(entry, "failures");
+    }
 }
 
 /* After a good run. The cause goes into `error`, so that hosts of all versions warn of it. */

@@ -4,10 +4,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "meta/snapshot/plain.h"
 #include "tessera/cluster/runs.h"
 
 enum { HOUR_MS = 3600 * 1000 };
 static const int64_t hour_us = INT64_C(1000) * HOUR_MS, start_us = INT64_C(1800000000000000);
+
+static void check_backups_keep(const json_t *entry)
+{
+    char unknown[PLAIN_UNKNOWN_TEXT] = "";
+    json_auto_t *copy = json_deep_copy(entry);
+    check_ok(plain_entry("run", copy, unknown));
+    check_str(unknown, "");
+    check(json_equal(copy, entry));
+}
 
 static void apply(json_t *entries, const json_t *command)
 {
@@ -23,6 +33,7 @@ static void apply(json_t *entries, const json_t *command)
         }
     }
     if (json_obj(command, "value") != NULL) {
+        check_backups_keep(json_obj(command, "value"));
         check_ok(json_array_append(entries, json_obj(command, "value")));
     }
 }
@@ -138,6 +149,7 @@ static void remembered_failures_are_limited(void **state)
     }
     check_int(json_object_size(json_obj(json_array_get(entries, 0), "failures")), 16);
     report_from(entries, "other", "good", HOUR_MS, start_us + 41 * hour_us);
+    check(json_obj(json_array_get(entries, 0), "failures") == NULL);
     check_warning(entries, start_us + 41 * hour_us, "");
 }
 

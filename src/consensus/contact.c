@@ -86,6 +86,19 @@ uint64_t consensus_unanswered_ms(struct consensus *c, uint64_t host)
     return 0;
 }
 
+bool consensus_majority_answers(struct consensus *c)
+{
+    const struct conf *conf = core_conf(c->core);
+    unsigned answering = 0;
+    for (unsigned i = 0; i < conf->count; i++) {
+        uint64_t id = conf->members[i].id;
+        bool answers = id == c->options.self || (unanswered_ms(c, id) < c->options.election_ms &&
+                                                 !consensus_has_ended(c, raft_id_host(id)));
+        answering += conf->members[i].role == CONSENSUS_VOTER && answers;
+    }
+    return answering > conf_voters(conf) / 2;
+}
+
 /* libraft goes by the logs alone, and in an idle cluster that of a silent voter is complete too. */
 uint64_t contact_successor(struct consensus *c)
 {

@@ -10,6 +10,7 @@
 #include "tessera/cluster/override.h"
 #include "tessera/cluster/returning.h"
 #include "tessera/cluster/superseded.h"
+#include "tessera/consensus/contact.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/meta.h"
@@ -151,9 +152,10 @@ void side_describe(struct local_host *h, const struct branch *theirs,
     b->host = h->files.me.host_id;
     bool readable = override_read_choice(h->cluster, &own->choice) == 0;
     /* The reader may have been its leader until a moment ago. */
-    b->works =
-        readable && st->ready && !is_leaderless(h, st) &&
-        (st->leader == st->self || (theirs != NULL && raft_id_host(st->leader) != theirs->host));
+    bool has_quorum = st->leader == st->self
+                          ? consensus_majority_answers(h->consensus)
+                          : theirs != NULL && raft_id_host(st->leader) != theirs->host;
+    b->works = readable && st->ready && !is_leaderless(h, st) && has_quorum;
     b->alone = (count_voters(st, &other) == 1 && other == 0) ||
                (st->member_count <= 2 && is_leaderless(h, st));
     struct rollback_place last = search_log(h);

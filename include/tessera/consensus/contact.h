@@ -14,6 +14,10 @@ bool consensus_has_ended(struct consensus *c, uint64_t host);
  * pass in both directions. UINT64_MAX: it never has. 0 also if no answer is expected, because this
  * host does not lead, or @host is this one or no member. */
 uint64_t consensus_unanswered_ms(struct consensus *c, uint64_t host);
+/* On the leader: whether a majority of the voters has answered within the election timeout, and is
+ * not known to have ended since. A leader that has lost it steps down only after up to two such
+ * timeouts, or even later if it was paused. */
+bool consensus_majority_answers(struct consensus *c);
 /* Whether this host leaves messages unanswered because it must first write to its disk: a new term,
  * the end of a survivor's record, or the state that it has received. */
 bool consensus_is_held_up(struct consensus *c);

@@ -1,5 +1,6 @@
 /* Requests wait for hosts that are slow or stalled, but not for those that are dead or broken. */
 #include "cluster.h"
+#include "tessera/consensus/contact.h"
 
 enum { LONG_MS = 60000, READ_MS = 1000 };
 
@@ -92,6 +93,36 @@ static void a_partner_counts_as_dead_until_it_is_heard_again(void **state)
     cluster_free(w);
 }
 
+static void a_leader_counts_only_the_voters_that_answer(void **state)
+{
+    (void)state;
+    for (unsigned hosts = 2; hosts <= 5; hosts++) {
+        struct cluster *w = formed(hosts);
+        unsigned leader = cluster_leader(w)->n, alive = hosts;
+        for (unsigned n = 1; n <= hosts; n++) {
+            if (n != leader) {
+                host_crash(w, n, SIM_FS_KILL);
+                consensus_peer_ended(w->hosts[leader].c, w->hosts[n].id);
+                alive--;
+            }
+            assert_int_equal(consensus_majority_answers(w->hosts[leader].c), alive > hosts / 2);
+        }
+        cluster_free(w);
+    }
+}
+
+static void answers_from_before_a_pause_prove_no_majority(void **state)
+{
+    (void)state;
+    struct cluster *w = formed(3);
+    unsigned leader = cluster_leader(w)->n;
+    check(consensus_majority_answers(w->hosts[leader].c));
+    stall(w, leader, 3000);
+    sim_run_for(w->sim, 2999);
+    check(!consensus_majority_answers(w->hosts[leader].c));
+    cluster_free(w);
+}
+
 static void a_pause_of_the_host_itself_is_no_silence(void **state)
 {
     (void)state;
@@ -162,6 +193,8 @@ int main(void)
         cmocka_unit_test(changes_wait_for_a_stalled_partner),
         cmocka_unit_test(a_partner_that_stays_silent_is_given_up),
         cmocka_unit_test(a_partner_counts_as_dead_until_it_is_heard_again),
+        cmocka_unit_test(a_leader_counts_only_the_voters_that_answer),
+        cmocka_unit_test(answers_from_before_a_pause_prove_no_majority),
         cmocka_unit_test(a_pause_of_the_host_itself_is_no_silence),
         cmocka_unit_test(reads_wait_for_a_slow_disk_but_not_for_one_that_hangs),
         cmocka_unit_test(reads_wait_for_a_late_leader_but_only_once_for_a_deaf_one),

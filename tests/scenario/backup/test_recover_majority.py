@@ -13,6 +13,8 @@ from lib import machines, remedy
 from lib.releases import release
 from lib.snapshots import clone_of
 
+SLOW_ELECTIONS = {"election_ms": "3s", "suspect_ms": "8s", "down_ms": "12s"}
+
 
 def rejoined(*hosts):
     return lib.wait_until(lambda: all(host.generation().get("id") for host in hosts), 60, 0.3) and machines.await_voters(*hosts)
@@ -69,7 +71,7 @@ def changed_meanwhile(site, results):
 
 def pending_change(site, results):
     """The leader has stored a change that its follower has never got."""
-    others, last, _, _ = recovered_and_cut_off(site, election_ms="3s", suspect_ms="8s", down_ms="12s")
+    others, last, _, _ = recovered_and_cut_off(site, **SLOW_ELECTIONS)
     start_together(*others)
     follower, leader = sorted(others, key=lambda host: host.name == host.status()["leader"])
     lib.pause(follower.process.pid)
@@ -183,6 +185,29 @@ def three_of_five_meet_another_host(site, results):
     results.check("all five are one cluster when it is back", rejoined(early, *others, last.start()))
 
 
+def swap_paused(to_pause, to_resume):
+    for host in to_pause:
+        lib.pause(host.process.pid)
+    for host in to_resume:
+        host.process.send_signal(signal.SIGCONT)
+
+
+def leader_has_just_lost_its_quorum(site, results):
+    """With this timeout, one of the two recovered hosts still leads when the others meet it."""
+    (early, *others), last, _, _ = recovered_and_cut_off(site, 5, **SLOW_ELECTIONS)
+    last.process.send_signal(signal.SIGCONT)
+    results.check("one host rejoins alone", rejoined(early.start(), last))
+    swap_paused((early, last), ())
+    start_together(*others)
+    swap_paused(others, (early, last))
+    early.create("both-answer")
+    follower, leader = sorted((early, last), key=lambda host: host.name == host.status()["leader"])
+    follower.kill()
+    swap_paused((), others)
+    results.check("the others keep their quorum", stay(*others, because="has a quorum again"), str(others[0].warnings()))
+    results.check("all five are one cluster when its partner is back", rejoined(leader, *others, follower.start()))
+
+
 def older_host_was_recovered(site, results):
     return_together(site, results, programs=release("0.8.0"))
 
@@ -198,7 +223,8 @@ def older_host_returns(site, results):
 
 SHORT = (return_together, changed_meanwhile, drill_on_a_clone)
 LONG = (pending_change, only_cut_off, drill_beside_two_hosts, clone_calls_late, clone_calls_one_of_two_late, recovered_with_a_late_clock,
-        four_of_five_return, host_and_witness_return, three_of_five_meet_another_host, older_host_was_recovered, older_host_returns)
+        four_of_five_return, host_and_witness_return, three_of_five_meet_another_host, leader_has_just_lost_its_quorum,
+        older_host_was_recovered, older_host_returns)
 
 if __name__ == "__main__":
     named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]

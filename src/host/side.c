@@ -139,6 +139,22 @@ static void read_store(struct local_host *h, uint64_t leader, struct generation_
     }
 }
 
+/* Hosts of the other side give up their own quorum for this one. A role is no proof of it, because
+ * a host keeps its role for a while after its last partner has died. */
+static bool has_quorum(struct local_host *h, const struct consensus_status *st,
+                       const struct branch *theirs)
+{
+    if (!st->ready || is_leaderless(h, st)) {
+        return false;
+    }
+    if (st->leader == st->self) {
+        return consensus_majority_answers(h->consensus);
+    }
+    /* The reader may have been its leader until a moment ago. */
+    uint64_t leader = raft_id_host(st->leader);
+    return theirs != NULL && leader != theirs->host && !consensus_has_ended(h->consensus, leader);
+}
+
 void side_describe(struct local_host *h, const struct branch *theirs,
                    struct generation_statement *own)
 {
@@ -151,11 +167,7 @@ void side_describe(struct local_host *h, const struct branch *theirs,
     uint64_t other = 0;
     b->host = h->files.me.host_id;
     bool readable = override_read_choice(h->cluster, &own->choice) == 0;
-    /* The reader may have been its leader until a moment ago. */
-    bool has_quorum = st->leader == st->self
-                          ? consensus_majority_answers(h->consensus)
-                          : theirs != NULL && raft_id_host(st->leader) != theirs->host;
-    b->works = readable && st->ready && !is_leaderless(h, st) && has_quorum;
+    b->works = readable && has_quorum(h, st, theirs);
     b->alone = (count_voters(st, &other) == 1 && other == 0) ||
                (st->member_count <= 2 && is_leaderless(h, st));
     struct rollback_place last = search_log(h);

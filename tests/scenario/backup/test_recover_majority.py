@@ -192,8 +192,8 @@ def swap_paused(to_pause, to_resume):
         host.process.send_signal(signal.SIGCONT)
 
 
-def leader_has_just_lost_its_quorum(site, results):
-    """With this timeout, one of the two recovered hosts still leads when the others meet it."""
+def partner_has_just_died(site, results, survivor_leads):
+    """The recovered side has two hosts. With this timeout, the survivor still has its role when the others meet it."""
     (early, *others), last, _, _ = recovered_and_cut_off(site, 5, **SLOW_ELECTIONS)
     last.process.send_signal(signal.SIGCONT)
     results.check("one host rejoins alone", rejoined(early.start(), last))
@@ -202,10 +202,19 @@ def leader_has_just_lost_its_quorum(site, results):
     swap_paused(others, (early, last))
     early.create("both-answer")
     follower, leader = sorted((early, last), key=lambda host: host.name == host.status()["leader"])
-    follower.kill()
+    survivor, partner = (leader, follower) if survivor_leads else (follower, leader)
+    partner.kill()
     swap_paused((), others)
     results.check("the others keep their quorum", stay(*others, because="has a quorum again"), str(others[0].warnings()))
-    results.check("all five are one cluster when its partner is back", rejoined(leader, *others, follower.start()))
+    results.check("all five are one cluster when the partner is back", rejoined(survivor, *others, partner.start()))
+
+
+def leader_has_just_lost_its_quorum(site, results):
+    partner_has_just_died(site, results, survivor_leads=True)
+
+
+def follower_has_just_lost_its_leader(site, results):
+    partner_has_just_died(site, results, survivor_leads=False)
 
 
 def older_host_was_recovered(site, results):
@@ -224,7 +233,7 @@ def older_host_returns(site, results):
 SHORT = (return_together, changed_meanwhile, drill_on_a_clone)
 LONG = (pending_change, only_cut_off, drill_beside_two_hosts, clone_calls_late, clone_calls_one_of_two_late, recovered_with_a_late_clock,
         four_of_five_return, host_and_witness_return, three_of_five_meet_another_host, leader_has_just_lost_its_quorum,
-        older_host_was_recovered, older_host_returns)
+        follower_has_just_lost_its_leader, older_host_was_recovered, older_host_returns)
 
 if __name__ == "__main__":
     named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]

@@ -192,8 +192,8 @@ class SparsePieces:
                 client.delete(image["id"])
 
 
-# put_speed and peak_mib are targets that hold whatever the crowd leaves free. downloads: how many of them it has.
-Row = collections.namedtuple("Row", "name begin on_cache downloads put_speed peak_mib repeat", defaults=(False, 0, 0, math.inf, math.inf))
+# put_speed and budget_mib are targets that hold whatever the crowd leaves free. downloads: how many of them it has.
+Row = collections.namedtuple("Row", "name begin on_cache downloads put_speed budget_mib repeat", defaults=(False, 0, 0, math.inf, math.inf))
 
 
 def reading(name, count, rate, headers=None, put_speed=0):
@@ -201,7 +201,7 @@ def reading(name, count, rate, headers=None, put_speed=0):
 
 
 def unpacking(name, *makers):
-    return Row(f"12 imports that unpack, {name}", lambda place: Unpacking(place, *(make(64 * GIB) for make in makers)), put_speed=0.5, peak_mib=512, repeat=6)
+    return Row(f"12 imports that unpack, {name}", lambda place: Unpacking(place, *(make(64 * GIB) for make in makers)), put_speed=0.5, budget_mib=384, repeat=6)
 
 
 SMALL_WINDOW = functools.partial(costly.zeros, window_log=21)

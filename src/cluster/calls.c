@@ -228,7 +228,7 @@ static void retry_on_leader(struct timer *timer)
     if (w->op->c->leader) {
         run_on_leader(w->op, w->method, w->since_ms);
     } else {
-        op_fail(w->op, TSR_ENOTLEADER, "leadership changed meanwhile");
+        refusal_lead_lost(w->op);
     }
     free(w);
 }

@@ -18,6 +18,7 @@
 #include "cluster/members/pair.h"
 #include "cluster/moves.h"
 #include "cluster/probes/mute_partner.h"
+#include "cluster/refusal.h"
 #include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -53,7 +54,7 @@ static void move_grant(struct move *m)
     bool same = c->leader && c->leader_term == m->term;
     free(m);
     if (!same) { /* the present leader has its own view of the lease */
-        op_fail(op, TSR_ENOTLEADER, "leadership changed meanwhile");
+        refusal_lead_lost(op);
         cluster_unpend(c);
         return;
     }

@@ -19,6 +19,7 @@
 #include "cluster/internal.h"
 #include "cluster/lease.h"
 #include "cluster/only_copies.h"
+#include "cluster/refusal.h"
 #include "cluster/report.h"
 #include "cluster/send.h"
 #include "tessera/base/log.h"
@@ -254,7 +255,7 @@ static void holder_answered(struct cluster *c, void *arg, int status, json_t *re
     } else if (json_int(result, "transfers", 0) > 0) {
         op_done(op, 0, json_incref(result), NULL);
     } else if (!c->leader) {
-        op_fail(op, TSR_ENOTLEADER, "leadership changed meanwhile");
+        refusal_lead_lost(op);
     } else {
         lease_op_move(op);
     }

@@ -23,6 +23,7 @@
 #include "cluster/placement/guard.h"
 #include "cluster/placement/last_replica.h"
 #include "cluster/placement/planner.h"
+#include "cluster/refusal.h"
 #include "cluster/send.h"
 #include "cluster/probes/belonging.h"
 #include "cluster/fitness/live_tolerance.h"
@@ -540,7 +541,7 @@ static void on_doubt_timer(struct timer *t)
     uint64_t host = d->host;
     free(d);
     if (!c->leader) {
-        op_fail(op, TSR_ENOTLEADER, "leadership changed meanwhile");
+        refusal_lead_lost(op);
     } else if (heard) {
         refuse_running(op, host);
     } else {

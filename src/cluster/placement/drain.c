@@ -153,7 +153,7 @@ static void question_start(struct cluster_op *op, const struct subject *s,
 static bool question_failed(struct question *q, int status)
 {
     if (status != 0) {
-        op_fail(q->op, status, "%s", ask_trouble(&q->ask, status));
+        ask_fail(q->op, &q->ask, status);
         free(q);
     }
     return status != 0;

@@ -82,11 +82,11 @@ static void answer(struct waiter *w, int status)
         (void)reason_set(&err, status, REASON_CHECKING,
                          "the other hosts are still checking their replicas (%s so far): ask again",
                          str_count(images, (int64_t)result->images, "image"));
+    } else if (w->guard == NULL) {
+        (void)reason_set(&err, status, REASON_NO_LEADER, "leadership changed meanwhile");
     } else if (status != 0) {
         (void)err_set(&err, status, "%s",
-                      status == TSR_ETIMEOUT ? planner_unheard
-                      : w->guard == NULL     ? "leadership changed meanwhile"
-                                             : "the images could not be read");
+                      status == TSR_ETIMEOUT ? planner_unheard : "the images could not be read");
     }
     list_remove(&w->link);
     timer_stop(&w->timer);

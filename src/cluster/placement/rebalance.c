@@ -56,7 +56,7 @@ static void planned(struct ask *ask, int status)
     if (status == 0) {
         p->then(p->op, ask);
     } else {
-        op_fail(p->op, status, "%s", ask_trouble(ask, status));
+        ask_fail(p->op, ask, status);
     }
     free(p);
 }

@@ -17,6 +17,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/placement/planner.h"
 #include "cluster/placement/private.h"
+#include "cluster/refusal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -355,11 +356,15 @@ void ask_start(struct ask *ask)
     list_push(&c->placement->surveys->questions, &ask->link);
 }
 
-const char *ask_trouble(const struct ask *ask, int status)
+void ask_fail(struct cluster_op *op, const struct ask *ask, int status)
 {
-    if (status == TSR_ETIMEOUT && !ask->begun) {
-        return planner_unheard;
+    if (status == TSR_ENOTLEADER) {
+        refusal_lead_lost(op);
+    } else if (status == TSR_ETIMEOUT) {
+        op_fail(op, status, "%s",
+                ask->begun ? "there are too many images to look at in time: try again"
+                           : planner_unheard);
+    } else {
+        op_fail(op, status, "the images could not be read");
     }
-    return status == TSR_ETIMEOUT ? "there are too many images to look at in time: try again"
-                                  : "the images could not be read";
 }

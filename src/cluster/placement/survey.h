@@ -59,7 +59,7 @@ struct ask {
 
 struct surveys *surveys_new(struct cluster *c); /* release it with free() */
 void ask_start(struct ask *ask);
-/* Why there is no answer, for the user, after @done got the @status. */
-const char *ask_trouble(const struct ask *ask, int status);
+/* Tells the caller of @op why there is no answer, after @done got the @status. */
+void ask_fail(struct cluster_op *op, const struct ask *ask, int status);
 
 #endif

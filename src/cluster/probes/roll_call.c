@@ -4,6 +4,7 @@
 
 #include "cluster/health.h"
 #include "cluster/host_notes.h"
+#include "cluster/refusal.h"
 #include "cluster/send.h"
 #include "cluster/probes/hearing.h"
 #include "cluster/probes/private.h"
@@ -51,7 +52,7 @@ static void settle(struct host_roll_call *call)
     if (call->op->c->leader && !call->op->c->closing) {
         call->then(call->op);
     } else {
-        op_fail(call->op, TSR_ENOTLEADER, "leadership changed meanwhile");
+        refusal_lead_lost(call->op);
     }
     free(call);
 }

@@ -128,13 +128,7 @@ class Trials:
         return self.watch.holder()
 
     def move(self, name):
-        try:
-            self.lab.must(self.lab.names()[0], "admin-endpoint", "move", name)
-        except lib.ClusterFailure as failure:  # hosts that get no processor elect another leader; the trial is then late
-            if "leadership changed meanwhile" not in str(failure):
-                raise
-            if self.ready() != name:
-                self.lab.must(self.lab.names()[0], "admin-endpoint", "move", name)
+        self.lab.must(self.lab.names()[0], "admin-endpoint", "move", name)
         lib.wait_at_most(lambda: self.watch.now == (name,), 5, 0.01)
 
     def apart(self):

@@ -1,6 +1,7 @@
 #include "service.h"
 
 #include "tessera/cluster/probes.h"
+#include "tessera/model/reason.h"
 
 /* --- time ----------------------------------------------------------------------------------- */
 
@@ -28,6 +29,9 @@ void asked_cb(struct cluster_call *call, int status, json_t *result, const struc
     a->status = status;
     a->result = json_incref(result);
     snprintf(a->why, sizeof(a->why), "%s", err->msg);
+    if (status == TSR_ENOTLEADER) { /* only then does the command repeat its request */
+        check_int(reason_of(status, err), REASON_NO_LEADER);
+    }
 }
 
 struct asked last;

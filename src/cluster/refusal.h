@@ -14,8 +14,8 @@ static inline void refusal_answer(struct cluster_op *op, int status, enum reason
     op_done(op, status, NULL, &err);
 }
 
-/* The call has waited on a leader that leads no more. It must have changed nothing, because the
- * command repeats it. */
+/* This host lost the leadership while the call was waiting. The call must not have changed
+ * anything yet, because `tessera` sends it again. */
 static inline void refusal_lead_lost(struct cluster_op *op)
 {
     refusal_answer(op, TSR_ENOTLEADER, REASON_NO_LEADER, "leadership changed meanwhile");

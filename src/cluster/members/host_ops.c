@@ -26,6 +26,7 @@
 #include "cluster/refusal.h"
 #include "cluster/send.h"
 #include "cluster/probes/belonging.h"
+#include "cluster/probes/roll_call.h"
 #include "cluster/fitness/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -520,7 +521,7 @@ static void refuse_running(struct cluster_op *op, uint64_t host)
 
 /* An operator often stops a host and removes it right away. Its last report is then still fresh. So
  * the removal waits: if another report comes the host is up, and if the last one grows old it is
- * not. */
+ * not. Only time in which this leader ran counts for that. */
 struct doubt {
     struct cluster_op *op;
     uint64_t host, report_ms;
@@ -534,7 +535,7 @@ static void on_doubt_timer(struct timer *t)
     struct cluster *c = op->c;
     const struct host_seen *seen = health_seen(c, d->host);
     bool heard = seen != NULL && seen->report_ms != d->report_ms;
-    if (c->leader && !heard && health_fresh(c, d->host)) {
+    if (c->leader && !heard && (health_fresh(c, d->host) || health_awaited(c, d->host))) {
         timer_start(&d->timer, DOUBT_MS);
         return;
     }
@@ -545,7 +546,7 @@ static void on_doubt_timer(struct timer *t)
     } else if (heard) {
         refuse_running(op, host);
     } else {
-        host_op_remove(op);
+        roll_call_hosts(op, host_op_remove); /* the first one is seconds old */
     }
     cluster_unpend(c);
 }
@@ -597,12 +598,13 @@ void host_op_remove(struct cluster_op *op)
     }
     uint64_t id = host->id;
     int majority = majority_without(c, id, LOSS_REMOVE);
+    bool may_be_up = health_fresh(c, id) || (host->state == HOST_UP && health_awaited(c, id));
     if (!force && belonging_runs_separately(c, name)) {
         op_fail(op, TSR_ECONFLICT,
                 "host %s runs as part of a separate cluster, and may have images that this one "
                 "lacks: follow the advice for GENERATION_SPLIT, or use --force",
                 name);
-    } else if (!force && id != c->o.self && health_fresh(c, id)) {
+    } else if (!force && id != c->o.self && may_be_up) {
         doubt(op, id);
     } else if (!force && id == c->o.self) {
         refuse_running(op, id);

@@ -1,6 +1,10 @@
 /* A busy host makes clients wait, and never fails them. Clients come to all image hosts, as through
  * a load balancer, and never repeat a request. Each download asks for the image whose upload was
- * acknowledged last, so an outdated answer is a failure too. */
+ * acknowledged last, so an outdated answer is a failure too.
+ *
+ * docs/guarantees.md promises that for one trouble at a time. If a stall meets a slow disk, the
+ * next election takes several slow syncs, and the hosts answer as they do without a quorum. Each
+ * request must then still end, and all must be served again afterwards. */
 #include "stories_busy.h"
 
 #include "fault.h"
@@ -21,6 +25,7 @@ struct clients {
     struct visit *open[VISITS_MAX];
     size_t count;
     const char *newest;
+    bool may_fail;
 };
 
 static struct visit *arrive(struct clients *c, struct sim_host *h, enum visit_kind kind)
@@ -37,13 +42,15 @@ static void look(struct clients *c)
     for (size_t i = c->count; i-- > 0;) {
         struct visit *v = c->open[i];
         uint64_t waited_ms = world_ms(c->w) - v->began_ms;
-        if (v->state == VISIT_FAILED || waited_ms > PATIENCE_MS) {
+        if ((v->state == VISIT_FAILED && !c->may_fail) || waited_ms > PATIENCE_MS) {
             world_fail(c->w, "slow work fails: the %s at host %u ends after %llu ms: %s",
                        names[v->kind], v->h->n, (unsigned long long)waited_ms, v->why);
         }
         v->moved_ms = world_ms(c->w); /* these clients wait longer than other visitors */
-        if (v->state == VISIT_SERVED) {
-            c->newest = v->kind == VISIT_UPLOAD ? v->image : c->newest;
+        if (v->state == VISIT_SERVED && v->kind == VISIT_UPLOAD) {
+            c->newest = v->image;
+        }
+        if (v->state != VISIT_OPEN) {
             c->open[i] = c->open[--c->count];
         }
     }
@@ -89,15 +96,28 @@ void story_busy(struct world *w)
     for (unsigned n = 1; n <= 2; n++) {
         arrive(&c, &w->hosts[n], VISIT_UPLOAD)->slow = true;
     }
+    bool slow_disk = false;
     for (unsigned round = 0; round < 2; round++) {
         serve_for(&c, 3000);
         struct sim_host *h = host_any(w);
         if (world_below(w, 2) == 0) {
-            host_pause(h, fault_between(w, 6000, STALL_MAX_MS));
+            uint64_t ms = fault_between(w, 6000, STALL_MAX_MS);
+            world_note(w, "host %u stalls for %llu ms", h->n, (unsigned long long)ms);
+            host_pause(h, ms);
+            c.may_fail = slow_disk;
         } else {
-            fault_sync_takes(h, fault_between(w, 1000, SYNC_MAX_MS));
+            uint64_t ms = fault_between(w, 1000, SYNC_MAX_MS);
+            world_note(w, "a sync of host %u takes %llu ms", h->n, (unsigned long long)ms);
+            fault_sync_takes(h, ms);
+            slow_disk = true;
         }
         serve_for(&c, 15000);
+    }
+    if (c.may_fail) {
+        serve_for(&c, 5000);
+        finish(&c);
+        c.may_fail = false;
+        serve_for(&c, 5000);
     }
     finish(&c);
 }

@@ -250,9 +250,9 @@ bool data_path_fails(struct cluster *c, uint64_t to)
     return path != NULL && (path->failing || path->loss.lost != 0);
 }
 
-static bool reports_path(struct cluster *c, uint64_t from, const char *key, uint64_t to)
+static bool reports_path(const struct host_report *report, const char *key, uint64_t to)
 {
-    const json_t *list = json_arr(health_report(c, from)->json, key);
+    const json_t *list = json_arr(report->json, key);
     for (size_t i = 0; i < json_array_size(list); i++) {
         if ((uint64_t)json_integer_value(json_array_get(list, i)) == to) {
             return true;
@@ -263,12 +263,12 @@ static bool reports_path(struct cluster *c, uint64_t from, const char *key, uint
 
 bool data_path_is_closed(struct cluster *c, uint64_t from, uint64_t to)
 {
-    return reports_path(c, from, "closed_paths", to);
+    return reports_path(health_report(c, from), "closed_paths", to);
 }
 
 bool data_path_has_reopened(struct cluster *c, uint64_t from, uint64_t to)
 {
-    return reports_path(c, from, "reopened_paths", to);
+    return reports_path(health_report(c, from), "reopened_paths", to);
 }
 
 void data_path_report(struct cluster *c, json_t *report)
@@ -318,10 +318,20 @@ static bool fails_from(struct cluster *c, const struct host *from, uint64_t to,
     return false;
 }
 
-bool data_path_works(struct cluster *c, const struct host *from, uint64_t to)
+static bool passes_all_probes(struct cluster *c, const struct host *from, uint64_t to)
 {
     struct packet_loss loss;
     return !fails_from(c, from, to, &loss) && !reach_missed_by(c, from, to, REACH_DATA);
+}
+
+bool data_path_works(struct cluster *c, const struct host *from, uint64_t to)
+{
+    const struct data_path *own = from->id == c->o.self ? path_to(c, to) : NULL;
+    bool open = own != NULL ? own->answered && !own->closed
+                            : from->report.able[ABILITY_SKIPS] &&
+                                  !reports_path(&from->report, "closed_paths", to);
+    struct packet_loss loss;
+    return open ? !fails_from(c, from, to, &loss) : passes_all_probes(c, from, to);
 }
 
 static bool takes_part(struct cluster *c, const struct host *host)
@@ -334,7 +344,7 @@ bool data_path_reaches_any(struct cluster *c, const struct hosts *hosts, const s
     struct host from = *host;
     from.report = *health_report(c, host->id);
     hosts_each(to, hosts) {
-        if (to != host && takes_part(c, to) && data_path_works(c, &from, to->id)) {
+        if (to != host && takes_part(c, to) && passes_all_probes(c, &from, to->id)) {
             return true;
         }
     }

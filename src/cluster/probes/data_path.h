@@ -10,7 +10,8 @@ void data_path_probe(struct cluster *c); /* every host */
 void data_path_report(struct cluster *c, json_t *report);
 /* Whether this host's own probes of @to fail. */
 bool data_path_fails(struct cluster *c, uint64_t to);
-/* The same for any host of a status, by its report. A blocked port counts too. */
+/* The same for any host of a status, by its report. A missed port counts too, unless the link
+ * is only slow. */
 bool data_path_works(struct cluster *c, const struct host *from, uint64_t to);
 /* Whether @from cannot send to @to at all, and not just slowly. Releases before 0.9.0 do not say.
  */

@@ -250,6 +250,12 @@ bool data_path_fails(struct cluster *c, uint64_t to)
     return path != NULL && (path->failing || path->loss.lost != 0);
 }
 
+bool data_path_answers(struct cluster *c, uint64_t to)
+{
+    const struct data_path *path = path_to(c, to);
+    return path != NULL && path->answered;
+}
+
 static bool reports_path(const struct host_report *report, const char *key, uint64_t to)
 {
     const json_t *list = json_arr(report->json, key);

@@ -108,6 +108,17 @@ static bool reaches_enough_hosts(struct cluster *c, const struct host *entry,
     return missed == 0 || able - missed >= needed;
 }
 
+/* A firewall may drop new connections and keep the open ones. An upload then works, unless it needs
+ * a new one. Only @entry itself knows that. */
+static bool has_open_connections(struct cluster *c, const struct host *entry,
+                                 const struct tolerance *t, uint64_t reached, size_t needed)
+{
+    for (size_t i = 0; i < t->count; i++) {
+        reached |= data_path_answers(c, t->hosts[i].id) ? host_set_of(i) : 0;
+    }
+    return entry->id == c->o.self && reaches_enough_hosts(c, entry, t, reached, needed);
+}
+
 /* --- from all of them ----------------------------------------------------------------------- */
 
 static enum service_level level_of(unsigned failing, unsigned entries)
@@ -147,7 +158,11 @@ void evidence_read(struct cluster *c, const struct hosts *hosts, const struct to
         entries++;
         /* The warnings of this host are newer than its report. */
         no_logins += host_report_warns_of_keystone(warnings, host->name);
-        no_uploads += !reaches_enough_hosts(c, host, t, reached, needed);
+        if (!reaches_enough_hosts(c, host, t, reached, needed)) {
+            no_uploads++;
+            facts->only_open_connections =
+                facts->only_open_connections || has_open_connections(c, host, t, reached, needed);
+        }
         all_images = all_images && reaches_all_images(t, reached);
         deaf += (flaws & FLAW_DEAF) != 0;
         no_commits += (flaws & FLAW_SYSTEM_DISK_HANGS) != 0;

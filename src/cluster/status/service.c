@@ -231,7 +231,11 @@ struct service service_assess(const struct service_facts *facts)
     }};
     for (size_t i = 0; i < SERVICE_ACTIONS; i++) {
         enum service_level proven = facts->proven[i];
-        if (proven < SERVICE_YES && proven < service.answers[i].level) {
+        bool may_work = i == SERVICE_UPLOAD && proven == SERVICE_NO && facts->only_open_connections;
+        if (may_work && service.answers[i].level == SERVICE_YES) {
+            service.answers[i] =
+                partly("image data gets to enough hosts only over connections that are open");
+        } else if (!may_work && proven < SERVICE_YES && proven < service.answers[i].level) {
             service.answers[i] = (struct service_answer){proven, unproven[i][proven]};
         }
     }

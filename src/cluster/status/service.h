@@ -41,8 +41,9 @@ struct service_facts {
     enum service_room room;
     bool skips_host; /* uploads do without a host that runs */
     bool metadata_full;
-    bool metadata_awaited; /* this host has joined, and knows no host, user or image yet */
-    bool reports_outdated; /* this host gets none from its leader */
+    bool metadata_awaited;      /* this host has joined, and knows no host, user or image yet */
+    bool reports_outdated;      /* this host gets none from its leader */
+    bool only_open_connections; /* they could carry an upload, and no new ones can be made */
     bool superseded, removed;
     bool keystone; /* users log in elsewhere */
     /* the image hosts that are up, and those of them that clients cannot reach */

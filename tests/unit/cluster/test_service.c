@@ -39,6 +39,10 @@ static void each_fault_changes_its_own_answers(void **state)
     check_str(ANSWERS(.room = ROOM_NONE), "yyny");
     check_str(ANSWERS(.room = ROOM_FEW_HOSTS), "yyny");
     check_str(ANSWERS(.metadata_full = true), "yyny");
+    struct service_facts old = {.only_open_connections = true};
+    check_str(letters_proven(old, "yyny"), "yypy");
+    old.room = ROOM_NONE;
+    check_str(letters_proven(old, "yyny"), "yyny");
     check_str(ANSWERS(.metadata_awaited = true), "nnnp");
     check_str(ANSWERS(.metadata_awaited = true, .keystone = true), "ynnp");
     check_str(ANSWERS(.reports_outdated = true, .address = ADDRESS_ELSEWHERE), "pppp");

@@ -126,6 +126,7 @@ struct chunks {
     struct write_probe probe; /* of a host's only disk; it holds like a turn while it runs */
     struct work probe_work;
     atomic_bool disk_hangs;
+    atomic_bool disk_fails;   /* the last look at it ended with an I/O error */
     atomic_bool probe_queued; /* it waits for a thread */
     uint64_t calls_ahead;     /* of the disk, when the probe was last seen to wait so */
     struct recall recall;

@@ -48,7 +48,7 @@ static void note_disk(struct chunks *c, enum chunk_disk disk, uint64_t now)
                            "disk_timeout_ms: nothing is stored here until it does");
         return;
     }
-    log_error("chunk", disk == CHUNK_DISK_GONE
+    log_error("chunk", disk == CHUNK_DISK_GONE && !atomic_load(&c->disk_fails)
                            ? "the image directory is gone, or another disk is in its place: "
                              "nothing is stored or repaired here until it is back"
                            : "the image directory is read-only, or its disk fails: nothing is "
@@ -112,6 +112,10 @@ int disk_take(struct chunks *c, size_t size)
         trash_serve(c);
         unsigned long long settled = atomic_load(&c->settled);
         int rv = c->store->ops->stats(c->store, &st);
+        /* XFS fails every call once it has shut down after an error. One failure says little. */
+        if (atomic_exchange(&c->disk_fails, rv == TSR_EIO) && rv == TSR_EIO) {
+            note_disk(c, CHUNK_DISK_GONE, now);
+        }
         if (rv != 0) {
             atomic_store(&c->space_at_ms, 0);
             return rv;

@@ -31,7 +31,7 @@ struct chunk_place { /* where a stored object's bytes are, for sendfile; fd < 0 
 typedef bool (*chunk_store_need_cb)(void *arg, enum chunk_kind kind, const struct chunk_id *id);
 enum chunk_disk {
     CHUNK_DISK_FINE,
-    CHUNK_DISK_GONE,     /* not mounted, or another disk is in its place */
+    CHUNK_DISK_GONE,     /* not mounted, another disk is in its place, or it fails every call */
     CHUNK_DISK_READONLY, /* can still be read */
 };
 struct chunk_store_stats {

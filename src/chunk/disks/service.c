@@ -210,7 +210,10 @@ static void describe_only(struct chunks *c, struct disk_info *out)
     }
     const char *cause = "it accepts no writes";
     out->state = DISK_READ_ONLY;
-    if (stats.disk == CHUNK_DISK_GONE) {
+    if (atomic_load(&c->disk_fails)) {
+        cause = err_text(TSR_EIO);
+        out->state = DISK_FAILING;
+    } else if (stats.disk == CHUNK_DISK_GONE) {
         cause = "it is not mounted, or another disk is in its place";
         out->state = DISK_MISSING;
     } else if (atomic_load(&c->disk_hangs)) {

@@ -1,10 +1,12 @@
-"""Real disks for tests: ext4 on a loop device. Below a FaultyDisk lies a FUSE file that fails, hangs or is slow on request; this module is
+"""Real disks for tests: ext4 or XFS on a loop device. Below a FaultyDisk lies a FUSE file that fails, hangs or is slow on request; this module is
 also the program that serves that file. Call debian.own_mounts() first, so that no mount outlives the test."""
 import contextlib
 import errno
+import fcntl
 import os
 import pathlib
 import stat
+import struct
 import subprocess
 import sys
 import threading
@@ -24,6 +26,9 @@ def run(*words):
 class LoopDisk:
     """A new file system at @path. Use it as a context. The kernel frees the loop device when it is unmounted."""
 
+    MKFS = ("mkfs.ext4", "-q", "-m", "0", "-b", "4096", "-E", "lazy_journal_init=1")
+    MOUNT = ("-t", "ext4", "-o", "loop,noinit_itable,errors=remount-ro")
+
     @staticmethod
     def unavailable():
         return privileges.missing("loop")
@@ -36,7 +41,7 @@ class LoopDisk:
         os.mkdir(path)
         with open(self.image, "wb") as f:
             f.truncate(mib * lib.MIB)
-        run("mkfs.ext4", "-q", "-m", "0", "-b", "4096", "-E", "lazy_journal_init=1", self.image)
+        run(*self.MKFS, self.image)
 
     def __enter__(self):
         self.mount()
@@ -46,7 +51,7 @@ class LoopDisk:
         self.unmount()
 
     def mount(self):
-        run("mount", "-t", "ext4", "-o", "loop,noinit_itable,errors=remount-ro", self.source, self.path)
+        run("mount", *self.MOUNT, self.source, self.path)
 
     def unmount(self):
         subprocess.run(["umount", "-q", "-l", "-c", self.path], check=False)
@@ -68,6 +73,24 @@ class LoopDisk:
     def make_read_only(self):
         """As after an error that the kernel has found. Unlike a remount, this works while files are being written."""
         pathlib.Path(f"/sys/fs/ext4/{self.device()}/trigger_fs_error").write_text("a test of Tessera", encoding="utf-8")
+
+
+class XfsDisk(LoopDisk):
+    MKFS = ("mkfs.xfs", "-q")
+    MOUNT = ("-t", "xfs", "-o", "loop")
+
+    @staticmethod
+    def unavailable():
+        return privileges.missing("loop", "xfs")
+
+    def shut_down(self):
+        """As after an error of the device. From then on every call fails, even for files that are in memory."""
+        going_down, without_log_flush = 0x8004587D, 2
+        directory = os.open(self.path, os.O_RDONLY)
+        try:
+            fcntl.ioctl(directory, going_down, struct.pack("I", without_log_flush))
+        finally:
+            os.close(directory)
 
 
 class FaultyDisk(LoopDisk):

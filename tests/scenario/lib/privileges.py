@@ -13,6 +13,7 @@ PROBES = {
     "mounts": ("mount file systems", "--mount", "mkdir m; mount -t tmpfs none m; mount --bind m m"),
     "user_mounts": ("mount in a user namespace", "--map-root-user --mount", "mkdir m; mount -t tmpfs none m"),
     "loop": ("use loop devices", "--mount", "mkdir m; truncate -s 8M disk; mkfs.ext4 -q disk; mount -o loop disk m"),
+    "xfs": ("mount XFS", "--mount", "mkdir m; truncate -s 300M disk; mkfs.xfs -q disk; mount -o loop disk m"),
     "fuse": ("use FUSE with python3-fusepy", "", ": <>/dev/fuse; /usr/bin/python3 -c 'import fusepy'"),
     "overlay": ("mount overlays", "--mount",
                 "mkdir m; mount -t tmpfs none m; cd m; mkdir a b c d; mount -t overlay -o lowerdir=a,upperdir=b,workdir=c none d"),

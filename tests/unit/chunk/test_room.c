@@ -116,6 +116,26 @@ static void a_disk_that_refuses_all_writes_takes_nothing_until_one_succeeds(void
     check_ok(env_put(&e, 1, 1));
 }
 
+static void a_disk_that_fails_every_call_is_gone_until_one_succeeds(void **state)
+{
+    (void)state;
+    virtual_sleep(&v, 3000);
+    sim_fs_fail(e.fs, SIM_FS_ANY, 0, TSR_EIO, 1);
+    for (unsigned look = 0; look < 4; look++) {
+        virtual_sleep(&v, 1000);
+        check_int(stats().disk, CHUNK_DISK_FINE);
+    }
+    check(sim_fs_failed(e.fs));
+    sim_fs_fail(e.fs, SIM_FS_ANY, 0, TSR_EIO, SIM_FS_FOREVER);
+    virtual_sleep(&v, 5000);
+    check_int(stats().disk, CHUNK_DISK_GONE);
+    check_int(chunks_room(e.chunks), 0);
+    sim_fs_fail(e.fs, 0, 0, 0, 0);
+    virtual_sleep(&v, 3000);
+    check_int(stats().disk, CHUNK_DISK_FINE);
+    check_ok(env_put(&e, 1, 1));
+}
+
 /* Every thirty seconds, but not while the disk is in trouble. */
 static void what_nobody_needs_goes_by_itself(void **state)
 {
@@ -140,4 +160,5 @@ static void what_nobody_needs_goes_by_itself(void **state)
 TEST_MAIN(WITH(puts_leave_the_reserve_free), WITH(the_disk_is_asked_at_most_once_a_second),
           WITH(trouble_counts_from_its_beginning),
           WITH(a_disk_that_refuses_all_writes_takes_nothing_until_one_succeeds),
+          WITH(a_disk_that_fails_every_call_is_gone_until_one_succeeds),
           WITH(what_nobody_needs_goes_by_itself))

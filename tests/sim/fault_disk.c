@@ -250,6 +250,7 @@ bool fault_blob_away(struct sim_host *h)
 static void writes_again(void *arg)
 {
     struct sim_disk *d = arg;
+    d->stuck = false;
     sim_fs_fail(d->fs, 0, 0, 0, 0);
 }
 
@@ -260,7 +261,7 @@ bool fault_disk_stuck(struct sim_host *h)
     }
     struct sim_disk *d = sim_disk_any(h);
     world_note(h->w, "host %u: %s takes no writes", h->n, d->root);
-    h->io_error = true;
+    h->io_error = d->stuck = true;
     sim_fs_fail(d->fs, SIM_FS_WRITE | SIM_FS_RESIZE | SIM_FS_NAME, 0, TSR_EIO, SIM_FS_FOREVER);
     fault_later(h->w, 500, 8000, writes_again, d);
     return true;

@@ -52,6 +52,19 @@ void owed_refused(struct world *w, unsigned image, enum sim_op op)
 
 static void note_early_damage(struct world *w, struct debt *debt, uint64_t began_ms);
 
+/* Data that the host has already is acknowledged without a write to its disks, which then never
+ * get the copy of its claim (docs/adr/0016-deleting-needs-a-reason.md). */
+static bool takes_no_claims(struct sim_host *h)
+{
+    each_disk(d, h)
+    {
+        if (!d->stuck) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void owe(struct world *w, unsigned image, uint32_t content, bool staged, uint64_t began_ms)
 {
     each_debt(debt, w)
@@ -64,6 +77,7 @@ static void owe(struct world *w, unsigned image, uint32_t content, bool staged, 
     tsr_assert(debt != NULL);
     *debt =
         (struct debt){.image = image, .content = content, .staged = staged, .told_ms = world_ms(w)};
+    debt->disks_forgot = w->host_count == 1 && takes_no_claims(&w->hosts[1]);
     list_push(&w->debts, &debt->node);
     note_early_damage(w, debt, began_ms);
 }

@@ -95,6 +95,7 @@ struct sim_disk {
     size_t mount_size; /* of what comes before "blobs" */
     bool in_settings, gone;
     bool away;             /* it is not mounted, even after a restart */
+    bool stuck;            /* it takes no writes for a while */
     bool shelved, adopted; /* it has outlived its host; it has come from such a host */
     enum { SIM_DISK_STAYS, SIM_DISK_COMES, SIM_DISK_LEAVES } plan; /* of the operator */
     uint64_t plan_ms;                                              /* since when it is to leave */

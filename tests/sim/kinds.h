@@ -174,6 +174,7 @@ extern const char *const sim_pair_names[PAIR_COUNT];
     X(open_file)     /* a chunk was damaged while its host was sending from that file */ \
     X(partly)        /* the status said so, and all clients or none were served */       \
     X(mirror_image)  /* the hosts could not tell which of two has the fault */           \
+    X(two_faults)    /* the holder could neither store images nor send them on */        \
     X(kept_orphans)  /* files went only when the operator removed them */
 enum sim_excuse {
 #define X(name) EXCUSE_##name,

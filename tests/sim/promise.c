@@ -65,6 +65,27 @@ static bool is_mirror_image(struct world *w)
     return strcmp(json_str_or(address, "answer", ""), "partly") == 0;
 }
 
+/* guarantees.md promises service after one fault. This holder has two: its image disks are of no
+ * use, and a firewall has cut it off from those of the other host. The status must say no. */
+static bool has_two_faults(struct world *w, const struct visit *failed)
+{
+    struct sim_host *holder = &w->hosts[w->holder];
+    bool is_full = w->lasted == LASTING_images_full && holder->blob_full;
+    bool has_no_disk =
+        (w->lasted == LASTING_images_away || w->lasted == LASTING_images_fail) && holder->io_error;
+    bool explains = failed->kind == VISIT_UPLOAD ? is_full || has_no_disk
+                                                 : failed->kind == VISIT_DOWNLOAD && has_no_disk;
+    if (!w->pair || w->holder == 0 || !explains) {
+        return false;
+    }
+    const struct sim_host *other = &w->hosts[3 - holder->n];
+    bool had_only_hook = is_full && !other->up && w->hooks == 1u << holder->n;
+    json_auto_t *status = operator_ask(holder, "status", NULL);
+    const json_t *upload = json_obj(json_obj(status, "service"), "upload");
+    return (w->blocked[SIM_PORT_DATA][holder->n][other->n] || had_only_hook) &&
+           strcmp(json_str_or(upload, "answer", ""), "no") == 0;
+}
+
 void promise_check(struct world *w, const struct promise *p)
 {
     static const char *const requests[] = {"a login", "a download", "an upload"};
@@ -78,7 +99,8 @@ void promise_check(struct world *w, const struct promise *p)
         uint64_t began_ms = world_ms(w);
         const struct visit *failed = try_round(w, p);
         if (failed != NULL && began_ms >= due_ms) {
-            if (world_excuse(w, EXCUSE_mirror_image, is_mirror_image(w))) {
+            if (world_excuse(w, EXCUSE_mirror_image, is_mirror_image(w)) ||
+                world_excuse(w, EXCUSE_two_faults, has_two_faults(w, failed))) {
                 return;
             }
             world_fail(w, "a half-broken host is worse than a dead one: after %llu s, %s fails: %s",

@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/health.h"
 #include "cluster/members/pair_private.h"
 #include "cluster/report.h"
 #include "cluster/send.h"
@@ -80,11 +81,12 @@ static uint64_t silence_ms(const struct pair *p)
     return cluster_now(p->c) - (since_ms > excused_ms ? since_ms : excused_ms);
 }
 
-/* A full host could accept no changes after its takeover. */
+/* A full host could accept no changes after its takeover. One that cannot read its image disks
+ * would serve nothing, and may not even start again. */
 static bool may_fence(struct cluster *c)
 {
     return !c->stopping && !c->stops_soon && pair_in_step(c) && c->pair->now.leader == 0 &&
-           !c->pair->now.full;
+           !c->pair->now.full && !health_report(c, c->o.self)->cannot.serve;
 }
 
 /* If the hosts have met since the call began, the other one may have been started again. */
@@ -391,16 +393,32 @@ static void probe_links_and_other(struct pair *p)
     }
 }
 
+/* The other host has just said that it cannot connect to this one's API. */
+static bool is_told_shut_in(const struct pair *p)
+{
+    bool other_is_open =
+        reach_api_answered(p->c, raft_id_host(p->now.other)) || reach_is_filtered(p->c, REACH_API);
+    return api_reached_is_denied(p->c) && other_is_open;
+}
+
+static bool has_clients(const struct pair *p)
+{
+    return transfers_answered_within(silence_ms(p)) || transfers_progress();
+}
+
 /* Behind an inbound firewall this host would take over, and then serve nobody. If its firewall also
  * keeps it from the data port, the other host may be unable to tell it so. Then only a client that
  * has come since the leader was lost proves the opposite. */
 static bool seems_shut_in(const struct pair *p)
 {
-    bool other_is_open =
-        reach_api_answered(p->c, raft_id_host(p->now.other)) || reach_is_filtered(p->c, REACH_API);
-    bool has_clients = transfers_answered_within(silence_ms(p)) || transfers_progress();
-    return (api_reached_is_denied(p->c) && other_is_open) ||
-           (reach_is_filtered(p->c, REACH_DATA) && !has_clients);
+    return is_told_shut_in(p) || (reach_is_filtered(p->c, REACH_DATA) && !has_clients(p));
+}
+
+/* After a takeover by this host, nobody would take uploads. */
+static bool only_other_stores(const struct pair *p)
+{
+    return health_report(p->c, p->c->o.self)->cannot.store &&
+           !health_report(p->c, raft_id_host(p->now.other))->cannot.store;
 }
 
 /* The second host comes after the first one anyway. But the first one may wait for the link between
@@ -411,8 +429,11 @@ static bool lets_turn_pass(const struct pair *p)
     if (f->back_ms != 0 && cluster_now(p->c) - f->back_ms < MARGIN_MS) {
         return true; /* the hosts are probably about to meet */
     }
+    if (!p->other.fences && is_told_shut_in(p) && !has_clients(p)) {
+        return true; /* the other host lives, and is the only one that clients may reach */
+    }
     if (f->turn == 0 && is_first(p) && p->other.fences &&
-        (seems_shut_in(p) || client_network_seems_lost(p->c))) {
+        (seems_shut_in(p) || client_network_seems_lost(p->c) || only_other_stores(p))) {
         return true;
     }
     return f->turn == 0 && f->worst_link >= (is_first(p) ? LINK_LOST_PEER : LINK_LOST_CLIENTS);
@@ -452,6 +473,7 @@ static void take_turn(struct pair *p, uint64_t silent_ms)
                  f->worst_link != LINK_LOST_NONE   ? "lost a network link"
                  : client_network_seems_lost(p->c) ? "seems to have lost the clients' VLAN"
                  : seems_shut_in(p)                ? "seems to be behind a firewall"
+                 : only_other_stores(p)            ? "cannot store images"
                                                    : "gets answers again",
                  (unsigned long long)((due_ms(p) > silent_ms ? due_ms(p) - silent_ms : 0) / 1000));
     } else if (!late) { /* otherwise the call could reach into the other host's turn */

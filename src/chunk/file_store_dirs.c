@@ -265,6 +265,9 @@ int file_store_open_dir(struct file_store *fs, const char *cluster_id, uint64_t 
                         struct err *err)
 {
     int rv = fs_mkdirs(fs->fs, fs->dir);
+    if (rv == TSR_EIO) {
+        return err_set(err, rv, "the disk of %s fails: check it, and mount it again", fs->dir);
+    }
     if (rv != 0) {
         return err_set(err, rv, "cannot create the image directory: %s", err_text(rv));
     }

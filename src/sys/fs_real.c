@@ -207,10 +207,10 @@ static int op_mkdir(struct fs *fs, const char *path)
     }
     int rv = last_error();
     struct stat st;
-    if (rv == TSR_EEXIST && stat(path, &st) == 0 && S_ISDIR(st.st_mode)) {
-        return 0;
+    if (rv == TSR_EEXIST && stat(path, &st) != 0) {
+        return errno == EIO ? TSR_EIO : rv; /* a mount point whose file system has failed */
     }
-    return rv;
+    return rv == TSR_EEXIST && S_ISDIR(st.st_mode) ? 0 : rv;
 }
 
 static int op_sync_dir(struct fs *fs, const char *path)

@@ -81,12 +81,11 @@ static uint64_t silence_ms(const struct pair *p)
     return cluster_now(p->c) - (since_ms > excused_ms ? since_ms : excused_ms);
 }
 
-/* A full host could accept no changes after its takeover. One that cannot read its image disks
- * would serve nothing, and may not even start again. */
+/* A full host could accept no changes after its takeover. */
 static bool may_fence(struct cluster *c)
 {
     return !c->stopping && !c->stops_soon && pair_in_step(c) && c->pair->now.leader == 0 &&
-           !c->pair->now.full && !health_report(c, c->o.self)->cannot.serve;
+           !c->pair->now.full;
 }
 
 /* If the hosts have met since the call began, the other one may have been started again. */
@@ -421,6 +420,19 @@ static bool only_other_stores(const struct pair *p)
            !health_report(p->c, raft_id_host(p->now.other))->cannot.store;
 }
 
+/* This host would serve nothing, and may not even start again after its takeover. */
+static bool reads_no_images(const struct pair *p)
+{
+    return health_report(p->c, p->c->o.self)->cannot.serve;
+}
+
+/* The other host still gives signs of life, and the operator had better take over there. */
+static bool only_other_is_of_use(const struct pair *p)
+{
+    return (is_told_shut_in(p) && !has_clients(p)) ||
+           (p->fencing.unanswered == 0 && only_other_stores(p));
+}
+
 /* The second host comes after the first one anyway. But the first one may wait for the link between
  * them, and then a second one that no client can reach must wait longer. */
 static bool lets_turn_pass(const struct pair *p)
@@ -429,8 +441,8 @@ static bool lets_turn_pass(const struct pair *p)
     if (f->back_ms != 0 && cluster_now(p->c) - f->back_ms < MARGIN_MS) {
         return true; /* the hosts are probably about to meet */
     }
-    if (!p->other.fences && is_told_shut_in(p) && !has_clients(p)) {
-        return true; /* the other host lives, and is the only one that clients may reach */
+    if (reads_no_images(p) || (!p->other.fences && only_other_is_of_use(p))) {
+        return true;
     }
     if (f->turn == 0 && is_first(p) && p->other.fences &&
         (seems_shut_in(p) || client_network_seems_lost(p->c) || only_other_stores(p))) {
@@ -470,7 +482,8 @@ static void take_turn(struct pair *p, uint64_t silent_ms)
     if (passes) {
         log_warn("cluster",
                  "this host %s, so it waits another %llu s before it switches the other host off",
-                 f->worst_link != LINK_LOST_NONE   ? "lost a network link"
+                 reads_no_images(p)                ? "cannot read its image disks"
+                 : f->worst_link != LINK_LOST_NONE ? "lost a network link"
                  : client_network_seems_lost(p->c) ? "seems to have lost the clients' VLAN"
                  : seems_shut_in(p)                ? "seems to be behind a firewall"
                  : only_other_stores(p)            ? "cannot store images"

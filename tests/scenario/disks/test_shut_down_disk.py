@@ -1,10 +1,11 @@
 """XFS shuts down after an error of its device, and then fails every call. The status names such a disk, whether it is a host's only one or one
 of several. Clients are served meanwhile, and the host uses the disk again once it is mounted anew. Needs root."""
 import os
+import pathlib
 import subprocess
 
 import lib
-from lib import debian
+from lib import debian, remedy
 from lib.disk_steps import add_disk, downloads, told, warnings
 from lib.loop_disk import XfsDisk
 
@@ -20,6 +21,11 @@ def upload(cluster, name, seed):
     return image
 
 
+def mount_anew(disk):
+    disk.unmount()
+    lib.wait_for(lambda: subprocess.run(["mount", *disk.MOUNT, disk.source, disk.path], check=False).returncode == 0, 30, 1)
+
+
 def shut_down_and_mend(cluster, results, what, disk, seed):
     images = [upload(cluster, HOST, seed)]
     cluster.settle()
@@ -29,11 +35,21 @@ def shut_down_and_mend(cluster, results, what, disk, seed):
         results.check(f"{what}: {name} names the disk, although no client has come", warning, "" if warning else str(warnings(cluster, name)))
     images += [upload(cluster, HOST, seed + 1), upload(cluster, OTHER, seed + 2)]
     results.equal(f"{what}: both hosts serve old and new images", [downloads(cluster, image) for image in images], [{200}] * 3)
-    subprocess.run(["umount", "-l", "-c", disk.path], check=True)
-    lib.wait_for(lambda: subprocess.run(["mount", *disk.MOUNT, disk.source, disk.path], check=False).returncode == 0, 30, 1)
+    mount_anew(disk)
     calm = lib.wait_until(lambda: not any(w["code"].startswith(("DISK_", "REPLICAS_", "DATA_")) for w in warnings(cluster)), 90, 0.3)
     results.check(f"{what}: after a new mount no warning stays", calm, "" if calm else str(warnings(cluster)))
     return images
+
+
+def check_start(cluster, results, disk):
+    cluster.stop(HOST)
+    disk.shut_down()
+    done = remedy.run("tesserad", "--config", cluster.host(HOST)["config_file"])
+    said = done.stderr + pathlib.Path(cluster.host(HOST)["log_file"]).read_text(encoding="utf-8")[-500:]
+    results.equal("a start on such a disk names it", (done.returncode, f"the disk of {disk.path} fails" in said), (74, True))
+    mount_anew(disk)
+    cluster.start(HOST)
+    cluster.await_ready()
 
 
 def body(cluster, results):
@@ -47,6 +63,7 @@ def body(cluster, results):
         cluster.start(HOST)
         cluster.await_ready()
         images = shut_down_and_mend(cluster, results, "the only disk", disk, 10)
+        check_start(cluster, results, disk)
         add_disk(cluster, HOST, f"{root}/second")
         images += shut_down_and_mend(cluster, results, "one of two disks", disk, 20)
         cluster.settle()

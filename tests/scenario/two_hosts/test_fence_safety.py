@@ -1,4 +1,4 @@
-"""Fencing that would do harm, with two hosts in network namespaces: a host without a link, a hook that says "off" about a host that
+"""Fencing that would do harm, with two hosts in network namespaces: a host without a link or a usable image disk, a hook that says "off" about a host that
 runs, and agents that do not switch the power or need more time."""
 import os
 import pathlib
@@ -153,6 +153,68 @@ def survivor_without_vlan(lab, results):
     results.check("and that it is back, although most neighbours are gone", says("yes", 120))
 
 
+def blobs(member):
+    return os.path.join(member.folder, "data", "blobs")
+
+
+def restart(lab, member, *through):
+    member.process.terminate()
+    member.process.wait()
+    member.start(*through)
+    lib.wait_for(lambda: len(lab.status(member.name)["hosts"]) == 2 and lab.whole(), 60, 0.3)
+
+
+def await_no_storing(lab, member):
+    def can_store(asked):
+        return next(host for host in lab.status(asked.name)["hosts"] if host["name"] == member.name)["report"]["can"]["store"]
+    lib.wait_for(lambda: not any(can_store(asked) for asked in lab.members), 60, 0.3)
+
+
+def leave_no_room(lab, member):
+    """The host starts again with an image disk that is smaller than its reserve."""
+    script = 'cp -a "$0" "$0.copy" && mount -t tmpfs -o size=16m none "$0" && cp -a "$0.copy/." "$0" && exec "$@"'
+    restart(lab, member, "unshare", "--mount", "sh", "-c", script, blobs(member))
+    await_no_storing(lab, member)
+
+
+def first_is_full(lab, results):
+    one, two = lab.members
+    leave_no_room(lab, one)
+    arm(lab, one, two)
+    lab.cut(one.name, two.name)
+    lib.wait_for(lambda: any(takeovers(lab)), 90, 0.2)
+    results.equal("the host with room switches the full one off, although it is second", (fenced(lab), takeovers(lab)), ([one.name], [0, 1]))
+
+
+def only_hook_is_full(lab, results):
+    one, two = lab.members
+    two.settings = {"fence_hook": ""}
+    restart(lab, two)
+    leave_no_room(lab, one)
+    arm(lab, one, two)
+    for member in lab.members:
+        member.inside("iptables", "-w", "-A", "INPUT", "-p", "tcp", "--dport", "9294", "-j", "DROP")
+    lib.wait_for(lambda: fenced(lab) or log(one).count("cannot store images, so it waits") >= 2, 90, 0.2)
+    results.equal("a full host with the only hook leaves the other one running, and says why", fenced(lab), [])
+    two.process.kill()
+    arm(lab)
+    cables(two, "down", "c")
+    results.check("it takes over when the other one dies", lib.wait_until(lambda: takeovers(lab) == [1, 0], 90, 0.2))
+
+
+def without_image_disk(lab, results):
+    one, two = lab.members
+    arm(lab)
+    os.rename(blobs(one), blobs(one) + ".away")
+    await_no_storing(lab, one)
+    two.process.kill()
+    cables(two, "down", "c")
+    lib.wait_for(lambda: fenced(lab) or log(one).count("cannot read its image disks, so it waits") >= 2, 90, 0.2)
+    results.equal("a host that could not start again does not fence, and says why", fenced(lab), [])
+    os.rename(blobs(one) + ".away", blobs(one))
+    results.check("it takes over when its disk is back", lib.wait_until(lambda: takeovers(lab) == [1, 0], 90, 0.2))
+
+
 def run_case(case):
     results = lib.Results(f"fence_safety, {case.__name__}")
     with Lab(2) as lab:
@@ -170,7 +232,8 @@ def main():
         results.skip(why)
         return results.close()
     children = []
-    for case in (false_off, cable_out, direct_cable, fabric_agent, broken_during_a_call, both_vlans_lost, survivor_without_vlan):  # they mostly wait
+    for case in (false_off, cable_out, direct_cable, fabric_agent, broken_during_a_call, both_vlans_lost, survivor_without_vlan,
+                 first_is_full, only_hook_is_full, without_image_disk):  # they mostly wait
         if (pid := os.fork()) == 0:
             raise SystemExit(run_case(case))
         children.append(pid)

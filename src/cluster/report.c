@@ -108,7 +108,7 @@ static json_t *make_report(struct cluster *c)
         json_set_bool(r, "bad_chunks_old", true);
     }
     json_set_int(r, "applied", (int64_t)consensus_applied(c->o.consensus));
-    json_set_int(r, "made_ms", (int64_t)cluster_now(c)); /* status/backlog.c */
+    json_set_int(r, "made_ms", (int64_t)cluster_now(c));
     json_set_int(r, "damaged_records", (int64_t)meta_damaged(c->o.meta));
     json_set_str(r, "version", c->o.version);
     json_set_bool(r, "draining", c->stopping);
@@ -321,12 +321,22 @@ static void load_from_store(struct cluster *c)
     share_load(c, hosts, health_hosts(c, hosts));
 }
 
+/* When a link returns, TCP still delivers the reports of connections that their sender has given
+ * up. A virtual machine that is reverted also goes back in time, so a report only outranks older
+ * ones while it is fresh. */
+static bool is_overtaken(struct cluster *c, const struct host_seen *s, const json_t *report)
+{
+    return s->id != c->o.self && health_fresh(c, s->id) &&
+           json_int(report, "life", 0) == s->report.life &&
+           json_int(report, "made_ms", INT64_MAX) < json_int(s->report.json, "made_ms", 0);
+}
+
 /* The leader has got a report. It counts as a sign of life, and the parts that compare hosts see
  * it. */
 static void note_report(struct cluster *c, uint64_t from, json_t *report)
 {
     struct host_seen *s = health_seen(c, from);
-    if (s == NULL) {
+    if (s == NULL || is_overtaken(c, s, report)) {
         return;
     }
     bool was_unable = s->report.cannot.store;

@@ -37,6 +37,29 @@ static void a_report_is_answered_with_what_is_known_of_all(void **state)
     service_close();
 }
 
+static int64_t room_of_third(void)
+{
+    return json_int(json_array_get(json_arr(w.hosts[2].answer, "hosts"), 2), "available", 0);
+}
+
+static void a_report_that_arrives_late_does_not_replace_a_newer_one(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    told(3, "'made_ms':9000,'available_bytes':7");
+    passes(1000);
+    told(3, "'made_ms':4000,'available_bytes':8");
+    passes(SUSPECT_MS / 2);
+    check_int(room_of_third(), 7);
+    check_ok(w.hosts[3].refused);
+    passes(SUSPECT_MS); /* only such reports come, so that host has gone back in time */
+    check_int(room_of_third(), 8);
+    told(3, "'made_ms':4001,'available_bytes':9");
+    passes(2 * BEAT_MS);
+    check_int(room_of_third(), 9);
+    service_close();
+}
+
 /* What the leader answers is what this host places uploads by. */
 static void a_host_goes_by_what_the_leader_answers(void **state)
 {
@@ -561,6 +584,7 @@ static void the_refusals_of_0_8_0_are_both_the_list_and_the_ability(void **state
 TEST_MAIN(cmocka_unit_test(hosts_of_one_release_see_all_abilities_of_each_other),
           cmocka_unit_test(the_refusals_of_0_8_0_are_both_the_list_and_the_ability),
           cmocka_unit_test(a_report_is_answered_with_what_is_known_of_all),
+          cmocka_unit_test(a_report_that_arrives_late_does_not_replace_a_newer_one),
           cmocka_unit_test(a_host_goes_by_what_the_leader_answers),
           cmocka_unit_test(a_host_knows_that_it_is_up_itself),
           cmocka_unit_test(what_a_host_tells_of_itself),

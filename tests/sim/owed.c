@@ -10,7 +10,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NEWS_MS = 5000 /* until all hosts have acted on what the records say */ };
+enum {
+    NEWS_MS = 5000, /* until all hosts have acted on what the records say */
+    CLAIM_MS = 5,   /* after an activation, until the image disks have the copy of its claim */
+};
 
 /* Each bit of a mask is a place in content_blobs. */
 struct debt {
@@ -304,7 +307,7 @@ void owed_only_host_forgets(struct world *w, bool log, bool disks, uint64_t at_m
             continue;
         }
         debt->log_forgot = debt->log_forgot || log;
-        debt->disks_forgot = debt->disks_forgot || disks;
+        debt->disks_forgot = debt->disks_forgot || disks || world_ms(w) < debt->told_ms + CLAIM_MS;
         if (debt->log_forgot && debt->disks_forgot) {
             forget(w, debt, 1u << 1);
         }

@@ -185,6 +185,25 @@ static bool survives_on(struct world *w, unsigned hosts, const struct blob *b)
     return false;
 }
 
+/* The content of the image's upload, or 0. It may still succeed when its client has given up. */
+static uint32_t arriving(struct world *w, const json_t *image)
+{
+    for (unsigned i = 0; json_obj(image, "session") != NULL && i < w->image_count; i++) {
+        if (strcmp(w->images[i].id, record_id(image)) == 0) {
+            return w->images[i].saving;
+        }
+    }
+    return 0;
+}
+
+/* An upload that has sealed its only copy becomes active once the other host counts as down. */
+static bool has_only_seal(struct world *w, unsigned host, const json_t *image)
+{
+    const struct blob *manifest = content_blobs(arriving(w, image))[0];
+    return manifest != NULL && is_durable(&w->hosts[host], manifest) &&
+           !survives_on(w, ~(1u << host), manifest);
+}
+
 bool copies_survive(struct world *w, unsigned but, bool staying)
 {
     json_t *images = records_images(host_ahead(w)), *image;
@@ -193,6 +212,7 @@ bool copies_survive(struct world *w, unsigned but, bool staying)
     json_array_foreach(images, i, image)
     {
         if (!all || !record_has_data(image)) {
+            all = all && !has_only_seal(w, but, image);
             continue;
         }
         unsigned hosts = holders(w, image, but, staying);
@@ -204,15 +224,9 @@ bool copies_survive(struct world *w, unsigned but, bool staying)
     return all;
 }
 
-/* An upload may still succeed when its client has given up. */
 static bool is_arriving(struct world *w, const json_t *image, const struct blob *b)
 {
-    for (unsigned i = 0; json_obj(image, "session") != NULL && i < w->image_count; i++) {
-        if (strcmp(w->images[i].id, record_id(image)) == 0) {
-            return content_find(w->images[i].saving, b) >= 0;
-        }
-    }
-    return false;
+    return content_find(arriving(w, image), b) >= 0;
 }
 
 bool copies_may_damage(struct sim_host *h, const struct blob *b)

@@ -9,34 +9,39 @@ import lib
 from lib import machines
 
 ATTEMPTS = 4
-STALL_S = 5
+STALL_S = 3  # reports are old after two seconds, and a link that has been silent for five is closed
 
 
 def refusals(host):
     return len(re.findall(r" method=DELETE .* status=503 ", host.log()))
 
 
-def remove_during(site, results, lose_leadership):
+def removals(site, asked, leader, interrupt):
     """The leader removes a host that has just died only when that host's last report has grown old, which takes seconds.
 
     Nothing shows when the leader has the request. So this goes on with further hosts until the access log says that a request was refused.
     """
-    one, two, three = site.cluster(3)
     for _ in range(ATTEMPTS):
         gone = site.machine().start()
-        gone.join(one)
-        one.settle()
-        lib.wait_for(lambda: one.status().get("leader") == one.name or one.command("leader", "transfer", one.name)[0] == 0, 60, 0.3)
+        gone.join(leader)
+        leader.settle()
+        lib.wait_for(lambda: leader.status().get("leader") == leader.name or leader.command("leader", "transfer", leader.name)[0] == 0, 60, 0.3)
         gone.kill()
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            command = pool.submit(three.command, "host", "remove", gone.name)
+            command = pool.submit(asked.command, "host", "remove", gone.name)
             time.sleep(0.5)
-            lose_leadership(one, two)
+            interrupt(command)
             code, said = command.result()
+        yield gone, code, said
+        if code != 0 or refusals(asked):
+            return
+
+
+def remove_during(site, results, lose_leadership):
+    one, two, three = site.cluster(3)
+    for gone, code, said in removals(site, three, one, lambda _: lose_leadership(one, two)):
         results.check("the command succeeds although the leader has changed", code == 0, said)
         results.check("and the host is removed", lib.wait_until(lambda name=gone.name: name not in three.hosts(), 10, 0.1))
-        if code != 0 or refusals(three):
-            break
     results.check("the old leader had the request, and refused it", refusals(three))
 
 
@@ -44,14 +49,25 @@ def handover(site, results):
     remove_during(site, results, lambda leader, successor: leader.must("leader", "transfer", successor.name))
 
 
-def stall(host):
+def stall(host, until):
     lib.pause(host.process.pid)
-    time.sleep(STALL_S)
-    os.kill(host.process.pid, signal.SIGCONT)
+    try:
+        until()
+    finally:
+        os.kill(host.process.pid, signal.SIGCONT)
 
 
 def stalled_leader(site, results):
-    remove_during(site, results, lambda leader, _: stall(leader))
+    remove_during(site, results, lambda leader, _: stall(leader, lambda: time.sleep(STALL_S)))
+
+
+def silent_leader(site, results):
+    """The leader stalls for longer than the command waits. It may have made the change, so the command does not repeat it."""
+    one, _, three = site.cluster(3)
+    *_, (gone, code, said) = removals(site, three, one, lambda command: stall(one, command.result))
+    results.check("the command says that the result is unknown", code != 0 and "check first whether it was made" in said, said)
+    results.check("and the operator can finish the removal",
+                  lib.wait_until(lambda: gone.name not in three.hosts() or three.command("host", "remove", gone.name)[0] == 0, 30, 0.5))
 
 
 def running_partner(site, results):
@@ -65,7 +81,7 @@ def running_partner(site, results):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             command = pool.submit(leader.command, "host", "remove", partner.name)
             time.sleep(waited_s)
-            stall(leader)
+            stall(leader, lambda: time.sleep(5))
             time.sleep(0.2)
             os.kill(partner.process.pid, signal.SIGCONT)
             code, said = command.result()
@@ -73,4 +89,4 @@ def running_partner(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("new_leader", handover, stalled_leader, running_partner))
+    raise SystemExit(machines.run("new_leader", handover, stalled_leader, silent_leader, running_partner))

@@ -83,10 +83,13 @@ class Machine:
     def socket(self):
         return self.system.path("/var/lib/tessera/admin.sock")
 
-    def status(self):
+    def get(self, path):
         with contextlib.closing(lib.LocalConnection(self.socket, 30)) as connection:
-            connection.request("GET", "/v1/status")
+            connection.request("GET", path)
             return json.loads(connection.getresponse().read())
+
+    def status(self):
+        return self.get("/v1/status")
 
     def write(self, path, text):
         write(self.system, path, text)

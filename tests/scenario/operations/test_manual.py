@@ -192,11 +192,19 @@ def lose_images(reader, room):
     reader.follows("restore.md", "Bringing back lost image data")
 
 
+def rebalance(room):
+    """Whether a drain of host4 would then copy something. The command leaves out a host that is silent at that moment, and ends before
+    the surplus replicas are deleted."""
+    room["host1"].must("tessera rebalance --yes")
+    settle(room)
+    return room["host1"].get("/v1/hosts/host4/drain").get("copies")
+
+
 def change_hosts(reader, room):
     settle(room)
     reader.follows("hosts.md", "Adding a host")
     settle(room)
-    room["host1"].must("tessera rebalance --yes")
+    lib.wait_for(lambda: rebalance(room), 120, 1)
     reader.follows("hosts.md", "Retiring a host")
     reader.follows("operations.md", "Jobs")
     reader.follows("hosts.md", "Retiring a host")

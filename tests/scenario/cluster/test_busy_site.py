@@ -7,6 +7,7 @@ SEED repeats a run. Arguments such as `two/haproxy` choose the sites, and TROUBL
 import collections
 import concurrent.futures
 import contextlib
+import functools
 import multiprocessing
 import os
 import pathlib
@@ -91,17 +92,19 @@ def expect(what, reply, status):
     return reply
 
 
-def trickle(data, seconds):
+def trickle(data, seconds, under_way):
     step = len(data) // 20 + 1
-    for at in range(0, len(data), step):
+    for number, at in enumerate(range(0, len(data), step)):
+        if under_way and number == 4:
+            under_way.set()
         yield data[at:at + step]
         time.sleep(seconds / 20)
 
 
-def upload(client, body, seconds=0):
+def upload(client, body, seconds=0, under_way=None):
     image = lib.new_id()
     expect("create", client.create(image, image, timeout=PATIENCE), 201)
-    expect("upload", client.upload(image, trickle(bytes(body), seconds), timeout=PATIENCE), 204)
+    expect("upload", client.upload(image, trickle(bytes(body), seconds, under_way), timeout=PATIENCE), 204)
     return image
 
 
@@ -112,9 +115,9 @@ def boot(client, image, body):
     assert got[:2] == (200, body.sha256), f"download: {got[0]}"
 
 
-def life_of_an_image(client, body, seconds):
+def life_of_an_image(client, body, seconds, under_way=None):
     """Each step must see the one before it, at whichever host it arrives."""
-    image = upload(client, body, seconds)
+    image = upload(client, body, seconds, under_way)
     boot(client, image, body)
     expect("rename", client.patch(image, [{"op": "replace", "path": "/name", "value": f"new-{image}"}], PATIENCE), 200)
     assert [found["id"] for found in client.list(f"name=new-{image}", PATIENCE)] == [image], "a list lacks a renamed image"
@@ -130,12 +133,14 @@ class Clients:
         self.pool = concurrent.futures.ThreadPoolExecutor(200)
 
     def __enter__(self):
+        under_way = threading.Event(), threading.Event()
         for through_cache in (False, True):
             self.repeat("boots", through_cache, self.boot)
-            self.repeat("snapshots", through_cache, lambda client: life_of_an_image(client, lib.Body(random.getrandbits(30), 5 * lib.MIB), 10))
+            self.repeat("snapshots", through_cache, functools.partial(self.snapshot, under_way[through_cache]))
         for _ in range(2):
             self.repeat("small images", False, self.small_image)
-        time.sleep(3)  # the snapshots are under way, and the hosts have reported them
+        for event in under_way:  # then the snapshots have run for two seconds, so the hosts have reported them
+            event.wait(PATIENCE)
         return self
 
     def __exit__(self, *_):
@@ -144,6 +149,10 @@ class Clients:
 
     def boot(self, client):
         boot(client, *self.template)
+
+    @staticmethod
+    def snapshot(under_way, client):
+        life_of_an_image(client, lib.Body(random.getrandbits(30), 5 * lib.MIB), 10, under_way)
 
     @staticmethod
     def small_image(client):

@@ -87,6 +87,8 @@ class Operator:
 
 def second_release(o, image, folder):
     """The commands that came with 0.2.0."""
+    # The event of a warning has further fields. Two hosts always have a warning, but it is recorded only after some seconds.
+    assert lib.wait_until(lambda: "warning.raised" in o.run(["event", "list", "-o", "json"])[1], 60, 0.5)
     for words in ("event list", "ok-to-stop host2", "rebalance --dry-run", "job list --all", "replica list", "replica list --missing", "cert list",
                   "config list", "config set repair_mib_per_second 500", "config get replicas", "status --check", "scrub start", "scrub status",
                   "orphans", "orphans --remove --yes", "host maintenance host2 on", "host maintenance host2 off", "image list --wrong-format",

@@ -1,12 +1,12 @@
 /* The reset of a host, on real directories: what moves, what stays, and a kill at every step. */
 #include "tessera/model/reset.h"
 
-#include <sched.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "own_mounts.h"
 #include "test.h"
 
 #define FOLDER "before-reset-19700101T000100Z"
@@ -186,10 +186,8 @@ static void a_mount_point_stays(void **state)
 {
     (void)state;
     const char *dir = new_host();
-    if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
-        mount("tmpfs", test_path(dir, "meta"), "tmpfs", 0, NULL) != 0) {
-        skip();
-    }
+    own_mounts_require();
+    check_int(mount("tmpfs", test_path(dir, "meta"), "tmpfs", 0, NULL), 0);
     put(dir, "meta/data.mdb");
     check_ok(reset(fs_real(), dir));
     check_reset(dir);

@@ -1,9 +1,9 @@
 /* The metadata store on a file system that is really full: a small one in memory, mounted in a name
  * space of this program's own. Skipped where that is not allowed. */
 #include "open_files.h"
+#include "own_mounts.h"
 #include "test.h"
 
-#include <sched.h>
 #include <stdlib.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
@@ -14,25 +14,12 @@
 
 enum { MIB = 1 << 20, VALUE = 64 * 1024 };
 static const char *const names[] = {"values"};
-static char dir[256];
-
-static int mount_small(void **state)
-{
-    (void)state;
-    (void)snprintf(dir, sizeof(dir), "%s", test_dir());
-    if (unshare(CLONE_NEWNS) != 0 && unshare(CLONE_NEWUSER | CLONE_NEWNS) != 0) {
-        dir[0] = '\0';
-    } else if (mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
-               mount("none", dir, "tmpfs", 0, "size=24m") != 0) {
-        dir[0] = '\0';
-    }
-    return 0;
-}
+static const char *dir;
 
 static int unmount(void **state)
 {
     (void)state;
-    return dir[0] == '\0' ? 0 : umount2(dir, MNT_DETACH);
+    return dir == NULL ? 0 : umount2(dir, MNT_DETACH);
 }
 
 /* One transaction of @mib MiB. */
@@ -73,9 +60,9 @@ static void a_large_change_that_finds_no_room_is_told_so(void **state)
 {
     (void)state;
     struct kv *kv = NULL;
-    if (dir[0] == '\0') {
-        skip();
-    }
+    own_mounts_require();
+    dir = test_dir();
+    check_ok(mount("none", dir, "tmpfs", 0, "size=24m"));
     for (int mode = 0; mode < 2; mode++) {
         check_ok(kv_lmdb_open(test_path(dir, mode == 0 ? "each" : "late"), 1 << 30, names, 1,
                               mode == 0 ? KV_SYNC_EACH : KV_SYNC_LATE, &kv));
@@ -95,8 +82,7 @@ static void a_large_change_that_finds_no_room_is_told_so(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_large_change_that_finds_no_room_is_told_so, mount_small,
-                                        unmount),
+        cmocka_unit_test_teardown(a_large_change_that_finds_no_room_is_told_so, unmount),
         cmocka_unit_test(all_files_are_closed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,8 +1,8 @@
 /* Mount points as the kernel writes them. */
 #include "open_files.h"
+#include "own_mounts.h"
 #include "test.h"
 
-#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -140,9 +140,7 @@ static void a_directory_mounted_over_itself_is_no_mount(void **state)
     const char *a = test_path(dir, "a"), *b = test_path(dir, "b");
     check_ok(mkdir(a, 0700));
     check_ok(mkdir(b, 0700));
-    if (unshare(CLONE_NEWUSER | CLONE_NEWNS) != 0) {
-        skip(); /* not allowed here */
-    }
+    own_mounts_require();
     struct mount before, m;
     check_ok(mounts_find(a, &before));
     check_ok(mount(a, a, NULL, MS_BIND, NULL));

@@ -1,10 +1,10 @@
 /* The reason why a host cannot work in a directory, as its operator reads it. */
 #include "open_files.h"
+#include "own_mounts.h"
 #include "test.h"
 
 #include <fcntl.h>
 #include <limits.h>
-#include <sched.h>
 #include <stdlib.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
@@ -193,11 +193,11 @@ static void each_part_of_a_data_directory_has_what_the_host_needs(void **state)
 static void a_read_only_file_system_is_told(void **state)
 {
     (void)state;
-    if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0) {
-        skip();
-    }
+    own_mounts_require();
     check_int(mount(top, top, NULL, MS_BIND, NULL), 0);
-    check_int(mount(NULL, top, NULL, MS_BIND | MS_REMOUNT | MS_RDONLY, NULL), 0);
+    check_int(mount(NULL, top, NULL,
+                    MS_BIND | MS_REMOUNT | MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL),
+              0);
     int own = usable(top, NULL, 2, true, why),
         new = own == TSR_EIO ? usable(top, "new", 2, true, why) : 0;
     check_int(umount2(top, MNT_DETACH), 0);

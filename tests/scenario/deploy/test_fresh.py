@@ -1,8 +1,9 @@
 """The commands of the README's first screen on fresh systems of each Debian release: tools/quickstart and tools/test from a clone.
 
-tools/test runs twice: as root in a container, who may not mount, and as root on a machine. The output has the packages and the time of each command.
+An ordinary user with sudo runs both. tools/test then runs twice more: as root in a container, who may not mount, and as root on a machine.
+The output has the packages and the time of each command.
 Two more are a Debian 12 with another mirror (lib/apt_mirror.py), where libraft must be built: no-backports and ubuntu. Those that
-cannot build Tessera are called unfit. RELEASES="trixie unfit" takes only those. PARTS gives the second run its arguments, such as --ci.
+cannot build Tessera are called unfit. RELEASES="trixie unfit" takes only those. PARTS gives the last run its arguments, such as --ci.
 TESSERA_CCACHE=FOLDER lets the compilers of all systems share a cache."""
 import glob
 import os
@@ -28,6 +29,9 @@ AS_IN_A_CONTAINER = ("setpriv", "--bounding-set=-all,+chown,+dac_override,+fowne
 NEEDS = {"": "--main", "unit": "--main", "--fast": "--fast"}  # what tools/test would install for PARTS
 RAFT_SOURCE = "raft_0.22.1.orig.tar.gz"
 BUILT_RAFT = "build/libraft/lib/libraft.a"
+USER = "newcomer"
+AS_THE_USER = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", "--",
+               "env", f"HOME=/home/{USER}", f"USER={USER}", "PATH=/usr/local/bin:/usr/bin:/bin")  # Debian gives only root the sbin folders
 PLAYED = ("no-backports", "ubuntu")
 
 
@@ -36,6 +40,12 @@ def clone(system, folder="/source"):
     tree = subprocess.run(["git", "-C", lib.ROOT, "rev-parse", "HEAD"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
     subprocess.run(["git", "clone", "-q", "--no-checkout", lib.ROOT, system.path(folder)], check=True)
     subprocess.run(["git", "-C", system.path(folder), "checkout", "-q", tree], check=True)
+
+
+def add_user(system):
+    system.install("sudo")
+    system.run("useradd", "--create-home", "--user-group", USER)
+    pathlib.Path(system.path(f"/etc/sudoers.d/{USER}")).write_text(f"{USER} ALL=(ALL) NOPASSWD: ALL\n", encoding="utf-8")
 
 
 def boot_links(system):
@@ -91,12 +101,24 @@ def share_ccache(system):
 
 
 def quickstart(system, results, variables):
-    done = measured(system, results, "tools/quickstart", *variables, f"TESSERA_API_PORT={lib.free_port_base(3)}", "/source/tools/quickstart")
+    done = measured(system, results, "tools/quickstart", *AS_THE_USER, *variables, f"TESSERA_API_PORT={lib.free_port_base(3)}", "/source/tools/quickstart")
     results.check(f"{system.release}: quickstart", done.returncode == 0 and "host1 serves the image that it missed" in done.stdout,
                   done.stdout[-3000:] if done.returncode else "")
     if system.release != "bookworm":  # there it depends on whether the backports still exist
         results.equal(f"{system.release}: libraft is built only where no package fits", os.path.exists(system.path(f"/source/{BUILT_RAFT}")),
                       system.release in PLAYED)
+
+
+def as_an_ordinary_user(system, results, variables):
+    """The README's two commands. Afterwards the clone belongs to root again."""
+    system.run("chown", "-R", f"{USER}:", "/source", *(["/ccache"] if os.path.isdir(system.path("/ccache")) else []))
+    results.check(f"{system.release}: the user may not mount",
+                  system.run(*AS_THE_USER, "mount", "-t", "tmpfs", "none", "/mnt", check=False).returncode != 0)
+    quickstart(system, results, variables)
+    run_tests(system, results, "tools/test as a user", *AS_THE_USER, *variables, "/source/tools/test")
+    results.equal(f"{system.release}: sudo left nothing of root's in the user's folders",
+                  system.run("find", "/source", f"/home/{USER}", "-not", "-user", USER).stdout, "")
+    system.run("chown", "-R", "root:", "/source")
 
 
 def refused(system, results, what, *words, folder="/source", network=True):
@@ -152,6 +174,7 @@ def unfit_systems(results, mirror):
 
 def story(results, mirror, release):
     with debian.System("bookworm" if release in PLAYED else release) as system:
+        add_user(system)
         if release == "no-backports":
             mirror.without_backports(system)
         elif release == "ubuntu":
@@ -161,7 +184,7 @@ def story(results, mirror, release):
         mount_as_a_machine(system)
         variables = share_ccache(system)
         clone(system)
-        quickstart(system, results, variables)
+        as_an_ordinary_user(system, results, variables)
         results.check(f"{release}: root in a container may not mount",
                       system.run(*AS_IN_A_CONTAINER, "mount", "-t", "tmpfs", "none", "/mnt", check=False).returncode != 0)
         run_tests(system, results, "tools/test in a container", *AS_IN_A_CONTAINER, *variables, "/source/tools/test")

@@ -133,7 +133,9 @@ class System:
         clean = ["env", "-i", *(f"{k}={v}" for k, v in ENVIRONMENT.items()), *words]
         if self.init:
             return ["nsenter", "-t", str(self.init), "-a", "-r", "-w", *clean]  # its root may differ from its namespace's
-        return ["unshare", *([] if network else ["--net"]), "--mount", "--pid", "--fork", "--kill-child", f"--root={self.folder}", "--mount-proc",
+        # The kernel refuses user namespaces in a chroot, unless its folder is mounted over the root.
+        return ["unshare", "--mount", f"--wd={self.folder}", "sh", "-c", 'mount --no-canonicalize --move . / && exec "$@"', "sh",
+                "unshare", *([] if network else ["--net"]), "--mount", "--pid", "--fork", "--kill-child", "--root=.", "--mount-proc",
                 "sh", "-c", "mount -o bind,ro /proc/sys /proc/sys && exec \"$@\"", "sh", *clean]  # packages may not set this machine's kernel
 
     def run(self, *words, check=True, **options):

@@ -62,6 +62,9 @@ static void take_roles(const json_t *token, struct caller *out, struct buf *othe
         (void)buf_append_str(others, name);
         (void)buf_append_str(others, "\n");
     }
+    /* Before 2024.1, Keystone leaves the implied roles out of an application credential's tokens.
+     */
+    out->roles = identity_roles_implied(out->roles);
 }
 
 static bool take_scope(const json_t *token, struct caller *out)

@@ -127,7 +127,7 @@ static void a_token_is_asked_about_once(void **state)
     check_ok(a.status);
     check_str(a.check.caller.user_id, "t");
     check_str(a.check.caller.project_id, "p1");
-    check_int(a.check.caller.roles, ROLE_MEMBER);
+    check_int(a.check.caller.roles, ROLE_MEMBER | ROLE_READER);
     check_str(a.check.caller.other_roles, "auditor\n");
     free(a.check.other_roles);
     check_ok(ask(&a, "t", NULL)); /* at once */

@@ -1,5 +1,5 @@
 """Behind deploy/haproxy/haproxy.cfg, transfers outlast a host that stalls, and end when it loses its power.
-LONG=1 also measures how long an upload waits, which takes six minutes."""
+LONG=1 also measures how long an upload waits, with a proxy that gives it one minute instead of thirty."""
 import concurrent.futures
 import contextlib
 import os
@@ -60,7 +60,7 @@ def test(cluster, results):
     with lib.Client(cluster, "host1") as client:
         image = client.create("stored").json()["id"]
         results.equal("an image is stored", client.upload(image, BODY).status, 204)
-    with concurrent.futures.ThreadPoolExecutor(2) as pool, Proxy(cluster, cluster.dir) as proxy:
+    with concurrent.futures.ThreadPoolExecutor(2) as pool, Proxy(cluster, cluster.dir, upload_silence="60s") as proxy:
         results.check("requests pass", proxy.answers(cluster, "host1", "/health/write", 200))
         pid = cluster.host("host1")["pid"]
         download, upload = transfers(cluster, proxy, pool, image, lambda: lib.pause(pid))
@@ -76,7 +76,7 @@ def test(cluster, results):
         results.check("no reset from the host ends them", not concurrent.futures.wait((download, upload), 3).done)
         fails_within("a download", download, 30)
         if lib.LONG:
-            fails_within("an upload", upload, 390)
+            fails_within("an upload", upload, 90)
 
 
 if __name__ == "__main__":

@@ -1,21 +1,22 @@
-"""A real HAProxy with deploy/haproxy/haproxy.cfg."""
+"""A real HAProxy with deploy/haproxy/haproxy.cfg. HAPROXY names the program of another version."""
 import os
 import re
 import subprocess
 import urllib.parse
 
 import lib
-from lib import pki
+from lib import pki, privileges
 
 EXAMPLE = os.path.join(lib.ROOT, "deploy", "haproxy", "haproxy.cfg")
+PROGRAM = os.environ.get("HAPROXY", "haproxy")
 
 
 class Proxy:
     """HAProxy with the example's settings, at a port of its own and with certificates of its own."""
 
-    def __init__(self, cluster, folder, silence="6m", patient=False, hosts=None):
+    def __init__(self, cluster, folder, silence="6m", patient=False, hosts=None, upload_silence="30m"):
         """@patient: it does not take a host for dead whose handshakes need seconds, as in a crowd on a busy machine.
-        @hosts: it knows only so many."""
+        @silence, @upload_silence: in place of the example's timeouts. @hosts: it knows only so many."""
         self.port, self.folder = lib.free_port_base(1), folder
         authority = pki.Certificate(folder, "authority")
         host = pki.Certificate(folder, "proxy", authority, names=["IP:127.0.0.1"])
@@ -28,12 +29,15 @@ class Proxy:
             text = text.replace(f"192.0.2.{10 + number}:9292", urllib.parse.urlparse(at["api_url"]).netloc)
         text = re.sub(r" *server \w+ 192\.0\.2\..*\n", "", text)  # the cluster may have fewer hosts
         for old, new in ((":9292 ssl", f"127.0.0.1:{self.port} ssl"), ("/etc/haproxy/api.pem", host.file), (" 6m", f" {silence}"),
+                         (" 30m ", f" {upload_silence} "),
                          ("    log /dev/log local0\n", "    log stdout format raw local0\n"),
                          ("/etc/haproxy/tessera-ca.pem", os.path.join(cluster.dir, "ca.pem"))):
             assert old in text, f"{EXAMPLE} has no {old}"
             text = text.replace(old, new)
+        if privileges.missing("users"):
+            text = re.sub(r" +(user|group) haproxy\n", "", text)
         if patient:
-            text = text.replace("timeout connect 8s", "timeout connect 60s").replace("inter 1s", "inter 60s")
+            text = text.replace("timeout connect 8s", "timeout connect 60s").replace(" inter 1s", " inter 60s").replace(" inter 3s", " inter 60s")
         self.config = os.path.join(folder, "haproxy.cfg")
         with open(self.config, "w", encoding="utf-8") as f:
             f.write(text)
@@ -41,7 +45,7 @@ class Proxy:
 
     def __enter__(self):
         with open(os.path.join(self.folder, "log"), "wb") as log:
-            self.process = subprocess.Popen(["haproxy", "-db", "-f", self.config], stdin=subprocess.DEVNULL,  # pylint: disable=consider-using-with
+            self.process = subprocess.Popen([PROGRAM, "-db", "-f", self.config], stdin=subprocess.DEVNULL,  # pylint: disable=consider-using-with
                                             stdout=log, stderr=log)
         return self
 

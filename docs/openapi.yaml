@@ -59,6 +59,28 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/policy:
+    get:
+      operationId: getPolicy
+      tags: [Cluster]
+      summary: Name the rules of this host's policy file that reach other projects' images
+      x-access: admin
+      security:
+      - {token: [admin]}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [reach]
+                properties:
+                  reach: {type: array, items: {type: string}, description: A sentence for each such rule.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/space:
     get:
       operationId: getSpace

@@ -2,14 +2,19 @@
  *
  * They ask three questions in this order. Is the image visible? If not, it does not exist for this
  * caller. Is the action only for administrators or services? Does the caller's role on the owning
- * project allow it? Membership counts only while the image is shared. */
+ * project allow it? Membership counts only while the image is shared.
+ *
+ * An operator's rule replaces the last two questions. tessera/model/rule_reach.h explains why that
+ * is not enough where the caller would act in another project's place. */
 #include "tessera/identity.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "identity/rule.h"
 #include "tessera/base/assert.h"
 #include "tessera/model/image_status.h"
+#include "tessera/model/rule_reach.h"
 
 /* Who may do it besides administrators. */
 enum rule {
@@ -99,12 +104,67 @@ static bool is_shared_member(const json_t *image, bool is_member)
            strcmp(json_str_or(image, "visibility", ""), "shared") == 0;
 }
 
+/* Whether, without an image, the action is about what the caller's own project has. The others
+ * reach what belongs to all projects, so a rule for owners must let nobody in. */
+static bool is_of_project(enum image_action action)
+{
+    enum rule rule = actions[action].rule;
+    return action == ACT_PUBLICIZE || (rule != RULE_ADMIN && rule != RULE_SERVICE &&
+                                       rule != RULE_MONITOR && rule != RULE_MEMBER_ONLY);
+}
+
+/* What the rules are asked about. To an image it adds the caller's project, if that is a member:
+ * %(member_id)s. Returns a new reference, or NULL when out of memory. */
+static json_t *target_of(const struct caller *caller, enum image_action action, const json_t *image,
+                         bool is_member)
+{
+    json_t *same = (json_t *)(uintptr_t)image;
+    bool adds = image != NULL ? is_member : is_of_project(action);
+    if (!adds || caller->project_id[0] == '\0') {
+        return image != NULL ? json_incref(same) : json_object();
+    }
+    json_t *target = image != NULL ? json_copy(same) : json_object();
+    if (target != NULL &&
+        json_set_str(target, image != NULL ? "member_id" : "owner", caller->project_id) != 0) {
+        json_decref(target);
+        target = NULL;
+    }
+    return target;
+}
+
+/* What the operator's rules say: 1, 0, or -1 if they say nothing. Roles on a domain do not count
+ * for images, so `role:admin` excludes administrators of a domain. */
+static int asked_rules(const struct caller *caller, enum image_action action, const json_t *image,
+                       bool is_member)
+{
+    if (caller->rules == NULL || caller->local_admin ||
+        (caller->scope != SCOPE_PROJECT && !is_admin(caller))) {
+        return -1;
+    }
+    json_auto_t *target = target_of(caller, action, image, is_member);
+    return policy_rules_ask(caller->rules, actions[action].policy, caller, target);
+}
+
+/* In older clouds, users have roles such as `_member_`, which do not imply `reader`. They read like
+ * a reader of their project if the operator's get_image admits them. Without an @image, that rule
+ * must admit them to some image, and a list then asks it about each one. */
+static bool reads(const struct caller *caller, const json_t *image, bool is_member)
+{
+    if (has_project_role(caller, ROLE_READER)) {
+        return true;
+    }
+    int asked = asked_rules(caller, ACT_SHOW, image, is_member);
+    return asked == 1 ||
+           (asked == 0 && image == NULL &&
+            !policy_rules_certain(caller->rules, actions[ACT_SHOW].policy, false, caller, NULL));
+}
+
 bool policy_image_visible(const struct caller *caller, const json_t *image, bool is_member)
 {
     if (is_admin(caller)) {
         return true;
     }
-    if (!has_project_role(caller, ROLE_READER)) {
+    if (!reads(caller, image, is_member)) {
         return false;
     }
     const char *visibility = json_str_or(image, "visibility", "private");
@@ -174,14 +234,14 @@ static bool allowed(const struct caller *caller, enum rule rule, const json_t *i
         return has_project_role(caller, ROLE_SERVICE);
     case RULE_READ:
     case RULE_PROJECT:
-        return has_project_role(caller, ROLE_READER);
+        return reads(caller, image, is_member);
     case RULE_DOWNLOAD:
         return has_project_role(caller, ROLE_MEMBER);
     case RULE_CREATE:
     case RULE_OWNER:
         return has_project_role(caller, ROLE_MEMBER) && (image == NULL || is_owner(caller, image));
     case RULE_OWNER_READ:
-        return has_project_role(caller, ROLE_READER) && (image == NULL || is_owner(caller, image));
+        return reads(caller, image, is_member) && (image == NULL || is_owner(caller, image));
     case RULE_MEMBER_ONLY:
         return has_project_role(caller, ROLE_MEMBER) && image != NULL && !is_owner(caller, image) &&
                is_shared_member(image, is_member);
@@ -196,47 +256,6 @@ static bool allowed(const struct caller *caller, enum rule rule, const json_t *i
 static bool needs_no_visible_image(enum image_action action)
 {
     return action == ACT_CREATE || action == ACT_LIST;
-}
-
-/* Whether, without an image, the action is about what the caller's own project has. The others
- * reach what belongs to all projects, so a rule for owners must let nobody in. */
-static bool is_of_project(enum image_action action)
-{
-    enum rule rule = actions[action].rule;
-    return action == ACT_PUBLICIZE || (rule != RULE_ADMIN && rule != RULE_SERVICE &&
-                                       rule != RULE_MONITOR && rule != RULE_MEMBER_ONLY);
-}
-
-/* What the rules are asked about. To an image it adds the caller's project, if that is a member:
- * %(member_id)s. Returns a new reference, or NULL when out of memory. */
-static json_t *target_of(const struct caller *caller, enum image_action action, const json_t *image,
-                         bool is_member)
-{
-    json_t *same = (json_t *)(uintptr_t)image;
-    bool adds = image != NULL ? is_member : is_of_project(action);
-    if (!adds || caller->project_id[0] == '\0') {
-        return image != NULL ? json_incref(same) : json_object();
-    }
-    json_t *target = image != NULL ? json_copy(same) : json_object();
-    if (target != NULL &&
-        json_set_str(target, image != NULL ? "member_id" : "owner", caller->project_id) != 0) {
-        json_decref(target);
-        target = NULL;
-    }
-    return target;
-}
-
-/* What the operator's rules say: 1, 0, or -1 if they say nothing. Roles on a domain do not count
- * for images, so `role:admin` excludes administrators of a domain. */
-static int asked_rules(const struct caller *caller, enum image_action action, const json_t *image,
-                       bool is_member)
-{
-    if (caller->rules == NULL || caller->local_admin ||
-        (caller->scope != SCOPE_PROJECT && !is_admin(caller))) {
-        return -1;
-    }
-    json_auto_t *target = target_of(caller, action, image, is_member);
-    return policy_rules_ask(caller->rules, actions[action].policy, caller, target);
 }
 
 json_t *policy_rights(const struct caller *caller, const json_t *image, bool is_member)
@@ -272,6 +291,58 @@ static bool is_for_viewers(enum rule rule)
     return rule == RULE_READ || rule == RULE_DOWNLOAD;
 }
 
+static bool acts_for_another(const struct caller *caller, enum image_action action,
+                             const json_t *image, bool is_member)
+{
+    if (image == NULL || is_admin(caller)) {
+        return false;
+    }
+    switch (rule_reach_of(actions[action].policy)) {
+    case RULE_REACH_NONE:
+        return false;
+    case RULE_REACH_CHANGE:
+    case RULE_REACH_ADD_LOCATION:
+        return !is_owner(caller, image);
+    case RULE_REACH_MEMBER_STATUS:
+        return !is_shared_member(image, is_member);
+    case RULE_REACH_READ_LOCATIONS:
+        return !is_owner(caller, image) && (!policy_image_visible(caller, image, is_member) ||
+                                            asked_rules(caller, ACT_SHOW, image, is_member) == 0);
+    }
+    return true;
+}
+
+/* Whether the operator's rule also admits another user of another project in the caller's domains,
+ * who has no service's token, and only the caller's ordinary roles. */
+static bool admits_any_tenant(const struct caller *caller, enum image_action action,
+                              const json_t *image, bool is_member)
+{
+    char roles[64] = "";
+    struct caller tenant = *caller;
+    for (size_t i = 0, used = 0; i < RULE_REACH_ORDINARY_ROLES; i++) {
+        const char *role = rule_reach_ordinary_roles[i];
+        if (rule_role(caller, role)) {
+            used += (size_t)snprintf(roles + used, sizeof(roles) - used, "%s\n", role);
+        }
+    }
+    tenant.other_roles = roles;
+    tenant.roles &= ROLE_MEMBER | ROLE_READER;
+    tenant.with_service = false;
+    /* No real id has a line feed. */
+    (void)snprintf(tenant.user_id, sizeof(tenant.user_id), "another\nuser");
+    (void)snprintf(tenant.project_id, sizeof(tenant.project_id), "another\nproject");
+    return asked_rules(&tenant, action, image, is_member) == 1;
+}
+
+/* Whether a rule that admits the caller decides alone. If not, the built-in one must agree. */
+static bool rule_suffices(const struct caller *caller, enum image_action action,
+                          const json_t *image, bool is_member)
+{
+    return !acts_for_another(caller, action, image, is_member) ||
+           (has_project_role(caller, ROLE_READER) &&
+            !admits_any_tenant(caller, action, image, is_member));
+}
+
 /* If the operator's rule for get_image refuses the caller, the image does not exist for that
  * caller, except for what another rule allows. */
 int policy_image(const struct caller *caller, enum image_action action, const json_t *image,
@@ -280,7 +351,10 @@ int policy_image(const struct caller *caller, enum image_action action, const js
     tsr_assert((size_t)action < array_len(actions));
     enum rule rule = actions[action].rule;
     int asked = asked_rules(caller, action, image, is_member);
-    bool ok = asked >= 0 ? asked == 1 : is_admin(caller) || allowed(caller, rule, image, is_member);
+    bool built_in = is_admin(caller) || allowed(caller, rule, image, is_member);
+    bool ok = asked < 0
+                  ? built_in
+                  : asked == 1 && (built_in || rule_suffices(caller, action, image, is_member));
     bool hidden = image != NULL &&
                   (!ok || (asked < 0 && is_for_viewers(rule) && !is_admin(caller))) &&
                   asked_rules(caller, ACT_SHOW, image, is_member) == 0;

@@ -9,11 +9,12 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
+#include "tessera/model/rule_reach.h"
 
 enum { RULES_MAX = 512 };
 
 struct named_rule {
-    char *name;
+    char *name, *text;
     struct rule_tree tree;
     int mark; /* used while looking for circles */
 };
@@ -187,6 +188,17 @@ void policy_rules_doubts(const struct policy_rules *rules, rules_doubt_cb tell, 
     }
 }
 
+static const char *text_of(const void *rules, const char *name)
+{
+    const struct named_rule *rule = rules != NULL ? find(rules, name) : NULL;
+    return rule != NULL ? rule->text : NULL;
+}
+
+json_t *policy_rules_reach(const struct policy_rules *rules)
+{
+    return rule_reach_sentences(text_of, rules);
+}
+
 /* --- reading -------------------------------------------------------------------------------- */
 
 static int add(void *arg, const char *name, const char *text, struct err *err)
@@ -206,7 +218,10 @@ static int add(void *arg, const char *name, const char *text, struct err *err)
         return err_set(err, rv, "%.60s: %.180s", name, why.msg);
     }
     item->name = strdup(name);
-    if (item->name == NULL) {
+    item->text = strdup(text);
+    if (item->name == NULL || item->text == NULL) {
+        free(item->name);
+        free(item->text);
         rule_free(&item->tree);
         return err_set(err, TSR_ENOMEM, "out of memory");
     }
@@ -245,6 +260,7 @@ static void clear(struct policy_rules *r)
 {
     for (size_t i = 0; i < r->count; i++) {
         free(r->items[i].name);
+        free(r->items[i].text);
         rule_free(&r->items[i].tree);
     }
     r->count = 0;

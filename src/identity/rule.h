@@ -1,37 +1,12 @@
-/* One rule of a policy file: its text as a tree, and its result. Private to identity/. */
+/* One rule of a policy file: its result for a caller and an image. Private to identity/. */
 #ifndef IDENTITY_RULE_H
 #define IDENTITY_RULE_H
 
 #include "tessera/identity/rules.h"
+#include "tessera/model/rule.h"
 
-enum rule_kind {
-    RULE_TRUE,
-    RULE_FALSE,
-    RULE_ROLE,
-    RULE_NAMED,
-    RULE_CHECK,
-    RULE_NOT,
-    RULE_AND,
-    RULE_OR
-};
-enum { RULE_NODES_MAX = 256, RULE_DEPTH_MAX = 64, RULE_TEXT_MAX = 8192, RULE_DOUBT_SIZE = 512 };
+enum { RULE_DOUBT_SIZE = 512 };
 
-/* The key of the check for a service's token beside the user's. */
-#define RULE_SERVICE_KEY "service_roles"
-
-struct rule_node {
-    enum rule_kind kind;
-    int left, right;   /* nodes of not, and, or */
-    char *key, *value; /* role, named: value; check: both */
-};
-struct rule_tree {
-    struct rule_node *nodes;
-    int count, root;
-};
-
-/* TSR_EINVAL: not a rule. */
-int rule_parse(const char *text, struct rule_tree *out, struct err *err);
-void rule_free(struct rule_tree *tree);
 /* @named: the result of rule:NAME; 1 or 0. */
 typedef bool (*rule_named_fn)(const void *arg, const char *name, const struct caller *caller,
                               const json_t *image);

@@ -31,6 +31,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (rules != NULL) {
         int said = policy_rules_ask(rules, "get_image", &caller, image);
         fuzz_check(said >= -1 && said <= 1);
+        json_t *reach = policy_rules_reach(rules);
+        fuzz_check(json_is_array(reach));
+        json_decref(reach);
     }
     for (int act = 0; properties != NULL && act < PROPERTY_ACTS; act++) {
         (void)property_allowed(properties, (enum property_act)act, "name", &caller, image);

@@ -60,6 +60,9 @@ bool property_allowed(const struct property_rules *rules, enum property_act act,
 typedef void (*rules_doubt_cb)(void *arg, const char *sentence);
 void policy_rules_doubts(const struct policy_rules *rules, rules_doubt_cb tell, void *arg);
 void property_rules_doubts(const struct property_rules *rules, rules_doubt_cb tell, void *arg);
+/* A new array with a sentence for each rule that reaches other projects' images. @rules may be
+ * NULL. */
+json_t *policy_rules_reach(const struct policy_rules *rules);
 
 /* --- roles that nobody can have */
 

@@ -9,12 +9,18 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/identity/asker.h"
+#include "tessera/identity/rules.h"
 #include "tessera/image/examine.h"
 #include "tessera/base/hosts.h"
 
 static void status(struct api_req *r)
 {
     api_cluster_call_seen(r, "status", json_pack("{s:b}", "await_count", true), 200);
+}
+
+static void policy(struct api_req *r)
+{
+    api_json(r, 200, json_pack("{s:o}", "reach", policy_rules_reach(r->o->rules)));
 }
 
 static void space(struct api_req *r)
@@ -342,6 +348,7 @@ const struct api_route api_cluster_routes[] = {
     {HTTP_METHOD_GET, "/v1/status", status, API_ADMIN | API_NO_BODY},
     {HTTP_METHOD_GET, "/v1/space", space, API_ADMIN | API_READ | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/space/preview", space_preview, API_ADMIN | API_READ | API_JSON},
+    {HTTP_METHOD_GET, "/v1/policy", policy, API_ADMIN | API_NO_BODY},
     {HTTP_METHOD_GET, "/v1/backlog", backlog, API_ADMIN | API_NO_BODY},
     {HTTP_METHOD_GET, "/v1/hosts", hosts, API_ADMIN | API_NO_BODY},
     {HTTP_METHOD_PATCH, "/v1/hosts/{}", host_update, API_ADMIN | API_READ | API_JSON},

@@ -168,6 +168,28 @@ static void check_cluster(struct doctor *d, const json_t *status)
     d->findings = own;
 }
 
+/* The operator may have meant these rules, so they are notes and no findings. Hosts before 1.1 do
+ * not answer. */
+static void note_policy(struct doctor *d, json_t *status)
+{
+    json_auto_t *policy = NULL;
+    json_t *sentence;
+    size_t i;
+    if (connection_try(&d->cli->conn, "GET", "/v1/policy", NULL, &policy) != 200) {
+        return;
+    }
+    json_array_foreach(json_arr(policy, "reach"), i, sentence)
+    {
+        if (json_arr(status, "notes") == NULL) {
+            (void)json_object_set_new(status, "notes", json_array());
+        }
+        (void)json_array_append_new(json_arr(status, "notes"),
+                                    json_pack("{s:s,s:s+}", "code", "POLICY_REACHES_OTHER_PROJECTS",
+                                              "text", "in policy_file, ",
+                                              json_string_value(sentence)));
+    }
+}
+
 /* --- all of it ------------------------------------------------------------------------------ */
 
 /* Whether clients get less than everything, or a host is away. */
@@ -327,6 +349,7 @@ static int examine(struct doctor *d)
             read_status_after(d, two_hosts_check_fence(d), &status);
         }
         check_cluster(d, status);
+        note_policy(d, status);
         if (d->cli->url == NULL) {
             doctor_address(d, self_of(status));
             doctor_reverse_path(d, self_of(status));

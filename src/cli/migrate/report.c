@@ -354,6 +354,7 @@ static void print_rules(const json_t *rules)
                lines);
     print_list("\nChange these lines in the hosts' copies of the files:\n",
                json_arr(rules, "changes"));
+    print_list("\nThese rights differ from Glance's:\n", json_arr(rules, "rights"));
     print_list("\nThese options of Glance have no matching setting:\n",
                json_arr(rules, "unmatched"));
     print_list("\nThe plan could not check this:\n", json_arr(rules, "unchecked"));

@@ -97,10 +97,20 @@ def test_policies(cluster, results, folder):
     reload()
     results.check("a good one is taken over", lib.wait_until(lambda: demo.delete(image).status == 204, 10, 0.2))
     results.equal("without the rules that are gone", demo.create("y", visibility="community").status, 201)
+    results.equal("a rule that leaves the owner out opens no other project's image", demo.delete(other).status, 403)
     with open(cluster.host(name)["log_file"], encoding="utf-8") as f:
         warned = [line for line in f if "is not an action of the image service" in line]
     results.check("the log tells of a name that is misspelt, and of none of Glance's", len(warned) == 1 and "upload_imagee" in warned[0],
                   str(warned))
+
+    before = cluster.run_tessera(name, "doctor")
+    results.check("the doctor does not name such a rule", "delete_image" not in before.stdout, before.stdout)
+    write("policy", f'delete_image: "role:admin or project_id:{demo.create("any").json()["owner"]}"')
+    reload()
+    results.check("a rule that names a project does open it", lib.wait_until(lambda: demo.delete(other).status == 204, 10, 0.2))
+    after = cluster.run_tessera(name, "doctor")
+    results.check("the doctor names that rule", "the rule delete_image lets" in after.stdout and "Glance did not allow" in after.stdout, after.stdout)
+    results.equal("and keeps its exit code", after.returncode, before.returncode)
 
     stored = demo.create("as the store makes it").json()
     same = " and ".join(f"{stored[f]!r}:%({f})s" for f in ("status", "visibility", "protected", "os_hidden", "min_disk", "min_ram"))

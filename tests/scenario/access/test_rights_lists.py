@@ -88,7 +88,7 @@ LISTS = [
 SUMMARIES = ["/v1/status", "/v1/ok-to-stop?hosts=host1", "/v1/hosts/host1/ok-to-stop", "/v1/hosts/host1/drain",
              "/v1/hosts", "/v1/rebalance", "/v1/hosts/host1/orphans", "/v1/settings", "/v1/endpoints", "/v1/certs", "/metrics",
              "/v2/info/usage", "/v2/metadefs/resource_types", "/v1/images/{image}/replicas", "/v1/quota", "/v1/host/disks", "/v1/history",
-             "/v1/caches", "/v1/cache-orders", "/v1/project-pairs", "/v1/ceph", "/v1/backlog", "/v1/space"]
+             "/v1/caches", "/v1/cache-orders", "/v1/project-pairs", "/v1/ceph", "/v1/backlog", "/v1/policy", "/v1/space"]
 NO_LISTS = re.compile("|".join((
     r"/(versions|health|healthcheck|ui|identity|identity/v3|v2/(info|schemas)/.*)/?", r"/(ui|health)/.*",  # the same for everybody
     r"/v2/images/\{\}/(file|locations)|/v2/cache/nodes/\{\}|/v1/(images|backup/images|uploads|downloads|links|hosts)/\{\}/.*|/v1/(openrc|admin-endpoint|backup|reset)",  # one item

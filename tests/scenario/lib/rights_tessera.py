@@ -51,6 +51,7 @@ GET    /v1/admin-endpoint            | token          | 200
 
 # the cluster
 GET    /v1/status                    | cluster        | 200
+GET    /v1/policy                    | cluster        | 200
 GET    /v1/backlog                   | cluster        | 200
 GET    /v1/hosts                     | cluster        | 200
 PATCH  /v1/hosts/host1 <empty>       | cluster        | 400

@@ -62,6 +62,24 @@ static void rules_without_effect_are_named(void **state)
     }
 }
 
+static void rights_that_differ_are_named(void **state)
+{
+    (void)state;
+    const char *dir = test_dir();
+    put(dir, "glance-api.conf", "[DEFAULT]\nworkers = 2\n");
+    json_auto_t *without = plan(dir);
+    check(says(without, "rights", "_member_") && says(without, "rights", "context_is_admin"));
+
+    put(dir, "policy.yaml",
+        "curates: role:curator\ndelete_image: rule:curates\nmodify_image: ''\n"
+        "deactivate: rule:deactivate\nreactivate: (role:curator\nadd_member: [role:curator]\n");
+    json_auto_t *rules = plan(dir);
+    check(says(rules, "rights", "the rule delete_image lets"));
+    check(says(rules, "rights", "Glance did not allow"));
+    check_int(json_array_size(json_arr(rules, "rights")),
+              json_array_size(json_arr(without, "rights")) + 1);
+}
+
 static void a_policy_that_is_no_yaml_counts_as_unchecked(void **state)
 {
     (void)state;
@@ -122,6 +140,7 @@ static void other_files_are_refused(void **state)
 
 TEST_MAIN(cmocka_unit_test(expressions_that_would_protect_less_are_named),
           cmocka_unit_test(rules_without_effect_are_named),
+          cmocka_unit_test(rights_that_differ_are_named),
           cmocka_unit_test(a_policy_that_is_no_yaml_counts_as_unchecked),
           cmocka_unit_test(no_setting_does_the_opposite_or_conflicts),
           cmocka_unit_test(disk_formats_become_two_settings),

@@ -278,7 +278,7 @@ static void an_image_that_a_rule_hides_does_not_exist(void **state)
 {
     (void)state;
     struct policy_rules *r = rules("get_image: role:admin or project_id:%(owner)s\n"
-                                   "add_member: role:member\n");
+                                   "add_member: project_id:q\n");
     struct caller other = caller(ROLE_MEMBER, "q"), owner = caller(ROLE_MEMBER, "p");
     json_t *image = json_pack("{s:s,s:s,s:s,s:s}", "id", "i", "owner", "p", "visibility", "public",
                               "status", "active");

@@ -9,6 +9,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/text_file.h"
+#include "tessera/model/rule_reach.h"
 #include "tessera/sys/fs.h"
 
 enum { FILE_MAX = 4 << 20, EXPRESSION_MAX = 4096 };
@@ -48,8 +49,23 @@ static json_t *parse_yaml(const char *path, char *text, struct err *err)
     return value;
 }
 
+static const char *text_of(const void *rules, const char *name)
+{
+    return json_str(rules, name);
+}
+
+static void check_reach(const char *path, const json_t *rules, json_t *rights)
+{
+    json_auto_t *sentences = rule_reach_sentences(text_of, rules);
+    for (size_t i = 0; i < json_array_size(sentences); i++) {
+        json_array_append_new(
+            rights, json_sprintf("%s: %s.", path, json_string_value(json_array_get(sentences, i))));
+    }
+}
+
 /* Glance takes a policy in JSON or YAML. */
-static void check_policy(const char *path, char *text, json_t *changes, json_t *unchecked)
+static void check_policy(const char *path, char *text, json_t *changes, json_t *rights,
+                         json_t *unchecked)
 {
     struct err why = {0};
     const char *name;
@@ -62,6 +78,7 @@ static void check_policy(const char *path, char *text, json_t *changes, json_t *
     {
         check_rule(path, name, changes);
     }
+    check_reach(path, rules, rights);
 }
 
 static void check_protection(const char *path, char *line, json_t *changes)
@@ -104,12 +121,12 @@ static char *read_text(const char *path, json_t *unchecked)
     return text;
 }
 
-void glance_files_check(const json_t *settings, json_t *changes, json_t *unchecked)
+void glance_files_check(const json_t *settings, json_t *changes, json_t *rights, json_t *unchecked)
 {
     const char *path = json_str(settings, "policy_file");
     char_auto_t *policy = read_text(path, unchecked);
     if (policy != NULL) {
-        check_policy(path, policy, changes, unchecked);
+        check_policy(path, policy, changes, rights, unchecked);
     }
     path = json_str(settings, "property_protection_file");
     char_auto_t *protections = read_text(path, unchecked);

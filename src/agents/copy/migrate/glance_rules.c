@@ -113,6 +113,16 @@ static int read_files(const char *path, json_t *options, struct err *err)
     return 0;
 }
 
+/* A cloud can depend on both although its policy file names neither role. */
+static const char of_admin[] = "Every holder of the role admin, on any project, administers all "
+                               "images, whatever context_is_admin says.";
+static const char of_old_roles[] =
+    "Users who have only a role such as _member_ can do nothing, and the rule default does not "
+    "admit "
+    "them. Let that role imply member in Keystone, or admit it in policy_file: in get_image, and "
+    "in "
+    "the rule of each further action, such as download_image, add_image and upload_image.";
+
 int glance_rules_read(const char *path, json_t **out, struct err *err)
 {
     json_auto_t *options = tsr_need(json_object());
@@ -140,9 +150,10 @@ int glance_rules_read(const char *path, json_t **out, struct err *err)
             "Glance hides the members of images that are not shared at present, so these members "
             "are not copied. They arrive with the first run after the image is shared again."));
     *out = glance_conf_match(options);
-    json_t *changes = json_array();
-    glance_files_check(json_obj(*out, "settings"), changes, unchecked);
+    json_t *changes = json_array(), *rights = tsr_need(json_pack("[s,s]", of_admin, of_old_roles));
+    glance_files_check(json_obj(*out, "settings"), changes, rights, unchecked);
     json_object_set_new(*out, "changes", changes);
+    json_object_set_new(*out, "rights", rights);
     json_object_set_new(*out, "unchecked", unchecked);
     return 0;
 }

@@ -6,7 +6,7 @@
 #include "tessera/base/json.h"
 
 /* Reads the glance-api.conf at @path, which may be NULL, and the files that Glance finds beside it.
- * *out is the result of glance_conf_match, with "changes" and "unchecked": [sentence]. */
+ * *out is the result of glance_conf_match, with "changes", "rights" and "unchecked": [sentence]. */
 int glance_rules_read(const char *path, json_t **out, struct err *err);
 
 #endif

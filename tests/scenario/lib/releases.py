@@ -6,7 +6,7 @@ import subprocess
 import lib
 
 RELEASES = {"0.1.0": "b0d2e58", "0.2.0": "2cc6dcd5", "0.3.0": "969bfc7d", "0.4.0": "a853281d", "0.5.0": "735f0e06", "0.6.0": "2267a092",
-            "0.7.0": "c7663dc0", "0.8.0": "c65db05a", "0.9.0": "3f159896"}
+            "0.7.0": "c7663dc0", "0.8.0": "c65db05a", "0.9.0": "3f159896", "1.0.0": "842a7ce9"}
 PROGRAMS = ("tesserad", "tessera")
 GIT = ("git", f"--git-dir={lib.ROOT}/.git")
 

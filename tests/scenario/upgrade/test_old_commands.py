@@ -22,7 +22,8 @@ FAIL = {"image show of none": 3, "host role, refused": 3, "host remove, refused"
 TWO_HOSTS = {"0.2.0": {"ok-to-stop host2": 1, "status --check": 1},  # one of two hosts cannot go on alone
              "0.3.0": {"status --check": 1}, "0.4.0": {"status --check": 1},
              "0.5.0": {"status --check": 1}, "0.6.0": {"status --check": 1},
-             "0.7.0": {"status --check": 1}, "0.8.0": {"status --check": 1}, "0.9.0": {"status --check": 1}}  # or only after an orderly stop
+             "0.7.0": {"status --check": 1}, "0.8.0": {"status --check": 1}, "0.9.0": {"status --check": 1},
+             "1.0.0": {"status --check": 1}}  # or only after an orderly stop
 LATER = ("drain host2 --yes", "drain host2 --cancel", "host maintenance host2 on", "host rename host2 host9", "ok-to-stop host2", "rebalance --dry-run",
          "job list", "replica list", "event list", "cert list", "config list", "config set replicas 2", "scrub start", "backup create FILE")
 

@@ -62,15 +62,19 @@ struct keystone_check {
     char *other_roles;    /* out: text that the caller borrows, or NULL; free it with free() */
     /* private */
     struct task task;
+    struct timer timer;
     struct list link;
     struct keystone *keystone;
+    struct keystone_flight *flight; /* the look-up that it waits for, or NULL */
+    uint64_t deadline_ms;           /* of that wait */
     int status;
     unsigned lookups;
     uint64_t serial; /* of the last answer that came before it began */
 };
-/* 0: the token is valid. TSR_EUNAUTHORIZED: it is not. TSR_EBUSY: it could not end in time.
+/* 0: the token is valid. TSR_EUNAUTHORIZED: it is not. TSR_EBUSY: too many checks wait.
  * These come at once, without cb. TSR_EAGAIN: Keystone is being asked, and cb gets one of these
- * results or TSR_EUNAVAILABLE (no answer, a useless one, or Keystone refuses the service user). */
+ * results or TSR_EUNAVAILABLE (no answer, a useless one, or Keystone refuses the service user).
+ * Thread: that of the check's loop. */
 int keystone_check(struct keystone *k, struct keystone_check *check);
 
 /* Whether Keystone works for the service user. False after one of its calls has failed, until the

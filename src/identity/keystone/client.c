@@ -100,7 +100,7 @@ bool keystone_is_overloaded(struct keystone *k, char *text, size_t size)
     (void)snprintf(text, size,
                    "requests were refused in the last minute, because more new tokens arrived than "
                    "Keystone could check in time. A check takes %.1f s, and up to %zu run at once",
-                   (double)k->pace.usual_ms / 1000, k->pace.window);
+                   (double)k->pace.answer_ms / 1000, k->pace.window);
     pthread_mutex_unlock(&k->lock);
     return overloaded;
 }
@@ -108,7 +108,7 @@ bool keystone_is_overloaded(struct keystone *k, char *text, size_t size)
 static bool is_lost_to_overload(struct keystone *k, const struct keystone_request *q)
 {
     pthread_mutex_lock(&k->lock);
-    bool overload = keystone_pace_timed_out(&k->pace, q->waited, loop_now_ms(k->o.loop));
+    bool overload = keystone_pace_is_overload(&k->pace, q->waited, loop_now_ms(k->o.loop));
     if (overload) {
         keystone_note_overload(k);
     }

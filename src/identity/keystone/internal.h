@@ -61,22 +61,36 @@ const struct known_token *keystone_cache_get(struct known_tokens *known, const u
 void keystone_cache_put(struct known_tokens *known, struct known_token *token);
 void keystone_cache_token_free(struct known_token *token);
 
-/* --- keystone/pace.c: how many look-ups Keystone manages. Pure, under keystone->lock -------- */
+/* --- keystone/pace.c: the queue of look-ups. Pure, under keystone->lock ----------------------- */
 
+/* A look-up's place in the queue. Until it begins, its owner may remove it or give it more time. */
+struct keystone_turn {
+    struct list link; /* empty once it has begun */
+    uint64_t deadline_ms, began_ms;
+    bool waited; /* it could not begin at once */
+};
 struct keystone_pace {
     uint64_t timeout_ms;
     size_t threads;
     size_t window; /* so many look-ups may run at once; from 1 to `threads` */
-    uint64_t usual_ms, answered_ms;
+    size_t running;
+    struct list queue;               /* in the order of arrival */
+    uint64_t answer_ms, answered_ms; /* how long the last answer took, and when it came */
+    bool has_failed;                 /* a call has run at least as long since, and got no answer */
+    uint64_t ended_ms;               /* when the last call ended */
 };
-/* How long an answer takes at present. 0: that is unknown. */
-uint64_t keystone_pace_usual_ms(const struct keystone_pace *p, uint64_t now_ms);
-/* Whether a new look-up can end in time behind so many that run or wait. */
-bool keystone_pace_admits(const struct keystone_pace *p, size_t ahead, uint64_t now_ms);
-void keystone_pace_answered(struct keystone_pace *p, uint64_t took_ms, uint64_t now_ms);
-/* Returns whether an overload explains the time-out. @waited: the look-up has spent a part of its
- * time in the queue. */
-bool keystone_pace_timed_out(struct keystone_pace *p, bool waited, uint64_t now_ms);
+void keystone_pace_init(struct keystone_pace *p, uint64_t timeout_ms, size_t threads);
+void keystone_pace_add(struct keystone_pace *p, struct keystone_turn *turn, uint64_t now_ms);
+/* Takes the look-up that begins now out of the queue. NULL: the window is full, or none that waits
+ * has time left. */
+struct keystone_turn *keystone_pace_next(struct keystone_pace *p, uint64_t now_ms);
+void keystone_pace_ended(struct keystone_pace *p, const struct keystone_turn *turn, bool answered,
+                         uint64_t now_ms);
+/* Within one time-out. */
+bool keystone_pace_has_answered_lately(const struct keystone_pace *p, uint64_t now_ms);
+/* Whether an overload explains a time-out. @waited: the look-up has spent a part of its time in the
+ * queue. */
+bool keystone_pace_is_overload(const struct keystone_pace *p, bool waited, uint64_t now_ms);
 
 /* --- keystone/client.c: calls with the service user's token. Blocking ----------------------- */
 
@@ -123,9 +137,7 @@ struct keystone {
      * for memory accesses only, as in struct identity. */
     pthread_mutex_t lock;
     struct known_tokens known;
-    struct map flights; /* digest -> struct flight */
-    struct list queue;  /* the flights that have no thread yet, oldest first */
-    size_t running;     /* the other flights */
+    struct map flights; /* digest -> struct keystone_flight */
     size_t waiting;     /* the checks on all flights */
     struct keystone_pace pace;
     uint64_t overloaded_until_ms;

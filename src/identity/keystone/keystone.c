@@ -7,8 +7,8 @@
  * answer is remembered, and all waiting checks are decided again under the same lock, which may put
  * them on another flight. Failures are not remembered, so the next check asks again.
  *
- * Flights queue for the threads, and pace.c says how many may. One that can no longer end in time
- * fails without asking. So when Keystone hangs, the queue is never longer than one time-out. */
+ * Flights queue for the threads, and pace.c says which one is next. A check waits for a flight for
+ * one time-out at most, and a flight leaves the queue with the last check that waits for it. */
 #include "tessera/identity/keystone.h"
 
 #include <stdio.h>
@@ -26,14 +26,12 @@
 enum lookup { LOOKUP_NONE, LOOKUP_USER, LOOKUP_SERVICE, LOOKUP_EXPIRED };
 enum { LOOKUPS_MAX = 3 };
 
-struct flight {
+struct keystone_flight {
     struct work work;
     struct keystone *k;
     uint8_t digest[32];
     bool expired; /* also accept it after its end */
-    uint64_t deadline_ms;
-    bool waited;
-    struct list link; /* in the queue */
+    struct keystone_turn turn;
     struct list waiters;
     char token[];
 };
@@ -83,10 +81,8 @@ int keystone_new(const struct keystone_options *options, struct keystone **out, 
     keystone_cache_init(&k->known);
     map_init(&k->flights);
     list_init(&k->relays);
-    list_init(&k->queue);
     size_t threads = options->threads != 0 ? options->threads : KEYSTONE_WAITING_MAX;
-    k->pace = (struct keystone_pace){
-        .timeout_ms = options->timeout_ms, .threads = threads, .window = threads};
+    keystone_pace_init(&k->pace, options->timeout_ms, threads);
     *out = k;
     return 0;
 }
@@ -215,10 +211,21 @@ static void flight_run(struct work *work);
 /* Under the lock. */
 static void start_flights(struct keystone *k)
 {
-    while (k->running < k->pace.window && !list_empty(&k->queue)) {
-        k->running++;
-        pool_submit(k->o.pool, &container_of(list_pop(&k->queue), struct flight, link)->work);
+    struct keystone_turn *turn;
+    while ((turn = keystone_pace_next(&k->pace, loop_now_ms(k->o.loop))) != NULL) {
+        pool_submit(k->o.pool, &container_of(turn, struct keystone_flight, turn)->work);
     }
+}
+
+static bool is_queued(const struct keystone_flight *f)
+{
+    return !list_empty(&f->turn.link);
+}
+
+static void flight_free(struct keystone_flight *f)
+{
+    explicit_bzero(f->token, strlen(f->token));
+    free(f);
 }
 
 /* Joins the flight that looks @need up, or starts one. 0, TSR_EBUSY or TSR_ENOMEM. Under the
@@ -228,12 +235,11 @@ static int board(struct keystone *k, struct keystone_check *c, enum lookup need)
     const char *token = need == LOOKUP_SERVICE ? c->service_token : c->token;
     uint8_t digest[32];
     digest_token(token, need == LOOKUP_EXPIRED, digest);
-    struct flight *f = map_get(&k->flights, digest, sizeof(digest));
+    struct keystone_flight *f = map_get(&k->flights, digest, sizeof(digest));
     if (atomic_load(&k->stopping)) {
         return TSR_EBUSY;
     }
-    if (k->waiting >= KEYSTONE_WAITING_MAX ||
-        (f == NULL && !keystone_pace_admits(&k->pace, k->flights.count, loop_now_ms(k->o.loop)))) {
+    if (k->waiting >= KEYSTONE_WAITING_MAX) {
         keystone_note_overload(k);
         return TSR_EBUSY;
     }
@@ -246,18 +252,21 @@ static int board(struct keystone *k, struct keystone_check *c, enum lookup need)
         }
         f->k = k;
         f->expired = need == LOOKUP_EXPIRED;
-        f->deadline_ms = keystone_deadline(k);
         f->work.run = flight_run;
         memcpy(f->digest, digest, sizeof(digest));
         memcpy(f->token, token, size);
         list_init(&f->waiters);
-        f->waited = k->flights.count > k->pace.window;
-        list_push(&k->queue, &f->link);
-        start_flights(k);
+        keystone_pace_add(&k->pace, &f->turn, loop_now_ms(k->o.loop));
+    }
+    c->deadline_ms = keystone_deadline(k);
+    if (is_queued(f)) {
+        f->turn.deadline_ms = c->deadline_ms;
     }
     list_push(&f->waiters, &c->link);
+    c->flight = f;
     c->lookups++;
     k->waiting++;
+    start_flights(k);
     return 0;
 }
 
@@ -273,7 +282,7 @@ static int64_t time_of(const struct http_client_reply *reply)
 
 /* This host's clock may be wrong. So if Keystone has checked the token's end itself, the token is
  * good, and it is remembered only until it ends by either clock. @keystone_us: 0 if unknown. */
-static void take_verdict(const struct flight *f, bool valid, int64_t keystone_us,
+static void take_verdict(const struct keystone_flight *f, bool valid, int64_t keystone_us,
                          struct known_token *out)
 {
     struct keystone *k = f->k;
@@ -294,24 +303,24 @@ static void take_verdict(const struct flight *f, bool valid, int64_t keystone_us
 /* Keystone answers 403 if the service user may not check tokens, but also for the token of a trust
  * whose trustor is disabled or has lost its roles. Every valid token may check itself. So the token
  * is at fault if it cannot do that, while the service user's own token can. */
-static bool is_dead_token(const struct flight *f)
+static bool is_dead_token(const struct keystone_flight *f)
 {
     struct http_client_reply reply;
     struct keystone_request q = {.method = "GET",
                                  .path = "/auth/tokens?nocatalog",
                                  .token = f->token,
                                  .own_subject = true,
-                                 .deadline_ms = f->deadline_ms};
+                                 .deadline_ms = f->turn.deadline_ms};
     if (keystone_call(f->k, &q, &reply, NULL) != 0) {
         return false;
     }
     bool refused = reply.status == 401 || reply.status == 403 || reply.status == 404;
     http_client_reply_free(&reply);
-    return refused && keystone_check_own_token(f->k, true, f->deadline_ms) == 0;
+    return refused && keystone_check_own_token(f->k, true, f->turn.deadline_ms) == 0;
 }
 
 /* Turns Keystone's answer into a token to remember. 0 or TSR_EUNAVAILABLE. */
-static int read_answer(struct keystone *k, const struct flight *f,
+static int read_answer(struct keystone *k, const struct keystone_flight *f,
                        const struct http_client_reply *reply, struct known_token *out)
 {
     struct err err = {0};
@@ -334,7 +343,7 @@ static int read_answer(struct keystone *k, const struct flight *f,
     return 0;
 }
 
-static int ask_token(const struct flight *f, struct known_token *out)
+static int ask_token(const struct keystone_flight *f, struct known_token *out)
 {
     struct http_client_reply reply;
     struct keystone_request q = {
@@ -342,8 +351,8 @@ static int ask_token(const struct flight *f, struct known_token *out)
         .path = f->expired ? "/auth/tokens?nocatalog&allow_expired=1" : "/auth/tokens?nocatalog",
         .subject = f->token,
         .for_client = true,
-        .waited = f->waited,
-        .deadline_ms = f->deadline_ms,
+        .waited = f->turn.waited,
+        .deadline_ms = f->turn.deadline_ms,
     };
     int rv = keystone_call(f->k, &q, &reply, NULL);
     if (rv == 0) {
@@ -353,9 +362,9 @@ static int ask_token(const struct flight *f, struct known_token *out)
     return rv;
 }
 
-static int ask_grant(const struct flight *f, struct known_token *out)
+static int ask_grant(const struct keystone_flight *f, struct known_token *out)
 {
-    int rv = keystone_grant_ask(f->k, f->token, f->deadline_ms, out);
+    int rv = keystone_grant_ask(f->k, f->token, f->turn.deadline_ms, out);
     if (rv == TSR_EUNAVAILABLE) {
         return rv;
     }
@@ -364,7 +373,7 @@ static int ask_grant(const struct flight *f, struct known_token *out)
 }
 
 /* NULL with *status: there is nothing to remember. */
-static struct known_token *ask(struct flight *f, int *status)
+static struct known_token *ask(struct keystone_flight *f, int *status)
 {
     metric_add(METRIC_keystone_lookups_total, 1);
     struct known_token *token = calloc(1, sizeof(*token));
@@ -384,6 +393,7 @@ static struct known_token *ask(struct flight *f, int *status)
 static void check_return(struct task *task)
 {
     struct keystone_check *c = container_of(task, struct keystone_check, task);
+    timer_stop(&c->timer);
     c->cb(c, c->status);
 }
 
@@ -394,11 +404,19 @@ static void check_done(struct keystone_check *c, int status)
     loop_post(c->loop, &c->task);
 }
 
+/* Under the lock. */
+static void leave_flight(struct keystone *k, struct keystone_check *c)
+{
+    list_remove(&c->link);
+    c->flight = NULL;
+    k->waiting--;
+}
+
 /* The answer is there. Decides the check, or puts it on the next flight. Under the lock. */
 static void land(struct keystone *k, struct keystone_check *c, int status)
 {
     enum lookup need = LOOKUP_NONE;
-    k->waiting--;
+    leave_flight(k, c);
     if (status == 0) {
         status = decide(c, &need);
     }
@@ -411,43 +429,60 @@ static void land(struct keystone *k, struct keystone_check *c, int status)
     check_done(c, status);
 }
 
-/* Keystone has become slower since the flight was admitted. Its call would only add to the load. */
-static bool is_too_late(const struct flight *f, uint64_t now_ms)
-{
-    struct keystone *k = f->k;
-    pthread_mutex_lock(&k->lock);
-    uint64_t usual_ms = keystone_pace_usual_ms(&k->pace, now_ms);
-    bool late = f->waited && usual_ms > 0 && now_ms + usual_ms > f->deadline_ms;
-    if (late) {
-        keystone_note_overload(k);
-    }
-    pthread_mutex_unlock(&k->lock);
-    return late;
-}
-
 static void flight_run(struct work *work)
 {
-    struct flight *f = container_of(work, struct flight, work);
+    struct keystone_flight *f = container_of(work, struct keystone_flight, work);
     struct keystone *k = f->k;
-    int status = TSR_EBUSY;
-    uint64_t began_ms = loop_now_ms(k->o.loop);
-    struct known_token *token = is_too_late(f, began_ms) ? NULL : ask(f, &status);
+    int status = 0;
+    struct known_token *token = ask(f, &status);
     pthread_mutex_lock(&k->lock);
     (void)map_del(&k->flights, f->digest, sizeof(f->digest));
+    keystone_pace_ended(&k->pace, &f->turn, token != NULL, loop_now_ms(k->o.loop));
     if (token != NULL) {
-        uint64_t now_ms = loop_now_ms(k->o.loop);
-        keystone_pace_answered(&k->pace, now_ms - began_ms, now_ms);
         keystone_cache_put(&k->known, token);
     }
-    k->running--;
     start_flights(k);
     struct list *node;
     while ((node = list_pop(&f->waiters)) != NULL) {
         land(k, container_of(node, struct keystone_check, link), status);
     }
     pthread_mutex_unlock(&k->lock);
-    explicit_bzero(f->token, strlen(f->token));
-    free(f);
+    flight_free(f);
+}
+
+/* The check has waited for one time-out. Under the lock. */
+static void give_up(struct keystone *k, struct keystone_check *c)
+{
+    struct keystone_flight *f = c->flight;
+    bool overload = keystone_pace_has_answered_lately(&k->pace, loop_now_ms(k->o.loop));
+    if (overload) {
+        keystone_note_overload(k);
+    }
+    leave_flight(k, c);
+    if (is_queued(f) && list_empty(&f->waiters)) {
+        list_remove(&f->turn.link);
+        (void)map_del(&k->flights, f->digest, sizeof(f->digest));
+        flight_free(f);
+    }
+    check_done(c, overload ? TSR_EBUSY : TSR_EUNAVAILABLE);
+}
+
+/* A call that ends with the check's deadline is left to report its own time-out. */
+static void on_deadline(struct timer *timer)
+{
+    struct keystone_check *c = container_of(timer, struct keystone_check, timer);
+    struct keystone *k = c->keystone;
+    pthread_mutex_lock(&k->lock);
+    uint64_t now_ms = loop_now_ms(k->o.loop);
+    const struct keystone_flight *f = c->flight;
+    if (f != NULL && now_ms < c->deadline_ms) {
+        timer_start(timer, c->deadline_ms - now_ms);
+    } else if (f != NULL && (is_queued(f) || f->turn.deadline_ms > c->deadline_ms)) {
+        give_up(k, c);
+    } else if (f != NULL) {
+        timer_start(timer, k->o.timeout_ms); /* it may yet land, and board another flight */
+    }
+    pthread_mutex_unlock(&k->lock);
 }
 
 static int check_start(struct keystone *k, struct keystone_check *check, bool is_grant)
@@ -458,6 +493,7 @@ static int check_start(struct keystone *k, struct keystone_check *check, bool is
     check->lookups = 0;
     check->other_roles = NULL;
     list_init(&check->link);
+    timer_init(&check->timer, check->loop, on_deadline);
     if (!is_grant && !keystone_token_text_ok(check->token)) {
         return TSR_EUNAUTHORIZED; /* Keystone cannot have made such a token */
     }
@@ -472,6 +508,9 @@ static int check_start(struct keystone *k, struct keystone_check *check, bool is
         status = status == 0 ? TSR_EAGAIN : status;
     }
     pthread_mutex_unlock(&k->lock);
+    if (status == TSR_EAGAIN) {
+        timer_start(&check->timer, k->o.timeout_ms);
+    }
     return status;
 }
 

@@ -98,7 +98,20 @@ def overload(site, results, workers, threads):
         last = [each.result() for each in calls[-200:]]
         served, refusals = sum(status == 200 for status, _ in last), sorted(seconds for status, seconds in last if status == 503)
         results.check("most of the 80 that can be checked in the last ten seconds are served", served >= 50, str(served))
-        results.check("most others are refused at once", served + len(refusals) == 200 and refusals[len(refusals) // 2] < 1, f"{refusals[len(refusals) // 2]:.2f} s")
+        results.equal("the others get 503", served + len(refusals), 200)
+        results.timely("at their deadline", refusals[-1] < 7, f"{refusals[0]:.2f} to {refusals[-1]:.2f} s", right=refusals[0] > 4.9)
+
+
+def crowd_after_slow_answer(site, results):
+    """If all answers were as slow as the first one, only two of the crowd could be served in time."""
+    with FakeKeystone() as keystone, concurrent.futures.ThreadPoolExecutor(CROWD) as pool:
+        host, call = start_host(site, keystone, keystone_timeout_ms="15s")
+        keystone.validate = lambda _: time.sleep(6)
+        results.equal("the slow answer is awaited", call("GET", "/v2/images", token="new"), 200)
+        keystone.validate = lambda _: time.sleep(0.2)
+        keystone.tokens.update({f"job{n}": token_body() for n in range(CROWD)})
+        results.equal("the whole crowd is served", set(pool.map(lambda n: call("GET", "/v2/images", token=f"job{n}"), range(CROWD))), {200})
+        results.check("no overload is reported", "KEYSTONE_OVERLOADED" not in host.warnings())
 
 
 def too_few_threads(site, results):
@@ -110,4 +123,5 @@ def too_few_workers_in_keystone(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("keystone_crowds", logins_hang_in_a_directory, lists_hang, too_few_threads, too_few_workers_in_keystone))
+    raise SystemExit(machines.run("keystone_crowds", logins_hang_in_a_directory, lists_hang, crowd_after_slow_answer, too_few_threads,
+                                  too_few_workers_in_keystone))

@@ -724,6 +724,67 @@ static void a_queue_is_no_longer_than_one_time_out(void **state)
     check_ok(ask(&first, "t", NULL)); /* what is known is known */
 }
 
+/* One call runs at a time, and takes so long. */
+static void use_one_thread(uint64_t call_ms)
+{
+    struct err err = {0};
+    keystone_free(k);
+    options.threads = 1;
+    check_ok(keystone_new(&options, &k, &err));
+    sim_pool_delay(options.pool, call_ms * 1000, call_ms * 1000);
+}
+
+static void a_check_leaves_the_queue_at_its_deadline_and_no_sooner(void **state)
+{
+    (void)state;
+    struct asked first, second, third;
+    char text[3 * ERR_MSG_SIZE];
+    use_one_thread(TIMEOUT_MS - 1000);
+    check_code(ask(&first, "t", NULL), TSR_EAGAIN);
+    check_code(ask(&second, "u", NULL), TSR_EAGAIN);
+    sim_run_for(sim, TIMEOUT_MS - 1500);
+    check_code(ask(&third, "v", NULL), TSR_EAGAIN);
+    sim_run_for(sim, 1490);
+    check(first.done);
+    check(!second.done);
+    check(!keystone_is_overloaded(k, text, sizeof(text)));
+    sim_run_for(sim, 20);
+    check_code(second.status, TSR_EBUSY);
+    check(keystone_is_overloaded(k, text, sizeof(text)));
+    sim_run_for(sim, TIMEOUT_MS);
+    check_code(third.status, TSR_EUNAUTHORIZED);
+    check_int(ks.looked_up, 2);
+}
+
+static void who_joins_a_queued_look_up_has_a_time_out_of_its_own(void **state)
+{
+    (void)state;
+    struct asked first, early, late;
+    issue("u", "member", 3600);
+    use_one_thread(TIMEOUT_MS - 1000);
+    check_code(ask(&first, "t", NULL), TSR_EAGAIN);
+    check_code(ask(&early, "u", NULL), TSR_EAGAIN);
+    sim_run_for(sim, TIMEOUT_MS - 1500);
+    check_code(ask(&late, "u", NULL), TSR_EAGAIN);
+    sim_run_for(sim, 1510);
+    check_code(early.status, TSR_EBUSY);
+    check(!late.done);
+    sim_run_for(sim, TIMEOUT_MS);
+    check_ok(settle(&late, TSR_EAGAIN));
+}
+
+static void each_look_up_of_a_check_has_a_whole_time_out(void **state)
+{
+    (void)state;
+    struct asked a;
+    issue("ended", "member", -10);
+    issue("nova", "service", 3600);
+    use_one_thread(TIMEOUT_MS - 1000);
+    check_code(ask(&a, "ended", "nova"), TSR_EAGAIN);
+    sim_run_for(sim, 3 * TIMEOUT_MS);
+    check_ok(settle(&a, TSR_EAGAIN));
+}
+
 static void a_thousand_may_wait_and_no_more(void **state)
 {
     (void)state;
@@ -756,6 +817,9 @@ static void the_warning_quotes_keystones_reason(void **state)
 }
 
 TEST_MAIN(with(the_warning_quotes_keystones_reason), with(a_token_is_asked_about_once),
+          with(a_check_leaves_the_queue_at_its_deadline_and_no_sooner),
+          with(who_joins_a_queued_look_up_has_a_time_out_of_its_own),
+          with(each_look_up_of_a_check_has_a_whole_time_out),
           with(a_token_of_any_length_is_asked_about_whole),
           with(a_token_is_not_remembered_past_its_end),
           with(keystones_word_counts_if_this_clock_is_ahead),

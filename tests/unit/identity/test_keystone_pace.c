@@ -1,78 +1,286 @@
-/* Which checks of tokens are admitted, for any speed of Keystone and any history. */
+/* The queue of look-ups between crowds of clients and a model of Keystone, on a virtual clock. That
+ * Keystone has a number of workers, takes the calls in order, and also finishes those that the host
+ * has given up. */
 #include "identity/keystone/internal.h"
 #include "sim_loop.h"
 #include "test.h"
 
-enum { TIMEOUT_MS = 15000, THREADS = 32, SEEDS = 200 };
+enum {
+    SECOND = 1000,
+    TIMEOUT_MS = 15 * SECOND,
+    THREADS = 32,
+    TICK_MS = 10,
+    CLIENTS_MAX = KEYSTONE_WAITING_MAX,
+    SEEDS = 5,
+};
 
-static struct keystone_pace fresh(void)
+struct client {
+    struct keystone_turn turn;
+    enum { IDLE, QUEUED, CALLING } state;
+    uint64_t answer_ms; /* when Keystone answers its call */
+    bool repeats;       /* it comes back with a new token as soon as it has a reply */
+    bool hangs;         /* its user's directory does not answer */
+};
+
+static struct {
+    struct sim *sim;
+    struct keystone_pace pace;
+    uint64_t now_ms;
+    uint64_t min_ms, max_ms; /* what Keystone needs for a token */
+    size_t workers;          /* 0: as many as there are calls */
+    uint64_t free_ms[THREADS];
+    uint64_t pause_end_ms;
+    struct client clients[CLIENTS_MAX];
+    size_t used;
+    unsigned served, refused, outages; /* of the clients that do not hang */
+} w;
+
+static void begin(uint64_t seed, size_t workers, uint64_t min_ms, uint64_t max_ms)
 {
-    return (struct keystone_pace){.timeout_ms = TIMEOUT_MS, .threads = THREADS, .window = THREADS};
+    if (w.sim != NULL) {
+        sim_free(w.sim);
+    }
+    memset(&w, 0, sizeof(w));
+    w.sim = sim_new(seed);
+    w.now_ms = SECOND;
+    w.workers = workers;
+    w.min_ms = min_ms;
+    w.max_ms = max_ms;
+    keystone_pace_init(&w.pace, TIMEOUT_MS, THREADS);
 }
 
-static void a_queue_is_as_long_as_can_end_in_time(void **state)
+static uint64_t later(uint64_t a_ms, uint64_t b_ms)
 {
-    (void)state;
-    for (uint64_t took_ms = 100; took_ms < TIMEOUT_MS; took_ms += 70) {
-        struct keystone_pace p = fresh();
-        keystone_pace_answered(&p, took_ms, took_ms);
-        for (size_t ahead = 0; ahead < KEYSTONE_WAITING_MAX; ahead++) {
-            uint64_t end_ms = (ahead / THREADS + 1) * took_ms;
-            bool admitted = keystone_pace_admits(&p, ahead, took_ms);
-            check(admitted ? end_ms <= TIMEOUT_MS
-                           : end_ms > TIMEOUT_MS * 85 / 100 && ahead >= THREADS);
+    return a_ms > b_ms ? a_ms : b_ms;
+}
+
+static uint64_t time_of_answer(void)
+{
+    uint64_t work_ms = w.min_ms + sim_random(w.sim) % (w.max_ms - w.min_ms + 1);
+    uint64_t start_ms = later(w.now_ms, w.pause_end_ms), *first_free = w.free_ms;
+    if (w.workers == 0) {
+        return start_ms + work_ms;
+    }
+    for (size_t i = 1; i < w.workers; i++) {
+        first_free = w.free_ms[i] < *first_free ? &w.free_ms[i] : first_free;
+    }
+    *first_free = later(*first_free, start_ms) + work_ms;
+    return *first_free;
+}
+
+static void start_calls(void)
+{
+    struct keystone_turn *turn;
+    while ((turn = keystone_pace_next(&w.pace, w.now_ms)) != NULL) {
+        struct client *c = container_of(turn, struct client, turn);
+        check(turn->deadline_ms > w.now_ms);
+        c->state = CALLING;
+        c->answer_ms = c->hangs ? UINT64_MAX : time_of_answer();
+    }
+    check(w.pace.window >= 1);
+    check(w.pace.running <= THREADS);
+}
+
+static void enqueue(struct client *c)
+{
+    c->state = QUEUED;
+    keystone_pace_add(&w.pace, &c->turn, w.now_ms);
+    start_calls();
+}
+
+static void arrive(size_t count, struct client kind)
+{
+    for (size_t i = 0; count > 0; i++) {
+        check(i < CLIENTS_MAX);
+        if (w.clients[i].state == IDLE) {
+            w.clients[i] = kind;
+            enqueue(&w.clients[i]);
+            w.used = i < w.used ? w.used : i + 1;
+            count--;
         }
     }
 }
 
-static void only_a_keystone_that_answers_is_overloaded(void **state)
+static void step(struct client *c)
 {
-    (void)state;
-    struct keystone_pace p = fresh();
-    check(!keystone_pace_timed_out(&p, true, 0));
-    keystone_pace_answered(&p, 1000, 1000);
-    check(keystone_pace_timed_out(&p, true, 2000));
-    check(!keystone_pace_timed_out(&p, false, 2000)); /* as when one directory of users hangs */
-    check(!keystone_pace_timed_out(&p, true, 1000 + TIMEOUT_MS));
-    check_int(p.window, THREADS);
-    keystone_pace_answered(&p, 14000, 50000);
-    check(keystone_pace_timed_out(&p, false, 51000));
-    check(p.window < THREADS);
+    bool answered = c->state == CALLING && c->answer_ms <= w.now_ms;
+    if (c->state == IDLE || (!answered && w.now_ms < c->turn.deadline_ms)) {
+        return;
+    }
+    if (c->state == CALLING) {
+        w.outages += !answered && !keystone_pace_is_overload(&w.pace, c->turn.waited, w.now_ms);
+        keystone_pace_ended(&w.pace, &c->turn, answered, w.now_ms);
+        start_calls();
+    }
+    list_remove(&c->turn.link);
+    c->state = IDLE;
+    w.served += answered;
+    w.refused += !answered && !c->hangs;
+    if (c->repeats) {
+        enqueue(c);
+    }
 }
 
-static void any_history_is_forgotten_when_keystone_is_quick_again(void **state)
+/* Meanwhile, so many clients of this @kind arrive in a second. */
+static void run_with(uint64_t ms, uint64_t per_second, struct client kind)
+{
+    for (uint64_t end_ms = w.now_ms + ms; w.now_ms < end_ms;) {
+        uint64_t before = w.now_ms * per_second / SECOND;
+        w.now_ms += TICK_MS;
+        for (size_t i = 0; i < w.used; i++) {
+            step(&w.clients[i]);
+        }
+        arrive(w.now_ms * per_second / SECOND - before, kind);
+    }
+}
+
+static const struct client once;
+
+static void run(uint64_t ms, uint64_t per_second)
+{
+    run_with(ms, per_second, once);
+}
+
+static void one_slow_answer_costs_no_client(void **state)
+{
+    (void)state;
+    for (uint64_t slow_ms = SECOND; slow_ms < TIMEOUT_MS; slow_ms += 700) {
+        begin(1, 0, slow_ms, slow_ms);
+        arrive(1, once);
+        run(slow_ms, 0);
+        w.min_ms = w.max_ms = SECOND;
+        arrive(400, once);
+        run(TIMEOUT_MS, 0);
+        check_int(w.served, 401);
+    }
+}
+
+static void a_pause_costs_no_client_that_can_still_be_served(void **state)
+{
+    (void)state;
+    for (uint64_t pause_ms = SECOND; pause_ms < TIMEOUT_MS; pause_ms += SECOND) {
+        begin(1, 0, 200, 200);
+        w.pause_end_ms = w.now_ms + pause_ms;
+        arrive(100, once);
+        run(TIMEOUT_MS, 0);
+        check_int(w.served, 100);
+    }
+}
+
+/* Serving the newest first would fail this test and the next one. */
+static void clients_that_keep_the_queue_filled_starve_nobody(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        struct sim *sim = sim_new(seed);
-        struct keystone_pace p = fresh();
-        uint64_t now_ms = 0;
-        p.window = p.threads = 1 + sim_random(sim) % 64;
-        for (int step = 0; step < 200; step++) {
-            now_ms += sim_random(sim) % 3000;
-            if (sim_random(sim) % 3 == 0) {
-                (void)keystone_pace_timed_out(&p, sim_random(sim) % 2 == 0, now_ms);
-            } else {
-                keystone_pace_answered(&p, sim_random(sim) % TIMEOUT_MS, now_ms);
-            }
-            check(p.window >= 1 && p.window <= p.threads);
-            check(keystone_pace_admits(&p, p.window - 1, now_ms));
+        begin(seed, 0, 800, 1200);
+        arrive(70 * seed, (struct client){.repeats = true});
+        run(60 * SECOND, 1);
+        check_int(w.refused, 0);
+    }
+}
+
+static void a_crowd_is_served_beside_a_steady_stream(void **state)
+{
+    (void)state;
+    begin(1, 0, SECOND, SECOND);
+    arrive(350, once);
+    run(60 * SECOND, 30);
+    check_int(w.refused, 0);
+}
+
+/* Lets the stream run for two minutes, and returns the share of Keystone's capacity, in percent,
+ * that clients got in the second one. */
+static uint64_t use_of_capacity(uint64_t per_second)
+{
+    run(60 * SECOND, per_second);
+    w.served = w.outages = 0;
+    run(60 * SECOND, per_second);
+    size_t at_once = w.workers != 0 ? w.workers : THREADS;
+    return 100 * (w.served * (w.min_ms + w.max_ms) / 2) / (at_once * 60 * SECOND);
+}
+
+static void an_overload_does_not_collapse(void **state)
+{
+    (void)state;
+    static const struct {
+        size_t workers;
+        uint64_t ms;
+    } keystones[] = {{0, 750}, {0, 3000}, {1, 750}, {2, 750}, {2, 1500}, {4, 3000}, {16, 1500}};
+    for (size_t i = 0; i < array_len(keystones); i++) {
+        uint64_t ms = keystones[i].ms;
+        for (uint64_t spread_ms = 0; spread_ms < ms; spread_ms += ms / 2) {
+            begin(ms, keystones[i].workers, ms - spread_ms, ms + spread_ms);
+            check(use_of_capacity(60) >= 80);
+            check_int(w.outages, 0);
         }
-        for (int step = 0; step < 64; step++) {
-            keystone_pace_answered(&p, 5, now_ms);
+    }
+}
+
+static void an_overload_does_not_collapse_when_keystone_becomes_slower(void **state)
+{
+    (void)state;
+    for (uint64_t ms = 2 * SECOND; ms < TIMEOUT_MS; ms += 4 * SECOND) {
+        begin(1, 0, SECOND, SECOND);
+        run(60 * SECOND, 60);
+        w.min_ms = w.max_ms = ms;
+        check(use_of_capacity(60) >= 80);
+        check_int(w.outages, 0);
+    }
+}
+
+static void a_directory_that_hangs_is_no_overload_and_keeps_the_window(void **state)
+{
+    (void)state;
+    begin(1, 0, 200, 200);
+    arrive(8, (struct client){.hangs = true});
+    run(TIMEOUT_MS, 1);
+    check_int(w.outages, 8);
+    check_int(w.pace.window, THREADS);
+}
+
+static void tokens_that_hang_do_not_displace_the_others(void **state)
+{
+    (void)state;
+    begin(1, 0, 200, 200);
+    for (int second = 0; second < 120; second++) {
+        run_with(SECOND, 5, (struct client){.hangs = true});
+        arrive(1, once);
+    }
+    check_int(w.refused, 0);
+}
+
+static void any_history_is_forgotten_after_an_idle_time_out(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        begin(seed, 0, 0, 0);
+        for (int phase = 0; phase < 6; phase++) {
+            w.max_ms = sim_random(w.sim) % (2 * TIMEOUT_MS);
+            run(10 * SECOND, sim_random(w.sim) % 20);
         }
-        check_int(p.window, p.threads);
-        check(keystone_pace_admits(&p, KEYSTONE_WAITING_MAX, now_ms));
-        sim_free(sim);
+        run(2 * TIMEOUT_MS, 0);
+        w.min_ms = w.max_ms = 6 * SECOND;
+        w.served = 0;
+        arrive(2 * THREADS, once);
+        run(TIMEOUT_MS, 0);
+        check_int(w.served, 2 * THREADS);
     }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_queue_is_as_long_as_can_end_in_time),
-        cmocka_unit_test(only_a_keystone_that_answers_is_overloaded),
-        cmocka_unit_test(any_history_is_forgotten_when_keystone_is_quick_again),
+        cmocka_unit_test(one_slow_answer_costs_no_client),
+        cmocka_unit_test(a_pause_costs_no_client_that_can_still_be_served),
+        cmocka_unit_test(clients_that_keep_the_queue_filled_starve_nobody),
+        cmocka_unit_test(a_crowd_is_served_beside_a_steady_stream),
+        cmocka_unit_test(an_overload_does_not_collapse),
+        cmocka_unit_test(an_overload_does_not_collapse_when_keystone_becomes_slower),
+        cmocka_unit_test(a_directory_that_hangs_is_no_overload_and_keeps_the_window),
+        cmocka_unit_test(tokens_that_hang_do_not_displace_the_others),
+        cmocka_unit_test(any_history_is_forgotten_after_an_idle_time_out),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    sim_free(w.sim);
+    return failed;
 }

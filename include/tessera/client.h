@@ -1,10 +1,13 @@
 /* The client through which the command calls Tessera, Glance and Cinder. A site is one such
  * service, and several threads can call it, each through its own link. The client adds the token
- * and the trust, renews a token that has expired, and repeats requests by a policy of
- * client/retry.h. Calls block.
+ * and the trust, and repeats requests by a policy of client/retry.h. Calls block.
  *
- * Lifetime: site_add_server -> site_open -> site_link_new -> calls -> site_link_free. A site
- * without @login needs no site_open, and a link without a session connects for each call. */
+ * After a 401 it gets a new token (client/shared_token.h) and sends the request again, unless its
+ * body comes from a function. If there is no new token, the reply says why in the form of a
+ * refusal: 401 if the login has ended, and 503 if the identity service is unavailable.
+ *
+ * Lifetime: site_add_server -> site_link_new -> calls -> site_link_free. A link without a session
+ * connects for each call. */
 #ifndef TESSERA_CLIENT_H
 #define TESSERA_CLIENT_H
 
@@ -15,9 +18,10 @@
 #include "tessera/base/err.h"
 #include "tessera/base/json.h"
 #include "tessera/client/retry.h"
+#include "tessera/client/shared_token.h"
 #include "tessera/sys/http_client.h"
 
-enum { SITE_URL = 600, SITE_TOKEN = 8192, SITE_SERVERS = 16, SITE_HEADERS = 8 };
+enum { SITE_URL = 600, SITE_SERVERS = 16, SITE_HEADERS = 8 };
 
 /* The SHA-256 fingerprints of certificates that are trusted without an authority. */
 struct site_pins {
@@ -45,27 +49,19 @@ struct site {
     const char *header;           /* every request has it; may be NULL */
     bool needs_quorum;            /* site_call fails if a host answers from an old state */
     uint64_t stall_ms;            /* how long site_call bears silence; 0: two minutes */
-    const char *fixed_token;      /* of a caller that logs in itself; may be NULL */
-                                  /* Writes a new token to @out. May be NULL. */
-    int (*login)(void *arg, char out[SITE_TOKEN], struct err *err);
-    void *arg;
-    /* private */
-    pthread_mutex_t lock;
-    char token[SITE_TOKEN];
-    unsigned logins;
+    struct shared_token *token;   /* borrowed; NULL: requests have none */
+    struct login_way login;       /* how it is renewed */
 };
 
 /* Does nothing if the site has this server already, or has no room for it. */
 void site_add_server(struct site *s, const char *url);
-/* Set the fields above first. Performs the first login. Returns 0, or a code with @err. */
-int site_open(struct site *s, struct err *err);
 
 /* One thread's connection to a site. */
 struct site_link {
     struct site *site;
     struct http_client_session *session;
-    size_t server;  /* which of the site's servers is called */
-    bool anonymous; /* requests have no token */
+    size_t server;       /* which of the site's servers is called */
+    bool sends_password; /* a 401 may be about that, so the request is not sent again */
     enum retry_policy retry;
     bool impatient; /* suspends @retry */
 };

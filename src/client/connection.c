@@ -11,26 +11,15 @@
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
 #include "tessera/client/format.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/client/login.h"
 #include "tessera/client/observer.h"
 #include "tessera/model/reason.h"
 
 void connection_free(struct connection *conn)
 {
-    free(conn->token);
-    json_decref(conn->login);
+    shared_token_free(conn->token);
     json_decref(conn->cloud);
-}
-
-/* --- calls ---------------------------------------------------------------------------------- */
-
-static void describe(const struct connection *conn, struct site *out)
-{
-    *out = (struct site){.name = "Tessera",
-                         .socket = conn->socket,
-                         .ca_file = conn->ca_file,
-                         .cloud = conn->cloud,
-                         .fixed_token = conn->token};
 }
 
 /* A request that only says when a call ends. */
@@ -41,6 +30,90 @@ static struct http_client_request limits(const struct connection *conn)
                                                                             : CONNECTION_CALL_MS,
                                         .stop = conn->look,
                                         .arg = conn->look_arg};
+}
+
+/* --- the login ------------------------------------------------------------------------------ */
+
+static int log_in_with(const struct connection *conn, struct http_client_request how,
+                       struct login *l, struct err *err)
+{
+    login_transport(conn->cloud, &how);
+    if (conn->ca_file != NULL) {
+        how.ca_file = conn->ca_file;
+    }
+    l->how = &how;
+    int rv = login_get_token(l, err);
+    l->how = NULL;
+    return rv;
+}
+
+static int log_in_first(const void *conn, struct login *l, struct err *err)
+{
+    return log_in_with(conn, limits(conn), l, err);
+}
+
+/* The host of the first login may have died since. So the host in use is asked, if it serves
+ * identity. The call that needs the token may have a timeout that is too short for a login. */
+static int log_in_again(const void *arg, struct login *l, struct err *err)
+{
+    const struct connection *conn = arg;
+    char url[CONNECTION_URL + 16];
+    struct http_client_request how = limits(conn);
+    how.timeout_ms = CONNECTION_CALL_MS;
+    const char *last = strrchr(conn->base, '/');
+    bool at_identity = last != NULL && strcmp(last, "/identity") == 0;
+    (void)snprintf(url, sizeof(url), "%s%s", conn->base, at_identity ? "" : "/identity");
+    l->auth_url = conn->knows_users ? url : NULL;
+    int rv = log_in_with(conn, how, l, err);
+    l->auth_url = NULL;
+    bool is_hidden = l->status == 404 || l->status == 405; /* by a proxy that --url names */
+    return conn->knows_users && is_hidden ? log_in_with(conn, how, l, err) : rv;
+}
+
+static int tell_failed_login(const struct connection *conn, int status, const char *message)
+{
+    const char *advice = login_advice(status, message);
+    if (status < 0) {
+        char full[LOGIN_URL], url[LOGIN_URL];
+        (void)login_full_url(json_str_or(conn->cloud, "auth_url", ""), full, sizeof(full));
+        observer_problem("%s: %s. %s", redact_url(full, url, sizeof(url)), message, advice);
+        return TSR_EUNAVAILABLE;
+    }
+    json_auto_t *why = json_pack("{s:{s:s}}", "error", "message", message);
+    int rv = connection_refused(status, status == 404 ? NULL : why); /* no matter of versions */
+    if (advice != NULL) {
+        observer_problem("%s", advice);
+    }
+    return rv;
+}
+
+int connection_log_in(struct connection *conn)
+{
+    struct err err = {0};
+    int status = 0;
+    if (conn->token == NULL) {
+        conn->token = shared_token_new(conn->cloud);
+    }
+    int rv = shared_token_begin(conn->token, (struct login_way){log_in_first, conn}, &status, &err);
+    if (rv != 0) {
+        status = status == 201 ? 500 : status; /* its answer had no token */
+        return tell_failed_login(conn, status != 0 ? status : rv, err.msg);
+    }
+    conn->login = shared_token_about(conn->token);
+    return 0;
+}
+
+/* --- calls ---------------------------------------------------------------------------------- */
+
+void connection_site(struct site *out, const struct connection *conn)
+{
+    *out = (struct site){.name = "Tessera",
+                         .socket = conn->socket,
+                         .ca_file = conn->ca_file,
+                         .cloud = conn->cloud,
+                         .token = conn->token,
+                         .login = {log_in_again, conn}};
+    site_add_server(out, conn->base);
 }
 
 int connection_refused(int status, const json_t *answer)
@@ -59,18 +132,33 @@ int connection_refused(int status, const json_t *answer)
     return status >= 500 ? TSR_EINTERNAL : TSR_EFORBIDDEN;
 }
 
-int connection_transfer(const struct connection *conn, const struct http_client_request *request,
-                        struct http_client_reply *reply, struct err *err)
+int connection_transfer_at(const struct connection *conn, const char *host,
+                           const struct http_client_request *request,
+                           struct http_client_reply *reply, struct err *err)
 {
+    /* conn->look belongs to the thread that makes the other calls. */
+    struct connection at = {.socket = conn->socket,
+                            .ca_file = conn->ca_file,
+                            .cloud = conn->cloud,
+                            .token = conn->token,
+                            .knows_users = conn->knows_users,
+                            .look = interrupt_stops};
     struct site site;
     struct site_link link = {.site = &site, .session = request->session, .retry = RETRY_NEVER};
     struct http_client_request r = *request;
-    describe(conn, &site);
+    (void)str_copy(at.base, sizeof(at.base), host);
+    connection_site(&site, &at);
     if (r.connect_timeout_ms == 0) {
         r.connect_timeout_ms = CONNECTION_CONNECT_MS;
     }
     int status = site_transfer(&link, NULL, &r, reply, err);
     return status < 0 ? status : 0;
+}
+
+int connection_transfer(const struct connection *conn, const struct http_client_request *request,
+                        struct http_client_reply *reply, struct err *err)
+{
+    return connection_transfer_at(conn, conn->base, request, reply, err);
 }
 
 char *connection_encode(const char *text)
@@ -107,12 +195,14 @@ int connection_try_with(struct connection *conn, enum retry_policy retry, const 
                         const char *path, const json_t *body, json_t **out)
 {
     struct site site;
-    struct site_link link = {.site = &site, .session = conn->session, .retry = retry};
+    struct site_link link = {.site = &site,
+                             .session = conn->session,
+                             .sends_password = conn->sends_password,
+                             .retry = retry};
     struct http_client_request request = limits(conn);
     struct http_client_reply reply = {0};
     struct err err = {0};
-    describe(conn, &site);
-    site_add_server(&site, conn->base);
+    connection_site(&site, conn);
     request.method = method;
     int status = site_send_json(&link, path, &request, body, &reply, &err);
     if (status < 0) {
@@ -186,103 +276,4 @@ int connection_try_checked(struct connection *conn, const char *method, const ch
         status = connection_try_with(conn, RETRY_ELECTION, method, path, body, out);
     }
     return status;
-}
-
-/* --- the login ------------------------------------------------------------------------------ */
-
-/* Logs in without a word. Returns the HTTP status, 201 if the login counts, or a negative code.
- * *why_out: what the service or the client said about a failure. */
-static int try_login(struct connection *conn, const char *auth_url, json_t **why_out)
-{
-    struct err err = {0};
-    struct http_client_request how = limits(conn);
-    login_transport(conn->cloud, &how);
-    if (conn->ca_file != NULL) {
-        how.ca_file = conn->ca_file;
-    }
-    struct login l = {.cloud = conn->cloud,
-                      .token = conn->token,
-                      .about = conn->login,
-                      .auth_url = auth_url,
-                      .how = &how};
-    int rv = login_get_token(&l, &err);
-    if (rv != 0) {
-        *why_out = json_pack("{s:{s:s}}", "error", "message", err.msg);
-        if (l.status == 0) {
-            return rv;
-        }
-        return l.status == 201 ? 500 : l.status;
-    }
-    conn->token = l.token;
-    conn->login = l.about;
-    return 201;
-}
-
-int connection_log_in(struct connection *conn, const char *auth_url)
-{
-    json_auto_t *why = NULL;
-    int status = try_login(conn, auth_url, &why), rv = 0;
-    const char *message = json_str_or(json_obj(why, "error"), "message", "");
-    const char *advice = login_advice(status, message);
-    if (status < 0) {
-        char full[LOGIN_URL], url[LOGIN_URL];
-        (void)login_full_url(auth_url, full, sizeof(full));
-        observer_problem("%s: %s. %s", redact_url(full, url, sizeof(url)), message, advice);
-        rv = TSR_EUNAVAILABLE;
-    } else if (status != 201) {
-        rv = connection_refused(status,
-                                status == 404 ? NULL : why); /* it is not a matter of versions */
-        if (advice != NULL) {
-            observer_problem("%s", advice);
-        }
-    }
-    return rv;
-}
-
-/* Where an ended login is renewed: at the host that is in use if it serves identity. */
-static const char *renewal_url(const struct connection *conn, char *memory, size_t size)
-{
-    (void)snprintf(memory, size, "%s/identity/v3", conn->base);
-    return conn->knows_users ? memory : json_str_or(conn->cloud, "auth_url", "");
-}
-
-int connection_log_in_again(struct connection *conn)
-{
-    char url[sizeof(conn->base) + 16];
-    if (conn->token == NULL || conn->cloud == NULL) {
-        return TSR_EFORBIDDEN;
-    }
-    return connection_log_in(conn, renewal_url(conn, url, sizeof(url)));
-}
-
-int connection_try_renewal(struct connection *conn, json_t **why_out)
-{
-    char url[sizeof(conn->base) + 16];
-    *why_out = NULL;
-    if (conn->token == NULL || conn->cloud == NULL ||
-        settings_method(conn->cloud) == CLOUDS_FIXED_TOKEN) {
-        return 401;
-    }
-    return try_login(conn, renewal_url(conn, url, sizeof(url)), why_out);
-}
-
-static int renew_for_site(void *arg, char out[SITE_TOKEN], struct err *err)
-{
-    struct connection *conn = arg;
-    if (connection_log_in_again(conn) != 0 || !str_copy(out, SITE_TOKEN, conn->token)) {
-        return err_set(err, TSR_EUNAUTHORIZED, "Tessera: the login failed");
-    }
-    return 0;
-}
-
-int connection_site(struct site *out, struct connection *conn, struct err *err)
-{
-    describe(conn, out);
-    site_add_server(out, conn->base);
-    if (conn->token != NULL) {
-        out->fixed_token = NULL;
-        out->login = renew_for_site;
-        out->arg = conn;
-    }
-    return site_open(out, err);
 }

@@ -16,7 +16,7 @@
 #include "tessera/client/observer.h"
 #include "tessera/client/retry.h"
 
-enum { AGAIN_MAX = 5, HEADER_ROOM = SITE_TOKEN + 32 };
+enum { AGAIN_MAX = 5, HEADER_ROOM = LOGIN_TOKEN + 32 };
 enum { URL_ROOM = 4096, TOLD_MS = 5000 };
 
 bool site_pins_add(struct site_pins *pins, const char *text)
@@ -54,12 +54,6 @@ void site_add_server(struct site *s, const char *url)
     }
 }
 
-int site_open(struct site *s, struct err *err)
-{
-    tsr_assert(pthread_mutex_init(&s->lock, NULL) == 0);
-    return s->login != NULL ? s->login(s->arg, s->token, err) : 0;
-}
-
 struct site_link site_link_new(struct site *site)
 {
     struct site_link link = {.site = site, .session = http_client_session_new()};
@@ -71,30 +65,6 @@ void site_link_free(struct site_link *link)
 {
     http_client_session_free(link->session);
     link->session = NULL;
-}
-
-/* --- the token ------------------------------------------------------------------------------ */
-
-/* Builds the header with the token, and returns the number of the login that it belongs to. */
-static unsigned take_token(struct site *s, char header[HEADER_ROOM])
-{
-    (void)pthread_mutex_lock(&s->lock);
-    unsigned login = s->logins;
-    (void)snprintf(header, HEADER_ROOM, "X-Auth-Token: %s", s->token);
-    (void)pthread_mutex_unlock(&s->lock);
-    return login;
-}
-
-/* The token of @login was refused. Gets a new one, unless another thread has already done that. */
-static int renew_token(struct site *s, unsigned login, struct err *err)
-{
-    (void)pthread_mutex_lock(&s->lock);
-    int rv = s->logins != login ? 0 : s->login(s->arg, s->token, err);
-    if (rv == 0 && s->logins == login) {
-        s->logins++;
-    }
-    (void)pthread_mutex_unlock(&s->lock);
-    return rv;
 }
 
 /* --- calls ---------------------------------------------------------------------------------- */
@@ -126,19 +96,17 @@ static int call_trusted(struct site_link *link, struct http_client_request *requ
                    pins->count > 0 ? "it has another fingerprint" : why.msg);
 }
 
-static int call_once(struct site_link *link, struct http_client_request *request,
-                     struct http_client_reply *reply, unsigned *login_out, struct err *err)
+/* @token may be NULL. */
+static int call_once(struct site_link *link, const char *token, struct http_client_request *request,
+                     struct http_client_reply *reply, struct err *err)
 {
     struct site *s = link->site;
     char header[HEADER_ROOM];
     const char *headers[SITE_HEADERS + 2];
     size_t count = 0;
     tsr_assert(request->header_count <= SITE_HEADERS);
-    if (s->login != NULL && !link->anonymous) {
-        *login_out = take_token(s, header);
-        headers[count++] = header;
-    } else if (s->fixed_token != NULL && !link->anonymous) {
-        (void)snprintf(header, sizeof(header), "X-Auth-Token: %s", s->fixed_token);
+    if (token != NULL) {
+        (void)snprintf(header, sizeof(header), "X-Auth-Token: %s", token);
         headers[count++] = header;
     }
     if (s->header != NULL) {
@@ -159,18 +127,45 @@ static int call_once(struct site_link *link, struct http_client_request *request
     return rv != 0 ? rv : reply->status;
 }
 
+/* Callers print the message of a refusal, and wait for a service that answers 503. So they need
+ * nothing of their own for a login that cannot be renewed. */
+static int reword(struct http_client_reply *reply, const struct err *why)
+{
+    size_t size = 0;
+    json_auto_t *answer =
+        json_pack("{s:{s:s}}", "error", "message",
+                  utf8_valid(why->msg, strlen(why->msg)) ? why->msg : err_text(why->code));
+    char_auto_t *text = tsr_need(json_text(tsr_need(answer), &size));
+    buf_clear(&reply->body);
+    if (buf_append(&reply->body, text, size) != 0) {
+        tsr_out_of_memory();
+    }
+    reply->status = why->code == TSR_EUNAUTHORIZED ? 401 : 503;
+    return reply->status;
+}
+
 static int call_logged_in(struct site_link *link, struct http_client_request *request,
                           struct http_client_reply *reply, struct err *err)
 {
     struct site *s = link->site;
-    unsigned login = 0;
-    int status = call_once(link, request, reply, &login, err);
-    if (status == 401 && s->login != NULL && !link->anonymous && renew_token(s, login, err) == 0 &&
-        request->read_body == NULL) {
-        http_client_reply_free(reply);
-        status = call_once(link, request, reply, &login, err);
+    struct token_copy token;
+    struct err why = {0};
+    if (s->token == NULL) {
+        return call_once(link, NULL, request, reply, err);
     }
-    return status;
+    shared_token_take(s->token, s->login, &token);
+    int status = call_once(link, token.text, request, reply, err);
+    if (status != 401 || link->sends_password) {
+        return status;
+    }
+    if (shared_token_replace(s->token, s->login, &token, &why) != 0) {
+        return reword(reply, &why);
+    }
+    if (request->read_body != NULL) {
+        return status;
+    }
+    http_client_reply_free(reply);
+    return call_once(link, token.text, request, reply, err);
 }
 
 /* A body that comes from a function cannot be sent twice, and one that goes to a function cannot be

@@ -2,7 +2,7 @@
  * both, and transfers and engines then make their calls through it. client.h does the HTTP.
  *
  * Thread: one at a time. A copy of the struct makes calls with other limits, or from another
- * thread. It borrows the login, so only the original may renew or free that. */
+ * thread. All copies share the token, which any call renews, and only the original frees it. */
 #ifndef TESSERA_CLIENT_CONNECTION_H
 #define TESSERA_CLIENT_CONNECTION_H
 
@@ -21,8 +21,8 @@ struct connection {
 
     /* The login. There is none over the socket. */
     json_t *cloud; /* who logs in, and where (clouds.h) */
-    json_t *login; /* what the token says: user, project, catalog; may be NULL */
-    char *token;
+    json_t *login; /* what the first token says: user, project, catalog; may be NULL */
+    struct shared_token *token;
     bool knows_users; /* the cluster does: there is no external Keystone */
 
     /* The limits of each call. */
@@ -30,6 +30,7 @@ struct connection {
     bool (*look)(void *arg); /* called about once a second; true ends the call. May be NULL. */
     void *look_arg;
     struct http_client_session *session; /* for polling; NULL: each call connects anew */
+    bool sends_password;                 /* as in struct site_link */
 
     /* What the host has said of itself in its last answer. */
     bool stale, removed;
@@ -51,9 +52,15 @@ int connection_try_with(struct connection *conn, enum retry_policy retry, const 
 /* The same, and it waits for an election and while the hosts check their replicas. */
 int connection_try_checked(struct connection *conn, const char *method, const char *path,
                            const json_t *body, json_t **out);
-/* Sends or receives data at the URL of @request, once. Returns as http_client_call. Thread: any. */
+/* Sends or receives data at the URL of @request, once, apart from a renewal of the login
+ * (client.h). Returns as http_client_call. Thread: any. */
 int connection_transfer(const struct connection *conn, const struct http_client_request *request,
                         struct http_client_reply *reply, struct err *err);
+/* The same for a URL at another @host of the cluster. The host in use may be dead, so the login is
+ * renewed at @host. */
+int connection_transfer_at(const struct connection *conn, const char *host,
+                           const struct http_client_request *request,
+                           struct http_client_reply *reply, struct err *err);
 /* Notes what the host says of itself in @reply, and tells the observer once if its data is old. */
 void connection_note_age(struct connection *conn, const struct http_client_reply *reply);
 /* Percent-encoded for a path or query; the caller frees. */
@@ -67,16 +74,12 @@ int connection_refused(int status, const json_t *answer);
 
 /* --- the login ------------------------------------------------------------------------------ */
 
-/* Gets a token for conn->cloud. Returns 0, or a code whose cause the observer was told. */
-int connection_log_in(struct connection *conn, const char *auth_url);
-/* The same after the token has expired. It asks the host in use if that serves identity. */
-int connection_log_in_again(struct connection *conn);
-/* The same, but it tells nothing: returns the HTTP status, 201 if it worked, or a negative code.
- * *why_out: a new reference, or NULL. */
-int connection_try_renewal(struct connection *conn, json_t **why_out);
+/* Gets a token for conn->cloud, unless it has one. Returns 0, or a code whose cause the observer
+ * was told. */
+int connection_log_in(struct connection *conn);
 
-/* Opens the cluster as a site that several threads can call. A new login changes @conn, so leave
+/* Describes the cluster as a site that several threads can call. Its logins read @conn, so leave
  * that alone while threads run. */
-int connection_site(struct site *out, struct connection *conn, struct err *err);
+void connection_site(struct site *out, const struct connection *conn);
 
 #endif

@@ -6,9 +6,9 @@
 #include "tessera/base/json.h"
 #include "tessera/sys/http_client.h"
 
-enum { LOGIN_URL = 512 };
+enum { LOGIN_URL = 512, LOGIN_TOKEN = 8192 };
 
-/* Set @cloud, and zero the rest. Lifetime: login_get_token, any number of times; login_close. */
+/* Set @cloud, and zero the rest. Lifetime: login_get_token -> login_close. */
 struct login {
     const json_t *cloud; /* borrowed */
     char *token;
@@ -19,9 +19,11 @@ struct login {
     const struct http_client_request *how; /* replaces login_transport and the usual timeouts */
 };
 
-/* Gets a token, or a new one. Returns 0, TSR_EFORBIDDEN if the service refused (see @l->status), or
- * a code of http_client_call. The old token stays after a failure. */
+/* Logs in once; callers go through shared_token.h. Returns 0, TSR_EFORBIDDEN if the service refused
+ * (see @l->status), or a code of http_client_call. */
 int login_get_token(struct login *l, struct err *err);
+/* The same for a caller that has sent login_body itself. */
+int login_take_reply(struct login *l, const struct http_client_reply *reply, struct err *err);
 void login_close(struct login *l);
 /* Writes the URL of a service without a final slash: the one that the cloud's settings name, or the
  * catalog's for their region and interface. @types are its names, and end with NULL. Returns 0, or

@@ -227,10 +227,7 @@ static bool clean_up(struct data_run *r)
 
 static int run_locked(struct data_run *r)
 {
-    struct err err = {0};
-    if (connection_site(&r->site, r->job->file->conn, &err) != 0) {
-        return complain(r, &err);
-    }
+    connection_site(&r->site, r->job->file->conn);
     interrupt_catch();
     backup_folder_tidy(r->dir.path);
     for (unsigned round = 1; !r->job->committed; round++) {

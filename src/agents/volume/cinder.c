@@ -31,6 +31,12 @@ const char *cinder_metadata(const json_t *volume, const char *key)
 
 /* --- one request ---------------------------------------------------------------------------- */
 
+static int get_token(const void *how, struct login *l, struct err *err)
+{
+    l->how = how;
+    return login_get_token(l, err);
+}
+
 /* Returns the HTTP status or a code, and replaces *@answer. Only reads are repeated. The next run
  * finds out what became of a change. */
 static int send_request(struct cinder *c, const char *method, const char *url, const json_t *body,
@@ -39,7 +45,8 @@ static int send_request(struct cinder *c, const char *method, const char *url, c
     static const char *const headers[] = {"Accept: application/json",
                                           "OpenStack-API-Version: volume 3.54"};
     bool reads = strcmp(method, "GET") == 0;
-    struct site site = {.name = "Cinder", .cloud = c->cloud, .fixed_token = c->login.token};
+    struct site site = {
+        .name = "Cinder", .cloud = c->cloud, .token = c->token, .login = {get_token, &c->how}};
     struct site_link link = {.site = &site, .retry = reads ? RETRY_CINDER_READ : RETRY_NEVER};
     struct http_client_request request = c->how;
     struct http_client_reply reply = {0};
@@ -58,17 +65,6 @@ static int send_request(struct cinder *c, const char *method, const char *url, c
 static bool is_unavailable(int status)
 {
     return status < 0 || status == 429 || status >= 502;
-}
-
-static int send_logged_in(struct cinder *c, const char *method, const char *url, const json_t *body,
-                          json_t **answer, struct err *err)
-{
-    int status = send_request(c, method, url, body, answer, err);
-    if (status == 401) {
-        int rv = login_get_token(&c->login, err);
-        status = rv != 0 ? rv : send_request(c, method, url, body, answer, err);
-    }
-    return status;
 }
 
 /* The code is one that no other failure has, so that callers can recognize it. */
@@ -114,7 +110,7 @@ static int check_version(struct cinder *c, struct err *err)
         return err_set(err, TSR_EINVAL, "its endpoint must end with /v3 or /v3/PROJECT_ID");
     }
     v3[1] = '\0';
-    int status = send_logged_in(c, "GET", root, NULL, &answer, err), rv = status < 0 ? status : 0;
+    int status = send_request(c, "GET", root, NULL, &answer, err), rv = status < 0 ? status : 0;
     json_array_foreach(json_arr(answer, "versions"), i, version)
     {
         const char *newest =
@@ -138,13 +134,15 @@ static int log_in(struct cinder *c, struct err *err)
     login_transport(c->cloud, &c->how);
     c->how.connect_timeout_ms = CONNECT_MS;
     c->how.timeout_ms = READ_MS;
-    c->login = (struct login){.cloud = c->cloud, .how = &c->how};
-    int rv = login_get_token(&c->login, err);
+    c->token = shared_token_new(c->cloud);
+    int status = 0;
+    int rv = shared_token_begin(c->token, (struct login_way){get_token, &c->how}, &status, err);
     if (rv != 0) {
         (void)err_wrap(err, rv, "the login failed");
-        return c->login.status >= 500 ? TSR_ECONNECT : rv;
+        return status >= 500 ? TSR_ECONNECT : rv;
     }
-    rv = login_service_url(&c->login, types, c->url, sizeof(c->url), err);
+    const struct login login = {.cloud = c->cloud, .about = shared_token_about(c->token)};
+    rv = login_service_url(&login, types, c->url, sizeof(c->url), err);
     if (rv != 0) {
         return rv;
     }
@@ -152,7 +150,7 @@ static int log_in(struct cinder *c, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    const char *project = json_str(json_obj(c->login.about, "project"), "id");
+    const char *project = json_str(json_obj(login.about, "project"), "id");
     (void)str_copy(c->project, sizeof(c->project),
                    project != NULL ? project : strrchr(c->url, '/') + 1);
     return 0;
@@ -160,7 +158,7 @@ static int log_in(struct cinder *c, struct err *err)
 
 void cinder_close(struct cinder *c)
 {
-    login_close(&c->login);
+    shared_token_free(c->token);
     json_decref(c->cloud);
 }
 
@@ -182,7 +180,7 @@ int cinder_call(struct cinder *c, const char *method, json_t *body, json_t **out
     (void)vsnprintf(url + size, sizeof(url) - size, path, args);
     va_end(args);
     if (c->down.code == 0) {
-        int status = send_logged_in(c, method, url, body, &answer, &why);
+        int status = send_request(c, method, url, body, &answer, &why);
         rv = status < 0      ? go_down(c, TSR_ECONNECT, why.msg)
              : status >= 300 ? refusal(c, status, answer, &why)
                              : 0;

@@ -8,7 +8,7 @@
 
 #include "agents/volume/settings.h"
 #include "tessera/base/json.h"
-#include "tessera/client/login.h"
+#include "tessera/client/shared_token.h"
 
 struct cinder {
     const char *cloud_name;
@@ -16,7 +16,7 @@ struct cinder {
     char project[VOLUME_TEXT]; /* likewise */
     struct err down;           /* its code is 0 while the service can be used */
     json_t *cloud;
-    struct login login;
+    struct shared_token *token;
     struct http_client_request how;
 };
 

@@ -69,10 +69,7 @@ int cmd_backup_fill_from(struct cli *cli, const struct backup_dir *dir, bool qui
     struct fill_result r;
     struct err err = {0};
     *json_out = NULL;
-    if (connection_site(&site, &cli->conn, &err) != 0) {
-        (void)fprintf(stderr, "tessera: %s\n", err.msg);
-        return CLI_REFUSED;
-    }
+    connection_site(&site, &cli->conn);
     interrupt_say("Run the same command again to continue.");
     int rv = fill_run(&site, dir, quick, &r, &err);
     if (rv != 0) {

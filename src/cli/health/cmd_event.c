@@ -113,17 +113,6 @@ static void put_events(const struct cli *cli, const json_t *list)
 
 /* --- following ------------------------------------------------------------------------------- */
 
-/* The login ended: a new one. */
-static bool login_again(struct cli *cli)
-{
-    if (cli->conn.token == NULL) {
-        return false;
-    }
-    free(cli->conn.token);
-    cli->conn.token = NULL;
-    return cli_connect(cli) == CLI_OK;
-}
-
 static void wait_for_host(const struct cli *cli, int status, const json_t *answer, bool first)
 {
     if (first) {
@@ -149,7 +138,7 @@ static int follow(const struct listing *l, int64_t after)
             rv = fflush(stdout) == 0 ? CLI_OK : CLI_FAILED; /* nobody reads on */
         } else if (status < 0 || status >= 500) {
             wait_for_host(l->cli, status, page, before == 200);
-        } else if (status != 401 || before == 401 || !login_again(l->cli)) {
+        } else {
             rv = cli_fail(status, page);
         }
         before = status;

@@ -36,6 +36,7 @@ static int send_own(struct cli *cli, const char *id, const char *old, const char
     (void)snprintf(path, sizeof(path), "/identity/v3/users/%.128s/password", id);
     json_auto_t *body =
         json_pack("{s:{s:s,s:s}}", "user", "original_password", old, "password", password);
+    cli->conn.sends_password = true;
     int rv = cli_call(cli, "POST", path, body, NULL);
     if (rv == CLI_OK && cli->json) {
         json_auto_t *answer = json_pack("{s:s}", "user_id", id);

@@ -185,9 +185,7 @@ static int salvage_image(struct cli *cli, const json_t *image, const struct outp
 {
     struct site site;
     struct err err = {0};
-    if (connection_site(&site, &cli->conn, &err) != 0) {
-        return say_failure(&err);
-    }
+    connection_site(&site, &cli->conn);
     site_link_auto_t link = site_link_new(&site);
     struct extract x __attribute__((cleanup(extract_close))) = {.image = image, .salvages = true};
     int rv = extract_open_cluster(&x, &link, &err);

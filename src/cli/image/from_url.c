@@ -115,18 +115,13 @@ static int begin(struct cli *cli, const struct upload_options *import, const cha
     return rv == CLI_OK ? cli_call(cli, "POST", path, body, NULL) : rv;
 }
 
-/* An import may outlast both the login and a restart of the host. */
+/* An import may outlast a restart of the host. */
 static int read_task(struct cli *cli, const char *id, json_t **task_out)
 {
     char path[PATH_TEXT];
     json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%s/tasks", id);
-    int status = progress_look(cli, path, &answer);
-    int rv = status == 401 ? cli_exit_code(connection_log_in_again(&cli->conn)) : CLI_OK;
-    if (rv != CLI_OK) {
-        return rv;
-    }
-    rv = status != 200 ? cli_call(cli, "GET", path, NULL, &answer) : CLI_OK;
+    int rv = progress_ask(cli, path, &answer);
     *task_out = json_incref(json_array_get(json_arr(answer, "tasks"), 0));
     if (rv == CLI_OK && *task_out == NULL && !cli->conn.stale) {
         (void)fputs("tessera: the service shows no task for the import\n", stderr);

@@ -173,7 +173,6 @@ static int take_turn(struct cli *cli, const struct upload_options *o, const json
         x->key[0] = '\0';
         return CLI_OK;
     }
-    upload_run_renew(cli, o->run);
     return check_missing(cli, o, fields, x->digest, f);
 }
 

@@ -118,8 +118,7 @@ static int compare_stored(struct cli *cli, const char *id, const char *sent)
 }
 
 /* @p: the file as it was. */
-static int upload_whole(struct cli *cli, struct pieces *p, struct upload_run *run,
-                        const json_t *body, struct source *s)
+static int upload_whole(struct cli *cli, struct pieces *p, const json_t *body, struct source *s)
 {
     const char *id = p->image;
     uint8_t sum[DIGEST_MAX];
@@ -138,7 +137,6 @@ static int upload_whole(struct cli *cli, struct pieces *p, struct upload_run *ru
     if (rv == CLI_OK && (rv = compare_source(p, s, sent)) != CLI_OK && interrupt_came()) {
         (void)fputs(SEND_INTERRUPTED, stderr);
     }
-    upload_run_renew(cli, run);
     if (rv != CLI_OK) {
         cli_discard_image(cli, id); /* nothing is left behind */
         return rv;
@@ -213,7 +211,7 @@ static int upload(struct cli *cli, struct pieces *p, struct upload_run *run, con
         if (empty != NULL) {
             unfinished_discard(cli, empty);
         }
-        return upload_whole(cli, p, run, body, s);
+        return upload_whole(cli, p, body, s);
     }
     if (found == PIECES_NONE && empty != NULL) {
         p->joins = true;
@@ -258,7 +256,6 @@ static int adopt(struct cli *cli, struct upload_run *run, struct source *s, cons
         }
         return source_failed(s);
     }
-    upload_run_renew(cli, run);
     if (same == 0) {
         (void)fprintf(stderr,
                       "tessera: image %s of an earlier run does not have the data of this disk. It "

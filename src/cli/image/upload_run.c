@@ -5,10 +5,6 @@
 #include "client/transfer/refusal.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/client/interrupt.h"
-#include "tessera/sys/clock.h"
-
-enum { FRESH_MS = 5000 }; /* a login costs the service a password hash */
 
 static int log_in(struct cli *cli, struct upload_run *run, json_t *fields)
 {
@@ -18,27 +14,15 @@ static int log_in(struct cli *cli, struct upload_run *run, json_t *fields)
     }
     const char *own = json_str_or(json_obj(cli->conn.login, "project"), "id", "");
     (void)str_copy(run->owner, sizeof(run->owner), json_str_or(fields, "owner", own));
-    run->login_ms = clock_now_ms();
+    run->connected = true;
     return CLI_OK;
-}
-
-/* The first host may have died since, so the login is renewed at the one that is in use now. If
- * that fails, the old token may still do, and otherwise the next call says what is wrong. */
-void upload_run_renew(struct cli *cli, struct upload_run *run)
-{
-    if (clock_now_ms() - run->login_ms > FRESH_MS && !interrupt_came()) {
-        json_auto_t *why = NULL;
-        (void)connection_try_renewal(&cli->conn, &why);
-        run->login_ms = clock_now_ms();
-    }
 }
 
 int upload_run_connect(struct cli *cli, struct upload_run *run, json_t *fields)
 {
-    if (run->login_ms == 0) {
+    if (!run->connected) {
         return log_in(cli, run, fields);
     }
-    upload_run_renew(cli, run);
     if (json_str(fields, "owner") != NULL) {
         (void)json_set_str(fields, "owner", run->owner);
     }

@@ -8,7 +8,7 @@
 
 /* It begins as zeros. */
 struct upload_run {
-    uint64_t login_ms;           /* when it last logged in; 0: never */
+    bool connected;
     char owner[PROJECT_ID_TEXT]; /* of the new images, after the login; "": they have none */
     struct send_limit limit;
     /* Of the newest disk: */
@@ -16,11 +16,9 @@ struct upload_run {
     bool continuable; /* it has failed, but the same command can go on from there */
 };
 
-/* Logs in, and puts the id of the owner in place of its name in @fields. A second call renews the
- * login. */
+/* Logs in, and puts the id of the owner in place of its name in @fields. A second call only does
+ * the latter. */
 int upload_run_connect(struct cli *cli, struct upload_run *run, json_t *fields);
-/* Call it after work that may have outlasted the token. */
-void upload_run_renew(struct cli *cli, struct upload_run *run);
 /* Asks whether the service would take images like @body with the @sizes, an array of bytes, so that
  * a missing right or a limit is not found after an hour of reading. If the service cannot tell,
  * the upload goes ahead. */

@@ -201,8 +201,7 @@ int cli_connect(struct cli *cli)
     }
     int rv = cli->conn.cloud != NULL ? CLI_OK : choose_cloud(cli);
     if (rv == CLI_OK) {
-        const char *url = json_str_or(cli->conn.cloud, "auth_url", "");
-        rv = cli_exit_code(connection_log_in(&cli->conn, url));
+        rv = cli_exit_code(connection_log_in(&cli->conn));
     }
     if (rv != CLI_OK) {
         tell_faults_of_files(cli);

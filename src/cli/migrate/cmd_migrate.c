@@ -45,10 +45,7 @@ static void find_registration(struct migration *m, struct site_link *target)
 static int open_tessera(struct cli *cli, struct migration *m, struct err *err)
 {
     json_auto_t *status = NULL;
-    int rv = connection_site(&m->target, &cli->conn, err);
-    if (rv != 0) {
-        return rv;
-    }
+    connection_site(&m->target, &cli->conn);
     site_link_auto_t link = site_link_new(&m->target);
     int got = site_call(&link, "GET", "/v1/status", NULL, &status, err);
     if (got == 300 || got == 404 || (got == 200 && json_arr(status, "hosts") == NULL)) {
@@ -63,7 +60,7 @@ static int open_tessera(struct cli *cli, struct migration *m, struct err *err)
     if (got != 200) {
         return got < 0 ? got : TSR_EINVAL;
     }
-    rv = migration_source(m, status, err);
+    int rv = migration_source(m, status, err);
     if (rv == 0) {
         find_registration(m, &link);
     }
@@ -255,8 +252,7 @@ static int connect_and_run(struct cli *cli, struct migration *m, const struct op
                            struct site_pins *pins)
 {
     struct err err = {0};
-    if (remote_open(&m->source, "Glance", "Keystone", o->from, pins, &err) != 0 ||
-        site_open(&m->source.keystone, &err) != 0) {
+    if (remote_open(&m->source, "Glance", "Keystone", o->from, pins, &err) != 0) {
         return migration_say(&err);
     }
     int rv = migration_connect(cli, o->from);

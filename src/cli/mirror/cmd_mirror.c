@@ -255,13 +255,8 @@ static int run(struct cli *cli, struct mirror *mi, struct closing *closing, json
 {
     struct migration *m = &mi->m;
     char images[COUNT_TEXT];
-    if (connection_site(&m->target, &cli->conn, err) != 0 ||
-        site_open(&m->source.keystone, err) != 0) {
-        return migration_say(err);
-    }
-    if (mi->adopt && connection_site(&mi->own_images, &cli->conn, err) != 0) {
-        return migration_say(err);
-    }
+    connection_site(&m->target, &cli->conn);
+    connection_site(&mi->own_images, &cli->conn);
     mi->own_images.name = m->target.name = "this cluster";
     m->target.needs_quorum = m->source.site.needs_quorum = true;
     m->source.site.stall_ms = CHUNKS_STALL_MS;

@@ -37,9 +37,7 @@ static int session_open(struct session *s, struct cli *cli)
     if (code != CLI_OK) {
         return code;
     }
-    if (connection_site(&s->site, &cli->conn, &s->err) != 0) {
-        return migration_say(&s->err);
-    }
+    connection_site(&s->site, &cli->conn);
     s->site.name = "this cluster";
     s->link = site_link_new(&s->site);
     s->pairs = json_array();

@@ -17,20 +17,17 @@ static void collect(void *arg, const json_t *mark)
     }
 }
 
-static int open_site(struct cli *cli, struct site *site, struct err *err)
+static void open_site(const struct cli *cli, struct site *site)
 {
-    int rv = connection_site(site, &cli->conn, err);
+    connection_site(site, &cli->conn);
     site->name = "this cluster";
-    return rv;
 }
 
 static int read_marks(struct cli *cli, json_t *marks)
 {
     struct site site;
     struct err err = {0};
-    if (open_site(cli, &site, &err) != 0) {
-        return migration_say(&err);
-    }
+    open_site(cli, &site);
     site_link_auto_t link = site_link_new(&site);
     return mirror_each_mark(&link, collect, marks, &err) == 0 ? CLI_OK : migration_say(&err);
 }
@@ -218,9 +215,7 @@ int cmd_mirror_promote(struct cli *cli)
     if (code != CLI_OK || (code = read_named(cli, marks)) != CLI_OK) {
         return code;
     }
-    if (open_site(cli, &site, &err) != 0) {
-        return migration_say(&err);
-    }
+    open_site(cli, &site);
     site_link_auto_t link = site_link_new(&site);
     if (all && mirror_find_promotable(&link, NULL, marks, staying, &err) != 0) {
         return migration_say(&err);

@@ -11,7 +11,7 @@
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
 
-enum { LOGIN_MS = 60000, TOKEN_ROOM = 8192 };
+enum { LOGIN_MS = 60000 };
 
 /* --- who logs in ---------------------------------------------------------------------------- */
 
@@ -135,9 +135,9 @@ void login_close(struct login *l)
     l->about = NULL;
 }
 
-static int take_token(struct login *l, const struct http_client_reply *reply, struct err *err)
+int login_take_reply(struct login *l, const struct http_client_reply *reply, struct err *err)
 {
-    char token[TOKEN_ROOM];
+    char token[LOGIN_TOKEN];
     json_auto_t *answer =
         reply->body.size > 0 ? json_parse(reply->body.data, reply->body.size) : NULL;
     int rv = 0;
@@ -146,7 +146,8 @@ static int take_token(struct login *l, const struct http_client_reply *reply, st
         rv = err_set(
             err, TSR_EFORBIDDEN, "%s",
             json_str_or(json_obj(answer, "error"), "message", "the service refused the login"));
-    } else if (!http_client_header(reply, "X-Subject-Token", token, sizeof(token))) {
+    } else if (!http_client_header(reply, "X-Subject-Token", token, sizeof(token)) ||
+               token[0] == '\0') {
         rv = err_set(err, TSR_EFORBIDDEN, "the answer to the login contains no token");
     } else {
         login_close(l);
@@ -183,7 +184,7 @@ int login_get_token(struct login *l, struct err *err)
     request.content_type = "application/json";
     int rv = http_client_call(&request, &reply, err);
     if (rv == 0) {
-        rv = take_token(l, &reply, err);
+        rv = login_take_reply(l, &reply, err);
     }
     http_client_reply_free(&reply);
     return rv;

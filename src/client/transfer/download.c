@@ -37,7 +37,6 @@ struct download {
     struct sources sources;
     struct meter meter;
     bool redirected;  /* it offers to follow only once */
-    bool renewed;     /* the login, since data last arrived */
     int status;       /* of the last attempt: the HTTP status, or a negative code */
     int first_status; /* the same of the first address, which the user knows */
     json_t *answer;   /* with the reason for that */
@@ -69,7 +68,6 @@ static int take_data(void *arg, const void *data, size_t size)
     size -= skip;
     sources_heard(&d->sources, size > 0, clock_now_ms());
     d->error = sink_add(d->sink, news, size);
-    d->renewed = false;
     meter_set(&d->meter, d->body.got, d->sum.size);
     return d->error != 0 ? TSR_EIO : 0;
 }
@@ -94,7 +92,7 @@ static int transfer(struct download *d, struct http_client_request *req,
     int64_t before = d->body.got;
     d->encoded = false;
     d->stream = (struct chunk_stream){.write = take_data, .arg = d};
-    int rv = connection_transfer(d->conn, req, reply, err);
+    int rv = connection_transfer_at(d->conn, d->sources.all[d->sources.now].url, req, reply, err);
     chunk_stream_free(&d->stream);
     d->asks_plain = d->asks_plain || (d->encoded && d->body.got == before);
     return rv;
@@ -122,6 +120,12 @@ static void follow(struct download *d, const struct http_client_reply *reply)
             d->sources.now = i;
         }
     }
+}
+
+/* No other host would accept the token either. */
+static bool login_has_ended(const struct download *d)
+{
+    return d->status == 401 && shared_token_has_ended(d->conn->token);
 }
 
 static void attempt(struct download *d)
@@ -162,7 +166,7 @@ static void attempt(struct download *d)
                      (long long)d->body.got, (long long)d->sum.size);
     }
     d->status = rv != 0 ? rv : reply.status;
-    if (d->sources.now == 0) {
+    if (d->sources.now == 0 || login_has_ended(d)) {
         d->first_status = d->status;
         json_decref(d->answer);
         d->answer = rv != 0 ? json_pack("{s:{s:s}}", "error", "message", err.msg)
@@ -197,19 +201,6 @@ static void find_sources(struct download *d)
     json_decref(answer);
 }
 
-/* A long download outlives its token. The host that said so is one that answers. */
-static bool log_in_again(struct download *d)
-{
-    char before[sizeof(d->conn->base)];
-    json_t *why = NULL;
-    (void)str_copy(before, sizeof(before), d->conn->base);
-    (void)str_copy(d->conn->base, sizeof(before), d->sources.all[d->sources.now].url);
-    d->renewed = connection_try_renewal(d->conn, &why) == 201;
-    (void)str_copy(d->conn->base, sizeof(before), before);
-    json_decref(why);
-    return d->renewed;
-}
-
 /* A broken connection, a busy host and an expired login say nothing about the data. */
 static bool may_pass(int status)
 {
@@ -233,8 +224,8 @@ static bool continues(struct download *d)
     if (has_ended(d) || !http_resume_possible(&d->body) || !may_pass(d->first_status)) {
         return false;
     }
-    if (d->status == 401 && !d->renewed && log_in_again(d)) {
-        return true;
+    if (login_has_ended(d)) {
+        return false;
     }
     int pause_ms = sources_next(&d->sources, d->status == TSR_ETIMEOUT, clock_now_ms());
     if (pause_ms > 0) {

@@ -23,25 +23,6 @@ enum { ASK_MS = 20000, LOOK_MS = 200, PAUSE_MS = 1000 };
 enum { CHECK_FIRST_MS = 20, CHECK_STEP_MS = 5 };
 enum { FULL_PAUSE_MS = 8000 /* a refused piece was sent for nothing */, FULL_SOON_MS = 2000 };
 
-/* The login has ended. Returns 201, or as connection_try with the reason in *why_out. */
-static int log_in_again(struct pieces *p, json_t **why_out)
-{
-    static const char ended[] = "the login has expired, and the service does not accept it again. "
-                                "Log in again, and run the same command ";
-    json_t *why = NULL;
-    int status = connection_try_renewal(p->conn, &why);
-    if (status >= 400 && status < 500) {
-        json_decref(why);
-        why = json_pack("{s:{s:s+}}", "error", "message", ended,
-                        p->undone ? "again" : "within a day to continue");
-    }
-    if (status != 201) {
-        *why_out = json_incref(why);
-    }
-    json_decref(why);
-    return status;
-}
-
 static int ask_hosts(struct pieces *p, const char *method, const char *path, const json_t *body,
                      json_t **out)
 {
@@ -66,14 +47,6 @@ static int ask_hosts(struct pieces *p, const char *method, const char *path, con
             status = its;
             json_decref(answer);
             answer = json_incref(other);
-        }
-    }
-    if (status == 401) {
-        json_decref(answer);
-        answer = NULL;
-        status = log_in_again(p, &answer);
-        if (status == 201) {
-            status = connection_try(p->conn, method, path, body, &answer);
         }
     }
     *out = answer;
@@ -130,6 +103,11 @@ int pieces_refused(const struct pieces *p, int status, const json_t *answer)
     if (status < 0) {
         observer_problem("%s", connection_trouble(p->conn, status, answer));
         return TSR_EUNAVAILABLE;
+    }
+    if (status == 401 && shared_token_has_ended(p->conn->token) && p->id[0] != '\0' && !p->undone) {
+        observer_problem("%s within a day to continue (HTTP 401)",
+                         connection_trouble(p->conn, status, answer));
+        return TSR_EFORBIDDEN;
     }
     return upload_refused(status, answer);
 }

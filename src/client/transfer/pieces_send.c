@@ -2,7 +2,7 @@
  * hosts that send_hosts.h chooses. A host that does not answer is left out for the rest of the
  * round. A thread sends a piece elsewhere if its host was silent or slow, because a firewall or NAT
  * may hide all addresses but the user's own. Any other piece that did not arrive is missing in the
- * next round, and an expired token ends the round for a new login.
+ * next round, which is also the case if its token was refused.
  *
  * On a slow link each thread compresses its piece while it sends it, so such a body has no length.
  */
@@ -317,7 +317,7 @@ static bool send_data(struct sender *s, uint32_t number, unsigned host)
     s->moved_ms = clock_now_ms();
     req.connect_timeout_ms = CONNECT_MS;
     req.send_timeout_ms = SENT_MS;
-    int rv = connection_transfer(r->p->conn, &req, &reply, &err);
+    int rv = connection_transfer_at(r->p->conn, r->hosts[host], &req, &reply, &err);
     if (rv == 0) {
         s->taken_back = false; /* the reply was faster */
         understood = take_reply(s, &reply, host);

@@ -62,7 +62,7 @@ static int call(bool falls_silent)
     struct sockaddr_in address = {.sin_family = AF_INET,
                                   .sin_addr = {.s_addr = htonl(INADDR_LOOPBACK)}};
     socklen_t size = sizeof(address);
-    struct site site = {.name = "Tessera", .fixed_token = "token"};
+    struct site site = {.name = "Tessera"};
     char url[64];
     pthread_t thread;
     server.fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -74,7 +74,6 @@ static int call(bool falls_silent)
     check_ok(pthread_create(&thread, NULL, serve, NULL));
     (void)snprintf(url, sizeof(url), "http://127.0.0.1:%u", ntohs(address.sin_port));
     site_add_server(&site, url);
-    check_ok(site_open(&site, &(struct err){0}));
     site_link_auto_t link = site_link_new(&site);
     link.impatient = true;
     int status = site_call(&link, "GET", "/v2/images", NULL, NULL, NULL);

@@ -291,8 +291,8 @@ static int receive(struct flow *f)
         return data_check(&f->sum, f->body.whole, &f->err);
     }
     /* After a timeout it has less data than it says. A busy Glance was asked again already. */
-    f->again = status < 0 ? status != TSR_ETIMEOUT
-                          : f->again || status == 401 || (status >= 500 && !retry_is_busy(status));
+    f->again =
+        status < 0 ? status != TSR_ETIMEOUT : f->again || (status >= 500 && !retry_is_busy(status));
     return f->err.code;
 }
 

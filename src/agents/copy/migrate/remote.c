@@ -101,11 +101,13 @@ static void take_rights(struct remote *r, const json_t *token)
                    json_str_or(json_obj(token, "project"), "name", "-"));
 }
 
-/* The login function of a site. */
-static int log_in(void *arg, char out[SITE_TOKEN], struct err *err)
+/* Unlike login_get_token, it trusts the fingerprints that the user has named. */
+static int log_in(const void *arg, struct login *l, struct err *err)
 {
-    struct remote *r = arg;
-    struct site_link link = {.site = &r->keystone, .anonymous = true};
+    const struct remote *r = arg;
+    struct site keystone = {.name = r->keystone.name, .pins = r->keystone.pins, .cloud = r->cloud};
+    site_add_server(&keystone, r->keystone.servers[0].url);
+    struct site_link link = {.site = &keystone};
     struct http_client_reply reply = {0};
     struct err why = {0};
     size_t size = 0;
@@ -124,14 +126,9 @@ static int log_in(void *arg, char out[SITE_TOKEN], struct err *err)
         return err_set(err, status, "%s at %.100s does not answer: %.120s", r->keystone.name,
                        r->keystone.servers[0].url, why.msg);
     }
-    if (reply.status != 201 || !http_client_header(&reply, "X-Subject-Token", out, SITE_TOKEN)) {
+    if (login_take_reply(l, &reply, &why) != 0) {
         site_refusal_at(&link, "/v3/auth/tokens", &reply, err);
         rv = TSR_EUNAUTHORIZED;
-    } else if (r->site.server_count == 0) {
-        json_auto_t *answer = json_parse(reply.body.data, reply.body.size);
-        r->token = json_incref(json_obj(answer, "token"));
-        take_servers(r, r->token);
-        take_rights(r, r->token);
     }
     http_client_reply_free(&reply);
     return rv;
@@ -178,10 +175,18 @@ int remote_open(struct remote *r, const char *service, const char *identity, con
     add_server(&r->keystone, settings_text(r->cloud, "auth_url"));
     r->site.pins = r->keystone.pins = pins;
     r->site.cloud = r->keystone.cloud = r->cloud;
-    r->site.login = r->keystone.login = log_in;
-    r->site.arg = r->keystone.arg = r;
-    int rv = site_open(&r->site, err);
-    return rv == 0 ? check_found(r, name, err) : rv;
+    r->site.login = r->keystone.login = (struct login_way){log_in, r};
+    r->site.token = r->keystone.token = shared_token_new(r->cloud);
+    int status = 0;
+    struct err why = {0};
+    int rv = shared_token_begin(r->site.token, r->site.login, &status, &why);
+    if (rv != 0) {
+        return err_set(err, rv, "%s", why.msg);
+    }
+    r->token = json_incref(shared_token_about(r->site.token));
+    take_servers(r, r->token);
+    take_rights(r, r->token);
+    return check_found(r, name, err);
 }
 
 /* `keystone register` adds "(tessera_before URL)" to the description of an endpoint. */
@@ -217,6 +222,8 @@ return strcmp(present, r->site.servers[0].url) != 0;
 
 void remote_close(struct remote *r)
 {
+    shared_token_free(r->site.token);
+    r->site.token = r->keystone.token = NULL;
     json_decref(r->cloud);
     json_decref(r->token);
     r->cloud = r->token = NULL;

@@ -12,8 +12,8 @@ struct remote {
     char origin[ORIGIN_TEXT]; /* what is stored with the images of this run */
     bool remembered;          /* its URLs are those that the catalog had before it named Tessera */
     char who[160];
-    bool admin; /* the user can see the images of all projects */
-    json_t *cloud, *token;
+    bool admin;            /* the user can see the images of all projects */
+    json_t *cloud, *token; /* the settings of the login, and what its first token says */
 };
 
 /* Logs in to the cloud @name and finds its image service. Messages call the two services @service

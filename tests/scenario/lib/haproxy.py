@@ -14,16 +14,16 @@ PROGRAM = os.environ.get("HAPROXY", "haproxy")
 class Proxy:
     """HAProxy with the example's settings, at a port of its own and with certificates of its own."""
 
-    def __init__(self, cluster, folder, silence="6m", patient=False, hosts=None, upload_silence="30m"):
+    def __init__(self, cluster, folder, silence="6m", patient=False, hosts=None, upload_silence="30m", example=EXAMPLE):
         """@patient: it does not take a host for dead whose handshakes need seconds, as in a crowd on a busy machine.
-        @silence, @upload_silence: in place of the example's timeouts. @hosts: it knows only so many."""
+        @silence, @upload_silence: in place of the example's timeouts. @hosts: it knows only so many. @example: the file of an earlier release."""
         self.port, self.folder = lib.free_port_base(1), folder
         authority = pki.Certificate(folder, "authority")
         host = pki.Certificate(folder, "proxy", authority, names=["IP:127.0.0.1"])
         with open(host.file, "a", encoding="utf-8") as f, open(host.key, encoding="utf-8") as key:
             f.write(key.read())
         self.context = lib.trusting(authority.file)
-        with open(EXAMPLE, encoding="utf-8") as f:
+        with open(example, encoding="utf-8") as f:
             text = f.read()
         for number, at in enumerate(cluster.hosts()[:hosts], 1):
             text = text.replace(f"192.0.2.{10 + number}:9292", urllib.parse.urlparse(at["api_url"]).netloc)
@@ -32,7 +32,7 @@ class Proxy:
                          (" 30m ", f" {upload_silence} "),
                          ("    log /dev/log local0\n", "    log stdout format raw local0\n"),
                          ("/etc/haproxy/tessera-ca.pem", os.path.join(cluster.dir, "ca.pem"))):
-            assert old in text, f"{EXAMPLE} has no {old}"
+            assert old in text or example != EXAMPLE, f"{EXAMPLE} has no {old}"
             text = text.replace(old, new)
         if privileges.missing("users"):
             text = re.sub(r" +(user|group) haproxy\n", "", text)

@@ -1,4 +1,5 @@
 """The programs of earlier releases."""
+import contextlib
 import fcntl
 import os
 import subprocess
@@ -21,22 +22,36 @@ def require_history(commit="HEAD"):
         lib.skip_rest(f"this needs a git history with commit {commit}")
 
 
-def build(commit, tree):
+def unpack(commit, tree):
     require_history(commit)
     with subprocess.Popen([*GIT, "archive", commit], stdout=subprocess.PIPE) as source:
         subprocess.run(["tar", "-x", "-C", tree], stdin=source.stdout, check=True)
+
+
+def build(tree, *targets):
     raft = os.path.join(lib.ROOT, "build", "libraft")  # it is there if no package fits
     paths = {"CMAKE_PREFIX_PATH": raft, "C_INCLUDE_PATH": f"{raft}/include"} if os.path.isdir(raft) else {}
-    subprocess.run([os.path.join(tree, "tools", "build"), "release", *PROGRAMS], env=os.environ | paths, stdout=subprocess.DEVNULL, check=True)
+    done = subprocess.run([os.path.join(tree, "tools", "build"), "release", *targets], env=os.environ | paths, stdout=subprocess.PIPE,
+                          text=True, errors="replace", check=False)
+    if done.returncode != 0:
+        raise RuntimeError(f"{tree} cannot be built:\n{done.stdout[-3000:]}")
 
 
-def release(version):
-    """The folder with the programs of an earlier release. Of several tests that need them at once, one builds them."""
-    tree = os.path.join(lib.ROOT, "build", "releases", RELEASES[version])
-    folder = os.path.join(tree, "build", "release", "bin")
+@contextlib.contextmanager
+def locked_tree(name):
+    """A folder in build/releases. Of several tests that need it at once, one builds it."""
+    tree = os.path.join(lib.ROOT, "build", "releases", name)
     os.makedirs(tree, exist_ok=True)
     with open(tree + ".lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
+        yield os.path.realpath(tree)
+
+
+def release(version):
+    """The folder with the programs of an earlier release."""
+    with locked_tree(RELEASES[version]) as tree:
+        folder = os.path.join(tree, "build", "release", "bin")
         if not all(os.access(os.path.join(folder, name), os.X_OK) for name in PROGRAMS):
-            build(RELEASES[version], tree)
+            unpack(RELEASES[version], tree)
+            build(tree, *PROGRAMS)
     return folder

@@ -4,6 +4,7 @@
 
 #include "outage.h"
 #include "promise.h"
+#include "story_recurring.h"
 
 static bool is_meant(const struct story *story, const char *wish)
 {
@@ -47,5 +48,5 @@ const struct story *story_choose(const char *wish, uint64_t seed)
     if (count > 0) {
         (void)walk(wish, (seed + count - 1) % count, &story);
     }
-    return story;
+    return story != NULL ? story : story_recurring(wish);
 }

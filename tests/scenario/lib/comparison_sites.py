@@ -1,0 +1,424 @@
+"""The half of the comparison with real hosts, for what the simulator lacks: each release's own HAProxy file, Keystone, and crowds.
+
+A site takes over the network of its process, and lib.BIN is fixed at the start. So each run is a process of its own:
+
+    TESSERA_BIN=PROGRAMS python3 -m lib.comparison_sites CELL HAPROXY_FILE"""
+import concurrent.futures
+import contextlib
+import functools
+import hashlib
+import itertools
+import json
+import math
+import os
+import random
+import signal
+import subprocess
+import sys
+import threading
+import time
+
+import lib
+from lib import busy_site
+from lib.busy_site import PATIENCE
+from lib.comparison import Cell, Harm, VoidRun
+
+FAILURES = (AssertionError, lib.ClusterFailure, *lib.NETWORK_ERRORS)
+BEGINS, RESULT = "the trouble begins", "harms: "  # what a run prints
+
+
+# ---- the clients ----
+
+class Outdated(AssertionError):
+    """An image that was acknowledged is unknown, or has other bytes."""
+
+
+def download(client, image, body, sink=None):
+    shown = client.show(image, PATIENCE)
+    if shown.status == 404:
+        raise Outdated(f"show: {shown!r}")
+    busy_site.expect("show", shown, 200)
+    status, digest, *_ = client.download(image, PATIENCE, sink=sink)
+    expect_image(status, digest == body.sha256, "")
+
+
+def read_download(client, body):
+    reply = client.connection.getresponse()
+    data = reply.read()
+    expect_image(reply.status, data == bytes(body), data[:200])
+
+
+def expect_image(status, is_right, text):
+    if status in (200, 204, 404) and not is_right:
+        raise Outdated(f"download: {status} without the image's bytes")
+    assert status == 200, f"download: {status} {text}"
+
+
+class Clients:
+    """They never repeat a request, and note each harm. All of them have finished when the block ends."""
+
+    def __init__(self, site, cell):
+        self.site, self.harms, self.acknowledged, self.jobs, self.gathered = site, [], [], [], []
+        self.pool = concurrent.futures.ThreadPoolExecutor(200)
+        self.over, self.hurry = threading.Event(), threading.Event()  # the second lets the long transfers finish
+        self.template = self.stored(lib.Body(1, 50_000))
+        self.large = self.stored(lib.Body(2, 32 * lib.MIB)) if cell.long_transfers else None  # more than the sockets on its way can hold
+
+    def stored(self, body):
+        with self.site.client() as client:
+            return busy_site.upload(client, body), body
+
+    def __enter__(self):
+        self.start(self.watch_address)
+        return self
+
+    def __exit__(self, *_):
+        self.over.set()
+        self.hurry.set()
+        for job in self.jobs:  # a job that is still running may add others
+            job.result()
+        self.pool.shutdown()
+
+    def start(self, *call):
+        self.jobs.append(job := self.pool.submit(*call))
+        return job
+
+    def note(self, kind, began, detail):
+        self.harms.append(Harm(kind, began, time.monotonic(), " ".join(detail.split())[:200]))
+
+    def attempt(self, kind, job, client, began=None):
+        began = began or time.monotonic()
+        try:
+            with client:
+                job(client)
+        except FAILURES as error:
+            self.note("outdated answer" if isinstance(error, Outdated) else kind, began, str(error) if isinstance(error, AssertionError) else repr(error))
+
+    def watch_address(self):
+        holder = self.site.holder()
+        while holder and not self.over.wait(0.2):
+            if (now := self.site.holder()) not in (None, holder):
+                self.note("move", time.monotonic(), f"from {holder.name} to {now.name}")
+                holder = now
+
+    def short_download(self, client):
+        download(client, *self.template)
+
+    def short_upload(self, client):
+        body = lib.Body(random.getrandbits(30), 20_000)
+        self.acknowledged.append((busy_site.upload(client, body), body.sha256))
+
+    def arrive(self):
+        """They come by the clock, so all releases get equally many."""
+        def arrivals():
+            direct = [("failed download", self.short_download, False), ("failed upload", self.short_upload, False)]
+            cached = [(f"{kind} through the cache", job, True) for kind, job, _ in direct]
+            began = time.monotonic()
+            for number, (kind, job, through_cache) in enumerate(itertools.cycle(direct * 2 + cached)):
+                if self.over.wait(max(0, began + number * 0.4 - time.monotonic())):
+                    return
+                self.start(self.attempt, kind, job, self.site.client(through_cache))
+        self.start(arrivals)
+
+    def long_download(self, client, under_way):
+        def slowly(_):
+            under_way.set()
+            self.hurry.wait(2)
+        download(client, *self.large, sink=slowly)
+
+    def long_upload(self, client, under_way):
+        image, sent = lib.new_id(), []
+
+        def pieces():
+            while not self.hurry.wait(0.25):
+                sent.append(bytes(1024) + os.urandom(20_000))  # the zeros are the header of no format
+                yield sent[-1]
+                if len(sent) == 3:
+                    under_way.set()
+        busy_site.expect("create", client.create(image, image, timeout=PATIENCE), 201)
+        busy_site.expect("upload", client.upload(image, pieces(), timeout=PATIENCE), 204)
+        self.acknowledged.append((image, hashlib.sha256(b"".join(sent)).hexdigest()))
+
+    def begin_long_transfers(self, count):
+        """They begin one after the other, so that HAProxy gives each of @count hosts one of either kind."""
+        for kind, job in (("cut download", self.long_download), ("cut upload", self.long_upload)):
+            for _ in range(count):
+                under_way = threading.Event()
+                self.start(self.attempt, kind, functools.partial(job, under_way=under_way), self.site.client())
+                lib.wait_for(under_way.is_set, 60)
+
+    def gather(self, count):
+        """A crowd connects beforehand, so that its requests arrive together even on a busy machine."""
+        self.gathered = [self.site.client() for _ in range(count)]
+        for client in self.gathered:
+            client.call("GET", "/", token=False, timeout=PATIENCE)  # a connection without any request would soon be closed
+
+    def rush(self, delay):
+        """Each one asks for an image with a new token. From the last request on, Keystone needs delay() seconds for a token."""
+        (image, body), sent, began = self.template, threading.Event(), time.monotonic()
+
+        def validate(_):
+            sent.wait()
+            time.sleep(delay())
+        self.site.keystone.validate = validate
+        for client in self.gathered:
+            with contextlib.suppress(*lib.NETWORK_ERRORS):  # reading the reply then fails too
+                client.connect(PATIENCE).request("GET", f"/v2/images/{image}/file", headers=client.headers(None))
+        sent.set()
+        for client in self.gathered:
+            self.attempt("failed download", functools.partial(read_download, body=body), client, began)
+        self.site.keystone.validate = None
+
+
+def is_served(site, image, digest):
+    with contextlib.suppress(*FAILURES), site.client() as client:
+        return client.download(image, 10)[:2] == (200, digest)
+    return False
+
+
+def works(site):
+    """Several times in a row, so that each host behind HAProxy has its turn."""
+    with contextlib.suppress(*FAILURES):
+        for number in range(2 * site.count):
+            with site.client() as client:
+                body = lib.Body(number, 1000)
+                download(client, busy_site.upload(client, body), body)
+        return True
+    return False
+
+
+def look_for_losses(site, clients):
+    began = time.monotonic()
+    if not lib.wait_until(lambda: works(site), 90, 1):
+        clients.note("no recovery", began, "requests fail although the trouble has ended")
+    missing = clients.acknowledged
+    for pause in (0, 2, 4, 8):
+        time.sleep(pause if missing else 0)
+        missing = [image for image in missing if not is_served(site, *image)]
+    for image, _ in missing:
+        clients.note("loss", began, f"the acknowledged image {image} cannot be downloaded")
+
+
+# ---- the states from which a trouble begins ----
+
+def stop(site, name):
+    site.expected_down.add(name)
+    site.member(name).process.terminate()
+    site.member(name).process.wait(330)
+
+
+def await_changes(site, name):
+    def takes_changes():
+        with lib.Client(site, name) as client:
+            return client.call("GET", "/health/write", token=False, timeout=5).status == 200
+    lib.wait_for(takes_changes, 90, 0.2)
+
+
+def one_host_down(site):
+    """One of two hosts must stop in order, or the other one would accept no changes."""
+    if site.count == 2:
+        stop(site, "host2")
+    else:
+        site.kill("host2")
+
+
+def one_host_superseded(site):
+    """host1 has taken an upload alone and died, and host2 has taken over. Now host1 is back."""
+    def is_superseded():
+        return any(warning.get("reason") == "superseded" for warning in (site.status("host1") or {})["warnings"])
+    stop(site, "host2")
+    await_changes(site, "host1")
+    with lib.Client(site, "host1") as client:
+        busy_site.upload(client, lib.Body(3, 1000))
+    site.kill("host1")
+    site.start("host2")
+    lib.wait_for(lambda: site.tessera("host2", "cluster", "takeover", "--accept-loss", "--yes", timeout=90) is not None, 90, 1)
+    await_changes(site, "host2")
+    site.start("host1")
+    lib.wait_for(is_superseded, 60, 0.5)
+
+
+def one_slow_answer(site):
+    """Keystone needs 4.6 s for one token of each host. That is within the time limit of every release."""
+    def ask(member):
+        with lib.Client(site, member.name, lib.new_id()) as client:
+            client.call("GET", "/v2/images", timeout=PATIENCE)
+    with keystone_needs(site, 4.6), concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(ask, image_hosts(site)))
+
+
+def image_hosts(site):
+    return [member for member in site.members if member.name not in (*site.witnesses, *site.expected_down)]
+
+
+# ---- the troubles ----
+
+def stall(site, _, cell):
+    process = site.member(cell.victim).process
+    process.send_signal(signal.SIGSTOP)
+    time.sleep(cell.length)
+    process.send_signal(signal.SIGCONT)
+
+
+def stalls(site, clients, cell):
+    for _ in range(int(60 / cell.period)):
+        stall(site, clients, cell)
+        time.sleep(cell.period - cell.length)
+
+
+def crash(site, _, cell):
+    site.kill(cell.victim)
+    time.sleep(cell.length)
+    site.start(cell.victim)
+
+
+def restart(site, clients, cell):
+    """The host waits for its long transfers, which end after five seconds."""
+    threading.Timer(5, clients.hurry.set).start()
+    stop(site, cell.victim)
+    time.sleep(cell.length - 5)
+    site.start(cell.victim)
+
+
+def client_link(site, _, cell):
+    site.client_port(cell.victim, False)
+    time.sleep(cell.length)
+    site.client_port(cell.victim, True)
+
+
+@contextlib.contextmanager
+def keystone_needs(site, seconds):
+    site.keystone.validate = lambda _: time.sleep(seconds)
+    yield
+    site.keystone.validate = None
+
+
+def slow_keystone(site, clients, cell):
+    with keystone_needs(site, cell.length):
+        clients.arrive()
+        time.sleep(15)
+
+
+def crowd(_, clients, cell):
+    clients.rush(lambda: cell.length)
+
+
+def large_crowd(site, clients, cell):
+    crowd(site, clients, cell)
+
+
+def paused_keystone(_, clients, cell):
+    """A crowd arrives while Keystone answers nothing, and then Keystone is quick again."""
+    ends = functools.cache(lambda: time.monotonic() + cell.length)
+    clients.rush(lambda: max(0, ends() - time.monotonic()))
+
+
+CROWDS = {"crowd": 100, "large_crowd": 200, "paused_keystone": 100}
+
+
+# ---- the cells ----
+
+# A trouble of a host has a length in seconds. One of Keystone has the time that Keystone needs for a token.
+STALL, CRASH, RESTART, SHORT_CUT, LONG_CUT = (stall, 10), (crash, 5), (restart, 7), (client_link, 13), (client_link, 24)
+OF_HOSTS = (STALL, CRASH, RESTART, SHORT_CUT, LONG_CUT)
+SLOW, QUICK_CROWD, CROWD = (slow_keystone, 6), (crowd, 0.2), (crowd, 1)
+OF_KEYSTONE = (SLOW, QUICK_CROWD, CROWD, (paused_keystone, 8), (large_crowd, 3))
+SITES = {  # the slowest come first
+    "two/haproxy/superseded": (*OF_HOSTS, SLOW, CROWD),
+    "three/virtual/slow_answer": OF_KEYSTONE,
+    "two/virtual/superseded": (STALL, CRASH),
+    "three/virtual/healthy": ((stalls, 2), *OF_KEYSTONE),
+    "three/haproxy/healthy": (*OF_HOSTS, (large_crowd, 3)),
+    "two/haproxy/healthy": OF_HOSTS,
+    "three/haproxy/down": (STALL, CRASH, SHORT_CUT, CROWD),
+    "two/haproxy/down": (STALL, RESTART, QUICK_CROWD),
+    "two/haproxy/slow_answer": (QUICK_CROWD,),
+    "witness/haproxy/healthy": (STALL, CRASH),
+    "fencing/haproxy/healthy": (STALL, SHORT_CUT),
+}
+TROUBLES = {trouble.__name__: trouble for troubles in SITES.values() for trouble, _ in troubles}
+
+
+def cells():
+    for site, troubles in SITES.items():
+        layout, entry, state = site.split("/")
+        for trouble, length in troubles:
+            yield Cell(f"site/{site}/{trouble.__name__}/{length * 1000:.0f}", layout, trouble.__name__, "host2" if state == "superseded" else "host1", length,
+                       4.5 if trouble is stalls else math.inf, entry, state, long_transfers=(trouble, length) not in OF_KEYSTONE)
+
+
+def prepare(site, cell):
+    if site.count == 2:
+        lib.wait_for(site.whole, 60)
+    if cell.layout == "fencing":  # no cell restarts these hosts, so the pids stay theirs
+        for member in site.members:
+            site.write(f".{member.name}", str(member.process.pid))
+    if cell.state == "down":
+        one_host_down(site)
+    elif cell.state == "superseded":
+        one_host_superseded(site)
+    elif cell.trouble == "stalls":  # a holder that leads would lose only the lead
+        site.must("host1", "leader", "transfer", "host2")
+    time.sleep(5)  # HAProxy's checks follow
+    lib.wait_for(lambda: works(site), 90, 1)
+
+
+def note_ended_hosts(site, clients):
+    fenced = os.path.exists(site.agent + ".log")
+    for host in site.hosts():
+        if ended := site.unexpected_end(host):
+            clients.note("fencing" if fenced else "end of a host", time.monotonic(), f"{host['name']}: {ended}")
+
+
+def play(site, cell):
+    prepare(site, cell)
+    with Clients(site, cell) as clients:
+        if cell.state not in ("down", "superseded"):  # those never come to rest
+            site.settle()
+        if cell.long_transfers:
+            clients.begin_long_transfers(len(image_hosts(site)) if cell.entry == "haproxy" and cell.state != "superseded" else 1)
+            clients.arrive()
+            time.sleep(2)
+        quiet_until = time.monotonic() + 16  # the hosts then have forgotten Keystone's quick answers
+        clients.gather(CROWDS.get(cell.trouble, 0))
+        if cell.state == "slow_answer":
+            time.sleep(max(0, quiet_until - time.monotonic()))
+            one_slow_answer(site)
+        print(BEGINS, flush=True)
+        began = time.monotonic()
+        TROUBLES[cell.trouble](site, clients, cell)
+        time.sleep(8 if cell.long_transfers else 0)
+    look_for_losses(site, clients)
+    note_ended_hosts(site, clients)
+    return [harm._replace(began=harm.began - began, ended=harm.ended - began) for harm in clients.harms]
+
+
+def run(programs, haproxy_file, cell):
+    """Returns the harms. A site that cannot be set up gets a second try, because many others are being set up beside it."""
+    for _ in range(2):
+        done = subprocess.run(["timeout", "-k", "20", "1200", sys.executable, "-m", "lib.comparison_sites", cell.name, haproxy_file], cwd=lib.SCENARIOS,
+                              env=os.environ | {"TESSERA_BIN": programs}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, errors="replace", check=False)
+        lines = done.stdout.splitlines()
+        for line in lines:
+            if line.startswith(RESULT):
+                return [Harm(*harm) for harm in json.loads(line.removeprefix(RESULT))]
+        if BEGINS in lines:
+            break
+        print(f"     {cell.name} could not be set up with {programs}: {' '.join(lines[-1:])}", flush=True)
+    raise VoidRun("\n".join([f"exit code {done.returncode}", *lines[-8:]]))
+
+
+def main(name, haproxy_file):
+    cell = next(cell for cell in cells() if cell.name == name)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the site is taken down
+    with busy_site.Site(cell.layout, cell.entry, haproxy_file) as site:
+        try:
+            print(RESULT + json.dumps(play(site, cell)), flush=True)
+        except BaseException:
+            site.keep_logs()
+            raise
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -208,15 +208,62 @@ static int read_page(struct listing *l, const char *list, const char *marker, js
     return rv == 0 ? nova_reply_page(*out, l->caller.name, err) : rv;
 }
 
+static const json_t *last_server(const json_t *page)
+{
+    const json_t *servers = json_arr(page, "servers");
+    return json_array_get(servers, json_array_size(servers) - 1);
+}
+
+/* The id of the latest server of @page before its last one, or NULL. One that is being built will
+ * not do as a marker, because Nova may have it at two places of the list. */
+static const char *marker_before_last(const json_t *page)
+{
+    const json_t *servers = json_arr(page, "servers");
+    for (size_t n = json_array_size(servers); n >= 2; n--) {
+        const json_t *server = json_array_get(servers, n - 2);
+        if (strcmp(json_str_or(server, "status", ""), "BUILD") != 0) {
+            return json_str(server, "id");
+        }
+    }
+    return NULL;
+}
+
+/* The page @before had a link to a next one, which was empty. That is right if the last page was
+ * just full. But Nova gives the same answer when a cell has failed or timed out, so this asks
+ * again, and replaces *page. If that is empty too, the list must show its end: a page that begins
+ * a little earlier has to end with the same server as @before. */
+static int confirm_empty_page(struct listing *l, const char *list, const json_t *before,
+                              json_t **page, struct err *err)
+{
+    const char *last = json_str(last_server(before), "id"), *earlier = marker_before_last(before);
+    json_decref(*page);
+    *page = NULL;
+    int rv = read_page(l, list, last, page, err);
+    if (rv != 0 || last_server(*page) != NULL || earlier == NULL) {
+        return rv;
+    }
+    json_auto_t *end = NULL;
+    rv = read_page(l, list, earlier, &end, err);
+    if (rv == 0 && strcmp(json_str_or(last_server(end), "id", ""), last) != 0) {
+        return err_set(err, TSR_EUNAVAILABLE,
+                       "%s leaves servers out of its list, so a cell may have timed out: try again",
+                       l->caller.name);
+    }
+    return rv;
+}
+
 /* For a moment of each boot, Nova has the server twice: as a request, and in its cell. It drops one
  * of them from the page, which is then short and has no link to the next one. So only an empty page
  * ends the list, or one that ends with the second copy of the server at which it began. */
 static int read_list(struct listing *l, const char *list, struct err *err)
 {
-    json_auto_t *markers = tsr_need(json_object());
+    json_auto_t *markers = tsr_need(json_object()), *before = NULL;
     for (const json_t *marker = NULL;;) {
         json_auto_t *page = NULL;
         int rv = read_page(l, list, json_str(marker, "id"), &page, err);
+        if (rv == 0 && last_server(page) == NULL && nova_reply_has_next(before)) {
+            rv = confirm_empty_page(l, list, before, &page, err);
+        }
         if (rv != 0) {
             return rv;
         }
@@ -237,6 +284,8 @@ static int read_list(struct listing *l, const char *list, struct err *err)
             tsr_out_of_memory();
         }
         marker = last;
+        json_decref(before);
+        before = json_incref(page);
     }
 }
 

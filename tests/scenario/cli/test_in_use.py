@@ -68,6 +68,25 @@ def booting(results, admin, nova):
     nova.servers, nova.fault = servers, lambda path: None
 
 
+def empty_pages(results, admin, nova):
+    """Nova answers with an empty page when a cell times out, and also after a last page that is just full."""
+    def later(path):
+        return "east" in path and "marker" in path and "deleted" not in path
+
+    page = nova.page
+    for nova.page in range(1, 6):
+        results.equal(f"a list with pages of {nova.page} ends", admin.names("--unused"), UNUSED)
+    nova.page = page
+    for failures in (1, 2, 100):
+        empty = [(200, {"servers": []})] * failures
+        nova.fault = lambda path, empty=empty: later(path) and empty and empty.pop()
+        if failures == 1:
+            results.equal("a page that timed out is asked for again", admin.names("--unused"), UNUSED)
+        else:
+            admin.refused("tessera image delete --unused --yes", 4, "leaves servers out")
+    nova.fault = lambda path: None
+
+
 def on_volumes(results, admin, _):
     for words in ("servers idle", "list --unused --json", "delete --unused --dry-run", "purge --unused --yes --quiet"):
         done = admin.run(f"tessera image {words}")
@@ -171,7 +190,7 @@ def body(cluster, results):
         plain.refused(f"{local} --unused --yes", 3, "login")
         results.check("at the socket they say that it was not asked", "Nova was not asked" in declined(plain, f"{local} idle"))
         known(results, admin)
-        for step in (booting, on_volumes, unknown, scripts, doubts, hidden_kernels, many):
+        for step in (booting, empty_pages, on_volumes, unknown, scripts, doubts, hidden_kernels, many):
             step(results, admin, nova)
 
 

@@ -98,6 +98,9 @@ enum image_lack {
 };
 /* Returns a sum of enum image_lack. */
 unsigned tolerance_lacks(const struct tolerance *t, const struct image_group *group);
+/* Whether fewer hosts serve a whole replica than should. Unlike LACK_REPLICA, this counts neither
+ * on a host that is down nor on one that is still to fetch the data. */
+bool tolerance_is_degraded(const struct tolerance *t, const struct image_group *group);
 /* Returns the hosts of a named zone that has so many of three or more votes that the other zones
  * are no majority. The set is empty if there is none, or if all hosts are in one zone. */
 uint64_t tolerance_decisive_zone(const struct tolerance *t);

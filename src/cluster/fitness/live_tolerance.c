@@ -222,6 +222,7 @@ static json_t *survives_each(const json_t *list)
 static json_t *render_images(const struct live_tolerance *o)
 {
     json_int_t all = 0, unavailable = 0, incomplete = 0, few_replicas = 0, few_zones = 0;
+    json_int_t degraded = 0;
     for (size_t i = 0; i < o->t.group_count; i++) {
         unsigned lacks = tolerance_lacks(&o->t, &o->t.groups[i]);
         json_int_t count = (json_int_t)o->t.groups[i].count;
@@ -230,11 +231,12 @@ static json_t *render_images(const struct live_tolerance *o)
         incomplete += (lacks & (LACK_WHOLE | LACK_HOST)) == LACK_WHOLE ? count : 0;
         few_replicas += (lacks & LACK_REPLICA) != 0 ? count : 0;
         few_zones += (lacks & LACK_ZONE) != 0 ? count : 0;
+        degraded += tolerance_is_degraded(&o->t, &o->t.groups[i]) ? count : 0;
     }
     return !o->counted ? json_null()
-                       : json_pack("{s:I,s:I,s:I,s:I,s:I}", "total", all, "unavailable",
+                       : json_pack("{s:I,s:I,s:I,s:I,s:I,s:I}", "total", all, "unavailable",
                                    unavailable, "incomplete", incomplete, "few_replicas",
-                                   few_replicas, "few_zones", few_zones);
+                                   few_replicas, "few_zones", few_zones, "degraded", degraded);
 }
 
 json_t *live_tolerance_render(const struct live_tolerance *o)

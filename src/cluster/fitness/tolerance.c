@@ -84,6 +84,11 @@ unsigned tolerance_lacks(const struct tolerance *t, const struct image_group *gr
     return zones > 1 && zone_count(t, expected, zones) < zones ? lacks | LACK_ZONE : lacks;
 }
 
+bool tolerance_is_degraded(const struct tolerance *t, const struct image_group *group)
+{
+    return host_set_size(group->whole & t->image_hosts & t->serving) < replicas_due(t, group);
+}
+
 uint64_t tolerance_decisive_zone(const struct tolerance *t)
 {
     unsigned voters = host_set_size(t->voters);

@@ -167,6 +167,18 @@ static void add_damage(json_t *damage, const json_t *names, const char *host)
     }
 }
 
+/* The last report of a host that is away may be older than its damage, and a new leader has none at
+ * all. But data counts as lost only after each holder has said that it lacks a part. So what the
+ * running @hosts call lost is also damaged on the host @away. */
+static void add_losses(json_t *damage, const struct hosts *hosts, const char *away)
+{
+    hosts_each(host, hosts) {
+        if (host->state == HOST_UP) {
+            add_damage(damage, host->report.data_lost_names, away);
+        }
+    }
+}
+
 json_t *tolerance_damage(const json_t *shown)
 {
     hosts_auto_t *hosts = hosts_decode(shown);
@@ -177,6 +189,9 @@ json_t *tolerance_damage(const json_t *shown)
         (void)snprintf(id, sizeof(id), "%lld", (long long)host->id);
         add_damage(damage, report->data_lost_names, id);
         add_damage(damage, report->incomplete_names, id);
+        if (host->state != HOST_UP) {
+            add_losses(damage, hosts, id);
+        }
     }
     return damage;
 }

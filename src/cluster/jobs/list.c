@@ -19,7 +19,6 @@
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"
 
-static const char no_source_text[] = "The hosts that have the data are down.";
 static const char no_room_text[] = "The host has no room.";
 
 struct listing {
@@ -31,6 +30,19 @@ struct listing {
     /* together, for all drains and the rebalance */
     int64_t moving_rate, moving_here, moving_left;
 };
+
+/* The plan goes by the records, in which a damaged replica stays `present`. */
+static const char *why_no_source(const struct listing *l)
+{
+    hosts_each(host, l->hosts) {
+        const struct host_report *report = health_report(l->op->c, host->id);
+        if (host->state != HOST_UP &&
+            (report->data_lost > 0 || json_array_size(report->incomplete_names) > 0)) {
+            return "The hosts that may have the data are down, and have damaged replicas.";
+        }
+    }
+    return "The hosts that have the data are down.";
+}
 
 /* --- one job ---------------------------------------------------------------------------------- */
 
@@ -304,7 +316,7 @@ static int64_t why_rebalance_waits(const struct listing *l, struct buf *out)
     } else if (out->size > 0) {
         (void)buf_printf(out, ".");
     } else if (sourceless) {
-        (void)buf_printf(out, "%s", no_source_text);
+        (void)buf_printf(out, "%s", why_no_source(l));
     } else {
         name_outdated(l, out);
     }
@@ -389,7 +401,8 @@ static int64_t bytes_of(const struct plan *plan, uint64_t images)
 }
 
 /* Returns NULL if the repair can go on. */
-static const char *why_repair_waits(const struct host *host, const struct host_report *report,
+static const char *why_repair_waits(const struct listing *l, const struct host *host,
+                                    const struct host_report *report,
                                     const struct ask_part *lacking, uint64_t later)
 {
     uint64_t lost = (uint64_t)report->data_lost;
@@ -409,7 +422,7 @@ static const char *why_repair_waits(const struct host *host, const struct host_r
     if (report->replicas_no_room > 0 || report->disk_full != NULL) {
         return no_room_text;
     }
-    return lost + lacking->sourceless >= lacking->images + later ? no_source_text : NULL;
+    return lost + lacking->sourceless >= lacking->images + later ? why_no_source(l) : NULL;
 }
 
 /* The plan knows of images that are placed nowhere, and the host of its damaged replicas. */
@@ -434,7 +447,7 @@ static void add_repair(struct listing *l, const struct host *host, int at)
         return;
     }
     const char *why =
-        lacking->images > 0 ? why_repair_waits(host, report, lacking, later) : no_room_text;
+        lacking->images > 0 ? why_repair_waits(l, host, report, lacking, later) : no_room_text;
     buf_auto_t with_figure = {0};
     if (why == no_room_text) {
         (void)buf_printf(&with_figure, "%s", why);

@@ -1,5 +1,6 @@
 /* Warnings about what the operator has asked for and does not have: a host that serves each image,
  * its replicas, and zones that can fail. */
+#include <stdio.h>
 #include <string.h>
 
 #include "cluster/health.h"
@@ -22,9 +23,11 @@
 
 struct lacking {
     uint64_t count;
-    uint64_t holders; /* the hosts that have whole replicas of these images */
-    uint64_t hiders;  /* the hosts that may have their data out of reach */
-    uint64_t takers;  /* the hosts that could have one more */
+    uint64_t incomplete; /* how many of these images have a whole replica nowhere */
+    uint64_t partial;    /* the hosts whose replicas of those are damaged, or not fetched yet */
+    uint64_t holders;    /* the hosts that have whole replicas of the others */
+    uint64_t hiders;     /* the hosts that may have their data out of reach */
+    uint64_t takers;     /* the hosts that could have one more */
     const char *ids[TOLERANCE_NAMED];
     size_t named;
     int64_t largest; /* the stored bytes of the largest one that is named */
@@ -54,7 +57,11 @@ static struct lacking find_lacking(const struct tolerance *t, enum image_lack la
             continue;
         }
         l.count += group->count;
-        l.holders |= group->whole != 0 ? group->whole : group->awaited;
+        l.holders |= group->whole;
+        if (group->whole == 0) {
+            l.incomplete += group->count;
+            l.partial |= group->awaited;
+        }
         l.hiders |= tolerance_hiders(t, group);
         l.takers |= t->image_hosts & ~t->leaving & ~group->whole;
         for (size_t k = 0; k < TOLERANCE_NAMED && k < group->count; k++) {
@@ -111,17 +118,37 @@ static uint64_t too_small(struct cluster *c, const struct tolerance *t, int64_t 
     return set;
 }
 
+/* A host that is away may have a whole replica, or only a damaged one. The return of the second
+ * kind of host need not bring the image back, so the text must not say that the data is there. */
+static void add_whereabouts(struct cluster *c, const struct tolerance *t, const struct lacking *l,
+                            struct buf *text)
+{
+    json_auto_t *hosts = roster_read(c), *places = tolerance_hiding_places(t, hosts, l->hiders);
+    char subject[64] = "; the data is on ";
+    bool doubtful = (l->partial & ~t->serving) != 0;
+    if (l->incomplete > 0) {
+        (void)snprintf(subject, sizeof(subject), "; the data of %llu of them is on ",
+                       (unsigned long long)(l->count - l->incomplete));
+    }
+    add_hosts(text, subject, t, l->holders & ~t->serving);
+    if (doubtful) {
+        (void)buf_printf(text, "; no host is known to have a whole replica%s",
+                         l->incomplete < l->count ? " of the rest" : "");
+    }
+    if (places != NULL) {
+        (void)buf_printf(text, "; %s while %s",
+                         doubtful ? "what is missing cannot be looked for" : "it is unavailable",
+                         json_string_value(places));
+    }
+}
+
 /* Returns the hosts that are in the way. */
 static uint64_t add_cause(struct cluster *c, const struct tolerance *t, enum image_lack lack,
                           const struct lacking *l, struct buf *text)
 {
     if (lack == LACK_HOST) {
-        json_auto_t *hosts = roster_read(c), *places = tolerance_hiding_places(t, hosts, l->hiders);
-        add_hosts(text, "; the data is on ", t, l->holders & ~t->serving);
-        if (places != NULL) {
-            (void)buf_printf(text, "; it is unavailable while %s", json_string_value(places));
-        }
-        return (l->holders & ~t->serving) | l->hiders;
+        add_whereabouts(c, t, l, text);
+        return ((l->holders | l->partial) & ~t->serving) | l->hiders;
     }
     uint64_t away = l->takers & (t->in_maintenance | ~t->up | ~t->serving);
     add_hosts(text, "; down or in maintenance: ", t, away);

@@ -59,7 +59,8 @@ static struct service_answer explain_download(const struct service_facts *f)
         return no(no_image_host);
     }
     if (f->images_unavailable > 0 && f->images_unavailable == f->images) {
-        return no("all images are on hosts or disks that cannot be read");
+        return no(f->images_incomplete ? "no image has a whole replica that can be read"
+                                       : "all images are on hosts or disks that cannot be read");
     }
     if (f->removed) {
         return partly("this host was removed from the cluster, and may refuse any image");
@@ -69,7 +70,9 @@ static struct service_answer explain_download(const struct service_facts *f)
                       "than stale_rights_max");
     }
     if (f->images_unavailable > 0) {
-        return partly("some images are only on hosts or disks that cannot be read");
+        return partly(f->images_incomplete
+                          ? "some images have no whole replica that can be read"
+                          : "some images are only on hosts or disks that cannot be read");
     }
     if (f->data_lost) {
         return partly("some images have lost data");

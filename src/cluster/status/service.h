@@ -54,8 +54,9 @@ struct service_facts {
     bool commits_hang;  /* the disks of too many voters do, or those of all such hosts */
     bool commits_stall; /* entries wait in the log, whatever the cause */
     uint64_t images, images_unavailable;
-    bool images_unknown; /* some may be unavailable, but they are not counted yet */
-    bool images_denied;  /* some are only on hosts that may not open all of their files */
+    bool images_incomplete; /* some of the unavailable ones have a whole replica nowhere */
+    bool images_unknown;    /* some may be unavailable, but they are not counted yet */
+    bool images_denied;     /* some are only on hosts that may not open all of their files */
     bool data_lost;
 };
 

@@ -119,6 +119,7 @@ static void read_images(struct cluster *c, const struct live_tolerance *live,
         bool hidden = facts->quorum != QUORUM_HELD && holders != 0 && (holders & ~t.hiding) == 0;
         if (lacks_host && (t.groups[i].whole & possible) == 0) {
             facts->images_unavailable += t.groups[i].count;
+            facts->images_incomplete = facts->images_incomplete || t.groups[i].whole == 0;
         } else if (lacks_host || hidden) {
             facts->images_unknown = true; /* nobody can record what was on a failed disk */
         } else if (holders != 0 && (holders & ~t.denied) == 0) {

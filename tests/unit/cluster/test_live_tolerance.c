@@ -213,6 +213,73 @@ static void images_that_no_host_serves_are_an_error(void **state)
     service_close();
 }
 
+static void a_damaged_replica_is_not_called_the_place_of_the_data(void **state)
+{
+    (void)state;
+    char damage[56];
+    memset(damage, 'a', sizeof(damage));
+    char *names = quoted("'incomplete_names':['%.56s%08x']", damage, 1);
+    open_with_two_replicas(5);
+    image_on(1, 1, "[2]");
+    reports(2, names);
+    free(names);
+    passes(1000);
+    w.hosts[2].silent = true;
+    passes(DOWN_MS + 1000);
+    check(strstr(warning("IMAGES_UNAVAILABLE"),
+                 "; no host is known to have a whole replica; what is missing cannot be looked for "
+                 "while host host2 is down") != NULL);
+    check(strstr(warning("IMAGES_UNAVAILABLE"), "is on") == NULL);
+    check_str(json_str(json_obj(json_obj(last.result, "service"), "download"), "reason"),
+              "no image has a whole replica that can be read");
+    image_on(2, 1, "[2]");
+    passes(1000);
+    check(strstr(warning("IMAGES_UNAVAILABLE"),
+                 "; the data of 1 of them is on host2; no host is known to have a whole replica of "
+                 "the rest") != NULL);
+    ask("job.list", "{}");
+    check_ok(answered(9000));
+    check_str(json_str(json_array_get(json_arr(last.result, "jobs"), 0), "message"),
+              "The hosts that may have the data are down, and have damaged replicas.");
+    service_close();
+}
+
+static void images_of_a_host_that_is_down_are_degraded(void **state)
+{
+    (void)state;
+    open_with_two_replicas(5);
+    image_on(1, 1, "[1,2]");
+    image_on(2, 1, "[2,3]");
+    image_on(3, 1, "[1,3]");
+    passes(1000);
+    check_int(images_counted("degraded"), 0);
+    w.hosts[2].silent = true;
+    passes(DOWN_MS + 1000);
+    check_int(images_counted("degraded"), 2);
+    check_int(images_counted("few_replicas"), 0);
+    w.hosts[2].silent = false;
+    passes(2000);
+    check_int(images_counted("degraded"), 0);
+    service_close();
+}
+
+static void a_stop_does_not_count_on_a_maintenance_that_has_just_begun(void **state)
+{
+    (void)state;
+    open_with_two_replicas(5);
+    image_on(1, 1, "[2,3]");
+    passes(1000);
+    for (int second = 0; second < 2; second++) {
+        ask("host.maintenance", "{'host':'host%d','maintenance':true}", 2 + second);
+        check_ok(answered(9000));
+        ask("host.stop_check", "{'host':'host2'}");
+        check_ok(answered(9000));
+        check(json_bool(last.result, "majority", false));
+        check_int(json_int(last.result, "images_unavailable", -1), second);
+    }
+    service_close();
+}
+
 static void a_large_library_is_counted_in_the_background(void **state)
 {
     (void)state;
@@ -409,6 +476,9 @@ TEST_MAIN(cmocka_unit_test(an_image_without_room_for_a_replica_is_named),
           cmocka_unit_test(two_voters_among_three_members_need_each_other),
           cmocka_unit_test(maintenance_is_a_warning_only_if_no_other_host_serves),
           cmocka_unit_test(images_that_no_host_serves_are_an_error),
+          cmocka_unit_test(a_damaged_replica_is_not_called_the_place_of_the_data),
+          cmocka_unit_test(images_of_a_host_that_is_down_are_degraded),
+          cmocka_unit_test(a_stop_does_not_count_on_a_maintenance_that_has_just_begun),
           cmocka_unit_test(a_large_library_is_counted_in_the_background),
           cmocka_unit_test(replicas_and_votes_move_into_other_zones),
           cmocka_unit_test(an_empty_host_stays_while_the_majority_needs_it),

@@ -1033,6 +1033,7 @@ paths:
                   host: {type: string}
                   host_id: {type: integer}
                   notes: {type: array, items: {type: string}}
+                  warnings: {type: array, items: {type: string}, description: The host that is replaced may have had the only copy of images.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
@@ -1091,6 +1092,7 @@ paths:
                   raft_id: {type: integer}
                   chunk_bytes: {type: integer}
                   notes: {type: array, items: {type: string}}
+                  warnings: {type: array, items: {type: string}, description: The host that is replaced may have had the only copy of images.}
                   hosts:
                     type: array
                     items:
@@ -4534,6 +4536,7 @@ components:
             incomplete: {type: integer}
             few_replicas: {type: integer}
             few_zones: {type: integer}
+            degraded: {type: integer, description: Images with fewer whole replicas on hosts that serve than they should have.}
         hosts:
           type: array
           items:

@@ -116,10 +116,9 @@
       "A certificate has expired or is due for renewal: a host's own, one that a setting "         \
       "names, the installed one, or that of the cluster's authority. The text says which.",        \
       "Install a new certificate, or put it into the file that the text names. A host renews its " \
-      "own "                                                                                       \
-      "certificate automatically; if that fails, its log says why, and `tessera cert renew HOST` " \
-      "tries again. To replace the authority, run `tessera cert rotate-ca`, give clients the new " \
-      "`certs/ca.pem`, and run `tessera cert rotate-ca --finish`.",                                \
+      "own certificate automatically; if that fails, its log says why, and `tessera cert renew "   \
+      "HOST` tries again. To replace the authority, run `tessera cert rotate-ca`, give clients "   \
+      "the new `certs/ca.pem`, and run `tessera cert rotate-ca --finish`.",                        \
       "Renew a certificate in time", "systemctl reload tesserad")                                  \
     X(CERT_INVALID, WARNING,                                                                       \
       "Clients refuse a certificate although it has not expired: one that a setting names, "       \
@@ -188,8 +187,7 @@
       "Let the host join again", "")                                                               \
     X(ONE_VOTER, WARNING,                                                                          \
       "One of two hosts has handed its vote to the other one for a stop, maintenance or a full "   \
-      "disk. If "                                                                                  \
-      "the other one fails now, the first one cannot take over without losing changes.",           \
+      "disk. If the other one fails now, the first one cannot take over without losing changes.",  \
       "Start the host, end its maintenance, or free up space on it. It gets its vote back "        \
       "automatically.",                                                                            \
       "Let the other host vote again", "tessera host list")                                        \
@@ -244,8 +242,8 @@
       "Let another zone take replicas", "tessera replica list --missing")                          \
     X(IMAGES_UNAVAILABLE, ERROR,                                                                   \
       "The data of some images is, or may be, only on hosts that are down or on disks that "       \
-      "cannot "                                                                                    \
-      "be read, so their downloads get 503. The text names the first images, hosts and disks.",    \
+      "cannot be read, so their downloads get 503. The text names the first images, hosts and "    \
+      "disks.",                                                                                    \
       "Bring back the hosts or disks that the text names, or fill the data in from a backup: "     \
       "see docs/restore.md. It is not known to be lost, so keep the images. `tessera replica "     \
       "list --missing` lists them.",                                                               \
@@ -253,8 +251,10 @@
     X(DATA_LOST, ERROR,                                                                            \
       "Every host that may have an image's data can read its disks, and lacks a part of it. "      \
       "Downloads of the image fail. The text names the image, or some of them if there are many.", \
-      "Run `tessera backup fill DIRECTORY` with any backup that has data, even an older one. A "   \
-      "mirror heals its copies in its next run. Otherwise upload the same data as a new image, "   \
+      "If a replaced host had the data and its disk has survived, mount that on the new host, "    \
+      "and run `tessera disk adopt DIR` there. Any host can adopt the disk of a removed one. "     \
+      "Or run `tessera backup fill DIRECTORY` with any backup that has data, even an older one. "  \
+      "A mirror heals its copies in its next run. Otherwise upload the same data as a new image, " \
       "from its source, a mirror or the Ceph pool (docs/ceph.md); for a snapshot that shares "     \
       "blocks, see docs/snapshots.md. If no copy is left, download the rest of the image with "    \
       "--salvage before you delete and purge it.",                                                 \

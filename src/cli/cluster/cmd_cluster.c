@@ -305,6 +305,11 @@ int cmd_cluster_join(struct cli *cli)
     if (rv == CLI_OK && await_caught_up(cli) && !cli->quiet) {
         advise_joined(cli);
     }
+    const json_t *warnings = json_arr(answer, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const char *text = json_string_value(json_array_get(warnings, i));
+        (void)fprintf(stderr, "tessera: warning: %s\n", text != NULL ? text : "?");
+    }
     if (answer != NULL && cli->json) {
         print_json(answer);
     }

@@ -15,6 +15,8 @@
 #include "cluster/abilities.h"
 #include "cluster/caches/caches.h"
 #include "cluster/clock/clock.h"
+#include "cluster/fitness/live_tolerance.h"
+#include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
 #include "cluster/members/join.h"
@@ -355,6 +357,7 @@ static void admitted(struct cluster *c, void *arg, int status, json_t *result,
                   "cert", cert, "cluster_key", key, "hosts", members_for_reply(c, id));
     json_set_str(reply, "name", json_str(op->args, "name"));
     json_object_set(reply, "notes", json_object_get(op->args, "notes"));
+    json_object_set(reply, "warnings", json_object_get(op->args, "warnings"));
     json_object_set_new(reply, "lineage", lineage_json(cluster_lineage(c)));
     json_auto_t *settings = NULL;
     if (settings_read(c->o.meta, &settings) == 0) { /* otherwise they arrive with the log */
@@ -519,13 +522,55 @@ static bool check_certificate_request(struct cluster_op *op)
     return rv == 0;
 }
 
+/* How many images may need the disks of @host, because no other host serves a whole replica.
+ * Returns -1 if the images are not counted yet. */
+static int64_t count_only_replicas(struct cluster *c, uint64_t host)
+{
+    struct live_tolerance live;
+    if (live_tolerance_read(c, &live) != 0 || !live.counted) {
+        return -1;
+    }
+    uint64_t old = tolerance_host(&live.t, host), count = 0;
+    for (size_t i = 0; i < live.t.group_count; i++) {
+        const struct image_group *group = &live.t.groups[i];
+        bool may_have = group->unrecorded || ((group->whole | group->awaited) & old) != 0;
+        count += may_have && (group->whole & live.t.serving & ~old) == 0 ? group->count : 0;
+    }
+    return (int64_t)count;
+}
+
+/* A machine that takes the place of the host @known says that it lacks that host's replicas, and
+ * images that were only there then count as lost. The join goes on, because the cluster may need
+ * the host. But the operator must know before somebody erases the old disks. */
+static void warn_of_only_replicas(const struct cluster_op *op, const struct host *known,
+                                  json_t *warnings)
+{
+    char images[COUNT_TEXT];
+    /* The request names only the first disk, so the machine may still lack the others. */
+    bool has_all_disks =
+        (uint64_t)json_int(json_obj(op->args, "images_of"), "host_id", 0) == known->id &&
+        json_array_size(health_report(op->c, known->id)->disks) <= 1;
+    int64_t count =
+        known->role != HOST_IMAGE || has_all_disks ? 0 : count_only_replicas(op->c, known->id);
+    if (count == 0) {
+        return;
+    }
+    (void)json_array_append_new(
+        warnings,
+        json_sprintf("the earlier disks of host %s may have the only copy of %s, so do not erase "
+                     "them. If `tessera disk list` lacks one that has survived, mount it on this "
+                     "machine, and run `tessera disk adopt DIR` here",
+                     known->name, count < 0 ? "some images" : str_count(images, count, "image")));
+}
+
 /* Submits the admission. A host that the cluster already knows keeps its name, and also its role
- * unless the token names one. The `notes` are for the operator, and go into the reply. */
+ * unless the token names one. The `notes` and `warnings` are for the operator, and go into the
+ * reply. */
 static void admit(struct cluster_op *op, const char *id, const json_t *token,
                   const struct host *known)
 {
     enum host_role role = host_role_parse(json_str_or(token, "role", "image"));
-    json_t *notes = json_array();
+    json_t *notes = json_array(), *warnings = json_array();
     if (known != NULL && known->state != HOST_LEFT) {
         if (!json_bool(token, "role_chosen", false) && known->role == HOST_WITNESS) {
             role = HOST_WITNESS;
@@ -533,6 +578,7 @@ static void admit(struct cluster_op *op, const char *id, const json_t *token,
         json_set_str(op->args, "name", known->name);
         host_note_return(known, role, json_str_or(op->args, "zone", ""), notes);
         host_note_orders(known, false, notes);
+        warn_of_only_replicas(op, known, warnings);
     }
     superseded_note_join(op->c, known, notes);
     json_t *batch = admission_command(op->args, id, role, known);
@@ -548,6 +594,7 @@ static void admit(struct cluster_op *op, const char *id, const json_t *token,
                                "The hosts keep such data until `tessera orphans --remove`."));
     }
     json_object_set_new(op->args, "notes", notes);
+    json_object_set_new(op->args, "warnings", warnings);
     cluster_submit(op->c, batch, admitted, op);
 }
 

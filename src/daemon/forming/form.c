@@ -495,6 +495,7 @@ static int do_join(struct form *form, const json_t *args, json_t **result_out, s
         *result_out = json_pack("{s:s,s:s,s:I}", "cluster_id", files.me.cluster_id, "host",
                                 files.me.name, "host_id", (json_int_t)files.me.host_id);
         json_object_set(*result_out, "notes", json_arr(answer, "notes"));
+        json_object_set(*result_out, "warnings", json_arr(answer, "warnings"));
     }
     host_files_free(&files);
     return rv;

@@ -86,7 +86,7 @@ def data_is_lost(site, results):
     host.start().must("restore", metadata)
     host.upload(2)
     says(results, "one of two images is lost", host.status, download="partly")
-    remedy.mend(site, results, "DATA_LOST", "host1", DIRECTORY=folder)
+    remedy.mend(site, results, "DATA_LOST", "host1", only="tessera backup fill", DIRECTORY=folder)
     results.check("the image is back", host.serves(image))
 
 

@@ -21,3 +21,9 @@
   ansible.builtin.fail:
     msg: "{{ tessera_joined.stderr | default(tessera_token.stderr) }}"
   when: tessera_token.rc != 0 or tessera_joined.rc != 0
+
+# A machine that replaces a dead host may lack the only copy of some images.
+- name: Show the warnings of the join
+  ansible.builtin.debug:
+    msg: "{{ tessera_joined.stderr }}"
+  when: "'tessera: warning:' in tessera_joined.stderr"

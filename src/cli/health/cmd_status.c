@@ -7,11 +7,11 @@
 #include "cli/disk/commands.h"
 #include "cli/health/commands.h"
 #include "cli/health/rest.h"
+#include "cli/health/status_check.h"
 #include "cli/host/hosts.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
-#include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/model/reason.h"
@@ -21,135 +21,10 @@ bool cmd_status_is_cache(const json_t *status)
     return strcmp(json_str_or(status, "role", ""), "cache") == 0;
 }
 
-/* The members of `service`, which caches and hosts of older versions lack. */
-static const struct {
-    const char *key, *title;
-} actions[] = {{"login", "Log in"},
-               {"download", "Download"},
-               {"upload", "Upload"},
-               {"address", "Client address"}};
-
-/* --- status --check ------------------------------------------------------------------------- */
-
-/* The exit codes that monitoring systems expect. A host that answers but is in no cluster counts as
- * an error. */
-enum { CHECK_OK, CHECK_WARNING, CHECK_ERROR, CHECK_UNKNOWN };
-enum { CHECK_TIMEOUT_MS = 8000 /* monitoring gives up after ten seconds */ };
-
-/* Prints a part of the single line. A line break would end it, and monitoring systems read what
- * follows a '|' as figures. */
-static void put_text(const char *text)
-{
-    char_auto_t *line = text_replace_controls(tsr_need(strdup(text)), ' ');
-    for (const char *p = line; *p != '\0'; p++) {
-        (void)putchar(*p == '|' ? ' ' : *p);
-    }
-}
-
-static void begin_line(int code)
-{
-    static const char *const names[] = {"OK", "WARNING", "ERROR", "UNKNOWN"};
-    (void)printf("%s: ", names[code]);
-}
-
-static int say(int code, const char *text)
-{
-    begin_line(code);
-    put_text(text);
-    (void)putchar('\n');
-    return code;
-}
-
-static bool is_error(const json_t *warning)
-{
-    return strcmp(json_str_or(warning, "severity", ""), "error") == 0;
-}
-
-static void put_warnings(const json_t *warnings)
-{
-    const char *between = "";
-    for (int errors = 1; errors >= 0; errors--) { /* they come first: lines are cut */
-        size_t i;
-        json_t *w;
-        json_array_foreach(warnings, i, w)
-        {
-            if (is_error(w) == (errors == 1)) {
-                (void)printf("%s%s ", between, json_str_or(w, "code", "?"));
-                put_text(json_str_or(w, "text", ""));
-                between = "; ";
-            }
-        }
-    }
-}
-
-static void put_service(const json_t *service)
-{
-    for (size_t i = 0; i < array_len(actions) && service != NULL; i++) {
-        const json_t *one = json_obj(service, actions[i].key);
-        const char *answer = json_str_or(one, "answer", "?");
-        (void)printf("%s%s ", i == 0 ? "; " : ", ", actions[i].key);
-        put_text(answer);
-        if (strcmp(answer, "yes") != 0) {
-            put_text(" (");
-            put_text(json_str_or(one, "reason", "?"));
-            put_text(")");
-        }
-    }
-}
-
-static int health_code(const json_t *s)
-{
-    const char *health = json_str_or(s, "health", "?");
-    return strcmp(health, "OK") == 0        ? CHECK_OK
-           : strcmp(health, "WARNING") == 0 ? CHECK_WARNING
-                                            : CHECK_ERROR;
-}
-
-static int say_health(const json_t *s)
-{
-    const json_t *warnings = json_arr(s, "warnings");
-    char hosts[COUNT_TEXT];
-    if (json_array_size(warnings) == 0 && cmd_status_is_cache(s)) {
-        return json_bool(s, "ready", false) ? say(CHECK_OK, "this cache reaches the image hosts")
-                                            : say(CHECK_UNKNOWN, "this cache has just started");
-    }
-    begin_line(health_code(s));
-    put_warnings(warnings);
-    if (json_array_size(warnings) == 0) {
-        (void)printf("%s, ",
-                     str_count(hosts, (int64_t)json_array_size(json_arr(s, "hosts")), "host"));
-        put_text(json_str_or(s, "leader", "nobody"));
-        put_text(" leads");
-    }
-    put_service(json_obj(s, "service"));
-    (void)putchar('\n');
-    return health_code(s);
-}
-
-static int check(struct cli *cli)
-{
-    json_auto_t *s = NULL;
-    cli->own_codes = true;
-    cli->conn.timeout_ms = CHECK_TIMEOUT_MS;
-    if (cli_connect(cli) != CLI_OK) {
-        return say(CHECK_UNKNOWN, "no host could be asked: the reason is on standard error");
-    }
-    int status = connection_try(&cli->conn, "GET", "/v1/status", NULL, &s), code;
-    if (status < 0) {
-        code = say(CHECK_UNKNOWN, connection_trouble(&cli->conn, status, s));
-    } else if (status >= 300) {
-        code = say(status < 500 ? CHECK_UNKNOWN : CHECK_ERROR,
-                   json_str_or(json_obj(s, "error"), "message", "the service refused"));
-    } else if (cli->json) {
-        print_json(s);
-        code = health_code(s);
-    } else {
-        code = say_health(s);
-    }
-    return code;
-}
-
-/* -------------------------------------------------------------------------------------------- */
+const struct status_action status_actions[STATUS_ACTIONS] = {{"login", "Log in"},
+                                                             {"download", "Download"},
+                                                             {"upload", "Upload"},
+                                                             {"address", "Client address"}};
 
 static bool is_up(const json_t *s, const char *name)
 {
@@ -200,11 +75,30 @@ static void print_tolerance(const json_t *s)
     }
 }
 
+/* No warning counts these images, because they lack nothing once their host is back. While all
+ * hosts are up, REPLICAS_LOW says what is missing. */
+static void print_degraded(const json_t *s)
+{
+    const json_t *hosts = json_arr(s, "hosts"),
+                 *images = json_obj(json_obj(s, "tolerance"), "images");
+    int64_t degraded = json_int(images, "degraded", 0);
+    char text[COUNT_TEXT];
+    bool all_up = true;
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        all_up = all_up && strcmp(json_str_or(json_array_get(hosts, i), "state", ""), "up") == 0;
+    }
+    if (degraded > 0 && !all_up) {
+        (void)printf("Degraded        %s of %lld %s short of a replica\n",
+                     str_count(text, degraded, "image"), (long long)json_int(images, "total", 0),
+                     degraded == 1 ? "is" : "are");
+    }
+}
+
 static void print_service(const json_t *service)
 {
-    for (size_t i = 0; i < array_len(actions) && service != NULL; i++) {
-        const json_t *one = json_obj(service, actions[i].key);
-        (void)printf("%-16s%s: %s\n", actions[i].title, json_str_or(one, "answer", "?"),
+    for (size_t i = 0; i < STATUS_ACTIONS && service != NULL; i++) {
+        const json_t *one = json_obj(service, status_actions[i].key);
+        (void)printf("%-16s%s: %s\n", status_actions[i].title, json_str_or(one, "answer", "?"),
                      json_str_or(one, "reason", "?"));
     }
 }
@@ -370,6 +264,7 @@ static void print_cluster(const json_t *s)
     (void)printf("Health          %s\n", json_str_or(s, "health", "?"));
     print_service(json_obj(s, "service"));
     print_tolerance(s);
+    print_degraded(s);
     print_capacity(json_obj(s, "capacity"));
     print_image_data(json_obj(s, "image_data"));
     print_deleted(s);
@@ -415,15 +310,21 @@ static void print_cache(const json_t *s)
 
 int cmd_status(struct cli *cli)
 {
-    json_auto_t *s = NULL;
+    json_auto_t *s = NULL, *ignored = tsr_need(json_object());
     const char *timeout = cli_option(cli, "--timeout");
+    for (const char *codes; (codes = cli_option(cli, "--ignore")) != NULL;) {
+        if (!status_check_add_codes(ignored, codes)) {
+            return CLI_USAGE;
+        }
+    }
     bool checks = cli_flag(cli, "--check"), waits = cli_flag(cli, "--wait");
     if (cli->argc != 0 || cli_excludes(checks && waits, "--check", "--wait") ||
-        cli_needs(timeout != NULL && !waits, "--timeout", "--wait")) {
+        cli_needs(timeout != NULL && !waits, "--timeout", "--wait") ||
+        cli_needs(json_object_size(ignored) > 0 && !checks, "--ignore", "--check")) {
         return CLI_USAGE;
     }
     if (checks) {
-        return check(cli);
+        return status_check(cli, ignored);
     }
     int rv = waits ? rest_await(cli, timeout) : cli_connect(cli);
     if (rv != CLI_OK || (rv = cli_call(cli, "GET", "/v1/status", NULL, &s)) != CLI_OK) {

@@ -3,7 +3,7 @@
 const struct cli_command cli_health_commands[] = {
     {
         .name = "status",
-        .layout = "[--check | --wait [--timeout]]",
+        .layout = "[--check [--ignore] | --wait [--timeout]]",
         .group = CLI_GROUP_HEALTH,
         .help = "Show the health of the cluster and its hosts",
         .details = "The output names the leader, the admin endpoint, the failures that the cluster "
@@ -11,6 +11,10 @@ const struct cli_command cli_health_commands[] = {
         .options = CLI_OPTIONS(
             CLI_FLAG("--check", "Print one line for a monitoring system, and exit with 0 (OK), "
                                 "1 (warning), 2 (error) or 3 (no host answers)"),
+            CLI_REPEATED(
+                "--ignore", "CODE",
+                "Leave this warning out of the line and the exit code; can be repeated, or "
+                "be a list with commas"),
             CLI_FLAG("--wait",
                      "First wait until the cluster is at rest: every host has applied the latest "
                      "change, and has nothing left to repair, drop or collect"),
@@ -18,6 +22,7 @@ const struct cli_command cli_health_commands[] = {
                       "Stop waiting after this time, name what is pending, and exit with "
                       "1 (default: 10min)")),
         .examples = CLI_EXAMPLES("tessera status", "tessera status --check",
+                                 "tessera status --check --ignore EVEN_VOTERS",
                                  "tessera status --wait --timeout 1h"),
         .run = cmd_status,
     },

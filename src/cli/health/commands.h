@@ -16,6 +16,12 @@ int cmd_job_resume(struct cli *cli);
 int cmd_job_cancel(struct cli *cli);
 int cmd_run_forget(struct cli *cli);
 
+/* The members of a status's `service`, which caches and hosts of older versions lack. */
+enum { STATUS_ACTIONS = 4 };
+extern const struct status_action {
+    const char *key, *title;
+} status_actions[STATUS_ACTIONS];
+
 /* Whether a cache has given this answer to GET /v1/status. */
 bool cmd_status_is_cache(const json_t *status);
 

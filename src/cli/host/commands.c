@@ -22,8 +22,10 @@ const struct cli_command cli_host_commands[] = {
         .operands = "HOST...",
         .group = CLI_GROUP_HOSTS,
         .help = "Check whether hosts can be stopped safely",
-        .details = "The command reports whether the quorum, the virtual IP or any image depends on "
-                   "these hosts. It exits with 1 if so.",
+        .details =
+            "The command reports whether the quorum, the virtual IP or any image depends on "
+            "these hosts. It exits with 1 if so. A yes reserves nothing, but hosts in maintenance "
+            "count as stopped. So a script begins the maintenance, and then asks again.",
         .options = CLI_OPTIONS(CLI_VALUE("--zone", "ZONE", "Check all hosts of this zone")),
         .examples = CLI_EXAMPLES("tessera ok-to-stop host2", "tessera ok-to-stop --zone rack1"),
         .run = cmd_ok_to_stop,
@@ -45,12 +47,15 @@ const struct cli_command cli_host_commands[] = {
         .operands = "HOST",
         .group = CLI_GROUP_HOSTS,
         .help = "Move all replicas off a host before you retire it",
-        .details = "The command shows the plan, asks, and reports progress until the host may be "
-                   "switched off. The drain continues if you interrupt the command.",
+        .details = "The command shows the plan, asks, and reports progress until the host is "
+                   "empty. The drain continues if you interrupt the command. The exit code is 0 "
+                   "even if the quorum or the virtual IP still needs the host, so ask `tessera "
+                   "ok-to-stop HOST` before you stop it.",
         .options = CLI_OPTIONS(
             CLI_FLAG("--yes", "Do not ask for confirmation"),
             CLI_FLAG("--cancel", "Cancel the drain, so that the host accepts images again")),
-        .examples = CLI_EXAMPLES("tessera drain host2"),
+        .examples = CLI_EXAMPLES("tessera drain host2",
+                                 "tessera drain host2 --yes && tessera ok-to-stop host2"),
         .run = cmd_drain,
     },
     {
@@ -58,7 +63,8 @@ const struct cli_command cli_host_commands[] = {
         .operands = "HOST",
         .group = CLI_GROUP_HOSTS,
         .help = "Remove a host from the cluster permanently",
-        .details = "Drain and stop the host first, unless it is dead.",
+        .details =
+            "Unless the host is dead, first drain it, ask `tessera ok-to-stop HOST`, and stop it.",
         .options = CLI_OPTIONS(
             CLI_FLAG("--force", "Remove the host even though it is up"),
             CLI_FLAG("--lose-images", "Remove the host even if it has the only copy of some data"),

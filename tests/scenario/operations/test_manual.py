@@ -9,7 +9,7 @@ import re
 import traceback
 
 import lib
-from lib import debian, privileges, transcripts
+from lib import debian, privileges, stop_script, transcripts
 from lib.example_machines import Room
 
 SLOW = True
@@ -152,7 +152,12 @@ def back_up(reader, room):
 def maintain(reader, room):
     settle(room)
     reader.follows("upgrades.md", "Upgrading a cluster")
-    reader.follows("hosts.md", "Stopping a host", 4)
+    reader.follows("hosts.md", "What the steps do")
+    room["host2"].write("/operator/stop-host", "reboot() { echo reboots; }\n" + stop_script.text())  # the container would end instead
+    said = room["host2"].must("sh stop-host")
+    reader.results.check("the steps of a stop get to the reboot", said.endswith("reboots"), said)
+    room["host2"].type("reboot")
+    reader.follows("hosts.md", "Stopping a host")
 
 
 def troubleshoot(reader, room):
@@ -207,7 +212,7 @@ def change_hosts(reader, room):
     lib.wait_for(lambda: rebalance(room), 120, 1)
     reader.follows("hosts.md", "Retiring a host")
     reader.follows("operations.md", "Jobs")
-    reader.follows("hosts.md", "Retiring a host")
+    reader.follows("hosts.md", "Retiring a host", 2)
     await_down(room["host1"], "host4")
     reader.follows("hosts.md", "Retiring a host")
 
@@ -257,7 +262,7 @@ def lose_everything(reader, room, backup_disk):
 
 
 def live_with_two_hosts(reader, room):
-    reader.follows("two-hosts.md", "Setting it up")
+    reader.follows("two-hosts.md", "Setting it up", 2)
     room["host1"].must("tessera config unset virtual_ip")
     settle(room)
     reader.follows("endpoint.md", "Setting it up")

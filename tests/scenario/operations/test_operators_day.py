@@ -14,7 +14,7 @@ import time
 import traceback
 
 import lib
-from lib import manual
+from lib import manual, stop_script
 from lib.data_files import keep_blobs
 from lib.operator_site import BEGIN_BIN, Site
 
@@ -127,7 +127,7 @@ def lose(site, clients):
     site.machines["host1"].kill()
     site.results.check("host1 dies in the middle of the drain", middle and drain.is_alive(), f"{before} images before")
     lib.wait_for(lambda: any(h["name"] == "host1" and h["state"] == "down" for h in site.status("host3")["hosts"]), 20)
-    retire(site, "host3", "host1", leave=("drain",))  # it is dead
+    retire(site, "host3", "host1", leave=("drain", "ok-to-stop"))  # it is dead
     add(site, "host3", 5, leave=("rebalance",))
     site.type("host3", setting, {"NAME": "repair_mib_per_second", "VALUE": "0"})
     drain.join()
@@ -188,8 +188,10 @@ def day(site, results):
     site.type("host1", manual.command("install.md", "tessera doctor"))
     clients = Clients(site, "host1", "host2")
     try:
-        site.follow(manual.examples("hosts.md", "Stopping a host"), "host1", {"host2": "host3"}, {"reboot": lambda: stop_and_start(site, "host3")},
-                    leave=("status --wait",))  # the clients never let the cluster rest
+        outcome = stop_script.run("host3", site.machines["host3"].socket)
+        results.check("the steps of a stop get to the reboot", outcome.rebooted, outcome.said)
+        stop_and_start(site, "host3")
+        site.follow(manual.examples("hosts.md", "Stopping a host"), "host1", {"host2": "host3"}, leave=("status --wait",))  # the clients never let the cluster rest
         site.healthy("host1")
         site.type("host3", manual.Step("tessera admin-endpoint move host2", ""))
         lose(site, clients)

@@ -10,6 +10,7 @@ from . import chart
 from .real import Real
 
 CHART = "docs/images/performance.svg"
+README_STORES = {"Tessera": "Tessera", "Garage": "Garage without TLS", "MinIO": "MinIO", "Glance": "Glance on one host without TLS"}
 
 
 def page_with(path: pathlib.Path, options: str, block: str) -> str:
@@ -48,18 +49,28 @@ class Report:
         rows += [line(f"CPU time of the hosts for each {transfer} over loopback, s/GiB", f"loopback {transfer}", "cpu", 1)
                  for transfer in ("download", "upload")]
         rows.append(line("disk space on all hosts together, MiB", "space", "mib", 0))
-        return "\n".join([*self.conditions(), "", *("| " + " | ".join(row) + " |" for row in rows), ""])
+        return "\n".join([*self.conditions(), "", *("| " + " | ".join(row) + " |" for row in rows), "", self.cores(), ""])
+
+    def cores(self) -> str:
+        """How many cores a full link keeps busy, if each byte costs what it has cost here."""
+        def needed(transfer: str, gbit: int) -> str:
+            return f"{self.bars(f'loopback {transfer}', 'cpu')[0].median * gbit * 1e9 / 8 / (1024 * MIB):.{1 if gbit == 1 else 0}f}"
+        return (f"**Computed from these CPU times, not measured:** downloads at 1 Gbit/s need {needed('download', 1)} such cores, and uploads {needed('upload', 1)}, "
+                f"on all hosts together. At 10 Gbit/s, they need {needed('download', 10)} and {needed('upload', 10)}.")
 
     def svg(self) -> str:
         return chart.draw([[chart.Panel(f"{transfer.capitalize()} {words}, MB/s", self.bars(f"{way} {transfer}", "rate"))
-                            for transfer in ("download", "upload")] for way, words in self.ways.items()], self.conditions())
+                            for transfer in ("download", "upload")] for way, words in reversed(self.ways.items())], self.conditions())
 
     def readme(self) -> str:
-        download, upload, space = (self.bars(*figure)[0].median for figure in (("link download", "rate"), ("link upload", "rate"), ("space", "mib")))
+        """Every store fills the link with a download, so only loopback tells them apart."""
+        def beside_others(figure: str) -> str:
+            ours, *others = (bar for bar in self.bars(figure, "rate") if bar.name in README_STORES)
+            return f"{ours.median:,.0f} MB/s (" + ", ".join(f"{README_STORES[bar.name]} {bar.median:,.0f}" for bar in others) + ")"
         return (f"![Downloads and uploads of a real image, beside Garage, MinIO, Glance and nginx]({CHART})\n\n"
-                f"* **Downloads:** {self.ways['link']}, a real image is downloaded at {download:,.0f} MB/s.\n"
-                f"* **Uploads:** that image is uploaded at {upload:,.0f} MB/s, which is the limit of the processors that the three hosts share.\n"
-                f"* **Disk space:** three replicas of that {self.image} take {space:,.0f} MiB.\n")
+                f"* **Downloads:** where the processors are the limit, a real image is downloaded at {beside_others('loopback download')}.\n"
+                f"* **Uploads:** it is uploaded at {beside_others('loopback upload')}. Tessera syncs its replicas, and computes the Image API's digests.\n"
+                f"* **Disk space:** three replicas of that {self.image} take {self.bars('space', 'mib')[0].median:,.0f} MiB.\n")
 
     def publish(self, root: str = lib.ROOT) -> None:
         pages = {pathlib.Path(root, "README.md"): self.readme(),

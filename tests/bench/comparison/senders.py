@@ -42,6 +42,9 @@ def seconds_of(send: Send, path: str) -> float:
     return time.monotonic() - began
 
 
+Row = tuple[str, list[float], bounds.Bound]  # it has a figure for each sender
+
+
 class Senders:
     """Each sender has new hosts, because a second upload would find its data stored already."""
 
@@ -87,14 +90,15 @@ class Senders:
     def median(self, name: str, key: str) -> float:
         return float(measure.middle(self.figures[name], key)[0])
 
-    def rows(self) -> Iterator[tuple[str, list[float], bounds.Bound]]:
-        """Each has a figure for each sender."""
+    def slow_link_rows(self) -> Iterator[Row]:
         sent, rates = ([self.median(f"slow link {sender}", key) for sender in SENDERS] for key in ("bytes", "rate"))
         yield f"bytes sent at {self.mbit:g} Mbit/s, for each byte of the qcow2", sent, bounds.at_most(aim=0.45)
         yield "the rate of that upload, MB/s", rates, bounds.SHOWN
         if self.peers:
             best, name = max((self.median(f"slow link {peer.name}", "rate"), peer.name) for peer in self.peers)
             yield f"that rate, compared with the fastest other store's ({name})", [rate / best for rate in rates], bounds.at_least(aim=2)
+
+    def loopback_rows(self) -> Iterator[Row]:
         for file in self.files:
             yield (f"time over loopback for {file}, compared with {PREVIOUS}",
                    [self.median(f"{file} by {sender} of {Tessera.name}", "seconds") / self.median(f"{file} by {sender} of {Previous.name}", "seconds")
@@ -102,8 +106,16 @@ class Senders:
 
     def table(self, rounds: int) -> str:
         rows = [["", *SENDERS, "aim"], ["---"] * 4]
-        for what, values, bound in self.rows():
+        for what, values, bound in (*self.slow_link_rows(), *self.loopback_rows()):
             worse = max(values) if bound.side == "at most" else min(values)
             rows.append([what, *(f"{value:.2f}" for value in values), bound.cells(worse)[-1]])
+        return self.with_conditions(rows, rounds)
+
+    def table_for_operators(self, rounds: int) -> str:
+        """Without the aims, and without the comparison with an earlier release."""
+        rows = [[what, *(f"{value:.2f}" for value in values)] for what, values, _ in self.slow_link_rows()]
+        return self.with_conditions([["", *SENDERS], ["---"] * 3, *rows], rounds)
+
+    def with_conditions(self, rows: list[list[str]], rounds: int) -> str:
         return "\n".join([f"The qcow2 has {self.size / measure.MIB:,.0f} MiB, and the figures are medians of {rounds} round{'s' * (rounds > 1)}.",
                           f"Three hosts and the sender run Tessera {measure.version()}, and share {measure.machine()}.", "", *("| " + " | ".join(row) + " |" for row in rows), ""])

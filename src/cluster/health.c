@@ -33,6 +33,7 @@
 #include "cluster/members/pair.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "cluster/lease.h"
 #include "cluster/moves.h"
 #include "cluster/placement/planner.h"
 #include "cluster/probes/reach.h"
@@ -228,6 +229,22 @@ static bool not_heard_yet(struct cluster *c, const struct host_seen *s)
 bool health_awaited(struct cluster *c, uint64_t id)
 {
     return id != c->o.self && not_heard_yet(c, health_seen(c, id));
+}
+
+bool health_has_stalled_host(struct cluster *c)
+{
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
+        return false;
+    }
+    hosts_each(host, hosts) {
+        const struct host_seen *s = health_seen(c, host->id);
+        if (host->role == HOST_IMAGE && host->state == HOST_UP && s != NULL &&
+            !health_fresh(c, s->id) && leading_silence_ms(c, s) < LEASE_PATIENCE_MS) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* The record of a host says what was true a while ago. The leader has the host's reports at first

@@ -62,6 +62,9 @@ bool health_stops(struct cluster *c, uint64_t id); /* said last that its process
 /* This host has been leading for too short a time to have heard from that host, which may be up, as
  * its record says. */
 bool health_awaited(struct cluster *c, uint64_t id);
+/* Leader: an image host that is recorded as up has fallen silent, but for so short a time that it
+ * may only be stalled. It would still keep the virtual IP. */
+bool health_has_stalled_host(struct cluster *c);
 /* All hosts as placement sees them, from their records and reports. */
 size_t health_places(struct cluster *c, const struct hosts *hosts,
                      struct placement_host out[CLUSTER_HOSTS_MAX]);

@@ -10,6 +10,7 @@
  * the next epoch only when LEASE_EXPIRY_MS have passed since its last answer. A new leader counts
  * from its election, because it does not know what the previous one answered. The second time is
  * longer than the first, with a margin for clock drift, so two hosts never have the role at once.
+ * Unless somebody asks for a move, it even waits for LEASE_PATIENCE_MS if the holder may return.
  * fitness/ says which host gets the role, and lease_move.c moves it while its holder lives.
  *
  * A grant has epoch + 1, and apply refuses it if another grant came first. It also has the leader's
@@ -58,6 +59,11 @@
 
 _Static_assert((int)LEASE_EXPIRY_MS > (int)LEASE_VALID_MS + (int)LEASE_RENEW_MS / 2,
                "the leader must wait longer than the holder acts");
+_Static_assert(LEASE_PATIENCE_MS >= LEASE_EXPIRY_MS, "patience must not shorten that wait");
+_Static_assert(LEASE_PATIENCE_MS >= LEASE_RENEW_MS + LEASE_STALL_MS + LEASE_ANSWER_MS,
+               "a stall may begin just before a renewal, and the one after it may be slow");
+_Static_assert(LEASE_RENEW_MS + LEASE_ANSWER_MS <= LEASE_VALID_MS,
+               "answers that come in time must leave no gap");
 
 struct lease *lease_new(void)
 {
@@ -81,13 +87,6 @@ json_t *lease_record(struct cluster *c)
 uint64_t lease_holder(struct cluster *c)
 {
     return atomic_load(&c->lease->recorded_host);
-}
-
-uint64_t lease_patience_ms(struct cluster *c)
-{
-    uint64_t holder = lease_holder(c);
-    bool busy = holder != c->o.self && endpoint_had_transfers(c->o.endpoint, holder);
-    return busy ? LEASE_PATIENCE_MS : LEASE_EXPIRY_MS;
 }
 
 void lease_refresh(struct cluster *c)
@@ -185,11 +184,17 @@ static void lease_extend(struct cluster *c, const struct renewal *r)
     atomic_store(&lease->until_ms, r->sent_ms + LEASE_VALID_MS);
     atomic_store(&lease->held, lease_held(c));
     /* A lease that keeps ending would replace the loan, and then take the address with it. */
-    bool keeps_loan =
-        endpoint_seen(c->o.endpoint) == ADDRESS_BORROWED && lease_delay_has_gaps(c, c->o.self);
+    bool keeps_loan = endpoint_seen(c->o.endpoint) == ADDRESS_BORROWED && lease_delay_has_gaps(c);
     if (lease_held(c) && !keeps_loan) {
         endpoint_renewed(c->o.endpoint, r->epoch, r->sent_ms, r->handed_over);
     }
+}
+
+/* For how long this host has been without its lease or its address. */
+static uint64_t gap_ms(struct cluster *c)
+{
+    uint64_t now = cluster_now(c), end_ms = c->lease->sent_ms + LEASE_VALID_MS;
+    return now >= end_ms ? now - end_ms + 1 : endpoint_expired_ms(c->o.endpoint);
 }
 
 static void renewal_answered(struct cluster *c, void *arg, int status, json_t *result)
@@ -202,10 +207,7 @@ static void renewal_answered(struct cluster *c, void *arg, int status, json_t *r
     /* The answers of an old and a new leader may overtake each other. */
     if (status == 0 && r->epoch > lease->released_epoch && r->sent_ms >= lease->granted_ms) {
         /* The first answer of an epoch never finds a lease. */
-        if (r->epoch == lease->granted_epoch &&
-            (!lease_held(c) || endpoint_ran_out(c->o.endpoint))) {
-            lease_delay_note_gap(c);
-        }
+        lease_delay_note_answer(c, r->epoch == lease->granted_epoch ? gap_ms(c) : 0);
         lease->granted_ms = r->sent_ms;
         lease->granted_epoch = r->epoch;
         r->handed_over = r->handed_over && json_bool(result, "prompt", false);
@@ -520,6 +522,13 @@ static bool extends_by_itself(struct cluster *c, uint64_t holder)
     return health_fresh(c, holder) && json_bool(health_report(c, holder)->json, "has_lease", false);
 }
 
+/* A takeover has made sure that this host is off, so nobody waits for its return. */
+static bool is_left_behind(struct cluster *c, uint64_t holder)
+{
+    json_auto_t *record = NULL;
+    return hosts_read_one(c, holder, &record) == 0 && host_decode(record).left_behind;
+}
+
 void lease_duty(struct cluster *c)
 {
     struct lease *lease = c->lease;
@@ -530,7 +539,9 @@ void lease_duty(struct cluster *c)
     uint64_t host = (uint64_t)json_int(endpoint, "host", 0);
     uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
 #ifndef TSR_BREAK_LEASE_WAIT
-    if (lease_unrenewed_ms(c) < lease_patience_ms(c)) {
+    uint64_t unrenewed_ms = lease_unrenewed_ms(c);
+    if (unrenewed_ms < LEASE_EXPIRY_MS ||
+        (unrenewed_ms < LEASE_PATIENCE_MS && !is_left_behind(c, host))) {
         return;
     }
 #else

@@ -13,10 +13,11 @@ enum {
     LEASE_VALID_MS = 2000,
     /* A later answer extends nothing, because the virtual IP could not be set any more. */
     LEASE_ANSWER_MS = 1500,
-    /* The leader grants the role again when it has answered no renewal for this long. */
+    /* When the leader has answered no renewal for this long, the lease has certainly ended. */
     LEASE_EXPIRY_MS = 3000,
-    /* A move would cut the holder's transfers, so it gets this long to come back if it had any. */
+    /* A move cuts the holder's connections, so a silent holder gets this long to come back. */
     LEASE_PATIENCE_MS = 5000,
+    LEASE_STALL_MS = 3000, /* docs/guarantees.md promises that the address outlasts such a stall */
 };
 
 struct lease *lease_new(void); /* release it with free() */
@@ -27,7 +28,6 @@ void lease_refresh(struct cluster *c);
 uint64_t lease_holder(struct cluster *c); /* according to that record; 0: there is none */
 bool lease_held(struct cluster *c);       /* whether this host may act as the admin endpoint now */
 void lease_health(struct cluster *c, struct cluster_health *out); /* its fields; any thread */
-uint64_t lease_patience_ms(struct cluster *c); /* for how long a silent holder is waited for */
 void lease_op_show(struct cluster_op *op);
 
 /* The holder. */

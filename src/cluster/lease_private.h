@@ -18,6 +18,8 @@ struct lease {
     uint64_t pinged_ms;                  /* when this host last pinged the voters */
     uint64_t measured_ms, round_trip_ms; /* when a majority last answered, or 0; and how soon */
     uint64_t first_gap_ms, last_gap_ms;  /* of the latest series of gaps in its lease */
+    uint64_t noted_ms, noted_pauses_ms;  /* the last answer, and consensus_paused_ms at that time */
+    uint64_t excess_ms;                  /* by so much its gaps exceed the time between them */
 
     /* On the leader. */
     const struct move *asking; /* this move asks for the role through lease_answer; or NULL */

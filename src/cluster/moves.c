@@ -258,8 +258,16 @@ static void finish_transfers(struct cluster *c, uint64_t holder)
 
 enum drained_holder moves_drained_holder(struct cluster *c, uint64_t host)
 {
-    if (!endpoint_in_use(c->o.endpoint) ||
-        c->moves->memory.cases[RULE_HOLDER_DRAINED].from != host) {
+    if (!endpoint_in_use(c->o.endpoint) || host != lease_holder(c)) {
+        return DRAINED_HOLDER_NONE;
+    }
+    hosts_auto_t *records = NULL;
+    const struct host *record = hosts_read(c, &records) == 0 ? hosts_by_id(records, host) : NULL;
+    if (record == NULL || !host_has_drain(record)) {
+        return DRAINED_HOLDER_NONE;
+    }
+    /* It stays only if no other host can take the address, and a stalled one soon can. */
+    if (moves_objection(c, records, host) == NULL && !health_has_stalled_host(c)) {
         return DRAINED_HOLDER_NONE;
     }
     return c->moves->has_transfers ? DRAINED_HOLDER_WAITS : DRAINED_HOLDER_LEAVES;

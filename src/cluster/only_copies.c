@@ -5,12 +5,16 @@
  * It waits only for work that will end: another host must be running, and be fetching such an image
  * or about to be told so. Images that are meant to have one replica hold nothing up.
  *
+ * A host that stalls, this one or another, seems to end that work. So the wait goes on for as long
+ * as the virtual IP would outlast the stall.
+ *
  * Invariant: the wait ends within its limit, and sooner if the others make no progress. */
 #include "cluster/only_copies.h"
 
 #include <stdlib.h>
 
 #include "cluster/health.h"
+#include "cluster/lease.h"
 #include "cluster/report.h"
 #include "cluster/state.h"
 #include "cluster/fitness/live_tolerance.h"
@@ -29,6 +33,7 @@ struct only_copies {
     uint64_t awaited;   /* a running host is to fetch them */
     uint64_t unplanned; /* one could, but has not been told yet */
     int64_t progress;   /* changes whenever one of those hosts has received something */
+    uint64_t present;   /* the hosts that are up or have said that they stop; 0 without a quorum */
 };
 
 struct copies_wait {
@@ -36,6 +41,7 @@ struct copies_wait {
     struct timer timer;
     struct only_copies last;
     uint64_t until_ms, progress_ms;
+    uint64_t counted_ms; /* when @last was counted */
     void (*cb)(void *arg);
     void *arg;
 };
@@ -81,6 +87,7 @@ static struct only_copies count(struct cluster *c)
     }
     for (size_t i = 0; i < t->count; i++) {
         const struct host_report *report = health_report(c, t->hosts[i].id);
+        found.present |= report->stopping ? host_set_of(i) : t->up & host_set_of(i);
         if ((fetchers & host_set_of(i)) != 0) {
             found.progress += report->replicas_fetched + report->replicas_present;
         }
@@ -94,6 +101,12 @@ static void on_look(struct timer *timer)
     struct cluster *c = w->c;
     uint64_t now = cluster_now(c);
     struct only_copies found = c->closing ? (struct only_copies){0} : count(c);
+    bool misses_host = (w->last.present & ~found.present) != 0 && !c->closing;
+    if (misses_host && now - w->counted_ms < LEASE_PATIENCE_MS) {
+        found = w->last;
+    } else {
+        w->counted_ms = now;
+    }
     if (found.awaited != w->last.awaited || found.progress != w->last.progress) {
         w->progress_ms = now;
     }
@@ -131,6 +144,7 @@ void only_copies_wait(struct cluster *c, uint64_t limit_ms, void (*cb)(void *arg
                               .last = found,
                               .until_ms = now + limit_ms,
                               .progress_ms = now,
+                              .counted_ms = now,
                               .cb = cb,
                               .arg = arg};
     c->stops_soon = true;

@@ -27,6 +27,12 @@ uint64_t patience_now(struct consensus *c)
     return (now < due_ms ? now : due_ms) - c->patience.paused_ms;
 }
 
+uint64_t consensus_paused_ms(struct consensus *c)
+{
+    uint64_t counted_ms = patience_now(c);
+    return host_now(c) - counted_ms;
+}
+
 /* A disk may also hang for good, and a full one is tried again and again. */
 static bool disk_works(struct consensus *c)
 {

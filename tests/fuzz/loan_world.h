@@ -131,13 +131,15 @@ static enum virtual_ip_rank rank_of(const struct loan_host *host)
     return can_serve ? ranks[host->part] : VIRTUAL_IP_ONLOOKER;
 }
 
-/* A survivor first waits for a holder that has lately answered it. */
+/* A survivor first waits for a holder that has lately answered it, or whose link may return. */
 static uint64_t settled_ms(struct loan_world *w, enum virtual_ip_rank rank, uint64_t calm_ms)
 {
     each_loan_host(host, w)
     {
+        const struct holding *h = &host->h;
+        uint64_t since_ms = h->holder_ms > h->no_link_ms ? h->holder_ms : h->no_link_ms;
         if (rank == VIRTUAL_IP_SURVIVOR && rank_of(host) == rank &&
-            host->h.holder_ms + LEASE_PATIENCE_MS > w->now_ms - calm_ms) {
+            since_ms + LEASE_PATIENCE_MS > w->now_ms - calm_ms) {
             return SETTLED_MS + LEASE_PATIENCE_MS;
         }
     }

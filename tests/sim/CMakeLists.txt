@@ -40,8 +40,10 @@ set(firewalls api-in/data-in/consensus-in api-out/data-out/consensus-out api-bot
 list(JOIN firewalls , firewalls)
 sim_test(promise "" --story ${firewalls})
 sim_test(probes "" --story probe/)
+sim_test(stalls "" --story keeps-2000-2500,keeps-3000-3000,loses-2500,/move-,/drain-,/stop-)
 sim_test(same_seed_same_run "" --seeds 1..6 --twice --ms 2000)
 sim_test(every_firewall long --story promise/)
+sim_test(every_stall long --story stall/)
 sim_test(every_choice long --seeds 65..600 --all-count --all-kinds --all-pairs)
 sim_test(more_seeds_twice long --seeds 7..20 --twice --ms 2000)
 

@@ -7,6 +7,7 @@
 #include "delays.h"
 #include "outage.h"
 #include "reactions.h"
+#include "stories_stall.h"
 #include "tessera/model/warning_codes.h"
 #include "visits.h"
 
@@ -134,5 +135,5 @@ const struct story *story_of_delay(size_t at)
             return &s->story;
         }
     }
-    return NULL;
+    return story_of_stall(at);
 }

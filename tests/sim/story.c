@@ -36,6 +36,13 @@ static struct answer ask(struct sim_host *via, const char *method, json_t *args)
     return answer;
 }
 
+int story_try(struct sim_host *via, const char *method, json_t *args, json_t **result_out)
+{
+    struct answer answer = ask(via, method, args);
+    *result_out = answer.result;
+    return answer.status;
+}
+
 int story_ask(struct sim_host *via, const char *method, json_t *args)
 {
     struct answer answer = ask(via, method, args);

@@ -84,7 +84,9 @@ void story_restarts_in_turn(struct world *w);
 /* Asks the cluster service of @via, as an operator's command does, and returns the status of its
  * answer in the very moment in which that arrives. Takes the reference to @args. */
 int story_ask(struct sim_host *via, const char *method, json_t *args);
-/* The same, and the run fails with the host's message unless it succeeds. */
+/* The same, and it also gives the result as a new reference, or NULL. */
+int story_try(struct sim_host *via, const char *method, json_t *args, json_t **result_out);
+/* As story_ask, and the run fails with the host's message unless it succeeds. */
 void story_order(struct sim_host *via, const char *method, json_t *args);
 /* The same, and returns the result as a new reference. */
 json_t *story_result(struct sim_host *via, const char *method, json_t *args);

@@ -23,5 +23,8 @@ bool consensus_majority_answers(struct consensus *c);
 bool consensus_is_held_up(struct consensus *c);
 /* While it is held up, the member whose heartbeats are arriving and have to wait. Otherwise 0. */
 uint64_t consensus_waiting_leader(struct consensus *c);
+/* For how long this process has not run since it started. A short pause does not count, nor does
+ * the first quarter of a second of a longer one. */
+uint64_t consensus_paused_ms(struct consensus *c);
 
 #endif

@@ -44,7 +44,6 @@ struct endpoint {
     struct timer timer;
     struct hook hook;
     struct clients clients;
-    uint64_t busy_holder;   /* the holder, if its last report had transfers; otherwise 0 */
     struct waiter *waiters; /* callers that wait until the address is gone */
     void (*changed)(void *arg);
     void *changed_arg;
@@ -157,15 +156,18 @@ static void job_run(struct work *work)
 
 static void endpoint_step(struct endpoint *e);
 
-bool endpoint_ran_out(const struct endpoint *e)
+uint64_t endpoint_expired_ms(const struct endpoint *e)
 {
-    return e != NULL && e->h.address == HOLDING_ON && !holding_is_borrower(&e->h) &&
-           loop_now_ms(e->o.loop) >= e->h.kept_ms;
+    if (e == NULL || e->h.address != HOLDING_ON || holding_is_borrower(&e->h)) {
+        return 0;
+    }
+    uint64_t now = loop_now_ms(e->o.loop);
+    return now >= e->h.kept_ms ? now - e->h.kept_ms + 1 : 0;
 }
 
 static void note_run_out(struct endpoint *e)
 {
-    bool ran_out = endpoint_ran_out(e);
+    bool ran_out = endpoint_expired_ms(e) > 0;
     if (ran_out && !e->ran_out) {
         log_warn("cluster",
                  "the virtual IP has expired on this host, because renewals of its role take more "
@@ -423,15 +425,15 @@ void endpoint_consider(struct endpoint *e, const struct holding_facts *facts)
     }
 }
 
-bool endpoint_has_transfers(const struct endpoint *e, uint64_t age_ms)
+bool endpoint_has_connections(const struct endpoint *e)
 {
-    return e != NULL && e->h.address != HOLDING_AWAY && e->o.net->ops->has_transfers != NULL &&
-           e->o.net->ops->has_transfers(e->o.net, age_ms);
+    return e != NULL && e->h.address != HOLDING_AWAY;
 }
 
-bool endpoint_had_transfers(const struct endpoint *e, uint64_t host)
+bool endpoint_has_transfers(const struct endpoint *e, uint64_t age_ms)
 {
-    return e != NULL && host != 0 && e->busy_holder == host;
+    return endpoint_has_connections(e) && e->o.net->ops->has_transfers != NULL &&
+           e->o.net->ops->has_transfers(e->o.net, age_ms);
 }
 
 enum address_state endpoint_seen(const struct endpoint *e)
@@ -568,12 +570,8 @@ struct finish *endpoint_finish(struct endpoint *e)
 void endpoint_heard(struct endpoint *e, uint64_t host, const json_t *report)
 {
     const json_t *part = json_obj(report, "endpoint");
-    if (e == NULL || part == NULL) {
-        return;
-    }
-    clients_heard(&e->clients, host, part);
-    if (host == e->record.holder) { /* the last report of an earlier one may still be passed on */
-        e->busy_holder = json_bool(part, "transfers", false) ? host : 0;
+    if (e != NULL && part != NULL) {
+        clients_heard(&e->clients, host, part);
     }
 }
 

@@ -38,7 +38,7 @@ enum address_state {
 struct endpoint_record {
     struct meta *meta; /* NULL: it has not begun */
     struct meta_watch watch;
-    uint64_t holder, changed_ms;
+    uint64_t changed_ms;
     uint64_t missing_ms; /* since when this host has the role without the address; 0: it has not */
     struct timer again;
     struct cluster *c;
@@ -61,12 +61,12 @@ void endpoint_lost(struct endpoint *e); /* the lease; it may return */
 void endpoint_consider(struct endpoint *e, const struct holding_facts *facts); /* not for NULL */
 /* Whether a transfer has been running at this host's virtual IP for at least @age_ms. */
 bool endpoint_has_transfers(const struct endpoint *e, uint64_t age_ms);
-/* Whether the last report of @host, which is another one, said so. It outlasts an election. */
-bool endpoint_had_transfers(const struct endpoint *e, uint64_t host);
+/* Whether clients may have connections to the virtual IP here. Those outlast a gap in it. */
+bool endpoint_has_connections(const struct endpoint *e);
 /* What this host's own interface and its last question to the neighbours show. */
 enum address_state endpoint_seen(const struct endpoint *e);
-/* Whether this host has the lease, but was too late to set the address again. */
-bool endpoint_ran_out(const struct endpoint *e);
+/* For how long the address has been gone because the holder was too late to set it again, or 0. */
+uint64_t endpoint_expired_ms(const struct endpoint *e);
 /* Gives up @epoch for good. @cb runs when this host no longer has the address, which may be inside
  * this call. */
 void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg), void *arg);

@@ -8,16 +8,22 @@
  * open meanwhile, and both waits have the same limit.
  *
  * The wait for an operator's move or for a drain consists of short calls. It ends by itself when
- * they stop coming. */
+ * they stop coming.
+ *
+ * Transfers outlast a stall of any host, and so does each wait. The holder waits while it has
+ * connections, even if its address has just expired. The leader takes a silent host for a dead one
+ * only after LEASE_PATIENCE_MS. */
 #include "cluster/endpoint/finish.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "cluster/abilities.h"
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
 #include "cluster/internal.h"
 #include "cluster/lease.h"
+#include "cluster/members/hosts.h"
 #include "cluster/only_copies.h"
 #include "cluster/refusal.h"
 #include "cluster/report.h"
@@ -29,13 +35,14 @@
 enum {
     LOOK_MS = 50,
     SHUT_LOOK_MS = 10,
-    SHUT_MS =
-        100, /* with VIRTUAL_IP_GRACE_MS, less than the second after which a SYN is repeated */
+    SHUT_MS = 100,
     LONG_WAIT_MS = 1000,
     CALL_MS = 1000,
     ABANDONED_MS = 5000,
     LISTED_MAX = 100,
 };
+
+_Static_assert(SHUT_MS + VIRTUAL_IP_GRACE_MS < 1000, "a client repeats its SYN after a second");
 
 struct waiter {
     struct list link;
@@ -163,8 +170,8 @@ static void on_look(struct timer *timer)
 /* Returns NULL if there is nothing to wait for. */
 static struct finish *finish_of(struct cluster *c)
 {
-    bool here = endpoint_on(c->o.endpoint) || endpoint_seen(c->o.endpoint) == ADDRESS_BORROWED;
-    if (c->o.endpoint == NULL || endpoint_url(c->o.endpoint)[0] == '\0' || !here || c->stopping) {
+    const struct endpoint *e = c->o.endpoint;
+    if (!endpoint_has_connections(e) || endpoint_url(e)[0] == '\0' || c->stopping) {
         return NULL;
     }
     struct finish *f = endpoint_finish(c->o.endpoint);
@@ -244,23 +251,6 @@ void finish_op_wait(struct cluster_op *op)
 
 /* --- the leader ----------------------------------------------------------------------------- */
 
-static void holder_answered(struct cluster *c, void *arg, int status, json_t *result)
-{
-    struct cluster_op *op = arg;
-    if (abilities_method_unknown(status, result)) {
-        op_fail(op, TSR_ECONFLICT,
-                "the holder runs an older version, which cannot wait for its transfers");
-    } else if (status != 0) {
-        op_fail(op, TSR_EUNAVAILABLE, "the holder does not say whether transfers are running");
-    } else if (json_int(result, "transfers", 0) > 0) {
-        op_done(op, 0, json_incref(result), NULL);
-    } else if (!c->leader) {
-        refusal_lead_lost(op);
-    } else {
-        lease_op_move(op);
-    }
-}
-
 struct own_call {
     cluster_peer_cb cb;
     void *arg;
@@ -278,7 +268,7 @@ void finish_ask(struct cluster *c, uint64_t holder, cluster_peer_cb cb, void *ar
 {
     if (holder != c->o.self) {
         cluster_peer(c, holder, PEER_CONTROL, json_pack("{s:s}", "method", "endpoint.finish"),
-                     (uint64_t)4 * CALL_MS, cb, arg);
+                     CALL_MS + LEASE_PATIENCE_MS, cb, arg);
         return;
     }
     struct own_call *call = tsr_need(malloc(sizeof(*call)));
@@ -289,16 +279,86 @@ void finish_ask(struct cluster *c, uint64_t holder, cluster_peer_cb cb, void *ar
     finish_op_wait(own);
 }
 
+/* One call of an operator's move. */
+struct waiting_move {
+    struct cluster_op *op;
+    struct timer timer;
+    uint64_t from, began_ms; /* the holder when the call came, and that time */
+};
+
+static struct cluster_op *move_end(struct waiting_move *m)
+{
+    struct cluster_op *op = m->op;
+    free(m);
+    return op;
+}
+
+static void holder_answered(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct waiting_move *m = arg;
+    bool is_lost = !health_fresh(c, m->from) || lease_holder(c) != m->from;
+    bool may_move = lease_holder(c) == m->from && !health_has_stalled_host(c);
+    if (abilities_method_unknown(status, result)) {
+        op_fail(move_end(m), TSR_ECONFLICT,
+                "the holder runs an older version, which cannot wait for its transfers");
+    } else if (status == 0 && json_int(result, "transfers", 0) > 0) {
+        op_done(move_end(m), 0, json_incref(result), NULL);
+    } else if (!c->leader) {
+        refusal_lead_lost(move_end(m));
+    } else if (status == 0 && may_move) {
+        lease_op_move(move_end(m));
+    } else if (status == 0 || is_lost) {
+        timer_start(&m->timer, LOOK_MS);
+    } else {
+        op_fail(move_end(m), TSR_EUNAVAILABLE,
+                "the holder does not say whether transfers are running");
+    }
+}
+
+/* The holder has lost the role during the call. That may be all that the operator wants. */
+static void answer_after_failover(struct cluster_op *op)
+{
+    const char *wanted = json_str(op->args, "host");
+    hosts_auto_t *hosts = hosts_read_names(op->c);
+    if (wanted == NULL || strcmp(wanted, hosts_name(hosts, lease_holder(op->c))) == 0) {
+        op_done(op, 0, json_object(), NULL);
+    } else {
+        answer_count(op, 1); /* the next call asks the new holder */
+    }
+}
+
+static void on_move_look(struct timer *timer)
+{
+    struct waiting_move *m = container_of(timer, struct waiting_move, timer);
+    struct cluster *c = m->op->c;
+    uint64_t waited_ms = cluster_now(c) - m->began_ms;
+    bool is_silent = m->from == 0 || !health_fresh(c, m->from);
+    if (!c->leader) {
+        refusal_lead_lost(move_end(m));
+    } else if (lease_holder(c) != m->from) {
+        answer_after_failover(move_end(m));
+    } else if (health_has_stalled_host(c) || (is_silent && lease_is_moving(c))) {
+        if (waited_ms < CALL_MS + LEASE_PATIENCE_MS) {
+            timer_start(&m->timer, LOOK_MS);
+        } else {
+            answer_count(move_end(m), 1);
+        }
+    } else if (is_silent) {
+        lease_op_move(move_end(m));
+    } else if (waited_ms >= CALL_MS) {
+        answer_count(move_end(m), 1); /* a call that was passed on has no time for another stall */
+    } else if (lease_move_target(m->op, m->from) == 0) {
+        free(m); /* the call has failed */
+    } else {
+        finish_ask(c, m->from, holder_answered, m);
+    }
+}
+
 void finish_op_move(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    uint64_t holder = lease_holder(c);
-    if (lease_move_target(op, holder) == 0) {
-        return;
-    }
-    if (holder == 0 || !health_fresh(c, holder)) {
-        lease_op_move(op);
-        return;
-    }
-    finish_ask(c, holder, holder_answered, op);
+    struct waiting_move *m = tsr_need(malloc(sizeof(*m)));
+    *m = (struct waiting_move){.op = op, .from = lease_holder(c), .began_ms = cluster_now(c)};
+    timer_init(&m->timer, c->o.loop, on_move_look);
+    on_move_look(&m->timer);
 }

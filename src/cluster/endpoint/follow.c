@@ -14,8 +14,6 @@
 #include "cluster/report.h"
 #include "cluster/state.h"
 #include "tessera/base/assert.h"
-#include "tessera/consensus/contact.h"
-#include "tessera/consensus/pair.h"
 
 enum { AGAIN_MS = 10 };
 
@@ -48,27 +46,15 @@ static void read_image_hosts(struct cluster *c, struct holding_facts *f)
     f->all_reclaim = reclaiming == others;
 }
 
-/* A partner that is heard again after a stall needs an election to get its lease back, so it gets
- * the longer wait. That wait must end, because a firewall may let messages pass only one way. */
-static uint64_t patience_ms(struct cluster *c)
-{
-    struct consensus_pair pair;
-    consensus_pair(c->o.consensus, &pair);
-    bool heard = pair.other != 0 && consensus_hears(c->o.consensus, pair.other, LEASE_VALID_MS);
-    return heard ? LEASE_PATIENCE_MS : lease_patience_ms(c);
-}
-
 static void tell_facts(struct cluster *c)
 {
     struct endpoint *e = c->o.endpoint;
     if (endpoint_seen(e) == ADDRESS_NONE) {
         return;
     }
-    endpoint_record(e)->holder = lease_holder(c);
     struct holding_facts facts = {.named = lease_holder(c) == c->o.self,
                                   .stopping = c->stopping,
                                   .silent_ms = cluster_now(c) - state_contact_ms(c),
-                                  .patience_ms = patience_ms(c),
                                   .survivor = survivor_serves(c),
                                   .kept_rights = pair_kept_rights(c),
                                   .has_transfers = endpoint_has_transfers(e, 0)};

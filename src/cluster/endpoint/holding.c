@@ -150,7 +150,7 @@ static bool is_last_resort(const struct holding *h, uint64_t now_ms)
  * host whose own connections wait for the address has nobody to wait for. */
 static bool link_is_new(const struct holding *h, uint64_t now_ms)
 {
-    return h->no_link_ms != 0 && now_ms - h->no_link_ms < h->facts.patience_ms &&
+    return h->no_link_ms != 0 && now_ms - h->no_link_ms < LEASE_PATIENCE_MS &&
            h->address == HOLDING_AWAY;
 }
 
@@ -170,8 +170,8 @@ static enum virtual_ip_rank loan_rank(const struct holding *h, uint64_t now_ms)
         return VIRTUAL_IP_ONLOOKER;
     }
     if (f->survivor && is_apart(h)) {
-        bool due =
-            borrowed || (f->silent_ms >= f->patience_ms + stagger_ms(h) && !link_is_new(h, now_ms));
+        bool due = borrowed ||
+                   (f->silent_ms >= LEASE_PATIENCE_MS + stagger_ms(h) && !link_is_new(h, now_ms));
         return due ? VIRTUAL_IP_SURVIVOR : VIRTUAL_IP_ONLOOKER;
     }
     /* The hosts have met. Yielding would cut the transfers, so the survivor waits for the role. */

@@ -15,7 +15,7 @@
 static bool is_unsteady(struct cluster *c)
 {
     enum address_state seen = endpoint_seen(c->o.endpoint);
-    return seen != ADDRESS_NONE && seen != ADDRESS_BORROWED && lease_delay_has_gaps(c, c->o.self);
+    return seen != ADDRESS_NONE && seen != ADDRESS_BORROWED && lease_delay_has_gaps(c);
 }
 
 /* The others see a holder that renews its lease, and would conclude that it has the address. A new
@@ -133,7 +133,8 @@ void endpoint_warnings(struct cluster *c, json_t *list, const struct hosts *host
         if (host->role != HOST_IMAGE || !json_is_object(reported)) {
             continue;
         }
-        if (text == NULL && lease_delay_has_gaps(c, host->id)) {
+        bool unsteady = host->id == lease_holder(c) && json_bool(reported, "unsteady", false);
+        if (text == NULL && (unsteady || lease_delay_mostly_gaps(c, host->id))) {
             text = "reliably, because the renewals of its lease take too long: look for a slow "
                    "network or an overloaded host";
         }

@@ -23,7 +23,7 @@ WRITERS = 3
 PAUSE_S = 0.05  # between a client's requests: the hosts, not this program, shall have the cores
 ACTIVE_IMAGES_MAX = 80
 CHANGE_LIMIT_S = 3.0
-ENDPOINT_LIMIT_S = 6.0
+ENDPOINT_LIMIT_S = 8.0
 
 
 class Traffic:

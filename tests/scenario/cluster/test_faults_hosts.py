@@ -73,8 +73,8 @@ def paused(cluster, results):
             good = lib.wait_until(lambda: client.create("meanwhile", timeout=6).status == 201, 10)
             results.timely("changes go on within 3 s of the pause", time.monotonic() - began < 3, f"{time.monotonic() - began:.2f} s",
                            right=good)
-            good = lib.wait_until(lambda: cluster.status(others[1])["admin_endpoint"]["host"] != victim, 10)
-            results.timely("the admin endpoint is with another host within 6 s", time.monotonic() - began < 6,
+            good = lib.wait_until(lambda: cluster.status(others[1])["admin_endpoint"]["host"] != victim, 12)
+            results.timely("the admin endpoint is with another host within 8 s", time.monotonic() - began < 8,
                            f"{time.monotonic() - began:.2f} s", right=good)
             time.sleep(max(0.0, 12 - (time.monotonic() - began)))
             client.patch(image_id, [{"op": "replace", "path": "/name", "value": "renamed"}])

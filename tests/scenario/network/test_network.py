@@ -255,8 +255,8 @@ class Run:
         began = time.monotonic()
         try:
             self.changes(what, others, began)
-            good = lib.wait_until(lambda: self.cluster.status(others[0])["admin_endpoint"]["host"] != leader, 10)
-            self.results.timely(f"{what}: the admin endpoint is elsewhere within 6 s", time.monotonic() - began < 6,
+            good = lib.wait_until(lambda: self.cluster.status(others[0])["admin_endpoint"]["host"] != leader, 12)
+            self.results.timely(f"{what}: the admin endpoint is elsewhere within 8 s", time.monotonic() - began < 8,
                                 f"{time.monotonic() - began:.2f} s", right=good)
             time.sleep(max(0, PAUSE_S - (time.monotonic() - began)))
         finally:

@@ -16,7 +16,7 @@ from lib import busy, netlab, privileges
 from lib.vip_moves import IP4, IP6, Receivers, in_maintenance, is_reported, moved, request
 
 SLOW = True
-NOTICE_S = 15  # a move takes up to 6 s, and a paused holder's kernel then needs a few more to send something
+NOTICE_S = 17  # a move takes up to 8 s, and a paused holder's kernel then needs a few more to send something
 REMINDERS = ("INPUT", "-p", "tcp", "--sport", "9292", "--syn", "-j", "DROP")
 
 

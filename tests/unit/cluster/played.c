@@ -45,6 +45,12 @@ bool consensus_is_held_up(struct consensus *consensus)
     return false;
 }
 
+uint64_t consensus_paused_ms(struct consensus *consensus)
+{
+    (void)consensus;
+    return 0;
+}
+
 uint64_t consensus_waiting_leader(struct consensus *consensus)
 {
     (void)consensus;

@@ -292,7 +292,6 @@ static void each_combination_of_facts_gives_the_loan_that_the_manual_names(void 
     for (unsigned bits = 0; bits < 1024; bits++) {
         bool apart = bits & 1, had_lease = bits & 2;
         struct holding_facts f = {.silent_ms = apart ? 60000 : 0,
-                                  .patience_ms = LEASE_EXPIRY_MS,
                                   .named = bits & 4,
                                   .stopping = bits & 8,
                                   .survivor = bits & 16,
@@ -327,8 +326,7 @@ static void each_combination_of_facts_gives_the_loan_that_the_manual_names(void 
 static void a_survivor_whose_link_has_returned_waits_for_that_of_the_holder(void **state)
 {
     (void)state;
-    struct holding_facts f = {
-        .silent_ms = 15000, .patience_ms = LEASE_PATIENCE_MS, .survivor = true};
+    struct holding_facts f = {.silent_ms = 15000, .survivor = true};
     for (int had_clients = 0; had_clients <= 1; had_clients++) {
         begin();
         check(!had_clients || borrows_after_ms(&f) > 0);
@@ -352,10 +350,7 @@ static uint64_t survivor_borrows_at_ms(unsigned position, uint64_t gone_ms, uint
 {
     begin();
     for (uint64_t ms = 0; ms < 40000 && h.address != HOLDING_ON; ms += 100, now += 100) {
-        struct holding_facts f = {.silent_ms = ms,
-                                  .patience_ms = LEASE_PATIENCE_MS,
-                                  .position = position,
-                                  .survivor = true};
+        struct holding_facts f = {.silent_ms = ms, .position = position, .survivor = true};
         holding_consider(&h, &f, now);
         for (enum holding_job job; (job = next(NULL)) != HOLDING_IDLE;) {
             bool asks = job == HOLDING_PROBE || job == HOLDING_WATCH;
@@ -421,7 +416,6 @@ static struct holding_facts random_facts(unsigned *source)
     return (struct holding_facts){.named = one_in(source, 2),
                                   .stopping = one_in(source, 30),
                                   .silent_ms = one_in(source, 3) ? 0 : now % 20000,
-                                  .patience_ms = one_in(source, 2) ? 0 : LEASE_PATIENCE_MS,
                                   .position = one_in(source, 2),
                                   .survivor = one_in(source, 2),
                                   .kept_rights = one_in(source, 2),

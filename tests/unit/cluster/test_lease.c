@@ -256,6 +256,14 @@ uint64_t consensus_waiting_leader(struct consensus *consensus)
     return 0;
 }
 
+static uint64_t paused_ms;
+
+uint64_t consensus_paused_ms(struct consensus *consensus)
+{
+    (void)consensus;
+    return paused_ms;
+}
+
 void endpoint_follow(struct cluster *cluster)
 {
     (void)cluster;
@@ -434,7 +442,7 @@ static void a_renewal_waits_for_the_store_only_if_a_grant_may_be_unapplied(void 
     open_cluster(OTHER, SELF);
     renewal_arrives(OTHER, 1);
     check(confirmation->confirm_only);
-    now_ms += LEASE_EXPIRY_MS;
+    now_ms += LEASE_PATIENCE_MS;
     lease_duty(&c);
     answer_grant(TSR_EIO);
     answer_confirmation(0);
@@ -467,23 +475,72 @@ static void renewal_takes(uint64_t ms)
     answer_call(0);
 }
 
-static void only_a_series_of_gaps_counts_against_the_holder(void **state)
+static void only_a_series_of_gaps_is_shown(void **state)
 {
     (void)state;
     open_cluster(SELF, OTHER);
     for (unsigned i = 0; i < 100; i++) {
         now_ms += i % 10 == 0 ? 3000 : 0; /* a stall now and then */
         renewal_takes(LEASE_RENEW_MS);
-        check(!lease_delay_has_gaps(&c, SELF));
+        check(!lease_delay_has_gaps(&c));
     }
     for (unsigned i = 0; i < 6; i++) {
         renewal_takes(LEASE_ANSWER_MS);
     }
-    check(lease_delay_has_gaps(&c, SELF));
+    check(lease_delay_has_gaps(&c));
     for (unsigned i = 0; i < 30; i++) {
         renewal_takes(LEASE_RENEW_MS);
-        check_int(lease_delay_has_gaps(&c, SELF), i * LEASE_RENEW_MS <= 10000);
+        check_int(lease_delay_has_gaps(&c), i * LEASE_RENEW_MS <= 10000);
     }
+    store_close(&s);
+}
+
+/* Returns after how long the gaps count against this host, or 0 if they do not in ten minutes. */
+static uint64_t blamed_after_ms(uint64_t stall_ms, uint64_t run_ms)
+{
+    uint64_t began_ms = now_ms;
+    while (now_ms - began_ms < 600000) {
+        uint64_t end_ms = now_ms + run_ms;
+        for (; now_ms < end_ms; now_ms += LEASE_RENEW_MS) {
+            renewal_takes(0);
+            if (lease_delay_mostly_gaps(&c, SELF)) {
+                return now_ms - began_ms;
+            }
+        }
+        now_ms = end_ms + stall_ms;
+        paused_ms += stall_ms;
+    }
+    return 0;
+}
+
+static void gaps_count_against_the_holder_by_their_share_of_the_time(void **state)
+{
+    (void)state;
+    open_cluster(SELF, OTHER);
+    for (uint64_t stall_ms = 1500; stall_ms <= LEASE_STALL_MS; stall_ms += 250) {
+        check_int(blamed_after_ms(stall_ms, stall_ms), 0);
+    }
+    for (uint64_t stall_ms = 2000; stall_ms <= 4000; stall_ms += 250) {
+        now_ms += 60000; /* as between two terms as the holder */
+        lease.granted_epoch = 0;
+        uint64_t ms = blamed_after_ms(stall_ms, stall_ms / 4 - 1);
+        check(ms > 0 && ms <= 15000);
+    }
+    store_close(&s);
+}
+
+static void late_answers_count_against_the_holder_until_they_end(void **state)
+{
+    (void)state;
+    open_cluster(SELF, OTHER);
+    for (unsigned i = 0; i < 100; i++) {
+        renewal_takes(LEASE_ANSWER_MS);
+        check(i < 5 || lease_delay_mostly_gaps(&c, SELF));
+    }
+    for (uint64_t ms = 0; ms <= LEASE_DELAY_CALM_MS + LEASE_RENEW_MS; ms += LEASE_RENEW_MS) {
+        renewal_takes(LEASE_RENEW_MS);
+    }
+    check(!lease_delay_mostly_gaps(&c, SELF));
     store_close(&s);
 }
 
@@ -539,7 +596,7 @@ static void a_leader_grants_only_what_surely_ended(void **state)
 {
     (void)state;
     open_cluster(OTHER, SELF);
-    now_ms += LEASE_EXPIRY_MS - 1;
+    now_ms += LEASE_PATIENCE_MS - 1;
     lease_duty(&c);
     check_int(grants, 0);
     now_ms++;
@@ -571,7 +628,7 @@ static void the_outcome_of_a_grant_of_an_earlier_term_changes_nothing(void **sta
     for (unsigned again = 0; again < 2; again++) {
         for (unsigned known = 0; known < 2; known++) {
             open_cluster(OTHER, SELF);
-            now_ms += LEASE_EXPIRY_MS;
+            now_ms += LEASE_PATIENCE_MS;
             lease_duty(&c);
             check_int(grants, 1);
             c.leader = again == 1;
@@ -591,7 +648,7 @@ static int64_t granted_to(void)
 {
     grant.cb = NULL;
     lease.granting = false;
-    lease.answered_ms = now_ms - LEASE_EXPIRY_MS;
+    lease.answered_ms = now_ms - LEASE_PATIENCE_MS;
     grants = 0;
     grant.host = 0;
     lease_duty(&c);
@@ -657,7 +714,7 @@ static void without_a_grant_there_is_nothing_to_show_or_to_renew(void **state)
     check_code(outcome, TSR_ENOENT);
     lease_renew(&c);
     check(call.cb == NULL && confirmation == NULL);
-    now_ms += 10 * (uint64_t)LEASE_EXPIRY_MS;
+    now_ms += 10 * (uint64_t)LEASE_PATIENCE_MS;
     grants = 0;
     lease_duty(&c); /* the cluster is being formed, which grants it first */
     check_int(grants, 0);
@@ -672,7 +729,9 @@ int main(void)
         cmocka_unit_test(a_renewal_does_not_wait_for_the_answer_of_a_former_leader),
         cmocka_unit_test(a_renewal_waits_for_the_store_only_if_a_grant_may_be_unapplied),
         cmocka_unit_test(a_flapping_holder_is_renewed_only_if_no_other_host_can_serve),
-        cmocka_unit_test(only_a_series_of_gaps_counts_against_the_holder),
+        cmocka_unit_test(only_a_series_of_gaps_is_shown),
+        cmocka_unit_test(gaps_count_against_the_holder_by_their_share_of_the_time),
+        cmocka_unit_test(late_answers_count_against_the_holder_until_they_end),
         cmocka_unit_test(a_lease_ends_with_its_epoch),
         cmocka_unit_test(a_leader_answers_only_what_a_majority_confirmed),
         cmocka_unit_test(a_leader_grants_only_what_surely_ended),

@@ -119,13 +119,18 @@ static uint64_t too_small(struct cluster *c, const struct tolerance *t, int64_t 
 }
 
 /* A host that is away may have a whole replica, or only a damaged one. The return of the second
- * kind of host need not bring the image back, so the text must not say that the data is there. */
+ * kind of host need not bring the image back, so the status must not say that the data is there. */
+static bool is_doubtful(const struct tolerance *t, const struct lacking *l)
+{
+    return (l->partial & ~t->serving) != 0;
+}
+
 static void add_whereabouts(struct cluster *c, const struct tolerance *t, const struct lacking *l,
                             struct buf *text)
 {
     json_auto_t *hosts = roster_read(c), *places = tolerance_hiding_places(t, hosts, l->hiders);
     char subject[64] = "; the data is on ";
-    bool doubtful = (l->partial & ~t->serving) != 0;
+    bool doubtful = is_doubtful(t, l);
     if (l->incomplete > 0) {
         (void)snprintf(subject, sizeof(subject), "; the data of %llu of them is on ",
                        (unsigned long long)(l->count - l->incomplete));
@@ -186,6 +191,13 @@ static void warn_images(struct cluster *c, const struct tolerance *t, json_t *li
         json_t *warning = warning_add_parts(list, (struct warning){.code = rows[i].code}, parts);
         (void)json_set_int(warning, "count", (int64_t)l.count);
         warning_hosts_set(warning, t, hosts);
+        if (rows[i].lack == LACK_HOST && is_doubtful(t, &l)) {
+            json_set_str(warning, "remedy",
+                         "Bring back the hosts or disks that the text names, and keep the images "
+                         "until then. Their return may not be enough, so also look for a backup to "
+                         "fill the data in from: see docs/restore.md. `tessera replica list "
+                         "--missing` lists the images.");
+        }
     }
 }
 

@@ -25,7 +25,7 @@ def replace(host, other):
     return host.start().join(other), str(old / "blobs")
 
 
-def lose_only_copies(site, results):
+def host_with_only_copies_dies(site, results):
     """Two images are uploaded while host2 is off, and host1 dies before host2 has them."""
     one, two, _ = two_image_hosts(site)
     one.upload(1)
@@ -36,6 +36,11 @@ def lose_only_copies(site, results):
     one.kill()
     await_down(two.start(), one)
     results.check("the status says where the data is", "the data is on host1" in two.warns("IMAGES_UNAVAILABLE"), str(two.warnings()))
+    return one, two, images
+
+
+def lose_only_copies(site, results):
+    one, two, images = host_with_only_copies_dies(site, results)
     said, disk = replace(one, two)
     results.check("the join warns, and goes on", "warning: the earlier disks of host host1 may have the only copy of 2 images" in said, said)
     lib.wait_for(lambda: "DATA_LOST" in two.warnings(), 60)
@@ -59,6 +64,13 @@ def advice_of_the_status(site, results):
     results.check("both images are back", all(two.serves(image) for image in images))
 
 
+def disk_of_a_removed_host(site, results):
+    one, two, images = host_with_only_copies_dies(site, results)
+    two.must("host", "remove", one.name, "--lose-images", "--yes")
+    remedy.mend(site, results, "DATA_LOST", two.name, only="tessera disk adopt", DIR=str(one.data / "blobs"))
+    results.check("both images are back", all(two.serves(image) for image in images))
+
+
 def damaged_replica_is_down(site, results):
     hosts = site.cluster(3)
     image = hosts[0].upload(1)
@@ -77,9 +89,10 @@ def damaged_replica_is_down(site, results):
             await_down(host, gone)
             said = host.must("status")
             results.check(f"{which}: {host.name} names the image, and no place of its data", image[0] in said and "is on" not in said and "are on" not in said, said)
+            results.check("and does not deny the loss", "not known to be lost" not in said)
         gone.start().ready()
         gone.command("image", "verify", image[0])
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("replacement", advice_of_the_join, advice_of_the_status, damaged_replica_is_down))
+    raise SystemExit(machines.run("replacement", advice_of_the_join, advice_of_the_status, disk_of_a_removed_host, damaged_replica_is_down))

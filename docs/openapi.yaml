@@ -3523,9 +3523,14 @@ paths:
     get:
       operationId: listImageFaults
       tags: [Images]
-      summary: List the images whose data is lost, or whose last upload failed
+      summary: List the images whose data is lost or unavailable, or whose last upload failed
       description: It names only images that the caller sees. Only an image's owner and administrators learn of a failed upload, for the newest 1,000 such images and as many hidden ones.
       x-access: user
+      parameters:
+      - name: image
+        in: query
+        description: Name only the image with this id. Hosts of 1.0.0 ignore it.
+        schema: {type: string}
       responses:
         '200':
           description: OK
@@ -3546,6 +3551,14 @@ paths:
                   more_lost:
                     type: boolean
                     description: The hosts have lost the data of more images than they can name.
+                  unavailable:
+                    type: array
+                    description: The ids of the images that cannot be downloaded until hosts or disks are back. Hosts of 1.0.0 leave it out.
+                    items: {type: string}
+                  more_unavailable:
+                    type: boolean
+                    description: The list has only the newest 20,000 such images, and as many hidden ones.
+        '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         default: {$ref: '#/components/responses/Failure'}
 

@@ -1,9 +1,11 @@
 /* tessera image list */
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/image/commands.h"
 #include "cli/image/deleted.h"
+#include "cli/image/faults.h"
 #include "cli/image/filter.h"
 #include "cli/image/images.h"
 #include "cli/image/order.h"
@@ -59,7 +61,7 @@ static bool are_distinct(const json_t *images, int length)
 }
 
 /* A terminal gets the day alone if that is enough, and at most a few columns of the owner. */
-static void print_images(const json_t *images, const json_t *names)
+static void print_images(const json_t *images, const json_t *names, const json_t *faults)
 {
     enum { DAY = 10, OWNER_WIDTH = 15 };
     const char *time_title = are_distinct(images, 0) ? "CREATED?" : "CREATED";
@@ -71,6 +73,7 @@ static void print_images(const json_t *images, const json_t *names)
     for (size_t i = 0; i < json_array_size(images); i++) {
         const json_t *image = json_array_get(images, i);
         const char *owner_id = json_str_or(image, "owner", "-");
+        const struct fault_words *fault = faults_find(faults, image);
         char size[32], created[TIME_TEXT];
         char_auto_t *owner = tsr_need(strdup(json_str_or(names, owner_id, owner_id)));
         format_bytes(json_int(image, "size", -1), size);
@@ -79,7 +82,7 @@ static void print_images(const json_t *images, const json_t *names)
         text_cut(owner, brief ? OWNER_WIDTH : SIZE_MAX);
         const char *cells[] = {short_id_end(image, length),
                                json_str(image, "name"),
-                               images_condition(image),
+                               fault != NULL ? fault->mark : images_condition(image),
                                size,
                                json_str(image, "disk_format"),
                                json_str(image, "visibility"),
@@ -155,7 +158,10 @@ static void print_list(struct cli *cli, const struct filter *f, json_t *images)
     } else if (f->wrong) {
         print_wrong(cli, images);
     } else {
-        print_images(images, names);
+        /* Scripts compare the column STATUS with the words of the Image API. */
+        json_auto_t *faults = isatty(STDOUT_FILENO) == 1 ? faults_read(cli, NULL) : NULL;
+        print_images(images, names, faults);
+        faults_mention_unnamed(faults);
     }
 }
 

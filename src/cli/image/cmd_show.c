@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cli/image/commands.h"
+#include "cli/image/faults.h"
 #include "cli/image/images.h"
 #include "cli/image/project.h"
 #include "cli/image/wrong_format.h"
@@ -58,13 +59,26 @@ static void print_counts(const json_t *image)
     }
 }
 
-static void print_facts(const json_t *image, const char *owner_name)
+static void print_status(const json_t *image, const struct fault_words *fault)
+{
+    const char *status = json_str(image, "status");
+    if (fault != NULL) {
+        print_fact_format("Status", "%s (%s in the Image API)", fault->mark,
+                          status != NULL ? status : "?");
+    } else if (images_import_failed(image)) {
+        print_fact("Status", "failed (queued for another import)");
+    } else {
+        print_fact("Status", status);
+    }
+}
+
+static void print_facts(const json_t *image, const char *owner_name,
+                        const struct fault_words *fault)
 {
     const char *container = json_str_or(image, "container_format", "bare");
-    bool failed = strcmp(images_condition(image), "failed") == 0;
     print_fact("Name", json_str(image, "name"));
     print_fact("ID", json_str(image, "id"));
-    print_fact("Status", failed ? "failed (queued for another import)" : json_str(image, "status"));
+    print_status(image, fault);
     print_project("Owner", json_str(image, "owner"), owner_name);
     print_fact_format("Visibility", "%s%s", json_str_or(image, "visibility", "?"),
                       json_bool(image, "os_hidden", false) ? ", hidden from lists" : "");
@@ -241,8 +255,12 @@ static void print_image(struct cli *cli, json_t *image, const json_t *task, cons
     json_auto_t *alone = json_pack("[O]", image);
     json_auto_t *names = project_names(cli, alone);
     json_auto_t *about = images_about(cli, image);
+    json_auto_t *faults = faults_read(cli, json_str_or(image, "id", ""));
+    const struct fault_words *fault = faults_find(faults, image);
+    bool terminal = isatty(STDOUT_FILENO) == 1;
     print_facts(image,
-                json_str_or(names, json_str_or(image, "owner", ""), json_str(about, "owner_name")));
+                json_str_or(names, json_str_or(image, "owner", ""), json_str(about, "owner_name")),
+                terminal ? fault : NULL);
     print_ceph(ceph);
     print_properties(image);
     print_advice(cli, image);
@@ -254,8 +272,16 @@ static void print_image(struct cli *cli, json_t *image, const json_t *task, cons
         (void)printf("%sreplica on %s: %s\n", i == 0 ? "\n" : "", json_str_or(r, "host", "?"),
                      cmd_replica_state(r));
     }
-    if (isatty(STDOUT_FILENO) == 0) {
+    if (!terminal) {
         print_fields(image);
+    }
+    if (fault == NULL) {
+        faults_mention_unnamed(faults);
+    } else if (terminal) {
+        (void)printf("\n%s\n", fault->explanation);
+    } else { /* a script reads the output, but a person may be watching */
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "tessera: %s\n", fault->explanation);
     }
 }
 

@@ -34,20 +34,16 @@ struct lost_data {
         uint64_t bytes;      /* what had come by then */
         uint64_t lacking_ms; /* when it last lacked some */
     } fetching;
-    json_t *image_ids; /* of the images that were lost at the last look */
-    bool more_lost;
 };
 
 struct lost_data *lost_data_new(void)
 {
     struct lost_data *data = tsr_need(calloc(1, sizeof(*data)));
-    data->image_ids = tsr_need(json_array());
     return data;
 }
 
 void lost_data_free(struct lost_data *data)
 {
-    json_decref(data->image_ids);
     free(data);
 }
 
@@ -143,7 +139,7 @@ void lost_report(struct cluster *c, json_t *report)
 }
 
 struct telling {
-    json_t *list, *image_ids;
+    json_t *list;
     const struct tolerance *hosts;
     unsigned images;
     bool more, skipped;
@@ -162,7 +158,6 @@ static bool tell_image(void *arg, const struct meta_text *record)
         return true;
     }
     json_auto_t *image = json_parse_members(record->text, record->size, members);
-    json_array_append(t->image_ids, json_object_get(image, "id"));
     bool shares = image_form_is_mapped(image); /* one chunk damages many of these, so name all */
     if (t->images == IMAGES_TOLD && !shares) {
         t->more = true;
@@ -200,14 +195,12 @@ static json_t *lost_names(const struct hosts *hosts, int64_t *count_out)
 void lost_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
     struct tolerance known;
-    struct lost_data *data = c->status->lost_data;
-    struct telling t = {.list = list, .image_ids = data->image_ids, .hosts = &known};
+    struct telling t = {.list = list, .hosts = &known};
     struct meta_view *view = NULL;
     int64_t count = 0;
     json_auto_t *names = lost_names(hosts, &count);
     json_t *value;
     const char *name;
-    json_array_clear(data->image_ids);
     tolerance_read(&known, hosts->json, 0, 0);
     if (count > 0 && meta_view_open(c->o.meta, &view) == 0) {
         json_object_foreach(names, name, value)
@@ -216,17 +209,9 @@ void lost_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
         }
         meta_view_close(view);
     }
-    data->more_lost = !t.skipped && count > (int64_t)json_object_size(names);
-    if (t.more || data->more_lost) {
+    if (t.more || (!t.skipped && count > (int64_t)json_object_size(names))) {
         status_warn(list, WARNING_DATA_LOST,
                     "more images are damaged in the same way, at least %lld in all",
                     (long long)(count > IMAGES_TOLD ? count : IMAGES_TOLD + 1));
     }
-}
-
-void lost_op_images(struct cluster_op *op)
-{
-    const struct lost_data *data = op->c->status->lost_data;
-    json_t *ids = json_deep_copy(data->image_ids); /* another thread reads the answer */
-    op_done(op, 0, json_pack("{s:o,s:b}", "images", ids, "more_lost", data->more_lost), NULL);
 }

@@ -9,8 +9,5 @@ struct lost_data *lost_data_new(void);
 void lost_data_free(struct lost_data *data);
 void lost_report(struct cluster *c, json_t *report);
 void lost_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
-/* Answers {images: [id], more_lost} as lost_warnings last found them, also those that it only
- * counts. more_lost: the hosts have lost more than their reports can name. */
-void lost_op_images(struct cluster_op *op);
 
 #endif

@@ -4,13 +4,16 @@ import { Failure, HOME, call, failure, fromHost, newKey, pause, proxyGaveUp, ses
 import { LANES, Lanes } from './lanes.js';
 import { Routes, ask } from './routes.js';
 import { update } from './ui.js';
+import { ZeroFinder, dataHeader, isZero } from './zeros.js';
 
 const FULL = 8000; // before a piece is sent again for which there was no room
 const STILL = 5000; // after which a host that takes nothing is asked whether it is there
 const ANSWER = 10000; // for that answer, which a busy line holds up
 const GONE = 300000; // a host, too, gives up a connection on which nothing comes for so long
+const SLICE = 4 << 20; // bytes that are searched for zeros at once, between which the page can answer the user
 
 const sizeOf = (job, n) => Math.min(job.piece, job.file.size - n * job.piece);
+const pieceOf = (job, n) => job.file.slice(n * job.piece, (n + 1) * job.piece);
 
 /** Notes what the library has. job.at has for each piece the position of its host in job.routes.all, or undefined. */
 function take(job, upload) {
@@ -34,8 +37,8 @@ function count(job) {
   job.measure(sent);
 }
 
-/** One piece to one host; the HTTP status, or 0 when the host is gone. */
-function put(job, n, route) {
+/** One piece to one host, as bodyOf() has made it; the HTTP status, or 0 when the host is gone. */
+function put(job, n, route, { body, parts }) {
   return new Promise((resolve) => {
     const xhr = new XMLHttpRequest();
     const under = { host: job.routes.all.indexOf(route), loaded: 0, xhr };
@@ -74,15 +77,18 @@ function put(job, n, route) {
     xhr.setRequestHeader('X-Auth-Token', session.token);
     xhr.setRequestHeader('X-Tessera-Piece', n);
     xhr.setRequestHeader('Content-Type', 'application/octet-stream');
+    if (parts) {
+      xhr.setRequestHeader('X-Tessera-Data', dataHeader(parts));
+    }
     xhr.upload.onprogress = (event) => {
-      under.loaded = event.loaded;
+      under.loaded = body.size && Math.round((event.loaded / body.size) * size); // progress counts the bytes of the file
       moved();
       count(job);
     };
     xhr.onload = () => over(xhr.status);
     xhr.onerror = xhr.onabort = () => over(0);
     moved();
-    xhr.send(job.file.slice(n * job.piece, n * job.piece + size));
+    xhr.send(body);
   });
 }
 
@@ -91,8 +97,23 @@ const spoilt = (text = 'The file changed while it was sent, or it cannot be read
 
 const read = (blob) => blob.arrayBuffer().catch(() => Promise.reject(spoilt()));
 
+/** {body, parts}: the piece without its zeros. `parts` is missing if the body is the whole piece. */
+async function bodyOf(job, n) {
+  const piece = pieceOf(job, n);
+  const finder = new ZeroFinder();
+  for (let at = 0; at < piece.size && !job.over; at += SLICE) {
+    const data = await read(piece.slice(at, at + SLICE));
+    finder.add(new Uint8Array(data));
+    free(data);
+  }
+  const parts = finder.parts();
+  const body = new Blob(parts.map(([from, to]) => piece.slice(from, to)));
+  return body.size < piece.size ? { body, parts } : { body: piece };
+}
+
 /** Sends that piece until some host has it, or until its lane is closed. */
 async function deliver(job, n, lane) {
+  let request = await bodyOf(job, n);
   while (!job.over && lane < job.lanes.open) {
     const route = job.routes.choose(lane);
     if (!route || job.full?.until > Date.now()) {
@@ -105,7 +126,7 @@ async function deliver(job, n, lane) {
       return;
     }
     const wasOpen = job.lanes.open;
-    const reply = status === 200 ? await put(job, n, route) : { status, text: '', headers: new Headers() };
+    const reply = status === 200 ? await put(job, n, route, request) : { status, text: '', headers: new Headers() };
     if (job.over && reply.status !== 200) {
       return; // it was stopped here
     }
@@ -124,12 +145,14 @@ async function deliver(job, n, lane) {
       if (reply.status === 404) {
         await patiently(job, 'GET', `/v1/uploads/${job.upload}`); // fails if the upload is gone; otherwise only that host does not know it
       }
-      free(await read(job.file.slice(n * job.piece, (n + 1) * job.piece))); // a changed file fails like a dead host
+      free(await read(pieceOf(job, n))); // a changed file fails like a dead host
       job.routes.failed(route);
       // A proxy may also just close the connection. Unlike a host that has died, it then still answers.
       if (status === 200 && (reply.status === 0 || proxyGaveUp(reply)) && (await ask(route.url, token)) === 200) {
         job.lanes.cutOff(wasOpen);
       }
+    } else if (reply.status === 400 && request.parts) {
+      request = { body: pieceOf(job, n) }; // a host of the first release knows no parts, and a proxy may refuse the long header
     } else if (reply.status === 413 && fromHost(reply)) {
       job.full = Object.assign(failure(reply), { until: Date.now() + FULL }); // a proxy's 413 has no such id, and stays
       update();
@@ -205,7 +228,7 @@ async function pieceSum({ chunk }, data) {
   const names = new Uint8Array(32 * Math.ceil(data.byteLength / chunk));
   for (let n = 0; n < names.length / 32; n++) {
     const part = new Uint8Array(data).subarray(n * chunk, (n + 1) * chunk);
-    if (part.some(Boolean)) {
+    if (!isZero(part)) {
       names.set(new Uint8Array(await crypto.subtle.digest('SHA-256', part)), 32 * n);
     }
   }

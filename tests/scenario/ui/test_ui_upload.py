@@ -20,8 +20,7 @@ MEMORY_MAX_MIB = 300  # of the page, for a file of any size; an empty page takes
 def changed(me, path):
     """The file is written to while its upload rests."""
     page = me.page
-    with open(path, "wb") as f:
-        f.truncate(9 * PIECE)
+    write_file(path, 9 * PIECE)
 
     def line(bytes_per_s):
         page.call("Network.emulateNetworkConditions", offline=False, latency=0, downloadThroughput=-1, uploadThroughput=bytes_per_s)

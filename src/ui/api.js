@@ -1,5 +1,8 @@
 // One login, several hosts: every request of the page goes through here. A host that does not answer is
 // replaced by the next one; a login that ended is asked for again, and the request then goes on.
+//
+// Uploads, imports, dialogs and waiting requests all use the present login. So a page serves one user in one project for as
+// long as it lives, and hands any other login over to a new page.
 
 /** What went wrong, in a sentence, what helps, and the id that the host's log has. */
 export class Failure extends Error {
@@ -21,8 +24,31 @@ const read = (store, key) => {
   }
 };
 
+const NEXT = `${KEY}.next`; // the login that a page has handed over
+const HANDED_OVER = '?login'; // in the address of the page that is to take it
+
+/** If the user has declined to leave a page, its handover is still stored. A later reload must not take that. */
+function storedLogin() {
+  const next = location.search === HANDED_OVER && read(sessionStorage, NEXT);
+  sessionStorage.removeItem(NEXT);
+  if (location.search === HANDED_OVER) {
+    history.replaceState(null, '', location.pathname + location.hash);
+  }
+  if (next) {
+    storeLogin(next);
+  }
+  return read(sessionStorage, KEY);
+}
+
+function storeLogin(login) {
+  sessionStorage.setItem(KEY, JSON.stringify(login));
+  if (login.project) {
+    localStorage.setItem(`${KEY}.project.${login.user.id}`, login.project.id);
+  }
+}
+
 /** {token, expires, user, project, domain, roles, restricted}; null before the first login. */
-export let session = read(sessionStorage, KEY);
+export let session = storedLogin();
 /** The login ended: it is asked for over the page, which keeps what it shows. */
 export let ended = false;
 /** Seconds since the host that answered last heard of a majority; 0: it hears of one. */
@@ -58,21 +84,29 @@ const tell = () => listeners.forEach((f) => f());
 const tabs = new BroadcastChannel(KEY); // says which user logged out, in any tab
 tabs.onmessage = (event) => event.data === session?.user.id && leave();
 
-let seen = session?.user.id; // whose images the page has shown
+let served = session; // the page's first login, which stays after a logout
 
 function set(value) {
   session = value;
   if (value) {
-    sessionStorage.setItem(KEY, JSON.stringify(value));
-    seen ??= value.user.id;
-    if (seen !== value.user.id) {
-      location.reload(); // nobody sees what another user saw
-    }
+    storeLogin(value);
+    served ??= value;
   } else {
     sessionStorage.clear();
   }
   ended = false;
+  goOn(null);
   tell();
+}
+
+/** While uploads run, the browser asks whether to leave. If the user stays, nothing has changed. But another user must not stay. */
+function handOver(login) {
+  const sameUser = login.user.id === served.user.id;
+  if (!sameUser) {
+    set(null);
+  }
+  sessionStorage.setItem(NEXT, JSON.stringify(login));
+  location.replace(HANDED_OVER + (sameUser ? location.hash : ''));
 }
 
 /** Ends the login here, and on the hosts. */
@@ -240,12 +274,12 @@ function noHost() {
 
 // ---- calls ------------------------------------------------------------------------------------
 
-let loggedIn = null; // resolves when an ended login was renewed
+let loggedIn = null; // resolves when an ended login was renewed, or given up
 let goOn = (_) => {};
 
-/** Resolves once there is another login than that with @token. */
+/** Resolves once there is another login than that with @token, or none. */
 export function waitForLogin(token) {
-  if (session?.token !== token) {
+  if (!session || session.token !== token) {
     return Promise.resolve();
   }
   if (!ended) {
@@ -382,7 +416,7 @@ async function authenticate(identity, scope) {
 const publicUrl = (t, type) => t.catalog?.find((s) => s.type === type)?.endpoints.find((e) => e.interface === 'public');
 
 function keep(token, t) {
-  set({
+  const login = {
     token,
     expires: t.left ? Date.now() + t.left : Date.parse(t.expires_at),
     user: t.user,
@@ -391,11 +425,11 @@ function keep(token, t) {
     region: publicUrl(t, 'image')?.region ?? 'RegionOne',
     restricted: !!t.application_credential?.restricted,
     roles: t.project || t.system ? (t.roles ?? []).map((r) => r.name) : [],
-  });
-  if (t.project) {
-    localStorage.setItem(`${KEY}.project.${t.user.id}`, t.project.id);
+  };
+  if (served && (served.user.id !== login.user.id || served.project?.id !== login.project?.id)) {
+    return handOver(login);
   }
-  goOn(null);
+  set(login);
   return findHosts();
 }
 
@@ -441,9 +475,19 @@ async function choose(token, t, wanted) {
   return { token, projects };
 }
 
-/** Goes to another project with the same login. */
-export async function enter(project, token = session.token) {
-  await keep(...(await authenticate({ methods: ['token'], token: { id: token } }, { project: { id: project } })));
+const scopedTo = (project, token) => authenticate({ methods: ['token'], token: { id: token } }, { project: { id: project } });
+
+/** Completes a login whose token has no project. */
+export async function enter(project, token) {
+  await keep(...(await scopedTo(project, token)));
+}
+
+/** Goes to another project with the same login, unless the user logs out meanwhile. */
+export async function goToProject(project) {
+  const scoped = await scopedTo(project, session.token);
+  if (session) {
+    await keep(...scoped);
+  }
 }
 
 export const myProjects = () => projectsOf(session.token, session.user);

@@ -1,8 +1,8 @@
 // The frame of the page: login, head, and which screen is shown. A screen is a module with view(rest), and
 // start() and stop() for its refreshing; those that are not shown first are loaded when they are asked for.
-import { cutOff, directory, ended, enter, every, findHosts, health, isAdmin, logIn, logInWith, logOut, lost, myProjects, onChange, pause, readDirectory, refreshHealth, session, stale, trouble } from './api.js';
+import { cutOff, directory, ended, enter, every, findHosts, goToProject, health, isAdmin, logIn, logInWith, logOut, lost, myProjects, onChange, pause, readDirectory, refreshHealth, session, stale, trouble } from './api.js';
 import { arrived } from './list.js';
-import { closeDialogs, count, decoded, html, mount, nothing, open, problem, span, update } from './ui.js';
+import { attempt, closeDialogs, count, decoded, html, mount, nothing, open, problem, span, update } from './ui.js';
 import { key, start, stop, view } from './images.js';
 import { jobs, reloadPage } from './upload.js';
 
@@ -153,7 +153,7 @@ const userMenu = () => html`<details
   <summary>${session.project ? html`${session.project.domain.name} / <b>${session.project.name}</b> · ` : nothing}${session.user.name}</summary>
   <div class="pop">
     ${projects.length > 1 ? html`<p>Go to project</p>` : nothing}
-    ${projects.filter((p) => p.id !== session.project?.id).map((p) => html`<button @click=${() => enter(p.id).then(() => location.reload())}>${p.name}</button>`)}
+    ${projects.filter((p) => p.id !== session.project?.id).map((p) => html`<button @click=${fromMenu(() => attempt(() => goToProject(p.id)))}>${p.name}</button>`)}
     ${projects.length > 1 ? html`<hr />` : nothing}
     <div class="th" role="radiogroup" aria-label="Colours">
       ${['auto', 'light', 'dark'].map(
@@ -238,6 +238,7 @@ onChange(() => {
     watching = every(5000, refreshHealth);
   } else if (!session) {
     closeDialogs();
+    form.choice = watching ? null : form.choice; // its token does not outlive a logout
     watching?.();
     watching = null;
   }

@@ -37,7 +37,7 @@ export function mount(element, view) {
 let away = null; // where the focus was, while that control is disabled
 
 /** What can be used now: the controls of the dialog on top, or of the page. */
-const controls = () => [...([...document.querySelectorAll('dialog')].at(-1) ?? document).querySelectorAll('a[href], button, input, select, summary')];
+const controls = () => [...([...document.querySelectorAll('dialog')].at(-1) ?? document).querySelectorAll('a[href], button, input, textarea, select, summary')];
 
 function placeOf(at) {
   const all = controls();
@@ -235,13 +235,15 @@ export function open(view, { wide = false, fixed = false, closed = () => {}, for
   return close;
 }
 
+/** After a logout, the next person at this browser is not told. */
 const notDone = (error) =>
+  session &&
   open((close) => html`<header><h1>Not done</h1></header><div class="in">${problem(error)}</div><footer><span class="sp"></span><button class="btn pri" @click=${close}>Close</button></footer>`);
 
 /** The work of a dialog failed: the dialog says it, or another one when it was closed meanwhile. */
 export function fail(form, error) {
   form.error = error;
-  if (form.gone && session) {
+  if (form.gone) {
     notDone(error);
   }
   update();

@@ -1,10 +1,11 @@
 // One image: the panel beside the list, and what can be done to images.
 import { Failure, call, directory, each, isAdmin, lastTask, patch, projectName, session, site } from './api.js';
-import { ask, attempt, breakable, bytes, copyButton, count, dayAndHour, fail, html, labelled, menu, nothing, open, problem, say, span, update } from './ui.js';
+import { ask, attempt, breakable, bytes, copyButton, count, dayAndHour, html, labelled, menu, nothing, open, problem, say, span, update } from './ui.js';
 import { actions, copiesOf, mayRetry, states, tiles, visibilityOf } from './images.js';
 import { conditionOf, filter, find, forget, isShelved, isVolumeSnapshot, kindOf, nameOf, now, ownerOf, readAbout, readDelay, refresh } from './list.js';
 import { may, mayBe, mayNow } from './rights.js';
 import { FORMATS, retryImport } from './add.js';
+import { asText, edit, propertiesOf } from './editor.js';
 import { novaWarnings } from './nova.js';
 import { checkUnchanged, listOf, previewOf } from './preview.js';
 import { links, projectId, share } from './share.js';
@@ -14,7 +15,6 @@ export { links, share };
 
 // ---- changes ----------------------------------------------------------------------------------
 
-const pointer = (key) => `/${key.replaceAll('~', '~0').replaceAll('/', '~1')}`;
 const set = (id, key, value) => patch(id, [{ op: 'replace', path: `/${key}`, value }]);
 
 async function changed(text) {
@@ -225,70 +225,6 @@ export async function download(image) {
   }, 'The download begins');
 }
 
-// ---- editing ----------------------------------------------------------------------------------
-
-const OWN = new Set(
-  'id name status visibility protected os_hidden checksum os_hash_algo os_hash_value owner size virtual_size container_format disk_format created_at updated_at tags min_disk min_ram self file schema stores locations direct_url tessera_disks tessera_import_notes'.split(' '),
-);
-const propertiesOf = (image) => Object.entries(image).filter(([key]) => !OWN.has(key) && !key.startsWith('os_glance_'));
-const asText = (value) => (typeof value === 'string' ? value : JSON.stringify(value));
-
-/** The operations that lead from the image to the form. */
-function difference(image, form) {
-  const before = Object.fromEntries(propertiesOf(image).map(([k, v]) => [k, asText(v)]));
-  const after = Object.fromEntries(form.rows.filter(([k]) => k.trim()).map(([k, v]) => [k.trim(), v]));
-  const tags = [...new Set(form.tags.split(',').map((t) => t.trim()).filter(Boolean))];
-  return [
-    ...(form.name !== (image.name ?? '') ? [{ op: 'replace', path: '/name', value: form.name }] : []),
-    ...['min_disk', 'min_ram'].filter((k) => Number(form[k]) !== image[k]).map((k) => ({ op: 'replace', path: `/${k}`, value: Number(form[k]) })),
-    ...(tags.join() !== image.tags.join() ? [{ op: 'replace', path: '/tags', value: tags }] : []),
-    ...Object.keys(before).filter((k) => !(k in after)).map((k) => ({ op: 'remove', path: pointer(k) })),
-    ...Object.entries(after).filter(([k, v]) => before[k] !== v).map(([k, value]) => ({ op: k in before ? 'replace' : 'add', path: pointer(k), value })),
-  ];
-}
-
-function edit(image) {
-  const form = { name: image.name ?? '', min_disk: image.min_disk, min_ram: image.min_ram, tags: image.tags.join(', '), rows: propertiesOf(image).map(([k, v]) => [k, asText(v)]), error: null };
-  const warnings = novaWarnings();
-  open((close) => {
-    const submit = async (event) => {
-      event.preventDefault();
-      try {
-        const names = form.rows.map(([k]) => k.trim());
-        const twice = names.find((k, n) => k && names.indexOf(k) < n);
-        if (twice) {
-          throw new Failure(`Two properties are called ${twice}.`, { help: 'Change or remove one of them.' });
-        }
-        const operations = difference(image, form);
-        if (operations.length) {
-          await patch(image.id, operations);
-          changed('Saved');
-        }
-        close();
-      } catch (error) {
-        fail(form, error);
-      }
-    };
-    const minimum = (label, key) => labelled(label, html`<input type="number" min="0" max="2147483647" placeholder="None" .value=${form[key] || ''} @input=${(e) => (form[key] = e.target.value)} />`);
-    const put = (row, column) => (event) => ((row[column] = event.target.value), update());
-    return html`<form @submit=${submit}><header><h1>Edit ${breakable(nameOf(image))}</h1></header>
-      <div class="in">
-        ${problem(form.error)}
-        <label class="fld"><span>Name</span><input pattern=".{0,255}" title="Up to 255 characters" .value=${form.name} @input=${(e) => (form.name = e.target.value)} /></label>
-        <label class="fld"><span>Tags</span><input .value=${form.tags} @input=${(e) => (form.tags = e.target.value)} /><small>Separated by commas</small></label>
-        <div class="row">${minimum('Minimum disk, GiB', 'min_disk')}${minimum('Minimum RAM, MiB', 'min_ram')}</div>
-        <div class="lab">Properties<span class="sp"></span><button type="button" class="btn sm" @click=${() => (form.rows.push(['', '']), update())}>Add</button></div>
-        ${form.rows.map(
-          (row, n) => html`<div class="fld marked">
-            <input aria-label="Property" ?required=${row[1]} .value=${row[0]} @input=${put(row, 0)} /><input aria-label=${`Value of ${row[0]}`} .value=${row[1]} @input=${put(row, 1)} />
-            <button type="button" class="btn sm" aria-label=${`Remove ${row[0]}`} @click=${() => (form.rows.splice(n, 1), update())}>Remove</button></div>`,
-        )}
-        ${warnings(form.rows.map(([k, v]) => [k.trim(), v]))}
-      </div>
-      <footer><span class="sp"></span><button type="button" class="btn" @click=${close}>Cancel</button><button class="btn pri">Save</button></footer></form>`;
-  }, { form });
-}
-
 // ---- the panel --------------------------------------------------------------------------------
 
 const shown = { id: '', stamp: undefined, image: null, error: null, members: [], failure: null, ceph: null };
@@ -368,6 +304,7 @@ function formatButton(i) {
 
 const flaws = (i) => [
   conditionOf(i) === 'data_lost' && html`<div class="note er"><p>No host has all of this image’s data, so downloads fail. An administrator can restore it from a backup.${kindOf(i) === 'images' ? ' Uploading the same file as another image mends it too.' : ''}</p></div>`,
+  conditionOf(i) === 'unavailable' && html`<div class="note er"><p>This image cannot be downloaded at present, because the hosts or disks with its data are out of service. Keep it until an administrator has brought them back.</p></div>`,
   i.tessera_data_is && html`<div class="note er"><p>The data is ${i.tessera_data_is}, and not a raw disk. No guest can boot it.</p>${formatButton(i)}</div>`,
   i.tessera_missing_bytes > 0 && html`<div class="note er"><p>The data is shorter than its own tables say: at least ${bytes(Number(i.tessera_missing_bytes))} are missing at its end.</p></div>`,
   i.tessera_unbootable && html`<div class="note er"><p>The image may not boot: ${i.tessera_unbootable}.</p></div>`,
@@ -386,7 +323,7 @@ function details(i) {
       ${i.status === 'active' && mayNow('download_image', i) ? html`<button class="btn" @click=${() => links(i)}>Link…</button>` : nothing}
       ${mayRetry(i) ? html`<button class="btn pri" @click=${() => retryImport(i)}>Retry import…</button>` : nothing}
       ${mayNow('add_member', i) ? html`<button class="btn" @click=${() => share(i)}>Share…</button>` : nothing}
-      ${mayNow('modify_image', i) ? html`<button class="btn" @click=${() => edit(i)}>Edit…</button>` : nothing}
+      ${mayNow('modify_image', i) ? html`<button class="btn" @click=${() => edit(i, () => changed('Saved'))}>Edit…</button>` : nothing}
       ${more(i).length ? menu('More actions', () => more(i)) : nothing}
     </div>
     ${i.status === 'queued' && shown.failure ? html`<div class="note er"><p>${shown.failure}</p></div>` : nothing}${flaws(i)}${panelWarnings(properties)}${facts(i)}

@@ -92,13 +92,18 @@ const limitText = (limit, unit) => (limit < 0 ? 'unlimited' : !unit || !limit ? 
 
 function edit(project) {
   const fields = Object.entries(LIMITS);
+  const before = (key) => `${limitText(project.own?.[key], LIMITS[key][1])}`;
   ask({
     title: project.id === 'default' ? project.name : `Quota of ${project.name}`,
     text: html`<p>Sizes take units, such as 500M or 10G. Leave a field empty for the default, or enter “unlimited”.</p>
-      <div class="row">${fields.map(([key, [label, unit]], n) => labelled(label, html`<input name=${key} ?autofocus=${!n} autocomplete="off" .value=${limitText(project.own?.[key], unit)} />`))}</div>`,
+      <div class="row">${fields.map(([key, [label]], n) => labelled(label, html`<input name=${key} ?autofocus=${!n} autocomplete="off" .value=${before(key)} />`))}</div>`,
     yes: 'Save',
     run: async (typed) => {
-      const limits = Object.fromEntries(fields.map(([key, kind]) => [key, parseLimit(typed[key], kind)]));
+      const edited = fields.filter(([key]) => typed[key] !== before(key)); // somebody else may have changed the others meanwhile
+      if (!edited.length) {
+        return;
+      }
+      const limits = Object.fromEntries(edited.map(([key, kind]) => [key, parseLimit(typed[key], kind)]));
       await call('PUT', `/v1/quotas/${encodeURIComponent(project.id)}`, { body: { limits } });
       say('The quota is saved');
       refresh();
@@ -110,7 +115,7 @@ const nameField = (name = '') => labelled('Name', html`<input name="name" requir
 
 const create = () => ask({ title: 'New project', text: nameField(), yes: 'Create', run: ({ name }) => change('POST', '/projects', { project: { name: name.trim() } }).then(refresh) });
 
-const rename = (p) => ask({ title: `Rename ${p.name}`, text: nameField(p.name), yes: 'Rename', run: ({ name }) => change('PATCH', `/projects/${p.id}`, { project: { name: name.trim() } }).then(refresh) });
+const rename = (p) => ask({ title: `Rename ${p.name}`, text: nameField(p.name), yes: 'Rename', run: ({ name }) => name !== p.name && change('PATCH', `/projects/${p.id}`, { project: { name: name.trim() } }).then(refresh) });
 
 const remove = (p) =>
   ask({

@@ -1,5 +1,5 @@
 // The page Settings, for administrators: the cluster's settings, its addresses and fencing, and its certificates.
-import { call, every, health, takesChanges } from './api.js';
+import { Failure, call, every, health, takesChanges } from './api.js';
 import { sh } from './add.js';
 import { certificates, readCertificates } from './certificates.js';
 import { network } from './network.js';
@@ -63,12 +63,23 @@ const HINTS = { duration: 'A time with its unit, such as 30s, 12h or 7d.', size:
 const hint = (s) => (hasSecret(s) ? 'The value has a secret, so enter all of it again.' : `${HINTS[s.type] ?? ''} Default: ${textOf(s, s.default ?? s.file_value) || 'empty'}`);
 const restartNote = (s) => (s.live === false ? html`<p>The hosts use a new value after their next restart.</p>` : nothing);
 
+/** The dialog shows the value that the setting had when it opened. Sent back untouched, that must not undo what somebody else has set since. */
+async function save(s, typed) {
+  if (typed === draftOf(s)) {
+    const { settings } = await call('GET', '/v1/settings', { ms: PATIENCE });
+    if (textOf(settings.find((x) => x.name === s.name)) !== textOf(s)) {
+      throw new Failure('Somebody else has changed this setting meanwhile, so it was left alone.', { help: 'Cancel, and look at it again.' });
+    }
+  }
+  await put(s, typeof s.value === 'number' && /^\s*\d+\s*$/.test(typed) ? Number(typed) : typed.trim());
+}
+
 const change = (s) =>
   ask({
     title: `Change ${s.name}`,
     text: html`<p>${helpOf(s)}</p>${labelled('Value', control(s), hint(s))}${restartNote(s)}`,
     yes: 'Set for all hosts',
-    run: ({ value }) => put(s, typeof s.value === 'number' && /^\s*\d+\s*$/.test(value) ? Number(value) : value.trim()),
+    run: ({ value }) => save(s, value),
   });
 
 const unset = (s) =>

@@ -5,7 +5,7 @@ import { inspect } from './file.js';
 import { nameOf, refresh } from './list.js';
 import { mayBe } from './rights.js';
 import { asOva, importReport, isDescriptor, otherDisks } from './unpack.js';
-import { showReport, startUpload } from './upload.js';
+import { announce, startUpload } from './upload.js';
 
 export const FORMATS = ['qcow2', 'raw', 'vmdk', 'vhd', 'vhdx', 'vdi', 'iso'];
 
@@ -242,8 +242,7 @@ async function importUrl(form) {
 
 async function imported(form) {
   const image = await call('GET', `/v2/images/${form.image}`);
-  showReport(form.name, importReport(image));
-  say(`${form.name} is ready`);
+  announce(image, importReport(image));
   for (const { disk, fields } of form.unpack && form.disks === 'all' ? otherDisks(image) : []) {
     await importUrl({ ...form, ...blank(), name: fields.name, named: true, visibility: fields.visibility, disks: 'named', disk, image: null });
   }
@@ -287,6 +286,7 @@ export function openUrl(form = { ...blank(), address: '', checksum: '', unpack: 
 /** Imports into the same image again, so that it keeps its ID, properties and members. */
 export const retryImport = (image) =>
   attempt(async () => {
+    let format = image.disk_format;
     const task = await lastTask(image.id);
     const before = task?.input?.import_req?.method;
     const form = { address: before?.uri ?? '', format: before?.detect_format ? '' : (image.disk_format ?? ''), disks: 'named', disk: before?.disk ?? '1', checksum: before?.checksum ?? before?.checksum_url ?? '', unpack: !!before?.unpack, decided: before?.unpack !== undefined };
@@ -294,7 +294,9 @@ export const retryImport = (image) =>
       ${labelled('URL', html`<input name="url" type="url" required .value=${form.address} @input=${(e) => (form.address = e.target.value)} />`, 'If the URL had a password or a signature, enter that again.')}
       ${labelled('Format', select(form, 'format', [DETECT, ...choices([...new Set([...offered, image.disk_format ?? formatOf({})])])]))}${checks(form)}${form.unpack ? diskField(form) : nothing}`;
     openForm(`Retry the import of ${nameOf(image)}`, form, fields, 'Import', async () => {
-      await patch(image.id, [{ op: 'replace', path: '/disk_format', value: formatOf(form) }]);
+      if (formatOf(form) !== format) {
+        format = (await patch(image.id, [{ op: 'replace', path: '/disk_format', value: formatOf(form) }])).disk_format;
+      }
       await call('POST', `/v2/images/${image.id}/import`, { body: { method: methodOf(form) } });
       say('The import has started');
       refresh();

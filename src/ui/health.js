@@ -8,17 +8,30 @@ import { care } from './care.js';
 import { diskTable } from './disks.js';
 import { newest, readEvents, row } from './events.js';
 import { actions, drainButton, joinToken, witnessToken } from './hosts.js';
+import { find, nameOf, now, readFaults, withFault } from './list.js';
 import { checklist, unfinished } from './setup.js';
 import { clusterSpace, hostSpace } from './space.js';
 import { bones, bytes, cap, command, count, html, menu, moment, nothing, problem, span, update, withCode } from './ui.js';
 
 const COLUMNS = 150; // of the map; more images share them
+const NAMED = 10; // lost images
 let stops = [];
+let faultsRead = false;
 let hasAuthority = null; // until the host was asked. There is none to download where the operator's own certificate answers
+
+/** Administrators have the warnings instead. */
+async function readOwnFaults() {
+  if (!isAdmin()) {
+    await readFaults();
+    faultsRead = true;
+    update();
+  }
+}
 
 export function start() {
   hasAuthority = null;
-  stops = [every(2000, () => Promise.all([refreshHealth(), readEvents()])), every(10000, readPlaces), every(10000, readCaches), every(30000, readHistory)];
+  faultsRead = false;
+  stops = [every(5000, readOwnFaults), every(2000, () => Promise.all([refreshHealth(), readEvents()])), every(10000, readPlaces), every(10000, readCaches), every(30000, readHistory)];
 }
 
 export function stop() {
@@ -192,11 +205,29 @@ function whatNeedsDoing(s) {
   return unfinished(s) ? html`<p class="mut">The setup has ${count(s.setup.filter((line) => !line.done).length, 'open step')}, listed below the hosts.</p>` : nothing;
 }
 
+/** An administrator cannot always bring lost data back, so its owner must know. */
+function lostImages(ids) {
+  const link = (id) => html`<li><a class="link" href=${`#/images/${id}`} dir="auto">${nameOf(find(id) ?? { id })}</a></li>`;
+  return html`<article class="card iss er sec"><h3>The data of ${count(ids.length, 'image')} is lost</h3>
+    <p>Ask an administrator to restore it from a backup. If you still have an image’s file, upload it again. If a snapshot is lost, take a new one.</p>
+    <ul class="preview">${ids.slice(0, NAMED).map(link)}${ids.length > NAMED ? html`<li>and ${ids.length - NAMED} more</li>` : nothing}</ul></article>`;
+}
+
+function memberAdvice() {
+  if (withFault('data_lost').length || now.moreFaults) {
+    return 'Some of the images that you see may need your attention.';
+  }
+  if (withFault('unavailable').length) {
+    return `${count(withFault('unavailable').length, 'image')} in your lists cannot be downloaded until an administrator has brought hosts or disks back.`;
+  }
+  return trouble() ? 'The administrators see more on this page. You need not do anything.' : 'Nothing to do.';
+}
+
 function memberView() {
+  const ids = withFault('data_lost');
   const fine = health.service ? 'The library works.' : 'Asking the hosts';
-  return html`<div class="lead"><h1>${trouble()?.sentence ?? fine}</h1>
-      <p>${trouble() ? 'The administrators see more on this page. You need not do anything.' : 'Nothing to do.'}</p></div>
-    ${answerList(answers())}`;
+  return html`<div class="lead"><h1>${trouble()?.sentence ?? fine}</h1><p>${faultsRead ? memberAdvice() : ''}</p></div>
+    ${answerList(answers())}${ids.length ? lostImages(ids) : nothing}`;
 }
 
 export function view() {

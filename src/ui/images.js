@@ -30,6 +30,7 @@ export const states = {
   killed: ['Failed', 'bad'],
   upload_failed: ['Upload failed', 'bad'],
   data_lost: ['Data lost', 'bad'],
+  unavailable: ['Unavailable', 'bad'],
   mislabelled: ['Wrong format', 'wa'],
   unbootable: ['May not boot', 'wa'],
   truncated: ['Truncated', 'wa'],
@@ -479,7 +480,7 @@ export function view(id) {
       ${buttons()}</div>
     ${now.error?.status || (now.error && !now.list) ? problem(now.error, refresh) : nothing}
     ${mayAdd() ? nothing : html`<div class="note"><p>On this project you may see images, ${may('download_image') ? 'and download them, ' : ''}but not add any. To upload and change them, ask an administrator for the role “member”.</p></div>`}
-    ${now.moreLost ? html`<div class="note er"><p>The hosts have lost the data of more images than they can name. Some that are shown as ready may be among them.</p></div>` : nothing}
+    ${now.moreFaults ? html`<div class="note er"><p>More images cannot be downloaded than the hosts can name. Some that are shown as ready may be among them.</p></div>` : nothing}
     ${quotaLine()}${sharedNotes()}${uploads()}${body()}${side(id)}`;
 }
 

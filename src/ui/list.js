@@ -11,7 +11,7 @@ const DAY_MS = 86400000;
 const SOON = 20000; // ms after which it is, when so much happened that deletions were not heard of
 
 /** list: null before the first data; owners: names of projects that share images with this one; more: there are more than are held here; reading: the rest of the list is on its way. */
-export const now = { list: null, more: false, reading: false, error: null, shared: [], owners: new Map(), tasks: {}, usage: null, deleteDelay: 0, hasDeleted: false, sharesBlocks: false, moreLost: false };
+export const now = { list: null, more: false, reading: false, error: null, shared: [], owners: new Map(), tasks: {}, usage: null, deleteDelay: 0, hasDeleted: false, sharesBlocks: false, moreFaults: false };
 export const marked = new Set();
 
 let dueAt = 0; // when all is to be read again
@@ -23,17 +23,27 @@ let faults = new Map(); // an image's ID -> what is wrong with it although its r
 const LISTS = { '': '', hidden: '&visibility=all&os_hidden=true', community: '&visibility=community' };
 const listPath = () => `/v2/images?limit=${FIRST}${LISTS[filter.list]}`;
 
-/** The status, with the cases that it hides: an import or an upload has failed, the data is lost, or no guest can boot it. */
+/** The status, with the cases that it hides: an import or an upload has failed, the data is lost or out of reach, or no guest can boot it. */
 export function conditionOf(image) {
   if (image.status === 'queued' && image.os_glance_failed_import) {
     return 'killed';
   }
   if (image.status === 'queued' && faults.get(image.id) === 'upload_failed') return 'upload_failed';
-  if (faults.get(image.id) === 'data_lost') return 'data_lost';
+  if (['data_lost', 'unavailable'].includes(faults.get(image.id))) return faults.get(image.id);
   if (image.status !== 'active') return image.status;
   if (image.tessera_data_is) return 'mislabelled';
   if (image.tessera_missing_bytes > 0) return 'truncated';
   return image.tessera_unbootable ? 'unbootable' : 'active';
+}
+
+/** The IDs of the images that have this fault, in any list. */
+export const withFault = (fault) => [...faults.keys()].filter((id) => faults.get(id) === fault);
+
+/** Why a guest will probably not start from the image's data, in a few words; or nothing. */
+export function flawOf(image) {
+  if (image.tessera_missing_bytes > 0) return 'Its end is missing';
+  if (image.tessera_data_is) return `Not a raw disk: the data is ${image.tessera_data_is}`;
+  return image.tessera_unbootable && `May not boot: ${image.tessera_unbootable}`;
 }
 
 /** Nova marks what it has made of a server. */
@@ -170,15 +180,18 @@ async function readChanges() {
 }
 
 /** Without an answer, what was said before stays. Hosts of an earlier version lack the call. */
-async function readFaults() {
+export async function readFaults() {
   const reply = await call('GET', '/v1/image-faults', { quiet: true }).catch(() => null);
   if (!reply) {
     return;
   }
-  now.moreLost = reply.more_lost;
-  if (reply.images.length !== faults.size || reply.images.some(({ id, fault }) => faults.get(id) !== fault)) {
-    faults = new Map(reply.images.map(({ id, fault }) => [id, fault]));
-    setList(now.list); // filters and the order may depend on them
+  const told = new Map([...(reply.unavailable ?? []).map((id) => [id, 'unavailable']), ...reply.images.map(({ id, fault }) => [id, fault])]);
+  now.moreFaults = reply.more_lost || reply.more_unavailable;
+  if (told.size !== faults.size || [...told].some(([id, fault]) => faults.get(id) !== fault)) {
+    faults = told;
+    if (now.list) {
+      setList(now.list); // filters and the order may depend on them
+    }
   }
   update();
 }
@@ -277,8 +290,7 @@ export function about(image) {
   if (isVolumeSnapshot(image)) {
     return 'Snapshot of a server on volumes';
   }
-  const flaw = image.tessera_missing_bytes > 0 ? 'Its end is missing' : image.tessera_data_is && `Not a raw disk: the data is ${image.tessera_data_is}`;
-  return flaw || (image.tessera_unbootable && `May not boot: ${image.tessera_unbootable}`) || image.description || system(image) || (image.disk_format === 'iso' ? 'Installer' : '');
+  return flawOf(image) || image.description || system(image) || (image.disk_format === 'iso' ? 'Installer' : '');
 }
 
 const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;

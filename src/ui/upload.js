@@ -1,11 +1,12 @@
-// Uploads: they go on above the list while one works elsewhere, one after the other.
+// Uploads: they go on above the list while one works elsewhere, one after the other. All belong to the page's user and project (api.js).
 import { Failure, HOME, call, cutOff, health, newKey, onChange, session } from './api.js';
+import { flawOf, nameOf } from './list.js';
 import { ask, bytes, html, nothing, of, problem, say, span, update } from './ui.js';
 
 const TILES = 120;
 const KEPT = 'tessera.uploads'; // what this browser began and did not end: {upload id: {name, user, project}}, and for packed files {key: {name, user, project, packed}}
 
-/** {file, size, fields, image, state, sent, error, ...}; state: broken (no file), matching, waiting, sending, paused, comparing, checking, unpacking, failed, done (with a report). */
+/** {file, size, fields, image, state, sent, error, ...}; state: broken (no file), matching, waiting, sending, paused, comparing, checking, unpacking, failed, done (with a report or a flaw). */
 export const jobs = [];
 const done = new Set();
 /** Calls f after each upload; the answer takes that back. */
@@ -56,15 +57,15 @@ export async function findBroken() {
   const { uploads } = await call('GET', '/v1/uploads').catch(() => ({ uploads: null }));
   const { held } = (await navigator.locks?.query()) ?? { held: [] };
   const idle = (id) => remembered()[id] && !held.some((l) => l.name === id) && !jobs.some((j) => j.upload === id || j.key === id);
-  for (const [id, { name, project, packed }] of mine.filter(([id]) => idle(id))) {
+  for (const [id, { name, packed }] of mine.filter(([id]) => idle(id))) {
     const u = uploads?.find((x) => x.id === id);
     const progress = packed && { images: { [packed.disk]: { id } }, ...packed }; // before 0.7, the key was the one image
     if (packed ? !(await hasImages(progress)) : uploads && !u) {
       remember(id, undefined); // ended or given up elsewhere
     } else if (packed && idle(id)) {
-      jobs.push({ ...progress, key: id, project, state: 'waiting', sent: 0 });
+      jobs.push({ ...progress, key: id, state: 'waiting', sent: 0 });
     } else if (u?.state === 'uploading' && idle(id)) {
-      jobs.push({ fields: { name }, project, image: u.image, upload: id, size: u.size, piece: u.piece_bytes, chunk: u.digest_chunk_bytes, state: 'broken', sent: 0 });
+      jobs.push({ fields: { name }, image: u.image, upload: id, size: u.size, piece: u.piece_bytes, chunk: u.digest_chunk_bytes, state: 'broken', sent: 0 });
     }
   }
   next();
@@ -94,7 +95,7 @@ async function chooseAgain(job, files) {
   update();
 }
 
-const optionsOf = (job) => JSON.stringify([job.project, job.size, job.fields, job.disk, job.allDisks]);
+const optionsOf = (job) => JSON.stringify([job.size, job.fields, job.disk, job.allDisks]);
 const isStopped = (job) => ['broken', 'failed', 'paused'].includes(job.state);
 
 /** A user who uploads an unfinished export again, with the same options, continues it. Otherwise the new job takes its turn. */
@@ -117,13 +118,13 @@ async function match(job) {
 
 /** Runs @send, which calls its argument with the id and the entry by which a later page finds the job. A lock tells other tabs that it runs. */
 async function whileRemembered(job, send) {
-  const user = session.user.id;
+  const [user, project] = [session.user.id, session.project?.id];
   let id;
   let free;
   const ended = new Promise((resolve) => (free = resolve));
   try {
     const result = await send((key, entry) => {
-      remember(key, { name: job.fields.name, user, project: job.project, ...entry });
+      remember(key, { name: job.fields.name, user, project, ...entry });
       if (id !== key) {
         navigator.locks?.request((id = key), () => ended);
       }
@@ -137,6 +138,7 @@ async function whileRemembered(job, send) {
   }
 }
 
+/** Returns the image when it is active, as sendPacked does. */
 async function sendPlain(job) {
   const { send } = await import('./pieces.js');
   job.image ??= (await call('POST', '/v2/images', { body: job.fields })).id;
@@ -144,37 +146,41 @@ async function sendPlain(job) {
     job.keep = () => keep(job.upload);
     return send(job);
   });
-  if (!job.over) {
-    await untilActive(job);
-  }
+  return job.over ? null : untilActive(job);
 }
 
 async function sendPacked(job) {
-  const [{ progressOf, send }, { importReport }] = await Promise.all([import('./export.js'), import('./unpack.js')]);
+  const { progressOf, send } = await import('./export.js');
   const { held } = (await navigator.locks?.query()) ?? { held: [] };
   if (job.key && held.some((l) => l.name === job.key)) {
     throw Object.assign(new Failure('Another tab is continuing this upload.'), { elsewhere: true });
   }
   Object.assign(job, remembered()[(job.key ??= newKey())]?.packed); // another tab may have come further
-  const image = await whileRemembered(job, (keep) => {
+  return whileRemembered(job, (keep) => {
     job.keep = () => keep(job.key, { packed: progressOf(job) });
     return send(job);
   });
-  if (!job.over) {
-    showReport(image.name, importReport(image));
-  }
 }
 
-/** What an import has set and dropped stays above the list until the user closes it. */
-export const showReport = (name, report) => report && jobs.push({ fields: { name }, state: 'done', report });
+const outcomeOf = (flaw) => (flaw ? 'is stored, but a VM will probably not start from it' : 'is ready');
+
+/** Says that an image has its data. A flaw, and the report of what an import has set and dropped, stay above the list until the user closes them. */
+export function announce(image, report) {
+  const flaw = flawOf(image);
+  if (flaw || report) {
+    jobs.push({ fields: { name: nameOf(image) }, state: 'done', flaw, report });
+  }
+  say(`${nameOf(image)} ${outcomeOf(flaw)}`);
+}
 
 async function run(job) {
   job.measure = (sent) => measure(job, sent);
   try {
-    await (job.disk ? sendPacked(job) : sendPlain(job));
+    const image = await (job.disk ? sendPacked(job) : sendPlain(job));
+    const report = image && job.disk && (await import('./unpack.js')).importReport(image);
     if (!job.over && jobs.includes(job)) {
       jobs.splice(jobs.indexOf(job), 1);
-      say(`${job.fields.name} is ready`);
+      announce(image, report);
     }
   } catch (error) {
     if (error.needsFile) {
@@ -191,18 +197,19 @@ async function run(job) {
   }
 }
 
-/** Ready is what the API calls active, never what the page guesses. */
+/** Only the API says when the upload is over, never a guess of the page. */
 async function untilActive(job) {
   while (jobs.includes(job)) {
-    const { status } = await call('GET', `/v2/images/${job.image}`);
-    if (status === 'active') {
-      return;
+    const image = await call('GET', `/v2/images/${job.image}`);
+    if (image.status === 'active') {
+      return image;
     }
-    if (status === 'queued' || status === 'killed') {
+    if (image.status === 'queued' || image.status === 'killed') {
       throw new Failure('The data was sent, but the library did not keep it.', { help: 'Try again.' });
     }
     await new Promise((resolve) => setTimeout(resolve, 1000));
   }
+  return null;
 }
 
 function next() {
@@ -217,7 +224,7 @@ function next() {
 
 /** With @unpacking, {disk, allDisks}, the hosts unpack the file. */
 export function startUpload(file, fields, unpacking = {}) {
-  const job = { ...unpacking, file, size: file.size, fields, project: session.project?.id, state: unpacking.disk ? 'matching' : 'waiting', sent: 0 };
+  const job = { ...unpacking, file, size: file.size, fields, state: unpacking.disk ? 'matching' : 'waiting', sent: 0 };
   jobs.push(job);
   job.disk ? match(job) : next();
   update();
@@ -402,11 +409,12 @@ const failed = (job) => html`${problem(job.error)}
   ${job.error.changed ? html`<input type="file" aria-label=${`File of ${job.fields.name}`} ?multiple=${job.disk} @change=${(e) => e.target.files[0] && startOver(job, [...e.target.files])} />` : nothing}`;
 
 const finished = (job) => html`<section class="card done" aria-label=${`Import of ${job.fields.name}`}>
-  <div class="marked"><b dir="auto">${job.fields.name}</b> is ready<span class="sp"></span><button class="btn sm" @click=${() => drop(job)}>Close</button></div>${job.report}</section>`;
+  <div class="marked"><b dir="auto">${job.fields.name}</b> ${outcomeOf(job.flaw)}<span class="sp"></span><button class="btn sm" @click=${() => drop(job)}>Close</button></div>
+  ${job.flaw ? html`<div class="note"><p>${job.flaw}.</p></div>` : nothing}${job.report || nothing}</section>`;
 
 export const uploads = () =>
   jobs.map(
-    (job) => job.report ? finished(job) : html`<section class="card up" aria-label=${`Upload of ${job.fields.name}`}>
+    (job) => job.state === 'done' ? finished(job) : html`<section class="card up" aria-label=${`Upload of ${job.fields.name}`}>
       <div class="t">
         <b dir="auto">${job.fields.name}</b><span>${job.state === 'broken' ? bytes(job.size) : of(job.sent, job.size)}</span><span class="sp"></span><span class="mut">${rateOf(job)}</span>
         ${job.state === 'failed' && !job.error.changed ? html`<button class="btn sm" @click=${() => again(job)}>Try again</button>` : nothing}

@@ -158,6 +158,7 @@ def images(api):
         api(name)
     api("checkImages", {"images": [{"image": {"name": "good"}}, {"image": {"disk_format": "bad"}}]})
     api("getRights", images=image)
+    api("listImageFaults", image=image)
     assert api("checkProperties", {"properties": {"hw_disk_bus": "floppy"}})["rejected"]
     api.words["manifest"] = api("getReplicas")["manifest"]
     assert hashlib.sha256(api("getManifest")).hexdigest() == api.words["manifest"]

@@ -1,4 +1,4 @@
-"""tools/test --long remembers its results, keeps to its minutes, and gives the gate each seed that has failed."""
+"""tools/test --long remembers its results while the sources stay the same, keeps to its minutes, and gives the gate each seed that has failed."""
 import json
 import os
 import pathlib
@@ -21,7 +21,7 @@ exit 1
 PASSES = 'print("sample: 1 passed, 0 failed")'
 SCENARIOS = {"gated": PASSES, "left": PASSES, "slow": f"LONG_ONLY = True\nimport os\nassert os.environ['LONG']\n{PASSES}",
              "helped": f"from lib import helper\n{PASSES}", "unable": 'print("SKIP no mounts")\nraise SystemExit(77)'}
-FILES = {"tools/test": PARTS, "tools/affected": "#!/bin/sh\necho scenario left\n", "tests/scenario/gate.txt": "gated helped # left\n",
+FILES = {"tools/test": PARTS, "src/fence.c": "", "tests/scenario/gate.txt": "gated helped # left\n",
          "tests/scenario/lib/__init__.py": "", "tests/scenario/lib/helper.py": "LONG = 1", "tests/sim/failed_seeds.txt": "", "build/fail": "", "build/crash": "",
          **{f"tests/scenario/subject/test_{name}.py": text for name, text in SCENARIOS.items()}}
 
@@ -80,9 +80,13 @@ def resume(tree, results):
     tree.commit()
     before = tree.records()
     code, said, _ = tree.run()
-    results.equal("after a fix, the gate and the failed, skipped and affected items run again",
-                  {name for name, record in tree.records().items() if record != before[name]}, {pair, "gate", "short/left", "short/unable"})
+    results.equal("after a commit that leaves the sources alone, the gate and the failed and skipped items run again",
+                  {name for name, record in tree.records().items() if record != before[name]}, {pair, "gate", "short/unable"})
     results.equal("a skip is no pass", code, 3)
+    for changed in "src/fence.c", "include/new.h":
+        tree.write(changed, "a change that is not committed")
+        results.check(f"a change of {changed} voids every result", "\nitems: 0 passed, 0 failed, 0 skipped," in tree.run("--status")[1])
+        results.equal("and an item runs again", tree.run("--only", "mix")[::2], (0, ["--long mix"]))
     results.equal("--again repeats an item", tree.run("--again", "mix", "--only", "mix")[::2], (0, ["--long mix"]))
     results.equal("a pattern without items is refused", tree.run("--again", "mxi")[::2], (2, []))
     results.check("a new run draws new seeds", any(tree.run("--new", "--minutes", "0.5", "--only", "seeds/*")[2] != first for _ in range(2)))

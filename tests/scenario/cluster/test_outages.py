@@ -1,8 +1,9 @@
 """What clients get at the virtual IP during each fault of one host, with default settings, and what the status says meanwhile.
 
-usage: tests/scenario/run outages -- [WORD...]
+usage: tests/scenario/run outages -- [WORD... | --draw COUNT]
 
-It runs the rows that have all these words, such as `witness hang`; without words three rows, or all with LONG=1. Each row has a cluster and a
+It runs the rows that have all these words, such as `witness hang`; without words three rows, or all with LONG=1. SEED repeats a draw.
+Each row has a cluster and a
 process of its own. Every second, a new client tries each column. A cell is the longest time without a success, and its limit comes from the
 table in docs/guarantees.md. The holder has formed the cluster and is the first to fence, so its loss is the slowest case.
 A long download and a long upload run through each fault, and that page also says which of them must finish."""
@@ -11,6 +12,7 @@ import contextlib
 import itertools
 import os
 import pathlib
+import random
 import re
 import shutil
 import signal
@@ -635,8 +637,16 @@ def run_table(rows):
     return results.close()
 
 
+def chosen_rows(words):
+    if words[:1] == ["--draw"]:
+        seed = lib.seed_from_environment()
+        print(f"SEED={seed}")
+        return random.Random(seed).sample(ROWS, int(words[1]))
+    return [row for row in ROWS if set(words) <= set(row)] if words or lib.LONG else USUAL_ROWS
+
+
 def main(words):
-    rows = [row for row in ROWS if set(words) <= set(row)] if words or lib.LONG else USUAL_ROWS
+    rows = chosen_rows(words)
     why = netlab.unavailable() or (any(row[1].endswith(("_disk", "_san")) for row in rows) and loop_disk.FaultyDisk.unavailable())
     if why:
         return lib.skip_all("outages", why)

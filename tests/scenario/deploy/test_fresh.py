@@ -1,6 +1,7 @@
 """The commands of the README's first screen on fresh systems of each Debian release: tools/quickstart and tools/test from a clone.
 
 An ordinary user with sudo runs both. tools/test then runs twice more: as root in a container, who may not mount, and as root on a machine.
+README_ONLY=1 leaves these two runs out.
 The output has the packages and the time of each command.
 Two more are a Debian 12 with another mirror (lib/apt_mirror.py), where libraft must be built: no-backports and ubuntu. Those that
 cannot build Tessera are called unfit. RELEASES="trixie unfit" takes only those. PARTS gives the last run its arguments, such as --ci.
@@ -185,6 +186,8 @@ def story(results, mirror, release):
         variables = share_ccache(system)
         clone(system)
         as_an_ordinary_user(system, results, variables)
+        if os.environ.get("README_ONLY"):
+            return
         results.check(f"{release}: root in a container may not mount",
                       system.run(*AS_IN_A_CONTAINER, "mount", "-t", "tmpfs", "none", "/mnt", check=False).returncode != 0)
         run_tests(system, results, "tools/test in a container", *AS_IN_A_CONTAINER, *variables, "/source/tools/test")

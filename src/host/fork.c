@@ -39,6 +39,8 @@ int fork_guard(struct fs *fs, const char *data_dir, const struct host_files *f)
 void fork_prepare(struct local_host *h, struct host_files *f, struct generation next)
 {
     uint8_t random[16];
+    tsr_assert(next.restored + next.takeover + next.rollback <= 1); /* it has one cause */
+    tsr_assert(!next.rollback || (next.index == 0 && next.term == 0));
     loop_random(h->env.control, random, sizeof(random));
     next.host = f->me.host_id;
     next.at_us = loop_wall_us(h->env.control);
@@ -167,6 +169,7 @@ int fork_finish(struct local_host *h, struct err *err)
 {
     const struct generation *g = &h->files.lineage.list[0];
     char path[PATH_BYTES];
+    tsr_assert(h->files.forking && h->cluster == NULL); /* nothing runs on the former state */
     int rv = local_host_open_facts(h, err);
     damage_set(&h->damage, "", ""); /* this generation has no other host that could help */
     if (rv != 0) {

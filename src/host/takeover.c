@@ -12,6 +12,7 @@
 #include "tessera/base/log.h"
 #include "tessera/chunk/index_check.h"
 #include "tessera/cluster/pair.h"
+#include "tessera/consensus/pair.h"
 #include "tessera/consensus/rollback.h"
 
 enum {
@@ -105,6 +106,9 @@ static void take_over(void *arg, const struct generation *fork)
 {
     const struct local_host *h = arg;
     struct takeover *t = h->takeover;
+    struct consensus_pair pair;
+    consensus_pair(h->consensus, &pair);
+    tsr_assert(pair.stopped); /* otherwise the log could grow beyond the fork */
     if (t->begun) {
         return;
     }

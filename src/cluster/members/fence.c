@@ -1,22 +1,9 @@
-/* Decides when a host switches the other one off, and takes over if that is confirmed.
+/* Switches the other host off when fence_choice.c says so, and takes over if that is confirmed.
+ * This file gathers the facts for those decisions, and makes the calls of the hook. While both
+ * hosts work, it also asks the hook for the other one's power, so that a broken hook shows early.
  *
- * Both hosts may be alive behind a broken link. So they take turns, counted from when they lost
- * their leader, and the one with the lower id begins. A turn is longer than the deadline of either
- * hook, so that the calls of the two hosts do not overlap. An election takes many seconds on slow
- * disks, so the count begins again with each vote. A host whose disk is frozen cannot even vote.
- * So the hosts also ask each other over the peer port, and do not count while the control threads
- * of both answer and one of them waits for its disk. That patience ends after a minute.
- *
- * A host that has lost a link may be the one at fault, and could not serve. It lets its first turn
- * pass if the other host's comes later. It still takes the next one, because a direct cable also
- * loses its carrier when the other host loses its power.
- *
- * A host that was only paused may be back before the two have elected a leader. So a turn begins
- * with a last look, and passes if the other host has just begun to answer again. One that has
- * answered all along cannot vote, and is fenced. What only one host sees lets a turn pass, and
- * never shifts it, or the turns of the two could meet.
- *
- * The hook's "off" is only believed once the other host gives no sign of life. */
+ * Invariants: one `off` runs at a time, and none begins until the last one has been judged. Only a
+ * host that is in step and has no leader begins one, or takes over after it. */
 #include <stdio.h>
 #include <string.h>
 
@@ -35,64 +22,31 @@
 #include "tessera/sys/transfers.h"
 
 enum {
-    FIRST_MS = 12000,      /* a migrated VM, a bond or a restarted process is back sooner */
-    EARLY_FIRST_MS = 4000, /* releases before 0.7.0 count from here */
-    MARGIN_MS = 5000,      /* the hosts notice the silence at different times */
-    QUESTION_MS = 20000,   /* `tessera doctor` waits for the answer */
-    RETRY_MS = 30000,      /* between status calls, while the hook is known to fail */
-    RECHECK_MS = 60000,    /* between status calls, while it works */
-    /* between looks at the hook's files, the links and the other host; and the limit of a ping */
-    LOOK_MS = 1000,
-    UNANSWERED_MIN = 2,
-    DISK_STANDS_MS = 500, /* a write that takes longer may be what holds up the election */
-    DISK_PATIENCE_MS = 60000,
-    DOWNLOADS_MS = 40000, /* since the leader was lost; changes must be back within a minute */
-    FADE_MS = 15000,      /* after "off", the signs of life must end within this time */
+    QUESTION_MS = 20000, /* `tessera doctor` waits for the answer */
+    RETRY_MS = 30000,    /* between status calls, while the hook is known to fail */
+    RECHECK_MS = 60000,  /* between status calls, while it works */
 };
 
-static uint64_t turn_ms(const struct pair *p)
+/* Only a host with a hook needs to know whether it is in step, which takes a read of the store. */
+static struct fence_view view_of(struct pair *p)
 {
-    uint64_t own = p->o.fence_timeout_ms, other = p->other.fence_timeout_ms;
-    return (own > other ? own : other) + MARGIN_MS;
-}
-
-static bool is_first(const struct pair *p)
-{
-    return !p->other.fences || p->c->o.self < raft_id_host(p->now.other);
-}
-
-/* Both hosts must count alike. */
-static uint64_t first_ms(const struct pair *p)
-{
-    return p->other.fences_late && !p->o.fences_early ? FIRST_MS : EARLY_FIRST_MS;
-}
-
-/* After how much silence this host's next turn begins. */
-static uint64_t due_ms(const struct pair *p)
-{
-    uint64_t turns = p->other.fences ? 2 * p->fencing.turn + !is_first(p) : p->fencing.turn;
-    return first_ms(p) + turns * turn_ms(p);
-}
-
-static uint64_t silence_ms(const struct pair *p)
-{
-    uint64_t since_ms = p->fencing.led_ms > p->now.voting_ms ? p->fencing.led_ms : p->now.voting_ms;
-    uint64_t excused_ms = p->fencing.excused_ms;
-    return cluster_now(p->c) - (since_ms > excused_ms ? since_ms : excused_ms);
-}
-
-/* A full host could accept no changes after its takeover. */
-static bool may_fence(struct cluster *c)
-{
-    return !c->stopping && !c->stops_soon && pair_in_step(c) && c->pair->now.leader == 0 &&
-           !c->pair->now.full;
-}
-
-/* If the hosts have met since the call began, the other one may have been started again. */
-static bool still_alone(struct pair *p)
-{
-    return may_fence(p->c) && p->now.term == p->fencing.term &&
-           !atomic_load(&p->fencing.call.canceled);
+    struct cluster *c = p->c;
+    bool in_step = p->o.fence != NULL && pair_in_step(c);
+    return (struct fence_view){.now_ms = cluster_now(c),
+                               .has_lower_id = c->o.self < raft_id_host(p->now.other),
+                               .has_hook = p->o.fence != NULL,
+                               .other_has_hook = p->other.fences,
+                               .timeout_ms = p->o.fence_timeout_ms,
+                               .other_timeout_ms = p->other.fence_timeout_ms,
+                               .counts_early = !p->other.fences_late || p->o.fences_early,
+                               .in_step = in_step,
+                               .stopping = c->stopping || c->stops_soon || c->closing,
+                               .full = p->now.full,
+                               .has_leader = p->now.leader != 0,
+                               .term = p->now.term,
+                               .led_ms = p->led_ms,
+                               .heard_ms = p->now.heard_ms,
+                               .voting_ms = p->now.voting_ms};
 }
 
 /* @failure NULL: the call has worked. */
@@ -118,48 +72,56 @@ static void note_failed_off(struct pair *p, const char *cause)
     note_outcome(p, &f->call, f->off_failure);
 }
 
-static bool is_silent(const struct pair *p)
-{
-    return p->fencing.unanswered >= UNANSWERED_MIN &&
-           reach_missed(p->c, raft_id_host(p->now.other));
-}
-
-/* A takeover restarts this host, which would cut its downloads. So it waits a while for those that
- * began before the hook had ended. An upload could not finish without a quorum anyway. */
-static bool awaits_downloads(const struct pair *p)
+/* Only those that began before the hook had ended count. */
+static bool has_downloads(const struct pair *p)
 {
     struct transfer oldest[64];
     uint64_t now = cluster_now(p->c);
     size_t count = transfers_list(true, oldest, array_len(oldest));
     for (size_t i = 0; i < count && i < array_len(oldest); i++) {
         if (!oldest[i].upload && oldest[i].age_ms > now - p->fencing.confirmed_ms) {
-            return now - p->led_ms < DOWNLOADS_MS;
+            return true;
         }
     }
     return false;
 }
 
+/* The hook may still run, so this reads nothing of its outcome. */
+static struct fence_attempt attempt_of(const struct fencing *f)
+{
+    return (struct fence_attempt){.term = f->term, .canceled = atomic_load(&f->call.canceled)};
+}
+
 /* The hook has ended. After its "off", this runs again at each tick until it has decided. */
-static void conclude(struct pair *p)
+static void conclude(struct pair *p, const struct fence_view *view)
 {
     struct fencing *f = &p->fencing;
-    if (p->c->closing || !still_alone(p)) {
+    struct fence_attempt attempt = attempt_of(f);
+    attempt.says_off = f->call.status == 0;
+    attempt.ended_ms = f->confirmed_ms;
+    attempt.api_missed = p->now.other != 0 && reach_missed(p->c, raft_id_host(p->now.other));
+    attempt.has_downloads = has_downloads(p);
+    switch (fence_choice_verdict(view, &attempt, &f->memory)) {
+    case FENCE_WAITS:
+        return;
+    case FENCE_TAKES_OVER:
+        tsr_assert(!f->calling && f->call.off && f->call.status == 0);
+        tsr_assert(view->in_step && p->now.leader == 0 && p->now.term == f->term);
+        log_warn("cluster", "fence_hook has switched host %s off", f->call.host);
+        takeover_begin(p->c, true);
+        break;
+    case FENCE_IS_OUTDATED:
         log_info("cluster",
                  "this host does not take over: the situation changed while host %s "
                  "was being switched off",
                  f->call.host);
-    } else if (f->call.status != 0) {
+        break;
+    case FENCE_HOOK_FAILED:
         note_failed_off(p, f->call.err.msg);
-    } else if (is_silent(p)) {
-        if (awaits_downloads(p)) {
-            return;
-        }
-        log_warn("cluster", "fence_hook has switched host %s off", f->call.host);
-        takeover_begin(p->c, true);
-    } else if (cluster_now(p->c) - f->confirmed_ms < FADE_MS) {
-        return;
-    } else {
+        break;
+    case FENCE_OTHER_LIVES:
         note_failed_off(p, "the hook says that the host is off, but that host still answers");
+        break;
     }
     f->confirmed_ms = 0;
 }
@@ -169,7 +131,8 @@ static void fenced(struct fence_call *call)
     struct pair *p = container_of(call, struct pair, fencing.call);
     p->fencing.calling = false;
     p->fencing.confirmed_ms = cluster_now(p->c);
-    conclude(p);
+    struct fence_view view = view_of(p);
+    conclude(p, &view);
     cluster_unpend(p->c);
 }
 
@@ -216,12 +179,13 @@ static void take_answer(struct pair *p, const struct fence_call *call)
         report_send(p->c);
     }
     if (op != NULL) {
+        struct fence_view view = view_of(p);
         json_t *out = json_pack("{s:s,s:s,s:b,s:b,s:b}", "host", call->host, "power",
                                 call->status != 0 ? "unknown"
                                 : call->is_off    ? "off"
                                                   : "on",
-                                "host_answers", answers, "first", is_first(p), "options_exposed",
-                                call->options_exposed);
+                                "host_answers", answers, "first", fence_choice_is_first(&view),
+                                "options_exposed", call->options_exposed);
         if (error != NULL) {
             json_set_str(out, "error", error);
         }
@@ -270,7 +234,7 @@ static void try_hook(struct pair *p)
     if (f->tried_for != raft_id_host(p->now.other) ||
         now - f->called_ms >= (f->broken ? RETRY_MS : RECHECK_MS)) {
         ask_status(p, 0);
-    } else if (f->stamp != 0 && now - f->watch_ms >= LOOK_MS) {
+    } else if (f->stamp != 0 && now - f->watch_ms >= FENCE_LOOK_MS) {
         ask_status(p, f->stamp);
     }
 }
@@ -304,10 +268,7 @@ static void note_disk_waits(struct pair *p, const json_t *others)
     int64_t own_ms = (int64_t)p->now.disk_wait_ms, other_ms = json_int(others, "wait_ms", 0);
     int64_t wait_ms = own_ms > other_ms ? own_ms : other_ms;
     uint64_t now = cluster_now(p->c);
-    if (wait_ms >= DISK_STANDS_MS && wait_ms < DISK_PATIENCE_MS &&
-        now - p->led_ms < DISK_PATIENCE_MS) {
-        p->fencing.excused_ms = now;
-    }
+    fence_choice_note_disk_wait(&p->fencing.memory, (uint64_t)wait_ms, now - p->led_ms, now);
 }
 
 void fence_op_disk_wait(struct cluster_op *op)
@@ -335,7 +296,7 @@ static void ask_disk_wait(struct pair *p)
         p->fencing.asking_disk = true;
         cluster_peer(p->c, raft_id_host(p->now.other), PEER_CONTROL,
                      json_pack("{s:s,s:o}", "method", "fence.disk_wait", "args", own_disk_wait(p)),
-                     LOOK_MS, disk_wait_told, p);
+                     FENCE_LOOK_MS, disk_wait_told, p);
     }
 }
 
@@ -346,24 +307,14 @@ static void probe_ended(void *arg, int answer, const struct err *err)
     (void)err;
     struct pair *p = arg;
     p->fencing.probing = false;
-    p->fencing.unanswered = answer == TSR_EEXIST ? 0 : p->fencing.unanswered + 1;
+    fence_choice_note_probe(&p->fencing.memory, answer == TSR_EEXIST);
     cluster_unpend(p->c);
-}
-
-static void note_ping(struct pair *p, int status)
-{
-    struct fencing *f = &p->fencing;
-    if (status == 0 && f->missed && !f->heard) {
-        f->back_ms = cluster_now(p->c);
-    }
-    f->heard = f->heard || status == 0;
-    f->missed = f->missed || status != 0;
 }
 
 static void pinged(struct cluster *c, void *arg, int status, json_t *result)
 {
     (void)result;
-    note_ping(arg, status);
+    fence_choice_note_ping(&c->pair->fencing.memory, status == 0, cluster_now(c));
     if (status == 0 || c->closing) {
         probe_ended(arg, TSR_EEXIST, NULL);
     } else {
@@ -371,84 +322,39 @@ static void pinged(struct cluster *c, void *arg, int status, json_t *result)
     }
 }
 
-static void probe_links_and_other(struct pair *p)
+static void probe_links_and_other(struct pair *p, uint64_t now)
 {
     struct fencing *f = &p->fencing;
-    uint64_t now = cluster_now(p->c);
-    if (now - f->probed_ms < LOOK_MS) {
+    if (now - f->probed_ms < FENCE_LOOK_MS) {
         return;
     }
     enum link_loss link = p->o.link_loss != NULL ? p->o.link_loss(p->o.arg) : LINK_LOST_NONE;
     f->probed_ms = now;
-    f->back_ms = link < f->link ? now : f->back_ms;
-    f->link = link;
-    f->worst_link = link > f->worst_link ? link : f->worst_link;
+    fence_choice_note_link(&f->memory, link, now);
     ask_disk_wait(p);
     if (!f->probing) {
         f->probing = true;
         cluster_pend(p->c);
-        cluster_peer(p->c, raft_id_host(p->now.other), PEER_PING, json_object(), LOOK_MS, pinged,
-                     p);
+        cluster_peer(p->c, raft_id_host(p->now.other), PEER_PING, json_object(), FENCE_LOOK_MS,
+                     pinged, p);
     }
 }
 
-/* The other host has just said that it cannot connect to this one's API. */
-static bool is_told_shut_in(const struct pair *p)
+static struct fence_signs signs_of(struct pair *p, uint64_t silent_ms)
 {
-    bool other_is_open =
-        reach_api_answered(p->c, raft_id_host(p->now.other)) || reach_is_filtered(p->c, REACH_API);
-    return api_reached_is_denied(p->c) && other_is_open;
-}
-
-static bool has_clients(const struct pair *p)
-{
-    return transfers_answered_within(silence_ms(p)) || transfers_progress();
-}
-
-/* Behind an inbound firewall this host would take over, and then serve nobody. If its firewall also
- * keeps it from the data port, the other host may be unable to tell it so. Then only a client that
- * has come since the leader was lost proves the opposite. */
-static bool seems_shut_in(const struct pair *p)
-{
-    return is_told_shut_in(p) || (reach_is_filtered(p->c, REACH_DATA) && !has_clients(p));
-}
-
-/* After a takeover by this host, nobody would take uploads. */
-static bool only_other_stores(const struct pair *p)
-{
-    return health_report(p->c, p->c->o.self)->cannot.store &&
-           !health_report(p->c, raft_id_host(p->now.other))->cannot.store;
-}
-
-/* This host would serve nothing, and may not even start again after its takeover. */
-static bool reads_no_images(const struct pair *p)
-{
-    return health_report(p->c, p->c->o.self)->cannot.serve;
-}
-
-/* The other host still gives signs of life, and the operator had better take over there. */
-static bool only_other_is_of_use(const struct pair *p)
-{
-    return (is_told_shut_in(p) && !has_clients(p)) ||
-           (p->fencing.unanswered == 0 && only_other_stores(p));
-}
-
-/* The second host comes after the first one anyway. But the first one may wait for the link between
- * them, and then a second one that no client can reach must wait longer. */
-static bool lets_turn_pass(const struct pair *p)
-{
-    const struct fencing *f = &p->fencing;
-    if (f->back_ms != 0 && cluster_now(p->c) - f->back_ms < MARGIN_MS) {
-        return true; /* the hosts are probably about to meet */
-    }
-    if (reads_no_images(p) || (!p->other.fences && only_other_is_of_use(p))) {
-        return true;
-    }
-    if (f->turn == 0 && is_first(p) && p->other.fences &&
-        (seems_shut_in(p) || client_network_seems_lost(p->c) || only_other_stores(p))) {
-        return true;
-    }
-    return f->turn == 0 && f->worst_link >= (is_first(p) ? LINK_LOST_PEER : LINK_LOST_CLIENTS);
+    struct cluster *c = p->c;
+    uint64_t other = raft_id_host(p->now.other);
+    const struct host_report *own = health_report(c, c->o.self);
+    return (struct fence_signs){.reads_no_images = own->cannot.serve,
+                                .cannot_store = own->cannot.store,
+                                .other_cannot_store = health_report(c, other)->cannot.store,
+                                .told_unreachable = api_reached_is_denied(c),
+                                .reaches_other_api = reach_api_answered(c, other),
+                                .api_filtered = reach_is_filtered(c, REACH_API),
+                                .data_filtered = reach_is_filtered(c, REACH_DATA),
+                                .has_clients =
+                                    transfers_answered_within(silent_ms) || transfers_progress(),
+                                .vlan_lost = client_network_seems_lost(c)};
 }
 
 /* --- turns ---------------------------------------------------------------------------------- */
@@ -456,7 +362,8 @@ static bool lets_turn_pass(const struct pair *p)
 static void looked(struct cluster *c, void *arg, int status, json_t *result)
 {
     (void)result;
-    note_ping(arg, status);
+    (void)arg;
+    fence_choice_note_ping(&c->pair->fencing.memory, status == 0, cluster_now(c));
     c->pair->fencing.looking = false;
 }
 
@@ -467,93 +374,62 @@ static bool look_again(struct pair *p)
     if (f->last_look_ms == 0) {
         f->last_look_ms = cluster_now(p->c);
         f->looking = true;
-        cluster_peer(p->c, raft_id_host(p->now.other), PEER_PING, json_object(), LOOK_MS, looked,
-                     p);
+        cluster_peer(p->c, raft_id_host(p->now.other), PEER_PING, json_object(), FENCE_LOOK_MS,
+                     looked, p);
     }
-    return !f->looking || cluster_now(p->c) - f->last_look_ms >= LOOK_MS / 2;
+    return !f->looking || cluster_now(p->c) - f->last_look_ms >= FENCE_LOOK_MS / 2;
 }
 
-static void take_turn(struct pair *p, uint64_t silent_ms)
+static void switch_off(struct pair *p, const struct fence_view *view)
 {
     struct fencing *f = &p->fencing;
-    bool late = p->other.fences && silent_ms > due_ms(p) + MARGIN_MS / 2;
-    bool passes = lets_turn_pass(p);
-    f->turn++;
-    if (passes) {
+    tsr_assert(!f->calling && f->confirmed_ms == 0);
+    tsr_assert(view->in_step && p->now.other != 0 && p->now.leader == 0 && !p->c->stopping);
+    f->calling = true;
+    f->term = p->now.term;
+    call_start(p, &f->call, p->o.fence_timeout_ms, 0, fenced);
+}
+
+static void take_turn(struct pair *p, const struct fence_view *view)
+{
+    struct fencing *f = &p->fencing;
+    uint64_t silent_ms = fence_choice_silence_ms(view, &f->memory);
+    struct fence_signs signs = signs_of(p, silent_ms);
+    struct fence_turn turn = fence_choice_take_turn(view, &signs, &f->memory);
+    if (turn.step == TURN_PASSES) {
         log_warn("cluster",
                  "this host %s, so it waits another %llu s before it switches the other host off",
-                 reads_no_images(p)                ? "cannot read its image disks"
-                 : f->worst_link != LINK_LOST_NONE ? "lost a network link"
-                 : client_network_seems_lost(p->c) ? "seems to have lost the clients' VLAN"
-                 : seems_shut_in(p)                ? "seems to be behind a firewall"
-                 : only_other_stores(p)            ? "cannot store images"
-                                                   : "gets answers again",
-                 (unsigned long long)((due_ms(p) > silent_ms ? due_ms(p) - silent_ms : 0) / 1000));
-    } else if (!late) { /* otherwise the call could reach into the other host's turn */
-        f->calling = true;
-        f->term = p->now.term;
-        call_start(p, &f->call, p->o.fence_timeout_ms, 0, fenced);
+                 turn.why, (unsigned long long)(turn.wait_ms / 1000));
+    } else if (turn.step == TURN_CALLS) {
+        switch_off(p, view);
         log_warn("cluster", "host %s has been silent for %llu s: fence_hook switches it off",
                  f->call.host, (unsigned long long)(silent_ms / 1000));
     }
-}
-
-/* When a broken link returns for a moment, TCP delivers old heartbeats of a leader that has long
- * stepped down. Only the follower sees them. So a leader that comes back in the same term ends the
- * silence only when its messages have kept coming for a while. */
-static bool has_working_leader(struct pair *p)
-{
-    struct fencing *f = &p->fencing;
-    if (p->now.leader == 0) {
-        f->again_ms = 0;
-        return false;
-    }
-    if (p->now.term != f->led_term || cluster_now(p->c) - f->led_ms < MARGIN_MS / 2) {
-        return true;
-    }
-    f->back_ms = cluster_now(p->c);
-    f->again_ms = f->again_ms != 0 ? f->again_ms : f->back_ms;
-    return p->now.heard_ms >= f->again_ms + LOOK_MS;
 }
 
 void fence_tick(struct cluster *c)
 {
     struct pair *p = c->pair;
     struct fencing *f = &p->fencing;
-    if (has_working_leader(p)) {
-        f->led_ms = cluster_now(c);
-        f->led_term = p->now.term;
-        f->again_ms = 0;
-        f->failed = false;
-        f->link = f->worst_link = LINK_LOST_NONE;
-        f->back_ms = 0;
-        f->missed = f->heard = false;
-        f->unanswered = 0;
-    }
-    if (silence_ms(p) < first_ms(p)) {
-        f->turn = 0;
-    }
     try_hook(p);
+    struct fence_view view = view_of(p);
+    if (fence_choice_note_tick(&view, &f->memory)) {
+        f->failed = false;
+    }
     bool waits_for_disk = p->now.other != 0 && p->now.leader == 0 && p->now.disk_wait_ms != 0;
-    if (p->o.fence != NULL && (may_fence(c) || waits_for_disk)) {
-        probe_links_and_other(p);
+    if (view.has_hook && (fence_choice_is_allowed(&view) || waits_for_disk)) {
+        probe_links_and_other(p, view.now_ms);
     }
     if (f->calling) {
-        atomic_store(&f->call.canceled, !still_alone(p));
-        return;
-    }
-    if (f->confirmed_ms != 0) {
-        conclude(p);
-        return;
-    }
-    uint64_t silent_ms = silence_ms(p);
-    if (p->o.fence == NULL || silent_ms < due_ms(p) || !may_fence(c)) {
+        struct fence_attempt attempt = attempt_of(f);
+        atomic_store(&f->call.canceled, !fence_choice_still_holds(&view, &attempt));
+    } else if (f->confirmed_ms != 0) {
+        conclude(p, &view);
+    } else if (!fence_choice_is_due(&view, &f->memory)) {
         f->last_look_ms = 0;
-        return;
-    }
-    if (look_again(p)) {
+    } else if (look_again(p)) {
         f->last_look_ms = 0;
-        take_turn(p, silent_ms);
+        take_turn(p, &view);
     }
 }
 

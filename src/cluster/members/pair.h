@@ -1,8 +1,9 @@
 /* A cluster of exactly two members (docs/adr/0012-two-hosts.md). Private to cluster/.
  *
  *   pair.c             whether this host is in step; the vote at a planned stop; the address
- *   fence.c            when the other host is switched off
- *   fence_hook.c       the program that does it
+ *   fence_choice.c     when the other host is switched off
+ *   fence.c            the probes for that decision, and the calls of the hook
+ *   fence_hook.c       the hook's program
  *   fence_agent.c      what is known of the programs of ClusterLabs
  *   survivor.c         this host serves while the other one is silent
  *   survivor_record.c  it goes on doing so after a short pause or a restart

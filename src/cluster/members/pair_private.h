@@ -2,6 +2,7 @@
 #ifndef CLUSTER_MEMBERS_PAIR_PRIVATE_H
 #define CLUSTER_MEMBERS_PAIR_PRIVATE_H
 
+#include "cluster/members/fence_choice.h"
 #include "cluster/members/pair.h"
 
 /* What the other host reported last. It is kept while there is no leader to pass reports on. */
@@ -21,23 +22,15 @@ struct fencing {
     uint64_t stamp, watch_ms; /* of the hook's files at that call; when they were last compared */
     struct cluster_op *asker; /* waits for the question */
     uint64_t term;            /* when the call began */
-    uint64_t turn;            /* how many turns this host has used in the present silence */
     char failure[ERR_MSG_SIZE];
     uint64_t
         off_stamp; /* of the hook's files when `off` last failed; that counts until they change */
     char off_failure[ERR_MSG_SIZE];
-    uint64_t led_ms, led_term; /* when a leader was last known to be at work, and its term */
-    uint64_t again_ms;         /* since when that leader is heard again; 0: it is not */
-    /* in the present silence */
-    enum link_loss link, worst_link; /* at the last probe; at any probe */
-    uint64_t back_ms;                /* when a link or the other host came back; 0: neither did */
-    bool missed, heard;    /* the other host has failed to answer a ping; it has answered one */
+    struct fence_memory memory;
     uint64_t last_look_ms; /* when the ping before this turn's call was sent; 0: it was not */
     bool looking;          /* that ping is on its way */
     uint64_t probed_ms;    /* when the last probe of the links and the other host began */
     bool probing, asking_disk;
-    uint64_t excused_ms;   /* when both hosts last answered while one waited for its disk */
-    unsigned unanswered;   /* probes in a row that found no sign of the other host */
     uint64_t confirmed_ms; /* when the hook said "off"; 0: no such word waits to be believed */
 };
 

@@ -31,6 +31,9 @@ void takeover_begin(struct cluster *c, bool complete)
     struct pair *p = pair_refresh(c);
     struct generation fork = {
         .index = p->now.durable, .term = consensus_last_term(c->o.consensus), .takeover = complete};
+    /* Nothing is committed without either of two voters, which is what makes a log complete. */
+    tsr_assert(!complete || (p->now.other != 0 && p->now.votes && p->now.other_votes));
+    tsr_assert(!complete || !p->now.stopped);
     log_warn("cluster", "this host takes over with its log up to index %llu%s",
              (unsigned long long)fork.index, complete ? "" : ", and may lack changes");
     consensus_halt(c->o.consensus);

@@ -178,16 +178,29 @@ static bool only_other_is_of_use(const struct fence_signs *s, const struct fence
     return (is_told_shut_in(s) && !s->has_clients) || (m->unanswered == 0 && only_other_stores(s));
 }
 
-/* The second host comes after the first one anyway. But the first one may wait for the link between
- * them, and then a second one that no client can reach must wait longer. */
-static bool lets_other_go_first(const struct fence_view *v, const struct fence_signs *s,
-                                const struct fence_memory *m)
+/* How many of its turns a host leaves out, so that a better one goes first.
+ *
+ * The second host comes after the first one anyway. But a healthy first host waits too, if the link
+ * between them is lost, or if they seemed about to meet. A second one that has seen either, and
+ * could not serve, must then wait longer. One that is only full still serves downloads, so a first
+ * host that no client reaches waits for that later turn as well. */
+static uint64_t turns_left_out(const struct fence_view *v, const struct fence_signs *s,
+                               const struct fence_memory *m)
 {
-    if (!fence_choice_is_first(v)) {
-        return m->worst_link == LINK_LOST_CLIENTS;
+    bool lost_link = m->worst_link != LINK_LOST_NONE;
+    bool both_may_wait = lost_link || m->back_ms != 0;
+    bool unreachable = m->worst_link == LINK_LOST_CLIENTS || seems_shut_in(s) || s->vlan_lost;
+    bool cannot_serve = unreachable || only_other_stores(s);
+    if (!v->other_has_hook) {
+        return lost_link ? 1 : 0;
     }
-    return m->worst_link != LINK_LOST_NONE ||
-           (v->other_has_hook && (seems_shut_in(s) || s->vlan_lost || only_other_stores(s)));
+    if (!fence_choice_is_first(v)) {
+        return cannot_serve && both_may_wait ? 1 : 0;
+    }
+    if (unreachable && both_may_wait && s->other_cannot_store && !s->cannot_store) {
+        return 2;
+    }
+    return cannot_serve || lost_link ? 1 : 0;
 }
 
 static bool lets_turn_pass(const struct fence_view *v, const struct fence_signs *s,
@@ -202,7 +215,7 @@ static bool lets_turn_pass(const struct fence_view *v, const struct fence_signs 
     if (!v->other_has_hook && only_other_is_of_use(s, m)) {
         return true;
     }
-    return m->turn == 0 && lets_other_go_first(v, s, m);
+    return m->turn < turns_left_out(v, s, m);
 }
 
 static const char *why_turn_passes(const struct fence_signs *s, const struct fence_memory *m)

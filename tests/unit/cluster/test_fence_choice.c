@@ -183,13 +183,17 @@ static void the_calls_of_two_hosts_never_overlap(void **state)
 /* --- who goes first ------------------------------------------------------------------------- */
 
 /* The faults that docs/reference/two-hosts.md lists, apart from a lost link between the hosts. */
-static bool cannot_serve(const struct facts *f)
+static bool serves_nobody(const struct facts *f)
 {
     const struct fence_signs *s = &f->signs;
     bool firewall = (s->told_unreachable && (s->reaches_other_api || s->api_filtered)) ||
                     (s->data_filtered && !s->has_clients);
-    return s->reads_no_images || (s->cannot_store && !s->other_cannot_store) || firewall ||
-           s->vlan_lost || f->link == LINK_LOST_CLIENTS;
+    return s->reads_no_images || firewall || s->vlan_lost || f->link == LINK_LOST_CLIENTS;
+}
+
+static bool cannot_serve(const struct facts *f)
+{
+    return serves_nobody(f) || (f->signs.cannot_store && !f->signs.other_cannot_store);
 }
 
 /* Each host has the other one's last report, and both see their pings return. */
@@ -211,6 +215,14 @@ static bool must_go_before(const struct facts *a, const struct facts *b)
            (a->link == LINK_LOST_NONE && b->link == LINK_LOST_PEER && !a->other_returns);
 }
 
+/* A full host still serves downloads, so its waiting must not favor one that serves nobody. If it
+ * has lost a link that the first host still has, it may have lost its clients too. */
+static bool second_serves_more(const struct facts *second, const struct facts *first)
+{
+    return !serves_nobody(second) && serves_nobody(first) &&
+           (second->link == LINK_LOST_NONE || first->link != LINK_LOST_NONE);
+}
+
 static void a_host_that_cannot_serve_never_goes_before_one_that_can(void **state)
 {
     (void)state;
@@ -223,14 +235,19 @@ static void a_host_that_cannot_serve_never_goes_before_one_that_can(void **state
     }
     for (unsigned a = 0; a < ALL_FACTS; a++) {
         for (unsigned b = 0; b < ALL_FACTS; b++) {
-            if (!fit_together(&all[a], &all[b]) || !must_go_before(&all[a], &all[b])) {
+            if (!fit_together(&all[a], &all[b])) {
+                continue;
+            }
+            if (as_second_ms[a] >= as_first_ms[b] && second_serves_more(&all[a], &all[b])) {
+                fail_msg("the first host with the facts %#x goes before a full one, %#x", b, a);
+            }
+            if (!must_go_before(&all[a], &all[b])) {
                 continue;
             }
             if (as_second_ms[a] >= as_first_ms[b]) {
                 fail_msg("the first host with the facts %#x goes before one with %#x", b, a);
             }
-            bool first_waits = all[a].link != LINK_LOST_NONE || all[a].other_returns;
-            if (as_first_ms[a] >= as_second_ms[b] && !first_waits) {
+            if (as_first_ms[a] >= as_second_ms[b]) {
                 fail_msg("the second host with the facts %#x goes before one with %#x", b, a);
             }
         }
@@ -245,7 +262,7 @@ static void only_a_host_without_images_waits_for_ever(void **state)
         struct facts f = facts_of(number);
         for (unsigned lower = 0; lower < 2; lower++) {
             struct calls calls = calls_of(view_of(lower), &f, 0);
-            check_int(calls.at_ms[1] == NEVER, f.signs.reads_no_images);
+            check_int(calls.at_ms[TURNS - 1] == NEVER, f.signs.reads_no_images);
         }
     }
 }
@@ -280,6 +297,9 @@ static void the_times_are_those_of_the_manual(void **state)
         {{.signs.vlan_lost = true}, 83, 48},
         {{.signs.cannot_store = true}, 83, 48},
         {{.link = LINK_LOST_CLIENTS}, 83, 118},
+        {{.link = LINK_LOST_CLIENTS, .signs.other_cannot_store = true}, 153, 118},
+        {{.link = LINK_LOST_PEER, .signs.vlan_lost = true}, 83, 118},
+        {{.link = LINK_LOST_PEER, .signs.cannot_store = true}, 83, 118},
     };
     for (size_t i = 0; i < array_len(rows); i++) {
         check_int(first_call_ms(view_of(true), &rows[i].facts), (rows[i].first_s - 1) * SECOND);

@@ -18,12 +18,19 @@ struct http_kept_reply {
     struct buf body;
 };
 
+/* What callers that work beside each other share. */
+struct servers {
+    unsigned callers;
+    struct list idle;
+    unsigned round;
+    struct send_hosts choice;                           /* of this round */
+    char addresses[SEND_HOSTS_MAX][HTTP_PROXY_ADDRESS]; /* likewise */
+};
+
 struct http_caller {
     struct http_caller_options o;
-    struct list idle;
-    struct send_hosts choice;
+    struct servers *servers;
     struct link_meter link;
-    char addresses[SEND_HOSTS_MAX][HTTP_PROXY_ADDRESS]; /* of this round */
     struct timer timer; /* until the next attempt, or it watches the running one */
 
     struct http_call call;
@@ -35,6 +42,8 @@ struct http_caller {
 
     struct upstream *upstream; /* NULL: no attempt runs */
     struct send_attempt attempt;
+    unsigned round;    /* in which it began */
+    bool invited;      /* the body may be sent */
     size_t offset;     /* in the body */
     uint64_t moved_ms; /* when the attempt began, or the server last took a part of the request */
     struct http_kept_reply *arriving;
@@ -94,15 +103,23 @@ struct http_kept_reply *http_caller_take(struct http_caller *c)
 
 /* --- the end of an attempt ------------------------------------------------------------------ */
 
+/* Another caller may have begun a new round, in which the servers have other numbers. */
+static bool is_of_this_round(const struct http_caller *c)
+{
+    return c->round == c->servers->round;
+}
+
 static void end_attempt(struct http_caller *c, bool good)
 {
     timer_stop(&c->timer);
     if (c->upstream == NULL) {
         return;
     }
-    send_hosts_end(&c->choice, &c->attempt, good && c->call.size > 0, now_ms(c));
+    if (is_of_this_round(c)) {
+        send_hosts_end(&c->servers->choice, &c->attempt, good && c->call.size > 0, now_ms(c));
+    }
     if (good && c->offset == c->call.size && c->reply->head.keep_alive) {
-        upstream_keep(c->upstream, &c->idle);
+        upstream_keep(c->upstream, &c->servers->idle);
     } else {
         upstream_close(c->upstream);
     }
@@ -121,7 +138,9 @@ static void on_failed(void *arg, int status)
     struct http_caller *c = arg;
     (void)status;
     end_attempt(c, false);
-    send_hosts_fail(&c->choice, c->attempt.host);
+    if (is_of_this_round(c)) {
+        send_hosts_fail(&c->servers->choice, c->attempt.host);
+    }
     if (c->call.once && c->sent > 0) {
         finish(c);
     } else {
@@ -185,7 +204,7 @@ static void send_more(void *arg)
     struct http_caller *c = arg;
     size_t left = c->call.size - c->offset, n = left < WRITE_BYTES ? left : WRITE_BYTES;
     c->moved_ms = now_ms(c);
-    if (n > 0) {
+    if (n > 0 && c->invited) {
         measure_link(c);
         (void)buf_append(upstream_output(c->upstream), (const char *)c->call.body + c->offset, n);
         c->offset += n;
@@ -193,9 +212,20 @@ static void send_more(void *arg)
     upstream_flush(c->upstream);
 }
 
+static void on_invited(void *arg)
+{
+    struct http_caller *c = arg;
+    if (!c->invited) {
+        c->invited = true;
+        send_more(c);
+        c->call.on_invited(c->call.arg);
+    }
+}
+
 static void send_request(struct http_caller *c)
 {
     c->sent++;
+    c->invited = c->call.on_invited == NULL;
     link_meter_restart(&c->link);
     (void)buf_append(upstream_output(c->upstream), c->head.data, c->head.size);
     send_more(c);
@@ -214,14 +244,15 @@ static void on_connected(void *arg, const struct conn *conn)
 /* The servers may have changed. The list is read once, so that their numbers hold for a round. */
 static void begin_round(struct http_caller *c)
 {
-    size_t count = c->o.server(c->o.arg, 0, c->addresses[0]);
+    size_t count = c->o.server(c->o.arg, 0, c->servers->addresses[0]);
     count = count < SEND_HOSTS_MAX ? count : SEND_HOSTS_MAX;
     for (size_t i = 1; i < count; i++) {
-        (void)c->o.server(c->o.arg, i, c->addresses[i]);
+        (void)c->o.server(c->o.arg, i, c->servers->addresses[i]);
     }
-    send_hosts_init(&c->choice, (unsigned)count);
+    c->servers->round++;
+    send_hosts_init(&c->servers->choice, (unsigned)count);
     for (size_t i = c->o.working != NULL ? c->o.working(c->o.arg) : count; i < count; i++) {
-        send_hosts_avoid(&c->choice, (unsigned)i);
+        send_hosts_avoid(&c->servers->choice, (unsigned)i);
     }
 }
 
@@ -229,12 +260,13 @@ static void attempt(struct http_caller *c)
 {
     static const struct upstream_events events = {.connected = on_connected,
                                                   .sent = send_more,
+                                                  .invited = on_invited,
                                                   .head = on_head,
                                                   .data = on_data,
                                                   .silent = on_silent,
                                                   .failed = on_failed};
-    if (!send_hosts_begin(&c->choice, now_ms(c), &c->attempt)) {
-        send_hosts_close(&c->choice);
+    if (!send_hosts_begin(&c->servers->choice, now_ms(c), &c->attempt)) {
+        send_hosts_close(&c->servers->choice);
         begin_round(c);
         if (c->tried_all && now_ms(c) >= c->deadline_ms) {
             finish(c);
@@ -244,17 +276,18 @@ static void attempt(struct http_caller *c)
         c->tried_all = true;
         return;
     }
-    const char *address = c->addresses[c->attempt.host];
+    const char *address = c->servers->addresses[c->attempt.host];
     c->attempt.bytes = (int64_t)c->call.size;
+    c->round = c->servers->round;
     c->offset = 0;
     c->moved_ms = now_ms(c);
     timer_start(&c->timer, TICK_MS);
-    c->upstream = upstream_reuse(&c->idle, address, &events, c);
+    c->upstream = upstream_reuse(&c->servers->idle, address, &events, c);
     if (c->upstream != NULL) {
         send_request(c);
     } else if (upstream_open(c->o.loop, address, c->o.tls(c->o.arg), &events, c, &c->upstream) !=
                0) {
-        send_hosts_end(&c->choice, &c->attempt, false, now_ms(c));
+        send_hosts_end(&c->servers->choice, &c->attempt, false, now_ms(c));
         on_failed(c, TSR_ECONNECT);
     }
 }
@@ -267,8 +300,8 @@ static void on_timer(struct timer *timer)
         attempt(c);
     } else if (now >= c->deadline_ms && now - c->moved_ms >= ANSWER_MS) {
         on_failed(c, TSR_ETIMEOUT);
-    } else if (!c->call.once && c->call.size > 0 &&
-               send_hosts_overdue(&c->choice, &c->attempt, now)) {
+    } else if (!c->call.once && c->call.size > 0 && is_of_this_round(c) &&
+               send_hosts_overdue(&c->servers->choice, &c->attempt, now)) {
         end_attempt(c, false);
         attempt(c);
     } else {
@@ -294,8 +327,8 @@ void http_caller_start(struct http_caller *c, const struct http_call *call)
     c->call = *call;
     c->sent = 0;
     c->tried_all = true;
-    for (unsigned i = 0; i < c->choice.count; i++) {
-        c->tried_all = c->tried_all && !c->choice.hosts[i].failed;
+    for (unsigned i = 0; i < c->servers->choice.count; i++) {
+        c->tried_all = c->tried_all && !c->servers->choice.hosts[i].failed;
     }
     c->deadline_ms = now_ms(c) + call->wait_ms;
     timer_start(&c->timer, 0);
@@ -306,21 +339,39 @@ unsigned http_caller_sent(const struct http_caller *c)
     return c->sent;
 }
 
-struct http_caller *http_caller_new(const struct http_caller_options *options)
+static struct http_caller *caller_new(const struct http_caller_options *options,
+                                      struct servers *servers)
 {
     struct http_caller *c = tsr_need(calloc(1, sizeof(*c)));
     c->o = *options;
-    list_init(&c->idle);
+    c->servers = servers;
+    servers->callers++;
     timer_init(&c->timer, options->loop, on_timer);
+    return c;
+}
+
+struct http_caller *http_caller_new(const struct http_caller_options *options)
+{
+    struct servers *servers = tsr_need(calloc(1, sizeof(*servers)));
+    struct http_caller *c = caller_new(options, servers);
+    list_init(&c->servers->idle);
     begin_round(c);
     return c;
+}
+
+struct http_caller *http_caller_beside(const struct http_caller *other)
+{
+    return caller_new(&other->o, other->servers);
 }
 
 void http_caller_free(struct http_caller *c)
 {
     http_caller_cancel(c);
-    upstream_close_idle(&c->idle);
-    send_hosts_close(&c->choice);
+    if (--c->servers->callers == 0) {
+        upstream_close_idle(&c->servers->idle);
+        send_hosts_close(&c->servers->choice);
+        free(c->servers);
+    }
     http_kept_free(c->reply);
     buf_free(&c->head);
     free(c);

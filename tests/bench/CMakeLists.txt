@@ -8,6 +8,7 @@ function(bench_program name)
 endfunction()
 
 bench_program(bench_bare bare.c)
+bench_program(bench_distance distance.c)
 bench_program(bench_limits limits.c)
 bench_program(bench_load load.c client.c requests.c transfer.c)
 

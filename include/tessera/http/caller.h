@@ -33,10 +33,16 @@ struct http_call {
     /* @status: of the last reply, or 0 if there was none. It may begin a call or free the caller.
      */
     void (*cb)(void *arg, int status);
+    /* Set it if the head has `Expect: 100-continue`. It runs whenever a server asks for the body,
+     * and must not end this call. */
+    void (*on_invited)(void *arg);
     void *arg;
 };
 
 struct http_caller *http_caller_new(const struct http_caller_options *options);
+/* A caller whose calls can run beside those of @other. The two share their connections and what
+ * they have learned of the servers, and can be freed in any order. */
+struct http_caller *http_caller_beside(const struct http_caller *other);
 /* No callback comes afterwards. */
 void http_caller_free(struct http_caller *c);
 /* Replaces a call that is running, which gets no callback. */

@@ -47,6 +47,7 @@ struct uploads {
     void (*closed)(void *role); /* not NULL: the cache waits for their end */
     json_t *notes;              /* upload_notes.c: {grant: image} */
     bool writing;
+    unsigned borrowed; /* upload_window.c: pieces */
 };
 
 struct cache_role {

@@ -1,11 +1,10 @@
 /* Turns a PUT of an image's data into a stream of pieces (image/stream.h), each of which any host
- * can take. One piece fills in memory while the one before it is sent, and that one is kept until a
- * host answers that it is stored.
+ * can take. upload_window.h keeps and sends the pieces.
  *
  *   state      the call             leaves when                       to
  *   BEGINNING  begins the stream    a host agrees                     SENDING
  *                                   a host refuses                    (the request is passed on)
- *   SENDING    a piece, a renewal   all pieces are stored             SEALING
+ *   SENDING    pieces, a renewal    all pieces are stored             SEALING
  *   SEALING    the seal, repeated   the image is active               (204)
  *   DROPPING   none                 the body has ended                ENDING
  *   ENDING     cancels the stream   after one round over the hosts    (the outcome is replied)
@@ -21,16 +20,14 @@
 #include <string.h>
 
 #include "daemon/cache/upload_notes.h"
-#include "daemon/cache/upload_piece.h"
+#include "daemon/cache/upload_window.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/digest.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/http/caller.h"
 #include "tessera/image/stream.h"
-#include "tessera/model/piece_records.h"
 
 enum { UPLOADS_MAX = 16 }; /* that hold memory; more are passed on */
 enum { POLL_MS = 200, RENEW_MS = 20000, CLOSE_MS = 3000, END_WAIT_MS = 15 * 60 * 1000 };
@@ -54,17 +51,15 @@ struct upload {
     struct timer timer; /* until the next renewal, or the next question about the check */
     enum upload_state state;
     char image[UUID_TEXT + 1], grant[UPLOAD_GRANT_TEXT + 1];
-    struct buf fields;       /* the header lines of all calls */
-    struct buf first_fields; /* those that only the beginning has, such as the token */
-    bool repeats;            /* the client does (ADR 0009) */
-    bool ended;              /* no more of the body will come */
-    bool cut;                /* the client left before that */
-    bool sends_records;      /* the hosts take them, as far as is known */
-    struct upload_piece *filling, *sending;
-    uint32_t number; /* of the piece in `sending` */
+    struct buf fields;            /* the header lines of all calls */
+    struct buf first_fields;      /* those that only the beginning has, such as the token */
+    bool repeats;                 /* the client does (ADR 0009) */
+    bool ended;                   /* no more of the body will come */
+    bool cut;                     /* the client left before that */
+    struct upload_window *window; /* while SENDING */
+    bool has_pieces_out;          /* they keep the stream alive, so no renewal is due */
     int64_t stored, checked;
-    uint64_t progress_ms;  /* when the check, or the queue in which it waits, last moved */
-    struct digest *digest; /* over the digests of the stored pieces */
+    uint64_t progress_ms; /* when the check, or the queue in which it waits, last moved */
     char digest_hex[65];
     enum outcome outcome;
     struct http_kept_reply *reply;
@@ -77,11 +72,9 @@ static void upload_free(struct upload *u)
     timer_stop(&u->timer);
     http_caller_free(u->caller);
     http_kept_free(u->reply);
-    digest_free(u->digest);
     buf_free(&u->fields);
     buf_free(&u->first_fields);
-    upload_piece_free(&u->filling);
-    upload_piece_free(&u->sending);
+    upload_window_free(&u->window);
     free(u);
     if (r->uploads.closed != NULL && list_empty(&r->uploads.list)) {
         timer_start(&r->uploads.timer, 0);
@@ -98,17 +91,23 @@ static void finish(struct upload *u)
 /* --- calls to the hosts --------------------------------------------------------------------- */
 
 /* @rest: what follows "/stream" in the target. @more: further header lines. */
-static void call(struct upload *u, const char *method, const char *rest, const char *more,
-                 struct http_call c)
+static void call_with(struct upload *u, struct http_caller *caller, const char *method,
+                      const char *rest, const char *more, struct http_call c)
 {
     buf_auto_t head = {0};
     (void)buf_printf(&head, "%s /v1/images/%s/stream%s HTTP/1.1\r\n%s%sContent-Length: %zu\r\n\r\n",
                      method, u->image, rest, u->fields.data, more, c.size);
     c.head = tsr_need(head.failed ? NULL : head.data);
     c.new_route = u->state != BEGINNING;
-    c.arg = u;
     timer_stop(&u->timer);
-    http_caller_start(u->caller, &c);
+    http_caller_start(caller, &c);
+}
+
+static void call(struct upload *u, const char *method, const char *rest, const char *more,
+                 struct http_call c)
+{
+    c.arg = u;
+    call_with(u, u->caller, method, rest, more, c);
 }
 
 /* The body of a reply that has the @wanted status, or NULL. */
@@ -225,8 +224,7 @@ static void end_stream(struct upload *u)
 {
     u->state = ENDING;
     call_end(u, u->outcome == OUTCOME_EMPTY ? (uint64_t)u->role->cfg->cache_wait_ms : 0, on_ended);
-    upload_piece_free(&u->filling);
-    upload_piece_free(&u->sending);
+    upload_window_free(&u->window);
 }
 
 /* The outcome is set. */
@@ -238,8 +236,7 @@ static void fail(struct upload *u)
     }
     u->state = DROPPING;
     timer_stop(&u->timer);
-    upload_piece_free(&u->filling);
-    upload_piece_free(&u->sending);
+    upload_window_free(&u->window);
     http_body_resume(u->req);
 }
 
@@ -279,97 +276,54 @@ static void call_seal(struct upload *u)
 
 static void seal(struct upload *u)
 {
-    uint8_t sum[DIGEST_MAX];
     u->state = SEALING;
     u->progress_ms = loop_now_ms(u->role->loop);
-    upload_piece_free(&u->filling);
-    upload_piece_free(&u->sending);
-    digest_final(u->digest, sum);
-    hex_encode(sum, digest_size(DIGEST_SHA256), u->digest_hex);
+    upload_window_free(&u->window);
     call_seal(u);
 }
 
 /* --- SENDING -------------------------------------------------------------------------------- */
 
-static void advance(void *arg);
-static void send_piece(struct upload *u);
-
-/* NULL: the piece is sent as it is. */
-static const struct buf *records_to_send(const struct upload *u)
-{
-    return u->sends_records ? upload_piece_records(u->sending) : NULL;
-}
-
-static void on_stored(void *arg, int status)
+static void put_piece(void *arg, struct http_caller *caller, const char *fields, struct http_call c)
 {
     struct upload *u = arg;
-    uint8_t sum[32];
-    if (status == 400 && records_to_send(u) != NULL) { /* as from a host of an older version */
-        log_info("cache",
-                 "a host has refused a compressed piece, so the rest of image=%s is sent as it is",
-                 u->image);
-        u->sends_records = false;
-        send_piece(u);
-        return;
-    }
-    json_auto_t *result = reply_json(u, status, 200);
-    const char *hex = json_str_or(result, "sha256", "");
-    int rv = hex_decode(hex, strlen(hex), sum, sizeof(sum));
-    if (rv != 0) {
-        take_outcome(u, OUTCOME_SILENT);
-        fail(u);
-        return;
-    }
-    digest_update(u->digest, sum, sizeof(sum));
-    u->stored += (int64_t)upload_piece_plain(u->sending)->size;
-    u->number++;
-    upload_piece_clear(u->sending);
-    timer_start(&u->timer, RENEW_MS);
-    advance(u);
+    http_caller_cancel(u->caller); /* a renewal */
+    u->has_pieces_out = true;
+    c.wait_ms = body_wait_ms(u);
+    call_with(u, caller, "PUT", "", fields, c);
 }
 
-static void send_piece(struct upload *u)
-{
-    const struct buf *plain = upload_piece_plain(u->sending), *records = records_to_send(u);
-    const struct buf *body = records != NULL ? records : plain;
-    buf_auto_t fields = {0};
-    (void)buf_printf(&fields, "X-Tessera-Piece: %u\r\n", u->number);
-    if (records != NULL) {
-        (void)buf_printf(&fields, PIECE_RECORDS_HEADER "%zu\r\n", plain->size);
-    }
-    call(u, "PUT", "", tsr_need(fields.failed ? NULL : fields.data),
-         (struct http_call){
-             .body = body->data, .size = body->size, .wait_ms = body_wait_ms(u), .cb = on_stored});
-}
-
-/* Returns whether the next piece is ready. The first one is compressed on suspicion, and the second
- * waits until that has shown how fast the link is. */
-static bool encode_next(struct upload *u, bool idle)
-{
-    const struct link_meter *link = http_caller_link(u->caller);
-    double allowance = u->sends_records ? piece_records_allowance(link, 1) : 0;
-    return (idle || u->number > 0 || link_meter_knows(link)) &&
-           upload_piece_encode(u->filling, allowance, u->ended);
-}
-
-static void advance(void *arg)
+static void on_piece_failed(void *arg, struct http_kept_reply *reply)
 {
     struct upload *u = arg;
-    struct upload_piece *next = u->filling;
-    bool idle = upload_piece_plain(u->sending)->size == 0;
-    bool has_more = upload_piece_plain(next)->size > 0, all_stored = idle && u->ended && !has_more;
-    if (has_more && encode_next(u, idle) && idle) {
-        u->filling = u->sending;
-        u->sending = next;
-        upload_piece_pass_surplus(u->sending, u->filling);
-        send_piece(u);
-    } else if (all_stored && u->stored > 0) {
+    u->reply = reply;
+    u->outcome = reply != NULL ? OUTCOME_REPLY : OUTCOME_SILENT;
+    fail(u);
+}
+
+static void end_sending(struct upload *u)
+{
+    u->stored = upload_window_result(u->window, u->digest_hex);
+    if (u->stored > 0) {
         seal(u);
-    } else if (all_stored) {
+    } else {
         u->outcome = OUTCOME_EMPTY;
         end_stream(u);
     }
-    if (!u->ended && upload_piece_is_full(u->filling)) {
+}
+
+static void on_window_moved(void *arg)
+{
+    struct upload *u = arg;
+    if (upload_window_is_done(u->window)) {
+        end_sending(u);
+        return;
+    }
+    if (u->has_pieces_out && upload_window_is_idle(u->window)) {
+        u->has_pieces_out = false;
+        timer_start(&u->timer, RENEW_MS);
+    }
+    if (!u->ended && upload_window_is_full(u->window)) {
         http_body_pause(u->req);
     } else if (!u->ended) {
         http_body_resume(u->req);
@@ -394,6 +348,7 @@ static void on_timer(struct timer *timer)
     if (u->state == SEALING) {
         call_seal(u);
     } else {
+        upload_window_give_back(u->window); /* its client is slow, so others can use that better */
         call(u, "POST", "/renew", "", (struct http_call){.cb = on_renewed});
     }
 }
@@ -409,8 +364,7 @@ static void on_body(struct http_req *req, int status, const char *data, size_t s
         u->outcome = OUTCOME_BAD_BODY;
         end_stream(u);
     } else if (u->state == SENDING) {
-        upload_piece_append(u->filling, data, size);
-        advance(u);
+        upload_window_append(u->window, data, size);
     } else if (u->state == DROPPING && u->ended) {
         end_stream(u);
     }
@@ -432,21 +386,34 @@ static void on_abort(struct http_req *req)
 
 /* --- BEGINNING ------------------------------------------------------------------------------ */
 
+static void begin_sending(struct upload *u, size_t piece_bytes, bool sends_records)
+{
+    const struct upload_window_options options = {.loop = u->role->loop,
+                                                  .encoder_pool = u->role->encoder_pool,
+                                                  .caller = u->caller,
+                                                  .borrowed = &u->role->uploads.borrowed,
+                                                  .image = u->image,
+                                                  .piece_bytes = piece_bytes,
+                                                  .sends_records = sends_records,
+                                                  .put = put_piece,
+                                                  .moved = on_window_moved,
+                                                  .failed = on_piece_failed,
+                                                  .arg = u};
+    u->state = SENDING;
+    u->window = upload_window_new(&options);
+    timer_start(&u->timer, RENEW_MS);
+    http_body_stream(u->req, on_body);
+}
+
 static void on_begun(void *arg, int status)
 {
     struct upload *u = arg;
-    struct cache_role *r = u->role;
     unsigned sent = http_caller_sent(u->caller);
     json_auto_t *result = reply_json(u, status, 201);
     int64_t bytes = json_int(result, "piece_bytes", 0);
     u->repeats = json_bool(result, "repeats", false);
     if (u->req != NULL && bytes > 0 && bytes <= IMAGE_STREAM_PIECE_BYTES) {
-        u->state = SENDING;
-        u->sends_records = json_bool(result, "accepts_records", false);
-        u->filling = upload_piece_new(r->loop, r->encoder_pool, (size_t)bytes, advance, u);
-        u->sending = upload_piece_new(r->loop, r->encoder_pool, (size_t)bytes, advance, u);
-        timer_start(&u->timer, RENEW_MS);
-        http_body_stream(u->req, on_body);
+        begin_sending(u, (size_t)bytes, json_bool(result, "accepts_records", false));
         return;
     }
     take_outcome(u, OUTCOME_SILENT);
@@ -532,9 +499,7 @@ static struct upload *upload_new(struct cache_role *r, const char *grant, const 
                                                 .working = role_hosts_working,
                                                 .arg = r};
     struct upload *u = tsr_need(malloc(sizeof(*u)));
-    *u = (struct upload){.role = r,
-                         .caller = http_caller_new(&options),
-                         .digest = tsr_need(digest_new(DIGEST_SHA256))};
+    *u = (struct upload){.role = r, .caller = http_caller_new(&options)};
     (void)str_copy(u->image, sizeof(u->image), image);
     (void)str_copy(u->grant, sizeof(u->grant), grant);
     (void)buf_printf(&u->fields, "X-Tessera-Grant: %s\r\n", grant);

@@ -130,11 +130,6 @@ size_t cluster_load_get(struct cluster_load *load, struct placement_host out[CLU
  * choose the same hosts. This adds @bytes to the `coming_bytes` of @host. They go away as that host
  * fills up, or else within some seconds. Any thread. */
 void cluster_load_expect(struct cluster_load *load, uint64_t host, int64_t bytes);
-/* Bytes that uploads to this host announced and that have not arrived yet. Any thread. */
-void cluster_load_claim(struct cluster_load *load, int64_t more);
-int64_t cluster_load_claimed(struct cluster_load *load);
-/* Adds @more if @seen bytes are still claimed. False: others changed that meanwhile. */
-bool cluster_load_claim_if(struct cluster_load *load, int64_t seen, int64_t more);
 /* Whether all hosts have reported @ability, so that the commands or fields that it stands for may
  * be used. HOSTS_LACK: a host has reported without it. Any thread. */
 enum hosts_know { HOSTS_UNHEARD, HOSTS_KNOW, HOSTS_LACK };

@@ -15,7 +15,6 @@ struct cluster_load {
     atomic_uint sequence; /* odd while being written */
     atomic_size_t count;
     atomic_int know[ABILITY_COUNT]; /* enum hosts_know */
-    _Atomic int64_t claimed;
     atomic_bool packing;
     _Atomic uint64_t
         unanswered[CLUSTER_HOSTS_MAX];         /* hosts may share an entry: the last one wins */
@@ -106,21 +105,6 @@ size_t cluster_load_get(struct cluster_load *load, struct placement_host out[CLU
             return count;
         }
     }
-}
-
-void cluster_load_claim(struct cluster_load *load, int64_t more)
-{
-    atomic_fetch_add(&load->claimed, more);
-}
-
-int64_t cluster_load_claimed(struct cluster_load *load)
-{
-    return atomic_load(&load->claimed);
-}
-
-bool cluster_load_claim_if(struct cluster_load *load, int64_t seen, int64_t more)
-{
-    return atomic_compare_exchange_strong(&load->claimed, &seen, seen + more);
 }
 
 void cluster_unanswered_set(struct cluster_load *load, uint64_t host, uint64_t ms)

@@ -67,18 +67,6 @@ void reservation_end(struct reservation *r);
 
 /* --- room ----------------------------------------------------------------------------------- */
 
-/* Room that an upload of known length claims for the data that has not arrived yet, so that a later
- * one that does not fit beside it is refused before it sends anything. Only the uploads of this
- * process count. A zeroed one claims nothing. */
-struct room_claim {
-    struct cluster_load *load;
-    uint64_t bytes;
-};
-/* Returns TSR_ENOSPC if @length bytes do not fit beside the other claims. */
-int room_claim(struct room_claim *c, const struct image_ctx *ctx, int64_t length, struct err *err);
-/* @size bytes have arrived. SIZE_MAX ends the claim. */
-void room_release(struct room_claim *c, size_t size);
-
 /* Whether an image was deleted so recently that its room may not be free or reported yet. */
 bool room_returning(const struct image_ctx *ctx, struct meta_view *view);
 

@@ -88,7 +88,6 @@ void pipeline_stop(struct pipeline *p)
     timer_stop(&p->timer);
     more_replicas_end(&p->more);
     reservation_end(&p->reservation);
-    room_release(&p->claim, SIZE_MAX);
     verifier_free(p->verifier);
     p->verifier = NULL;
     stored_form_stop(p->stored_form);
@@ -403,7 +402,6 @@ static bool store(struct pipeline *p, const void *data, size_t size, void **buff
         return false;
     }
     p->result.size += size;
-    room_release(&p->claim, size);
     int rv = check_cap(p, p->result.size, &err);
     if (rv != 0) {
         return written(p, rv, &err);
@@ -580,8 +578,7 @@ static void follow_base(struct pipeline *p)
     }
 }
 
-static int find_room(struct pipeline *p, const struct pipeline_image *image, int64_t size,
-                     struct err *err)
+static int find_room(struct pipeline *p, int64_t size, struct err *err)
 {
     int rv = upload_hosts_choose(p->ctx, p->id, size, &p->hosts, err);
     if (rv != 0) {
@@ -592,18 +589,15 @@ static int find_room(struct pipeline *p, const struct pipeline_image *image, int
         return rv;
     }
     follow_base(p);
-    size = p->base.found ? p->base.added : size;
-    upload_hosts_expect(p->ctx, &p->hosts, size);
-    /* A raw disk claims nothing, because its zeros take no room. */
-    bool claims = size > 0 && strcmp(image->declared.disk_format, "raw") != 0;
-    return claims ? room_claim(&p->claim, p->ctx, size, err) : 0;
+    upload_hosts_expect(p->ctx, &p->hosts, p->base.found ? p->base.added : size);
+    return 0;
 }
 
 int pipeline_place(struct pipeline *p, const struct pipeline_image *image, int64_t size,
                    struct err *err)
 {
     tsr_assert(p->result.size == 0 && p->writer == NULL);
-    int rv = find_room(p, image, size, err);
+    int rv = find_room(p, size, err);
     p->announced = size;
     if (rv != 0) {
         return rv;

@@ -62,7 +62,6 @@ struct pipeline {
     int64_t announced; /* the size, or -1 */
     uint64_t received;
     struct reservation reservation;
-    struct room_claim claim;
     struct room_wait room_wait;
     struct verifier *verifier; /* NULL: there is nothing to verify */
     struct upload_hosts hosts; /* none: the data is not stored */

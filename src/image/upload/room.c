@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "image/pieces/pieces.h"
-#include "image/upload/hosts.h"
 #include "image/upload/ledger.h"
 #include "tessera/base/assert.h"
 #include "tessera/model/image_status.h"
@@ -17,7 +16,6 @@
 #include "tessera/meta/uploads.h"
 
 enum {
-    MIB = 1024 * 1024,
     ASK_EVERY_MS = 500,
     CALM_MS = 5000,                /* without a question for so long, the next shortage is new */
     GATHER_MS = 1000,              /* within this time the other sessions notice the full disks */
@@ -26,41 +24,6 @@ enum {
     WAIT_MAX_MS = 60 * 1000,       /* then the others will not end soon */
     PART = 8,                      /* one session in so many gives way at a time */
 };
-
-int room_claim(struct room_claim *c, const struct image_ctx *ctx, int64_t length, struct err *err)
-{
-    struct placement_host hosts[CLUSTER_HOSTS_MAX];
-    size_t count = cluster_load_get(ctx->load, hosts);
-    int64_t total, seen, room = placement_room(hosts, count, 1, &total); /* -1: unknown */
-    int64_t takers = (int64_t)upload_hosts_up(hosts, count);
-    int64_t replicas = ctx->limits->replicas > 0 ? ctx->limits->replicas : 1;
-    const struct space_data data = space_of_length((struct plain_bytes){length});
-    int64_t most = space_cost(&data, (struct space_host){0}).high.n;
-    do { /* again if others begin or get data in the same moment */
-        seen = cluster_load_claimed(ctx->load);
-        int64_t on_one = takers > replicas ? seen / takers * replicas : seen;
-        /* One that does not even fit alone is tried, because its data may be here already. */
-        if (most <= room && most > room - on_one) {
-            return err_set(err, TSR_ENOSPC,
-                           "The hosts have room for %lld MiB, and uploads under way need %lld MiB "
-                           "of it.",
-                           (long long)room / MIB, (long long)on_one / MIB);
-        }
-    } while (!cluster_load_claim_if(ctx->load, seen, most));
-    *c = (struct room_claim){.load = ctx->load, .bytes = (uint64_t)most};
-    return 0;
-}
-
-void room_release(struct room_claim *c, size_t size)
-{
-    uint64_t n = size < c->bytes ? size : c->bytes;
-    if (n > 0) {
-        c->bytes -= n;
-        cluster_load_claim(c->load, -(int64_t)n);
-    }
-}
-
-/* --- who gives way -------------------------------------------------------------------------- */
 
 /* A place in the order. */
 struct rank {

@@ -223,36 +223,32 @@ static void hosts_that_run_full_are_replaced(void **state)
     }
 }
 
-/* Of images whose data takes as much room as it is long, those that fit beside the ones before them
- * are let through. */
-static void room_is_promised_once(void **state)
+/* Together the announced lengths are far more than the hosts have room for. */
+static void an_announced_length_keeps_nobody_out(void **state)
 {
     (void)state;
     static const char iso[] = "{\"disk_format\":\"iso\",\"container_format\":\"bare\"}";
+    static const uint8_t data[4096] = "\1CD001"; /* at 32 KiB, this makes an ISO image */
     struct world w;
-    struct put p[4], more;
-    char ids[4][40], id[40];
-    static uint8_t data[4096];
+    struct put silent[4], other;
+    char ids[array_len(silent)][40], id[40];
     world_open(&w);
-    hosts_with(&w, 9 * LENGTH / 4); /* each takes its part of three of four uploads */
-    for (int i = 0; i < 4; i++) {
+    hosts_with(&w, 9 * LENGTH / 4);
+    for (size_t i = 0; i < array_len(silent); i++) {
         world_create(&w, iso, ids[i]);
-        check_code(put_start(&p[i], &w, ids[i], LENGTH), i < 2 ? 0 : TSR_ENOSPC);
-        world_is(&w, ids[i], i < 2 ? "saving" : "queued");
+        check_ok(put_start(&silent[i], &w, ids[i], LENGTH));
     }
-    check(strstr(p[3].ready.err.msg, "uploads under way") != NULL);
-    world_create(&w, raw_body, id); /* zeros may need no room */
-    check_ok(put_start(&more, &w, id, LENGTH));
-    image_upload_abort(more.upload);
-    /* What has arrived counts as used, and what was given up as free. */
-    check(image_upload_write(p[0].upload, data, sizeof(data)));
-    check_int(cluster_load_claimed(w.load), 2 * LENGTH - sizeof(data));
-    image_upload_abort(p[0].upload);
-    image_upload_abort(p[1].upload);
-    cluster_settle(&w.c);
-    check_int(cluster_load_claimed(w.load), 0);
-    check_ok(put_start(&p[2], &w, ids[2], LENGTH));
-    image_upload_abort(p[2].upload);
+    world_create(&w, iso, id);
+    check_ok(put_start(&other, &w, id, LENGTH));
+    for (size_t sent = 0; sent < LENGTH; sent += sizeof(data)) {
+        put_bytes(&w, &other, data, sizeof(data));
+    }
+    check_ok(put_finish(&w, &other));
+    world_is(&w, id, "active");
+    for (size_t i = 0; i < array_len(silent); i++) {
+        world_is(&w, ids[i], "saving");
+        image_upload_abort(silent[i].upload);
+    }
     world_close(&w);
 }
 
@@ -261,4 +257,4 @@ TEST_MAIN(cmocka_unit_test(a_sparse_image_longer_than_the_room_is_stored),
           cmocka_unit_test(without_room_for_a_second_replica_the_client_is_told_at_once),
           cmocka_unit_test(disks_that_fill_up_beside_others_with_room_are_a_passing_fault),
           cmocka_unit_test(hosts_that_run_full_are_replaced),
-          cmocka_unit_test(room_is_promised_once))
+          cmocka_unit_test(an_announced_length_keeps_nobody_out))

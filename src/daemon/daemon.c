@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "daemon/config/listen_setting.h"
+#include "daemon/config/private_files.h"
 #include "daemon/env.h"
 #include "daemon/certs/cert_store.h"
 #include "daemon/config/stored.h"
@@ -94,6 +95,7 @@ int daemon_open_threads(struct local_host *h, struct err *err)
     d->trust.version = -1;
     cert_store_open(d);
     image_store_fence_log(d);
+    private_files_hide(d->config_path, &d->cfg);
     int rv = open_threads(d, err);
     return rv != 0 || d->host.files.certificate_lost ? rv : host_tls_open(d, err);
 }

@@ -19,6 +19,8 @@
 #include <unistd.h>
 
 #include "sys/no_network.h"
+#include "tessera/base/scoped.h"
+#include "tessera/sys/confinement.h"
 
 enum { LOOK_MS = 100, SAID_MAX = 160, NOT_FOUND = 127, NICE = 10, FILES_MAX = 64 };
 enum { OUTPUT_MAX = 1 << 20 };
@@ -29,6 +31,13 @@ static uint64_t now_ms(void)
     (void)clock_gettime(CLOCK_MONOTONIC, &t);
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
+
+/* What the parent has prepared for the child. */
+struct launch {
+    const char *program;
+    int rules;  /* of its confinement; -1: none */
+    int output; /* -1: it goes where the errors go */
+};
 
 /* --- the child ------------------------------------------------------------------------------ */
 
@@ -103,7 +112,7 @@ static _Noreturn void give_up(const char *why)
     _exit(NOT_FOUND - 1);
 }
 
-static void child(const struct process_options *o, int errors, int output, pid_t parent)
+static void child(const struct process_options *o, const struct launch *l, int errors, pid_t parent)
 {
     const char *environment[PROCESS_VARIABLES_MAX + 3] = {
         o->trusted ? "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -117,11 +126,15 @@ static void child(const struct process_options *o, int errors, int output, pid_t
     }
     int input = o->input_fd > 0 ? o->input_fd : input_open(o->input, o->trusted);
     errors = fcntl(errors, F_DUPFD, STDERR_FILENO + 1); /* not one of those that are replaced */
-    output = output >= 0 ? fcntl(output, F_DUPFD, STDERR_FILENO + 1) : errors;
+    int output = l->output >= 0 ? fcntl(l->output, F_DUPFD, STDERR_FILENO + 1) : errors;
+    int rules = l->rules >= 0 ? fcntl(l->rules, F_DUPFD, STDERR_FILENO + 1) : -1;
     signals_default();
     bool ok = setpgid(0, 0) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent &&
               (o->trusted || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0) && input >= 0 &&
               dup2(input, 0) == 0 && dup2(output, 1) == 1 && dup2(errors, 2) == 2;
+    if (ok && l->rules >= 0 && !confinement_enter(rules)) {
+        give_up("it cannot be confined");
+    }
     close_others();
     ok = ok && (o->trusted || limits_set(o)) && chdir(o->dir) == 0;
     (void)umask(077);
@@ -136,7 +149,7 @@ static void child(const struct process_options *o, int errors, int output, pid_t
                 "nor a seccomp filter");
     }
     capabilities_leave();
-    (void)execvpe(o->argv[0], (char *const *)(uintptr_t)o->argv,
+    (void)execvpe(l->program, (char *const *)(uintptr_t)o->argv,
                   (char *const *)(uintptr_t)environment);
     _exit(errno == ENOENT ? NOT_FOUND : NOT_FOUND - 1);
 }
@@ -181,6 +194,11 @@ static bool listen_to(int fd, struct last_words *s)
     return n > 0 || (n < 0 && (errno == EINTR || errno == EAGAIN));
 }
 
+static int not_installed(const struct process_options *o, struct err *err)
+{
+    return err_set(err, TSR_ENOENT, "%s is not installed on this host", o->argv[0]);
+}
+
 static int outcome(int status, const struct process_options *o, const struct last_words *s,
                    struct err *err)
 {
@@ -190,8 +208,9 @@ static int outcome(int status, const struct process_options *o, const struct las
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
         return 0;
     }
-    if (WIFEXITED(status) && WEXITSTATUS(status) == NOT_FOUND) {
-        return err_set(err, TSR_ENOENT, "%s is not installed on this host", o->argv[0]);
+    /* A confined program was found before. The code is then the loader's, which says more. */
+    if (WIFEXITED(status) && WEXITSTATUS(status) == NOT_FOUND && o->confinement == NULL) {
+        return not_installed(o, err);
     }
     if (WIFSIGNALED(status)) {
         return err_set(err, TSR_EIO, "%s was ended by signal %d", o->argv[0], WTERMSIG(status));
@@ -295,7 +314,7 @@ static int attend(pid_t pid, int fd, const struct process_options *o, struct err
     return rv != 0 ? rv : outcome(status, o, &s, err);
 }
 
-static int run(const struct process_options *options, int output, struct err *err)
+static int launch(const struct process_options *options, const struct launch *l, struct err *err)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) {
@@ -303,7 +322,7 @@ static int run(const struct process_options *options, int output, struct err *er
     }
     pid_t parent = getpid(), pid = fork();
     if (pid == 0) {
-        child(options, ends[1], output, parent);
+        child(options, l, ends[1], parent);
     }
     (void)close(ends[1]);
     if (pid < 0) {
@@ -313,6 +332,28 @@ static int run(const struct process_options *options, int output, struct err *er
     (void)setpgid(pid, pid); /* the child does the same; one of the two is first */
     int rv = attend(pid, ends[0], options, err);
     (void)close(ends[0]);
+    return rv;
+}
+
+static int run(const struct process_options *options, int output, struct err *err)
+{
+    struct launch l = {.program = options->argv[0], .rules = -1, .output = output};
+    if (options->confinement == NULL) {
+        return launch(options, &l, err);
+    }
+    char_auto_t *program = process_find(options->argv[0]);
+    if (program == NULL) {
+        return not_installed(options, err);
+    }
+    l.program = program;
+    int rv = confinement_prepare(options->confinement, program, &l.rules, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = launch(options, &l, err);
+    if (l.rules >= 0) {
+        (void)close(l.rules);
+    }
     return rv;
 }
 

@@ -14,6 +14,8 @@
 
 enum { PROCESS_VARIABLES_MAX = 16, PROCESS_INPUT_MAX = 4096 /* a pipe always takes this much */ };
 
+struct confinement; /* sys/confinement.h */
+
 struct process_options {
     const char *const *argv;        /* ends with NULL; argv[0] is looked for in PATH */
     const char *dir;                /* to work in */
@@ -26,6 +28,7 @@ struct process_options {
     bool output_despite_failure;
     /* Descriptors above 2 in place of @input and @output, which stay the caller's; 0: none. */
     int input_fd, output_fd;
+    struct confinement *confinement; /* NULL: it can open all files that this process can */
     /* A tool of the administrator: only its time is limited, its input may be longer, and its PATH
      * has the sbin directories. */
     bool trusted;
@@ -44,5 +47,11 @@ struct process_options {
  * said last; TSR_ENOMEM: no process.
  */
 int process_run(const struct process_options *options, struct err *err);
+
+/* Whether @path is a file that this process may run. */
+bool process_is_program(const char *path);
+/* Looks for the program @name in the absolute directories of this process's PATH. Returns its path,
+ * which the caller frees, or NULL. */
+char *process_find(const char *name);
 
 #endif

@@ -51,15 +51,10 @@ struct convert_result convert_foresee(const struct upload_options *o, const stru
 
 int convert_check_program(void)
 {
-    static const char *const argv[] = {"qemu-img", "--version", NULL};
-    struct process_options o = {.argv = argv,
-                                .dir = "/",
-                                .urgent = true,
-                                .memory_max = UINT64_MAX,
-                                .timeout_ms = TIME_MAX_MS,
-                                .stop = interrupt_stops};
+    struct process_options o = {
+        .dir = "/", .urgent = true, .timeout_ms = TIME_MAX_MS, .stop = interrupt_stops};
     struct err err = {0};
-    int rv = process_run(&o, &err);
+    int rv = converter_try(o, &err);
     if (rv != 0) {
         (void)fprintf(
             stderr, "tessera: %s\n",

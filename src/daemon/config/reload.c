@@ -12,6 +12,7 @@
 
 #include "daemon/daemon.h"
 #include "daemon/certs/cert_store.h"
+#include "daemon/config/private_files.h"
 #include "daemon/config/stored.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -165,6 +166,7 @@ static void put_in_use(struct daemon *d, struct config_use *use, struct cluster_
                        struct tls *tls)
 {
     struct webhook_options webhook;
+    private_files_hide(d->config_path, &use->cfg);
     settings_limits(&d->host, &use->cfg, &use->limits);
     settings_meter(d, &use->cfg, &use->limits);
     settings_import(&use->cfg, &use->import);

@@ -8,6 +8,7 @@
 #include "tessera/host/fork.h"
 #include "daemon/forming/form.h"
 #include "tessera/host/background.h"
+#include "tessera/archive/converter.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -197,19 +198,7 @@ static void follow(void *arg)
 
 static bool lacks_converter(const struct config *cfg)
 {
-    if (strcmp(cfg->import_convert, "none") == 0) {
-        return false;
-    }
-    const char *search = getenv("PATH");
-    char_auto_t *dirs = tsr_need(strdup(search != NULL ? search : "/bin:/usr/bin"));
-    for (char *rest = dirs; rest != NULL;) {
-        char path[PATH_BYTES];
-        (void)snprintf(path, sizeof(path), "%s/qemu-img", strsep(&rest, ":"));
-        if (access(path, X_OK) == 0) {
-            return false;
-        }
-    }
-    return true;
+    return strcmp(cfg->import_convert, "none") != 0 && !converter_is_installed();
 }
 
 static int check_url(const char *name, const char *url, struct err *err)

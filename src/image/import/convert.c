@@ -1,7 +1,7 @@
 /* Conversion on import. The data goes to a file, and qemu-img makes another file from it. That one
  * is the source of a second pipeline, after the first one has verified and inspected the input.
  *
- * qemu-img runs in a process of its own, with limits, without network, in a directory of its own
+ * qemu-img runs in a confined process, with limits, without network, in a directory of its own
  * below the data directory. We tell it the format that we inspected, so that it never guesses. The
  * directory is deleted with the import, and the next start deletes what a killed tesserad left.
  * Files are read and written in the spool pool, one piece at a time, and the source waits
@@ -17,9 +17,12 @@
 
 #include "image/import/job.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/sparse.h"
 #include "tessera/base/str.h"
+#include "tessera/chunk/disks.h"
 #include "tessera/chunk/trash.h"
+#include "tessera/sys/confinement.h"
 #include "tessera/sys/fs.h"
 #include "tessera/archive/converter.h"
 
@@ -233,6 +236,26 @@ static bool must_stop(void *arg)
     return c->disk_full || atomic_load(&c->canceled);
 }
 
+/* The daemon hides what its settings name, but disks can be added while it runs. */
+static void hide_disks(struct chunks *chunks)
+{
+    struct disk_info *disks = tsr_need(calloc(DISKS_MAX, sizeof(*disks)));
+    size_t count = chunks_disks(chunks, disks);
+    for (size_t i = 0; i < count; i++) {
+        confinement_hide(disks[i].path);
+    }
+    free(disks);
+}
+
+static void warn_once_of_no_confinement(void)
+{
+    static atomic_flag said = ATOMIC_FLAG_INIT;
+    if (!atomic_flag_test_and_set(&said)) {
+        log_warn("image", "qemu-img runs unconfined and can open this host's files, because the "
+                          "kernel or a filter of system calls refuses Landlock (docs/SECURITY.md)");
+    }
+}
+
 /* Blocking. */
 static int run_qemu(struct import_job *job, struct err *err)
 {
@@ -250,7 +273,11 @@ static int run_qemu(struct import_job *job, struct err *err)
                                               .arg = c}};
     fs_close(fs_real(), c->file);
     c->file = NULL;
+    hide_disks(c->chunks);
     int rv = must_stop(c) ? TSR_ECANCELED : converter_run(&o, err);
+    if (o.unconfined) {
+        warn_once_of_no_confinement();
+    }
     (void)fs_unlink(fs_real(), c->in);
     if (c->disk_full) {
         rv = err_set(err, TSR_ENOSPC, "%s", err_text(TSR_ENOSPC));

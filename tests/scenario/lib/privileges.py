@@ -17,6 +17,7 @@ PROBES = {
     "fuse": ("use FUSE with python3-fusepy", "", ": <>/dev/fuse; /usr/bin/python3 -c 'import fusepy'"),
     "overlay": ("mount overlays", "--mount",
                 "mkdir m; mount -t tmpfs none m; cd m; mkdir a b c d; mount -t overlay -o lowerdir=a,upperdir=b,workdir=c none d"),
+    "landlock": ("use Landlock", "", "/usr/bin/python3 -c 'import ctypes; assert ctypes.CDLL(None).syscall(444, None, 0, 1) > 0'"),
     "namespaces": ("make namespaces", "--net --pid --fork --mount-proc", "ip link set lo up"),
     "sysctl": ("change the settings of a network namespace", "--net", "echo 1 >/proc/sys/net/ipv4/conf/lo/arp_ignore"),
     "networks": ("build networks", "--net",

@@ -18,17 +18,19 @@ RESERVE = 64  # MiB that stay free of image data
 def together(cluster, bodies, chunked):
     """Begins the uploads one after the other; (image, status, text) of each, in that order."""
     name, answers = cluster.names()[0], {}
+    with lib.Client(cluster, name) as client:
+        images = [client.create(f"together {n}").json()["id"] for n in range(UPLOADS)]
 
     def work(n):
         with lib.Client(cluster, name) as client:
-            image = client.create(f"together {n}").json()["id"]
-            reply = client.upload(image, bodies[n], timeout=120, chunked=chunked)
-            answers[n] = (image, reply.status, reply.data.decode())
+            reply = client.upload(images[n], bodies[n], timeout=120, chunked=chunked)
+            answers[n] = (images[n], reply.status, reply.data.decode())
 
     threads = [threading.Thread(target=work, args=(n,)) for n in range(UPLOADS)]
-    for thread in threads:
-        thread.start()
-        time.sleep(0.2)
+    with lib.Client(cluster, name) as client:
+        for n, thread in enumerate(threads):
+            thread.start()
+            lib.wait_for(lambda n=n: n in answers or client.show(images[n]).json()["status"] != "queued", 60)
     for thread in threads:
         thread.join()
     return [answers[n] for n in range(UPLOADS)]

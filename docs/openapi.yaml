@@ -312,6 +312,7 @@ paths:
                         live: {type: boolean, description: A change needs no restart.}
                         where: {type: string, enum: [api, socket, file], description: Where it can be changed.}
                         settable: {type: boolean, description: This caller can change it.}
+                        limit: {type: integer, description: 'Only image_size_cap has it: the bytes that no image in this cluster can exceed, whatever the value is.'}
                         held: {type: string, description: The value that a restore holds back.}
                         lost: {type: string, description: The value whose secret the restored backup lacked.}
                         restart: {type: array, items: {type: string}, description: The hosts that need a restart.}

@@ -26,7 +26,9 @@ struct image_shown {
 };
 
 struct image_limits {
-    int64_t image_size_cap;
+    int64_t
+        image_size_cap; /* of stored data: the setting, or else the most that a manifest lists */
+    int64_t cap_as_set; /* the setting, if the manifest's limit decides instead; or else 0 */
     int property_quota, tag_quota, member_quota, location_quota;
     int replicas, write_replicas;
     bool strict_write_replicas;

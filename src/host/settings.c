@@ -13,6 +13,7 @@ void settings_limits(const struct local_host *h, const struct config *cfg, struc
     int64_t size_max = manifest_size_max(h->files.me.chunk_bytes);
     *out = (struct image_limits){
         .image_size_cap = cfg->image_size_cap < size_max ? cfg->image_size_cap : size_max,
+        .cap_as_set = cfg->image_size_cap < size_max ? 0 : cfg->image_size_cap,
         .property_quota = (int)cfg->image_property_quota,
         .tag_quota = (int)cfg->image_tag_quota,
         .member_quota = (int)cfg->image_member_quota,

@@ -153,7 +153,7 @@ struct err;
     X(chunk_bytes, SIZE, "4MiB", 4 * CONFIG_KIB, 4 * CONFIG_MIB, "bytes", FILES, RESTART, \
       "Size of a chunk, a power of two. It is fixed when the cluster is created.") \
     X(image_size_cap, SIZE, "1TiB", 1, 1024 * CONFIG_TIB, "bytes", CLUSTER, LIVE, \
-      "Largest image accepted; never more than 524,287 chunks.") \
+      "Largest image accepted. No image can have more than 524,287 chunks, which by default is 4 MiB less than 2 TiB. A higher value only lets imports convert larger disks to qcow2.") \
     X(image_property_quota, INT, "128", 0, 10000, "properties", CLUSTER, LIVE, \
       "Additional properties an image may have.") \
     X(image_tag_quota, INT, "128", 0, 10000, "tags", CLUSTER, LIVE, \

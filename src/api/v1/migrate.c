@@ -4,6 +4,7 @@
 
 #include "api/v1/cluster.h"
 #include "api/v1/mirror.h"
+#include "image/upload/ledger.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/image/disk_formats.h"
@@ -40,11 +41,9 @@ static int check_item(struct api_req *r, struct meta_view *view, const json_t *i
         return err_set(err, TSR_EEXIST,
                        "An image with this id was deleted here, and ids are not used again.");
     }
-    if (size > limits->image_size_cap) {
-        return err_blame(err, "image_size_cap",
-                         err_set(err, TSR_ETOOBIG,
-                                 "The image is larger than the limit of %lld bytes.",
-                                 (long long)limits->image_size_cap));
+    rv = size > 0 ? upload_check_cap(r->o->image, (uint64_t)size, err) : 0;
+    if (rv != 0) {
+        return rv;
     }
     if (limits->member_quota >= 0 && members > limits->member_quota) {
         return err_blame(err, "image_member_quota",

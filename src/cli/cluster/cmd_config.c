@@ -161,6 +161,31 @@ static bool turns_on(const struct cli *cli)
            strcmp(value, "1") == 0;
 }
 
+/* The limit depends on the cluster's chunks. Hosts before 1.1.0 do not tell it. */
+static void warn_of_size_limit(struct cli *cli, const char *value)
+{
+    json_auto_t *answer = NULL;
+    json_t *s;
+    size_t i;
+    int64_t size = 0;
+    if (str_to_size(value, &size) != 0 ||
+        connection_try(&cli->conn, "GET", "/v1/settings", NULL, &answer) != 200) {
+        return;
+    }
+    json_array_foreach(json_arr(answer, "settings"), i, s)
+    {
+        int64_t limit = json_int(s, "limit", INT64_MAX);
+        if (strcmp(json_str_or(s, "name", ""), "image_size_cap") == 0 && size > limit) {
+            (void)fprintf(
+                stderr,
+                "tessera: warning: no image in this cluster can be larger than %lld bytes "
+                "(%.0f GiB less one chunk). The higher value only lets imports convert "
+                "larger disks to qcow2\n",
+                (long long)limit, (double)limit / CONFIG_GIB);
+        }
+    }
+}
+
 /* Without a value, what the hosts' files say counts again. */
 static int put(struct cli *cli)
 {
@@ -194,6 +219,9 @@ static int put(struct cli *cli)
         (void)fprintf(stderr,
                       "tessera: warning: delete_delay counts seconds. For days, write %sd\n",
                       cli->argv[1]);
+    }
+    if (rv == CLI_OK && cli->argc == 2 && strcmp(name, "image_size_cap") == 0) {
+        warn_of_size_limit(cli, cli->argv[1]);
     }
     if (rv == CLI_OK && strcmp(name, SHARING_SETTING) == 0 && turns_on(cli)) {
         (void)fputs("tessera: note: hosts cannot go back to a version before 0.8.0 any more. Older "

@@ -6,6 +6,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/meta/settings.h"
+#include "tessera/model/manifest.h"
 
 json_t *settings_read_for(struct cluster_op *op)
 {
@@ -127,6 +128,18 @@ static json_t *unanswered(json_t *answers)
     return hosts;
 }
 
+/* image_size_cap takes any size, but a manifest lists only so many of this cluster's chunks. */
+static void add_limit(struct cluster *c, json_t *row)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *cluster = NULL;
+    if (strcmp(json_str_or(row, "name", ""), "image_size_cap") == 0 &&
+        meta_view_open(c->o.meta, &view) == 0 && meta_cluster_get(view, &cluster) == 0) {
+        json_set_int(row, "limit",
+                     manifest_size_max((uint32_t)json_int(cluster, "chunk_bytes", 0)));
+    }
+}
+
 static void list(struct cluster_op *op, json_t *answers)
 {
     const struct settings_user *user = op->c->o.settings_user;
@@ -141,7 +154,9 @@ static void list(struct cluster_op *op, json_t *answers)
     const struct config_setting *table = config_settings(&count);
     for (const struct config_setting *s = table; s < table + count; s++) {
         if (s->scope != CONFIG_HOST && !config_has_own_record(s)) {
-            json_array_append_new(rows, describe(s, record, own, local));
+            json_t *row = describe(s, record, own, local);
+            add_limit(op->c, row);
+            json_array_append_new(rows, row);
         }
     }
     for (size_t i = 0; i < json_array_size(rows); i++) {

@@ -27,6 +27,9 @@
 #include "tessera/archive/converter.h"
 
 enum { PIECE_BYTES = 1 << 20 };
+/* qemu-img may pass the limit by more than one of its writes. A result that the kernel has cut off
+ * is then too large itself, so the refusal can name the limit. */
+enum { OVERSHOOT_BYTES = 64 << 20 };
 
 struct import_convert {
     char dir[1100], in[1110], out[1110];
@@ -36,6 +39,7 @@ struct import_convert {
     int64_t offset;
     int64_t virtual_size; /* of the input */
     uint64_t size_max;    /* of the result */
+    int64_t result_size;
     struct buf piece;
     atomic_bool canceled;
     bool disk_full; /* while qemu-img ran */
@@ -212,6 +216,7 @@ static int store_piece(struct import_job *job, struct err *err)
     if (piece->size == 0) {
         return import_data_end(job, err);
     }
+    job->received += piece->size;
     (void)pipeline_store(job->pipeline, piece->data, piece->size);
     return import_data_continue(job, err);
 }
@@ -267,7 +272,7 @@ static int run_qemu(struct import_job *job, struct err *err)
                                   .out = "out",
                                   .process = {.dir = c->dir,
                                               .resident_max = (uint64_t)CONVERT_MIB << 20,
-                                              .file_max = c->size_max,
+                                              .file_max = c->size_max + OVERSHOOT_BYTES,
                                               .timeout_ms = job->rules->convert_ms,
                                               .stop = must_stop,
                                               .arg = c}};
@@ -283,6 +288,11 @@ static int run_qemu(struct import_job *job, struct err *err)
         rv = err_set(err, TSR_ENOSPC, "%s", err_text(TSR_ENOSPC));
         (void)fs_unlink(fs_real(), c->out); /* now, and not when the job is done */
     }
+    struct fs_stat made;
+    c->result_size = fs_stat(fs_real(), c->out, &made) == 0 ? made.size : 0;
+    if ((uint64_t)c->result_size > c->size_max) {
+        return 0; /* store_result refuses it */
+    }
     if (rv != 0) {
         return err_blame(err, rv == TSR_ETIMEOUT ? "import_convert_ms" : NULL,
                          err_wrap(err, rv, "The data could not be converted"));
@@ -294,10 +304,22 @@ static int run_qemu(struct import_job *job, struct err *err)
     return 0;
 }
 
+/* Storing the result can be most of the work, so the progress counts its bytes after the input's.
+ */
+static int open_result(struct import_job *job, struct err *err)
+{
+    job->total = (int64_t)job->received + job->convert->result_size;
+    return import_data_open_converted(job, err);
+}
+
 static int store_result(struct import_job *job, struct err *err)
 {
+    const struct import_convert *c = job->convert;
+    if ((uint64_t)c->result_size > c->size_max) { /* also if the limit was raised meanwhile */
+        return upload_check_cap(job->ctx, UINT64_MAX, err);
+    }
     import_turn_finish(job);
-    return import_data_open_converted(job, err);
+    return open_result(job, err);
 }
 
 static int convert(struct import_job *job, struct err *err)
@@ -307,18 +329,33 @@ static int convert(struct import_job *job, struct err *err)
     return 0;
 }
 
+/* A raw result is as large as its disk. A qcow2 may be much smaller, and is checked when it is
+ * made. */
+static int check_virtual_size(const struct import_job *job, int64_t size, struct err *err)
+{
+    bool to_raw = strcmp(job->rules->convert_to, "raw") == 0;
+    if (to_raw && size > 0 && job->ctx->limits->cap_as_set != 0) {
+        return upload_check_cap(job->ctx, (uint64_t)size, err);
+    }
+    if (size <= upload_cap_as_set(job->ctx)) {
+        return 0;
+    }
+    return err_blame(
+        err, "image_size_cap",
+        err_set(err, TSR_ETOOBIG, "The virtual size of the image is larger than the limit."));
+}
+
 int import_convert_begin(struct import_job *job, struct err *err)
 {
     static const struct import_source source = {.resume = resume, .stop = stop};
     const struct inspection *input = &pipeline_result(job->pipeline)->inspection;
     struct import_convert *c = job->convert;
     struct declared *d = &job->image.declared;
-    if (input->virtual_size > job->ctx->limits->image_size_cap) {
-        return err_blame(
-            err, "image_size_cap",
-            err_set(err, TSR_ETOOBIG, "The virtual size of the image is larger than the limit."));
+    if (check_virtual_size(job, input->virtual_size, err) != 0) {
+        return TSR_ETOOBIG;
     }
     job->source = &source;
+    c->result_size = c->offset; /* unless qemu-img makes another one */
     c->offset = 0;
     buf_free(&c->piece); /* the job may have to wait */
     /* An ISO image can begin a disk, and then boots from any format. */
@@ -329,7 +366,7 @@ int import_convert_begin(struct import_job *job, struct err *err)
                                     strcmp(d->disk_format, job->rules->convert_to) == 0);
     if (c->file == NULL || as_found || not_raw) {
         /* The input is the result. */
-        return import_turn_read(job, import_data_open_converted, err);
+        return import_turn_read(job, open_result, err);
     }
     if (inspect_verdict(input->inspect)->cut_off) { /* QEMU would take zeros for the rest */
         return err_set(

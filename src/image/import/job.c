@@ -284,8 +284,10 @@ static void report_progress(struct import_job *job)
     if (!news || job->state != JOB_RUNNING || job->report != NULL) {
         return;
     }
+    /* When the input of a conversion has arrived, nobody knows yet how much work is left. */
+    bool converts = job->spooling && job->received >= (uint64_t)job->total;
     /* "0 of 0 bytes" stands for waiting (image_task_waits), which hosts of all versions store. */
-    int64_t total = waits ? 0 : job->total > 0 ? job->total : -1;
+    int64_t total = waits ? 0 : job->total > 0 && !converts ? job->total : -1;
     json_t *command =
         json_pack("{s:s, s:s, s:s, s:I, s:I}", "op", "import.progress", "id", job->id, "session",
                   job->session_hex, "bytes", (json_int_t)bytes, "total", (json_int_t)total);

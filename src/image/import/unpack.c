@@ -95,7 +95,8 @@ int import_unpack_open(struct import_job *job, struct unpack **out)
     if (rv != 0) {
         return rv;
     }
-    unpack_limit(*out, (uint64_t)job->ctx->limits->image_size_cap);
+    int64_t cap = job->spooling ? upload_cap_as_set(job->ctx) : job->ctx->limits->image_size_cap;
+    unpack_limit(*out, (uint64_t)cap);
     unpack_choose(*out, job->unpack.disk);
     if (job->unpack.required) {
         unpack_demand_plain(*out);
@@ -138,6 +139,11 @@ static int unpack_some(struct import_job *job, struct err *err)
     u->consumed += size - left;
     u->stalled = left == size && u->out.size == 0 && !unpack_paused(u->stream);
     u->nonzero += rv == 0 ? stored_size(u->out.data, u->out.size) : 0;
+    /* The unpacker blames the setting for its limit, also if that was the manifest's. */
+    bool too_large = rv != 0 && err->setting != NULL && strcmp(err->setting, "image_size_cap") == 0;
+    if (too_large && !job->spooling && job->ctx->limits->cap_as_set != 0) {
+        return upload_check_cap(job->ctx, UINT64_MAX, err);
+    }
     return rv;
 }
 

@@ -20,6 +20,9 @@ int upload_check_free(struct image_ctx *ctx, const struct caller *caller, const 
                       struct err *err);
 /* Returns TSR_ETOOBIG if @size is more than any image may have. */
 int upload_check_cap(const struct image_ctx *ctx, uint64_t size, struct err *err);
+/* A disk that is not stored as it is needs no manifest, so only image_size_cap limits its size. */
+int64_t upload_cap_as_set(const struct image_ctx *ctx);
+int upload_check_cap_as_set(const struct image_ctx *ctx, uint64_t size, struct err *err);
 /* Checks the sizes that the client states. Returns TSR_ETOOBIG, or TSR_EINVAL if they contradict
  * each other. */
 int upload_check_size(const struct image_ctx *ctx, const struct image_upload_options *o,

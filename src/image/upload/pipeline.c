@@ -374,7 +374,12 @@ static bool written(struct pipeline *p, int status, const struct err *err)
 
 static int check_cap(const struct pipeline *p, uint64_t size, struct err *err)
 {
-    return p->o.admitted || p->stored_form != NULL ? 0 : upload_check_cap(p->ctx, size, err);
+    if (p->o.admitted || p->stored_form != NULL) {
+        return 0;
+    }
+    bool stores = p->hosts.count > 0;
+    return stores ? upload_check_cap(p->ctx, size, err)
+                  : upload_check_cap_as_set(p->ctx, size, err);
 }
 
 bool pipeline_receive(struct pipeline *p, const void *data, size_t size)

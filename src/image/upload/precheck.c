@@ -41,15 +41,32 @@ int upload_check_free(struct image_ctx *ctx, const struct caller *caller, const 
     return rv != 0 ? rv : image_pieces_free(view, id, err);
 }
 
-int upload_check_cap(const struct image_ctx *ctx, uint64_t size, struct err *err)
+int64_t upload_cap_as_set(const struct image_ctx *ctx)
 {
-    int64_t cap = ctx->limits->image_size_cap;
+    return ctx->limits->cap_as_set != 0 ? ctx->limits->cap_as_set : ctx->limits->image_size_cap;
+}
+
+int upload_check_cap_as_set(const struct image_ctx *ctx, uint64_t size, struct err *err)
+{
+    int64_t cap = upload_cap_as_set(ctx);
     if (size <= (uint64_t)cap) {
         return 0;
     }
     int rv = err_set(err, TSR_ETOOBIG, "The image is larger than the limit of %lld bytes.",
                      (long long)cap);
     return err_blame(err, "image_size_cap", rv);
+}
+
+int upload_check_cap(const struct image_ctx *ctx, uint64_t size, struct err *err)
+{
+    int64_t cap = ctx->limits->image_size_cap;
+    if (ctx->limits->cap_as_set != 0 && size > (uint64_t)cap) {
+        return err_set(err, TSR_ETOOBIG,
+                       "The image is larger than the limit of %lld bytes. No image in this cluster "
+                       "can be larger, but a mostly empty disk may fit as qcow2.",
+                       (long long)cap);
+    }
+    return upload_check_cap_as_set(ctx, size, err);
 }
 
 int upload_check_size(const struct image_ctx *ctx, const struct image_upload_options *o,

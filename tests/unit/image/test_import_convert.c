@@ -18,6 +18,7 @@ static struct {
     unsigned runs;
     char said[200];
     struct process_options o;
+    size_t made; /* bytes of its result */
     int fail;
     bool fills; /* the disk, which ends it */
     bool alone; /* when it is done, no host takes data any more */
@@ -51,7 +52,7 @@ int process_run(const struct process_options *o, struct err *err)
         return err_set(err, qemu.fail, "qemu-img: out of order");
     }
     check(!o->stop(o->arg));
-    check_ok(fs_write_file(fs_real(), test_path(o->dir, "out"), made, MADE));
+    check_ok(fs_write_file(fs_real(), test_path(o->dir, "out"), made, qemu.made));
     room = qemu.fills ? 0 : room;
     if (qemu.alone) {
         world_hosts(&s.w, 0);
@@ -83,6 +84,18 @@ static void import_disk(const char *format, const char *container, const char *s
     world_create(&s.w, body, s.id);
     qemu.runs = 0;
     check_ok(put_data(&s, data, SIZE));
+    check_ok(import_direct(&s));
+    import_ended(&s, status);
+    free(data);
+}
+
+static void stage_and_lower_the_limit(const char *format, int64_t limit, const char *status)
+{
+    uint8_t *data = disk(format);
+    s.w.limits.image_size_cap = MADE;
+    create_as(&s, format);
+    check_ok(put_data(&s, data, SIZE));
+    s.w.limits.image_size_cap = limit;
     check_ok(import_direct(&s));
     import_ended(&s, status);
     free(data);
@@ -130,7 +143,8 @@ static void the_image_is_what_qemu_makes_of_the_data(void **state)
     check_str(qemu.said,
               "qemu-img convert -O raw -t unsafe --image-opts driver=qcow2,file.filename=in out");
     check_int(qemu.o.memory_max, INT64_C(4) << 30);
-    check_int(qemu.o.file_max, s.w.limits.image_size_cap);
+    check_int(qemu.o.file_max, s.w.limits.image_size_cap + (64 << 20));
+    check(qemu.o.confinement != NULL);
     check_int(qemu.o.timeout_ms, 5000);
     check(!qemu.o.network && qemu.o.environment == NULL);
     stage_has(&s, made, MADE);
@@ -258,6 +272,33 @@ static void what_cannot_be_stored_afterwards_fails_the_import(void **state)
     free(data);
 }
 
+/* The setting allows more than a manifest can list. */
+static void only_a_result_in_qcow2_may_have_a_larger_disk(void **state)
+{
+    (void)state;
+    uint8_t *qcow2 = disk("qcow2");
+    memcpy(made, qcow2, HEADER);
+    free(qcow2);
+    made[30] = 0xc4; /* SIZE in whole sectors */
+    s.w.limits.cap_as_set = 4 * MADE;
+    s.rules.convert_to = "qcow2";
+    qemu.made = SIZE / 2;
+    stage_and_lower_the_limit("raw", SIZE - 1, "active");
+    stage_has(&s, made, SIZE / 2);
+
+    qemu.made = SIZE;
+    stage_and_lower_the_limit("raw", SIZE - 1, "queued");
+    task_is(&s, "failure", "limit of 49999 bytes. No image in this cluster can be larger");
+    all_removed();
+
+    s.rules.convert_to = "raw";
+    qemu.runs = 0;
+    stage_and_lower_the_limit("qcow2", 4095, "queued");
+    task_is(&s, "failure", "limit of 4095 bytes. No image in this cluster can be larger");
+    check_int(qemu.runs, 0);
+    all_removed();
+}
+
 /* The image can have the new format already, while the staged data has the old one. */
 static void the_next_process_converts_again(void **state)
 {
@@ -301,6 +342,7 @@ static int begin(void **state)
     fs_real()->ops = &ops;
     room = INT64_C(1) << 30;
     memset(&qemu, 0, sizeof(qemu));
+    qemu.made = MADE;
     open_files = files_open();
     made = image_data(9, MADE);
     stage_open(&s);
@@ -335,5 +377,6 @@ TEST_MAIN(cmocka_unit_test_setup_teardown(the_image_is_what_qemu_makes_of_the_da
                                           end),
           with(the_image_is_what_qemu_makes_of_the_data), with(other_data_stays_as_it_is),
           with(what_is_no_raw_disk_is_not_wrapped),
+          with(only_a_result_in_qcow2_may_have_a_larger_disk),
           with(what_cannot_be_stored_afterwards_fails_the_import),
           with(the_task_says_why_a_conversion_failed), with(the_next_process_converts_again))

@@ -231,7 +231,7 @@ struct cluster_options {
      * this host last ran; 0 = unknown. */
     int64_t built_us, agreed_us, proven_us;
     uint64_t suspect_ms, down_ms, repair_after_ms;
-    uint64_t election_ms; /* for how long a newly started host may look for its leader */
+    uint64_t election_ms; /* the setting; consensus/timing.h has what follows from it */
     uint64_t
         stage_life_ms; /* staged data that nobody imports is deleted after this time; 0 = never */
     unsigned replicas, write_replicas;
@@ -321,6 +321,7 @@ struct cluster_health {
     bool removed;      /* the others say that this host no longer belongs to the cluster */
     /* time since a connection of another host ended, or since this host was started */
     uint64_t calm_ms;
+    uint64_t election_ms; /* the setting */
     uint64_t applied;
     bool may_survive; /* it is one of two hosts, and survivor_serves is in force */
     bool survivor;    /* the other one is silent, and this one knows every revocation */

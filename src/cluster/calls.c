@@ -300,7 +300,7 @@ static void start(struct cluster_op *op, const char *name, bool may_pass, uint64
         return;
     }
     cluster_peer(c, leader, PEER_CONTROL, json_pack("{s:s,s:O}", "method", name, "args", op->args),
-                 8000, m->fn == settings_op_put ? setting_passed_on : passed_on, op);
+                 CALLS_PASSED_ON_MS, m->fn == settings_op_put ? setting_passed_on : passed_on, op);
 }
 
 void calls_start(struct cluster_op *op, const char *name, bool may_pass)

@@ -5,6 +5,8 @@
 
 #include "cluster/internal.h"
 
+enum { CALLS_PASSED_ON_MS = 8000 }; /* for so long a host waits for the leader's answer */
+
 void calls_serve(struct cluster *c);
 void calls_start(struct cluster_op *op, const char *name, bool may_pass);
 void calls_control(void *arg, struct peer_request *req);

@@ -19,12 +19,13 @@
 #include "cluster/moves.h"
 #include "cluster/probes/mute_partner.h"
 #include "cluster/refusal.h"
+#include "cluster/report.h"
 #include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 
-enum { AWAY_PAUSE_MS = 3000, REPORTS_MS = 3000, LOOK_MS = 50 };
+enum { AWAY_PAUSE_MS = 3000, REPORTS_MS = 6 * REPORT_EVERY_MS, LOOK_MS = 50 };
 
 struct move {
     struct cluster_op *op;

@@ -12,8 +12,11 @@
  * leader that stalls all changes: its grant would never end, so it hands over nevertheless. */
 #include "cluster/move_choice.h"
 
+#include "cluster/lease_delay.h"
+#include "tessera/model/silence.h"
+
 enum {
-    MOMENT_MS = 1000, /* each host reports twice in this time */
+    MOMENT_MS = 2 * REPORT_EVERY_MS,
     /* By then a host on the same SAN reports the hang too, even if it is too old to tell doubts. */
     HANG_LASTS_MS = 7000,
     SHORT_WAIT_MS = 5000,     /* for a fault that is found at once, and may cost clients 10 s */
@@ -22,7 +25,7 @@ enum {
     FROZEN_MS = 12000,        /* a log write that takes so long is more than a few slow syncs */
     KEYSTONE_WAIT_MS = 80000, /* from the last success; the fault may cost clients 90 s */
     DELAY_LASTS_MS = 8000,    /* longer than a burst of traffic fills a link's queue */
-    GAPS_LAST_MS = 15000,  /* longer than a holder reports gaps that a former leader has caused */
+    GAPS_LAST_MS = 15000,
     DELAY_WAIT_MS = 40000, /* for a delay, which is found within 15 s and may cost clients 60 s */
     STUCK_MS = 60000,
     SLOWER_TIMES = 4,
@@ -30,6 +33,10 @@ enum {
     LOG_WAITS = FLAW_SLOW_LOG | FLAW_SYSTEM_DISK_HANGS,
     STALLS_CHANGES = LOG_WAITS | FLAW_NO_COMMIT | FLAW_CUT_OFF,
 };
+
+_Static_assert((int)GAPS_LAST_MS > (int)LEASE_DELAY_CALM_MS,
+               "gaps that a former leader has caused must not move the address");
+_Static_assert(GAPS_LAST_MS + DELAY_WAIT_MS < 60000, "a delay may cost clients a minute");
 
 /* How the leader knows that a move can be completed. */
 enum proof {

@@ -34,6 +34,8 @@
 #include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/consensus/contact.h"
+#include "tessera/consensus/timing.h"
+#include "tessera/model/silence.h"
 
 enum {
     HANDOVER_PAUSE_MS = 5000,       /* after an attempt */
@@ -75,12 +77,13 @@ static bool only_votes(struct cluster *c, uint64_t member)
     uint64_t id = raft_id_host(member);
     const struct host_seen *seen = health_seen(c, id);
     if (seen == NULL || health_stops(c, id) ||
-        !consensus_hears(c->o.consensus, member, c->o.suspect_ms)) {
+        !consensus_hears(c->o.consensus, member,
+                         timing_suspect_ms(c->o.suspect_ms, c->o.election_ms))) {
         return false;
     }
     uint64_t silence_ms = leading_silence_ms(c, seen);
-    return silence_ms <= c->o.down_ms + CUT_OFF_TRIES_MS &&
-           (silence_ms > c->o.down_ms / 4 * 3 || data_path_fails(c, id));
+    bool is_late = silence_ms > c->o.down_ms / 4 * 3 && silence_ms > REPORT_EVERY_MS * 3 / 2;
+    return silence_ms <= c->o.down_ms + CUT_OFF_TRIES_MS && (is_late || data_path_fails(c, id));
 }
 
 static bool is_cut_off(struct cluster *c, const struct consensus_status *st)

@@ -21,6 +21,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/consensus/timing.h"
 
 enum {
     LOOK_MS = 200,
@@ -66,7 +67,7 @@ static struct only_copies count(struct cluster *c)
 {
     struct only_copies found = {0};
     struct live_tolerance live;
-    if (cluster_now(c) - state_contact_ms(c) >= CONTACT_LOST_MS ||
+    if (cluster_now(c) - state_contact_ms(c) >= timing_ms(TIMING_CONTACT_LOST, c->o.election_ms) ||
         live_tolerance_read(c, &live) != 0) {
         return found;
     }

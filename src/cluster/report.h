@@ -4,8 +4,7 @@
 #define CLUSTER_REPORT_H
 
 #include "cluster/internal.h"
-
-enum { REPORT_EVERY_MS = 500 };
+#include "tessera/model/silence.h"
 
 struct reports *reports_new(void);
 void reports_free(struct reports *reports);

@@ -1,12 +1,11 @@
 /* What a host without a quorum still allows. The API decides by it, and the status reports it. */
 #include "tessera/cluster.h"
+#include "tessera/consensus/timing.h"
 
-/* Hosts elect a new leader within seconds, which is no reason to refuse logins. */
-enum { ELECTION_GRACE_MS = 10000 };
-
+/* An election is no reason to refuse logins. */
 bool cluster_stale_lasts(const struct cluster_health *health)
 {
-    return !health->ready && health->stale_ms > ELECTION_GRACE_MS;
+    return !health->ready && health->stale_ms > timing_ms(TIMING_QUORUM_GONE, health->election_ms);
 }
 
 static bool is_within(const struct cluster_health *health, struct stale_limit limit)

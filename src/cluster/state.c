@@ -26,6 +26,7 @@
 #include "tessera/base/need.h"
 #include "tessera/cluster.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/consensus/timing.h"
 
 enum {
     /* Answers wait until the host has caught up. It applies as many entries in a fraction of a
@@ -88,7 +89,8 @@ void state_publish(struct cluster *c)
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
     consensus_status(c->o.consensus, st);
     uint64_t now = cluster_now(c);
-    bool contact = st->contact_ms != 0 && now - st->contact_ms < CONTACT_LOST_MS;
+    bool contact = st->contact_ms != 0 &&
+                   now - st->contact_ms < timing_ms(TIMING_CONTACT_LOST, c->o.election_ms);
     uint64_t leader = raft_id_host(st->leader);
     if (leader != 0 && leader != state->last_leader) {
         metric_add(METRIC_leader_changes_total, state->last_leader != 0);
@@ -143,5 +145,6 @@ void cluster_health(struct cluster *c, struct cluster_health *out)
                                                : UINT64_MAX;
     uint64_t parted = atomic_load(&state->parted_ms);
     out->calm_ms = parted == 0 ? UINT64_MAX : now > parted ? now - parted : 0;
+    out->election_ms = c->o.election_ms;
     out->applied = consensus_applied(c->o.consensus);
 }

@@ -5,8 +5,6 @@
 
 #include "cluster/internal.h"
 
-enum { CONTACT_LOST_MS = 2000 }; /* without proof of a quorum for this long, a host is not ready */
-
 struct state *state_new(void); /* release it with free() */
 /* Brings the answer of cluster_health up to date. */
 void state_publish(struct cluster *c);

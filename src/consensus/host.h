@@ -46,7 +46,6 @@ enum {
     FORWARD_BYTES_MAX = 16 * 1024 * 1024, /* queued on the leader */
     READS_MAX = 10000,
     RESEND_MS = 1000,
-    LEADERLESS_MS = 4000, /* after this time without a leader, requests do not wait for one */
     STALL_MAX_MS = 12000, /* a host or a disk that stands still for longer counts as broken */
     CATCH_UP_MS = 8000,   /* how long a read waits for slow disks and links */
     CHANGE_TIMEOUT_MS = 10000,

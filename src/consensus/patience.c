@@ -10,6 +10,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/consensus/contact.h"
+#include "tessera/consensus/timing.h"
 
 enum {
     LATE_MS = 5 * TICK_MS, /* the time by which a tick comes even later is a pause */
@@ -91,7 +92,8 @@ static bool is_needed_for_quorum(struct consensus *c)
 bool patience_is_over(struct consensus *c, bool for_change)
 {
     uint64_t silence_ms = patience_now(c) - c->patience.hope_ms;
-    if (core_leader(c->core) != 0 || silence_ms < LEADERLESS_MS) {
+    if (core_leader(c->core) != 0 ||
+        silence_ms < timing_ms(TIMING_LEADERLESS, c->options.election_ms)) {
         return false;
     }
     /* A process that has never known a leader has no reason to think that the others run. */

@@ -17,6 +17,7 @@
 #include "consensus/batch.h"
 #include "consensus/host.h"
 #include "tessera/base/log.h"
+#include "tessera/consensus/timing.h"
 
 enum {
     CALL_MS = 1000,           /* a standby without a leader tells this often where its log ends */
@@ -291,7 +292,8 @@ void rollback_tick(struct consensus *c)
     struct rollback *r = &c->rollback;
     uint64_t now = host_now(c);
     if (r->on_split == NULL || !other_votes_alone(c) || core_blocked(c->core) ||
-        core_installing(c->core) || now - core_contact_ms(c->core) < CALL_MS ||
+        core_installing(c->core) ||
+        now - core_contact_ms(c->core) < timing_ms(TIMING_HEARD, c->options.election_ms) ||
         now - r->called_ms < CALL_MS) {
         return;
     }

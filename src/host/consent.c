@@ -21,11 +21,9 @@
 #include "tessera/cluster/last_answers.h"
 #include "tessera/cluster/superseded.h"
 #include "tessera/consensus/contact.h"
+#include "tessera/consensus/timing.h"
 
-enum {
-    ASK_MS = 1500,   /* a refused connection is tried again within a second */
-    HEARD_MS = 1000, /* a member that was heard within this time runs */
-};
+enum { ASK_MS = 1500 }; /* a refused connection is tried again within a second */
 
 static const char *const names[] = {
     [CONSENT_GIVEN] = "given", [CONSENT_OLDER_RELEASE] = "older_release",
@@ -114,7 +112,8 @@ static enum consent take_answer(struct consent_round *round, const struct consen
         status == TSR_ENOENT) { /* it expects a statement, or lacks the method */
         return CONSENT_OLDER_RELEASE;
     }
-    return consensus_hears(round->h->consensus, asked->member, HEARD_MS) ? CONSENT_OPEN
+    uint64_t heard_ms = timing_ms(TIMING_HEARD, (uint64_t)round->h->cfg->election_ms);
+    return consensus_hears(round->h->consensus, asked->member, heard_ms) ? CONSENT_OPEN
                                                                          : CONSENT_GIVEN;
 }
 

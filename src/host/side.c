@@ -13,14 +13,12 @@
 #include "tessera/consensus/contact.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/consensus/timing.h"
 #include "tessera/meta.h"
 #include "tessera/meta/last_change.h"
 #include "tessera/meta/walk.h"
 
-enum {
-    SEARCH_ENTRIES = 4000, /* the store has no digests of older ones */
-    LEADERLESS_MS = 1500,
-};
+enum { SEARCH_ENTRIES = 4000 }; /* the store has no digests of older ones */
 
 static struct consensus_status *status_of(struct local_host *h)
 {
@@ -77,7 +75,8 @@ bool side_is_large(struct local_host *h)
 static bool is_leaderless(struct local_host *h, const struct consensus_status *st)
 {
     return st->state != CONSENSUS_LEADER &&
-           loop_now_ms(h->env.control) - st->contact_ms >= LEADERLESS_MS;
+           loop_now_ms(h->env.control) - st->contact_ms >=
+               timing_ms(TIMING_ELECTION, (uint64_t)h->cfg->election_ms);
 }
 
 bool side_leaderless(struct local_host *h)

@@ -175,6 +175,7 @@ const struct warning_rule warning_causes[] = {
      .links = LINK_HOST,
      .drops = true,
      .effects = {WARNING_CLOCK_SKEW}},
+    {.cause = WARNING_TIMEOUT_TOO_SHORT, .links = LINK_HOST, .drops = true, .effects = {DOWN}},
     {.cause = WARNING_RELOAD_REFUSED,
      .links = LINK_HOST,
      .effects = {WARNING_SETTINGS_DIFFER, WARNING_SETTING_NOT_USED}},

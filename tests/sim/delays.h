@@ -17,7 +17,7 @@ void delays_check_address(struct world *w, uint64_t ms);
 /* The lasting fault: draws a delay for @h, checks the promises, and ends the delay. */
 void delays_strike_and_check(struct sim_host *h);
 
-/* stories_delay.c: story number @at, then those of stories_stall.c, and NULL behind the last one.
+/* stories_delay.c: story number @at, or NULL behind the last one.
  */
 const struct story *story_of_delay(size_t at);
 

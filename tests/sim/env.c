@@ -45,6 +45,10 @@ static void configure(struct sim_host *h, struct config *cfg)
     cfg->trash_keep_ms = (int64_t)w->trash_keep_ms;
     cfg->reservation_life_ms = RESERVATION_MS;
     cfg->fence_timeout_ms = (int64_t)w->fence_timeout_ms;
+    if (w->election_ms != 0) {
+        cfg->election_ms = (int64_t)w->election_ms;
+        cfg->heartbeat_ms = cfg->election_ms / 3 < 10000 ? cfg->election_ms / 3 : 10000;
+    }
     cfg->snapshot_entries = (int64_t)w->snapshot_entries;
     cfg->snapshot_trailing = (int64_t)w->snapshot_trailing;
     cfg->log_segment_bytes = (int64_t)w->segment_bytes;

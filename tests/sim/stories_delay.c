@@ -7,7 +7,6 @@
 #include "delays.h"
 #include "outage.h"
 #include "reactions.h"
-#include "stories_stall.h"
 #include "tessera/model/warning_codes.h"
 #include "visits.h"
 
@@ -135,5 +134,5 @@ const struct story *story_of_delay(size_t at)
             return &s->story;
         }
     }
-    return story_of_stall(at);
+    return NULL;
 }

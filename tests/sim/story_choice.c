@@ -4,6 +4,8 @@
 
 #include "outage.h"
 #include "promise.h"
+#include "stories_stall.h"
+#include "stories_timing.h"
 #include "story_recurring.h"
 
 static bool is_meant(const struct story *story, const char *wish)
@@ -22,7 +24,8 @@ static bool is_meant(const struct story *story, const char *wish)
 static size_t walk(const char *wish, size_t wanted, const struct story **out)
 {
     static const struct story *(*const lists[])(size_t at) = {
-        outage_story, story_of_move, story_of_start, story_of_promise, story_of_probe};
+        outage_story,   story_of_move,  story_of_start, story_of_promise,
+        story_of_probe, story_of_stall, story_of_timing};
     const struct story *story;
     size_t count = 0;
     for (size_t i = 0; story_find(wish, 0) == NULL && i < array_len(lists); i++) {

@@ -311,6 +311,7 @@ struct world {
     uint64_t snapshot_entries, snapshot_trailing, window_bytes, segment_bytes;
     uint64_t repair_after_ms, refetch_ms, trash_keep_ms, fence_timeout_ms;
     uint32_t chunk_bytes;
+    uint64_t election_ms;  /* with the rarest heartbeats that it allows; 0: the defaults */
     int64_t reserve_bytes; /* that hosts leave free on each disk; 0 unless their sizes differ */
     bool virtual_ip;
     bool compression;                                       /* compress_images is on at first */

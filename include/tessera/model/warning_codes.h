@@ -73,6 +73,11 @@
       "Restart the host if the text asks for that. Otherwise correct its file and reload it, or "  \
       "change the cluster's value.",                                                               \
       "Let %s use the settings of the cluster", "tessera config list")                             \
+    X(TIMEOUT_TOO_SHORT, WARNING,                                                                  \
+      "`suspect_ms` or `down_ms` is no longer than the half second between two reports of a "      \
+      "host. Healthy hosts then seem to be silent.",                                               \
+      "Set `down_ms` and `suspect_ms` to a second or more, or go back to their defaults.",         \
+      "Give the hosts more time to report", "tessera config list")                                 \
     X(SETTINGS_HELD, WARNING,                                                                      \
       "A restore holds back the settings that act outside the cluster: its addresses, the "        \
       "webhook and the Ceph pool.",                                                                \

@@ -10,7 +10,9 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/model/config.h"
+#include "tessera/model/duration.h"
 #include "tessera/model/image_map.h"
+#include "tessera/model/silence.h"
 
 static char *value_text(const json_t *value)
 {
@@ -186,6 +188,15 @@ static void warn_of_size_limit(struct cli *cli, const char *value)
     }
 }
 
+static void warn_of_short_silence(const char *name, const char *value)
+{
+    char text[SILENCE_TEXT];
+    int64_t ms = 0;
+    if (duration_parse(value, &ms) == 0 && silence_too_short(name, ms, text)) {
+        (void)fprintf(stderr, "tessera: warning: %s\n", text);
+    }
+}
+
 /* Without a value, what the hosts' files say counts again. */
 static int put(struct cli *cli)
 {
@@ -222,6 +233,9 @@ static int put(struct cli *cli)
     }
     if (rv == CLI_OK && cli->argc == 2 && strcmp(name, "image_size_cap") == 0) {
         warn_of_size_limit(cli, cli->argv[1]);
+    }
+    if (rv == CLI_OK && cli->argc == 2) {
+        warn_of_short_silence(name, cli->argv[1]);
     }
     if (rv == CLI_OK && strcmp(name, SHARING_SETTING) == 0 && turns_on(cli)) {
         (void)fputs("tessera: note: hosts cannot go back to a version before 0.8.0 any more. Older "

@@ -19,6 +19,7 @@
 #include "tessera/model/config.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/consensus/timing.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/expiry.h"
 
@@ -27,7 +28,6 @@ enum {
     NEAR_US = FAR_US / 2,          /* until it deviates by less than this */
     /* smaller differences come from the message's way, or from drift */
     STEP_US = FAR_US / 4,
-    ALONE_AFTER_MS = 5000, /* without a word from a leader, a host chooses the time by itself */
     PAUSE_MS = 2 * REPORT_EVERY_MS,
     /* After a long pause, messages that have waited for this host show an old time. */
     LONG_PAUSE_MS = 60 * 1000,
@@ -317,7 +317,8 @@ void clock_tick(struct cluster *c)
 {
     struct cluster_clock *k = c->clock;
     find_history(c);
-    if (!is_deaf(k) && (c->leader || k->told_ms == 0 || ms_since(k, k->told_ms) > ALONE_AFTER_MS)) {
+    uint64_t alone_ms = timing_ms(TIMING_OWN_CLOCK, c->o.election_ms);
+    if (!is_deaf(k) && (c->leader || k->told_ms == 0 || ms_since(k, k->told_ms) > alone_ms)) {
         choose(c);
     }
     correct(c);

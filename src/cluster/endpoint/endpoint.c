@@ -20,11 +20,12 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/model/silence.h"
 
 _Static_assert((int)ENDPOINT_IPS <= (int)VIRTUAL_IPS_MAX, "the network follows each address");
 
 enum {
-    NEW_MS = 3000,     /* all hosts have reported on a new address by then */
+    NEW_MS = 6 * REPORT_EVERY_MS, /* all hosts have reported on a new address by then */
     TAKEN_REPORTED = 3 /* after so many times in a row, it is certainly not the previous holder */
 };
 

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "cluster/abilities.h"
+#include "cluster/calls.h"
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/health.h"
 #include "cluster/internal.h"
@@ -41,6 +42,8 @@ enum {
     ABANDONED_MS = 5000,
     LISTED_MAX = 100,
 };
+_Static_assert((int)(CALL_MS + CALL_MS + LEASE_PATIENCE_MS) < (int)CALLS_PASSED_ON_MS,
+               "the asking host must still wait");
 
 _Static_assert(SHUT_MS + VIRTUAL_IP_GRACE_MS < 1000, "a client repeats its SYN after a second");
 

@@ -55,6 +55,7 @@ static void tell_facts(struct cluster *c)
     struct holding_facts facts = {.named = lease_holder(c) == c->o.self,
                                   .stopping = c->stopping,
                                   .silent_ms = cluster_now(c) - state_contact_ms(c),
+                                  .election_ms = c->o.election_ms,
                                   .survivor = survivor_serves(c),
                                   .kept_rights = pair_kept_rights(c),
                                   .has_transfers = endpoint_has_transfers(e, 0)};

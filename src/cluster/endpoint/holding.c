@@ -4,9 +4,9 @@
 #include "cluster/lease.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/sm.h"
+#include "tessera/consensus/timing.h"
 
 enum {
-    APART_MS = 1500,        /* without a quorum for longer than an election takes */
     LAST_HOLDER_MS = 4000,  /* a majority has usually moved the address so long after the lease */
     LAST_RESORT_MS = 15000, /* every failover is quicker */
     LINGER_MS = 8000, /* after the hosts have met, the leader can try two moves in this time */
@@ -25,6 +25,11 @@ _Static_assert(LEASE_ANSWER_MS + LATE_LIFE_MS <= HOLDING_FRESH_MS + HOLDING_LIFE
                "an address that is set late must not expire later");
 _Static_assert(LAST_HOLDER_MS > LEASE_EXPIRY_MS + HOLDING_FRESH_MS,
                "a grantee that does not ask first must come before any loan");
+_Static_assert(LEASE_VALID_MS + LAST_HOLDER_MS > LEASE_PATIENCE_MS,
+               "a majority moves the address before the last holder borrows it");
+_Static_assert(LAST_RESORT_MS > LEASE_VALID_MS + LAST_HOLDER_MS,
+               "the last holder borrows the address before any other host");
+_Static_assert((int)HOLDING_KEEP_MS > (int)LAST_RESORT_MS, "connections wait for any loan");
 
 /* --- the states ----------------------------------------------------------------------------- */
 
@@ -96,7 +101,7 @@ bool holding_held(const struct holding *h, uint64_t now_ms)
 
 static bool is_apart(const struct holding *h)
 {
-    return h->facts.silent_ms >= APART_MS;
+    return h->facts.silent_ms >= timing_ms(TIMING_ELECTION, h->facts.election_ms);
 }
 
 /* Only a host with a quorum can trust a record that names another one. */

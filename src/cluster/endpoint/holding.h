@@ -40,6 +40,7 @@ struct holding_facts {
     bool named; /* the record of the admin endpoint names it */
     bool stopping;
     uint64_t silent_ms;   /* since its last proof of a quorum */
+    uint64_t election_ms; /* the setting */
     unsigned position;    /* how many image hosts have a lower id */
     bool survivor;        /* it serves as the survivor of two hosts */
     bool kept_rights;     /* as pair_kept_rights says */

@@ -10,6 +10,7 @@
 #include "cluster/probes/reach.h"
 #include "cluster/probes/virtual_probe.h"
 #include "tessera/cluster/superseded.h"
+#include "tessera/consensus/timing.h"
 #include "tessera/model/warning.h"
 
 static bool is_unsteady(struct cluster *c)
@@ -105,7 +106,8 @@ enum address_state endpoint_address(struct cluster *c)
     if (superseded_now(c)) { /* a machine that answers for it belongs to the other cluster */
         return seen == ADDRESS_GONE ? ADDRESS_GONE : ADDRESS_UNKNOWN;
     }
-    bool contact = cluster_now(c) - state_contact_ms(c) < CONTACT_LOST_MS;
+    bool contact =
+        cluster_now(c) - state_contact_ms(c) < timing_ms(TIMING_CONTACT_LOST, c->o.election_ms);
     return contact ? reported_by_holder(c) : seen;
 }
 

@@ -5,7 +5,7 @@
 
 #include "tessera/cluster/host.h"
 
-enum { SYNC_SLOW_MS = 250 }; /* a log write that takes this long is slow: half an election */
+enum { SYNC_SLOW_MS = 250 }; /* a log write that takes this long delays every change */
 
 /* The `flaws` of a struct placement_host, as far as all hosts see them alike. @record may be NULL.
  */

@@ -14,6 +14,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/consensus/timing.h"
 
 static const char *role_name(enum consensus_role role)
 {
@@ -46,7 +47,8 @@ struct consensus_status *roster_group(struct cluster *c)
     }
     bool full = st->log_full || st->store_full; /* then its time of contact stands still */
     uint64_t heard_ms = full ? pair_facts(c)->heard_ms : st->contact_ms;
-    if (!votes && cluster_now(c) - heard_ms >= c->o.suspect_ms) {
+    if (!votes &&
+        cluster_now(c) - heard_ms >= timing_suspect_ms(c->o.suspect_ms, c->o.election_ms)) {
         st->leader = 0;
         st->ready = false;
     }

@@ -27,6 +27,13 @@ enum {
     RECHECK_MS = 60000,  /* between status calls, while it works */
 };
 
+/* Each host has its own value, and an older one counts its turns as with the default. */
+static uint64_t shared_election_ms(const struct pair *p)
+{
+    uint64_t own_ms = p->c->o.election_ms, other_ms = p->other.election_ms;
+    return other_ms != 0 && own_ms > other_ms ? own_ms : other_ms;
+}
+
 /* Only a host with a hook needs to know whether it is in step, which takes a read of the store. */
 static struct fence_view view_of(struct pair *p)
 {
@@ -38,6 +45,7 @@ static struct fence_view view_of(struct pair *p)
                                .other_has_hook = p->other.fences,
                                .timeout_ms = p->o.fence_timeout_ms,
                                .other_timeout_ms = p->other.fence_timeout_ms,
+                               .election_ms = shared_election_ms(p),
                                .counts_early = !p->other.fences_late || p->o.fences_early,
                                .in_step = in_step,
                                .stopping = c->stopping || c->stops_soon || c->closing,

@@ -23,9 +23,9 @@
 #include "cluster/members/fence_choice.h"
 
 #include "tessera/base/assert.h"
+#include "tessera/consensus/timing.h"
 
 enum {
-    FIRST_MS = 12000,      /* a migrated VM, a bond or a restarted process is back sooner */
     EARLY_FIRST_MS = 4000, /* releases before 0.7.0 count from here */
     UNANSWERED_MIN = 2,
     DISK_STANDS_MS = 500, /* a write that takes longer may be what holds up the election */
@@ -41,9 +41,14 @@ static uint64_t larger(uint64_t a, uint64_t b)
 
 /* --- the order of the turns ----------------------------------------------------------------- */
 
+static uint64_t margin_ms(const struct fence_view *v)
+{
+    return timing_ms(TIMING_FENCE_MARGIN, v->election_ms);
+}
+
 static uint64_t turn_ms(const struct fence_view *v)
 {
-    return larger(v->timeout_ms, v->other_timeout_ms) + FENCE_MARGIN_MS;
+    return larger(v->timeout_ms, v->other_timeout_ms) + margin_ms(v);
 }
 
 bool fence_choice_is_first(const struct fence_view *view)
@@ -56,7 +61,7 @@ bool fence_choice_is_first(const struct fence_view *view)
 
 static uint64_t first_ms(const struct fence_view *v)
 {
-    return v->counts_early ? EARLY_FIRST_MS : FIRST_MS;
+    return v->counts_early ? EARLY_FIRST_MS : timing_ms(TIMING_FENCE_FIRST, v->election_ms);
 }
 
 /* After how much silence this host's next turn begins. */
@@ -95,7 +100,7 @@ static bool note_leader(const struct fence_view *v, struct fence_memory *m)
         m->again_ms = 0;
         return false;
     }
-    if (v->term != m->led_term || v->now_ms - m->led_ms < FENCE_MARGIN_MS / 2) {
+    if (v->term != m->led_term || v->now_ms - m->led_ms < margin_ms(v) / 2) {
         return true;
     }
     m->back_ms = v->now_ms;
@@ -206,7 +211,7 @@ static uint64_t turns_left_out(const struct fence_view *v, const struct fence_si
 static bool lets_turn_pass(const struct fence_view *v, const struct fence_signs *s,
                            const struct fence_memory *m)
 {
-    if (m->back_ms != 0 && v->now_ms - m->back_ms < FENCE_MARGIN_MS) {
+    if (m->back_ms != 0 && v->now_ms - m->back_ms < margin_ms(v)) {
         return true; /* the hosts are probably about to meet */
     }
     if (s->reads_no_images) {
@@ -238,11 +243,11 @@ struct fence_turn fence_choice_take_turn(const struct fence_view *view,
     struct fence_turn turn = {.step = TURN_CALLS};
     if (lets_turn_pass(view, signs, memory)) {
         turn = (struct fence_turn){.step = TURN_PASSES, .why = why_turn_passes(signs, memory)};
-    } else if (view->other_has_hook && late_ms > FENCE_MARGIN_MS / 2) {
+    } else if (view->other_has_hook && late_ms > margin_ms(view) / 2) {
         turn.step = TURN_IS_MISSED; /* the call could reach into the other host's turn */
     }
     tsr_assert(turn.step != TURN_CALLS || !view->other_has_hook ||
-               late_ms + view->timeout_ms + FENCE_MARGIN_MS / 2 <= turn_ms(view));
+               late_ms + view->timeout_ms + margin_ms(view) / 2 <= turn_ms(view));
     memory->turn++;
     turn.wait_ms = larger(due_ms(view, memory), silent_ms) - silent_ms;
     return turn;

@@ -5,13 +5,8 @@
 
 #include "tessera/cluster/pair.h"
 
-enum {
-    /* A turn is so much longer than the deadline of either hook. Half of that is for a call that
-     * begins late, and half for hosts that notice the silence at different times. */
-    FENCE_MARGIN_MS = 5000,
-    /* between looks at the hook's files, the links and the other host; and the limit of a ping */
-    FENCE_LOOK_MS = 1000,
-};
+/* Between looks at the hook's files, the links and the other host; and the limit of a ping. */
+enum { FENCE_LOOK_MS = 1000 };
 
 /* What a host knows at any time. Times are on one monotonic clock, which does not show 0. */
 struct fence_view {
@@ -20,7 +15,8 @@ struct fence_view {
     bool has_lower_id;
     bool has_hook, other_has_hook;
     uint64_t timeout_ms, other_timeout_ms; /* of the hooks */
-    bool counts_early;                     /* one of the hosts runs a release before 0.7.0 */
+    uint64_t election_ms; /* the longer one of both hosts; 0: one runs a release before 1.1.0 */
+    bool counts_early;    /* one of the hosts runs a release before 0.7.0 */
     /* The rest is this host's own. */
     bool in_step, stopping;
     bool full; /* its system disk */

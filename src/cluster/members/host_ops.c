@@ -37,14 +37,17 @@
 #include "tessera/cluster/host.h"
 #include "tessera/consensus/pair.h"
 #include "tessera/meta.h"
+#include "cluster/calls.h"
 
 enum {
     DOUBT_MS = 100,
-    ROLE_DEADLINE_MS = 7500, /* shorter than the time that a host waits for the leader's answer */
-    GUARD_WAIT_MS = 3500,    /* leaves time for the steps after it */
+    ROLE_DEADLINE_MS = 7500,
+    GUARD_WAIT_MS = 3500,
     RETRY_MS = 100,
     HOP_MS = 7000,
 };
+_Static_assert(GUARD_WAIT_MS < ROLE_DEADLINE_MS / 2, "the steps after it need time too");
+_Static_assert((int)ROLE_DEADLINE_MS < (int)CALLS_PASSED_ON_MS, "the asking host must still wait");
 
 struct departures {
     uint64_t host; /* it has passed its check and is leaving now; 0: none */

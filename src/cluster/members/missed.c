@@ -20,6 +20,7 @@
 #include "cluster/state.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/consensus/timing.h"
 #include "tessera/meta/pending.h"
 
 enum {
@@ -242,7 +243,8 @@ uint64_t missed_lacked(struct cluster *c)
     struct missed *missed = c->members->missed;
     const struct consensus_pair *now = pair_facts(c);
     if (now->stopped) {
-        return cluster_now(c) - missed->answered_ms < CONTACT_LOST_MS ? missed->last : 0;
+        uint64_t counts_ms = timing_ms(TIMING_CONTACT_LOST, c->o.election_ms);
+        return cluster_now(c) - missed->answered_ms < counts_ms ? missed->last : 0;
     }
     return now->leader != 0 ? consensus_lacked(c->o.consensus) : 0;
 }

@@ -38,12 +38,11 @@
 #include "tessera/model/warning.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/consensus/timing.h"
 
 enum {
     TICK_MS = 100,
     IDLE_TICK_MS = 500, /* in a cluster of another size */
-    BREAK_MS = 2000,    /* a process that did not run for so long may have been given up */
-    LEADERLESS_MS = 1500,
 };
 
 /* The host that is further away gives its vote to the other one. */
@@ -54,6 +53,12 @@ enum absence { PRESENT, IN_MAINTENANCE, UNABLE, STOPPING };
 static bool both_vote(const struct pair *p)
 {
     return p->now.other != 0 && p->now.votes && p->now.other_votes;
+}
+
+/* Whether @since_ms is so recent that an election may explain what has not happened since. */
+static bool is_within_election(struct cluster *c, uint64_t since_ms)
+{
+    return cluster_now(c) - since_ms < timing_ms(TIMING_ELECTION, c->o.election_ms);
 }
 
 static const struct host_report *other_report(struct pair *p)
@@ -76,6 +81,8 @@ static void note_other(struct pair *p)
         p->other.fences_late = report->able[ABILITY_FENCES_LATE];
         p->other.may_kill = report->fences && !json_bool(report->json, "fence_cuts_power", false);
         p->other.fence_timeout_ms = timeout_ms > 0 ? (uint64_t)timeout_ms : 0;
+        int64_t election_ms = json_int(report->json, "election_ms", 0);
+        p->other.election_ms = election_ms > 0 ? (uint64_t)election_ms : 0;
     }
 }
 
@@ -97,7 +104,7 @@ struct pair *pair_refresh(struct cluster *c)
     note_other(p);
     bool unchanged = may_be_in_step(p) && p->now.membership == membership;
     uint64_t gap_ms = now - p->refreshed_ms;
-    if (!unchanged || gap_ms >= BREAK_MS) {
+    if (!unchanged || gap_ms >= PAIR_BREAK_MS) {
         p->in_step_ms = 0;
         p->read_counts = false;
         p->knows_rights = p->knows_rights && unchanged && p->now.apart && gap_ms <= SURVIVOR_GAP_MS;
@@ -311,7 +318,7 @@ static bool can_hand_over(struct pair *p, const struct hosts *hosts)
     struct cluster *c = p->c;
     uint64_t other = raft_id_host(p->now.other);
     bool may_vote = p->now.other_votes || absence_of(c, hosts, other) < UNABLE;
-    return may_vote && other_is_better(p, hosts) && cluster_now(c) - p->led_ms < LEADERLESS_MS &&
+    return may_vote && other_is_better(p, hosts) && is_within_election(c, p->led_ms) &&
            (!c->leader || health_fresh(c, other) || health_awaited(c, other));
 }
 
@@ -326,7 +333,7 @@ static bool is_up(const struct hosts *hosts, uint64_t id)
  * vote. */
 static bool may_hand_over(struct pair *p)
 {
-    return p->other.hands_over && cluster_now(p->c) - p->led_ms < LEADERLESS_MS;
+    return p->other.hands_over && is_within_election(p->c, p->led_ms);
 }
 
 /* A host that has just started calls itself ready when it hears the leader, which may be before the
@@ -413,9 +420,8 @@ bool pair_goes_on_without(struct cluster_op *op)
     if (strcmp(json_str_or(op->args, "code", ""), WARNING_HOST_TWICE) != 0 ||
         p->o.take_over == NULL || raft_id_host(p->now.other) != op->from ||
         p->now.other != (uint64_t)json_int(op->args, "raft_id", 0) || p->now.stopped ||
-        p->now.leader == c->o.raft_id || c->stopping ||
-        cluster_now(c) - c->started_ms < LEADERLESS_MS ||
-        cluster_now(c) - state_contact_ms(c) < LEADERLESS_MS) {
+        p->now.leader == c->o.raft_id || c->stopping || is_within_election(c, c->started_ms) ||
+        is_within_election(c, state_contact_ms(c))) {
         return false;
     }
     if (json_bool(op->args, "notices_rollbacks", false)) {
@@ -433,6 +439,7 @@ void pair_report(struct cluster *c, json_t *report)
 {
     struct pair *p = pair_refresh(c);
     json_set_bool(report, "in_step", p->in_step_ms != 0);
+    json_set_int(report, "election_ms", (int64_t)c->o.election_ms);
     if (p->o.fences_early) {
         json_object_del(report, "fences_late");
     }

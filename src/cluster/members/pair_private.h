@@ -5,12 +5,15 @@
 #include "cluster/members/fence_choice.h"
 #include "cluster/members/pair.h"
 
+enum { PAIR_BREAK_MS = 2000 }; /* a process that did not run for so long may have been given up */
+
 /* What the other host reported last. It is kept while there is no leader to pass reports on. */
 struct pair_other {
     uint64_t raft_id;
     bool hands_over, survives, knows_records, fences, fences_late;
     bool may_kill; /* its hook may end this process, and leave the machine running */
     uint64_t fence_timeout_ms;
+    uint64_t election_ms; /* 0: its release does not tell */
 };
 
 struct fencing {

@@ -14,13 +14,13 @@
 #include "cluster/health.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair_private.h"
-#include "cluster/report.h"
 #include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/consensus/contact.h"
+#include "tessera/consensus/timing.h"
 
 enum {
     SILENCE_MS = 5000,
@@ -50,7 +50,8 @@ static void pinged(struct cluster *c, void *arg, int status, json_t *result)
 
 static bool is_heard(struct pair *p)
 {
-    return consensus_hears(p->c->o.consensus, p->now.other, REPORT_EVERY_MS);
+    uint64_t within_ms = timing_ms(TIMING_JUST_HEARD, p->c->o.election_ms);
+    return consensus_hears(p->c->o.consensus, p->now.other, within_ms);
 }
 
 bool partner_wait_may_run(struct cluster *c)

@@ -36,12 +36,16 @@
 #include "tessera/base/raft_id.h"
 #include "tessera/cluster/override.h"
 #include "tessera/consensus/contact.h"
+#include "tessera/consensus/timing.h"
 #include "tessera/model/warning.h"
 
-enum {
-    HEARD_MS = 1000, /* a member that was heard within this time is in this generation */
-    MEET_REMOVED_EVERY_MS = 4000,
-};
+enum { MEET_REMOVED_EVERY_MS = 4000 };
+
+/* A member whose messages arrive is in this generation. */
+static bool is_heard(struct cluster *c, uint64_t member)
+{
+    return consensus_hears(c->o.consensus, member, timing_ms(TIMING_HEARD, c->o.election_ms));
+}
 
 static struct consensus_pair facts_of(struct cluster *c)
 {
@@ -78,7 +82,7 @@ uint64_t superseded_partner(struct cluster *c, const struct generation *fork)
 {
     struct consensus_pair now = facts_of(c);
     if (now.other == 0 || superseded_has_dismissed(c, fork) || has_joined_or_left(c, now.other) ||
-        consensus_hears(c->o.consensus, now.other, HEARD_MS)) {
+        is_heard(c, now.other)) {
         return 0;
     }
     return now.other;
@@ -179,7 +183,7 @@ void superseded_tick(struct cluster *c)
         meet_overridden(c);
     } else if (has_joined_or_left(c, now.superseded_by)) {
         settle(c, &now);
-    } else if (consensus_hears(c->o.consensus, now.superseded_by, HEARD_MS)) {
+    } else if (is_heard(c, now.superseded_by)) {
         end_note(c, 0, "is back in its generation");
     } else { /* only that host's own address can tell whether a clone has spoken for it */
         override_meet_removed(c, raft_id_host(now.superseded_by));

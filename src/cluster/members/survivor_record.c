@@ -18,13 +18,11 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/consensus/timing.h"
 
-enum {
-    /* The hosts are silent during an election too, for as long as their disks take to store the
-     * votes. A record would only delay that further. */
-    SILENT_MS = 1500,
-    SILENT_SYNCS = 4,
-};
+/* The hosts are silent during an election too, for as long as their disks take to store the votes.
+ * A record would only delay that further. */
+enum { SILENT_SYNCS = 4 };
 
 /* --- storing -------------------------------------------------------------------------------- */
 
@@ -57,8 +55,9 @@ void survivor_record_tick(struct cluster *c)
 {
     struct pair *p = pair_refresh(c);
     uint64_t now = cluster_now(c);
-    bool silent =
-        p->now.apart || now - p->now.message_ms >= SILENT_MS + SILENT_SYNCS * p->now.sync_ms;
+    uint64_t election_ms =
+        timing_ms(TIMING_ELECTION, c->o.election_ms) + SILENT_SYNCS * p->now.sync_ms;
+    bool silent = p->now.apart || now - p->now.message_ms >= election_ms;
     /* A tick may come a little late, so the record is stored well before its interval is over. */
     bool due =
         now - p->recorded_ms >= SURVIVOR_RECORD_EVERY_MS / 2 || p->recorded_stop != c->stopping;

@@ -16,15 +16,20 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/consensus/timing.h"
+#include "cluster/lease.h"
 
 enum {
-    /* By then the kernel of a killed host has dropped the address, and a paused host knows that it
-     * is no longer in step. */
     SILENT_MS = 3000,
     WAIT_MS = 10000, /* for that silence */
     LOOK_MS = 200,
     PING_MS = 1000,
 };
+
+_Static_assert((int)SILENT_MS >= (int)LEASE_EXPIRY_MS,
+               "the kernel of a killed host must have dropped the address");
+_Static_assert((int)SILENT_MS > (int)PAIR_BREAK_MS,
+               "a paused host must know that it is no longer in step");
 
 void takeover_begin(struct cluster *c, bool complete)
 {
@@ -118,8 +123,10 @@ static bool is_silent(struct cluster *c)
 {
     const struct pair *p = c->pair;
     /* A standby does not forget its leader, so only the time of the last contact tells. */
-    bool leaderless =
-        cluster_now(c) - state_contact_ms(c) >= SILENT_MS && (p->now.leader == 0 || !p->now.votes);
+    uint64_t silent_ms = cluster_now(c) - state_contact_ms(c);
+    bool leaderless = silent_ms >= SILENT_MS &&
+                      silent_ms >= timing_ms(TIMING_HEARD, c->o.election_ms) &&
+                      (p->now.leader == 0 || !p->now.votes);
     return cluster_now(c) - c->started_ms >= SILENT_MS &&
            (leaderless || p->now.superseded_by != 0) && reach_missed(c, raft_id_host(p->now.other));
 }

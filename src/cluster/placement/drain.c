@@ -19,9 +19,11 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "cluster/calls.h"
 
-/* How long a request waits for the other hosts. The host that passed it on waits for 8 s. */
+/* How long a request waits for the other hosts. */
 enum { DRAIN_WAIT_MS = 2000 };
+_Static_assert((int)DRAIN_WAIT_MS < (int)CALLS_PASSED_ON_MS, "the asking host must still wait");
 enum { PIECES_WAIT_US = 2 * 60 * 1000 * 1000 };
 
 /* --- the host that is meant ------------------------------------------------------------------- */

@@ -17,8 +17,11 @@
 #include "tessera/base/id_set.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "cluster/calls.h"
 
-enum { SEARCH_MS = 2500, CALL_MS = 1500 }; /* the host that passed the request on waits for 8 s */
+enum { SEARCH_MS = 2500, CALL_MS = 1500 };
+_Static_assert((int)(SEARCH_MS + CALL_MS) < (int)CALLS_PASSED_ON_MS,
+               "the asking host must still wait");
 
 _Static_assert(CLUSTER_HOSTS_MAX <= 64, "a set of hosts has one bit for each");
 

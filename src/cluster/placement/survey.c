@@ -21,12 +21,14 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "cluster/calls.h"
 
 enum {
     SLICE = 4096, /* a few milliseconds */
     WAIT_MS = 100,
-    DEADLINE_MS = 7000, /* the asking host waits for 8 s */
+    DEADLINE_MS = 7000,
 };
+_Static_assert((int)DEADLINE_MS < (int)CALLS_PASSED_ON_MS, "the asking host must still wait");
 
 struct surveys {
     struct cluster *c;

@@ -27,11 +27,10 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/consensus/contact.h"
+#include "tessera/consensus/timing.h"
 
-enum {
-    DOUBT_MIN_MS = 1000,
-    DEAF_MS = 3000, /* after a link has blinked, a connection that broke is back within this time */
-};
+/* After a link has blinked, a connection that broke is back within this time. */
+enum { DEAF_MS = 3000 };
 
 static const char held_up_key[] = "held_up";
 
@@ -61,8 +60,7 @@ static uint64_t unanswered_ms(struct cluster *c, uint64_t host)
 
 bool hearing_in_doubt(struct cluster *c, uint64_t host)
 {
-    uint64_t ms = unanswered_ms(c, host);
-    return ms >= DOUBT_MIN_MS && ms >= 2 * (uint64_t)c->o.election_ms;
+    return unanswered_ms(c, host) >= timing_ms(TIMING_IN_DOUBT, c->o.election_ms);
 }
 
 static bool explains_silence(const struct host_report *report)

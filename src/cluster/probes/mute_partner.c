@@ -12,6 +12,7 @@
 #include "cluster/send.h"
 #include "cluster/state.h"
 #include "tessera/consensus/contact.h"
+#include "tessera/consensus/timing.h"
 
 enum { AGAIN_MS = 3000 };
 
@@ -33,7 +34,8 @@ const struct host *mute_partner_find(struct cluster *c, const struct hosts *host
 {
     const struct host *partner = unreached_partner(c, hosts);
     bool mute = partner != NULL && partner->state == HOST_DOWN && !health_fresh(c, partner->id) &&
-                consensus_hears(c->o.consensus, partner->raft_id, c->o.suspect_ms);
+                consensus_hears(c->o.consensus, partner->raft_id,
+                                timing_suspect_ms(c->o.suspect_ms, c->o.election_ms));
     return mute ? partner : NULL;
 }
 

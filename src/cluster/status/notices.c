@@ -6,6 +6,7 @@
 
 #include "cluster/internal.h"
 #include "cluster/status/service_tokens.h"
+#include "cluster/status/short_silence.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/model/old_text.h"
@@ -18,6 +19,7 @@ static json_t *own_notices(struct cluster *c)
         c->o.warn(c->o.arg, list);
     }
     service_tokens_warn(c, list);
+    short_silence_warn(c, list);
     return list;
 }
 
@@ -69,6 +71,7 @@ static void add_notice(json_t *list, const json_t *notice, const char *reporter)
 void notices_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
     service_tokens_warn(c, list);
+    short_silence_warn(c, list);
     hosts_each(host, hosts) {
         const json_t *reported = host->report.notices;
         if (host->id == c->o.self || host->state != HOST_UP) {

@@ -11,12 +11,10 @@
 #include "cluster/status/warning_hosts.h"
 #include "cluster/status/warnings.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/consensus/timing.h"
 #include "tessera/model/warning.h"
 #include "tessera/model/warning_causes.h"
 
-/* A host that was started needs this many time-outs to find its leader. The others need time to
- * connect, and a leader that died together with this host is missed after one at the earliest. */
-enum { LOOK_ELECTIONS = 6 };
 enum { METADATA_LATE_MS = 30000 }; /* a host that joins usually has it long before */
 
 /* The hosts that run, but will not vote again before their disk is repaired. */
@@ -35,7 +33,7 @@ enum quorum quorum_assess(struct cluster *c, const struct consensus_status *st,
     struct cluster_health health;
     cluster_health(c, &health);
     bool full = st->log_full || st->store_full;
-    bool early = cluster_now(c) - c->started_ms < LOOK_ELECTIONS * c->o.election_ms;
+    bool early = cluster_now(c) - c->started_ms < timing_ms(TIMING_FIRST_LEADER, c->o.election_ms);
     if (belonging_removed(c)) {
         return QUORUM_LEFT;
     }

@@ -18,11 +18,11 @@
 #include "cluster/status/status.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/consensus/timing.h"
 #include "tessera/model/warning_codes.h"
 
 enum {
     UPDATE_EVERY_MS = 2000,
-    START_MS = 10000,      /* a host that starts or joins may need this long for its first quorum */
     STALLED_MS = 8000,     /* a change that has waited so long is about to be refused */
     WRITE_REPLICAS = 2,    /* the setting's default, if the options do not have it */
     ROOM_PLENTY = 1 << 30, /* there is enough room while images of this size can be uploaded */
@@ -220,7 +220,8 @@ struct service service_watch_update(struct cluster *c, enum quorum quorum,
     watch->quorum = quorum;
     watch->updated_ms = cluster_now(c);
     watch->had_quorum = watch->had_quorum || quorum == QUORUM_HELD;
-    bool starts = !watch->had_quorum && watch->updated_ms - c->started_ms < START_MS;
+    bool starts = !watch->had_quorum && watch->updated_ms - c->started_ms <
+                                            timing_ms(TIMING_FIRST_QUORUM, c->o.election_ms);
     if (starts || c->stopping) { /* a start or a stop is no outage */
         return watch->now;
     }

@@ -27,6 +27,7 @@
 #include "cluster/status/notices.h"
 #include "cluster/fitness/live_tolerance.h"
 #include "cluster/status/service_watch.h"
+#include "cluster/status/short_silence.h"
 #include "cluster/status/symptoms.h"
 #include "cluster/status/warning_advice.h"
 #include "cluster/status/warning_hosts.h"
@@ -353,6 +354,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st,
         c->o.warn(c->o.arg, list);
     }
     tell_of_skipping(list, hosts);
+    short_silence_explain(c, &o->t, hosts, list);
     if (!joined && json_array_size(list) == 0) {
         status_warn(list, WARNING_STARTING,
                     "this host has just joined and waits for another host to connect to it");

@@ -16,6 +16,7 @@
 #include "tessera/base/str.h"
 #include "tessera/model/warning.h"
 #include "tessera/meta/settings.h"
+#include "tessera/model/silence.h"
 #include "tessera/sys/http_client.h"
 
 struct stored {
@@ -371,6 +372,14 @@ void stored_warn(const struct daemon *d, json_t *warnings)
     }
 }
 
+static void print_short_silence(const char *name, int64_t ms)
+{
+    char text[SILENCE_TEXT];
+    if (silence_too_short(name, ms, text)) {
+        (void)fprintf(stderr, "tesserad: warning: %s\n", text);
+    }
+}
+
 void stored_print_notes(const struct daemon *d)
 {
     struct config cfg;
@@ -390,5 +399,7 @@ void stored_print_notes(const struct daemon *d)
                           name);
         }
     }
+    print_short_silence("suspect_ms", cfg.suspect_ms);
+    print_short_silence("down_ms", cfg.down_ms);
     config_free(&cfg);
 }

@@ -271,6 +271,20 @@ static void the_turns_follow_from_both_hosts(void **state)
     check_int(seconds_until_off(), 4);
 }
 
+static void both_hosts_count_their_turns_by_the_longer_election(void **state)
+{
+    (void)state;
+    static const struct {
+        unsigned own_s, other_s, off_s;
+    } rows[] = {{10, 1, 90}, {1, 10, 90}, {10, 0, 47}}; /* 0: the other release does not tell */
+    for (size_t i = 0; i < array_len(rows); i++) {
+        lose_other(3);
+        cluster.o.election_ms = (uint64_t)rows[i].own_s * SECOND;
+        pair.other.election_ms = (uint64_t)rows[i].other_s * SECOND;
+        check_int(seconds_until_off(), rows[i].off_s);
+    }
+}
+
 static void a_host_that_could_not_take_over_never_calls(void **state)
 {
     (void)state;
@@ -422,6 +436,7 @@ static void the_doctor_learns_what_the_hook_says(void **state)
 
 TEST_MAIN(cmocka_unit_test(a_silent_host_is_switched_off_and_then_replaced),
           cmocka_unit_test(the_turns_follow_from_both_hosts),
+          cmocka_unit_test(both_hosts_count_their_turns_by_the_longer_election),
           cmocka_unit_test(a_host_that_could_not_take_over_never_calls),
           cmocka_unit_test(each_probe_reaches_the_decision),
           cmocka_unit_test(the_last_look_spares_a_host_that_has_just_returned),

@@ -12,6 +12,7 @@ enum {
     TERM = 7,
     TURNS = 3,
     /* So much later may one host notice the silence than the other one. */
+    FENCE_MARGIN_MS = 5000, /* with the default election_ms */
     SKEW_MAX_MS = FENCE_MARGIN_MS / 2,
     NEVER = INT32_MAX,
 };

@@ -2,7 +2,7 @@
  * but if a majority is missing, waiting helps nobody. */
 #include "cluster.h"
 
-enum { LONG_MS = 60000 };
+enum { LONG_MS = 60000, LEADERLESS_MS = 4000 /* with the default election_ms */ };
 
 static struct cluster *three(uint64_t seed)
 {

@@ -4,7 +4,7 @@ import random
 
 import lib
 from lib import comparison, comparison_grid, comparison_sites
-from lib.comparison import WORKING_TREE, Harm, VoidRun
+from lib.comparison import LATE, WORKING_TREE, Harm, VoidRun
 from lib.comparison_intended import INTENDED
 
 CELLS = {cell.name: cell for cell in (*comparison_grid.cells(), *comparison_sites.cells())}
@@ -79,7 +79,7 @@ def what_is_intended(results):
     results.check("what a release has brought is not intended against that release", fails([MOVE], cell=SLOW_LINK, reference="1.0.0"))
     results.check("HAProxy may refuse clients beside a superseded host", not fails([REFUSED] * 9, cell=SUPERSEDED))
     results.check("but not in a release before that change", fails([REFUSED] * 9, cell=SUPERSEDED, candidate="1.0.0"))
-    results.check("nor long after the good host is back", fails([REFUSED._replace(began=17, ended=17)], cell=SUPERSEDED))
+    results.check("nor long after the good host is back", fails([REFUSED._replace(detail=LATE + REFUSED.detail)], cell=SUPERSEDED))
     results.check("nor in a crowd", fails([REFUSED], cell=CELLS["site/two/haproxy/superseded/crowd/1000"]))
     results.check("nor in a healthy cluster", fails([REFUSED], cell=CELLS["site/two/haproxy/healthy/stall/10000"]))
     results.check("the reference's refusals hide no other failures", fails([FAILED] * 10, [REFUSED], cell=SUPERSEDED))

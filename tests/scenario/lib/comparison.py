@@ -12,6 +12,7 @@ RUNS = 3  # a difference must show in each of them
 RUNS_IF_SLIGHT = 5  # races decide whether the address moves, and whether a single request fails
 MARGIN = 4
 VOID_RUNS_MAX = 2
+LATE = "after the trouble: "  # begins the detail of a request that came when a real site should have recovered
 
 
 @dataclasses.dataclass(frozen=True)

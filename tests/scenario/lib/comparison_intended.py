@@ -5,6 +5,8 @@ between a reference before one of its releases and a candidate from that release
 import dataclasses
 import typing
 
+from lib.comparison import LATE
+
 CUT_BY_A_MOVE = ("another host has the address", "its host has reset the connection")  # as tests/sim/visits.c words it
 HANDOVER_S = 5  # from the end of one host's connections until the next one has the address
 NO_SERVER = "No server is available"  # HAProxy's own 503
@@ -51,7 +53,8 @@ def refusal_beside_a_superseded_host(cell, harms):
     """While the host that has taken over is away, and until HAProxy's checks have seen it return."""
     if cell.entry != "haproxy" or cell.state != "superseded" or cell.trouble not in ("stall", "crash", "restart", "client_link"):
         return []
-    return [harm for harm in harms if harm.kind.startswith("failed") and NO_SERVER in harm.detail and harm.ended >= 0 and harm.began <= cell.length + 5]
+    refusals = [harm for harm in harms if harm.kind.startswith("failed") and NO_SERVER in harm.detail]
+    return [harm for harm in refusals if harm.ended >= 0 and not harm.detail.startswith(LATE)]
 
 
 INTENDED = [

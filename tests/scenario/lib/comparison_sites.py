@@ -21,9 +21,10 @@ import time
 import lib
 from lib import busy_site
 from lib.busy_site import PATIENCE
-from lib.comparison import Cell, Harm, VoidRun
+from lib.comparison import LATE, Cell, Harm, VoidRun
 
 FAILURES = (AssertionError, lib.ClusterFailure, *lib.NETWORK_ERRORS)
+RECOVERY_S = 6  # a host that returns becomes the leader, and passes two of HAProxy's checks
 BEGINS, RESULT = "the trouble begins", "harms: "  # what a run prints
 
 
@@ -59,6 +60,7 @@ class Clients:
 
     def __init__(self, site, cell):
         self.site, self.harms, self.acknowledged, self.jobs, self.gathered = site, [], [], [], []
+        self.uses_cache = cell.state != "superseded"  # chance decides whether it asks that host, and its harms would hide those of HAProxy
         self.pool = concurrent.futures.ThreadPoolExecutor(200)
         self.over, self.hurry = threading.Event(), threading.Event()  # the second lets the long transfers finish
         self.template = self.stored(lib.Body(1, 50_000))
@@ -112,7 +114,7 @@ class Clients:
         """They come by the clock, so all releases get equally many."""
         def arrivals():
             direct = [("failed download", self.short_download, False), ("failed upload", self.short_upload, False)]
-            cached = [(f"{kind} through the cache", job, True) for kind, job, _ in direct]
+            cached = [(f"{kind} through the cache", job, True) for kind, job, _ in direct if self.uses_cache]
             began = time.monotonic()
             for number, (kind, job, through_cache) in enumerate(itertools.cycle(direct * 2 + cached)):
                 if self.over.wait(max(0, began + number * 0.4 - time.monotonic())):
@@ -387,10 +389,11 @@ def play(site, cell):
         print(BEGINS, flush=True)
         began = time.monotonic()
         TROUBLES[cell.trouble](site, clients, cell)
-        time.sleep(8 if cell.long_transfers else 0)
+        recovered = time.monotonic() + RECOVERY_S
+        time.sleep(RECOVERY_S + 2 if cell.long_transfers else 0)
     look_for_losses(site, clients)
     note_ended_hosts(site, clients)
-    return [harm._replace(began=harm.began - began, ended=harm.ended - began) for harm in clients.harms]
+    return [Harm(kind, start - began, end - began, LATE + detail if start > recovered else detail) for kind, start, end, detail in clients.harms]
 
 
 def run(programs, haproxy_file, cell):

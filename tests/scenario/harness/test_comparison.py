@@ -11,6 +11,7 @@ CELLS = {cell.name: cell for cell in (*comparison_grid.cells(), *comparison_site
 BUSY_HOLDER = CELLS["recurring/three/host2/stall/host1/2000/4500/busy"]
 STARVED_HOLDER = CELLS["recurring/three/host2/stall/host1/2000/3000/busy"]
 SLOW_LINK = CELLS["recurring/three/host2/very_slow_link/host1/60000/61000/busy"]
+CRASHING_HOLDER = CELLS["recurring/three/host2/crash/host1/4000/9000/idle"]
 SUPERSEDED = CELLS["site/two/haproxy/superseded/stall/10000"]
 LONG_CUT = CELLS["site/three/haproxy/healthy/client_link/24000"]
 
@@ -18,6 +19,7 @@ MOVE = Harm("move", 30, 30, "from host1 to host2")
 CUT = Harm("cut upload", -4, 30.1, "another host has the address")
 FAILED = Harm("failed upload", 3, 4, "no quorum")
 REFUSED = Harm("failed upload", 3, 3, "503 No server is available to handle this request")
+NO_CONNECTION = Harm("failed upload", 10, 10, "no connection")
 LOSS = Harm("loss", 40, 50, "404")
 VOID = VoidRun("it broke")
 
@@ -77,6 +79,10 @@ def what_is_intended(results):
         results.check("and on a holder that is not the victim", fails([MOVE, CUT], cell=dataclasses.replace(cell, victim="host2")))
     results.check("it must stay on a holder that runs half of the time", fails([MOVE], cell=dataclasses.replace(BUSY_HOLDER, period=4)))
     results.check("what a release has brought is not intended against that release", fails([MOVE], cell=SLOW_LINK, reference="1.0.0"))
+    results.check("a holder that is back within five seconds may be hit by its next crash", not fails([NO_CONNECTION] * 9, cell=CRASHING_HOLDER))
+    results.check("but it must serve in between", fails([NO_CONNECTION._replace(began=14, ended=14)], cell=CRASHING_HOLDER))
+    results.check("and so must a host that got the address", fails([MOVE._replace(began=5, ended=5), NO_CONNECTION], [MOVE], cell=CRASHING_HOLDER))
+    results.check("a longer crash must still cost it the address", fails([NO_CONNECTION], cell=dataclasses.replace(CRASHING_HOLDER, length=8)))
     results.check("HAProxy may refuse clients beside a superseded host", not fails([REFUSED] * 9, cell=SUPERSEDED))
     results.check("but not in a release before that change", fails([REFUSED] * 9, cell=SUPERSEDED, candidate="1.0.0"))
     results.check("nor long after the good host is back", fails([REFUSED._replace(detail=LATE + REFUSED.detail)], cell=SUPERSEDED))
@@ -93,7 +99,7 @@ def what_is_never_intended(results):
     hidden = []
     for cell in CELLS.values():
         for kind in kinds:
-            like = draw.choice([MOVE, CUT, FAILED, REFUSED])
+            like = draw.choice([MOVE, CUT, FAILED, REFUSED, NO_CONNECTION])
             if not Runs([[MOVE, CUT, REFUSED, like._replace(kind=kind)]], [[]], cell).verdict.failure.count(f"{kind}: "):
                 hidden.append((cell.name, kind))
     results.equal("no entry of the list hides one of the grave kinds of harm, in any cell", hidden[:3], [])

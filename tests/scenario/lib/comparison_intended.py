@@ -3,6 +3,7 @@
 Each one accounts for single harms in a run, never for a whole cell, so that a regression beside it still shows. It applies only
 between a reference before one of its releases and a candidate from that release on. The changelog of that release must name it."""
 import dataclasses
+import math
 import typing
 
 from lib.comparison import LATE
@@ -41,6 +42,16 @@ def starved_holder(cell, harms):
     return move_off_the_victim(cell, harms) if cell.trouble == "stall" and cell.length > cell.period / 2 and has_three_voters(cell) else []
 
 
+def longer_patience(cell, harms):
+    """A holder without long transfers is waited for five seconds instead of three. Clients outwait a later move, so that is no harm.
+    But a holder that is back in between now keeps the address, and refuses connections again during its next crash."""
+    if cell.trouble != "crash" or cell.victim != "host1" or cell.long_transfers or not 3 <= cell.length < 5 or not has_three_voters(cell):
+        return []
+    moved = min((harm.ended for harm in harms if harm.kind == "move"), default=math.inf)
+    refusals = [harm for harm in harms if harm.kind.startswith("failed") and harm.detail == "no connection"]
+    return [harm for harm in refusals if cell.period <= harm.began < moved and harm.began % cell.period < cell.length]
+
+
 def unreachable_host(cell, harms):
     """The victim has one long transfer of either kind, and the requests that were sent to it before its checks failed."""
     if cell.entry != "haproxy" or cell.trouble != "client_link" or cell.length < 19:
@@ -57,9 +68,11 @@ def refusal_beside_a_superseded_host(cell, harms):
     return [harm for harm in refusals if harm.ended >= 0 and not harm.detail.startswith(LATE)]
 
 
+# Since 1.1.0, HAProxy also waits 30 minutes instead of 6 for the reply to an upload. That needs no entry, because no client here waits so long.
 INTENDED = [
     Intended("the address moves off a slow link", ("1.0.0",), slow_link),
     Intended("the address moves off a holder that runs less than half of the time", ("1.0.0", "1.1.0"), starved_holder),
+    Intended("failover waits five seconds for every holder", ("1.1.0",), longer_patience),
     Intended("HAProxy ends a connection to a host that is unreachable for 19 s", ("1.0.0",), unreachable_host),
     Intended("HAProxy refuses clients rather than use a superseded host", ("1.1.0",), refusal_beside_a_superseded_host),
 ]

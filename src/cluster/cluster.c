@@ -178,6 +178,9 @@ static void on_report_timer(struct timer *t)
     duplicate_process_watch(c);
     report_send(c);
     upload_sessions_end_own(c);
+    if (c->stopping) { /* an import may still begin while the last requests finish */
+        (void)imports_record_stop(c);
+    }
     backfill_tick(c);
     orphans_tick(c);
     history_tick(c);

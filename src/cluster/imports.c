@@ -1,10 +1,12 @@
 /* An import runs on one host, and nobody is waiting for it on a connection. If that host dies, the
  * image would stay in `importing` for ever. So once a second the leader checks all running imports.
  *
- * An import whose host is gone or unknown is assigned to another host with the next epoch,
- * once. That host claims it and starts over. If that host is lost, too, the import fails, and the
- * image returns to `queued` with a message. Staged data that nobody imported in time, and tasks
- * that ended two days ago, are deleted.
+ * An import whose host is gone or unknown is assigned to another host with the next epoch. That
+ * host claims it and starts over. After the second crash the import fails instead, and the image
+ * returns to `queued` with a message. A silent host looks the same after a crash and during a
+ * reboot, so a host that stops in order records that first (model/import_task.h).
+ *
+ * Staged data that nobody imported in time, and tasks that ended two days ago, are deleted.
  *
  * Invariant: a round begins only when all commands of the previous one have an outcome, so it never
  * decides twice about one import. It submits at most IMPORT_INFLIGHT_MAX commands about images, and
@@ -12,12 +14,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/abilities.h"
 #include "cluster/health.h"
 #include "cluster/imports.h"
 #include "cluster/imports_private.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "cluster/send.h"
 #include "cluster/staged.h"
+#include "cluster/state.h"
 #include "cluster/upload_sessions.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -26,6 +31,7 @@
 #include "tessera/meta/directory.h"
 #include "tessera/cluster/host.h"
 #include "tessera/model/image_status.h"
+#include "tessera/model/import_task.h"
 #include "tessera/meta.h"
 #include "tessera/sys/expiry.h"
 
@@ -34,7 +40,6 @@ enum {
     EXPIRE_EVERY_MS = 60000,
     EXPIRE_BATCH = 100,
     IMPORT_INFLIGHT_MAX = 16,
-    IMPORT_EPOCHS_MAX = 2,
 };
 
 struct imports *imports_new(void)
@@ -105,21 +110,31 @@ static bool cannot_run(struct cluster *c, struct meta_view *view, uint64_t id)
     return health_gone(c, &host) || (host.state == HOST_DOWN && health_flaps(c, id));
 }
 
-static void lost_import(struct cluster *c, const json_t *image, const struct placement_host *hosts,
-                        size_t count)
+/* Reads the task of an image's import. *@task_out stays NULL if there is none. */
+static int task_of(struct meta_view *view, const json_t *image, json_t **task_out)
 {
+    const char *id = json_str(json_obj(image, "session"), "task");
+    int rv = id != NULL ? meta_dir_get(view, DIR_TASK, id, task_out) : 0;
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
+static void lost_import(struct cluster *c, struct meta_view *view, const json_t *image,
+                        const struct placement_host *hosts, size_t count)
+{
+    json_auto_t *record = NULL;
+    if (task_of(view, image, &record) != 0) {
+        return;
+    }
     const json_t *session = json_obj(image, "session");
     const char *id = json_str_or(image, "id", ""), *task = json_str_or(session, "task", "");
     int64_t epoch = json_int(session, "epoch", 0);
     uint64_t next = runner_choose(hosts, count, (uint64_t)json_int(session, "host", 0), id);
-    if (epoch >= IMPORT_EPOCHS_MAX) {
-        log_info("cluster", "import of image=%s task=%s fails: its second host is down, too", id,
-                 task);
-        send(c, meta_mark_routine(json_pack(
-                    "{s:s,s:s,s:s,s:I,s:s}", "op", "import.fail", "id", id, "task", task, "epoch",
-                    (json_int_t)epoch, "message",
-                    "The import was interrupted twice because the hosts that ran it stopped. "
-                    "Start it again.")));
+    const char *why = import_task_why_ended(record, epoch);
+    if (why != NULL) {
+        log_info("cluster", "import of image=%s task=%s fails: %s", id, task, why);
+        send(c, meta_mark_routine(json_pack("{s:s,s:s,s:s,s:I,s:s}", "op", "import.fail", "id", id,
+                                            "task", task, "epoch", (json_int_t)epoch, "message",
+                                            why)));
     } else if (next != 0) {
         log_info("cluster", "import of image=%s task=%s goes to host=%llu", id, task,
                  (unsigned long long)next);
@@ -144,9 +159,119 @@ static void lost_imports(struct cluster *c, struct meta_view *view)
             continue;
         }
         count = count != 0 ? count : health_hosts(c, hosts);
-        lost_import(c, image, hosts, count);
+        lost_import(c, view, image, hosts, count);
     }
 }
+
+/* --- an orderly stop ------------------------------------------------------------------------ */
+
+/* An older leader would ignore the record. It does an older host no harm, so a host that is down
+ * does not keep the others from making it. */
+static bool stops_are_recorded(struct cluster *c)
+{
+    return abilities_known(c, ABILITY_IMPORT_STOPS) != HOSTS_LACK;
+}
+
+/* Returns {image, task} of the imports of @host in *@out. `task` is absent if there is none. */
+static int imports_of(struct cluster *c, uint64_t host, json_t **out)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *images = json_array();
+    *out = json_array();
+    int rv = meta_view_open(c->o.meta, &view);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_images_by_status(view, image_status_name(IMAGE_IMPORTING), images);
+    for (size_t i = 0; rv == 0 && i < json_array_size(images); i++) {
+        json_t *image = json_array_get(images, i), *task = NULL;
+        if ((uint64_t)json_int(json_obj(image, "session"), "host", 0) == host &&
+            (rv = task_of(view, image, &task)) == 0) {
+            json_array_append_new(*out, json_pack("{s:O,s:o*}", "image", image, "task", task));
+        }
+    }
+    return rv;
+}
+
+static void stop_noted(struct cluster *c, void *arg, int status, json_t *result,
+                       const struct err *err)
+{
+    (void)arg;
+    (void)status; /* the next call looks at the task again */
+    (void)result;
+    (void)err;
+    c->imports->stop_notes--;
+}
+
+/* All releases apply these two commands alike. The batch is refused with import.progress if the
+ * session is over, so it never overwrites the end of a task. */
+static void note_stop(struct cluster *c, const json_t *image, json_t *task)
+{
+    const json_t *session = json_obj(image, "session");
+    import_task_add_stop(task, json_int(session, "epoch", 0));
+    json_t *fence =
+        json_pack("{s:s,s:s,s:s,s:i}", "op", "import.progress", "id", json_str_or(image, "id", ""),
+                  "session", json_str(session, "id"), "bytes", 0);
+    json_t *put = json_pack("{s:s,s:s,s:s,s:O}", "op", "dir.put", "kind", dir_kind_name(DIR_TASK),
+                            "id", json_str(session, "task"), "value", task);
+    json_t *batch = json_pack("{s:s,s:[o,o]}", "op", "batch", "commands", fence, put);
+    c->imports->stop_notes++;
+    cluster_submit(c, meta_mark_routine(batch), stop_noted, NULL);
+}
+
+/* An import that this process has yet to claim is waited for. One that the previous process has
+ * left behind gets no record, because that process may have crashed. */
+bool imports_record_stop(struct cluster *c)
+{
+    char boot[2 * sizeof(c->o.boot) + 1];
+    json_auto_t *own = NULL;
+    bool lacking = false;
+    if (c->imports->stop_notes > 0) {
+        return true;
+    }
+    if (!stops_are_recorded(c) || imports_of(c, c->o.self, &own) != 0) {
+        return false;
+    }
+    hex_encode(c->o.boot, sizeof(c->o.boot), boot);
+    for (size_t i = 0; i < json_array_size(own); i++) {
+        json_t *task = json_obj(json_array_get(own, i), "task");
+        const json_t *image = json_obj(json_array_get(own, i), "image");
+        const json_t *session = json_obj(image, "session");
+        const char *runner = json_str(session, "id");
+        if (task == NULL || import_task_why_bound(task) != NULL ||
+            import_task_has_stop(task, json_int(session, "epoch", 0)) ||
+            (runner != NULL && !str_starts(runner, boot))) {
+            continue;
+        }
+        lacking = true;
+        if (runner != NULL && state_ready(c) && c->imports->stop_notes < IMPORT_INFLIGHT_MAX) {
+            note_stop(c, image, task);
+        }
+    }
+    return lacking;
+}
+
+int imports_foresee_stop(struct cluster *c, uint64_t host, json_t *starting_again, json_t *failing)
+{
+    json_auto_t *found = NULL;
+    bool recorded = stops_are_recorded(c);
+    int rv = imports_of(c, host, &found);
+    for (size_t i = 0; i < json_array_size(found); i++) {
+        json_t *task = json_obj(json_array_get(found, i), "task");
+        const json_t *image = json_obj(json_array_get(found, i), "image");
+        int64_t epoch = json_int(json_obj(image, "session"), "epoch", 0);
+        if (recorded) {
+            import_task_add_stop(task, epoch);
+        } else { /* an older host may be the one that decides */
+            (void)json_object_del(task, "stops");
+        }
+        json_array_append(import_task_why_ended(task, epoch) == NULL ? starting_again : failing,
+                          json_object_get(image, "id"));
+    }
+    return rv;
+}
+
+/* --- what has expired ----------------------------------------------------------------------- */
 
 /* Whether the import of another image reads the staged data of @id, or may do so. */
 static bool is_being_read(struct meta_view *view, const char *id)
@@ -156,12 +281,10 @@ static bool is_being_read(struct meta_view *view, const char *id)
         return true;
     }
     for (size_t i = 0; i < json_array_size(images); i++) {
-        const char *task_id = json_str(json_obj(json_array_get(images, i), "session"), "task");
         json_auto_t *task = NULL;
-        int rv = task_id != NULL ? meta_dir_get(view, DIR_TASK, task_id, &task) : TSR_ENOENT;
+        int rv = task_of(view, json_array_get(images, i), &task);
         const json_t *method = json_obj(json_obj(json_obj(task, "input"), "import_req"), "method");
-        if ((rv != 0 && rv != TSR_ENOENT) ||
-            strcmp(json_str_or(method, "staged_image", ""), id) == 0) {
+        if (rv != 0 || strcmp(json_str_or(method, "staged_image", ""), id) == 0) {
             return true;
         }
     }

@@ -1,4 +1,4 @@
-/* The leader's duties for imports (imports.c). Private to cluster/; control loop. */
+/* What becomes of imports when their hosts stop (imports.c). Private to cluster/; control loop. */
 #ifndef CLUSTER_IMPORTS_H
 #define CLUSTER_IMPORTS_H
 
@@ -9,5 +9,12 @@ struct imports *imports_new(void); /* release it with free() */
 void imports_duty(struct cluster *c);
 /* This host does not lead any more, and forgets how long staged data has waited. */
 void imports_forget(struct cluster *c);
+
+/* This host stops in order, and records that in the tasks of its imports. Call it again as long as
+ * it returns true, which says that one of them lacks the record. */
+bool imports_record_stop(struct cluster *c);
+/* Appends the ids of the images that @host imports to one of two arrays, by what its orderly stop
+ * would do to the import. */
+int imports_foresee_stop(struct cluster *c, uint64_t host, json_t *starting_again, json_t *failing);
 
 #endif

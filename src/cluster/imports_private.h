@@ -7,6 +7,7 @@
 
 struct imports {
     size_t in_flight;    /* commands that have no outcome yet */
+    size_t stop_notes;   /* the same for those that record this host's stop */
     uint64_t next_ms;    /* when the running imports are checked next */
     uint64_t expire_ms;  /* when staged data and tasks are */
     char task_after[64]; /* where that check of tasks begins */

@@ -1,11 +1,15 @@
 /* Before this process stops, it gives the admin endpoint and the leadership to other hosts, so that
  * clients and changes need not wait until its lease and its term end by themselves. Each step has a
  * deadline of its own, and the callback comes also when a step fails. One of two hosts also gives
- * its vote away, after the other one has got its own back (members/pair.c). */
+ * its vote away, after the other one has got its own back (members/pair.c).
+ *
+ * First of all, while the cluster still has this host's vote, the stop is recorded for the imports
+ * that run here, so that it does not count as a crash (imports.c). */
 #include <stdlib.h>
 
 #include "cluster/calls.h"
 #include "cluster/events.h"
+#include "cluster/imports.h"
 #include "cluster/internal.h"
 #include "cluster/lease.h"
 #include "cluster/members/pair.h"
@@ -15,7 +19,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 
-enum { PAIR_WAIT_MS = 5000, PAIR_LOOK_MS = 20 };
+enum { WAIT_MS = 5000, LOOK_MS = 20 };
 
 struct step_down {
     struct cluster *c;
@@ -32,7 +36,7 @@ static void on_timer(struct timer *t)
 {
     struct step_down *d = container_of(t, struct step_down, timer);
     if (d->waits(d->c) && cluster_now(d->c) < d->until_ms) {
-        timer_start(&d->timer, PAIR_LOOK_MS);
+        timer_start(&d->timer, LOOK_MS);
     } else {
         d->next(d);
     }
@@ -43,7 +47,7 @@ static void wait_while(struct step_down *d, bool (*waits)(struct cluster *c),
 {
     d->waits = waits;
     d->next = next;
-    d->until_ms = cluster_now(d->c) + PAIR_WAIT_MS;
+    d->until_ms = cluster_now(d->c) + WAIT_MS;
     timer_start(&d->timer, 1);
 }
 
@@ -105,6 +109,15 @@ static void give_endpoint(struct step_down *d)
     calls_start(op, "endpoint.move", true);
 }
 
+static void give_roles(struct step_down *d)
+{
+    if (pair_awaits_return(d->c)) {
+        wait_while(d, pair_awaits_return, give_endpoint);
+    } else {
+        give_endpoint(d);
+    }
+}
+
 void cluster_step_down(struct cluster *c, void (*cb)(void *arg), void *arg)
 {
     struct step_down *d = tsr_need(calloc(1, sizeof(*d)));
@@ -116,9 +129,9 @@ void cluster_step_down(struct cluster *c, void (*cb)(void *arg), void *arg)
     d->cb = cb;
     d->arg = arg;
     timer_init(&d->timer, c->o.loop, on_timer);
-    if (pair_awaits_return(c)) {
-        wait_while(d, pair_awaits_return, give_endpoint);
+    if (imports_record_stop(c)) {
+        wait_while(d, imports_record_stop, give_roles);
     } else {
-        give_endpoint(d);
+        give_roles(d);
     }
 }

@@ -44,6 +44,7 @@ enum ability {
     ABILITY_MAPS,            /* it reads mapped images: model/image_map.h */
     ABILITY_SKIPS,           /* its uploads follow `skipped` of a host's record: skipping.c */
     ABILITY_MISSING_CHUNKS,  /* uploads by manifest: image/missing_chunks.h */
+    ABILITY_IMPORT_STOPS,    /* it counts no orderly stop as a crash: model/import_task.h */
     ABILITY_COUNT,
 };
 

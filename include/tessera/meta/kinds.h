@@ -50,7 +50,7 @@
              "who", "error", "")) \
     X(TASK, "task", TASKS, BY_ITS_MODULE, DIR_ALONE, MATTERS, SILENT, \
       FIELDS("type status owner user_id request_id image_id result created_at updated_at " \
-             "expires_at bytes_done bytes_total input.image_id input.backend " \
+             "expires_at bytes_done bytes_total stops input.image_id input.backend " \
              "input.validation_data.os_hash_algo input.validation_data.os_hash_value " \
              "input.validation_data.checksum input.import_from_format input.image_properties " \
              "input.import_req.stores input.import_req.all_stores " \

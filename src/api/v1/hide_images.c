@@ -35,13 +35,10 @@ static void hide_transfers(struct meta_view *view, const struct caller *caller, 
 /* @object is an answer or one of its warnings. */
 static int hide(struct meta_view *view, const struct caller *caller, json_t *object)
 {
-    static const char *const lists[] = {"unavailable_images",
-                                        "incomplete_images",
-                                        "unconfirmed_images",
-                                        "lacking_images",
-                                        "unseen_images",
-                                        "upload_images",
-                                        "images"};
+    static const char *const lists[] = {
+        "unavailable_images",     "incomplete_images", "unconfirmed_images",
+        "lacking_images",         "unseen_images",     "upload_images",
+        "imports_starting_again", "imports_failing",   "images"};
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < array_len(lists); i++) {
         rv = hide_ids(view, caller, json_arr(object, lists[i]));

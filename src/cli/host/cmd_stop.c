@@ -129,6 +129,27 @@ static void print_transfers(const json_t *answer)
     }
 }
 
+/* Scripts read the standard output, so these lines go to standard error. */
+static void print_imports(const json_t *images, const char *fate)
+{
+    enum { NAMED = 20 };
+    char text[COUNT_TEXT];
+    size_t count = json_array_size(images);
+    if (count == 0) {
+        return;
+    }
+    (void)fflush(stdout);
+    (void)fprintf(stderr, "tessera: %s would %s:\n", str_count(text, (int64_t)count, "import"),
+                  fate);
+    for (size_t i = 0; i < count && i < NAMED; i++) {
+        const char *id = json_string_value(json_array_get(images, i));
+        (void)fprintf(stderr, "    of image %s\n", id != NULL ? id : "?");
+    }
+    if (count > NAMED) {
+        (void)fprintf(stderr, "    and %zu more\n", count - NAMED);
+    }
+}
+
 static void print_service(const json_t *answer)
 {
     const char *unfit = json_str(answer, "unfit");
@@ -203,6 +224,8 @@ static void print_stop(const json_t *answer)
     }
     (void)hosts_print_unrecorded(answer);
     print_transfers(answer);
+    print_imports(json_arr(answer, "imports_starting_again"), "start again from the beginning");
+    print_imports(json_arr(answer, "imports_failing"), "fail, because no host can take over");
 }
 
 static void add_encoded(struct buf *path, const char *before, const char *text)

@@ -18,6 +18,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_HANDS_OVER] = "hands_over",
     [ABILITY_ID_CHOSEN] = "id_chosen",
     [ABILITY_IMAGE_REPLICAS] = "image_replicas",
+    [ABILITY_IMPORT_STOPS] = "import_stops",
     [ABILITY_INSTALLED_CERT] = "installed_cert",
     [ABILITY_LEDGER] = "ledger",
     [ABILITY_OWNER_MESSAGES] = "owner_messages",

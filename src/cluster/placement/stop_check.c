@@ -7,6 +7,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/endpoint/finish.h"
 #include "cluster/health.h"
+#include "cluster/imports.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/guard.h"
 #include "cluster/placement/orders.h"
@@ -50,6 +51,19 @@ static uint64_t separate_hosts(struct cluster *c, const struct tolerance *t, uin
     return set;
 }
 
+/* Imports do not decide the answer, so it is given without them if they cannot be read. */
+static void show_imports(struct stop_check *s, json_t *out)
+{
+    json_auto_t *again = json_array(), *failing = json_array();
+    for (size_t i = 0; i < s->named; i++) {
+        if (imports_foresee_stop(s->op->c, s->hosts.ids[i], again, failing) != 0) {
+            return;
+        }
+    }
+    json_object_set(out, "imports_starting_again", again);
+    json_object_set(out, "imports_failing", failing);
+}
+
 /* NULL: the hosts are unknown. */
 static json_t *render(struct stop_check *s, const struct guard_result *result)
 {
@@ -90,6 +104,7 @@ static json_t *render(struct stop_check *s, const struct guard_result *result)
     json_object_set_new(out, "failed_disks", guard_failed_disks(s->op->c, &s->hosts));
     json_object_set_new(out, "unseen_images", image_list_json(&result->unseen));
     guard_show_unrecorded(result, out);
+    show_imports(s, out);
     return out;
 }
 

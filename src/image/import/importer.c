@@ -4,8 +4,8 @@
  * There are two kinds. The leader has assigned an import to this host, and nobody has claimed it
  * yet (its session has no id). The importer claims and runs it. Or the previous process left an
  * import behind (its session has the old boot tag). The importer assigns it to this host again, so
- * that it can then be claimed; if that happens a second time, the import fails. The epoch or
- * session in each command decides, so an old view of the store does no harm. */
+ * that it can then be claimed, or fails it (model/import_task.h). The epoch or session in each
+ * command decides, so an old view of the store does no harm. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,8 +17,9 @@
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"
+#include "tessera/model/import_task.h"
 
-enum { SCAN_MS = 1000, EPOCHS_MAX = 2 };
+enum { SCAN_MS = 1000 };
 
 /* --- sessions ------------------------------------------------------------------------------- */
 
@@ -75,18 +76,28 @@ static bool on_reassigned(void *arg, const struct attempt *attempt)
     return false;
 }
 
-/* Handles an import of the previous process. */
-static void reassign(struct image_importer *i, const struct import_session *s)
+/* *@task_out stays NULL if there is none. */
+static int find_task(struct meta_view *view, const struct import_session *s, json_t **task_out)
 {
+    int rv = meta_dir_get(view, DIR_TASK, s->task, task_out);
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
+/* Handles an import of the previous process. After an error, the next round tries again. */
+static void reassign(struct image_importer *i, struct meta_view *view,
+                     const struct import_session *s)
+{
+    json_auto_t *task = NULL;
+    if (find_task(view, s, &task) != 0) {
+        return;
+    }
+    const char *why = import_task_why_ended(task, s->epoch);
     log_info("image", "import of image=%s task=%s was interrupted by a restart", s->image_id,
              s->task);
-    json_t *command =
-        s->epoch < EPOCHS_MAX
-            ? json_pack("{s:s, s:s, s:s, s:I, s:I}", "op", "import.assign", "id", s->image_id,
-                        "task", s->task, "host", (json_int_t)s->host, "epoch", s->epoch + 1)
-            : fail_command(i->ctx, s,
-                           "The import was interrupted twice because the hosts that ran it "
-                           "stopped. Start it again.");
+    json_t *command = why == NULL ? json_pack("{s:s, s:s, s:s, s:I, s:I}", "op", "import.assign",
+                                              "id", s->image_id, "task", s->task, "host",
+                                              (json_int_t)s->host, "epoch", s->epoch + 1)
+                                  : fail_command(i->ctx, s, why);
     resend_start(i->ctx, NULL, meta_mark_routine(command), on_reassigned, NULL, &i->reassignment);
 }
 
@@ -106,19 +117,24 @@ static bool has_job(const struct image_importer *i, const char *id)
 static int read_task(struct import_job *job, struct meta_view *view, const struct import_session *s)
 {
     json_auto_t *task = NULL;
-    int rv = meta_dir_get(view, DIR_TASK, s->task, &task);
-    if (rv != 0 && rv != TSR_ENOENT) {
+    int rv = find_task(view, s, &task);
+    if (rv != 0) {
         return rv; /* it may have a checksum, so the import must not run without it */
     }
     const json_t *input = json_obj(task, "input");
     const json_t *method = json_obj(json_obj(input, "import_req"), "method");
     const char *url = json_str_or(input, "import_from", json_str(input, "loc_url"));
-    bool remote = strcmp(json_str_or(method, "name", ""), "glance-download") == 0;
     bool staged = !s->downloads ||
                   (url == NULL && strcmp(json_str_or(method, "name", ""), "glance-direct") == 0);
-    job->kind = staged ? IMPORT_DIRECT : remote ? IMPORT_REMOTE : IMPORT_WEB;
+    job->kind = staged ? IMPORT_DIRECT : IMPORT_WEB;
     (void)str_copy(job->task, sizeof(job->task), s->task);
     (void)str_copy(job->request, sizeof(job->request), json_str_or(task, "request_id", ""));
+    const char *bound = import_task_why_bound(task);
+    if (bound != NULL) { /* leaders before version 1.1 hand these over, too */
+        (void)err_set(&job->invalid, TSR_EUNAVAILABLE, "%s", bound);
+        job->owner_message = bound;
+        return 0;
+    }
     return import_job_configure(job, json_str_or(method, "uri", url), method,
                                 json_obj(input, "validation_data"));
 }
@@ -163,7 +179,7 @@ static void scan(struct timer *timer)
         if (s.id[0] == 0 && !has_job(i, s.image_id)) {
             claim(i, view, &s);
         } else if (s.id[0] != 0 && !str_starts(s.id, boot) && i->reassignment == NULL) {
-            reassign(i, &s);
+            reassign(i, view, &s);
         }
     }
 }

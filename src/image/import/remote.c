@@ -103,11 +103,6 @@ static int record_reply(struct import_job *job, int status, const char *error,
 
 int import_remote_begin(struct import_job *job, struct err *err)
 {
-    if (job->token == NULL) {
-        return err_set(
-            err, TSR_EUNAVAILABLE,
-            "The host that received the request has failed, and the user's token for the "
-            "other region is gone with it. Start the import again.");
-    }
+    tsr_assert(job->token != NULL); /* a job that takes over fails earlier: import_task_why_bound */
     return import_download(job, job->url, true, record_reply, err);
 }

@@ -2,19 +2,26 @@
  */
 #include "service.h"
 
+#include "cluster/imports.h"
 #include "tessera/meta/directory.h"
+#include "tessera/model/import_task.h"
 #include "tessera/sys/expiry.h"
 
 enum { GONE_MS = 20000 };
 
-static void import(unsigned n, unsigned host)
+static void import_with(unsigned n, unsigned host, const char *session, const char *input)
 {
     create(&w.s, uuid(n));
     check_ok(run(&w.s,
-                 "{'op':'import.start','id':'%s','session':'im','host':%u,'method':'web-download',"
+                 "{'op':'import.start','id':'%s','session':'%s','host':%u,'method':'web-download',"
                  "'store':'t','task':{'id':'%s','type':'api_image_import','owner':'p1',"
-                 "'user_id':'u','request_id':'r','input':{}}}",
-                 uuid(n), host, uuid(49 + n)));
+                 "'user_id':'u','request_id':'r','input':%s}}",
+                 uuid(n), session, host, uuid(49 + n), input));
+}
+
+static void import(unsigned n, unsigned host)
+{
+    import_with(n, host, "im", "{}");
 }
 
 static void importing_on(unsigned host)
@@ -111,6 +118,116 @@ static void an_import_goes_to_another_host_once(void **state)
     check_int(applied("import.assign"), 1);
     check_int(applied("import.fail"), 1);
     check_field(&w.s, uuid(1), "status", "\"queued\"");
+    service_close();
+}
+
+/* --- orderly stops -------------------------------------------------------------------------- */
+
+#define THIS_PROCESS "01020304aa"
+#define COPY "{'import_req':{'method':{'name':'web-download','uri':'tessera:///x'}}}"
+
+static void open_with_able_hosts(void)
+{
+    service_open(3, 3);
+    w.hosts[2].told = json_pack("{s:b}", "import_stops", true);
+    w.hosts[3].told = json_pack("{s:b}", "import_stops", true);
+    passes(1000);
+}
+
+static bool has_stop(unsigned n, int64_t epoch)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *task = NULL;
+    check_ok(meta_view_open(w.s.m, &view));
+    check_ok(meta_dir_get(view, DIR_TASK, uuid(49 + n), &task));
+    return import_task_has_stop(task, epoch);
+}
+
+static void a_stop_is_recorded_for_the_imports_of_this_process_alone(void **state)
+{
+    (void)state;
+    enum { OWN = 20 };
+    bool done = false;
+    open_with_able_hosts();
+    for (unsigned n = 1; n <= OWN; n++) {
+        import_with(n, SELF, THIS_PROCESS, "{}");
+    }
+    import_with(OWN + 1, SELF, "of a process that crashed", "{}");
+    import_with(OWN + 2, 2, THIS_PROCESS, "{}");
+    import_with(OWN + 3, SELF, THIS_PROCESS, COPY);
+    cluster_step_down(w.c, service_closed, &done);
+    while (w.transfers == 0) {
+        passes(BEAT_MS);
+    }
+    for (unsigned n = 1; n <= OWN + 3; n++) {
+        check_int(has_stop(n, 1), n <= OWN);
+    }
+    handed_over_as(0);
+    check(done);
+    import_with(OWN + 4, SELF, THIS_PROCESS, "{}"); /* one of the last requests */
+    passes(2000);
+    check(has_stop(OWN + 4, 1));
+    service_close();
+}
+
+static void a_stop_waits_for_the_claim_of_an_assigned_import(void **state)
+{
+    (void)state;
+    bool done = false;
+    open_with_able_hosts();
+    importing_on(2);
+    check_ok(run(&w.s, "{'op':'import.assign','id':'%s','task':'%s','epoch':2,'host':1}", uuid(1),
+                 uuid(50)));
+    cluster_step_down(w.c, service_closed, &done);
+    passes(1000);
+    check_int(w.transfers, 0);
+    check_ok(run(&w.s,
+                 "{'op':'import.claim','id':'%s','task':'%s','epoch':2,'host':1,"
+                 "'session':'" THIS_PROCESS "'}",
+                 uuid(1), uuid(50)));
+    passes(500);
+    check(has_stop(1, 2) && !has_stop(1, 1));
+    check_int(w.transfers, 1);
+    service_close();
+}
+
+static void a_stop_goes_on_without_its_record(void **state)
+{
+    (void)state;
+    for (unsigned older = 0; older < 2; older++) {
+        bool done = false;
+        open_with_able_hosts();
+        import_with(1, SELF, THIS_PROCESS, "{}");
+        if (older != 0) {
+            json_object_clear(w.hosts[3].told);
+            passes(1000);
+        }
+        w.no_majority = older == 0;
+        cluster_step_down(w.c, service_closed, &done);
+        for (unsigned n = 0; n < 100 && !done && w.transfers == 0; n++) {
+            passes(BEAT_MS);
+        }
+        check(done || w.transfers == 1);
+        check(!has_stop(1, 1));
+        service_close();
+    }
+}
+
+static void the_leader_hands_no_copy_over(void **state)
+{
+    (void)state;
+    json_auto_t *again = json_array(), *failing = json_array();
+    open_with_able_hosts();
+    import_with(1, 3, "im", COPY);
+    import(2, 3);
+    check_ok(imports_foresee_stop(w.c, 3, again, failing));
+    check(json_array_size(again) == 1 && json_array_size(failing) == 1);
+    check_str(json_string_value(json_array_get(failing, 0)), uuid(1));
+    w.hosts[3].silent = true;
+    passes(GONE_MS + DOWN_MS);
+    check_field(&w.s, uuid(1), "status", "\"queued\"");
+    check_int(applied("import.assign"), 1);
+    check_str(json_str(command("import.assign"), "id"), uuid(2));
     service_close();
 }
 
@@ -328,6 +445,10 @@ static void a_task_from_the_future_goes_when_it_has_lasted_its_time(void **state
 TEST_MAIN(cmocka_unit_test(a_task_from_the_future_goes_when_it_has_lasted_its_time),
           cmocka_unit_test(an_import_goes_to_another_host_once),
           cmocka_unit_test(many_imports_are_spread_over_the_hosts_that_are_left),
+          cmocka_unit_test(a_stop_is_recorded_for_the_imports_of_this_process_alone),
+          cmocka_unit_test(a_stop_waits_for_the_claim_of_an_assigned_import),
+          cmocka_unit_test(a_stop_goes_on_without_its_record),
+          cmocka_unit_test(the_leader_hands_no_copy_over),
           cmocka_unit_test(an_import_of_a_removed_host_goes_on),
           cmocka_unit_test(an_import_without_any_host_waits),
           cmocka_unit_test(staged_data_stays_as_long_as_the_setting_says),

@@ -124,14 +124,6 @@ static void put_cb(struct chunk_put *req, int status)
     lane_next(lane);
 }
 
-/* The share of the bandwidth limit that the lane's chunk takes. */
-static uint64_t pace_ns(const struct lane *lane)
-{
-    const struct repair *r = lane->r;
-    uint64_t rate = r->o.bytes_per_second;
-    return rate > 0 ? manifest_chunk_size(&r->manifest, lane->n) * 1000000000ull / rate : 0;
-}
-
 /* A chunk could not be fetched. The lane goes on with the next one, and the unused part of the
  * bandwidth limit is given back. But if many in a row found no source that answers, the repair
  * gives up. */
@@ -139,7 +131,7 @@ static void skip_chunk(struct lane *lane, int status)
 {
     struct repair *r = lane->r;
     r->gap = r->gap != 0 ? r->gap : status;
-    *r->o.next_ns -= pace_ns(lane);
+    *r->o.next_ns -= lane->paced_ns;
     if (status == TSR_EUNAVAILABLE && ++r->unreachable >= UNREACHABLE_MAX) {
         lane_idle(lane, status);
     } else {
@@ -209,9 +201,12 @@ static void lane_pace(struct lane *lane)
 {
     struct repair *r = lane->r;
     uint64_t now = loop_now_ns(r->o.ctx->loop), wait_ms = 0;
-    if (r->o.bytes_per_second > 0) {
+    uint64_t rate = r->o.bytes_per_second(r->o.arg);
+    lane->paced_ns =
+        rate > 0 ? manifest_chunk_size(&r->manifest, lane->n) * 1000000000ull / rate : 0;
+    if (rate > 0) {
         uint64_t start = *r->o.next_ns > now ? *r->o.next_ns : now;
-        *r->o.next_ns = start + pace_ns(lane);
+        *r->o.next_ns = start + lane->paced_ns;
         wait_ms = (start - now) / 1000000;
     } else {
         wait_ms = r->o.pause_ms(r->o.arg);

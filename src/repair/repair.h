@@ -27,11 +27,11 @@ struct repair_options {
     const uint64_t *hosts;      /* hosts that should have the data, in order of preference */
     size_t host_count;
     struct source_judge judge;
-    size_t others;             /* how many of the last hosts may only have some of it by chance */
-    bool recorded;             /* the log says that the replica is present here */
-    bool pinned;               /* kept on request, so the log is not told that it is present */
-    bool stops_at_line;        /* tessera/repair/room.h */
-    uint64_t bytes_per_second; /* 0 = no limit */
+    size_t others;      /* how many of the last hosts may only have some of it by chance */
+    bool recorded;      /* the log says that the replica is present here */
+    bool pinned;        /* kept on request, so the log is not told that it is present */
+    bool stops_at_line; /* tessera/repair/room.h */
+    uint64_t (*bytes_per_second)(void *arg); /* the limit for the next chunk; 0 = none */
     uint64_t *next_ns; /* when the limit allows the next chunk, also after the repair before */
     uint64_t (*pause_ms)(void *arg); /* before the next chunk, if there is no limit */
     const unsigned *running;         /* how many repairs share the buffers, including this one */

@@ -23,6 +23,7 @@ struct lane {
     struct fetch *fetch;
     void *buffer;
     struct chunk_frame frame; /* while the chunk is being stored */
+    uint64_t paced_ns;        /* the share of the bandwidth limit that its chunk has taken */
     uint32_t n;
     bool has_chunk; /* it is working on chunk `n` */
     bool waiting, busy;

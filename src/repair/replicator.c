@@ -271,6 +271,12 @@ static struct pace *pace_take(struct replicator *r)
     return p;
 }
 
+static uint64_t rate_of_job(void *arg)
+{
+    const struct job *job = arg;
+    return job->r->rate / RUNNING_MAX;
+}
+
 static uint64_t pause_of_job(void *arg)
 {
     struct job *job = arg;
@@ -295,7 +301,7 @@ void replicator_start_jobs(struct replicator *r)
             .recorded = job->recorded,
             .pinned = job->pinned,
             .stops_at_line = job->urgency.stops_at_line,
-            .bytes_per_second = r->rate / RUNNING_MAX,
+            .bytes_per_second = rate_of_job,
             .next_ns = &job->pace->next_ns,
             .pause_ms = pause_of_job,
             .running = &r->running_count,

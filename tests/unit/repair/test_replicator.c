@@ -478,6 +478,23 @@ static void a_removed_host_keeps_its_replicas(void **state)
     check(whole(2, &id, 1));
 }
 
+/* One replica of a large image takes hours, so a new rate cannot wait for the next one. */
+static void a_new_rate_applies_to_the_replica_that_is_being_fetched(void **state)
+{
+    (void)state;
+    start(3);
+    replicator_set_rate(replicators[3], 2 * TEST_CHUNK / 5); /* a chunk in five seconds */
+    saving(1);
+    struct chunk_id id = cluster_store(&c, 1, 1, image_size, two, 2);
+    activate(1, &id, "[1,2]", "[1,2,3]");
+    virtual_sleep(&c.v, 9000);
+    check(stats(3).fetched_bytes > 0);
+    check_str(replica_state(1, 3), "missing");
+    replicator_set_rate(replicators[3], 0);
+    virtual_sleep(&c.v, 25000);
+    check_str(replica_state(1, 3), "present");
+}
+
 static void the_rate_is_kept(void **state)
 {
     (void)state;
@@ -955,7 +972,8 @@ TEST_MAIN(CASE(a_host_that_missed_an_upload_is_filled),
           CASE(every_image_with_the_data_has_a_say), CASE(nothing_is_dropped_without_a_quorum),
           CASE(a_removed_host_keeps_its_replicas), CASE(the_rate_is_kept),
           CASE(the_rate_is_kept_from_image_to_image), CASE(closing_at_any_moment_ends),
-          CASE(many_images_are_filled_a_few_at_a_time),
+          CASE(a_new_rate_applies_to_the_replica_that_is_being_fetched),
+          CASE(closing_at_any_moment_ends), CASE(many_images_are_filled_a_few_at_a_time),
           CASE(what_there_is_no_room_for_is_not_begun_again_and_again),
           CASE(a_trial_gives_up_early_and_says_how_much_room_is_missing),
           CASE(the_trash_does_not_add_to_the_room_that_a_repair_asks_for),

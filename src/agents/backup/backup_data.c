@@ -6,7 +6,10 @@
  * A library has millions of chunks, which many images share, and on a network file system each
  * lookup is a round trip. So the first round copies by the names in the folders, and then looks at
  * each file once. That look comes last, so that it also notices what was lost during the copy. What
- * it finds damaged is copied by the next round. */
+ * it finds damaged is copied by the next round.
+ *
+ * A first backup takes hours, and its host may be rebooted meanwhile. The next round then begins at
+ * another host, and finds the chunks that have arrived so far. */
 #include "agents/backup/backup_data.h"
 
 #include <stdio.h>
@@ -16,6 +19,7 @@
 #include "agents/backup/backup_copy.h"
 #include "agents/backup/backup_facts.h"
 #include "agents/backup/backup_folder.h"
+#include "agents/backup/backup_hosts.h"
 #include "agents/backup/backup_order.h"
 #include "agents/backup/backup_scan.h"
 #include "agents/backup/backup_survey.h"
@@ -30,6 +34,7 @@ struct data_run {
     struct backup_data *job;
     struct backup_dir dir;
     struct site site;
+    struct sources hosts; /* at which it can go on */
     struct backup_copy copy;
     struct id_set present;       /* the chunks that this round need not look for */
     struct backup_survey survey; /* of the last round */
@@ -170,9 +175,24 @@ static int fetch_data(struct data_run *r, json_t **lacking_out, struct err *err)
     return backup_dir_check_lock(&r->dir, err);
 }
 
-/* Commits the backup, unless it lacks data and another round may help. */
-static int run_round(struct data_run *r, bool last)
+/* The host has stopped answering. Returns whether there is one for another round. */
+static bool change_host(struct data_run *r)
 {
+    struct connection *conn = r->job->file->conn;
+    if (!backup_hosts_switch(conn, &r->hosts)) {
+        return false;
+    }
+    observer_problem("warning: the backup has lost its connection to a host, and goes on");
+    connection_site(&r->site, conn);
+    r->copy.impatient = false;
+    (void)json_object_clear(r->copy.reasons);
+    return true;
+}
+
+/* Commits the backup, unless it lacks data or has lost its host, and another round may help. */
+static int run_round(struct data_run *r, unsigned round)
+{
+    bool last = round == ROUNDS_MAX;
     char path[USER_FILE_ROOM];
     struct output *to = &r->job->file->to;
     struct err err = {0};
@@ -183,9 +203,15 @@ static int run_round(struct data_run *r, bool last)
         return TSR_EIO;
     }
     int rv = backup_fetch(r->job->file, fd);
-    if (rv == 0 && fetch_data(r, &lacking, &err) != 0) {
-        rv = complain(r, &err);
+    bool fails = rv == 0 && fetch_data(r, &lacking, &err) != 0;
+    /* A run that has not begun has nothing to lose, and does not wait. */
+    bool lost_host = fails ? err.code == TSR_ECONNECT || err.code == TSR_ETIMEOUT
+                           : rv == TSR_EUNAVAILABLE && round > 1;
+    if (lost_host && !last && change_host(r)) {
+        (void)output_close(to, fd, false);
+        return 0;
     }
+    rv = fails ? complain(r, &err) : rv;
     bool partial = json_array_size(lacking) > 0;
     bool commits = rv == 0 && (!partial || last || json_equal(lacking, r->job->lacking));
     json_decref(r->job->lacking);
@@ -230,8 +256,9 @@ static int run_locked(struct data_run *r)
     connection_site(&r->site, r->job->file->conn);
     interrupt_catch();
     backup_folder_tidy(r->dir.path);
+    backup_hosts_find(r->job->file->conn, &r->hosts);
     for (unsigned round = 1; !r->job->committed; round++) {
-        int rv = run_round(r, round == ROUNDS_MAX);
+        int rv = run_round(r, round);
         if (rv != 0) {
             return rv;
         }

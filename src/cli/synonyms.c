@@ -43,6 +43,7 @@ static const struct synonym synonyms[] = {
     {SYNONYM_COMMAND, "image list", "images|ls"},
     {SYNONYM_COMMAND, "image show", "image member list"},
     {SYNONYM_COMMAND, "image upload", "image create"},
+    {SYNONYM_COMMAND, "image copy", "image cp|image clone"},
     {SYNONYM_COMMAND, "image download", "image save"},
     {SYNONYM_COMMAND, "image share", "image add project"},
     {SYNONYM_COMMAND, "image unshare", "image remove project"},

@@ -10,6 +10,7 @@
 #include "cli/image/datastore.h"
 #include "cli/image/fields.h"
 #include "cli/image/local_export.h"
+#include "cli/image/new_images.h"
 #include "cli/image/nova_values.h"
 #include "cli/image/send.h"
 #include "cli/image/upload_run.h"
@@ -44,34 +45,6 @@ static int correct_format(struct cli *cli, const char *id, struct source *s)
                   "raw. To fix it: upload it with --disk-format vhd\n",
                   s->strict ? "" : "warning: ", s->path);
     return s->strict ? CLI_REFUSED : CLI_OK;
-}
-
-/* The local socket has no project, so what is uploaded there has no owner. */
-static void warn_unseen(const json_t *image)
-{
-    const char *id = json_str_or(image, "id", ""), *seen = json_str_or(image, "visibility", "");
-    if (json_str(image, "owner") == NULL && strcmp(seen, "public") != 0 &&
-        strcmp(seen, "community") != 0) {
-        (void)fprintf(stderr,
-                      "tessera: warning: the image belongs to no project, so only administrators "
-                      "see it. `tessera image set --public %s` shows it to all projects, and "
-                      "--owner PROJECT in place of --public gives it to one\n",
-                      id);
-    }
-}
-
-static void print_images(const struct cli *cli, json_t *images)
-{
-    for (size_t n = 0; n < json_array_size(images); n++) {
-        warn_unseen(json_array_get(images, n));
-    }
-    if (cli->json) {
-        print_json(json_array_size(images) == 1 ? json_array_get(images, 0) : images);
-        return;
-    }
-    for (size_t n = 0; n < json_array_size(images); n++) {
-        (void)printf("%s\n", json_str_or(json_array_get(images, n), "id", ""));
-    }
 }
 
 /* --- one disk ------------------------------------------------------------------------------- */
@@ -304,7 +277,7 @@ int cmd_image_upload(struct cli *cli)
     appliance_step *step = from_url_is_web(o.source) ? from_url_import : upload_file;
     int rv = appliance_upload(cli, &o, fields, step, images);
     if (rv == CLI_OK) {
-        print_images(cli, images);
+        new_images_print(cli, images);
     }
     return rv;
 }

@@ -23,6 +23,19 @@
     CLI_VALUE("--limit", "N", "Take only the first N images that match"), \
         CLI_FLAG("--dry-run", "Show the images, and change nothing"),     \
         CLI_FLAG("--yes", "Do not ask; a filter needs this without a terminal")
+/* What upload and copy share (fields.h). */
+#define NEW_IMAGE_OPTIONS                                                                \
+    CLI_REPEATED("--property", "KEY=VALUE", "Set a property; can be repeated"),          \
+        CLI_REPEATED("--tag", "TAG", "Add a tag; can be repeated"),                      \
+        CLI_VALUE("--min-disk", "SIZE",                                                  \
+                  "Require this much disk, such as 10G (a plain number is GiB)"),        \
+        CLI_VALUE("--min-ram", "SIZE",                                                   \
+                  "Require this much memory, such as 2G (a plain number is MiB)"),       \
+        CLI_FLAG("--public", "Show it to all projects (administrators only)"),           \
+        CLI_FLAG("--community", "Let all projects use it, without listing it for them"), \
+        CLI_FLAG("--shared", "Show it to the projects that you share it with"),          \
+        CLI_FLAG("--private", "Show it only to its own project"),                        \
+        CLI_VALUE("--owner", "PROJECT", "Give it to this project (administrators only)")
 
 const struct cli_command cli_image_commands[] = {
     {
@@ -78,17 +91,7 @@ const struct cli_command cli_image_commands[] = {
             CLI_VALUE("--name", "NAME", "Name the image (default: the file name)"),
             CLI_VALUE("--disk-format", "F", "Declare the format, such as qcow2, raw or iso"),
             CLI_VALUE("--container-format", "F", "Declare the container (default: bare)"),
-            CLI_REPEATED("--property", "KEY=VALUE", "Set a property; can be repeated"),
-            CLI_REPEATED("--tag", "TAG", "Add a tag; can be repeated"),
-            CLI_VALUE("--min-disk", "SIZE",
-                      "Require this much disk, such as 10G (a plain number is GiB)"),
-            CLI_VALUE("--min-ram", "SIZE",
-                      "Require this much memory, such as 2G (a plain number is MiB)"),
-            CLI_FLAG("--public", "Show it to all projects (administrators only)"),
-            CLI_FLAG("--community", "Let all projects use it, without listing it for them"),
-            CLI_FLAG("--shared", "Show it to the projects that you share it with"),
-            CLI_FLAG("--private", "Show it only to its own project"),
-            CLI_VALUE("--owner", "PROJECT", "Give it to this project (administrators only)"),
+            NEW_IMAGE_OPTIONS,
             CLI_VALUE("--sha256", "SUM",
                       "Fail unless the data has this SHA-256, before any unpacking"),
             CLI_VALUE("--sha512", "SUM", "The same with a SHA-512"),
@@ -107,6 +110,20 @@ const struct cli_command cli_image_commands[] = {
             CLI_EXAMPLES("tessera image upload debian.qcow2 --name debian-13 --min-disk 10G",
                          "tessera image upload https://example.org/disk.raw.xz --unpack"),
         .run = cmd_image_upload,
+    },
+    {
+        .name = "image copy",
+        .operands = "IMAGE",
+        .group = CLI_GROUP_IMAGES,
+        .help = "Copy an image inside the cluster",
+        .details = "You can copy every active image that you may download. The cluster makes the "
+                   "copy while the command waits, and the command prints its ID. The copy belongs "
+                   "to your project, and is private by default. It has the original's data and "
+                   "properties, except those that tie a snapshot or backup to its server.",
+        .options = CLI_OPTIONS(CLI_REQUIRED("--name", "NAME", "Name the copy"), NEW_IMAGE_OPTIONS),
+        .examples = CLI_EXAMPLES("tessera image copy debian-13 --name our-debian-13",
+                                 "tessera image copy web-backup --name web-template --tag stable"),
+        .run = cmd_image_copy,
     },
     {
         .name = "image download",

@@ -10,6 +10,7 @@ int cmd_image_list(struct cli *cli);
 int cmd_image_show(struct cli *cli);
 int cmd_image_servers(struct cli *cli);
 int cmd_image_upload(struct cli *cli);
+int cmd_image_copy(struct cli *cli);
 int cmd_image_download(struct cli *cli);
 int cmd_image_set(struct cli *cli);
 int cmd_image_unset(struct cli *cli);

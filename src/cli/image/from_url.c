@@ -17,7 +17,7 @@
 #include "tessera/client/interrupt.h"
 #include "tessera/client/meter.h"
 
-#define GOES_ON "tessera: the import may continue in the cluster, as image %s\n"
+#define GOES_ON "tessera: the %s may continue in the cluster, as image %s\n"
 #define ONLY_DESCRIPTOR                                                                       \
     "tessera: an .ovf only describes a machine. Download it with its disks and its .mf, and " \
     "upload that folder\n"
@@ -95,6 +95,24 @@ static int check_service(struct cli *cli, const char *id, const char *option)
     return status == 200 ? CLI_OK : cli_call(cli, "GET", path, NULL, NULL);
 }
 
+/* The command has made the URL itself, so a 400 is about the service, and not about that. */
+static int begin_copy(struct cli *cli, const char *path, const json_t *body)
+{
+    json_auto_t *answer = NULL;
+    int status = connection_try_checked(&cli->conn, "POST", path, body, &answer);
+    if (status < 0) {
+        (void)fprintf(stderr, "tessera: %s\n", connection_trouble(&cli->conn, status, answer));
+        return CLI_UNAVAILABLE;
+    }
+    int rv = status < 300 ? CLI_OK : cli_fail(status, answer);
+    if (status == 400) {
+        (void)fputs("tessera: a copy needs Tessera 1.1 or later on the host that is asked, and "
+                    "web-download in the setting import_methods\n",
+                    stderr);
+    }
+    return rv;
+}
+
 static int begin(struct cli *cli, const struct upload_options *import, const char *id)
 {
     const struct vendor_sum *sum = import->sum;
@@ -112,7 +130,15 @@ static int begin(struct cli *cli, const struct upload_options *import, const cha
     const char *option = sum->option == NULL && import->unpack ? "--unpack" : sum->option;
     int rv = option != NULL ? check_service(cli, id, option) : CLI_OK;
     (void)snprintf(path, sizeof(path), "/v2/images/%s/import", id);
-    return rv == CLI_OK ? cli_call(cli, "POST", path, body, NULL) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    return import->copies ? begin_copy(cli, path, body) : cli_call(cli, "POST", path, body, NULL);
+}
+
+static const char *noun(const struct upload_options *import)
+{
+    return import->copies ? "copy" : "import";
 }
 
 /* An import may outlast a restart of the host. */
@@ -146,7 +172,7 @@ static bool has_ending(const char *url, const char *ending)
 static void print_failure(const struct upload_options *import, const char *message)
 {
     static const char *const packed[] = {".ova", ".tar", ".zip", ".gz", ".xz", ".zst", ".bz2"};
-    (void)fprintf(stderr, "tessera: the import failed: %s\n", message);
+    (void)fprintf(stderr, "tessera: the %s failed: %s\n", noun(import), message);
     for (size_t n = 0; n < array_len(packed) && !import->unpack; n++) {
         if (has_ending(import->source, packed[n])) {
             (void)fprintf(stderr, "tessera: to take the disk out of the %s file, add --unpack\n",
@@ -162,16 +188,16 @@ static int await(struct cli *cli, const struct upload_options *import, const cha
     int rv = CLI_OK;
     bool waited = false;
     unsigned pause_ms = FIRST_PAUSE_MS;
-    meter_start(&meter, "imported", 0);
+    meter_start(&meter, import->copies ? "copied" : "imported", 0);
     while (rv == CLI_OK && !has_status(task, "success") && !has_status(task, "failure")) {
         bool waits = json_bool(task, "waiting", false);
         if (!waits) {
             meter_set(&meter, json_int(task, "bytes_done", 0), json_int(task, "bytes_total", 0));
         } else if (!waited && !cli->quiet) {
             meter_end(&meter);
-            (void)fputs("tessera: the import waits for its turn, because the host is unpacking or "
-                        "converting other images\n",
-                        stderr);
+            (void)fprintf(
+                stderr, "tessera: the %s waits for its turn, because the host is %s other images\n",
+                noun(import), import->copies ? "reading" : "unpacking or converting");
         }
         waited = waits;
         (void)usleep(pause_ms * 1000);
@@ -182,14 +208,14 @@ static int await(struct cli *cli, const struct upload_options *import, const cha
     }
     meter_end(&meter);
     if (rv != CLI_OK && interrupt_came()) {
-        (void)fputs("tessera: interrupted, so the import is canceled\n", stderr);
+        (void)fprintf(stderr, "tessera: interrupted, so the %s is canceled\n", noun(import));
         cli_discard_image(cli, id);
     } else if (has_status(task, "failure")) {
         print_failure(import, json_str_or(task, "message", ""));
         cli_discard_image(cli, id);
         rv = CLI_FAILED;
     } else if (rv != CLI_OK) {
-        (void)fprintf(stderr, GOES_ON, id);
+        (void)fprintf(stderr, GOES_ON, noun(import), id);
     }
     return rv;
 }
@@ -250,11 +276,31 @@ static int settle_format(struct cli *cli, const struct upload_options *import, c
     return CLI_OK;
 }
 
+int from_url_make(struct cli *cli, const struct upload_options *import, json_t *fields,
+                  char id_out[CLI_IMAGE_ID])
+{
+    json_auto_t *image = NULL;
+    interrupt_catch();
+    int rv = create(cli, import, fields, id_out);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if ((rv = begin(cli, import, id_out)) != CLI_OK) {
+        cli_discard_image(cli, id_out);
+        return rv;
+    }
+    if ((rv = await(cli, import, id_out)) != CLI_OK ||
+        (rv = images_read(cli, id_out, &image)) != CLI_OK) {
+        return rv;
+    }
+    rv = check_disk(cli, import, image);
+    return rv == CLI_OK ? settle_format(cli, import, image) : rv;
+}
+
 int from_url_import(struct cli *cli, const struct upload_options *import, json_t *fields,
                     char id_out[CLI_IMAGE_ID])
 {
     const char *list = import->sum->list;
-    json_auto_t *image = NULL;
     if (list != NULL && !utf8_valid(list, strlen(list))) {
         return CLI_USAGE;
     }
@@ -273,18 +319,5 @@ int from_url_import(struct cli *cli, const struct upload_options *import, json_t
     if (rv != CLI_OK || (rv = fields_resolve(cli, fields)) != CLI_OK) {
         return rv;
     }
-    interrupt_catch();
-    if ((rv = create(cli, import, fields, id_out)) != CLI_OK) {
-        return rv;
-    }
-    if ((rv = begin(cli, import, id_out)) != CLI_OK) {
-        cli_discard_image(cli, id_out);
-        return rv;
-    }
-    if ((rv = await(cli, import, id_out)) != CLI_OK ||
-        (rv = images_read(cli, id_out, &image)) != CLI_OK) {
-        return rv;
-    }
-    rv = check_disk(cli, import, image);
-    return rv == CLI_OK ? settle_format(cli, import, image) : rv;
+    return from_url_make(cli, import, fields, id_out);
 }

@@ -1,4 +1,5 @@
-/* `image upload URL`: the cluster downloads the data, and the command waits for it. */
+/* `image upload URL` and `image copy`: the cluster fetches the data, and the command waits for it.
+ */
 #ifndef CLI_IMAGE_FROM_URL_H
 #define CLI_IMAGE_FROM_URL_H
 
@@ -14,6 +15,7 @@ struct upload_options {
     struct vendor_sum *sum;
     struct stall stall;
     bool unpack, strict;
+    bool copies;     /* the source is the location of an image of this cluster */
     bool folder;     /* the source is an exported folder, or its descriptor */
     bool repeatable; /* the source can be read more than once */
     /* Only for local data: */
@@ -27,5 +29,8 @@ bool from_url_is_web(const char *word);
 /* Logs in, and makes an active image with @fields. A failed import leaves no image behind. */
 int from_url_import(struct cli *cli, const struct upload_options *import, json_t *fields,
                     char id_out[CLI_IMAGE_ID]);
+/* The same for a caller that has logged in, and has resolved the @fields. */
+int from_url_make(struct cli *cli, const struct upload_options *import, json_t *fields,
+                  char id_out[CLI_IMAGE_ID]);
 
 #endif

@@ -135,6 +135,7 @@ int keystone_token_parse(const char *body, size_t size, struct caller *caller_ou
         access_rules_free(&rules);
         return rv != 0 ? rv : err_set(err, TSR_ENOMEM, "out of memory");
     }
+    caller.ruled = rules.restricted;
     *caller_out = caller;
     if (roles_out != NULL) {
         *roles_out = others.size > 0 ? buf_detach(&others, NULL) : NULL;

@@ -9,9 +9,11 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster.h"
+#include "tessera/meta/directory.h"
 #include "tessera/model/image_form.h"
 #include "tessera/model/image_map.h"
 #include "tessera/model/image_status.h"
+#include "tessera/model/import_task.h"
 #include "tessera/repair/image_data.h"
 
 /* The search runs on a worker's loop, so it looks only at the project's newest images. */
@@ -97,13 +99,32 @@ static void describe(struct image_ctx *ctx, struct meta_view *view, const json_t
     }
 }
 
+/* The hosts of a copy's original have all its chunks, unless that is mapped. Nothing is read from
+ * this base, so it does not matter that a task's input proves no right. */
+static void find_original(struct image_ctx *ctx, struct meta_view *view, const json_t *image,
+                          struct base *out)
+{
+    const char *task_id = json_str(json_obj(image, "session"), "task");
+    json_auto_t *task = NULL, *original = NULL;
+    if (task_id == NULL || meta_dir_get(view, DIR_TASK, task_id, &task) != 0) {
+        return;
+    }
+    const char *id = import_task_original(task);
+    if (id != NULL && meta_image_get(view, id, &original) == 0 && !image_form_is_mapped(original)) {
+        describe(ctx, view, original, out);
+    }
+}
+
 void base_find(struct image_ctx *ctx, const char *id, struct base *out)
 {
     meta_view_auto_t *view = NULL;
     json_auto_t *image = NULL;
     *out = (struct base){0};
-    if (meta_view_open(ctx->meta, &view) != 0 || !is_on(ctx, view) ||
-        meta_image_get(view, id, &image) != 0) {
+    if (meta_view_open(ctx->meta, &view) != 0 || meta_image_get(view, id, &image) != 0) {
+        return;
+    }
+    find_original(ctx, view, image, out);
+    if (out->found || !is_on(ctx, view)) {
         return;
     }
     const char *owner = json_str_or(image, "owner", "");

@@ -8,7 +8,8 @@
 
 struct base {
     bool found;
-    bool compares; /* false: the image is a mirror's copy, and keeps the form of its original */
+    bool compares; /* false: the image is a mirror's copy or a user's, and only goes to these hosts
+                    */
     bool mapped;
     char id[UUID_TEXT + 1], series[UUID_TEXT + 1];
     struct chunk_id manifest;
@@ -22,7 +23,8 @@ struct base {
 /* Whether share_snapshot_blocks is on, and all hosts can follow it. */
 bool base_sharing_is_on(struct image_ctx *ctx);
 /* Finds the base of the image @id: the newest active one of the same project and server. It finds
- * none while sharing is off, and after any error. */
+ * none while sharing is off, and after any error. The base of a copy (import/copy.c) is its
+ * original, whether sharing is on or not. */
 void base_find(struct image_ctx *ctx, const char *id, struct base *out);
 /* Puts the base's hosts that have room in the place of @chosen ones, which become spares. */
 void base_prefer_hosts(struct image_ctx *ctx, const struct base *base, struct upload_hosts *chosen);

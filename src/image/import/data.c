@@ -162,7 +162,7 @@ static int open_input(struct import_job *job, bool guessed, struct err *err)
     struct pipeline_image image = job->image;
     image.declared.guessed = guessed;
     image.declared.stored_before |= job->kind == IMPORT_REMOTE;
-    int rv = import_convert_open(job, &image.declared);
+    int rv = import_is_copy(job) ? 0 : import_convert_open(job, &image.declared);
     job->spooling = job->convert != NULL;
     job->in_place = import_staged_is_own(job) && !job->spooling && !is_compared(job);
     return rv != 0 ? rv : replace_pipeline(job, &image, &job->digests, err);

@@ -20,7 +20,7 @@ enum { SHARE_MS = 500 }; /* until a project that has its share of threads asks a
 enum { CONVERT_MIB = 160 };                 /* the memory that qemu-img may use */
 
 enum import_kind {
-    IMPORT_DIRECT, /* glance-direct: the staged data */
+    IMPORT_DIRECT, /* glance-direct: the staged data. A job also reads a copy's original so. */
     IMPORT_WEB,    /* web-download, a location */
     IMPORT_COPY,   /* copy-image: there is only one store, so there is never anything to copy */
     IMPORT_REMOTE, /* glance-download: from the image service of another region */
@@ -91,6 +91,7 @@ struct import_source {
 struct import_staged {
     char image[UUID_TEXT + 1]; /* that has the data; "": the one that is imported into */
     struct chunk_id manifest;
+    bool mapped;
     bool holds; /* this host keeps the manifest's data, even if its image is deleted */
     struct upload_hosts holders;
     struct replica_reader *reader;
@@ -205,6 +206,7 @@ struct import_job {
     bool eof;
     bool in_place; /* staged data becomes the image's data without a copy */
     struct import_staged staged;
+    json_t *copy_notice; /* only of a copy: who gets which image, as download notices say it */
     struct import_download download;
     struct import_unpack unpack;
     struct import_turn_of_job turn;
@@ -263,6 +265,23 @@ import_step import_convert_begin;
 void import_convert_free(struct import_job *job); /* deletes its files, too */
 /* Deletes what the previous process left. Blocking, at the start. */
 void import_convert_sweep(const char *dir);
+
+/* --- the copy of an active image: copy.c ---------------------------------------------------- */
+/* Whether the caller may copy the image at @url into the record @image. *@original_out: a new
+ * reference to its record. */
+int import_copy_check(struct image_ctx *ctx, const struct image_import_options *o, const char *url,
+                      const json_t *image, json_t **original_out, struct err *err);
+/* Makes the job a copy of the @original that import_copy_check has returned. */
+int import_copy_prepare(struct import_job *job, const struct caller *caller,
+                        const json_t *original);
+bool import_is_copy(const struct import_job *job);
+/* At the job's turn: reads the original's record, and checks it again. The caller releases
+ * *@original_out, also after an error. */
+int import_copy_original(struct import_job *job, json_t **original_out, struct err *err);
+/* Says in @err why reading the original has failed with @status. */
+void import_copy_explain(struct import_job *job, int status, struct err *err);
+/* Reports what a copy has read as a download of its original. */
+void import_copy_free(struct import_job *job);
 
 /* --- the way into the pipeline: data.c and unpack.c ----------------------------------------- */
 /* Each opens a new pipeline: for the data as it arrives, or for the result of its conversion. */

@@ -2,13 +2,16 @@
  *
  * An export with several disks is staged once, in an image of its own, and each disk's import names
  * that as `staged_image`. To the log such an import is a download: it begins with a `queued` image,
- * stores its own copy, and leaves the source as it is. */
+ * stores its own copy, and leaves the source as it is. The copy of an active image (copy.c) is read
+ * in the same way. */
 #include <string.h>
 
 #include "image/change.h"
 #include "image/import/job.h"
 #include "tessera/cluster.h"
+#include "tessera/model/image_form.h"
 #include "tessera/model/image_status.h"
+#include "tessera/replica/mapped.h"
 
 enum { READ_ATTEMPTS = 5, READ_AGAIN_MS = 3000 };
 
@@ -32,15 +35,41 @@ static void read_failed(struct import_job *job, int status)
         import_job_delay(job, READ_AGAIN_MS, read_begin);
         return;
     }
-    (void)err_set(&err, status, "The staged data could not be read: %s.", err_text(status));
+    if (import_is_copy(job)) {
+        import_copy_explain(job, status, &err);
+    } else {
+        (void)err_set(&err, status, "The staged data could not be read: %s.", err_text(status));
+    }
     import_job_check_data(job, status, &err);
+}
+
+/* The data may move while the import waits or reads. */
+static void find_holders(struct import_job *job)
+{
+    struct import_staged *s = &job->staged;
+    char hex[2 * sizeof(s->manifest.bytes) + 1];
+    json_auto_t *record = NULL;
+    hex_encode(s->manifest.bytes, sizeof(s->manifest.bytes), hex);
+    if (change_read(job->ctx, import_staged_is_own(job) ? job->id : s->image, &record) == 0 &&
+        strcmp(json_str_or(record, "manifest", ""), hex) == 0) {
+        s->holders.count = upload_hosts_holding(job->ctx, record, s->holders.ids);
+    }
+}
+
+static bool has_new_holders(struct import_job *job)
+{
+    struct import_staged *s = &job->staged;
+    find_holders(job);
+    return replica_reader_add_sources(s->reader, s->holders.ids, s->holders.count);
 }
 
 static void on_piece(void *arg, int status, const struct replica_piece *piece)
 {
     struct import_job *job = arg;
     job->staged.reading = false;
-    if (status != 0) {
+    if (status != 0 && has_new_holders(job)) {
+        resume(job);
+    } else if (status != 0) {
         read_failed(job, status);
     } else if (piece->size == 0) {
         stop(job);
@@ -79,24 +108,14 @@ static int reader_open(struct import_job *job, struct err *err)
                                  s->holders.count, false, on_open, job, &s->reader);
     if (rv != 0) {
         read_failed(job, rv);
-    } else {
-        replica_reader_in_memory(s->reader);
-        replica_reader_trace(s->reader, job->id, job->request);
+        return 0;
     }
+    if (s->mapped) {
+        replica_reader_through_map(s->reader);
+    }
+    replica_reader_in_memory(s->reader);
+    replica_reader_trace(s->reader, job->id, job->request);
     return 0;
-}
-
-/* The data may have moved while the import waited. */
-static void find_holders(struct import_job *job)
-{
-    struct import_staged *s = &job->staged;
-    char hex[2 * sizeof(s->manifest.bytes) + 1];
-    json_auto_t *record = NULL;
-    hex_encode(s->manifest.bytes, sizeof(s->manifest.bytes), hex);
-    if (change_read(job->ctx, import_staged_is_own(job) ? job->id : s->image, &record) == 0 &&
-        strcmp(json_str_or(record, "manifest", ""), hex) == 0) {
-        s->holders.count = upload_hosts_holding(job->ctx, record, s->holders.ids);
-    }
 }
 
 static int read_begin(struct import_job *job, struct err *err)
@@ -146,7 +165,8 @@ bool import_staged_is_own(const struct import_job *job)
     return job->kind == IMPORT_DIRECT && job->staged.image[0] == '\0';
 }
 
-static int begin_with(struct import_job *job, const json_t *record, struct err *err)
+/* The job's data is that of @record. */
+static int use_data(struct import_job *job, const json_t *record)
 {
     static const struct import_source source = {
         .resume = resume, .stop = stop, .again = reader_open};
@@ -158,15 +178,36 @@ static int begin_with(struct import_job *job, const json_t *record, struct err *
     s->holders.count = upload_hosts_holding(job->ctx, record, s->holders.ids);
     job->total = json_int(record, "size", -1);
     job->source = &source;
+    s->mapped = image_form_is_mapped(record);
     s->holds = job->ctx->replica->chunks != NULL;
     if (s->holds) {
         chunk_manifest_hold(job->ctx->replica->chunks, &s->manifest);
     }
-    return import_turn_read(job, read_begin, err);
+    return 0;
+}
+
+static int begin_with(struct import_job *job, const json_t *record, struct err *err)
+{
+    int rv = use_data(job, record);
+    return rv != 0 ? rv : import_turn_read(job, read_begin, err);
+}
+
+/* The original may have changed in any way while the copy waited for its turn. */
+static int begin_copy(struct import_job *job, struct err *err)
+{
+    json_auto_t *original = NULL;
+    int rv = import_copy_original(job, &original, err);
+    if (rv != 0) {
+        import_job_check_data(job, rv, err);
+        return 0;
+    }
+    rv = use_data(job, original);
+    return rv != 0 ? rv : read_begin(job, err);
 }
 
 void import_staged_free(struct import_job *job)
 {
+    import_copy_free(job);
     if (job->staged.holds) {
         chunk_manifest_release(job->ctx->replica->chunks, &job->staged.manifest);
     }
@@ -177,6 +218,9 @@ int import_staged_begin(struct import_job *job, const json_t *record, struct err
 {
     if (import_staged_is_own(job)) {
         return begin_with(job, record, err);
+    }
+    if (import_is_copy(job)) {
+        return import_turn_read(job, begin_copy, err);
     }
     json_auto_t *source = NULL;
     int rv = change_read(job->ctx, job->staged.image, &source);

@@ -8,6 +8,7 @@
 #include "tessera/base/str.h"
 #include "tessera/image/ceph.h"
 #include "tessera/meta.h"
+#include "tessera/model/import_task.h"
 
 /* A name without an address is no reason to refuse the request, because Glance accepts it, too
  * (Tempest checks that). The name is looked up and checked again for the download, and the task
@@ -88,7 +89,7 @@ static int remote_prepare(struct import_job *job, const char *token, const struc
 }
 
 static int job_prepare(struct import_job *job, const struct image_import_options *o,
-                       const struct import_request *q)
+                       const struct import_request *q, const json_t *original)
 {
     uint8_t random[16];
     loop_random(job->ctx->loop, random, sizeof(random));
@@ -102,6 +103,9 @@ static int job_prepare(struct import_job *job, const struct image_import_options
     int rv = import_job_configure(job, q->kind == IMPORT_WEB ? q->uri : NULL,
                                   json_obj(o->body, "method"),
                                   own_input ? json_obj(input, "validation_data") : NULL);
+    if (rv == 0 && original != NULL) {
+        rv = import_copy_prepare(job, o->caller, original);
+    }
     json_t *command = start_command(job, o, input);
     (void)change_key(o->caller, 0, command, job->start_id); /* otherwise it is random */
     job->start = quota_guard(job->ctx, job->id, q->staged_size, command);
@@ -152,9 +156,17 @@ static int source_check(struct image_ctx *ctx, const struct caller *caller,
     return q->kind == IMPORT_WEB ? import_rules_url(ctx->import, q->uri, url, err) : 0;
 }
 
+/* Locations and administrators' tasks bring their own input, and can only name web servers. */
+static bool asks_for_copy(const struct image_import_options *o, const struct import_request *q)
+{
+    return o->task_input == NULL && q->kind == IMPORT_WEB &&
+           str_starts(q->uri, IMPORT_TASK_OWN_SCHEME);
+}
+
 /* In this order: form, visibility, status, formats, store, rights, source. */
 static int start_checks(struct image_ctx *ctx, const struct image_import_options *o,
-                        struct import_request *q, struct http_client_url *url, struct err *err)
+                        struct import_request *q, struct http_client_url *url,
+                        json_t **original_out, struct err *err)
 {
     json_auto_t *image = NULL;
     int rv = import_request_parse(ctx->importer != NULL ? ctx->import : NULL, o->body,
@@ -200,7 +212,8 @@ static int start_checks(struct image_ctx *ctx, const struct image_import_options
     if (ctx->importer->closing) {
         return err_set(err, TSR_ECANCELED, "%s", err_text(TSR_ECANCELED));
     }
-    return source_check(ctx, o->caller, q, image, url, err);
+    return asks_for_copy(o, q) ? import_copy_check(ctx, o, q->uri, image, original_out, err)
+                               : source_check(ctx, o->caller, q, image, url, err);
 }
 
 /* All stores have the image, so there is nothing to copy. A client that waits for the end looks for
@@ -245,13 +258,14 @@ void image_import_start(struct image_ctx *ctx, const struct image_import_options
     struct import_request q;
     struct http_client_url url = {0};
     struct err err = {0};
-    int rv = start_checks(ctx, options, &q, &url, &err);
+    json_auto_t *original = NULL;
+    int rv = start_checks(ctx, options, &q, &url, &original, &err);
     if (rv == 0 && q.kind == IMPORT_COPY) {
         copy_nothing(ctx, options);
         return;
     }
     struct import_job *job = rv == 0 ? import_job_new(ctx, options->id) : NULL;
-    if (job != NULL && (rv = job_prepare(job, options, &q)) != 0) {
+    if (job != NULL && (rv = job_prepare(job, options, &q, original)) != 0) {
         import_job_end(job);
     }
     if (job == NULL || rv != 0) {
@@ -262,7 +276,7 @@ void image_import_start(struct image_ctx *ctx, const struct image_import_options
     job->cb_arg = options->arg;
     job->wait_ms = options->wait_ms;
     (void)str_copy(job->host, sizeof(job->host), url.host);
-    import_job_run(job, q.kind == IMPORT_WEB ? resolve_begin : import_job_start);
+    import_job_run(job, job->kind == IMPORT_WEB ? resolve_begin : import_job_start);
 }
 
 void image_location_add(struct image_ctx *ctx, const struct image_import_options *options)

@@ -1,4 +1,5 @@
-"""`openstack server backup create --rotate 3` with a real Nova, while a host is killed. The last backup boots after the loss of all hosts."""
+"""`openstack server backup create --rotate 3` with a real Nova, while a host is killed. The last backup boots after the loss of all hosts,
+and so does the copy of an early one, which the rotation has spared."""
 import os
 import pathlib
 import shutil
@@ -41,6 +42,9 @@ def test(lab, results):
                 lab.kill(victim)
             stack.stored(made[-1])
             stack.nova.settle(server)
+            if night == 1:
+                owner = stack.ask("GET", f"/v2/images/{made[-1]}").json()["owner"]
+                template = lab.must("host1", "image", "copy", made[-1], "--name", "template", "--owner", owner)["id"]
             if night == 3:
                 lab.start(victim)
                 lab.await_ready()
@@ -48,10 +52,12 @@ def test(lab, results):
             results.equal("the guest has written to its disk", stack.nova.wait("its next boot", lambda n=night: stack.nova.boots(server) == n + 2), True)
         results.check("Nova keeps the last three", lib.wait_until(lambda: backups(stack, server) == made[2:], 60), str(backups(stack, server)))
         results.check("which share their blocks", lab.status("host1")["image_data"].get("sharing_images", 0) >= 3)
+        results.equal("Nova spares the copy of one that it has deleted", stack.ask("GET", f"/v2/images/{template}").json().get("status"), "active")
         stack.nova.delete(server)
         lab.must("host2", "backup", "create", folder, "--data", "--init")
         lose_and_restore(lab, folder)
         results.equal("the last one boots after a restore, with the guest's state", stack.nova.boots(stack.nova.create(made[-1])), 6)
+        results.equal("the copy boots with the state of its night", stack.nova.boots(stack.nova.create(template)), 3)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ WITH_JSON = """whoami; usage; openrc; version; help; status; event list; job lis
     user passwd u;
     quota show p; image upload disk --name i --shared; image list; image show i; image set i --tag t; image unset i --tag t; image share i p;
     image accept i --project p; image reject i --project p; image unshare i p; image link i; image links i; image unlink i --all; image deactivate i;
-    image reactivate i; image inspect disk; image download i --file copy; image export i exported; image locate i; image set-replicas i 2; image verify i;
+    image reactivate i; image copy i --name c; image delete c; image inspect disk; image download i --file copy; image export i exported; image locate i; image set-replicas i 2; image verify i;
     replica list; backup create b --data --init; backup show b; backup images b; backup verify b; backup extract b i extracted; backup prune b;
     backup fill b; backup offsite b -- echo copied; metadef load namespace.json;
     config unset region; admin-endpoint move host2 --wait; cert rotate-ca --yes; cert rotate-ca --cancel;

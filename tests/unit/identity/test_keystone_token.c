@@ -207,6 +207,7 @@ static void access_rules_bind_an_application_credential(void **state)
               &c, &rules));
     check_str(c.appcred_id, "a1");
     check(rules.restricted);
+    check(c.ruled);
     check(access_rules_allow(&rules, "image", "GET", "/v2/images/abc/file"));
     check(!access_rules_allow(&rules, "image", "PUT", "/v2/images/abc/file"));
     check(!access_rules_allow(&rules, "image", "GET", "/v2/images/abc"));

@@ -4500,6 +4500,8 @@ components:
         hosts: {type: array, items: {type: string}}
         separate_hosts: {type: array, items: {type: string}}
         stopping_hosts: {type: array, items: {type: string}, description: Other hosts that wait for their transfers and then stop.}
+        imports_starting_again: {type: array, items: {type: string}, description: Images whose imports would start again from the beginning. That does not forbid the stop.}
+        imports_failing: {type: array, items: {type: string}, description: "Images whose imports would fail, such as copies. That does not forbid the stop."}
         transfers_running: {type: integer}
         transfers_unknown: {type: array, items: {type: string}, description: Hosts that did not list their transfers.}
         transfers:

@@ -4,8 +4,8 @@
  * POST import is checked, and import.start in the log sets the status `importing` and the session
  * {task, host, epoch}. The host that received the request runs the import and ends it with
  * import.finish or import.fail. If that host goes down, the leader assigns the import to another
- * one (cluster/imports.c), whose importer claims it and begins anew. If that host is lost, too, the
- * import fails. So every import ends. Thread: the loop of the image_ctx. */
+ * one (cluster/imports.c), whose importer claims it and begins anew. After the second crash of a
+ * host that runs it, the import fails. Thread: the loop of the image_ctx. */
 #ifndef TESSERA_IMAGE_IMPORT_H
 #define TESSERA_IMAGE_IMPORT_H
 

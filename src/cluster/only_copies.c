@@ -34,7 +34,7 @@ struct only_copies {
     uint64_t awaited;   /* a running host is to fetch them */
     uint64_t unplanned; /* one could, but has not been told yet */
     int64_t progress;   /* changes whenever one of those hosts has received something */
-    uint64_t present;   /* the hosts that are up or have said that they stop; 0 without a quorum */
+    uint64_t present;   /* the hosts that could fetch them, or have said that they stop */
 };
 
 struct copies_wait {
@@ -88,7 +88,8 @@ static struct only_copies count(struct cluster *c)
     }
     for (size_t i = 0; i < t->count; i++) {
         const struct host_report *report = health_report(c, t->hosts[i].id);
-        found.present |= report->stopping ? host_set_of(i) : t->up & host_set_of(i);
+        bool stops = t->hosts[i].id != c->o.self && (report->stops_soon || report->stopping);
+        found.present |= stops ? host_set_of(i) : receivers & host_set_of(i);
         if ((fetchers & host_set_of(i)) != 0) {
             found.progress += report->replicas_fetched + report->replicas_present;
         }

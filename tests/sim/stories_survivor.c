@@ -153,6 +153,9 @@ void story_only_copy(struct world *w)
     ended = false;
     only_copies_wait(h->cluster, LIMIT_MS, note_end, &ended);
     story_expect(w, !ended);
+    if (!stalls) { /* a host that pauses only delays the work */
+        host_pause(world_below(w, 2) == 0 ? h : returning, 3000);
+    }
     while (!ended) {
         world_for(w, LOOK_MS);
     }

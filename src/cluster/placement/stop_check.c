@@ -16,11 +16,13 @@
 #include "cluster/fitness/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "cluster/calls.h"
 
 enum {
-    STOP_WAIT_MS = 6500, /* the host that passed the request on waits for 8 s */
+    STOP_WAIT_MS = 6500,
     TRANSFERS_WAIT_MS = 2000,
 };
+_Static_assert((int)STOP_WAIT_MS < (int)CALLS_PASSED_ON_MS, "the asking host must still wait");
 
 struct stop_check {
     struct cluster_op *op;

@@ -137,7 +137,7 @@ struct err;
     X(keystone_cache_ms, DURATION, "5min", CONFIG_SECOND, CONFIG_DAY, "time", FILES, RESTART, \
       "How long a valid answer from Keystone is cached. A revoked token can work that much longer.") \
     X(keystone_timeout_ms, DURATION, "15s", 100, CONFIG_MINUTE, "time", FILES, RESTART, \
-      "How long a request waits for Keystone to check its token before it is answered with 503. If the queue is so long that it would wait longer, it gets that answer at once.") \
+      "How long a request waits for Keystone to check its token before it is answered with 503.") \
     X(keystone_threads, INT, "32", 1, 64, "threads", HOST, RESTART, \
       "How many tokens may be checked with Keystone at a time.") \
     X(keystone_limits, BOOL, "no", 0, 0, "", FILES, RESTART, \

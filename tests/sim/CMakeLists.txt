@@ -53,6 +53,14 @@ add_test(NAME sim/few COMMAND sim --seeds 1..3 --ms 3000)
 add_test(NAME sim/few_pair COMMAND sim --pair --seeds 2..2 --ms 3000)
 set_tests_properties(sim/few sim/few_pair PROPERTIES TIMEOUT ${sim_seconds} LABELS sim)
 
+# The ceilings of the excuses.
+add_executable(sim_excuses self/test_excuses.c excuses.c)
+target_include_directories(sim_excuses PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
+target_link_libraries(sim_excuses PRIVATE tsr_test tessera_flags)
+add_dependencies(sim sim_excuses)
+add_test(NAME sim/excuses COMMAND sim_excuses)
+set_tests_properties(sim/excuses PROPERTIES LABELS "sim;first-seeds")
+
 # Boot storms: the caches' real scheduling and the real tracker, over simulated links.
 add_executable(storm storm/main.c storm/world.c storm/net.c)
 target_link_libraries(storm PRIVATE tsr_test tessera_flags tsr_cache)

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "excuses.h"
 #include "lasting.h"
 #include "reactions.h"
 #include "shortcuts.h"
@@ -48,9 +49,7 @@ static struct totals {
     uint64_t pair_events[PAIR_COUNT], lasted[LASTING_COUNT + 1], approved_stops;
     uint64_t mapped, seeds_with_mapped, seeds_with_both[FAULT_COUNT];
     struct reactions reactions;
-    struct {
-        uint64_t times, seeds, example;
-    } excuses[EXCUSE_COUNT];
+    struct excuse_totals excuses;
 } totals;
 
 static uint64_t faults_of(const struct result *r)
@@ -145,13 +144,8 @@ static void add(const struct result *r)
     totals.mapped += r->mapped;
     totals.seeds_with_mapped += r->mapped > 0;
     reactions_add(&totals.reactions, &r->reactions);
-    for (unsigned i = 0; i < EXCUSE_COUNT; i++) {
-        if (r->excuses[i] > 0) {
-            totals.excuses[i].times += r->excuses[i];
-            totals.excuses[i].seeds++;
-            totals.excuses[i].example = r->seed;
-        }
-    }
+    excuses_add(&totals.excuses, r->seed, r->choices.value[CHOOSE_RUN] == RUN_BLIND_SPOTS,
+                r->excuses);
     for (unsigned i = 0; i < PAIR_COUNT; i++) {
         totals.pair_events[i] += r->pair_events[i];
     }
@@ -246,17 +240,11 @@ static void show_totals(double seconds)
            (unsigned long long)totals.seeds_with_mapped);
 }
 
-static void show_excuses(void)
+/* The other options make some excuses much more frequent. */
+static bool has_usual_faults(const struct options *o)
 {
-    for (unsigned i = 0; i < EXCUSE_COUNT; i++) {
-        printf("  excuse %-14s %6llu in %llu seeds", sim_excuse_names[i],
-               (unsigned long long)totals.excuses[i].times,
-               (unsigned long long)totals.excuses[i].seeds);
-        if (totals.excuses[i].seeds > 0) {
-            printf(", such as %llu", (unsigned long long)totals.excuses[i].example);
-        }
-        putchar('\n');
-    }
+    return o->story == NULL && o->only == 0 && o->lasting == LASTING_COUNT &&
+           o->chaos_ms <= CHAOS_MS;
 }
 
 /* Each kind of fault must be seen in one of twenty seeds of its kind of run: what hardly happens
@@ -373,7 +361,7 @@ static int hunt(const struct options *o)
         good = choice_pairs_check(&totals.choice_pairs, &o->limits, o->all_pairs) && good;
         good = (all_pair_events_seen() || !o->all_kinds) && good;
     }
-    show_excuses();
+    good = excuses_show(&totals.excuses, has_usual_faults(o)) && good;
     if (o->all_count && totals.counted < totals.runs) {
         fprintf(stderr, "%llu seeds do not count\n",
                 (unsigned long long)(totals.runs - totals.counted));

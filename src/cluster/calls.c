@@ -34,6 +34,7 @@
 #include "cluster/status/backlog.h"
 #include "cluster/status/removal_check.h"
 #include "cluster/probes/roll_call.h"
+#include "cluster/status/data_facts.h"
 #include "cluster/status/history.h"
 #include "cluster/status/service_watch.h"
 #include "cluster/status/space_source.h"
@@ -42,7 +43,6 @@
 #include "cluster/probes/belonging.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
-#include "tessera/cluster/data_faults.h"
 #include "tessera/cluster/returning.h"
 
 /* HEARD: the call depends on which hosts answer. A new leader knows that when they have reported.
@@ -68,7 +68,7 @@ static const struct method {
     {"backlog", backlog_op_cluster, OWN},
     {"host.backlog", backlog_op_host, 0},
     {"service", service_watch_op, OWN},
-    {"data.faults", data_faults_op, OWN},
+    {"data.faults", data_facts_op, OWN},
     {"host.list", status_op_hosts, 0},
     {"host.remove", host_op_remove, ON_LEADER | HEARD | ROLL_CALL},
     {"host.role", host_op_role, ON_LEADER | HEARD},

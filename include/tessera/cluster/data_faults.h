@@ -28,8 +28,4 @@ void data_faults_free(struct data_faults *faults);
 enum data_fault data_faults_judge(const struct data_faults *faults, const struct meta_text *record,
                                   char id_out[UUID_TEXT + 1]);
 
-struct cluster_op;
-/* The method "data.faults". Control loop. */
-void data_faults_op(struct cluster_op *op);
-
 #endif

@@ -109,6 +109,17 @@ static void add_program(struct search *s, const char *path)
     }
 }
 
+/* @path begins with a slash, and follows something like $(dirname "$0") in the @script. */
+static void add_beside(struct search *s, const char *script, const char *path)
+{
+    char joined[PATH_MAX];
+    int dir = (int)(strrchr(script, '/') - script);
+    if (snprintf(joined, sizeof(joined), "%.*s%s", dir, script, path) < (int)sizeof(joined)) {
+        char_auto_t *real = realpath(joined, NULL);
+        add_program(s, real != NULL ? real : "");
+    }
+}
+
 /* A wrapper script needs its interpreter, and the real program, which it names by a path. */
 static void add_wrapped(struct search *s, const char *program)
 {
@@ -121,9 +132,12 @@ static void add_wrapped(struct search *s, const char *program)
     }
     char *rest = NULL, *interpreter = strtok_r(script + strlen("#!"), separators, &rest);
     for (char *word = interpreter; word != NULL; word = strtok_r(NULL, separators, &rest)) {
-        if (word[0] == '/' &&
-            (word == interpreter || strstr(strrchr(word, '/'), s->name) != NULL)) {
+        const char *last = strrchr(word, '/');
+        if (word == interpreter) {
             add_program(s, word);
+        } else if (last != NULL && strstr(last, s->name) != NULL) {
+            add_program(s, word);
+            add_beside(s, program, strchr(word, '/'));
         }
     }
 }

@@ -150,7 +150,9 @@ static void links_and_wrappers_lead_to_its_prefix(void **state)
     prepare("mkdir linked wrapped; ln -s ../q/bin/played linked; echo x >wrapped/notes; "
             "printf '#!/bin/sh\\nexec \"%s\" \"$@\"\\n' \"$PWD/linked/played\" >wrapped/played; "
             "chmod 755 wrapped/played");
-    static const char *const dirs[] = {"linked", "wrapped"};
+    prepare("mkdir near; echo '#!/bin/sh' >near/played; chmod 755 near/played; "
+            "echo 'exec \"$(dirname \"$0\")/../q/bin/played\" \"$@\"' >>near/played");
+    static const char *const dirs[] = {"linked", "wrapped", "near"};
     for (size_t i = 0; i < array_len(dirs); i++) {
         look_in(dirs[i]);
         may("cat q/lib/modules/m");

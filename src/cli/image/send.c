@@ -108,7 +108,13 @@ static int compare_stored(struct cli *cli, const char *id, const char *sent)
     json_auto_t *image = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
     int rv = cli_call(cli, "GET", path, NULL, &image);
-    if (rv == CLI_OK && image_sha512(image) != NULL && strcmp(image_sha512(image), sent) != 0) {
+    if (rv != CLI_OK) {
+        (void)fprintf(
+            stderr,
+            "tessera: image %s has the data, and only its checksum could not be compared. "
+            "Look at it before you upload again\n",
+            id);
+    } else if (image_sha512(image) != NULL && strcmp(image_sha512(image), sent) != 0) {
         (void)fprintf(stderr,
                       "tessera: the data was damaged on its way to the host: start again\n");
         cli_discard_image(cli, id);

@@ -15,7 +15,8 @@ static const struct advice {
     {404, REASON_NONE,
      "the image was deleted, or its upload has ended: the same command begins a new one"},
     {413, REASON_LIMIT,
-     "delete images that nobody needs, or ask an administrator for a higher limit"},
+     "if that is a quota, delete images that nobody needs; or ask an administrator whether a "
+     "higher limit is possible"},
     {413, REASON_NO_ROOM,
      "delete images that nobody needs and purge those that are kept, or ask an administrator for "
      "more room"},

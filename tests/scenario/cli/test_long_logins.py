@@ -250,6 +250,11 @@ def changed_passwords(s):
             code, _, err = s.through(door, *words, **login)
         s.results.check(f"{name}: a password that has changed ends the work", code == 3 and ENDED in err, f"{code} {err}")
         s.results.equal(f"{name}: it is tried once", refused_logins(cluster, name), 1)
+    login, change = s.user(s.busy, "finisher")
+    with Door(s.busy, "GET /v2/images/", then=change) as door:
+        code, _, err = s.through(door, "image", "upload", "small", "--name", "stored", **login)
+    s.results.check("an image that was stored before the login ended is named",
+                    code == 3 and s.busy.tessera("host1", "image", "show", "stored")["id"] + " has the data" in err, f"{code} {err}")
     login, change = s.user(s.library, "migrator")
     with Door(s.library, "GET .*/file", then=change) as door:
         code, _, err = migration.migrate(s.moving, s.source(door, **login)["OS_CLIENT_CONFIG_FILE"], "--jobs", "4")

@@ -2,7 +2,7 @@
 import time
 
 import lib
-from lib import machines, remedy
+from lib import blame, machines, remedy
 
 CODE = "TIMEOUT_TOO_SHORT"
 
@@ -49,5 +49,10 @@ def short_silence_in_a_file(site, results):
     results.check("which the other host shows too", "suspect_ms is 300 ms" in two.warns(CODE))
 
 
+def only_the_cause_is_blamed(site, results):
+    one, = site.cluster(1, suspect_ms="300ms", replicas=1, write_replicas=1)
+    blame.only(site, results, "a short suspect_ms", [one.name], "TIMEOUT_TOO_SHORT")
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("timeouts", long_elections, short_silence, short_silence_in_a_file))
+    raise SystemExit(machines.run("timeouts", long_elections, short_silence, short_silence_in_a_file, only_the_cause_is_blamed))

@@ -19,7 +19,6 @@
 #include "agents/backup/backup_copy.h"
 #include "agents/backup/backup_facts.h"
 #include "agents/backup/backup_folder.h"
-#include "agents/backup/backup_hosts.h"
 #include "agents/backup/backup_order.h"
 #include "agents/backup/backup_scan.h"
 #include "agents/backup/backup_survey.h"
@@ -27,6 +26,7 @@
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
 #include "tessera/client/observer.h"
+#include "tessera/client/other_hosts.h"
 
 enum { ROUNDS_MAX = 10 };
 
@@ -179,7 +179,7 @@ static int fetch_data(struct data_run *r, json_t **lacking_out, struct err *err)
 static bool change_host(struct data_run *r)
 {
     struct connection *conn = r->job->file->conn;
-    if (!backup_hosts_switch(conn, &r->hosts)) {
+    if (!other_hosts_switch(conn, &r->hosts)) {
         return false;
     }
     observer_problem("warning: the backup has lost its connection to a host, and goes on");
@@ -256,7 +256,7 @@ static int run_locked(struct data_run *r)
     connection_site(&r->site, r->job->file->conn);
     interrupt_catch();
     backup_folder_tidy(r->dir.path);
-    backup_hosts_find(r->job->file->conn, &r->hosts);
+    other_hosts_find(r->job->file->conn, &r->hosts);
     for (unsigned round = 1; !r->job->committed; round++) {
         int rv = run_round(r, round);
         if (rv != 0) {

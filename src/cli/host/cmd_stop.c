@@ -225,7 +225,8 @@ static void print_stop(const json_t *answer)
     (void)hosts_print_unrecorded(answer);
     print_transfers(answer);
     print_imports(json_arr(answer, "imports_starting_again"), "start again from the beginning");
-    print_imports(json_arr(answer, "imports_failing"), "fail, and must then be started again");
+    print_imports(json_arr(answer, "imports_failing"),
+                  "fail, as a copy always does, and must then be started again");
 }
 
 static void add_encoded(struct buf *path, const char *before, const char *text)

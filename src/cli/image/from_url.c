@@ -16,6 +16,7 @@
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
 #include "tessera/client/meter.h"
+#include "tessera/client/other_hosts.h"
 
 #define GOES_ON "tessera: the %s may continue in the cluster, as image %s\n"
 #define ONLY_DESCRIPTOR                                                                       \
@@ -141,13 +142,36 @@ static const char *noun(const struct upload_options *import)
     return import->copies ? "copy" : "import";
 }
 
-/* An import may outlast a restart of the host. */
-static int read_task(struct cli *cli, const char *id, json_t **task_out)
+/* The host that was asked may stop for a reboot. Every other one also knows how the task ends. */
+static int ask_any_host(struct cli *cli, const struct sources *hosts, const char *path,
+                        json_t **answer_out)
+{
+    int status = connection_try(&cli->conn, "GET", path, NULL, answer_out);
+    if (status == 200) {
+        return CLI_OK;
+    }
+    json_decref(*answer_out);
+    *answer_out = NULL;
+    if (status < 0 && !other_hosts_switch(&cli->conn, hosts)) {
+        return cli_call(cli, "GET", path, NULL, answer_out); /* this prints the reason */
+    }
+    return progress_ask(cli, path, answer_out);
+}
+
+static bool is_deleted(struct cli *cli, const char *id)
+{
+    char path[PATH_TEXT];
+    (void)snprintf(path, sizeof(path), "/v2/images/%s", id);
+    return connection_try(&cli->conn, "GET", path, NULL, NULL) == 404;
+}
+
+static int read_task(struct cli *cli, const struct sources *hosts, const char *id,
+                     json_t **task_out)
 {
     char path[PATH_TEXT];
     json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%s/tasks", id);
-    int rv = progress_ask(cli, path, &answer);
+    int rv = ask_any_host(cli, hosts, path, &answer);
     *task_out = json_incref(json_array_get(json_arr(answer, "tasks"), 0));
     if (rv == CLI_OK && *task_out == NULL && !cli->conn.stale) {
         (void)fputs("tessera: the service shows no task for the import\n", stderr);
@@ -181,7 +205,8 @@ static void print_failure(const struct upload_options *import, const char *messa
     }
 }
 
-static int await(struct cli *cli, const struct upload_options *import, const char *id)
+static int await(struct cli *cli, const struct upload_options *import, const struct sources *hosts,
+                 const char *id)
 {
     struct meter meter;
     json_auto_t *task = NULL;
@@ -204,7 +229,7 @@ static int await(struct cli *cli, const struct upload_options *import, const cha
         pause_ms *= pause_ms < LONGEST_PAUSE_MS ? 2 : 1;
         json_decref(task);
         task = NULL;
-        rv = interrupt_came() ? CLI_FAILED : read_task(cli, id, &task);
+        rv = interrupt_came() ? CLI_FAILED : read_task(cli, hosts, id, &task);
     }
     meter_end(&meter);
     if (rv != CLI_OK && interrupt_came()) {
@@ -214,6 +239,9 @@ static int await(struct cli *cli, const struct upload_options *import, const cha
         print_failure(import, json_str_or(task, "message", ""));
         cli_discard_image(cli, id);
         rv = CLI_FAILED;
+    } else if (rv == CLI_REFUSED && is_deleted(cli, id)) {
+        (void)fprintf(stderr, "tessera: the image was deleted, which has ended the %s\n",
+                      noun(import));
     } else if (rv != CLI_OK) {
         (void)fprintf(stderr, GOES_ON, noun(import), id);
     }
@@ -280,6 +308,8 @@ int from_url_make(struct cli *cli, const struct upload_options *import, json_t *
                   char id_out[CLI_IMAGE_ID])
 {
     json_auto_t *image = NULL;
+    struct sources hosts;
+    other_hosts_find(&cli->conn, &hosts);
     interrupt_catch();
     int rv = create(cli, import, fields, id_out);
     if (rv != CLI_OK) {
@@ -289,7 +319,7 @@ int from_url_make(struct cli *cli, const struct upload_options *import, json_t *
         cli_discard_image(cli, id_out);
         return rv;
     }
-    if ((rv = await(cli, import, id_out)) != CLI_OK ||
+    if ((rv = await(cli, import, &hosts, id_out)) != CLI_OK ||
         (rv = images_read(cli, id_out, &image)) != CLI_OK) {
         return rv;
     }

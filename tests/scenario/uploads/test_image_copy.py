@@ -1,5 +1,6 @@
 """`tessera image copy`: what a copy has and costs, who may make one, and what becomes of it when its host or its original goes away."""
 import gzip
+import concurrent.futures
 import http.client
 import json
 import os
@@ -294,6 +295,29 @@ def stops_and_crashes(site, results):
     check_ends(results, "a copy that loses its original says so", other, image, "The original was deleted")
 
 
+def command_sees_how_it_ends(site, results):
+    hosts = site.cluster(5, replicas=1, write_replicas=1, **importing.SETTINGS)
+    source, holder, (runner, other, *_) = lone_replica(hosts)
+    tenant = Tenant(runner, "shop")
+    other.must("image", "set", "--public", source)
+
+    def running():
+        return other.call("GET", f"/v2/images?owner={tenant.project}&status=importing").json().get("images")
+
+    lib.pause(holder.process.pid)
+    lib.wait_for(lambda: runner.ready() and runner.status()["leader"] != holder.name, 60)
+    for what, end, words in (("deleted", lambda image: other.call("DELETE", f"/v2/images/{image}"), "the image was deleted"),
+                             ("left by its host", lambda _: runner.kill(), STARTS_AGAIN)):
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            copying = pool.submit(tenant.copy, source)
+            lib.wait_for(running, 60, 0.2)
+            end(running()[0]["id"])
+            done = copying.result()
+        results.check(f"the command says why a copy that was {what} has ended",
+                      done.returncode != 0 and words in done.stderr and "may continue" not in done.stderr, done.stderr)
+        results.equal("and leaves no record", other.call("GET", f"/v2/images?owner={tenant.project}").json()["images"], [])
+
+
 def beside_older_hosts(site, results):
     older = releases.release("1.0.0")
     hosts = site.cluster(3, older, replicas=1, write_replicas=1, **importing.SETTINGS)
@@ -316,7 +340,8 @@ def beside_older_hosts(site, results):
     results.check("which serves the finished copy", runner.serves((made, SMALL)))
 
 
-STORIES = (fields_and_properties, cost_and_lifetime, snapshot_that_shares_blocks, rights, only_an_import_takes_the_url, stops_and_crashes, beside_older_hosts)
+STORIES = (fields_and_properties, cost_and_lifetime, snapshot_that_shares_blocks, rights, only_an_import_takes_the_url, stops_and_crashes,
+           command_sees_how_it_ends, beside_older_hosts)
 
 if __name__ == "__main__":
     raise SystemExit(machines.run("image_copy", *(story for story in STORIES if story.__name__ in sys.argv[1:] or len(sys.argv) == 1)))

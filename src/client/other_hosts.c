@@ -1,4 +1,4 @@
-#include "agents/backup/backup_hosts.h"
+#include "tessera/client/other_hosts.h"
 
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
@@ -17,7 +17,7 @@ static bool ask(const struct connection *conn, const char *url, const char *path
     return connection_try(&asker, "GET", path, NULL, answer_out) == 200 && !asker.stale;
 }
 
-void backup_hosts_find(const struct connection *conn, struct sources *out)
+void other_hosts_find(const struct connection *conn, struct sources *out)
 {
     json_auto_t *answer = NULL;
     sources_init(out, conn->base, clock_now_ms());
@@ -31,7 +31,7 @@ void backup_hosts_find(const struct connection *conn, struct sources *out)
 }
 
 /* The user's own address is tried first, because it may have moved to another host. */
-bool backup_hosts_switch(struct connection *conn, const struct sources *hosts)
+bool other_hosts_switch(struct connection *conn, const struct sources *hosts)
 {
     struct retry retry = retry_begin(RETRY_PROGRESS);
     do {

@@ -158,7 +158,7 @@ def strangers(cluster, results, admin, ann, bob):
     commands = [c for c in json.loads(ann("tessera help --json"))["commands"] if c["args"].lstrip("[").startswith(("IMAGE", "ID|NAME"))]
     results.check("the commands that take an image are found", len(commands) > 18, str(len(commands)))
     more = {"image set": "--tag t", "image unset": "--tag t", "image export": "export", "image share": "demo", "image unshare": "demo",
-            "image unlink": "--all", "image set-replicas": "1", "cache warm": "--all"}
+            "image unlink": "--all", "image set-replicas": "1", "cache warm": "--all", "image copy": "--name copy"}
     for name in (c["name"] for c in commands):
         of_another_list = name in ("image accept", "image reject", "image undelete", "image purge")
         admin.refused(f"tessera {name} twin {more.get(name, '')}", 3, "ID or name" if of_another_list else twin)

@@ -34,15 +34,18 @@ class Tenant:
         self.cluster, self.results, self.host = cluster, results, host
         self.me = Person(b, cluster, results, host=host)
         self.me.log_in_as("demo")
+        # A host that has lost its quorum soon refuses logins, so the command brings a token.
+        self.environment = cluster.environment(host, "demo", OS_AUTH_TYPE="admin_token", OS_TOKEN=cluster.token(host, "demo"),
+                                               OS_ENDPOINT=cluster.host(host)["api_url"])
 
     def in_pipe(self, *words, **more):
-        return subprocess.run([os.path.join(lib.BIN, "tessera"), "image", *words], env=self.cluster.environment(self.host, "demo", **more),
+        return subprocess.run([os.path.join(lib.BIN, "tessera"), "image", *words], env={**self.environment, **more},
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120, check=True)
 
     def at_terminal(self, *words):
         ours, theirs = pty.openpty()
         said = b""
-        with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "image", *words], env=self.cluster.environment(self.host, "demo"),
+        with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "image", *words], env=self.environment,
                               stdin=theirs, stdout=theirs, stderr=theirs) as process:
             os.close(theirs)
             with contextlib.suppress(OSError):  # the command has closed the terminal
@@ -136,6 +139,9 @@ def run(cluster, results):
         secret = add_on_one_host(cluster, "admin", "secret-single", range(200, 230), first)
         tenant = Tenant(b, cluster, results, home)
         web_page(tenant)
+        for image in demo.call("GET", "/v2/images").json()["images"]:
+            if image["name"] not in ("ruined", "sound", "single"):  # its only replica may be on any host
+                demo.delete(image["id"])
         before = [tenant.for_scripts(image) for image in (ruined, single)]
 
         for path in files:

@@ -161,11 +161,12 @@ static int call_logged_in(struct site_link *link, struct http_client_request *re
     if (shared_token_replace(s->token, s->login, &token, &why) != 0) {
         return reword(reply, &why);
     }
-    if (request->read_body != NULL) {
-        return status;
+    if (request->read_body == NULL) {
+        http_client_reply_free(reply);
+        status = call_once(link, token.text, request, reply, err);
     }
-    http_client_reply_free(reply);
-    return call_once(link, token.text, request, reply, err);
+    return status == 401 && shared_token_give_up(s->token, &why) != 0 ? reword(reply, &why)
+                                                                      : status;
 }
 
 /* A body that comes from a function cannot be sent twice, and one that goes to a function cannot be

@@ -46,7 +46,10 @@ void shared_token_take(struct shared_token *t, struct login_way way, struct toke
  * has the whole line for the user. */
 int shared_token_replace(struct shared_token *t, struct login_way way, struct token_copy *copy,
                          struct err *err);
-/* Whether shared_token_replace has returned TSR_EUNAUTHORIZED. @t may be NULL. */
+/* The request is not sent again after its 401. A token that the user has brought has then ended,
+ * and this returns TSR_EUNAUTHORIZED with the line for the user. Otherwise it returns 0. */
+int shared_token_give_up(struct shared_token *t, struct err *err);
+/* Whether one of these two has returned TSR_EUNAUTHORIZED. @t may be NULL. */
 bool shared_token_has_ended(struct shared_token *t);
 
 #endif

@@ -202,7 +202,7 @@ int shared_token_replace(struct shared_token *t, struct login_way way, struct to
                          struct err *err)
 {
     (void)pthread_mutex_lock(&logging_in);
-    if (has_secret(t->cloud) && t->current.logins == copy->logins) {
+    if (t->current.logins == copy->logins) {
         log_in(t, way);
     }
     bool is_newer = t->current.logins != copy->logins &&
@@ -211,4 +211,9 @@ int shared_token_replace(struct shared_token *t, struct login_way way, struct to
     *copy = t->current;
     (void)pthread_mutex_unlock(&logging_in);
     return rv;
+}
+
+int shared_token_give_up(struct shared_token *t, struct err *err)
+{
+    return has_secret(t->cloud) ? 0 : explain(t, err);
 }

@@ -174,7 +174,7 @@ static void a_first_login_is_made_once(void **state)
     }
 }
 
-static void a_bare_token_is_never_renewed(void **state)
+static void a_bare_token_is_not_prolonged_but_gets_a_second_try(void **state)
 {
     (void)state;
     json_auto_t *cloud = new_user();
@@ -185,9 +185,12 @@ static void a_bare_token_is_never_renewed(void **state)
     struct shared_token *t = begin(cloud, &copy);
     skipped_s += 2 * HALF_LIFE_S;
     shared_token_take(t, way, &copy);
-    check_code(shared_token_replace(t, way, &copy, &err), TSR_EUNAUTHORIZED);
-    assert_non_null(strstr(err.msg, "the token has expired"));
     check_int(service.asked, 1);
+    check_ok(shared_token_replace(t, way, &copy, &err));
+    check(!shared_token_has_ended(t));
+    check_code(shared_token_give_up(t, &err), TSR_EUNAUTHORIZED);
+    assert_non_null(strstr(err.msg, "the token has expired"));
+    check(shared_token_has_ended(t));
     shared_token_free(t);
 }
 
@@ -233,5 +236,5 @@ TEST_MAIN(cmocka_unit_test(threads_share_one_login_and_its_result),
           cmocka_unit_test(an_old_token_serves_while_the_service_is_down),
           cmocka_unit_test(a_refused_password_is_not_sent_for_another_token),
           cmocka_unit_test(a_first_login_is_made_once),
-          cmocka_unit_test(a_bare_token_is_never_renewed),
+          cmocka_unit_test(a_bare_token_is_not_prolonged_but_gets_a_second_try),
           cmocka_unit_test(no_login_follows_a_refusal_in_any_order_of_events))

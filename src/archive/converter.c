@@ -66,11 +66,7 @@ static int run(struct process_options process, const char *const *argv, struct c
     process.argv = argv;
     process.confinement = files;
     process.memory_max = MEMORY_MAX;
-    int rv = process_run(&process, err);
-    if (rv == TSR_EIO && !files->refused && strstr(err->msg, "Permission denied") != NULL) {
-        return err_wrap(err, rv, "qemu-img may open only the files that docs/SECURITY.md lists");
-    }
-    return rv;
+    return process_run(&process, err);
 }
 
 static int convert(struct converter_options *options, struct confinement *files, struct err *err)

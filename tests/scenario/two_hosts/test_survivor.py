@@ -68,21 +68,29 @@ def login_with(cluster, host, credential):
     return call(cluster, host, "POST", f"{V3}/auth/tokens", {"auth": {"identity": identity}}, token=False).status
 
 
-def leave_pending(cluster, leader, follower, *request):
-    """The leader takes the request into its log, and the follower dies without having answered. The leader writes one entry at a time,
-    so its own commands, such as those that store events, must be over."""
+def leave_pending(cluster, *request):
+    """The leader takes the request into its log, and the follower dies without having answered. Returns (leader, follower).
+
+    The leader writes one entry at a time, so its own commands, such as those that store events, must be over. If one slips in after all,
+    the request never reaches the log and is refused, so the scene is set again."""
     def quiet():
         before = cluster.status(leader)["applied"]
         time.sleep(1.5)
         return cluster.status(leader)["applied"] == before
 
-    lib.wait_for(quiet, 30)
-    with lib.Client(cluster, leader) as client:
-        client.call("GET", "/v2/images")
-        lib.pause(cluster.host(follower)["pid"])
-        reply = client.call(*request)
-    cluster.kill(follower)
-    assert "not known yet" in reply.data.decode(), reply
+    for _ in range(3):
+        leader, follower = in_step(cluster)
+        lib.wait_for(quiet, 30)
+        with lib.Client(cluster, leader) as client:
+            client.call("GET", "/v2/images")
+            lib.pause(cluster.host(follower)["pid"])
+            reply = client.call(*request)
+        if "not known yet" in reply.data.decode():
+            cluster.kill(follower)
+            return leader, follower
+        os.kill(cluster.host(follower)["pid"], signal.SIGCONT)
+        assert reply.status == 503 and "no majority" in reply.data.decode(), reply
+    raise lib.ClusterFailure("the request never reached the leader's log")
 
 
 def serving(cluster, results):
@@ -100,7 +108,7 @@ def serving(cluster, results):
     user, disabled = User(cluster, "user"), User(cluster, "disabled")
     credential = user.credential("kept")
     with caches.Cache(cluster, "hv1") as cache:
-        leave_pending(cluster, leader, follower, "PATCH", disabled.path, {"user": {"enabled": False}})
+        leader, follower = leave_pending(cluster, "PATCH", disabled.path, {"user": {"enabled": False}})
         await_outage(cluster, leader)
         token = user.login(leader).headers["X-Subject-Token"]
         results.check("a user logs in", token)

@@ -77,7 +77,11 @@ struct keystone_pace {
     struct list queue;               /* in the order of arrival */
     uint64_t answer_ms, answered_ms; /* how long the last answer took, and when it came */
     bool has_failed;                 /* a call has run at least as long since, and got no answer */
-    uint64_t ended_ms;               /* when the last call ended */
+    uint64_t slowest_ms, slowest_until_ms; /* the longest answer, which counts for one time-out */
+    uint64_t in_order_until_ms;            /* until then, failures do not show a stall */
+    bool needs_sample;                     /* a call has failed since the last sample began */
+    const struct keystone_turn *sample;    /* the one that runs, or NULL */
+    uint64_t ended_ms;                     /* when the last call ended */
 };
 void keystone_pace_init(struct keystone_pace *p, uint64_t timeout_ms, size_t threads);
 void keystone_pace_add(struct keystone_pace *p, struct keystone_turn *turn, uint64_t now_ms);
@@ -86,6 +90,8 @@ void keystone_pace_add(struct keystone_pace *p, struct keystone_turn *turn, uint
 struct keystone_turn *keystone_pace_next(struct keystone_pace *p, uint64_t now_ms);
 void keystone_pace_ended(struct keystone_pace *p, const struct keystone_turn *turn, bool answered,
                          uint64_t now_ms);
+/* Keystone has checked the service user's own token. */
+void keystone_pace_probed(struct keystone_pace *p, uint64_t began_ms, uint64_t now_ms);
 /* Within one time-out. */
 bool keystone_pace_has_answered_lately(const struct keystone_pace *p, uint64_t now_ms);
 /* Whether an overload explains a time-out. @waited: the look-up has spent a part of its time in the

@@ -23,11 +23,15 @@ static void run_probe(struct work *work)
     pthread_mutex_lock(&k->lock);
     bool refused = k->refused;
     pthread_mutex_unlock(&k->lock);
+    uint64_t began_ms = loop_now_ms(k->o.loop);
     bool good = (!refused || keystone_secret_is_new(k)) &&
                 keystone_check_own_token(k, false, keystone_deadline(k)) == 0;
     pthread_mutex_lock(&k->lock);
     bool clients_fail = !k->works && !refused && k->failed_probes == 0 && k->noted_ms != 0 &&
                         loop_now_ms(k->o.loop) < k->noted_ms + CLIENT_COUNTS_MS;
+    if (good) {
+        keystone_pace_probed(&k->pace, began_ms, loop_now_ms(k->o.loop));
+    }
     k->failed_probes = good ? 0 : k->failed_probes + 1;
     pthread_mutex_unlock(&k->lock);
     if (good && !clients_fail) {

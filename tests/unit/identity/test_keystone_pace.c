@@ -32,7 +32,9 @@ static struct {
     uint64_t pause_end_ms;
     struct client clients[CLIENTS_MAX];
     size_t used;
-    unsigned served, refused, outages; /* of the clients that do not hang */
+    bool seems_down;                          /* a time-out was no overload, so the host probes */
+    uint64_t probe_began_ms, probe_answer_ms; /* the latter is 0 if no probe runs */
+    unsigned served, refused, outages;        /* of the clients that do not hang */
 } w;
 
 static void begin(uint64_t seed, size_t workers, uint64_t min_ms, uint64_t max_ms)
@@ -108,7 +110,9 @@ static void step(struct client *c)
         return;
     }
     if (c->state == CALLING) {
-        w.outages += !answered && !keystone_pace_is_overload(&w.pace, c->turn.waited, w.now_ms);
+        bool is_outage = !answered && !keystone_pace_is_overload(&w.pace, c->turn.waited, w.now_ms);
+        w.outages += is_outage;
+        w.seems_down = is_outage || (w.seems_down && !answered);
         keystone_pace_ended(&w.pace, &c->turn, answered, w.now_ms);
         start_calls();
     }
@@ -121,6 +125,20 @@ static void step(struct client *c)
     }
 }
 
+/* As probe.c does it. */
+static void probe(void)
+{
+    if (w.probe_answer_ms != 0 && w.now_ms >= w.probe_answer_ms) {
+        keystone_pace_probed(&w.pace, w.probe_began_ms, w.now_ms);
+        w.probe_answer_ms = 0;
+    }
+    bool is_due = w.now_ms % SECOND == 0 && w.now_ms >= w.probe_began_ms + 5 * SECOND;
+    if (w.seems_down && is_due && w.probe_answer_ms == 0) {
+        w.probe_began_ms = w.now_ms;
+        w.probe_answer_ms = time_of_answer();
+    }
+}
+
 /* Meanwhile, so many clients of this @kind arrive in a second. */
 static void run_with(uint64_t ms, uint64_t per_second, struct client kind)
 {
@@ -130,6 +148,7 @@ static void run_with(uint64_t ms, uint64_t per_second, struct client kind)
         for (size_t i = 0; i < w.used; i++) {
             step(&w.clients[i]);
         }
+        probe();
         arrive(w.now_ms * per_second / SECOND - before, kind);
     }
 }
@@ -238,15 +257,41 @@ static void a_directory_that_hangs_is_no_overload_and_keeps_the_window(void **st
     check_int(w.pace.window, THREADS);
 }
 
+/* Another user comes at every @period_s, from @first_s on. */
+static void hang_beside_others(uint64_t ms, uint64_t per_second, int first_s, int period_s)
+{
+    begin(ms, 0, ms / 2, ms * 3 / 2);
+    for (int second = 0; second < 120; second++) {
+        run_with(SECOND, per_second, (struct client){.hangs = true});
+        arrive(second >= first_s && second % period_s == 0, once);
+    }
+    run(TIMEOUT_MS, 0);
+    check(w.served > 0);
+    check_int(w.refused, 0);
+}
+
 static void tokens_that_hang_do_not_displace_the_others(void **state)
 {
     (void)state;
-    begin(1, 0, 200, 200);
-    for (int second = 0; second < 120; second++) {
-        run_with(SECOND, 5, (struct client){.hangs = true});
-        arrive(1, once);
-    }
-    check_int(w.refused, 0);
+    hang_beside_others(200, 5, 0, 1);
+    hang_beside_others(200, 25, 0, 1);
+    hang_beside_others(20, 40, 0, 1);
+    hang_beside_others(20, 40, 30, 1);
+    hang_beside_others(20, 40, 0, 20);
+}
+
+/* Each call that is given up stays in Keystone's own queue. Serving the oldest first throughout the
+ * pause would put 600 there, and no later call would be answered in time. */
+static void a_long_pause_does_not_fill_the_queue_of_keystone(void **state)
+{
+    (void)state;
+    begin(1, 4, 200, 200);
+    run(10 * SECOND, 15);
+    w.pause_end_ms = w.now_ms + 40 * SECOND;
+    run(50 * SECOND, 15);
+    w.served = 0;
+    run(20 * SECOND, 15);
+    check(w.served >= 20 * 15);
 }
 
 static void any_history_is_forgotten_after_an_idle_time_out(void **state)
@@ -278,6 +323,7 @@ int main(void)
         cmocka_unit_test(an_overload_does_not_collapse_when_keystone_becomes_slower),
         cmocka_unit_test(a_directory_that_hangs_is_no_overload_and_keeps_the_window),
         cmocka_unit_test(tokens_that_hang_do_not_displace_the_others),
+        cmocka_unit_test(a_long_pause_does_not_fill_the_queue_of_keystone),
         cmocka_unit_test(any_history_is_forgotten_after_an_idle_time_out),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,7 +4,8 @@
  * Work of hours outlasts its token. A body that comes from a pipe cannot be sent twice, so a token
  * is replaced when half of its life has passed. It is also replaced when a service answers 401,
  * because it may have been revoked. Keystone locks an account after a few wrong passwords, so
- * credentials that were refused are never sent again by this process.
+ * credentials that were refused are never sent again by this process. The exception is a refusal
+ * at half of the token's life, after which they get one more try when the token has ended.
  *
  * Lifetime: shared_token_new -> shared_token_begin -> take and replace -> shared_token_free.
  * Thread: any; a call blocks while another thread logs in. */

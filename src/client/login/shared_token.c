@@ -12,10 +12,12 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
-#include "tessera/client/retry.h"
 #include "tessera/sys/clock.h"
 
 #define WHAT_HELPS "Log in again, and run the same command"
+
+/* A login is early if no service has refused the old token yet. */
+enum login_reason { LOGIN_NEEDED, LOGIN_EARLY };
 
 struct shared_token {
     const json_t *cloud;
@@ -28,12 +30,13 @@ struct shared_token {
     int64_t old_at_us;         /* on the running clock; INT64_MAX: only a 401 replaces it */
     struct err failure;        /* of the last login; its code is 0 after a success */
     int status;                /* with it */
+    enum login_reason reason;  /* of the last login */
 };
 
 /* A migration logs in to both of its sides, often as the same user. So the process makes one login
  * at a time, and all its tokens know of a refusal. */
 static pthread_mutex_t logging_in = PTHREAD_MUTEX_INITIALIZER;
-static json_t *refusals; /* {key of the credentials: {"code", "status", "message"}} */
+static json_t *refusals; /* {key of the credentials: {"code", "status", "message", "reason"}} */
 
 struct shared_token *shared_token_new(const json_t *cloud)
 {
@@ -72,9 +75,10 @@ static bool has_secret(const json_t *cloud)
     return method == CLOUDS_PASSWORD || method == CLOUDS_CREDENTIAL;
 }
 
+/* Any other status may come from a proxy, and says nothing about the credentials. */
 static bool is_refusal(int status)
 {
-    return status >= 400 && status < 500 && !retry_is_busy(status);
+    return status == 401 || status == 403;
 }
 
 /* The same for all logins of one user with one secret at one service, whatever their scope. */
@@ -91,19 +95,26 @@ static void key_of(const json_t *cloud, char out[2 * DIGEST_MAX + 1])
     hex_encode(sum, digest_size(DIGEST_SHA256), out);
 }
 
-static int run_unless_refused(struct login_way way, struct login *l, struct err *err)
+/* An early refusal only stops further early logins, because a lockout that somebody else has caused
+ * may be over long before the token ends. */
+static int run_unless_refused(struct login_way way, enum login_reason reason, struct login *l,
+                              struct err *err)
 {
     char key[2 * DIGEST_MAX + 1];
     key_of(l->cloud, key);
     const json_t *before = json_obj(refusals, key);
-    if (before != NULL) {
+    if (before != NULL &&
+        (reason == LOGIN_EARLY || json_int(before, "reason", 0) == LOGIN_NEEDED)) {
         l->status = (int)json_int(before, "status", 0);
         return err_set(err, (int)json_int(before, "code", 0), "%s",
                        json_str_or(before, "message", "the service refused the login"));
     }
     int rv = way.run(way.arg, l, err);
-    if (rv != 0 && is_refusal(l->status)) {
-        json_t *refusal = tsr_need(json_pack("{s:i,s:i}", "code", rv, "status", l->status));
+    if (rv == 0) {
+        (void)json_object_del(refusals, key);
+    } else if (is_refusal(l->status)) {
+        json_t *refusal =
+            tsr_need(json_pack("{s:i,s:i,s:i}", "code", rv, "status", l->status, "reason", reason));
         (void)json_set_str(refusal, "message", err->msg);
         refusals = refusals != NULL ? refusals : tsr_need(json_object());
         if (json_object_set_new(refusals, key, refusal) != 0) {
@@ -125,12 +136,12 @@ static int64_t old_at(const struct login *l, int64_t asked_us)
 
 /* Needs `logging_in`. After a failure the old token stays until a service refuses it, so that
  * requests do not each wait for an identity service that is down. */
-static void log_in(struct shared_token *t, struct login_way way)
+static void log_in(struct shared_token *t, struct login_way way, enum login_reason reason)
 {
     struct login l = {.cloud = t->cloud};
     struct err why = {0};
     int64_t asked_us = clock_running_us();
-    int rv = run_unless_refused(way, &l, &why);
+    int rv = run_unless_refused(way, reason, &l, &why);
     (void)pthread_mutex_lock(&t->lock);
     if (rv == 0 && t->current.text[0] == '\0') {
         t->about = json_incref(l.about);
@@ -143,6 +154,7 @@ static void log_in(struct shared_token *t, struct login_way way)
     t->failure = why;
     t->failure.code = rv;
     t->status = l.status;
+    t->reason = reason;
     (void)pthread_mutex_unlock(&t->lock);
     login_close(&l);
 }
@@ -152,7 +164,7 @@ int shared_token_begin(struct shared_token *t, struct login_way way, int *status
 {
     (void)pthread_mutex_lock(&logging_in);
     if (t->current.text[0] == '\0') {
-        log_in(t, way);
+        log_in(t, way, LOGIN_NEEDED);
     }
     int rv = t->current.text[0] != '\0' ? 0 : err_set(err, t->failure.code, "%s", t->failure.msg);
     *status_out = t->status;
@@ -173,7 +185,7 @@ void shared_token_take(struct shared_token *t, struct login_way way, struct toke
     }
     (void)pthread_mutex_lock(&logging_in);
     if (t->current.logins == out->logins) {
-        log_in(t, way);
+        log_in(t, way, LOGIN_EARLY);
     }
     *out = t->current;
     (void)pthread_mutex_unlock(&logging_in);
@@ -202,8 +214,10 @@ int shared_token_replace(struct shared_token *t, struct login_way way, struct to
                          struct err *err)
 {
     (void)pthread_mutex_lock(&logging_in);
-    if (t->current.logins == copy->logins) {
-        log_in(t, way);
+    bool failed_early = t->reason == LOGIN_EARLY && t->failure.code != 0 &&
+                        strcmp(t->current.text, copy->text) == 0;
+    if (t->current.logins == copy->logins || failed_early) {
+        log_in(t, way, LOGIN_NEEDED);
     }
     bool is_newer = t->current.logins != copy->logins &&
                     (t->failure.code == 0 || strcmp(t->current.text, copy->text) != 0);

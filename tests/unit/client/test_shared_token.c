@@ -103,6 +103,8 @@ static void threads_share_one_login_and_its_result(void **state)
     (void)state;
     all_meet_401(201, 0, "token2");
     all_meet_401(401, TSR_EUNAUTHORIZED, "token1");
+    all_meet_401(403, TSR_EUNAUTHORIZED, "token1");
+    all_meet_401(404, TSR_EUNAVAILABLE, "token1");
     all_meet_401(429, TSR_EUNAVAILABLE, "token1");
     all_meet_401(503, TSR_EUNAVAILABLE, "token1");
     all_meet_401(0, TSR_EUNAVAILABLE, "token1");
@@ -123,22 +125,67 @@ static void a_token_is_replaced_after_half_of_its_life(void **state)
     shared_token_free(t);
 }
 
-static void an_old_token_serves_while_the_service_is_down(void **state)
+static void early_renewal_fails_with(int status)
 {
-    (void)state;
     json_auto_t *cloud = new_user();
     struct token_copy copy;
     struct shared_token *t = begin(cloud, &copy);
-    service.status = 0;
+    struct token_copy from_before = copy;
+    service.status = status;
     skipped_s += HALF_LIFE_S;
     shared_token_take(t, way, &copy);
     shared_token_take(t, way, &copy);
     assert_string_equal(copy.text, "token1");
     check_int(service.asked, 2);
     service.status = 201;
+    check_ok(shared_token_replace(t, way, &from_before, &(struct err){0}));
     check_ok(shared_token_replace(t, way, &copy, &(struct err){0}));
     assert_string_equal(copy.text, "token2");
+    skipped_s += HALF_LIFE_S;
+    shared_token_take(t, way, &copy);
+    assert_string_equal(copy.text, "token3");
     shared_token_free(t);
+}
+
+static void a_failed_early_renewal_costs_nothing(void **state)
+{
+    (void)state;
+    static const int answers[] = {0, 400, 401, 403, 404, 429, 503};
+    for (size_t i = 0; i < array_len(answers); i++) {
+        early_renewal_fails_with(answers[i]);
+    }
+}
+
+static void a_login_follows_a_proxys_404(void **state)
+{
+    (void)state;
+    json_auto_t *cloud = new_user();
+    struct token_copy copy;
+    struct shared_token *t = begin(cloud, &copy);
+    service.status = 404;
+    check_code(shared_token_replace(t, way, &copy, &(struct err){0}), TSR_EUNAVAILABLE);
+    service.status = 201;
+    check_ok(shared_token_replace(t, way, &copy, &(struct err){0}));
+    shared_token_free(t);
+}
+
+static void a_changed_password_is_tried_twice_for_all_tokens(void **state)
+{
+    (void)state;
+    json_auto_t *cloud = new_user();
+    struct token_copy copy, other_copy;
+    struct shared_token *t = begin(cloud, &copy), *other = begin(cloud, &other_copy);
+    service.status = 401;
+    service.asked = 0;
+    skipped_s += HALF_LIFE_S;
+    shared_token_take(t, way, &copy);
+    shared_token_take(other, way, &other_copy);
+    check_int(service.asked, 1);
+    check_code(shared_token_replace(t, way, &copy, &(struct err){0}), TSR_EUNAUTHORIZED);
+    check_code(shared_token_replace(other, way, &other_copy, &(struct err){0}), TSR_EUNAUTHORIZED);
+    check_int(service.asked, 2);
+    shared_token_free(t);
+    shared_token_free(other);
 }
 
 static void a_refused_password_is_not_sent_for_another_token(void **state)
@@ -197,7 +244,7 @@ static void a_bare_token_is_not_prolonged_but_gets_a_second_try(void **state)
 /* Requests take tokens and meet 401 in any order, while the service comes and goes. */
 static void play(unsigned seed)
 {
-    static const int answers[] = {201, 201, 201, 0, 503, 429};
+    static const int answers[] = {201, 201, 404, 0, 503, 429};
     static struct token_copy copies[3];
     json_auto_t *cloud = new_user();
     struct shared_token *t = begin(cloud, &copies[0]);
@@ -208,7 +255,8 @@ static void play(unsigned seed)
         unsigned asked = service.asked;
         service.status = rand_r(&seed) % 300 == 0 ? 401 : answers[rand_r(&seed) % 6];
         skipped_s += rand_r(&seed) % (HALF_LIFE_S / 2);
-        if (rand_r(&seed) % 2 == 0) {
+        bool is_early = rand_r(&seed) % 2 == 0;
+        if (is_early) {
             shared_token_take(t, way, copy);
         } else if (shared_token_replace(t, way, copy, &(struct err){0}) == 0) {
             assert_string_not_equal(copy->text, before.text);
@@ -216,7 +264,7 @@ static void play(unsigned seed)
         check_int(strtol(copy->text + strlen("token"), NULL, 10), service.issued);
         assert_true(service.asked <= asked + 1);
         assert_true(asked_until_refused == 0 || service.asked == asked_until_refused);
-        if (service.status == 401 && service.asked > asked) {
+        if (service.status == 401 && service.asked > asked && !is_early) {
             asked_until_refused = service.asked;
         }
     }
@@ -233,7 +281,9 @@ static void no_login_follows_a_refusal_in_any_order_of_events(void **state)
 
 TEST_MAIN(cmocka_unit_test(threads_share_one_login_and_its_result),
           cmocka_unit_test(a_token_is_replaced_after_half_of_its_life),
-          cmocka_unit_test(an_old_token_serves_while_the_service_is_down),
+          cmocka_unit_test(a_failed_early_renewal_costs_nothing),
+          cmocka_unit_test(a_login_follows_a_proxys_404),
+          cmocka_unit_test(a_changed_password_is_tried_twice_for_all_tokens),
           cmocka_unit_test(a_refused_password_is_not_sent_for_another_token),
           cmocka_unit_test(a_first_login_is_made_once),
           cmocka_unit_test(a_bare_token_is_not_prolonged_but_gets_a_second_try),

@@ -166,11 +166,10 @@ static int find_missing(struct chunk_req *req, bool *lost_out)
     struct chunk_seal *seal = seal_of(req);
     const struct manifest *m = &seal->manifest;
     for (uint32_t i = 0; i < m->count; i++) {
-        if (chunk_id_is_zero(&m->chunks[i]) ||
-            counted_is(req->chunks, seal->session, &m->chunks[i])) {
+        if (chunk_id_is_zero(&m->chunks[i])) {
             continue;
         }
-        int rv = chunk_count_copy(req->chunks, &m->chunks[i], lost_out);
+        int rv = chunk_count_for_session(req->chunks, seal->session, &m->chunks[i], lost_out);
         count_step(req);
         if (rv == 0) {
             continue;

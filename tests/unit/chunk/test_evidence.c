@@ -114,40 +114,50 @@ static void known_damage_does_not_count_when_the_quarantine_fails(void **state)
     check(!has(2, 1));
 }
 
-static void known_and_verified_content_is_not_read_again(void **state)
+enum question { BY_HAVE, BY_PUT, BY_SEAL, QUESTIONS };
+
+/* The host has just written the chunk for another upload, and the rot leaves its times alone. */
+static void a_verified_chunk_is_read_before_it_counts(void **state)
+{
+    char path[128];
+    (void)state;
+    for (enum question how = BY_HAVE; how < QUESTIONS; how++) {
+        host_begin(NULL);
+        check_ok(env_put(&e, 1, 1));
+        check_ok(env_put(&e, 2, 3));
+        chunk_path(1, path);
+        check(sim_fs_flip(e.fs, path, 9, 1));
+        if (how == BY_HAVE) {
+            check(!has(2, 1));
+        } else if (how == BY_SEAL) {
+            check_code(env_seal(&e, 2, new_image, 2, NULL), TSR_ENOENT);
+        }
+        check_ok(env_put(&e, 2, 1));
+        check_ok(env_seal(&e, 2, new_image, 2, NULL));
+        check_ok(env_get(&e, 1));
+        host_end(NULL);
+    }
+}
+
+/* An idle upload keeps its session alive with such questions. */
+static void a_session_reads_a_chunk_only_once(void **state)
 {
     (void)state;
     check_ok(env_put(&e, 1, 1));
     check_ok(env_put(&e, 1, 3));
-    for (unsigned restarts = 0; restarts < 2; restarts++) {
-        uint64_t before = sim_fs_calls(e.fs, SIM_FS_READ);
-        check(has(2, 1) && has(2, 3) && has(3, 1) && has(3, 3));
-        check_int(sim_fs_calls(e.fs, SIM_FS_READ) - before, 2 * restarts);
-        restart();
-    }
-}
-
-static void with_verify_always_a_seal_trusts_only_its_own_session(void **state)
-{
-    char path[128];
-    (void)state;
-    e.chunks->options.verify_always = true;
-    check_ok(env_put(&e, 1, 1));
-    check_ok(env_put(&e, 1, 2));
-    check_ok(env_put(&e, 2, 3));
-    chunk_path(1, path);
-    check(sim_fs_flip(e.fs, path, 9, 1));
-    check_code(env_seal(&e, 2, new_image, 2, NULL), TSR_ENOENT);
-
-    /* What the session has put or asked for is not read once more: the seals cost the same. */
-    check_ok(env_put(&e, 2, 1));
-    check(has(3, 1) && has(3, 2));
     uint64_t before = sim_fs_calls(e.fs, SIM_FS_READ);
-    check_ok(env_seal(&e, 2, new_image, 2, NULL));
+    check(has(1, 1) && has(1, 3));
+    check_int(sim_fs_calls(e.fs, SIM_FS_READ) - before, 0);
+    check(has(2, 1) && has(2, 3) && has(2, 1) && has(2, 3));
+    check_int(sim_fs_calls(e.fs, SIM_FS_READ) - before, 2);
+
+    /* Its seal costs no more than that of a session which has written all its chunks. */
+    check_ok(env_put(&e, 1, 2));
+    before = sim_fs_calls(e.fs, SIM_FS_READ);
+    check_ok(env_seal(&e, 1, old_image, 2, NULL));
     uint64_t between = sim_fs_calls(e.fs, SIM_FS_READ);
-    e.chunks->options.verify_always = false;
-    check_ok(env_seal(&e, 3, old_image, 2, NULL));
-    check_int(between - before, sim_fs_calls(e.fs, SIM_FS_READ) - between);
+    check_ok(env_seal(&e, 2, new_image, 2, NULL));
+    check_int(sim_fs_calls(e.fs, SIM_FS_READ) - between, between - before);
 }
 
 /* A reader found the file bad, and a put replaced it before the reader came to move it. */
@@ -313,8 +323,8 @@ TEST_MAIN(CASE(an_index_that_is_older_than_the_disk_doubts_its_sessions),
           cmocka_unit_test(a_damaged_chunk_does_not_count_and_good_data_heals_it),
           cmocka_unit_test(a_chunk_that_could_not_be_healed_is_noted_as_lost),
           CASE(known_damage_does_not_count_when_the_quarantine_fails),
-          CASE(known_and_verified_content_is_not_read_again),
-          CASE(with_verify_always_a_seal_trusts_only_its_own_session),
+          cmocka_unit_test(a_verified_chunk_is_read_before_it_counts),
+          CASE(a_session_reads_a_chunk_only_once),
           cmocka_unit_test(a_read_error_that_passes_costs_nothing),
           CASE(a_good_file_never_goes_to_the_quarantine),
           cmocka_unit_test(the_chunks_of_a_lost_manifest_are_orphans))

@@ -1,7 +1,6 @@
 /* Chunks that are opened for sendfile: on real files, because only these have descriptors. Whoever
  * gets one may send it without a look at its bytes. */
 #include <fcntl.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -126,37 +125,8 @@ static void a_descriptor_has_verified_bytes(void **state)
     check_int(s.lost_count, 3);
 }
 
-static struct chunk_store_ops counting;
+static struct chunk_store_ops rotting;
 static const struct chunk_store_ops *real;
-static unsigned reads;
-
-static long counted_read(struct chunk_store *store, const struct chunk_place *place, void *data,
-                         size_t size, size_t offset)
-{
-    reads++;
-    return real->read(store, place, data, size, offset);
-}
-
-/* Its bytes are read before the first time only, as long as the file is the same. */
-static void what_was_verified_is_sent_at_once(void **state)
-{
-    (void)state;
-    stored(7);
-    chunks_close(e.chunks);
-    while (virtual_ready_step(&v)) {
-    }
-    check_ok(kv_mem_open(chunk_index_database_count, &kv));
-    open_store(); /* nothing counts as verified */
-    real = e.chunks->store->ops;
-    counting = *real;
-    counting.read = counted_read;
-    e.chunks->store->ops = &counting;
-    for (unsigned round = 0; round < 3; round++) {
-        unsigned before = reads;
-        check_ok(opens(7, round == 2));
-        check((reads > before) == (round != 1)); /* the third one asks for it */
-    }
-}
 
 static long rotten_read(struct chunk_store *store, const struct chunk_place *place, void *data,
                         size_t size, size_t offset)
@@ -166,56 +136,22 @@ static long rotten_read(struct chunk_store *store, const struct chunk_place *pla
     return n;
 }
 
-/* The file counts as verified and is in the page cache, but this host has never read it. */
-static void rot_is_found_before_a_file_is_first_sent(void **state)
+/* The file counts as verified, and is in the page cache. */
+static void rot_is_found_however_often_a_file_was_sent(void **state)
 {
     (void)state;
-    stored(8);
     real = e.chunks->store->ops;
-    counting = *real;
-    counting.read = rotten_read;
-    e.chunks->store->ops = &counting;
-    check_code(opens(8, false), TSR_ECORRUPT);
-}
-
-static bool evicted;
-
-/* This takes the place of the C library's function, because a file in tmpfs cannot be evicted. */
-int mincore(void *start, size_t len, unsigned char *vec)
-{
-    size_t page = (size_t)sysconf(_SC_PAGESIZE);
-    (void)start;
-    memset(vec, !evicted, (len + page - 1) / page);
-    return 0;
-}
-
-static long watched_read(struct chunk_store *store, const struct chunk_place *place, void *data,
-                         size_t size, size_t offset)
-{
-    const struct chunk_id id = content_id(9);
-    check(!warm_is(e.chunks, &id, place));
-    return counted_read(store, place, data, size, offset);
-}
-
-/* Another reader would find its pages in the cache, and send them before they are checked. */
-static void an_evicted_file_is_not_trusted_while_it_is_read_again(void **state)
-{
-    (void)state;
-    uint8_t data[TEST_CHUNK];
-    struct chunk_get get = {.id = content_id(9), .buffer = data};
-    stored(9);
-    check_ok(opens(9, false));
-    real = e.chunks->store->ops;
-    counting = *real;
-    counting.read = watched_read;
-    e.chunks->store->ops = &counting;
-    reads = 0;
-    evicted = true;
-    check_ok(opens(9, false));
-    check_ok(wait_call(&e, chunk_get, &get));
-    evicted = false;
-    check_ok(opens(9, false));
-    check_int(reads, 2);
+    rotting = *real;
+    rotting.read = rotten_read;
+    for (unsigned sent = 0; sent < 3; sent++) {
+        stored(7 + sent);
+        for (unsigned i = 0; i < sent; i++) {
+            check_ok(opens(7 + sent, false));
+        }
+        e.chunks->store->ops = &rotting;
+        check_code(opens(7 + sent, false), TSR_ECORRUPT);
+        e.chunks->store->ops = real;
+    }
 }
 
 static unsigned files_open(void)
@@ -242,7 +178,5 @@ static void no_descriptor_stays_open(void **state)
 }
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-TEST_MAIN(CASE(a_descriptor_has_verified_bytes), CASE(what_was_verified_is_sent_at_once),
-          CASE(rot_is_found_before_a_file_is_first_sent),
-          CASE(an_evicted_file_is_not_trusted_while_it_is_read_again),
+TEST_MAIN(CASE(a_descriptor_has_verified_bytes), CASE(rot_is_found_however_often_a_file_was_sent),
           CASE(no_descriptor_stays_open))

@@ -77,20 +77,30 @@ static size_t hosts_left(const struct replica_writer *w, bool gaps)
     return left;
 }
 
-/* Whether too few hosts are left if @host is dropped for lack of room, even with the spares. */
-static bool is_irreplaceable(const struct writer_host *host)
+/* Counts the hosts that are left if @host is dropped, with the spares. */
+static size_t hosts_beside(const struct writer_host *host)
 {
     const struct replica_writer *w = host->w;
     size_t others = 0;
     for (size_t i = 0; i < w->host_count; i++) {
         others += w->hosts[i].failed == 0 && &w->hosts[i] != host;
     }
-    return others < writer_seals_if_full(w);
+    return others;
 }
 
+/* Whether the upload ends if @host is dropped for lack of room. */
+static bool is_irreplaceable(const struct writer_host *host)
+{
+    return hosts_beside(host) < writer_seals_if_full(host->w);
+}
+
+/* The writer may go on with a single host, but the activation then refuses the image, unless the
+ * others are down. So a host is also worth waiting for if it is one of the last write_replicas. */
 bool writer_host_needed(const struct writer_host *host)
 {
-    return is_irreplaceable(host) || (writer_host_whole(host) && hosts_left(host->w, false) == 1);
+    const struct replica_writer *w = host->w;
+    return is_irreplaceable(host) || hosts_beside(host) < writer_write_replicas(w) ||
+           (writer_host_whole(host) && hosts_left(w, false) == 1);
 }
 
 /* A spare may be a host that is down. Its failure does not change why it was needed. */

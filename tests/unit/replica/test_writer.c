@@ -547,6 +547,26 @@ static void an_upload_waits_only_for_hosts_that_it_needs(void **state)
     }
 }
 
+/* One seal is enough for the writer, but the image needs two. */
+static void an_upload_waits_for_write_replicas_hosts(void **state)
+{
+    (void)state;
+    struct upload u;
+    set_reserve(INT64_MAX / 2);
+    full_left = 1000;
+    upload_open(&u, &c, 1, 5, 1, 4 * TEST_CHUNK, three, 3, 1);
+    u.w->options.on_full = wait_for_room;
+    while (upload_step(&u, 1)) {
+    }
+    virtual_sleep(&c.v, 3000);
+    set_reserve(0);
+    check_ok(upload_finish(&u));
+    check_int(u.result.sealed_count, 2);
+    for (size_t i = 0; i < u.result.sealed_count; i++) {
+        check_replica((unsigned)u.result.sealed[i], &u.result.manifest, 1, 4 * TEST_CHUNK);
+    }
+}
+
 static void a_peer_that_lost_chunks_gets_them_again_at_the_seal(void **state)
 {
     (void)state;
@@ -780,6 +800,7 @@ TEST_MAIN(CASE(an_upload_is_sealed_on_all_hosts_with_the_right_digests),
           CASE(a_full_disk_here_passes_chunks_on), CASE(no_room_anywhere_says_so),
           CASE(an_upload_waits_while_its_owner_wants_it),
           CASE(an_upload_waits_only_for_hosts_that_it_needs),
+          CASE(an_upload_waits_for_write_replicas_hosts),
           CASE(beside_others_an_upload_uses_what_is_left),
           CASE(a_peer_that_lost_chunks_gets_them_again_at_the_seal),
           CASE(a_host_that_comes_back_gets_chunks_again), CASE(no_host_needs_to_have_all_chunks),

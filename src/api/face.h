@@ -94,6 +94,8 @@ struct api_steps {
     struct meta_view *view; /* taken */
     /* Does a small part of the work. TSR_EAGAIN: more is left. */
     int (*step)(struct api_steps *steps);
+    /* May be NULL. Closes what must not outlive the view, such as a list. */
+    void (*leave_view)(struct api_steps *steps);
     /* Replies to @r with the last step's result, and frees the state. TSR_EUNAVAILABLE: it took too
      * long. @r NULL: the client is gone. */
     void (*end)(struct api_steps *steps, struct api_req *r, int status);

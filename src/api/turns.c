@@ -69,6 +69,9 @@ enum { STEPS_MS = 60000 };
 
 static void view_end(struct api_steps *s)
 {
+    if (s->leave_view != NULL) {
+        s->leave_view(s);
+    }
     meta_view_close(s->view);
     s->view = NULL;
 }

@@ -381,7 +381,7 @@ void api_handle(void *arg, struct http_req *http)
         refuse_unformed(r);
         return;
     }
-    if (api_stale_may_change(r) && ((m.route->flags & API_TICKET) == 0 || api_ticket_open(r))) {
+    if (api_stale_may_begin(r) && ((m.route->flags & API_TICKET) == 0 || api_ticket_open(r))) {
         step_token(r);
     }
 }

@@ -37,8 +37,7 @@ static unsigned objections(const struct api_req *r, enum duty duty)
     return fitness_objections(duty, health.flaws, (health.outranked >> duty & 1) != 0);
 }
 
-/* A superseded host works, but it is no longer the cluster that clients have been using. A load
- * balancer that has both hosts would give them its old images, and lose their uploads. */
+/* A superseded host has a quorum, but it refuses all users (stale.c). */
 static bool is_superseded(const struct api_req *r)
 {
     return health_of(r).superseded;

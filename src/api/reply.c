@@ -61,6 +61,9 @@ void api_set_stale(struct api_req *r)
 
 void api_json_text(struct api_req *r, int status, const char *text, size_t size)
 {
+    if (status < 300 && !api_stale_may_acknowledge(r)) {
+        return;
+    }
     api_set_stale(r);
     set_vary(r);
     http_reply(r->http, status, "application/json", text, size);
@@ -69,6 +72,9 @@ void api_json_text(struct api_req *r, int status, const char *text, size_t size)
 
 void api_empty(struct api_req *r, int status)
 {
+    if (status < 300 && !api_stale_may_acknowledge(r)) {
+        return;
+    }
     set_vary(r);
     http_reply(r->http, status, NULL, NULL, 0);
     api_replied(r);

@@ -15,6 +15,9 @@
  * (cluster/members/missed.c). It does not learn what was created or allowed, so it sends a client
  * on with 503 where it would refuse a request for good, unless no change could alter that refusal.
  *
+ * A superseded host is a majority by itself, but users and rights now change on the host that has
+ * taken over (cluster/members/superseded.c). So it refuses everything that needs rights.
+ *
  * Users of the local socket are root on this host, and keep all rights. */
 #include "api/stale.h"
 
@@ -183,11 +186,15 @@ bool api_stale_caller(const struct api_options *o, struct caller *caller)
     return true;
 }
 
+static bool route_checks_rights(const struct api_req *r)
+{
+    return (r->route->flags & (API_OPEN | API_LINK)) != API_OPEN || is_login(r);
+}
+
 /* Whether the answer depends on rights that a host without a majority may not know. */
 static bool depends_on_rights(const struct api_req *r)
 {
-    return r->o->cluster != NULL && !r->caller.local_admin &&
-           ((r->route->flags & (API_OPEN | API_LINK)) != API_OPEN || is_login(r));
+    return r->o->cluster != NULL && !r->caller.local_admin && route_checks_rights(r);
 }
 
 /* For a moment after each start, a host cannot distinguish a healthy cluster from a lost one. One
@@ -229,18 +236,43 @@ bool api_stale_rights(struct api_req *r)
            refuse(r, "access rights cannot be checked any more.");
 }
 
-bool api_stale_may_change(struct api_req *r)
+static bool changes_something(const struct api_req *r)
+{
+    return r->route->method != HTTP_METHOD_GET && r->route->method != HTTP_METHOD_HEAD;
+}
+
+/* A cache sends the data of a snapshot without a token, because the upload has its own secret. */
+static bool refuse_if_superseded(struct api_req *r)
+{
+    struct cluster_health health = {.superseded = false};
+    bool needs_rights = route_checks_rights(r) || (r->route->flags & API_DATA) != 0;
+    if (r->o->cluster != NULL && !r->local && needs_rights) {
+        cluster_health(r->o->cluster, &health);
+    }
+    if (health.superseded) {
+        api_errorf(r, TSR_EUNAVAILABLE,
+                   "Another host has taken over from this one, so ask that host. This one is "
+                   "superseded, and answers only on its local socket.");
+    }
+    return health.superseded;
+}
+
+bool api_stale_may_begin(struct api_req *r)
 {
     struct cluster_health health = {.removed = false};
-    enum http_method method = r->route->method;
-    bool changes = method != HTTP_METHOD_GET && method != HTTP_METHOD_HEAD;
-    if (changes && r->o->cluster != NULL && (r->route->flags & API_UNFORMED) == 0) {
+    if (changes_something(r) && r->o->cluster != NULL && (r->route->flags & API_UNFORMED) == 0) {
         cluster_health(r->o->cluster, &health);
     }
     if (health.removed) {
         api_error(r, TSR_ENOQUORUM, NULL);
+        return false;
     }
-    return !health.removed;
+    return !refuse_if_superseded(r);
+}
+
+bool api_stale_may_acknowledge(struct api_req *r)
+{
+    return r->route == NULL || !changes_something(r) || !refuse_if_superseded(r);
 }
 
 bool api_stale_token(struct api_req *r)

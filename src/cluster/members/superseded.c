@@ -4,10 +4,10 @@
  * used it since. If this host took the virtual IP or the catalog's endpoint at the other one's next
  * restart, they would lose their new images.
  *
- * So this host keeps its data and answers at its own address, but is never the admin endpoint. It
- * turns caches away, and its backups count as stale. The note of that is in the vote record, which
- * can be written on a full disk, goes with the log that it is about, and keeps older releases from
- * starting. It ends in these ways:
+ * So this host keeps its data and answers on its local socket, but is never the admin endpoint. It
+ * turns users and caches away, and its backups count as stale. The note of that is in the vote
+ * record, which can be written on a full disk, goes with the log that it is about, and keeps older
+ * releases from starting. It ends in these ways:
  *
  *   this host rejoins, or is reset        it gets a new vote record
  *   it takes over, or is recovered        a new generation begins without the note

@@ -121,6 +121,48 @@ def later_changes(site, results):
     results.check("the last takeover counts", lib.wait_until(lambda: holds(new), 20) and not holds(old))
 
 
+def refuses_users(site, results):
+    """The old host returns while the other one is off, so it learns of the takeover in the middle of an upload."""
+    def over_network(method, path, body=None):
+        connection = http.client.HTTPSConnection("127.0.0.1", old.ports[0], timeout=60, context=lib.trusting(old.data / "certs/ca.pem"))
+        kind = "application/octet-stream" if method == "PUT" else "application/json"
+        with contextlib.closing(connection):
+            connection.request(method, path, body, {"X-Auth-Token": token, "Content-Type": kind})
+            reply = connection.getresponse()
+            return lib.Reply(reply.status, reply.headers, reply.read())
+
+    def interrupted_by_the_news():
+        yield b"begun before"
+        new.start()
+        meet(results, old)
+        yield b"and ended after"
+
+    old, new = compressible.first_host(site), site.machine().start()
+    new.join(old)
+    in_step(old, new)
+    token = compressible.token_of(old)
+    new.stop()
+    own, empty = old.upload(1), old.create("empty")
+    link = "/v1/links/" + old.must("image", "link", own[0]).split("/v1/links/")[1].split()[0]
+    old.kill()
+    take_over(new.start())
+    new.stop()
+    old.start().ready()
+    results.equal("a host that knows of no takeover serves a link", over_network("GET", link).data, own[1])
+    results.equal("an upload that outlasts the news is not acknowledged",
+                  over_network("PUT", f"/v2/images/{old.create('cut')}/file", interrupted_by_the_news()).status, 503)
+    for method, path, body in (("PUT", f"/v2/images/{empty}/file", b"data"), ("DELETE", f"/v2/images/{own[0]}", None), ("GET", link, None),
+                               ("GET", f"/v2/images/{own[0]}/file", None), ("POST", "/identity/v3/auth/tokens", b"{}"),
+                               ("PUT", f"/v1/images/{empty}/stream", b"data"), ("GET", "/v1/status", None)):
+        reply = over_network(method, path, body)
+        results.check(f"{method} {path[:22]} gets 503 with the cause", reply.status == 503 and b"has taken over" in reply.data, repr(reply))
+    results.equal("the refused upload has stored nothing", old.call("GET", f"/v2/images/{empty}").json()["status"], "queued")
+    folder = os.path.join(site.dir, "rescued")
+    old.must("image", "export", own[0], folder)
+    new.must("image", "import", folder)
+    results.check("its own image can still be copied to the other host", new.serves(own))
+
+
 def overridden(site, results, meanwhile=lambda old, new: None, choose=take_over):
     """(the superseded host, which the operator has chosen after all, and the other one, which is off)"""
     old, new, _, _ = superseded(site)
@@ -416,7 +458,7 @@ def older_release_stays_off(site, results):
     results.check("it opens the data when that has ended", old.stop().start(release("0.7.0")).ready() and old.serves(own))
 
 
-SHORT = (no_later_changes, later_changes, removal_overrides)
+SHORT = (no_later_changes, later_changes, refuses_users, removal_overrides)
 LONG = (caches_and_backups, joins_the_other, other_joins, other_is_removed, other_goes_back, recovered_from_the_past, long_ago, catalog, older_host_takes_over,
         older_release_stays_off, overridden_host_joins, overridden_after_a_removal, overridden_side_has_grown, clone_overrides_nothing,
         removed_each_other, removed_each_other_after_takeovers, replacement_overrides, older_replacement_overrides, third_host_joins,

@@ -24,7 +24,8 @@ static const char format_name[] = "tessera-backup";
 const char *backup_dir_path(const struct backup_dir *dir, const char *name,
                             char out[USER_FILE_ROOM])
 {
-    (void)snprintf(out, USER_FILE_ROOM, "%s/%.300s", dir->path, name);
+    (void)snprintf(out, USER_FILE_ROOM, "%s/%.*s", dir->path,
+                   (int)(USER_FILE_ROOM - 2 - strlen(dir->path)), name);
     return out;
 }
 

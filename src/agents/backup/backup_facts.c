@@ -91,6 +91,9 @@ static void add_head(json_t *facts, json_t *head)
     if (json_bool(head, "time_in_doubt", false)) {
         (void)json_set_bool(facts, "time_in_doubt", true);
     }
+    if (json_bool(head, "metadata_only", false)) {
+        (void)json_set_bool(facts, "metadata_only", true);
+    }
     if (json_arr(head, "follows") != NULL) {
         (void)json_object_set(facts, "follows", json_arr(head, "follows"));
     }

@@ -12,7 +12,8 @@
  *
  *   whole;
  *   from the head, as far as there is one: cluster_id, name, made_at, made_at_us, index, version,
- *   secrets, stale (null if the head does not say), time_in_doubt, and follows (backup_order.h);
+ *   secrets, stale (null if the head does not say), time_in_doubt, metadata_only, and follows
+ *   (backup_order.h);
  *   of a whole file: digest, images, image_bytes, hosts, users, projects, drill, generation, and
  *   `history`, which changes with each restore of the cluster;
  *   unless they are empty, `continues` (lineage_continued) and `only_in_ceph` (ids of images). */

@@ -53,6 +53,9 @@ static int complete_head(struct backup_fetch *c, int fd, const json_t *earlier, 
     if (c->folder != NULL) {
         json_object_set_new(members, "follows", backup_order_predecessors(earlier, facts));
     }
+    if (c->metadata_only) {
+        json_set_bool(members, "metadata_only", true);
+    }
     rv = json_object_size(members) > 0 ? extend_head(c, fd, members) : 0;
     return rv == 0 ? 0 : err_set(err, rv, "its head cannot be written: %s", err_text(rv));
 }

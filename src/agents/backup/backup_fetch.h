@@ -10,6 +10,7 @@ struct backup_fetch {
     struct output to;
     bool secrets;
     const char *folder; /* the directory of backups that it goes into, or NULL */
+    bool metadata_only; /* that directory gets no image data */
     /* results */
     bool stale;
     int64_t bytes;

@@ -1,5 +1,6 @@
 #include "agents/backup/backup_folder.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -92,12 +93,26 @@ int backup_folder_redate(struct output *to, int64_t made_at_s)
     return rv;
 }
 
-/* Whether the command may have given a file this name. Other files are the operator's. */
+/* Whether @name is one of name_for, followed by @suffix. Other files are the operator's. */
 static bool is_ours(const char *name, const char *suffix)
 {
-    size_t size = strlen(name), end = strlen(suffix);
-    return str_starts(name + (str_starts(name, stale_prefix) ? strlen(stale_prefix) : 0), prefix) &&
-           size > end && strcmp(name + size - end, suffix) == 0;
+    static const char time_form[] = "00000000T000000Z";
+    if (!str_starts(name, prefix)) {
+        return false;
+    }
+    const char *at = name + strlen(prefix);
+    for (const char *form = time_form; *form != '\0'; form++, at++) {
+        if (*form == '0' ? !isdigit((unsigned char)*at) : *at != *form) {
+            return false;
+        }
+    }
+    return strcmp(at, suffix) == 0;
+}
+
+bool backup_folder_is_part(const char *name)
+{
+    const char *suffix = strrchr(name, '.');
+    return suffix != NULL && strcmp(suffix, ".part") == 0;
 }
 
 bool backup_folder_is_backup(const char *name)
@@ -113,8 +128,12 @@ bool backup_folder_is_partial(const char *name)
 
 bool backup_folder_rotates(const char *name, bool partial_too)
 {
-    bool partial = partial_too && backup_folder_is_partial(name);
-    return is_ours(partial ? name + strlen(partial_prefix) : name, ".backup");
+    if (partial_too && backup_folder_is_partial(name)) {
+        name += strlen(partial_prefix);
+    } else if (str_starts(name, stale_prefix)) {
+        name += strlen(stale_prefix);
+    }
+    return is_ours(name, ".backup");
 }
 
 const char *backup_folder_path(const char *dir, const char *name, char out[USER_FILE_ROOM])
@@ -126,7 +145,7 @@ const char *backup_folder_path(const char *dir, const char *name, char out[USER_
 static int remove_part(void *arg, const char *name, bool is_dir)
 {
     char path[USER_FILE_ROOM];
-    if (!is_dir && is_ours(name, ".backup.part")) {
+    if (!is_dir && (is_ours(name, ".backup.part") || is_ours(name, ".backup.head.backup.part"))) {
         part_remove_dead(backup_folder_path(*(const char **)arg, name, path));
     }
     return 0;

@@ -16,7 +16,9 @@ void backup_folder_partial_name(char path[USER_FILE_ROOM]);
 /* Removes the parts that killed commands have left. */
 void backup_folder_tidy(const char *dir);
 
+/* These two go by the ending alone. */
 bool backup_folder_is_backup(const char *name);
+bool backup_folder_is_part(const char *name);
 /* Whether the command gives backups such names. Other files are the operator's, and are kept. */
 bool backup_folder_rotates(const char *name, bool partial_too);
 bool backup_folder_is_partial(const char *name);

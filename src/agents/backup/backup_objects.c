@@ -354,6 +354,13 @@ int backup_objects_set_aside(const struct backup_dir *dir, enum backup_kind kind
     return fs_rename(fs_real(), path_of(dir, kind, id, from), damaged_path(dir, kind, id, "", to));
 }
 
+bool backup_objects_is_set_aside(const struct backup_dir *dir, enum backup_kind kind,
+                                 const struct chunk_id *id)
+{
+    char path[USER_FILE_ROOM];
+    return access(damaged_path(dir, kind, id, "", path), F_OK) == 0;
+}
+
 int backup_objects_note_unreadable(const struct backup_dir *dir, enum backup_kind kind,
                                    const struct chunk_id *id)
 {

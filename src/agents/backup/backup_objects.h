@@ -65,6 +65,8 @@ int backup_objects_sync(const struct backup_dir *dir, struct err *err);
 /* Moves a damaged object into the folder `damaged`, so that the next run fetches it again. */
 int backup_objects_set_aside(const struct backup_dir *dir, enum backup_kind kind,
                              const struct chunk_id *id);
+bool backup_objects_is_set_aside(const struct backup_dir *dir, enum backup_kind kind,
+                                 const struct chunk_id *id);
 /* A read error may pass, and the file may be the only copy. So the file stays, and a note in the
  * folder `damaged` makes the next run replace it, if the cluster still has its data. */
 int backup_objects_note_unreadable(const struct backup_dir *dir, enum backup_kind kind,

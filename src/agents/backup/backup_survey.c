@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agents/backup/backup_order.h"
+#include "agents/backup/backup_kept.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
 #include "tessera/client/observer.h"
@@ -138,10 +138,18 @@ struct collection {
     struct map manifests;
     struct id_set chunks;
     const char *file; /* that is being read */
-    bool partial;
+    bool partial, kept;
     int64_t freed;
     struct err *err;
 };
+
+/* Without its manifest, nothing says which chunks an image needs, and another site may still have
+ * that manifest. But a partial backup may never have had it, and neither may one that was put into
+ * a subfolder. */
+static bool may_lack_manifest(const struct collection *c, const struct chunk_id *id)
+{
+    return c->partial || (c->kept && !backup_objects_is_set_aside(c->dir, BACKUP_MANIFEST, id));
+}
 
 static int mark_image(void *arg, const struct backup_image *image)
 {
@@ -152,8 +160,8 @@ static int mark_image(void *arg, const struct backup_image *image)
         return 0;
     }
     int rv = backup_objects_read_manifest(c->dir, id, &m, c->err);
-    if (rv != 0) { /* a partial backup may never have had it */
-        return rv == TSR_ENOENT && c->partial ? 0 : err_wrap(c->err, rv, c->file);
+    if (rv != 0) {
+        return rv == TSR_ENOENT && may_lack_manifest(c, id) ? 0 : err_wrap(c->err, rv, c->file);
     }
     for (uint32_t n = 0; n < m.count; n++) {
         if (id_set_add(&c->chunks, &m.chunks[n]) != 0) {
@@ -168,12 +176,16 @@ static int mark_image(void *arg, const struct backup_image *image)
 static int mark_all(struct collection *c)
 {
     json_auto_t *backups = NULL;
-    int rv = backup_order_list(c->dir->path, &backups, c->err);
+    int rv = backup_kept_list_all(c->dir, &backups, c->err);
     for (size_t i = 0; rv == 0 && i < json_array_size(backups); i++) {
         const json_t *backup = json_array_get(backups, i);
         c->file = json_str_or(backup, "file", "");
         c->partial = json_bool(backup, "partial", false);
-        rv = backup_dir_each_image(c->dir, c->file, mark_image, c, c->err);
+        c->kept = json_bool(backup, "kept", false);
+        rv = json_bool(backup, "whole", false)
+                 ? backup_dir_each_image(c->dir, c->file, mark_image, c, c->err)
+                 : err_set(c->err, TSR_ECORRUPT, "%s: %s", c->file,
+                           json_str_or(backup, "error", ""));
     }
     return rv;
 }

@@ -171,6 +171,7 @@ static int write_and_prune(struct creation *c, const char *target)
     if (c->in_folder) {
         backup_folder_reserve(target, path);
         c->file.folder = target;
+        c->file.metadata_only = true;
     }
     int rv = write_backup(c, c->in_folder ? path : target);
     if (rv != CLI_OK) {

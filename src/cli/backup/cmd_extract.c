@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "agents/backup/backup_objects.h"
-#include "agents/backup/backup_order.h"
+#include "agents/backup/backup_kept.h"
 #include "cli/backup/commands.h"
 #include "cli/image/salvage_report.h"
 #include "cli/image/export_folder.h"
@@ -127,6 +127,12 @@ static int check_unambiguous(const struct extraction *x, struct err *err)
                : 0;
 }
 
+static const char *base_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash != NULL ? slash + 1 : path;
+}
+
 /* Takes it from the newest backup that has it, or from @only. The wanted image is usually gone, so
  * the newest one of that name may be another project's. For a name, the older backups are therefore
  * searched too. */
@@ -135,7 +141,7 @@ static int search_backups(struct extraction *x, const json_t *backups, const cha
 {
     for (size_t i = 0; i < json_array_size(backups) && !x->by_id; i++) {
         const char *file = json_str_or(json_array_get(backups, i), "file", "");
-        if (only != NULL && strcmp(only, file) != 0) {
+        if (only != NULL && strcmp(only, base_name(file)) != 0) {
             continue;
         }
         x->reading = file;
@@ -306,8 +312,8 @@ int cmd_backup_extract(struct cli *cli)
     if (cli->argc != 3) {
         return CLI_USAGE;
     }
-    if (only != NULL && strrchr(only, '/') != NULL) {
-        only = strrchr(only, '/') + 1;
+    if (only != NULL) {
+        only = base_name(only);
     }
     if (user_file_is_standard(cli->argv[2])) {
         (void)fputs("tessera: an export is a directory, so it cannot go to standard output\n",
@@ -321,7 +327,7 @@ int cmd_backup_extract(struct cli *cli)
                            .salvages = salvages,
                            .namesakes = namesakes};
     bool found = backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_READ, &err) == 0 &&
-                 backup_order_list(dir.path, &backups, &err) == 0 &&
+                 backup_kept_list_own(&dir, &backups, &err) == 0 &&
                  find_image(&x, backups, only, &err) == 0;
     int rv =
         found ? export_folder_fill(cli->argv[2], write_export, &x) : complain(cli->argv[0], &err);

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "agents/backup/backup_facts.h"
+#include "agents/backup/backup_kept.h"
 #include "agents/backup/backup_order.h"
 #include "agents/backup/backup_survey.h"
 #include "cli/backup/commands.h"
@@ -16,9 +17,10 @@
 
 struct contents {
     char file[USER_FILE_ROOM];
-    bool with_data;   /* the file is in a directory with image data */
-    json_t *images;   /* by id */
-    json_t *projects; /* their names by id; an external Keystone's are in no backup */
+    char name[USER_FILE_ROOM]; /* of that file in its directory of backups */
+    bool with_data;            /* the file is in a directory with image data */
+    json_t *images;            /* by id */
+    json_t *projects;          /* their names by id; an external Keystone's are in no backup */
 };
 
 static void note_image(struct contents *c, const json_t *record)
@@ -57,8 +59,7 @@ static int mark_lacking(struct contents *c, const struct backup_dir *dir, struct
 {
     backup_survey_auto_t survey = {.dir = dir};
     json_auto_t *lacking = NULL;
-    const char *slash = strrchr(c->file, '/');
-    int rv = backup_survey_lacking(&survey, slash != NULL ? slash + 1 : c->file, &lacking, err);
+    int rv = backup_survey_lacking(&survey, c->name, &lacking, err);
     for (size_t i = 0; i < json_array_size(lacking); i++) {
         const char *id = json_str_or(json_array_get(lacking, i), "id", "");
         json_set_str(json_obj(c->images, id), "data", "lacking");
@@ -66,7 +67,7 @@ static int mark_lacking(struct contents *c, const struct backup_dir *dir, struct
     return rv;
 }
 
-static int find_newest(const struct backup_dir *dir, char path_out[USER_FILE_ROOM], struct err *err)
+static int find_newest(const struct backup_dir *dir, struct contents *c, struct err *err)
 {
     json_auto_t *backups = NULL;
     int rv = backup_order_list(dir->path, &backups, err);
@@ -76,7 +77,8 @@ static int find_newest(const struct backup_dir *dir, char path_out[USER_FILE_ROO
     if (json_array_size(backups) == 0) {
         return err_set(err, TSR_ENOENT, "it holds no backup");
     }
-    (void)backup_dir_path(dir, json_str(json_array_get(backups, 0), "file"), path_out);
+    (void)str_copy(c->name, sizeof(c->name), json_str(json_array_get(backups, 0), "file"));
+    (void)backup_dir_path(dir, c->name, c->file);
     return 0;
 }
 
@@ -87,7 +89,7 @@ static int read_contents(struct contents *c, struct err *err)
     struct stat st;
     backup_dir_auto_t dir = {.lock = -1};
     bool is_dir = stat(c->file, &st) == 0 && S_ISDIR(st.st_mode);
-    c->with_data = is_dir || backup_dir_holds(c->file, parent);
+    c->with_data = is_dir || backup_kept_find_dir(c->file, parent, c->name);
     if (!c->with_data) {
         return backup_facts_each_record(c->file, note_record, c, err);
     }
@@ -95,7 +97,7 @@ static int read_contents(struct contents *c, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    if (is_dir && (rv = find_newest(&dir, c->file, err)) != 0) {
+    if (is_dir && (rv = find_newest(&dir, c, err)) != 0) {
         return rv;
     }
     rv = backup_facts_each_record(c->file, note_record, c, err);

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "agents/backup/backup_folder.h"
-#include "agents/backup/backup_order.h"
+#include "agents/backup/backup_kept.h"
 #include "agents/backup/backup_prune.h"
 #include "cli/backup/commands.h"
 #include "tessera/base/need.h"
@@ -76,7 +76,7 @@ int cmd_backup_prune(struct cli *cli)
         return CLI_USAGE;
     }
     if (backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_WRITE, &err) != 0 ||
-        backup_order_list(dir.path, &backups, &err) != 0) {
+        backup_kept_list_own(&dir, &backups, &err) != 0) {
         return complain(cli->argv[0], err.msg);
     }
     /* A copy of the directory may have its data before its backups. */

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agents/backup/backup_facts.h"
+#include "agents/backup/backup_kept.h"
 #include "agents/backup/backup_survey.h"
 #include "cli/backup/commands.h"
 #include "cli/backup/restore_choice.h"
@@ -146,15 +147,14 @@ static bool knows_later_backup(const json_t *status, const json_t *facts)
 /* A backup is older than the report of its own run, so the restored cluster has not heard of it. */
 static void report_backup(const struct restore *r)
 {
-    char subject[USER_FILE_ROOM];
+    char subject[USER_FILE_ROOM], folder[USER_FILE_ROOM], name[USER_FILE_ROOM];
     struct err err = {0};
     struct timespec now;
-    const char *slash = strrchr(r->file, '/');
     backup_survey_auto_t survey = {.dir = r->dir};
     json_auto_t *facts = NULL, *status = ask_status(r->cli);
     if (status == NULL || backup_facts(fs_real(), r->file, &facts, &err) != 0 ||
         json_bool(facts, "stale", false) || knows_later_backup(status, facts) ||
-        !backup_survey_is_complete(&survey, slash != NULL ? slash + 1 : r->file) ||
+        !backup_kept_find_dir(r->file, folder, name) || !backup_survey_is_complete(&survey, name) ||
         clock_gettime(CLOCK_REALTIME, &now) != 0) {
         return;
     }
@@ -311,7 +311,7 @@ int cmd_restore(struct cli *cli)
                         .drill = cli_flag(cli, "--drill"),
                         .no_data = cli_flag(cli, "--no-data"),
                         .yes = cli_flag(cli, "--yes")};
-    char parent[USER_FILE_ROOM];
+    char parent[USER_FILE_ROOM], name[USER_FILE_ROOM];
     struct stat st;
     struct err err = {0};
     if (cli->argc == 2) {
@@ -324,7 +324,7 @@ int cmd_restore(struct cli *cli)
     }
     bool chooses = !user_file_is_standard(r.file) && stat(r.file, &st) == 0 && S_ISDIR(st.st_mode);
     const char *folder = chooses ? cli->argv[0] : parent;
-    if (!chooses && !backup_dir_holds(r.file, parent)) {
+    if (!chooses && !backup_kept_find_dir(r.file, parent, name)) {
         return restore_file(&r, NULL);
     }
     backup_dir_auto_t dir = {.lock = -1};

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agents/backup/backup_kept.h"
 #include "agents/backup/backup_order.h"
 #include "agents/backup/backup_scan.h"
 #include "agents/backup/backup_survey.h"
@@ -204,7 +205,10 @@ static int conclude(struct verification *v, const struct backup_scan *scan)
     const struct backup_dir *dir = scan->dir;
     json_auto_t *backups = NULL;
     backup_survey_auto_t survey = {.dir = dir, .bad = &scan->bad, .good = &scan->good};
-    if (backup_order_list(dir->path, &backups, &v->failure) != 0) {
+    /* A fault of a backup that was put aside is no reason to withhold the new ones from a copy. */
+    int rv = v->for_copy ? backup_order_list(dir->path, &backups, &v->failure)
+                         : backup_kept_list_own(dir, &backups, &v->failure);
+    if (rv != 0) {
         return complain(v);
     }
     bool good =

@@ -154,7 +154,7 @@ static void write_backup(const char *path, enum kind kind, int index)
 static const char *path_of(const char *dir, int index)
 {
     char name[40];
-    snprintf(name, sizeof(name), "tessera-%d.backup", 1000 - index);
+    snprintf(name, sizeof(name), "tessera-20270101T%06dZ.backup", 1000 - index);
     return test_path(dir, name);
 }
 

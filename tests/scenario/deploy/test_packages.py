@@ -205,12 +205,13 @@ def upgrade_in_trouble(service, newer):
 
 
 def leave(service):
-    """Removed, the data stays; purged, nothing does."""
+    """Removed, the data stays; purged with a yes, nothing does."""
     system, check = service.system, service.check
     system.run(*debian.APT, "remove", "tessera-server")
     check("removed, images and settings stay", all(os.path.exists(system.path(p)) for p in (DATA + "/host.json", CONF)))
     check("and nothing runs", not system.run("pgrep", "tesserad", check=False).stdout)
     system.run("sh", "-c", f"mount -t tmpfs tmpfs {DATA}/blobs && touch {DATA}/blobs/image")  # a disk of its own
+    system.run("sh", "-c", "echo 'tessera-server tessera-server/purge-images boolean true' | debconf-set-selections")
     system.run(*debian.APT, "purge", "tessera-server", "tessera-client")
     check("purged, a disk is empty and stays", system.run("find", DATA).stdout.split() == [DATA, DATA + "/blobs"])
     system.run("sh", "-c", f"umount {DATA}/blobs && rm -r {DATA}")

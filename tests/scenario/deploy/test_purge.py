@@ -1,4 +1,4 @@
-"""Purging the packages asks before it deletes images, and says so where it cannot ask. TESSERA_PACKAGES=FOLDER takes the packages from there."""
+"""Purging the packages deletes images only after a yes. TESSERA_PACKAGES=FOLDER takes the packages from there."""
 import contextlib
 import glob
 import os
@@ -33,8 +33,8 @@ def at_a_terminal(system, answer):
     return said
 
 
-def preseeded(system):
-    system.run("sh", "-c", "echo 'tessera-server tessera-server/purge-images boolean false' | debconf-set-selections")
+def preseeded(system, answer):
+    system.run("sh", "-c", f"echo 'tessera-server tessera-server/purge-images boolean {answer}' | debconf-set-selections")
     return system.run(*PURGE).stdout
 
 
@@ -42,9 +42,10 @@ def preseeded(system):
 WAYS = {
     "the answer no": (lambda system: at_a_terminal(system, "no"), True, True),
     "the answer yes": (lambda system: at_a_terminal(system, "yes"), True, False),
-    "noninteractive": (lambda system: system.run(*PURGE).stdout, False, False),
-    "no terminal": (lambda system: system.run(*ASKING).stdout, False, False),
-    "a no that was given beforehand": (preseeded, False, True),
+    "noninteractive": (lambda system: system.run(*PURGE).stdout, False, True),
+    "no terminal": (lambda system: system.run(*ASKING).stdout, False, True),
+    "a no that was given beforehand": (lambda system: preseeded(system, "false"), False, True),
+    "a yes that was given beforehand": (lambda system: preseeded(system, "true"), False, False),
 }
 
 

@@ -292,9 +292,11 @@ static int read_list(struct listing *l, const char *list, struct err *err)
 static int read_region(struct listing *l, struct err *err)
 {
     /* The usual list lacks soft-deleted servers. Theirs is read before and after it, because one
-     * may be restored or deleted meanwhile. */
+     * may be restored or deleted meanwhile. The usual one is read twice too: when a cell times out,
+     * a page lacks its servers without any sign, and the next page begins after them. */
     static const char deleted[] = "/servers/detail?all_tenants=1&deleted=true&status=SOFT_DELETED";
-    static const char *const lists[] = {deleted, "/servers/detail?all_tenants=1", deleted};
+    static const char usual[] = "/servers/detail?all_tenants=1";
+    static const char *const lists[] = {deleted, usual, deleted, usual};
     show_progress(l);
     int rv = check_cells(&l->caller, err);
     for (size_t i = 0; i < array_len(lists) && rv == 0; i++) {

@@ -87,6 +87,20 @@ def empty_pages(results, admin, nova):
     nova.fault = lambda path: None
 
 
+def page_without_a_cell(results, admin, nova):
+    """When a cell times out, a page has only the servers of the other cells, and the next one begins after them."""
+    servers, before = nova.servers, admin.names()
+    idle = json.loads(admin("tessera image show idle --json"))["id"]
+    nova.servers = {region: [] for region in servers}
+    _, marker, _, _ = (nova.add(name, image) for name, image in (("a", lib.new_id()), ("b", lib.new_id()), ("rare", idle), ("failed", lib.new_id())))
+    short = [(200, {"servers": nova.servers["east"][-1:]})]
+    nova.fault = lambda path: f"marker={marker}" in path and short and short.pop()
+    admin.run("tessera image delete --name idle --unused --yes")
+    results.equal("a page has lacked a cell", short, [])
+    results.equal("the image of a server in that cell is still there", admin.names(), before)
+    nova.servers, nova.fault = servers, lambda path: None
+
+
 def on_volumes(results, admin, _):
     for words in ("servers idle", "list --unused --json", "delete --unused --dry-run", "purge --unused --yes --quiet"):
         done = admin.run(f"tessera image {words}")
@@ -169,7 +183,7 @@ def many(results, admin, nova):
         nova.add(f"server{n}", "")
     nova.asked.clear()
     done = admin.run("tessera image delete --unused --dry-run")
-    results.equal("ten thousand servers cost one pass", sum("east/public/servers" in path for path in nova.asked), 2 + 12 + 2)
+    results.equal("ten thousand servers cost two passes", sum("east/public/servers" in path for path in nova.asked), 2 * (2 + 12))
     results.check("with progress", done.stderr.count("servers so far") == 5)
     nova.servers = {"east": []}
     for n in range(2000):
@@ -190,7 +204,7 @@ def body(cluster, results):
         plain.refused(f"{local} --unused --yes", 3, "login")
         results.check("at the socket they say that it was not asked", "Nova was not asked" in declined(plain, f"{local} idle"))
         known(results, admin)
-        for step in (booting, empty_pages, on_volumes, unknown, scripts, doubts, hidden_kernels, many):
+        for step in (booting, empty_pages, page_without_a_cell, on_volumes, unknown, scripts, doubts, hidden_kernels, many):
             step(results, admin, nova)
 
 

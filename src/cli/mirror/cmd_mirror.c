@@ -13,6 +13,7 @@
 #include "cli/mirror/report.h"
 #include "cli/terminal/confirm.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
@@ -162,15 +163,24 @@ static int survey_and_close(struct mirror *mi, struct closing *closing, struct e
     return rv;
 }
 
-/* An adoption is typed by hand, without the timer's options, and must not delete sooner than that.
- */
-static void recall_delay(struct mirror *mi)
+/* A run by hand lacks the timer's options, and must neither copy more nor delete sooner than the
+ * timer. With --adopt, way_back.c applies the tags, because a failback must also fetch the images
+ * that have none of them. */
+static void recall_options(struct mirror *mi)
 {
-    int64_t remembered =
-        json_int(mirror_remembered(mi->own_history, mi->source.cluster), "delay_ms", 0);
-    if (mi->adopt && !mi->delay_given && remembered > mi->delay_ms) {
-        mi->delay_ms = remembered;
+    const json_t *remembered = mirror_remembered(mi->own_history, mi->source.cluster);
+    int64_t remembered_ms = json_int(remembered, "delay_ms", 0);
+    if (!mi->delay_given && remembered_ms > mi->delay_ms) {
+        mi->delay_ms = remembered_ms;
     }
+    json_t *tags = json_arr(remembered, "tags");
+    if (mi->adopt || json_array_size(mi->tags) > 0 || json_array_size(tags) == 0) {
+        return;
+    }
+    if (json_array_extend(mi->tags, tags) != 0) {
+        tsr_out_of_memory();
+    }
+    mirror_report_recalled_tags(mi);
 }
 
 static int remember(const struct mirror *mi, struct site_link *here, struct err *err)
@@ -178,9 +188,13 @@ static int remember(const struct mirror *mi, struct site_link *here, struct err 
     const char *event = mi->way_back == WAY_BACK_FIRST_SITE ? "way_back" : "run";
     json_t *more = json_object();
     json_set_int(more, "seen_at", json_int(mi->m.history, "now", 0));
-    if (!mi->adopt) {
+    if (mi->scheduled) {
         json_object_set(more, "tags", mi->tags);
         json_set_int(more, "delay_ms", mi->delay_ms);
+    } else if (!mi->adopt && json_array_size(mi->tags) == 0 &&
+               json_arr(mirror_remembered(mi->own_history, mi->source.cluster), "tags") == NULL) {
+        /* No option is stored, but the way back must know that this site follows all images. */
+        json_object_set(more, "tags", mi->tags);
     }
     return mirror_tell(here, mi->source.cluster, event, more, NULL, err);
 }
@@ -203,8 +217,10 @@ static int prepare(struct mirror *mi, struct closing *closing, struct err *err)
 {
     struct worker w = migration_worker(&mi->m);
     int rv = meet(mi, &w, err);
+    if (rv == 0 && !mi->scheduled) {
+        recall_options(mi);
+    }
     if (rv == 0) {
-        recall_delay(mi);
         rv = survey_and_close(mi, closing, err);
     }
     if (rv == 0 && mi->promote && mi->way_back != WAY_BACK_FIRST_SITE) {
@@ -447,6 +463,7 @@ int cmd_mirror(struct cli *cli)
         !choose_spool(&mi, spool, sizeof(spool))) {
         return CLI_USAGE;
     }
+    mi.scheduled = report.every_ms > 0;
     migration_init(&mi.m);
     int rv = connect_and_run(cli, &mi, &report, &pins);
     for (size_t n = 0; n < mi.m.count; n++) {

@@ -5,9 +5,11 @@ const struct cli_command cli_mirror_commands[] = {
         .name = "mirror",
         .group = CLI_GROUP_BACKUP,
         .help = "Follow the images of another cluster",
-        .details = "Each run copies what has changed at the source. The copies are read-only here "
-                   "until they are promoted. The unit tessera-mirror runs this command under a "
-                   "timer.",
+        .details =
+            "Each run copies what has changed at the source. The copies are read-only here "
+            "until they are promoted. The unit tessera-mirror runs this command under a "
+            "timer. A run without --every keeps to the tags of the last run that had it, and "
+            "to its delay if that is longer, unless you give these options.",
         .options = CLI_OPTIONS(
             CLI_REQUIRED("--from", "CLOUD",
                          "Read from this cloud of clouds.yaml or /etc/tessera/mirror.yaml; "
@@ -26,7 +28,8 @@ const struct cli_command cli_mirror_commands[] = {
             CLI_FLAG("--yes", "Do not ask before --adopt takes a promotion back"),
             CLI_FLAG("--dry-run", "Show what a run would do, and change nothing"),
             CLI_VALUE("--every", "DURATION",
-                      "Warn in the status if no run succeeds at this interval"),
+                      "Remember --tag and --delete-after, and warn in the status if no run "
+                      "succeeds at this interval"),
             CLI_VALUE("--jobs", "N", "Send N requests at a time (default: 4, at most 8)"),
             CLI_VALUE("--spool", "DIR",
                       "Keep chunks here until they are stored (default: ~/.cache/tessera-mirror)"),

@@ -6,6 +6,16 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
+void mirror_report_recalled_tags(const struct mirror *mi)
+{
+    (void)fputs("tessera: like the timer's runs, this one has", stderr);
+    for (size_t n = 0; n < json_array_size(mi->tags); n++) {
+        char_auto_t *tag = print_safe(json_string_value(json_array_get(mi->tags, n)));
+        (void)fprintf(stderr, " --tag %s", tag);
+    }
+    (void)fputc('\n', stderr);
+}
+
 static void print_scope(const char *heading, const json_t *list)
 {
     if (json_array_size(list) > 0) {

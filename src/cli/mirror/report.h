@@ -5,6 +5,8 @@
 #include "agents/copy/mirror/mirror.h"
 #include "cli/cli.h"
 
+/* Says that a run without --tag copies only some images. */
+void mirror_report_recalled_tags(const struct mirror *mi);
 /* Prints what the way back takes over, before it does. */
 void mirror_report_scope(const struct cli *cli, const struct mirror *mi);
 /* Warns that the run takes the promotion of these @images back. */

@@ -56,7 +56,8 @@ struct outcome {
 
 struct mirror {
     struct migration m;
-    json_t *tags; /* of --tag */
+    json_t *tags;   /* of --tag, or those that a run by hand has recalled */
+    bool scheduled; /* it has --every, as the timer's run does */
     bool adopt, promote, yes;
     bool delay_given;
     int64_t delay_ms, rate;

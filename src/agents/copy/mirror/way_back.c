@@ -222,6 +222,8 @@ int mirror_plan_way_back(struct mirror *mi, struct worker *w, json_t *failed_ove
     if (mi->way_back == WAY_BACK_SECOND_SITE) {
         plan_second_site(mi);
     }
-    keep_selection(mi);
+    if (!mi->scheduled) {
+        keep_selection(mi);
+    }
     return 0;
 }

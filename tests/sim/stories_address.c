@@ -211,7 +211,7 @@ void story_fencing_turns(struct world *w)
     bool returns = world_below(w, 2) == 0;
     w->hooks_hang = true;
     cut_off(h);
-    world_for(w, pair_first_turn_ms(w) - 100);
+    world_for(w, PAIR_FIRST_TURN_MS - 100);
     story_expect(w, pair_fence_calls(w) == 0);
     sim_peers_cut(w->peers, 1, 2, !returns);
     sim_peers_cut(w->peers, 2, 1, !returns);
@@ -235,6 +235,6 @@ void story_late_heartbeats(struct world *w)
     world_for(w, 3000);
     net_cut(w, follower, leader, true);
     net_cut_silently(w, leader, follower);
-    world_for(w, pair_first_turn_ms(w) + 28000);
+    world_for(w, PAIR_FIRST_TURN_MS + 28000);
     story_expect(w, pair_fence_calls(w) >= 4); /* of five turns, the follower may skip one */
 }

@@ -353,7 +353,7 @@ void story_hung_election(struct world *w)
     uint64_t fenced = pair_fence_calls(w);
     fault_freeze(&w->hosts[1], WORK_MS);
     (void)fault_order(leader, "leader.transfer", json_object());
-    world_for(w, 71000 + pair_first_turn_ms(w));
+    world_for(w, 71000 + PAIR_FIRST_TURN_MS);
     bool has_hooks = w->hooks != 0;
     story_expect(w, pair_fence_calls(w) > fenced || !has_hooks);
 }

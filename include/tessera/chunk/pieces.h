@@ -27,7 +27,7 @@ struct chunk_piece_keep {
 void chunk_piece_keep(struct chunks *c, struct chunk_piece_keep *req);
 
 /* The `index` of a CLAIM_PIECE whose data has become an active image. Otherwise it is 0, also once
- * another upload sends the same piece. Releases before 1.0.0 ignore it. */
+ * another upload sends the same piece. */
 enum { CLAIM_PIECE_ASSEMBLED = 1 };
 
 /* The upload is over, and its pieces here are no longer needed. */

@@ -13,8 +13,7 @@ struct by_manifest {
     /* Use the routes of administrators, which include staged data and bill nobody. */
     bool for_backup;
     /* Only for by_manifest_fetch; may be NULL. With "?form=stored", administrators get the stored
-     * manifest of a mapped image, as backups always do. Any other image has only one, and so has an
-     * older host. */
+     * manifest of a mapped image, as backups always do. Any other image has only one. */
     const char *query;
 };
 
@@ -23,7 +22,6 @@ struct by_manifest {
  *   TSR_ENOENT        the image is gone, has no data, or no host has that
  *   TSR_EUNAVAILABLE  the data cannot be read at present
  *   TSR_ECORRUPT      what arrived is not what was asked for
- *   TSR_ENOTSUP       the host is too old
  *   TSR_EUNAUTHORIZED, TSR_EFORBIDDEN, and TSR_EINVAL for any other refusal */
 
 /* Gets the manifest and its name. The caller releases @out with manifest_free. */
@@ -31,9 +29,8 @@ int by_manifest_fetch(const struct by_manifest *from, struct manifest *out, stru
                       struct err *err);
 
 /* Reads @count chunks from chunk @first on with one request, and continues if the connection
- * breaks. Chunk @first + n is put at @out + n * m->chunk_bytes. Chunks travel compressed, but an
- * older host sends even zeros as they are, so leave those out. *good_out (may be NULL) is the
- * number of leading chunks that are right, also after a failure. */
+ * breaks. Chunk @first + n is put at @out + n * m->chunk_bytes. Chunks travel compressed.
+ * *good_out (may be NULL) is the number of leading chunks that are right, also after a failure. */
 int by_manifest_read(const struct by_manifest *from, const struct manifest *m, uint32_t first,
                      uint32_t count, void *out, uint32_t *good_out, struct err *err);
 

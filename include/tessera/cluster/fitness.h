@@ -50,6 +50,8 @@ enum flaw {
     FLAWS_DISK_HANGS = FLAW_SYSTEM_DISK_HANGS | FLAW_IMAGE_DISK_HANGS,
     FLAWS_GOING_AWAY = FLAW_MAINTENANCE | FLAW_DRAINED,
 };
+/* It runs a release that may not run beside this one. An enum has no room for this last bit. */
+#define FLAW_TOO_OLD (1u << 31)
 
 enum duty {
     DUTY_HOLD_ADDRESS,

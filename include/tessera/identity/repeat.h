@@ -15,8 +15,8 @@
 int repeat_mark(const struct caller *caller, json_t *command);
 
 enum repeat_who { REPEAT_OWN, REPEAT_OTHER, REPEAT_UNTOLD };
-/* Tells whose outcome @result is, and removes the mark from it. REPEAT_UNTOLD: there is no mark,
- * because the first release made none. */
+/* Tells whose outcome @result is, and removes the mark from it. REPEAT_UNTOLD: there is no mark, as
+ * in the outcomes that 0.1.0 stored. */
 enum repeat_who repeat_whose(const struct caller *caller, json_t *result);
 
 #endif

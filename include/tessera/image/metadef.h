@@ -51,9 +51,8 @@ struct metadef_change {
 };
 /* For administrators. The result is in API form, and NULL after a deletion. TSR_EINVAL: the body
  * does not match the schema; TSR_EFORBIDDEN: because of the caller, a read-only attribute, or
- * protection; TSR_ENOENT; TSR_EEXIST; TSR_ETOOBIG; TSR_EVERSION: somebody else was always faster;
- * TSR_EAGAIN: a host cannot take part in the change, as it runs an older version. After its upgrade
- * this host may need a second to know. The texts of @change are needed only during the call. */
+ * protection; TSR_ENOENT; TSR_EEXIST; TSR_ETOOBIG; TSR_EVERSION: somebody else was always faster.
+ * The texts of @change are needed only during the call. */
 void metadef_change(struct image_ctx *ctx, const struct caller *caller,
                     const struct metadef_change *change, image_cb cb, void *arg);
 

@@ -2,7 +2,7 @@
  *
  * The format of the metadata store is the only version that all older releases check before they
  * look at the disks. So the mark is a format. It is this host's own, and is in no digest, snapshot
- * or backup. Thus a host of an older release can still be in the same cluster. */
+ * or backup. */
 #ifndef TESSERA_META_PACKED_H
 #define TESSERA_META_PACKED_H
 

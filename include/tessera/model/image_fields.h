@@ -1,8 +1,9 @@
 /* The fields that the Image API defines for every image. Whatever else an image has is a custom
  * property. Code that validates, stores, shows or copies all fields walks this table.
  *
- * The table also decides what the log's commands store. Older hosts and older records do not have
- * a new stored field, so it needs an ability (cluster/abilities.c) besides its row. Thread: any. */
+ * The table also decides what the log's commands store. Older records do not have a new
+ * stored field, and hosts of the previous release would not store it. So it needs more than its row
+ * (docs/CONTRIBUTING.md). Thread: any. */
 #ifndef TESSERA_MODEL_IMAGE_FIELDS_H
 #define TESSERA_MODEL_IMAGE_FIELDS_H
 

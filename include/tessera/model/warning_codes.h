@@ -21,6 +21,10 @@
       "Start the witness. If it runs, check the network to the hosts. Remove it when it is "       \
       "gone for good.",                                                                            \
       "Start %s", "systemctl start tesserad")                                                      \
+    X(HOST_TOO_OLD, WARNING,                                                                       \
+      "A host runs a version before 1.1.0, which may not run beside this one. It gets neither "    \
+      "new images nor the virtual IP.",                                                            \
+      "Install this version on that host, and restart it.", "Upgrade %s", "tessera host list")     \
     X(STARTING, WARNING,                                                                           \
       "This host has just started and has not heard from a leader yet. After six `election_ms` "   \
       "this becomes NO_QUORUM.",                                                                   \

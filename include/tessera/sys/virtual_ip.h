@@ -23,8 +23,7 @@ enum {
     VIRTUAL_IP_SOCKET_TEXT = 64,
     VIRTUAL_IPS_MAX = 4,        /* addresses that one process uses at a time */
     VIRTUAL_IP_LIFE_MAX_S = 30, /* an address that lasts longer was not set by these calls */
-    /* Requests get so long before a planned move. Clients repeat a SYN after a second, and that is
-     * also how long a leader of version 0.2.0 waits for the holder. */
+    /* Requests get so long before a planned move. Clients repeat a SYN after a second. */
     VIRTUAL_IP_GRACE_MS = 800,
     MAC_BYTES = 6,
 };
@@ -72,8 +71,7 @@ struct virtual_ip_ops {
     /* Finds the interface for @ip. That is the one named @interface, or with "" the one that has
      * another address of the same network. Returns TSR_ENOENT if there is none, TSR_ECONFLICT if
      * somebody else has set the address on this machine, TSR_EFORBIDDEN if this process may not set
-     * addresses, and TSR_EUNAVAILABLE if the interface has no connection at present. TSR_EBUSY: the
-     * address is there without the mark and expires within seconds, as older versions set it. */
+     * addresses, and TSR_EUNAVAILABLE if the interface has no connection at present. */
     int (*find)(struct virtual_ip_net *net, const struct network *ip, const char *interface,
                 struct virtual_ip_place *out, struct err *err);
     /* Asks the neighbours whether one of them has @ip. An answer counts only if that machine

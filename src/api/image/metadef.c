@@ -156,73 +156,9 @@ static void get_types(struct api_req *r)
 
 /* --- changing ------------------------------------------------------------------------------- */
 
-/* A change that another host is too old for is tried again, because this host may not know yet that
- * the other one has been upgraded. */
-enum { AGAIN_MS = 100, AGAIN_MAX_MS = 5000 };
-struct again {
-    struct api_req *r;
-    const struct image_step *step;
-    struct timer timer;
-};
-
-static void again_run(struct timer *timer)
-{
-    struct again *a = container_of(timer, struct again, timer);
-    struct api_req *r = a->r;
-    const struct image_step *step = a->step;
-    free(a);
-    r->on_dead = NULL;
-    step->run(r);
-}
-
-static void again_dead(struct api_req *r)
-{
-    struct again *a = r->state;
-    timer_stop(&a->timer);
-    free(a);
-}
-
-/* Whether the request will be tried again. Otherwise it is answered now. */
-static bool again_later(struct api_req *r, int *status)
-{
-    if (*status != TSR_EAGAIN) {
-        return false;
-    }
-    *status = TSR_ECONFLICT;
-    bool late = loop_now_ns(r->o->loop) - r->started_ns > AGAIN_MAX_MS * UINT64_C(1000000);
-    struct again *a = late || r->dead ? NULL : malloc(sizeof(*a));
-    if (a == NULL) {
-        return false;
-    }
-    *a = (struct again){.r = r, .step = r->state};
-    r->state = a;
-    r->on_dead = again_dead;
-    timer_init(&a->timer, r->o->loop, again_run);
-    timer_start(&a->timer, AGAIN_MS);
-    (void)api_release(r); /* it lives until its client is answered or gone */
-    return true;
-}
-
-static void updated_cb(void *arg, int status, json_t *result, const struct err *err)
-{
-    if (!again_later(arg, &status)) {
-        image_json_cb(arg, status, result, err);
-    }
-}
-
-static void deleted_cb(void *arg, int status, json_t *result, const struct err *err)
-{
-    if (!again_later(arg, &status)) {
-        image_empty_cb(arg, status, result, err);
-    }
-}
-
 static void created_cb(void *arg, int status, json_t *result, const struct err *err)
 {
     struct api_req *r = arg;
-    if (again_later(r, &status)) {
-        return;
-    }
     if (api_release(r)) {
         return;
     }
@@ -237,10 +173,8 @@ static void created_cb(void *arg, int status, json_t *result, const struct err *
     api_json(r, 201, json_incref(result));
 }
 
-/* @step: the one that calls this. */
-static void run(struct api_req *r, const struct image_step *step, enum metadef_op op, image_cb cb)
+static void run(struct api_req *r, enum metadef_op op, image_cb cb)
 {
-    r->state = (void *)(uintptr_t)step;
     struct metadef_change change = {
         .op = op, .ns = r->args[0], .item = r->args[1], .body = r->body};
     api_hold(r);
@@ -257,10 +191,9 @@ static bool appends(struct api_req *r)
 
 /* A handler that waits, and the step that makes the change. */
 #define CHANGE(name, op, cb)                                   \
-    static const struct image_step name##_step;                \
     static void name##_run(struct api_req *r)                  \
     {                                                          \
-        run(r, &name##_step, op, cb);                          \
+        run(r, op, cb);                                        \
     }                                                          \
     static const struct image_step name##_step = {name##_run}; \
     static void name(struct api_req *r)                        \
@@ -269,23 +202,23 @@ static bool appends(struct api_req *r)
     }
 
 CHANGE(post_namespace, METADEF_CREATE, created_cb)
-CHANGE(put_namespace, METADEF_UPDATE, updated_cb)
-CHANGE(delete_namespace, METADEF_DELETE, deleted_cb)
-CHANGE(clear_properties, METADEF_CLEAR_PROPERTIES, deleted_cb)
-CHANGE(clear_objects, METADEF_CLEAR_OBJECTS, deleted_cb)
-CHANGE(clear_tags, METADEF_CLEAR_TAGS, deleted_cb)
+CHANGE(put_namespace, METADEF_UPDATE, image_json_cb)
+CHANGE(delete_namespace, METADEF_DELETE, image_empty_cb)
+CHANGE(clear_properties, METADEF_CLEAR_PROPERTIES, image_empty_cb)
+CHANGE(clear_objects, METADEF_CLEAR_OBJECTS, image_empty_cb)
+CHANGE(clear_tags, METADEF_CLEAR_TAGS, image_empty_cb)
 CHANGE(post_property, METADEF_PROPERTY_CREATE, created_cb)
-CHANGE(put_property, METADEF_PROPERTY_UPDATE, updated_cb)
-CHANGE(delete_property, METADEF_PROPERTY_DELETE, deleted_cb)
+CHANGE(put_property, METADEF_PROPERTY_UPDATE, image_json_cb)
+CHANGE(delete_property, METADEF_PROPERTY_DELETE, image_empty_cb)
 CHANGE(post_object, METADEF_OBJECT_CREATE, created_cb)
-CHANGE(put_object, METADEF_OBJECT_UPDATE, updated_cb)
-CHANGE(delete_object, METADEF_OBJECT_DELETE, deleted_cb)
+CHANGE(put_object, METADEF_OBJECT_UPDATE, image_json_cb)
+CHANGE(delete_object, METADEF_OBJECT_DELETE, image_empty_cb)
 CHANGE(post_tag, METADEF_TAG_CREATE, created_cb)
-CHANGE(put_tag, METADEF_TAG_UPDATE, updated_cb)
-CHANGE(delete_tag, METADEF_TAG_DELETE, deleted_cb)
+CHANGE(put_tag, METADEF_TAG_UPDATE, image_json_cb)
+CHANGE(delete_tag, METADEF_TAG_DELETE, image_empty_cb)
 CHANGE(post_tags, appends(r) ? METADEF_TAGS_APPEND : METADEF_TAGS_REPLACE, created_cb)
 CHANGE(post_association, METADEF_TYPE_CREATE, created_cb)
-CHANGE(delete_association, METADEF_TYPE_DELETE, deleted_cb)
+CHANGE(delete_association, METADEF_TYPE_DELETE, image_empty_cb)
 
 /* --- the table ------------------------------------------------------------------------------ */
 

@@ -208,6 +208,12 @@ static void warn_host(struct cluster *c, json_t *list, const struct host *host, 
                                       "host %s is %s", host->name, host->state_name);
         advise_down(c, host, warning);
     }
+    if (host->report.too_old) {
+        warning_add(list, (struct warning){.code = WARNING_HOST_TOO_OLD, .host = host->name},
+                    "host %s runs version %.40s, which is too old to run beside %s, so it gets "
+                    "neither new images nor the virtual IP: upgrade it",
+                    host->name, host->report.version, c->o.version);
+    }
     warn_disk(list, host);
     warn_data(list, host);
 }

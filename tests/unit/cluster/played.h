@@ -58,7 +58,6 @@ struct played_host {
     bool unindexed;           /* its index does not know the manifest */
     const char *unrecorded;   /* the items of its list of orphans, as JSON; NULL: none */
     bool failed_disk;         /* its answers say so, whatever its reports say */
-    bool plain;               /* it knows only the plain form of replica.check */
     int check_code;           /* it fails that call with this code */
     const char *check_answer; /* or gives this answer */
     uint64_t check_ms;        /* how long the call takes */

@@ -121,7 +121,6 @@ static void a_host_tells_its_own_new_name(void **state)
     service_close();
 }
 
-/* Host 3 runs an older version, which is only said of a good name. */
 static void names_have_letters_digits_and_some_signs(void **state)
 {
     (void)state;
@@ -130,22 +129,22 @@ static void names_have_letters_digits_and_some_signs(void **state)
                                       "_a", "a`", "a{", "a@", "a[", "a/", "a:", "a ", "a+"};
     service_open(3, 3);
     for (size_t i = 0; i < array_len(good); i++) {
-        ask("host.name", "{'host':'host3','name':'%s'}", good[i]);
-        check_code(answered(1000), TSR_ECONFLICT);
+        ask("host.name", "{'host':'%s','name':'%s'}", i == 0 ? "host3" : good[i - 1], good[i]);
+        check_ok(answered(1000));
     }
     for (size_t i = 0; i < array_len(bad); i++) {
-        ask("host.name", "{'host':'host3','name':'%s'}", bad[i]);
+        ask("host.name", "{'host':'host2','name':'%s'}", bad[i]);
         check_code(answered(1000), TSR_EINVAL);
     }
-    ask("host.name", "{'host':'host3','name':'%s'}", name_of_size(63));
-    check_code(answered(1000), TSR_ECONFLICT);
-    ask("host.name", "{'host':'host3','name':'%s'}", name_of_size(64));
+    ask("host.name", "{'host':'9-','name':'%s'}", name_of_size(63));
+    check_ok(answered(1000));
+    ask("host.name", "{'host':'host2','name':'%s'}", name_of_size(64));
     check_code(answered(1000), TSR_EINVAL);
     check_str(last.why, "a host's name has 1 to 63 letters, digits, dots, hyphens and underscores, "
                         "and begins with a letter or digit");
-    ask("host.name", "{'host':'host3','name':'host3'}"); /* it has that name */
+    ask("host.name", "{'host':'host2','name':'host2'}"); /* it has that name */
     check_ok(answered(1000));
-    check_int(applied("host.update"), 0);
+    check_int(applied("host.update"), array_len(good) + 1);
     service_close();
 }
 

@@ -1,4 +1,4 @@
-/* Sparse images of older releases get `stored`, once all hosts know the command for it. */
+/* Sparse images of older releases get `stored`. */
 #include "service.h"
 #include "cluster/backfill_private.h"
 
@@ -29,7 +29,7 @@ static int64_t stored(unsigned n)
     return bytes;
 }
 
-static void it_waits_for_all_hosts_and_records_only_sparse_images(void **state)
+static void it_records_only_sparse_images(void **state)
 {
     (void)state;
     service_open(2, 1);
@@ -38,8 +38,6 @@ static void it_waits_for_all_hosts_and_records_only_sparse_images(void **state)
         image_on(n, CHUNKS, "[1,2]");
     }
     passes(WALK_MS);
-    check_int(applied("image.stored"), 0);
-    w.hosts[2].told = json_pack("{s:b}", "ledger", true);
     passes(WALK_MS);
     for (unsigned n = 1; n <= CHUNKS; n++) {
         check_int(stored(n), n < CHUNKS ? (int64_t)n * MIB : -1);
@@ -80,6 +78,6 @@ static void the_service_can_close_while_a_manifest_is_read(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(it_waits_for_all_hosts_and_records_only_sparse_images),
+TEST_MAIN(cmocka_unit_test(it_records_only_sparse_images),
           cmocka_unit_test(it_keeps_exact_figures_and_reaches_the_last_image),
           cmocka_unit_test(the_service_can_close_while_a_manifest_is_read))

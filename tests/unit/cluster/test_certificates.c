@@ -151,11 +151,6 @@ static void a_host_renews_when_it_is_told(void **state)
     ask("cert.renew", "{'host':'host2'}");
     check_code(answered(1000), TSR_ENOENT);
     check_str(last.why, "host host2: its key is missing");
-    w.call_answer = "{'error':'no such method'}";
-    ask("cert.renew", "{'host':'host2'}");
-    check_code(answered(1000), TSR_ECONFLICT);
-    check_str(last.why,
-              "host host2 runs an older version, which renews its certificate only automatically");
     w.call_answer = NULL;
     w.call_code = TSR_ETIMEOUT;
     ask("cert.renew", "{'host':'host2'}");
@@ -170,12 +165,6 @@ static void an_authority_waits_for_hosts_and_operators(void **state)
     (void)state;
     struct join_token token;
     char *leaf = open_cluster();
-    ask("cert.rotate", "{'step':'begin'}");
-    check_code(answered(1000), TSR_ECONFLICT);
-    check_str(last.why, "host host2 runs an older version, which cannot follow: upgrade it first");
-    for (unsigned id = 2; id <= 3; id++) {
-        w.hosts[id].told = json_pack("{s:b}", "certificates", 1);
-    }
     passes(2000);
     ask("cert.rotate", "{'step':'finish'}");
     check_code(answered(1000), TSR_ECONFLICT);
@@ -272,9 +261,6 @@ static void an_authority_changes_in_order(void **state)
 {
     (void)state;
     char *leaf = open_cluster();
-    for (unsigned id = 2; id <= 3; id++) {
-        w.hosts[id].told = json_pack("{s:b}", "certificates", 1);
-    }
     passes(2000);
     check_code(rotates("cancel"), TSR_ECONFLICT);
     check_str(last.why, "no change of the authority is under way");
@@ -314,7 +300,6 @@ static void a_host_gets_another_name(void **state)
     (void)state;
     json_t *record = NULL;
     free(open_cluster());
-    w.hosts[2].told = json_pack("{s:b}", "certificates", 1);
     passes(2000);
     static const struct {
         const char *args;
@@ -323,8 +308,6 @@ static void a_host_gets_another_name(void **state)
     } refused[] = {
         {"{'host':'nobody','name':'x'}", TSR_ENOENT, "there is no host named nobody"},
         {"{'host':'host2','name':'host3'}", TSR_EEXIST, "another host is named host3"},
-        {"{'host':'host3','name':'x'}", TSR_ECONFLICT,
-         "host host3 runs an older version, or has never run: set host_name there, and restart it"},
         {"{'host':'host2','name':''}", TSR_EINVAL,
          "a host's name has 1 to 63 letters, digits, dots, hyphens and underscores, and begins "
          "with a letter or digit"},
@@ -364,7 +347,6 @@ static void a_host_is_known_by_its_last_names(void **state)
     (void)state;
     json_t *record = NULL;
     free(open_cluster());
-    w.hosts[2].told = json_pack("{s:b}", "certificates", 1);
     passes(2000);
     for (unsigned n = 0; n < 10; n++) {
         ask("host.name", "{'host':'%s%u','name':'n%u'}", n == 0 ? "host" : "n", n == 0 ? 2 : n - 1,
@@ -386,17 +368,13 @@ static void a_host_is_known_by_its_last_names(void **state)
     service_close();
 }
 
-/* A host that is off follows later, if it is known that it can. */
-static void a_host_that_is_off_must_have_told_its_certificates(void **state)
+/* A host that is off follows later. */
+static void a_rotation_begins_while_a_host_is_off(void **state)
 {
     (void)state;
     char *leaf = open_cluster();
-    w.hosts[2].told = json_pack("{s:b}", "certificates", 1);
     w.hosts[3].silent = true;
     passes(DOWN_MS + 1000);
-    check_code(rotates("begin"), TSR_EUNAVAILABLE);
-    check_str(last.why, "host host3 must be running for this, because its version is not known");
-    tells_certificates(3, leaf);
     check_ok(rotates("begin"));
     free(leaf);
     service_close();
@@ -485,9 +463,6 @@ static void the_list_says_who_signed_a_certificate(void **state)
     char *leaf = open_cluster();
     tells_certificates(1, foreign);
     check_signer("other");
-    for (unsigned id = 2; id <= 3; id++) {
-        w.hosts[id].told = json_pack("{s:b}", "certificates", 1);
-    }
     passes(2000);
     check_ok(rotates("begin"));
     for (unsigned id = 1; id <= 3; id++) {
@@ -524,9 +499,6 @@ static void the_authority_that_signs_is_listed_first(void **state)
 {
     (void)state;
     char *leaf = open_cluster();
-    for (unsigned id = 2; id <= 3; id++) {
-        w.hosts[id].told = json_pack("{s:b}", "certificates", 1);
-    }
     passes(2000);
     check_authorities("[\"current\"]");
     check_ok(rotates("begin"));
@@ -546,9 +518,6 @@ static void an_authority_that_cannot_sign_is_not_replaced(void **state)
     (void)state;
     json_t *record;
     free(open_cluster());
-    for (unsigned id = 2; id <= 3; id++) {
-        w.hosts[id].told = json_pack("{s:b}", "certificates", 1);
-    }
     passes(2000);
     check_ok(authority_record(service_key, "no certificate", "no key", &record));
     char *text = json_text(record, NULL);
@@ -585,7 +554,7 @@ static void a_certificate_for_clients_is_listed_besides(void **state)
 TEST_MAIN(cmocka_unit_test(any_host_lists_all_certificates),
           cmocka_unit_test(a_host_tells_its_certificates),
           cmocka_unit_test(a_host_is_known_by_its_last_names),
-          cmocka_unit_test(a_host_that_is_off_must_have_told_its_certificates),
+          cmocka_unit_test(a_rotation_begins_while_a_host_is_off),
           cmocka_unit_test(another_host_passes_the_order_to_renew_on),
           cmocka_unit_test(the_list_says_who_signed_a_certificate),
           cmocka_unit_test(the_authority_that_signs_is_listed_first),

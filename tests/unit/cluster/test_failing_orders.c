@@ -29,9 +29,6 @@ static void begin(void)
     w.o.replicas = 2;
     cluster_reconfigure(w.c, &w.o);
     image_on(1, 10, "[1,3]");
-    for (unsigned id = 2; id <= 4; id++) {
-        w.hosts[id].told = json_pack("{s:b,s:b}", "image_replicas", 1, "verified_drops", 1);
-    }
     passes(1000);
     w.store_fails = true;
     json_array_clear(w.commands);

@@ -66,11 +66,10 @@ static const json_t *drain_job(void)
 static const struct played_host failures[] = {
     {.wiped = true},
     {.gone = 1 << 7},
-    {.gone = 1, .plain = true},
     {.silent = true},
     {.check_ms = 60000},
     {.check_code = TSR_EIO},
-    {.check_code = TSR_ENOENT}, /* the first release */
+    {.check_code = TSR_ENOENT},
     {.check_answer = "{}"},
     {.check_answer = "{'states':'ww','next':0}"},
     {.check_answer = "{'states':'','next':5}"},
@@ -141,7 +140,7 @@ static void data_is_read_before_a_host_is_given_up(void **state)
     check_code(removed(), TSR_ECONFLICT);
     ask("host.role", "{'host':'host2','role':'witness'}"); /* its report counts no replicas */
     check_code(waited(), TSR_ECONFLICT);
-    w.hosts[3] = (struct played_host){.plain = true, .answer = w.hosts[3].answer};
+    w.hosts[3] = (struct played_host){.answer = w.hosts[3].answer};
     check_ok(removed());
     service_close();
 }

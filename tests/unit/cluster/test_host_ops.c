@@ -51,8 +51,7 @@ static void only_a_host_that_is_down_is_removed_without_force(void **state)
     service_close();
 }
 
-/* Stopped, it could not be removed any more. */
-/* Host 1 hands its vote over when it stops. Host 2 reports as an older version, which does not. */
+/* Either host hands its vote over when it stops. */
 static void of_two_hosts_one_is_removed_while_it_runs(void **state)
 {
     (void)state;
@@ -62,10 +61,7 @@ static void of_two_hosts_one_is_removed_while_it_runs(void **state)
         passes(1000);
         ask("host.remove", "{'host':'host%u'}", id);
         passes(1000);
-        snprintf(want, sizeof(want), "host host%u is up: %s", id,
-                 id == 1 ? "stop it first, or use --force"
-                         : "remove it with --force while it runs, because nothing can be changed "
-                           "once it is stopped");
+        snprintf(want, sizeof(want), "host host%u is up: stop it first, or use --force", id);
         check_refused(TSR_ECONFLICT, want);
         service_close();
     }

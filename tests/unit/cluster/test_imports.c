@@ -126,11 +126,9 @@ static void an_import_goes_to_another_host_once(void **state)
 #define THIS_PROCESS "01020304aa"
 #define COPY "{'import_req':{'method':{'name':'web-download','uri':'tessera:///x'}}}"
 
-static void open_with_able_hosts(void)
+static void open_three_hosts(void)
 {
     service_open(3, 3);
-    w.hosts[2].told = json_pack("{s:b}", "import_stops", true);
-    w.hosts[3].told = json_pack("{s:b}", "import_stops", true);
     passes(1000);
 }
 
@@ -148,7 +146,7 @@ static void a_stop_is_recorded_for_the_imports_of_this_process_alone(void **stat
     (void)state;
     enum { OWN = 20 };
     bool done = false;
-    open_with_able_hosts();
+    open_three_hosts();
     for (unsigned n = 1; n <= OWN; n++) {
         import_with(n, SELF, THIS_PROCESS, "{}");
     }
@@ -174,7 +172,7 @@ static void a_stop_waits_for_the_claim_of_an_assigned_import(void **state)
 {
     (void)state;
     bool done = false;
-    open_with_able_hosts();
+    open_three_hosts();
     importing_on(2);
     check_ok(run(&w.s, "{'op':'import.assign','id':'%s','task':'%s','epoch':2,'host':1}", uuid(1),
                  uuid(50)));
@@ -194,30 +192,24 @@ static void a_stop_waits_for_the_claim_of_an_assigned_import(void **state)
 static void a_stop_goes_on_without_its_record(void **state)
 {
     (void)state;
-    for (unsigned older = 0; older < 2; older++) {
-        bool done = false;
-        open_with_able_hosts();
-        import_with(1, SELF, THIS_PROCESS, "{}");
-        if (older != 0) {
-            json_object_clear(w.hosts[3].told);
-            passes(1000);
-        }
-        w.no_majority = older == 0;
-        cluster_step_down(w.c, service_closed, &done);
-        for (unsigned n = 0; n < 100 && !done && w.transfers == 0; n++) {
-            passes(BEAT_MS);
-        }
-        check(done || w.transfers == 1);
-        check(!has_stop(1, 1));
-        service_close();
+    bool done = false;
+    open_three_hosts();
+    import_with(1, SELF, THIS_PROCESS, "{}");
+    w.no_majority = true;
+    cluster_step_down(w.c, service_closed, &done);
+    for (unsigned n = 0; n < 100 && !done && w.transfers == 0; n++) {
+        passes(BEAT_MS);
     }
+    check(done || w.transfers == 1);
+    check(!has_stop(1, 1));
+    service_close();
 }
 
 static void the_leader_hands_no_copy_over(void **state)
 {
     (void)state;
     json_auto_t *again = json_array(), *failing = json_array();
-    open_with_able_hosts();
+    open_three_hosts();
     import_with(1, 3, "im", COPY);
     import(2, 3);
     check_ok(imports_foresee_stop(w.c, 3, again, failing));

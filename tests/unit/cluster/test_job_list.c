@@ -83,27 +83,24 @@ static void check_reason(const char *id, const char *state, const char *why)
     check_str(message != NULL ? message : "none", why);
 }
 
-/* Each row: hosts with the image, a host that is down, one of the first release, and whether the
+/* Each row: hosts with the image, a host that is down, and whether the
  * others are full. host3 is being emptied. */
 static void a_drain_that_waits_says_for_what(void **state)
 {
     (void)state;
     static const struct {
         const char *on;
-        unsigned down, old;
+        unsigned down;
         bool full;
         const char *state, *why;
     } rows[] = {
-        {"[2,3]", 0, 0, false, "running", "none"},
-        {"[2,3]", 2, 0, false, "running", "none"}, /* host1 fetches it */
-        {"[2,3]", 0, 2, false, "running", "none"},
-        {"[1,2,3]", 0, 2, false, "waiting", "Waiting until these hosts are upgraded: host2."},
-        {"[1,2,3]", 0, 3, false, "waiting", "Waiting until these hosts are upgraded: host3."},
-        {"[1,2,3]", 2, 0, false, "waiting",
+        {"[2,3]", 0, false, "running", "none"},
+        {"[2,3]", 2, false, "running", "none"}, /* host1 fetches it */
+        {"[1,2,3]", 2, false, "waiting",
          "Waiting until these hosts are up and not in maintenance: host2."},
-        {"[3]", 3, 0, false, "waiting",
+        {"[3]", 3, false, "waiting",
          "Waiting until these hosts are up and not in maintenance: host3."},
-        {"[3]", 0, 0, true, "waiting",
+        {"[3]", 0, true, "waiting",
          "No other host has room for 1 image: add a disk or a host. Host host2 lacks up to 74 "
          "MiB."},
     };
@@ -115,9 +112,6 @@ static void a_drain_that_waits_says_for_what(void **state)
         for (unsigned id = 1; id <= 2 && rows[i].full; id++) {
             w.disk.available_bytes = 0;
             w.hosts[id].told = json_pack("{s:i,s:i}", "available_bytes", 0, "replicas_no_room", 1);
-        }
-        if (rows[i].old != 0) {
-            w.hosts[rows[i].old].told = json_pack("{s:b}", "verified_drops", 0);
         }
         w.hosts[rows[i].down].silent = true;
         passes(DOWN_MS + 1000);
@@ -153,7 +147,7 @@ static void reports_room(unsigned host, int64_t mib, int64_t needs, bool older)
                            : json_pack("[{s:s,s:I,s:I}]", "manifest", manifest, "low",
                                        (json_int_t)needs << 20, "high", (json_int_t)needs << 20);
     json_set_int(told, "replicas_missing", needs > 0);
-    json_object_set_new(told, older ? "unknown" : "refusals", refusals);
+    json_object_set_new(told, older ? "unknown" : "refused_replicas", refusals);
 }
 
 /* The image takes 120 MiB, and took 40 where it was compressed. */
@@ -196,12 +190,10 @@ static void a_refusal_from_before_compression_is_not_remembered(void **state)
     (void)state;
     service_open(2, 2);
     reports_room(2, 60, 120, false);
-    json_set_bool(json_array_get(json_arr(w.hosts[2].told, "refusals"), 0), "plain", true);
-    json_set_bool(w.hosts[2].told, "packs", true);
+    json_set_bool(json_array_get(json_arr(w.hosts[2].told, "refused_replicas"), 0), "plain", true);
     check_ok(run(&w.s, "{'op':'setting.put','name':'compress_images','value':true}"));
     passes(3000);
     reports_room(2, 60, 0, false);
-    json_set_bool(w.hosts[2].told, "packs", true);
     passes(1000);
     image_on(1, 120, "[1]");
     passes(35000);

@@ -79,38 +79,6 @@ static void a_host_with_room_is_not_called_full(void **state)
     service_close();
 }
 
-/* The leader replaces its report with a note, which lists no abilities. */
-static void a_host_that_rejoins_is_not_called_older(void **state)
-{
-    (void)state;
-    static const char *const calls[][2] = {
-        {"image.format", "{'id':'%s','disk_format':'qcow2','virtual_size':9}"},
-        {"image.replicas", "{'id':'%s','replicas':1}"},
-        {"job.change", "{'id':'scrub-3','action':'pause'}"},
-        {"rebalance.start", "{'version':'none'}"},
-    };
-    open_with_two_replicas(3);
-    image_on(1, 10, "[1,2]");
-    reports(2, "'formats':true,'image_replicas':true");
-    reports(3, "'formats':true,'image_replicas':true");
-    passes(1000);
-    w.hosts[3].silent = true;
-    passes(3000);
-    arrives(3, PEER_CONTROL,
-            json_pack("{s:s,s:{s:s,s:s,s:i}}", "method", "host.rejoin", "args", "code",
-                      "LOG_DAMAGED", "nonce", "00112233445566778899aabbccddeeff", "raft_id",
-                      3 << 16 | 1));
-    passes(100);
-    check(strstr(warning("LOG_DAMAGED"), "host3") != NULL);
-    check_ok(run(&w.s, "{'op':'host.update','id':3,'set':{'version':'2'}}"));
-    for (size_t i = 0; i < array_len(calls); i++) {
-        ask(calls[i][0], calls[i][1], uuid(1));
-        check(answered(9000) != 0);
-        check(strstr(last.why, "older") == NULL && strstr(last.why, "no such") == NULL);
-    }
-    service_close();
-}
-
 static void a_voter_that_has_just_died_is_not_counted_on(void **state)
 {
     (void)state;
@@ -133,7 +101,7 @@ static void two_voters_among_three_members_need_each_other(void **state)
         service_open(hosts, 2);
         w.group.members[2].role = CONSENSUS_STANDBY;
         w.behind = 3 << 16 | 1; /* so it gets no vote */
-        reports(2, "'hands_over':true,'fences':true");
+        reports(2, "'fences':true");
         passes(1000);
         ask("host.stop_check", "{'host':'host2'}");
         check_ok(answered(9000));
@@ -378,6 +346,7 @@ static void kept_orphans_are_a_note_and_no_warning(void **state)
 {
     (void)state;
     service_open(3, 3);
+    check_ok(run(&w.s, "{'op':'setting.put','name':'compress_images','value':true}"));
     w.hosts[2].told = json_pack("{s:i}", "orphans", 1);
     passes(2000);
     (void)warning("");
@@ -385,13 +354,6 @@ static void kept_orphans_are_a_note_and_no_warning(void **state)
     check_str(json_str(last.result, "health"), "OK");
     json_object_clear(w.hosts[2].told);
     passes(2000);
-    (void)warning("");
-    check_int(json_array_size(json_arr(last.result, "notes")), 0);
-    check_ok(run(&w.s, "{'op':'dir.put','kind':'orphans','id':'keep','value':{}}"));
-    (void)warning(""); /* the played hosts are of an older version */
-    check_int(json_array_size(json_arr(last.result, "notes")), 1);
-    ask("orphans.remove", "{'hosts':[]}");
-    check_ok(answered(1000));
     (void)warning("");
     check_int(json_array_size(json_arr(last.result, "notes")), 0);
     service_close();
@@ -470,7 +432,6 @@ static void status_and_ok_to_stop_agree_and_keep_their_word(void **state)
 
 TEST_MAIN(cmocka_unit_test(an_image_without_room_for_a_replica_is_named),
           cmocka_unit_test(a_host_with_room_is_not_called_full),
-          cmocka_unit_test(a_host_that_rejoins_is_not_called_older),
           cmocka_unit_test(a_voter_that_has_just_died_is_not_counted_on),
           cmocka_unit_test(a_cost_names_the_hosts_that_it_does_not_count_on),
           cmocka_unit_test(two_voters_among_three_members_need_each_other),

@@ -52,14 +52,12 @@ static void all_questions_about_them_have_answers(void **state)
         {"host.role", "{'host':'host2','role':'witness'}", TSR_EUNAVAILABLE},
         {"leader.transfer", "{'host':'host2'}", TSR_EUNAVAILABLE},
         {"endpoint.move", "{'host':'host2'}", TSR_EUNAVAILABLE},
-        {"image.format", "{'id':'x'}", TSR_EUNAVAILABLE},
         {"host.stop_check", "{'host':'host2'}", TSR_ETIMEOUT}, /* nothing is known for sure */
         {"rebalance.show", "{}", TSR_ETIMEOUT},
         {"host.remove", "{'host':'host2'}", TSR_ECONFLICT}, /* nobody else is heard */
     };
     service_open(3, 3);
     image_on(1, 10, "[1,2]");
-    check_ok(run(&w.s, "{'op':'host.update','id':2,'set':{'version':'0'}}"));
     no_room_is_left();
     for (size_t i = 0; i < array_len(rows); i++) {
         ask(rows[i].method, "%s", rows[i].args);

@@ -133,7 +133,7 @@ static void a_drain_begins_if_another_host_has_enough_of_the_chunks(void **state
     } rows[] = {
         {0, 0, TSR_ECONFLICT}, {30, 0, TSR_ECONFLICT}, {40, TSR_EIO, TSR_ECONFLICT}, {40, 0, 0}};
     open_with_two_replicas(3);
-    w.hosts[2].told = json_pack("{s:[]}", "refusals");
+    w.hosts[2].told = json_pack("{s:[]}", "refused_replicas");
     image_on(1, 600 * 1024, "[1,3]");
     passes(3000);
     for (size_t i = 0; i < array_len(rows); i++) {

@@ -54,8 +54,6 @@ static void each_thing_that_is_known_counts(void **state)
         {"'available_bytes':-1", "'weight':0", "up sure closed -1"},
         {"'available_bytes':-1", "'roles':['witness']", "none"},
         {"'available_bytes':-1,'replicas_no_room':1", "", "up sure full -1"},
-        {"'available_bytes':-1,'verified_drops':false", "", "up -1"},
-        {"'available_bytes':-1,'verified_drops':null", "", "up -1"}, /* as the first release */
         {"'available_bytes':-1,'draining':true", "", "-1"},
         {"'available_bytes':-1,'disk':'gone','disk_bad_ms':60000", "", "up closed -1"},
         {"'available_bytes':-1,'disk':'gone','disk_bad_ms':60001", "", "up lost closed -1"},
@@ -71,13 +69,6 @@ static void each_thing_that_is_known_counts(void **state)
         record("'drain':false,'drain_paused':false,'maintenance':false,'weight':100,"
                "'roles':['image']");
     }
-    told(2, "'available_bytes':-1");
-    told(3, "'verified_drops':false"); /* no replica may go while one host does not ask first */
-    passes(500);
-    check_str(seen(), "up -1");
-    w.hosts[3].silent = true;
-    passes(DOWN_MS + 500);
-    check_str(seen(), "up sure -1"); /* while it is down it drops nothing */
     service_close();
 }
 

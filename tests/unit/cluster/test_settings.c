@@ -122,17 +122,12 @@ static int put_survivor(const char *word)
     return answered(100);
 }
 
-static void the_survivor_is_switched_on_only_when_all_hosts_are_able(void **state)
+static void the_survivor_is_switched_on_by_its_setting(void **state)
 {
     (void)state;
     service_open(3, 3);
     passes(5000);
     check_str(json_str(setting("survivor_serves"), "value"), "no");
-    check_code(put_survivor("yes"), TSR_ECONFLICT);
-    check_ok(put_survivor("no"));
-    w.hosts[2].told = json_pack("{s:b}", "survives", true);
-    w.hosts[3].told = json_pack("{s:b}", "survives", true);
-    passes(5000);
     check_ok(put_survivor("yes"));
     check_str(json_str(setting("survivor_serves"), "value"), "yes");
     check_code(put_survivor("maybe"), TSR_EINVAL);
@@ -140,39 +135,16 @@ static void the_survivor_is_switched_on_only_when_all_hosts_are_able(void **stat
     service_close();
 }
 
-static void compression_is_switched_on_only_when_all_hosts_are_able(void **state)
+static void compression_is_switched_on_by_its_setting(void **state)
 {
     (void)state;
     service_open(3, 3);
-    for (unsigned host = 2; host <= 3; host++) {
-        w.hosts[host].told = json_pack("{s:b}", "packs", true);
-        passes(5000);
-        check(!w.packing);
-        ask("setting.put", "{'name':'compress_images','value':'yes'}");
-        check_code(answered(100), host == 3 ? 0 : TSR_ECONFLICT);
-    }
+    passes(5000);
+    check(!w.packing);
+    ask("setting.put", "{'name':'compress_images','value':'yes'}");
+    check_ok(answered(100));
     passes(1000);
     check(w.packing);
-    service_close();
-}
-
-static void disk_formats_wait_until_all_hosts_follow_them(void **state)
-{
-    (void)state;
-    service_open(3, 3);
-    for (unsigned host = 2; host <= 3; host++) {
-        w.hosts[host].told =
-            json_pack("{s:b,s:b}", "stored_settings", true, "disk_formats", host == 2);
-    }
-    passes(5000);
-    ask("setting.put", "{'name':'disk_formats','value':'raw'}");
-    check_code(answered(100), TSR_ECONFLICT);
-    ask("setting.put", "{'name':'disk_formats','value':null}");
-    check_ok(answered(100));
-    json_set_bool(w.hosts[3].told, "disk_formats", true);
-    passes(5000);
-    ask("setting.put", "{'name':'disk_formats','value':'raw'}");
-    check_ok(answered(100));
     service_close();
 }
 
@@ -190,10 +162,9 @@ static void a_token_cannot_open_a_network(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(compression_is_switched_on_only_when_all_hosts_are_able),
-          cmocka_unit_test(disk_formats_wait_until_all_hosts_follow_them),
+TEST_MAIN(cmocka_unit_test(compression_is_switched_on_by_its_setting),
           cmocka_unit_test(a_token_cannot_open_a_network),
-          cmocka_unit_test(the_survivor_is_switched_on_only_when_all_hosts_are_able),
+          cmocka_unit_test(the_survivor_is_switched_on_by_its_setting),
           cmocka_unit_test(each_has_its_bounds),
           cmocka_unit_test(unsetting_replicas_respects_write_replicas),
           cmocka_unit_test(the_rate_of_repairs_counts_at_once),

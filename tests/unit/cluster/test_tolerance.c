@@ -69,16 +69,16 @@ static void model_read(struct model *m, struct tolerance *t)
     memset(m->groups, 0, sizeof(m->groups));
     for (unsigned i = 0; i < m->count; i++) {
         const struct model_host *h = &m->hosts[i];
-        json_array_append_new(hosts,
-                              json_pack("{s:i,s:s,s:s,s:[s],s:s,s:b,s:{s:b,s:b,s:{s:b}}}", "id",
-                                        i + 1, "zone", h->zone, "state",
-                                        h->removed ? "left"
-                                        : h->up    ? "up"
-                                                   : "down",
-                                        "roles", h->image ? "image" : "witness", "raft_role",
-                                        h->votes ? "voter" : "standby", "maintenance",
-                                        h->in_maintenance, "report", "hands_over", h->hands_over,
-                                        "fences", h->fences, "endpoint", "unfit", !h->address));
+        json_array_append_new(hosts, json_pack("{s:i,s:s,s:s,s:[s],s:s,s:b,s:{s:b,s:b,s:{s:b}}}",
+                                               "id", i + 1, "zone", h->zone, "state",
+                                               h->removed ? "left"
+                                               : h->up    ? "up"
+                                                          : "down",
+                                               "roles", h->image ? "image" : "witness", "raft_role",
+                                               h->votes ? "voter" : "standby", "maintenance",
+                                               h->in_maintenance, "report",
+                                               h->hands_over ? "applied" : "rejoins", 1, "fences",
+                                               h->fences, "endpoint", "unfit", !h->address));
     }
     tolerance_read(t, hosts, 2, 0);
     json_decref(hosts);

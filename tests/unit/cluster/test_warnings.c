@@ -266,7 +266,7 @@ static void two_voters_are_told_and_one_or_three_are_not(void **state)
 {
     (void)state;
     service_open(2, 2);
-    check_str(warned(), "EVEN_VOTERS: 2 voters: changes need both hosts");
+    check_str(warned(), "EVEN_VOTERS: 2 voters: changes stop if one of them crashes");
     service_close();
     service_open(1, 1);
     check_str(warned(), "");

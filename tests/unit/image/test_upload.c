@@ -235,7 +235,8 @@ static void refusals_before_the_body_leave_the_image_alone(void **state)
     w.limits.strict_write_replicas = true;
     check_code(put_start(&p, &w, &w.owner, id, 5, -1), TSR_EUNAVAILABLE);
     world_is(&w, id, "queued");
-    check_int(fake.submits, 2); /* only the creations */
+    /* The two creations, and the four refusals whose reason the image keeps for its owner. */
+    check_int(fake.submits, 2 + 4);
     world_close(&w);
 }
 

@@ -106,9 +106,14 @@ static void deletions_and_changes_of_readers_are_logged_in_any_burst(void **stat
     check_int(logged, IMAGES * array_len(changes));
     check(store_events(&s, NULL, NULL));
     json_t *list = read_events(&s, (struct meta_event_query){.limit = NOTES_RESERVE}, NULL);
-    int64_t told = (int64_t)json_array_size(list) - 1;
+    int64_t told = 0, counted = 0; /* each ring counts those that it has left out */
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        int64_t count = json_int(json_array_get(list, i), "count", 0);
+        counted += count;
+        told += count == 0;
+    }
     check(told > NOTES_MAX / 2);
-    check_int(told + json_int(json_array_get(list, 0), "count", 0), logged + IMAGES);
+    check_int(told + counted, logged + IMAGES);
     json_decref(list);
     store_close(&s);
 }

@@ -76,12 +76,12 @@ class Ceph(contextlib.ExitStack):
     """Use it as a context. @clones: the format of clones, 1 or 2. @size: the bytes of the OSD. @address: where it listens; any other than
     loopback must belong to a network namespace of the test's own."""
 
-    def __init__(self, clones=2, size=2 << 30, address="127.0.0.1", pools=POOLS):
+    def __init__(self, clones=2, size=2 << 30, address="127.0.0.1", pools=POOLS, fsid=None):
         super().__init__()
         self.clones, self.size, self.address, self.pools = clones, size, address, pools
         self.dir = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="tessera-ceph-")))
         self.conf, self.keyring = str(self.dir / "ceph.conf"), str(self.dir / "keyring")
-        self.fsid, self.port, self.processes = str(uuid.uuid4()), lib.free_port_base(PORTS), {}
+        self.fsid, self.port, self.processes = fsid or str(uuid.uuid4()), lib.free_port_base(PORTS), {}
         self.callback(lambda: lib.port_locks.pop(self.port).close())
         self.pool = f"{self.fsid}/images"  # the setting ceph_pool
 

@@ -26,8 +26,11 @@ all archives with the present programs and asks again. To add the archive of a v
 
   TESSERA_BIN=FOLDER PYTHONPATH=tests/scenario python3 -m lib.stored VERSION
 
-The hosts that make it live two years in the past, so that the certificates have begun on any machine's clock. A host
-renews its own at the start if it has to, and the authority's lasts twenty years."""
+The archives in `stored/cases` have situations for single scenarios, and its README.md describes them.
+
+The hosts that make an archive live two years in the past, so that the certificates have begun on any machine's clock.
+A host renews its own at the start if it has to, and the authority's lasts twenty years."""
+import contextlib
 import glob
 import hashlib
 import json
@@ -137,6 +140,9 @@ class Stored(lib.Cluster):
 
     def __enter__(self):
         self.dir = tempfile.mkdtemp(prefix="tessera-stored-", dir=os.environ.get("TESSERA_SCENARIO_DIR"))
+        return self.unpack()
+
+    def unpack(self):
         with tarfile.open(self.archive) as archive:
             archive.extractall(self.dir, members_below(archive, self.situation + "/"), **({"filter": "tar"} if hasattr(tarfile, "tar_filter") else {}))
         for path in files_with_paths(self.dir):
@@ -164,6 +170,27 @@ class Stored(lib.Cluster):
         super().close()
         for process in self.started:
             process.wait()
+
+
+@contextlib.contextmanager
+def running(archive, situation):
+    """That situation of the archive `stored/ARCHIVE.tar.xz`, once its hosts take changes. Call own_network first."""
+    with Stored(os.path.join(FOLDER, f"{archive}.tar.xz"), situation) as cluster:
+        cluster.launch()
+        if cluster.await_ready() is None:
+            cluster.keep_logs()
+            raise lib.ClusterFailure(f"the hosts of {archive}, {situation} do not become ready")
+        yield cluster
+
+
+def on_machines(site, archive, situation, count):
+    """(that situation as a cluster for clients, the first machines of @site with its data and settings). They are not started yet."""
+    hosts, cluster = [site.machine() for _ in range(count)], Stored(os.path.join(FOLDER, f"{archive}.tar.xz"), situation)
+    cluster.dir = site.dir
+    cluster.unpack()
+    for host in hosts:
+        host.settings = dict(line.split(" = ", 1) for line in host.config.read_text(encoding="utf-8").splitlines() if not line.startswith("#"))
+    return cluster, hosts
 
 
 def members_below(archive, folder):
